@@ -4,12 +4,16 @@
  *     await fc.assert(fc.asyncProperty(faults(), async (schedule) => linearizable(await simulate(schedule))))
  */
 import fc from 'fast-check'
+import { trusted } from '../api/meta/json.ts'
 import { sleep } from '../platform/clock.ts'
+import { createNodeClock } from '../platform/node/clock.ts'
 import { createNodeFiles } from '../platform/node/files.ts'
 import type { StoreClient } from '../store/client/store-client.ts'
 import { checkLinearizable } from './checkers/linearizable.ts'
+import { checkAgainstModel, type SearchLimits } from './checkers/user-model/check.ts'
+import type { Model, ModelOperation } from './checkers/user-model/model.ts'
 import { mergeVerdicts, type Verdict, verdictOf } from './checkers/verdict.ts'
-import type { Operation } from './history/history.ts'
+import type { Operation, ReadMode } from './history/history.ts'
 import { parseRegisterHistory, type RegisterOperation } from './history/register-history.ts'
 import type { Run } from './history/run.ts'
 import { writeRun } from './report/run-directory.ts'
@@ -21,6 +25,8 @@ import { storeKinds, storeTriggers } from './sim/profiles.ts'
 import { memberNames } from './sim/scenario.ts'
 
 export { type StoreClient, StoreError } from '../store/client/store-client.ts'
+export type { SearchLimits } from './checkers/user-model/check.ts'
+export type { Model, ModelOperation } from './checkers/user-model/model.ts'
 export type { RegisterOperation } from './history/register-history.ts'
 export type { Run } from './history/run.ts'
 export type { Fault, FaultKind, Schedule } from './schedule/fault.ts'
@@ -70,9 +76,20 @@ export interface SimulateOptions {
   readonly members?: number
   /** Determines everything except the schedule: limits, latencies and requests. Default 1. */
   readonly seed?: number | bigint
+  /** `serializable` uses etcd's weaker reads, and judges them as if they were linearizable. */
+  readonly reads?: ReadMode
   /** An additional client. Any error that it throws is a violation. */
   readonly task?: (context: TaskContext) => Promise<void>
 }
+
+/** A light load on registers, so that a failing property shrinks quickly. */
+const staleReadLoad = {
+  clients: 1,
+  pauseMs: 15,
+  traffic: ['registers'],
+  extraClients: undefined,
+  burstMs: undefined,
+} as const
 
 /**
  * Runs the store under a schedule with clients, oracles and checkers. Equal arguments give equal runs.
@@ -80,13 +97,14 @@ export interface SimulateOptions {
  */
 export async function simulate(
   schedule: Schedule,
-  { members = 3, seed = 1, task }: SimulateOptions = {},
+  { members = 3, seed = 1, reads, task }: SimulateOptions = {},
 ): Promise<Run> {
-  const blank = scenarioOf('store', BigInt(seed), { members, schedule: [] })
+  const blank = scenarioOf('store', BigInt(seed), { members, reads, schedule: [] })
   const scenario = scenarioOf('store', BigInt(seed), {
     members,
     // Tunable limits are global, and the caller's process may run other clusters.
     hasSmallLimits: false,
+    ...(reads === 'serializable' && { reads, ...staleReadLoad }),
     schedule: parseScenario({ ...blank, schedule }).schedule,
   })
   const { run } = await runScenario(scenario, {
@@ -95,22 +113,42 @@ export async function simulate(
       (({ store, clock }) =>
         task({ store, sleep: (ms) => sleep(clock, ms), nowMs: () => clock.monotonicMs() })),
   })
-  const command = `simulate(${JSON.stringify(schedule)}, { members: ${members}, seed: ${seed}${task ? ', task' : ''} })`
+  const command = `simulate(${JSON.stringify(schedule)}, { members: ${members}, seed: ${seed}${reads ? `, reads: '${reads}'` : ''}${task ? ', task' : ''} })`
   // A task cannot be saved, and without it the scenario would produce a different run.
   return { ...run, command, scenario: task ? undefined : scenario }
 }
 
 /**
- * Asserts that a run passed, or that a history recorded from any system is linearizable.
+ * Asserts that a run passed, or that a history recorded from any system is linearizable: by a model of
+ * registers, or by the given one.
  * @throws Error that names the conflicting operations. An inconclusive run throws the error of `fc.pre`, so
  * fast-check discards the case and generates another.
  */
-export function linearizable(subject: Run | readonly RegisterOperation[]): true {
-  const { verdict, history } = 'verdict' in subject ? subject : evaluate(parseRegisterHistory(subject))
-  if (verdict.result === 'held') return true
-  const findings = findingsText(verdict, history)
-  if (verdict.result === 'violated') throw new Error(`violated\n${findings}`)
+export function linearizable<State, Input, Output>(
+  history: readonly ModelOperation<Input, Output>[],
+  model: Model<State, Input, Output>,
+  limits?: SearchLimits,
+): true
+export function linearizable(subject: Run | readonly RegisterOperation[]): true
+export function linearizable(
+  subject: unknown,
+  model?: Model<unknown, unknown, unknown>,
+  limits?: SearchLimits,
+): true {
+  const clock = createNodeClock()
+  // `runs.every(linearizable)` passes an index. Both checks validate their input.
+  const { result, findings } =
+    model === undefined || typeof model === 'number'
+      ? checkRun(trusted(subject))
+      : checkAgainstModel(trusted<ModelOperation<unknown, unknown>[]>(subject), model, { ...limits, nowMs: () => clock.monotonicMs() })
+  if (result === 'held') return true
+  if (result === 'violated') throw new Error(`violated\n${findings}`)
   throw Object.assign(new fc.PreconditionFailure(), { message: `inconclusive\n${findings}` })
+}
+
+function checkRun(subject: Run | readonly RegisterOperation[]): ReturnType<typeof checkAgainstModel> {
+  const { verdict, history } = 'verdict' in subject ? subject : evaluate(parseRegisterHistory(subject))
+  return { result: verdict.result, findings: findingsText(verdict, history) }
 }
 
 function evaluate(operations: readonly Operation[]): {

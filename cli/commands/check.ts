@@ -5,7 +5,13 @@ import { InvalidArgumentError, Option } from 'commander'
 import { CliError, exitCodes } from '../../cluster/messages/cli-error.ts'
 import { absolute } from '../../cluster/directory/location.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
-import { type FaultFamily, faultFamilies, timeMsMin } from '../../harness/jepsen/index.ts'
+import {
+  faultFamilies,
+  type FaultFamily,
+  type ReadMode,
+  readModes,
+  timeMsMin,
+} from '../../harness/jepsen/index.ts'
 import { describeInjection, Progress, type Run, timedLine, writeRun } from '../../harness/report/index.ts'
 import { formatTime } from '../../platform/clock.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
@@ -22,6 +28,7 @@ interface CheckFlags extends TargetFlags {
   readonly time: number
   readonly clients: number
   readonly seed?: number
+  readonly reads: ReadMode
   readonly runs: string
   readonly json?: boolean
 }
@@ -42,6 +49,14 @@ export const check: Subcommand = {
           .default(30_000, '30s'),
       )
       .option('--clients <count>', 'number of concurrent clients', integer(1, 200), 10)
+      .addOption(
+        new Option(
+          '--reads <mode>',
+          'serializable reads are judged as if they were linearizable, which finds stale ones',
+        )
+          .choices(readModes)
+          .default('linearizable'),
+      )
       .option('--seed <number>', 'the same seed gives the same faults', integer(0, 2 ** 31 - 1))
       .addOption(
         new Option(
@@ -103,7 +118,13 @@ async function perform(
   flags: CheckFlags,
   signal: AbortSignal,
 ): Promise<Run> {
-  const { time: timeMs, clients, seed = platform.random.int(1_000_000) } = flags
+  const { time: timeMs, clients, reads, seed = platform.random.int(1_000_000) } = flags
+  if (reads === 'serializable' && flags.target === 'api')
+    throw new CliError({
+      code: 'E_USAGE',
+      message: '--reads serializable applies to the store, not to --target api',
+      fixes: [{ command: 'skedia check --reads serializable', why: 'check the store' }],
+    })
   const target = chooseTarget(shell, platform, flags)
   // Without --faults, a short run uses as many fault families as fit.
   const families =
@@ -125,10 +146,11 @@ async function perform(
       families,
       timeMs,
       clients,
+      reads,
       seed,
       signal,
       onWarning,
-      command: `skedia check${target.flagsText} --faults ${faults} --time ${timeMs / 1000}s --clients ${clients} --seed ${seed}`,
+      command: `skedia check${target.flagsText} --faults ${faults} --time ${timeMs / 1000}s --clients ${clients} --seed ${seed}${reads === 'serializable' ? ' --reads serializable' : ''}`,
       onInjection: (injection) => print(timedLine(injection.startMs, describeInjection(injection))),
       onProgress: (done) => {
         progress ??= new Progress(platform.clock, shell.stderr, eraseLine())

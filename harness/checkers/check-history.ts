@@ -1,8 +1,9 @@
 /** Runs all checkers on one history. A history that exercised too little is inconclusive. */
-import { type History, hasWritten, isOk } from '../history/history.ts'
+import { hasWritten, type History, isOk, type ReadMode } from '../history/history.ts'
 import { checkLeases } from './leases.ts'
 import { checkLinearizable } from './linearizable.ts'
 import { checkListAppend } from './list-append.ts'
+import { asLinearizableReads } from './serializable-reads.ts'
 import { type StoreLog, storeLogOf } from './store-log.ts'
 import { mergeVerdicts, type Verdict, type Violation, verdictOf } from './verdict.ts'
 import { checkWatches } from './watches.ts'
@@ -13,6 +14,8 @@ export interface CheckOptions {
   readonly clockRateMax?: number
   /** A stall is a violation in virtual time, but only inconclusive in real time. */
   readonly isTimeVirtual?: boolean
+  /** With `serializable`, such reads are judged as if they were linearizable. */
+  readonly reads?: ReadMode | undefined
 }
 
 /** The names of the checkers that need only the history. */
@@ -30,7 +33,7 @@ const violationsMax = 3
 /** The workload must have finished. */
 export function checkHistory(
   history: History,
-  { clockRateMax = 1, isTimeVirtual = false }: CheckOptions = {},
+  { clockRateMax = 1, isTimeVirtual = false, reads }: CheckOptions = {},
 ): Verdict {
   const log = storeLogOf(history)
   const { operations, stalls } = history
@@ -44,7 +47,10 @@ export function checkHistory(
   return mergeVerdicts([
     verdictOf(violations, doubtsOf(history, log)),
     // A failing search is slow, and adds little once a violation is known.
-    checkLinearizable(operations, violations.length > 0 ? { deadEndsMax: 5_000 } : {}),
+    checkLinearizable(
+      reads === 'serializable' ? asLinearizableReads(operations, log) : operations,
+      violations.length > 0 ? { deadEndsMax: 5_000 } : {},
+    ),
     isTimeVirtual
       ? verdictOf(stalls.map((message) => ({ checker: 'liveness', message, atMs, operations: [] })))
       : verdictOf([], stalls),

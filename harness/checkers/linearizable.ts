@@ -21,10 +21,11 @@ import {
   type Operation,
   rankOf,
 } from '../history/history.ts'
+import { findInversion } from './inversion.ts'
 import { type Effect, execute, type State } from './model.ts'
 import { type Partition, type Possible, partitionsOf, partsOf } from './partition.ts'
 import { addTo, countBefore, keysIn } from './sorted.ts'
-import { mergeVerdicts, type Verdict, type Violation, verdictOf } from './verdict.ts'
+import { mergeVerdicts, orderShownMax, type Verdict, verdictOf, type Violation } from './verdict.ts'
 
 /**
  * Checks the transactions in `operations` against an initially empty store. It compares keys and values, and
@@ -110,7 +111,7 @@ class Search {
   }
 
   run(deadEndsMax: number): 'linearizable' | 'gave-up' | Violation {
-    const inversion = this.#inversion()
+    const inversion = findInversion(this.#completed, this.#firstToReturn)
     if (inversion) return inversion
     let furthest: { readonly count: number; readonly violation: Violation } | undefined
     let deadEnds = 0
@@ -132,17 +133,6 @@ class Search {
       }
     }
     return defined(furthest, 'the furthest dead end').violation
-  }
-
-  /** Two operations whose revisions contradict real time. */
-  #inversion(): Violation | undefined {
-    for (const [index, late] of this.#completed.entries()) {
-      const early = this.#firstToReturn[index]
-      if (!early || early.returnMs >= late.callMs) continue
-      const message = `#${late.id} began after #${early.id} had returned, and was served before it`
-      return { checker: 'linearizable', message, atMs: late.returnMs, operations: [early.id, late.id] }
-    }
-    return undefined
   }
 
   readonly #state: State = (keys) => {
@@ -284,10 +274,15 @@ class Search {
       'next operation',
     )
     const parts = partsOf(stuck)
-    const taken = this.#path.findLast(({ move }) =>
-      move?.changes.some(({ key }) => parts.some((part) => covers(part, key))),
-    )?.move?.taken
-    const writer = typeof taken === 'number' ? this.#completed[taken] : taken?.operation
+    const operationOf = (frame: Frame | undefined): Pick<Operation, 'id'> | undefined => {
+      const taken = frame?.move?.taken
+      return typeof taken === 'number' ? this.#completed[taken] : taken?.operation
+    }
+    const writer = operationOf(
+      this.#path.findLast(({ move }) =>
+        move?.changes.some(({ key }) => parts.some((part) => covers(part, key))),
+      ),
+    )
     const held = describeEntries([...new Set(parts.flatMap(this.#state))])
     const message = `no order of the operations explains the response to #${stuck.id}: in the longest valid order, its keys hold ${held}`
     return {
@@ -295,6 +290,7 @@ class Search {
       message,
       atMs: stuck.returnMs,
       operations: writer ? [writer.id, stuck.id] : [stuck.id],
+      order: this.#path.slice(-orderShownMax).flatMap((frame) => operationOf(frame)?.id ?? []),
     }
   }
 }

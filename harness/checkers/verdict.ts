@@ -8,7 +8,11 @@ export interface Violation {
   readonly atMs: number
   /** The ids of the operations that contradict each other or the log. */
   readonly operations: readonly number[]
+  /** From the search for a linearization: the ids with which the longest valid order ends. */
+  readonly order?: readonly number[]
 }
+
+export const orderShownMax = 10
 
 export interface Verdict {
   readonly result: 'held' | 'violated' | 'unknown'

@@ -128,6 +128,10 @@ export interface History {
   readonly stalls: readonly string[]
 }
 
+/** etcd's two kinds of reads. A serializable one is answered by one member alone, and can be stale. */
+export const readModes = ['linearizable', 'serializable'] as const
+export type ReadMode = (typeof readModes)[number]
+
 /** A transaction without guards. */
 export function steps(...success: readonly Step[]): Transaction {
   return { type: 'txn', guards: [], success, failure: [] }

@@ -15,6 +15,14 @@ export interface MemberSample {
   readonly appliedIndex?: number | undefined
 }
 
+/** A Raft message as its sender handed it to the network, which may have lost it. */
+export interface SentMessage {
+  readonly atMs: number
+  readonly from: string
+  readonly to: string
+  readonly text: string
+}
+
 /** A scheduled fault as it was injected. */
 export interface Injection {
   readonly fault: Fault
@@ -45,6 +53,8 @@ export interface Run {
   readonly strikes: readonly Injection[]
   /** In order of time. */
   readonly samples: readonly MemberSample[]
+  /** For a simulated run, the Raft messages around its first violation. */
+  readonly messages?: readonly SentMessage[]
   readonly verdict: Verdict
   /** The last lines that the processes logged. */
   readonly log: readonly string[]

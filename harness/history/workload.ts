@@ -9,7 +9,7 @@ import { type Clock, sleep } from '../../platform/clock.ts'
 import { pick, type Random } from '../../platform/random.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
 import type { StoreClient } from '../../store/client/index.ts'
-import { type OkOutcome, type History, type Request, steps } from './history.ts'
+import { type History, type OkOutcome, type ReadMode, type Request, steps } from './history.ts'
 import { type RecordedWatch, Recorder } from './recorder.ts'
 import { StoreSession } from './store-session.ts'
 import {
@@ -51,6 +51,8 @@ interface WorkloadOptions {
    * Adds a read-only client per member with this interval. On an isolated leader, all others block in writes.
    */
   readonly readEveryMs?: number
+  /** How those clients read. Default `linearizable`. */
+  readonly reads?: ReadMode | undefined
   /** Whether other clients use the store. Default false. */
   readonly isShared?: boolean
   /** Per request. Default 1,000. */
@@ -96,7 +98,7 @@ export class Workload {
       )
       for (let index = 0; index < clients; index += 1) {
         const member = index % 2 === 0 ? undefined : members[(index >> 1) % members.length]
-        this.#clients.run('client', () => this.#act(this.#connect(`c${index + 1}`, member), signal))
+        this.#clients.run('client', () => this.#act(this.#connect(`client${index + 1}`, member), signal))
       }
       if (readEveryMs !== undefined)
         for (const member of members)
@@ -216,8 +218,12 @@ export class Workload {
   }
 
   async #read(session: StoreSession, everyMs: number, signal: AbortSignal): Promise<void> {
+    const request: Request =
+      this.#options.reads === 'serializable'
+        ? { type: 'local-read', get: { type: 'get', key: `${registerKeys.key}0` } }
+        : steps({ type: 'get', ...registerKeys, limit: 1 })
     while (!signal.aborted) {
-      await this.#send(session, steps({ type: 'get', ...registerKeys, limit: 1 }))
+      await this.#send(session, request)
       await sleep(this.#options.clock, everyMs)
     }
   }

@@ -10,7 +10,7 @@ import { StoreError } from '../../store/client/index.ts'
 import { checkHistory } from '../checkers/check-history.ts'
 import { checkFaultEffects } from '../checkers/fault-effects.ts'
 import { mergeVerdicts, verdictOf } from '../checkers/verdict.ts'
-import { type History, hasWritten, isOk, steps } from '../history/history.ts'
+import { hasWritten, type History, isOk, type ReadMode, steps } from '../history/history.ts'
 import type { Run, Injection } from '../history/run.ts'
 import { StoreSession } from '../history/store-session.ts'
 import { allKeys } from '../history/traffic.ts'
@@ -21,6 +21,7 @@ import { Sampler } from './sampler.ts'
 import type { Subject } from './subject.ts'
 
 export interface CheckPlan {
+  readonly reads?: ReadMode
   readonly families: readonly FaultFamily[]
   readonly timeMs: number
   readonly clients: number
@@ -72,7 +73,7 @@ export async function runCheck(platform: CheckPlatform, subject: Subject, plan: 
   }
   const { strikes, problems } = nemesis
   const rates = strikes.map(({ fault }) => (fault.kind === 'clock-drift' ? fault.ratePercent / 100 : 1))
-  const checkOptions = { clockRateMax: Math.max(1, ...rates) }
+  const checkOptions = { clockRateMax: Math.max(1, ...rates), reads: plan.reads }
   const atMs = clock.monotonicMs()
   const crashes = (await subject.crashes()).map((message) => ({
     checker: 'processes',
@@ -122,6 +123,7 @@ async function record(
     clients,
     pauseMs,
     readEveryMs: pauseMs,
+    reads: plan.reads,
     prefix,
     isShared,
     compactEveryMs: subject.isCompacted ? 3_000 : undefined,

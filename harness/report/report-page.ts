@@ -45,6 +45,7 @@ export function reportPage(run: Run, replayCommand: string): string {
 <ul id="findings">${verdict.violations.map((violation) => finding(run, violation))}${verdict.doubts.map((doubt) => html`<li>${doubt}</li>`)}</ul>
 <section id="overview"><h2>The whole run</h2>${overviewChart(run)}</section>
 ${operationsSection(run)}
+${messagesSection(run)}
 ${first && run.samples.length + run.history.operations.length > 0 ? stateSection(run, first) : undefined}
 <h2>Faults</h2>${table(
     ['time', 'fault'],
@@ -59,11 +60,22 @@ function operationsOf({ history }: Run, ids: readonly number[]): readonly Operat
   return ids.flatMap((id) => history.operations[id] ?? [])
 }
 
-function finding(run: Run, { atMs, checker, message, operations }: Violation): Markup {
+function finding(run: Run, { atMs, checker, message, operations, order = [] }: Violation): Markup {
   const lines = operationsOf(run, operations).map(
     (operation) => html`<code>${describeOperation(operation)}</code>`,
   )
-  return html`<li><b>${seconds(atMs)}, ${checker}:</b> ${message}${lines}</li>`
+  const valid =
+    order.length > 0
+      ? html`<h3>The longest valid order ends with</h3><pre>${operationsOf(run, order).map(describeOperation).join('\n')}</pre>`
+      : undefined
+  return html`<li><b>${seconds(atMs)}, ${checker}:</b> ${message}${lines}${valid}</li>`
+}
+
+function messagesSection({ messages = [] }: Run): Content {
+  if (messages.length === 0) return undefined
+  const rows = messages.map(({ atMs, from, to, text }) => [seconds(atMs), `${from} → ${to}`, text])
+  return html`<section id="messages"><h2>Raft messages around the first violation</h2>
+<p>These were sent. A fault may have dropped or delayed them.</p>${table(['sent', 'link', 'message'], rows)}</section>`
 }
 
 /** Around the first conflict between operations; without one, around the first violation or fault. */

@@ -1,5 +1,5 @@
 /** The two SVG charts of a report: the whole run, and individual operations. Details appear on hover. */
-import { describeOperation } from '../history/describe.ts'
+import { describeOperation, summarizeOperation } from '../history/describe.ts'
 import { mayWrite, type Operation } from '../history/history.ts'
 import type { Run, Injection } from '../history/run.ts'
 import { type Content, html, type Markup } from '../../platform/markup.ts'
@@ -44,13 +44,25 @@ export function operationsChart(
     const { id, request, outcome, callMs, returnMs } = operation
     const okStyle = mayWrite(request) ? 'write' : 'read'
     const style = conflict.includes(id) ? 'conflict' : outcome.type === 'ok' ? okStyle : outcome.type
-    return html`<a href="#op${id}">${bar(view, { startMs: callMs, endMs: returnMs }, { style, label: `#${id}`, title: describeOperation(operation) })}</a>`
+    return html`<a href="#op${id}">${bar(view, { startMs: callMs, endMs: returnMs }, { style, label: `#${id} ${summarizeOperation(operation)}`, title: describeOperation(operation) })}</a>`
   }
   const lanes = namesOf(operations.map(({ client }) => client)).map((name) => ({
     name,
     shapes: operations.filter(({ client }) => client === name).map(shapeOf),
   }))
-  return chart(run, view, lanes)
+  const notes = operations.filter(({ id }) => conflict.includes(id)).map((each) => conflictLane(each, view))
+  return chart(run, view, [...lanes, ...notes])
+}
+
+/** Most bars are too short for their values, so each conflicting operation gets a lane with a label. */
+function conflictLane(operation: Operation, view: Span): Lane {
+  const x = xOf(view, operation.callMs)
+  const label = `#${operation.id} ${summarizeOperation(operation)}`
+  const [text, anchor] = x > width / 2 ? [`${label} ↑`, 'end'] : [`↑ ${label}`, 'start']
+  return {
+    name: 'conflict',
+    shapes: html`<text x="${x + (anchor === 'end' ? 5 : -2)}" y="13" text-anchor="${anchor}">${text}</text>`,
+  }
 }
 
 function chart(run: Run, view: Span, ownLanes: readonly Lane[]): Markup {

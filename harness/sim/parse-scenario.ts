@@ -1,5 +1,6 @@
 /** Validates a scenario from a run directory, the corpus or a user's file. */
 import { defaultTuning } from '../../raft/index.ts'
+import { readModes } from '../history/history.ts'
 import { trafficKinds } from '../history/traffic.ts'
 import { endings, extraClientKinds, type Scenario, type Settings } from './scenario.ts'
 import {
@@ -29,6 +30,7 @@ const settings: Readonly<Record<keyof Settings, Rule>> = {
   hasSmallLimits: optional(oneOf([true, false])),
   extraClients: optional(oneOf(extraClientKinds)),
   burstMs: optional(between(1, hourMs)),
+  reads: optional(oneOf(readModes)),
   traffic: optional(listOf(oneOf(trafficKinds))),
   clientsFromMs: optional(time),
   clientsUntilMs: optional(time),

@@ -60,7 +60,11 @@ export async function runScenario(
     })
   }
   await simulation.run(playing, options)
-  return simulation.resultOf(scenario, evaluate(scenario, parts))
+  const result = simulation.resultOf(scenario, evaluate(scenario, parts))
+  const [first] = result.run.verdict.violations
+  return first
+    ? { ...result, run: { ...result.run, messages: parts.store.messages.around(first.atMs) } }
+    : result
 }
 
 async function assemble(scenario: Scenario, { task, trace }: RunOptions): Promise<Parts> {
@@ -80,6 +84,7 @@ async function assemble(scenario: Scenario, { task, trace }: RunOptions): Promis
   const workload = new Workload({
     ...settings,
     ...(settings.extraClients === 'retention' && { compactEveryMs: undefined }),
+    ...(settings.reads === 'serializable' && { readEveryMs: 100 }),
     clock: outside.clock,
     random: outside.random.fork('workload'),
     members: store.names,
@@ -148,7 +153,12 @@ function startExtraClients(scenario: Scenario, parts: Parts): readonly Promise<v
 
 function evaluate(scenario: Scenario, { store, nemesis, workload }: Parts): Observations {
   const history = workload.history()
-  const checkOptions = { isTimeVirtual: true, clockRateMax: clockRateMaxOf(scenario) }
+  const { reads } = scenario.settings
+  const checkOptions = {
+    isTimeVirtual: true,
+    clockRateMax: clockRateMaxOf(scenario),
+    ...(reads && { reads }),
+  }
   const { strikes } = nemesis
   const doubts = strikes.length === 0 ? ['no fault had a target'] : []
   return {

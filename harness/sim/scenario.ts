@@ -1,5 +1,6 @@
 /** All inputs of a simulated run, as plain JSON. The same scenario and code produce the same events. */
 import type { RaftTuning } from '../../raft/index.ts'
+import type { ReadMode } from '../history/history.ts'
 import type { TrafficKind } from '../history/traffic.ts'
 import type { FaultEffect, Schedule, Target } from '../schedule/fault.ts'
 import type { Action } from '../workloads/actions.ts'
@@ -52,6 +53,8 @@ export interface Settings {
   readonly extraClients?: (typeof extraClientKinds)[number]
   /** Clients start their requests at multiples of this time, so that they race. */
   readonly burstMs?: number
+  /** `serializable` adds such a reader on each member, and judges it as if it were linearizable. */
+  readonly reads?: ReadMode
   /** Shrinking sets these: the kinds of requests, and the period in which clients send them. */
   readonly traffic?: readonly TrafficKind[]
   readonly clientsFromMs?: number

@@ -12,6 +12,7 @@ import { Replicas } from '../oracles/replicas.ts'
 import { memberNames, type Settings } from '../scenario.ts'
 import type { Problem, Simulation } from '../simulation.ts'
 import { SimMember } from './member.ts'
+import { MessageLog } from './message-log.ts'
 
 /** The common name in the certificate of all clients. */
 export const clientName = 'simulation'
@@ -33,6 +34,7 @@ export class StoreCluster {
   readonly members = new Map<string, SimMember>()
   readonly observer: RaftObserver
   readonly replicas: Replicas
+  readonly messages = new MessageLog()
   readonly #simulation: Simulation
   readonly #settings: StoreSettings
   readonly #joinListeners: ((name: string) => void)[] = []
@@ -56,7 +58,9 @@ export class StoreCluster {
     world.loop.afterEachEvent((owner) => {
       const member = owner && this.members.get(owner.name)
       const step = member?.observe()
-      if (member && step) this.#follow(member, step)
+      if (!member || !step) return
+      this.messages.record(world.nowMs, member.name, step.sent)
+      this.#follow(member, step)
     })
     for (const name of this.names) this.#add(name, 'new')
   }
