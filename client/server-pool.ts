@@ -75,13 +75,18 @@ export class ServerPool {
     return reason && `no apiserver responds: ${reason}`
   }
 
-  /** Records that a response or watch data arrived from `url`. A server error is no sign of health. */
+  /** Records that a response arrived from `url`. A server error is no sign of health. */
   noteActivity(url: string, isHealthy = true): void {
     this.#contact.succeeded()
     const server = this.#byUrl.get(url)
     if (server === undefined || !isHealthy) return
     server.isSuspected = false
     server.detector.heard()
+  }
+
+  /** Events keep arriving when only the way to the server is cut, so they excuse no missing response. */
+  noteEvents(url: string): void {
+    if (!this.#isEager || this.#byUrl.get(url)?.requests.size === 0) this.noteActivity(url)
   }
 
   /** Records a connection failure: fails the server's streams and moves on to the next server. */

@@ -182,7 +182,7 @@ export class Transport {
       body: {
         read: async () => {
           const chunk = await response.body.read()
-          if (chunk) this.pool.noteActivity(server)
+          if (chunk) this.pool.noteEvents(server)
           return chunk
         },
         cancel: () => response.body.cancel(),

@@ -140,7 +140,10 @@ export function linearizable(
   const { result, findings } =
     model === undefined || typeof model === 'number'
       ? checkRun(trusted(subject))
-      : checkAgainstModel(trusted<ModelOperation<unknown, unknown>[]>(subject), model, { ...limits, nowMs: () => clock.monotonicMs() })
+      : checkAgainstModel(trusted<ModelOperation<unknown, unknown>[]>(subject), model, {
+          ...limits,
+          nowMs: () => clock.monotonicMs(),
+        })
   if (result === 'held') return true
   if (result === 'violated') throw new Error(`violated\n${findings}`)
   throw Object.assign(new fc.PreconditionFailure(), { message: `inconclusive\n${findings}` })

@@ -77,7 +77,7 @@ export interface MonitoredPeer {
   onSuspect(silentMs: number): void
 }
 
-/** Watches one peer. Any message counts as the response to a ping, so a busy connection needs none. */
+/** Watches one peer. Any response counts as that to a ping, so a busy connection needs no pings. */
 export class FailureDetector {
   readonly #clock: Clock
   readonly #peer: MonitoredPeer

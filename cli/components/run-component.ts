@@ -168,7 +168,7 @@ function problemsOf(
   const stall = component?.stall?.()
   const others = [...(component?.problems?.() ?? []), ...descriptorProblems(platform, name)]
   if (stall === undefined) return others
-  const message = `${name} runs but makes no progress: ${stall}`
+  const message = `${name} runs but cannot do its job: ${stall}`
   const fixes = [{ command: `skedia logs ${name}`, why: 'see what it has tried' }]
   return [{ code: 'process-stalled', severity: 'warning', message, fixes }, ...others]
 }

@@ -75,7 +75,7 @@ export class Endpoint {
   /** As the member reported it in its last response to a ping. */
   #memberSlowdown = 1
   #lastPingMs = 0
-  /** Whether anything was sent after the last message arrived. */
+  /** Whether anything was sent after the last response arrived. */
   #isAwaited = false
   /** Limits the handshake, or delays the next dial. */
   #timer: Timer | undefined
@@ -208,10 +208,12 @@ export class Endpoint {
 
   #frame(connection: FrameConnection, frame: Uint8Array): void {
     if (this.#connection !== connection) return
-    this.#isAwaited = false
-    this.#detector.heard()
     try {
-      for (const message of decodeMessages(frame)) this.#message(message)
+      const messages = decodeMessages(frame)
+      // Events keep arriving when only the way to the member is cut, so they do not answer what was sent.
+      if (messages.some(([type]) => type !== 'events' && type !== 'leader')) this.#isAwaited = false
+      if (!this.#isAwaited) this.#detector.heard()
+      for (const message of messages) this.#message(message)
       // A busy connection needs pings too, to keep the member's slowdown and revision current.
       if (this.#platform.clock.monotonicMs() - this.#lastPingMs >= silencesMs.nothing) this.#ping()
     } catch (error) {

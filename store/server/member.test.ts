@@ -313,6 +313,25 @@ void t.test('a full disk rejects puts until space is available, but allows reads
   t.same(cluster.world.violations, [])
 })
 
+void t.test('one full disk of three stops no put, but two do', async (t) => {
+  const cluster = new ClusterFixture({ seed: 10n, members: 3 })
+  await cluster.start()
+  const client = cluster.client()
+  for (const { host } of cluster.members) {
+    host.setFull(true)
+    await cluster.world.run(1500)
+    t.ok(await cluster.settle(client.txn(putOf('a', '1'))))
+    host.setFull(false)
+  }
+  for (const { host } of cluster.members.slice(1)) host.setFull(true)
+  await cluster.world.run(2000)
+  await t.rejects(cluster.settle(client.txn(putOf('a', '2'))), { code: 'no-space' })
+  cluster.members[1]?.host.setFull(false)
+  await cluster.world.run(2000)
+  t.ok(await cluster.settle(client.txn(putOf('a', '2'))))
+  t.same(cluster.world.violations, [])
+})
+
 void t.test('at its quota the store refuses puts until keys are deleted and compacted', async (t) => {
   const cluster = new ClusterFixture({ seed: 11n, members: 1, config: { quotaBackendBytes: 20_000 } })
   await cluster.start()

@@ -171,7 +171,7 @@ async function serve(
     clusterId,
     address: ports.address,
     status: () => service.status(),
-    stall: () => (raft.disk === 'working' ? undefined : `the disk of ${config.dataDir} does not respond`),
+    stall: () => stallOf(service, config),
     etcd: etcd.handle,
     inspect: { raft, machine, service },
     transferLeadership: (to) =>
@@ -184,6 +184,11 @@ async function serve(
     }),
     close,
   }
+}
+
+function stallOf({ replica, fullDisk }: StoreService, { dataDir }: StoreMemberConfig): string | undefined {
+  if (replica.raft.disk !== 'working') return `the disk of ${dataDir} does not respond`
+  return fullDisk.isDispensable ? `the disk of ${dataDir} is full` : undefined
 }
 
 function raftHandlers(

@@ -48,6 +48,7 @@ export function startPeriodicTasks(
     const isIdle =
       index - lastIndex <= idleEntriesMax &&
       replica.raft.status().lastIndex === index &&
+      !replica.machine.backend.status().isFull &&
       maintenance.isSettled &&
       !service.leases.expiresWithin(distantExpiryMs)
     lastIndex = index
@@ -58,6 +59,7 @@ export function startPeriodicTasks(
     // After a pause, let renewals waiting in the sockets be read before expiring leases.
     if (!hasStalled) service.leases.tick(nowMs)
     service.watches.tick(nowMs, hasStalled)
+    service.fullDisk.tick()
     service.alarms.tick()
     service.corruption.tick(nowMs)
     service.compaction.tick(nowMs)

@@ -17,6 +17,7 @@ import { type ClientOperations, authorizedOperations } from './authorized-operat
 import { CompactionOperations } from './compaction.ts'
 import { limitsOf, type ServiceLimits, type StoreMemberConfig } from './config.ts'
 import { CorruptionCheck } from './corruption.ts'
+import { FullDisk } from './full-disk.ts'
 import { HashOperations } from './hashes.ts'
 import { KeyValueOperations } from './key-values.ts'
 import { LeaseOperations } from './leases.ts'
@@ -42,6 +43,7 @@ export interface StoreService {
   readonly corruption: CorruptionCheck
   /** Requests between members that bypass the log. */
   readonly peerRequests: PeerRequests
+  readonly fullDisk: FullDisk
   /**
    * Returns the operations with a caller's permissions. Call it per request: auth can be enabled at any time.
    */
@@ -68,13 +70,15 @@ export function createService(
   const limits = limitsOf(config)
   const replica = new Replica(platform, { machine, raft, limits })
   const peerRequests = new PeerRequests(raft)
-  const space = new Space(machine, limits, config.name)
+  const fullDisk = new FullDisk(log, replica, peerRequests)
+  const space = new Space(machine, limits, config.name, fullDisk)
   const alarms = new AlarmOperations(replica, space)
   const hashes = new HashOperations(replica, clock)
   const service: StoreService = {
     replica,
     limits,
     peerRequests,
+    fullDisk,
     alarms,
     hashes,
     kv: new KeyValueOperations(replica, { space, alarms, limits }),

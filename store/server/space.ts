@@ -8,6 +8,7 @@
  */
 import { StoreError } from '../client/store-client.ts'
 import type { StoreMachine } from '../machine/state-machine.ts'
+import type { FullDisk } from './full-disk.ts'
 
 /** The fraction of the quota below which the alarm clears. */
 const recoveredShare = 0.9
@@ -25,10 +26,17 @@ export class Space {
   readonly #machine: Pick<StoreMachine, 'state' | 'backend'>
   readonly #limits: SpaceLimits
   readonly #memberName: string
+  readonly #disk: Pick<FullDisk, 'isDispensable'>
   /** The store's size when a put was rejected. The alarm stays until the size drops below it. */
   #refusedAtBytes: number | undefined
 
-  constructor(machine: Pick<StoreMachine, 'state' | 'backend'>, limits: SpaceLimits, memberName: string) {
+  constructor(
+    machine: Pick<StoreMachine, 'state' | 'backend'>,
+    limits: SpaceLimits,
+    memberName: string,
+    disk: Pick<FullDisk, 'isDispensable'>,
+  ) {
+    this.#disk = disk
     this.#machine = machine
     this.#limits = limits
     this.#memberName = memberName
@@ -41,13 +49,13 @@ export class Space {
   /** Checks that a request of `putBytes` fits. @throws StoreError `no-space`, `too-many-requests` */
   check(putBytes: number): void {
     const { isFull, pendingBytes } = this.#machine.backend.status()
-    if (pendingBytes > this.#limits.backendBytesMax) {
+    if (!this.#disk.isDispensable && pendingBytes > this.#limits.backendBytesMax) {
       throw new StoreError(
         'too-many-requests',
         `the disk of member ${this.#memberName} is behind by ${pendingBytes} bytes; try again later`,
       )
     }
-    if (isFull) {
+    if (isFull && !this.#disk.isDispensable) {
       throw new StoreError(
         'no-space',
         `the disk of member ${this.#memberName} is full: writes are rejected, but reads still work`,
@@ -70,12 +78,12 @@ export class Space {
   /** Whether even the smallest put would be rejected. */
   get isExhausted(): boolean {
     const { quotaBytes } = this.#limits
-    return (quotaBytes > 0 && this.#sizeBytes >= quotaBytes) || this.#machine.backend.status().isFull
+    return (quotaBytes > 0 && this.#sizeBytes >= quotaBytes) || this.#disk.isDispensable === false
   }
 
   /** Whether the alarm can be cleared. */
   get hasRecovered(): boolean {
-    return this.#isBelow && !this.#machine.backend.status().isFull
+    return this.#isBelow && (!this.#machine.backend.status().isFull || this.#disk.isDispensable === true)
   }
 
   get #isBelow(): boolean {

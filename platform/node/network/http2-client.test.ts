@@ -47,6 +47,16 @@ t.test('150 simultaneous watches use two connections', async (t) => {
   t.equal(ports.size, 2)
 })
 
+t.test('after a response with `connection: close`, the client connects again', async (t) => {
+  const { client, url } = await serve(t, async ({ remote }) => ({
+    status: 503,
+    headers: { connection: 'close' },
+    body: `${remote.port}`,
+  }))
+  const port = async () => await textOf((await client.request({ method: 'GET', url })).body)
+  t.not(await port(), await port())
+})
+
 t.test('large bodies pass in both directions while another response is unread', async (t) => {
   const { client, url } = await serve(t, async ({ body }) => {
     return { status: 201, headers: { a: 'b' }, body: (await textOf(body)).repeat(4) }

@@ -117,7 +117,8 @@ export class EtcdEndpoint {
     this.#streams.add(finish)
     this.#detector.expect()
     stream.onMessage = (message) => {
-      this.#detector.heard()
+      // Events keep arriving when only the way to the member is cut.
+      if (this.#calls === 0) this.#detector.heard()
       if (this.#streams.has(finish)) handlers.onMessage(message)
     }
     stream.onEnd = finish

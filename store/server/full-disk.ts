@@ -1,0 +1,64 @@
+/**
+ * Keeps one member's full disk from stopping the cluster. The member asks the other voters whether they have
+ * space. If a quorum has, it hands over its leadership and raises no alarm; it follows until its reserve is
+ * used up, and then halts. Otherwise, as on a shared disk, the alarm stops puts so that deletes fit.
+ */
+import { messageOf } from '../../platform/assert.ts'
+import { deadlinesMs } from '../../platform/liveness.ts'
+import type { Log } from '../../platform/log.ts'
+import { stretchMs } from '../../platform/slowdown.ts'
+import type { MemberId } from '../../raft/types.ts'
+import type { PeerRequests } from './peer-requests.ts'
+import type { Replica } from './replica.ts'
+
+const requestName = 'has-space'
+
+export class FullDisk {
+  /** Undefined while the disk has space, and until the other voters have answered. */
+  isDispensable: boolean | undefined
+  readonly #log: Log
+  readonly #replica: Replica
+  readonly #peers: PeerRequests
+  #isAsking = false
+
+  constructor(log: Log, replica: Replica, peers: PeerRequests) {
+    this.#log = log
+    this.#replica = replica
+    this.#peers = peers
+    peers.handle(requestName, (_cells, respond) => respond([!this.#isFull]))
+  }
+
+  get #isFull(): boolean {
+    return this.#replica.machine.backend.status().isFull
+  }
+
+  /** Call a few times a second. */
+  tick(): void {
+    if (!this.#isFull) this.isDispensable = undefined
+    if (!this.#isFull || this.#isAsking) return
+    this.#isAsking = true
+    void this.#ask()
+      .catch((error: unknown) =>
+        this.#log.warn('the disk is full, but no other member took over', { error: messageOf(error) }),
+      )
+      .finally(() => (this.#isAsking = false))
+  }
+
+  async #ask(): Promise<void> {
+    const { raft } = this.#replica
+    const { voters } = raft.standing.confState
+    const timeoutMs = stretchMs(deadlinesMs.ping, raft.slowdown)
+    const withSpace: MemberId[] = []
+    const askOne = (to: MemberId): Promise<void> =>
+      new Promise((resolve) =>
+        this.#peers.requestPeer({ to, name: requestName, cells: [], timeoutMs }, (cells) => {
+          if (cells?.[0] === true) withSpace.push(to)
+          resolve()
+        }),
+      )
+    await Promise.all(voters.filter((id) => id !== raft.id).map(askOne))
+    this.isDispensable = 2 * withSpace.length > voters.length
+    if (this.isDispensable && this.#replica.isLeader && !this.#replica.isClosed)
+      await raft.transferLeadership(withSpace[0])
+  }
+}
