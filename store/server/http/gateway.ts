@@ -74,14 +74,14 @@ function refused(code: number, message: string): HttpResponse {
   return { status: statusOf(code), headers: json, body: JSON.stringify({ error: message, message, code }) }
 }
 
-/** Serves paths below `/v3/`. */
+/** Serves paths below `/v3/`, and below its older name `/v3beta/`. */
 export function createGateway(options: {
   readonly grpc: GrpcHandler
   readonly messageBytesMax: number
 }): (request: HttpRequest) => Promise<HttpResponse> {
   const bytesMax = options.messageBytesMax * jsonPerMessage
   return async (request) => {
-    const method = methods.get(request.url.split('?')[0] ?? '')
+    const method = methods.get(request.url.split('?')[0]?.replace(/^\/v3beta\//, '/v3/') ?? '')
     if (method === undefined) return { status: 404, headers: text, body: 'Not Found\n' }
     if (request.method !== 'POST') return { status: 405, headers: text, body: 'Method Not Allowed\n' }
     const call = new GatewayCall({

@@ -55,7 +55,7 @@ export function createHttpApi(parts: {
           headers: { ...anyOrigin, ...response.headers },
         })
         if (request.method === 'OPTIONS') return { status: 200, headers: anyOrigin }
-        if (request.url.startsWith('/v3/')) return allowOrigin(await gateway(request))
+        if (/^\/v3(beta)?\//.test(request.url)) return allowOrigin(await gateway(request))
         if (request.url.split('?')[0] === '/version') return allowOrigin(version())
         return allowOrigin(await monitors.request(request))
       },

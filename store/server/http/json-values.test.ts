@@ -15,3 +15,10 @@ void t.test('a body parses to the same values however it is chunked', (t) => {
   }
   t.end()
 })
+
+void t.test('a 64-bit number keeps all its digits', async (t) => {
+  const text = '{"ID":9007199254740993,"a":"\\" 9007199254740993","b":[-9007199254740993,0.1234567890123456]}'
+  t.strictSame(new JsonValues().read(Buffer.from(text)), [
+    { ID: '9007199254740993', a: '" 9007199254740993', b: ['-9007199254740993', 0.1234567890123456] },
+  ])
+})

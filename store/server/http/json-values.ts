@@ -88,9 +88,22 @@ export class JsonValues {
   }
 }
 
+/**
+ * A lease id has 63 bits, and some clients send it as a number, which `JSON.parse` would round. Every integer
+ * field also accepts a string.
+ */
+function quoteLongIntegers(text: string): string {
+  if (!/\d{16}/.test(text)) return text
+  let isInText = false
+  return text.replace(/\\.|"|-?\d[\d.eE+-]*/g, (token) => {
+    if (token === '"') isInText = !isInText
+    return !isInText && /^-?[1-9]\d{15,}$/.test(token) ? `"${token}"` : token
+  })
+}
+
 function parse(text: string): unknown {
   try {
-    return JSON.parse(text)
+    return JSON.parse(quoteLongIntegers(text))
   } catch (error) {
     throw new JsonBodyError(error instanceof Error ? error.message : String(error))
   }
