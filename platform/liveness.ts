@@ -166,6 +166,10 @@ export class StallRecord {
     this.#failure = { sinceMs: this.#failure?.sinceMs ?? this.#clock.monotonicMs(), reason }
   }
 
+  get isFailing(): boolean {
+    return this.#failure !== undefined
+  }
+
   /** The last failure, if nothing has succeeded for `deadlinesMs.stall` since the first. */
   get reason(): string | undefined {
     if (this.#failure === undefined) return undefined

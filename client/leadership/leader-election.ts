@@ -197,7 +197,9 @@ class Elector {
       if (tenure && clock.monotonicMs() < this.#heldUntilMs) return tenure
       const { lease, record } = view
       if (this.#takesOverEarly && view.canAllFence && record?.renewsWithinMs && !this.attempts.reason) {
-        suspected = await awaitSuspicion(clock, view, signal)
+        // Suspicion may never come, so a failed attempt is repeated first.
+        if (this.attempts.isFailing) await sleep(clock, firstContactMs, signal)
+        else suspected = await awaitSuspicion(clock, view, signal)
         continue
       }
       suspected = undefined

@@ -206,6 +206,18 @@ t.test('a leader that renews its Lease but cannot send its writes gives it up', 
   t.equal(c1.election.stall(), 'its writes cannot be sent')
 })
 
+t.test('a standby whose first request is refused does not stay stalled', async (t) => {
+  const { world, candidate } = await setUp()
+  const { link, election } = candidate('c3', 'a2')
+  let reads = 0
+  link.rewrite = (call) => {
+    if (call.url.includes('watch=true') || (reads += 1) > 2) return call
+    return { ...call, headers: { ...call.headers, 'impersonate-user': 'nobody' } }
+  }
+  await world.run(10_000)
+  t.same([election.holder(), election.stall()], ['c1', undefined])
+})
+
 t.test('a term grants no permission', async (t) => {
   const { servers, c1, connect } = await setUp()
   const guest = c1.term().fenced(connect('guest', 'a1', userIdentity('guest')).client)

@@ -104,7 +104,7 @@ void t.test('an invalid request fails without closing the connection', async (t)
     'invalid-argument',
     'invalid-argument',
   ])
-  t.same(raw.responses(8), [['done', 8, 1]])
+  t.same(raw.responses(8), [['done', 8, 1, 1]])
   t.same(cluster.world.violations, [])
 })
 
