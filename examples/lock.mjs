@@ -52,6 +52,7 @@ const property = fc.asyncProperty(pauses, async (pausesMs) => {
   }
   const task = (context) => Promise.all(pausesMs.map((pauseMs, index) => work(context, pauseMs, index)))
   const run = await simulate([], { task })
+  // A run without faults is inconclusive about the store, but an error in the task is still a violation.
   if (run.verdict.result === 'violated') linearizable(run)
   linearizable(history, counter)
 })

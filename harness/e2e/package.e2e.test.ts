@@ -85,6 +85,16 @@ t.test("the examples pass, and the README's test is one of them", async (t) => {
   t.match(await run(process.execPath, 'tap.mjs'), /pass: 1/)
   t.match(await run(process.execPath, 'properties.mjs'), /held/)
   t.match(
+    await run(process.execPath, 'stale-read.mjs'),
+    /^\[\{"kind":"partition"[^{]*\]\nviolated\n.*read the older/,
+  )
+  t.match(
+    readFileSync(`${directory}/runs/stale-read/report.html`, 'utf8'),
+    /longest valid order.*Raft messages/s,
+  )
+  t.match(await run(process.execPath, 'lock.mjs').catch((error: unknown) => error), { code: 1, stdout: /cannot be extended/ })
+  t.match(await run(process.execPath, 'lock.mjs', '--fenced'), /held/)
+  t.match(
     await run(
       process.execPath,
       'node_modules/vitest/vitest.mjs',
