@@ -519,20 +519,37 @@ export function openEnvelope(bytes: Uint8Array): Envelope {
 /** In every list the metadata is field 1, and the items are field 2. */
 const itemsNumber = 2
 
-/** Wraps a message in an envelope. For a list, the pre-encoded `items` are appended to the message. */
-export function sealEnvelope(
+/** The empty fields 3 and 4, with which an envelope ends. */
+export const envelopeEnd = Uint8Array.of(0x1a, 0, 0x22, 0)
+
+/** Wraps a message in an envelope. */
+export function sealEnvelope(envelope: Omit<Envelope, 'contentType'>): Uint8Array {
+  return writeEnvelope(envelope, 0, envelopeEnd)
+}
+
+/** A list up to its items. They take `itemsBytes` with their headers, and are followed by `envelopeEnd`. */
+export function listStart(envelope: Omit<Envelope, 'contentType'>, itemsBytes: number): Uint8Array {
+  return writeEnvelope(envelope, itemsBytes, new Uint8Array(0))
+}
+
+export function listItemHeader(sizeBytes: number): Uint8Array {
+  const bytes = [itemsNumber * 8 + wireBytes]
+  let rest = sizeBytes
+  for (; rest > 0x7f; rest >>>= 7) bytes.push((rest & 0x7f) | 0x80)
+  return Uint8Array.of(...bytes, rest)
+}
+
+function writeEnvelope(
   { apiVersion, kind, raw }: Omit<Envelope, 'contentType'>,
-  items: readonly Uint8Array[] = [],
+  moreBytes: number,
+  end: Uint8Array,
 ): Uint8Array {
   const writer = new ProtoWriter(0)
-  // At most six bytes precede each item.
-  writer.reserve(items.reduce((sum, { length }) => sum + length + 6, raw.length))
-  writeText(writer, 4, '')
-  writeText(writer, 3, '')
-  writeDelimited(writer, 2, () => {
-    for (const item of items.toReversed()) writeDelimited(writer, itemsNumber, () => writer.raw(item))
-    writer.raw(raw)
-  })
+  writer.reserve(raw.length)
+  writer.raw(end)
+  writer.raw(raw)
+  writer.varint(raw.length + moreBytes)
+  writeTag(writer, 2, wireBytes)
   writeDelimited(writer, 1, () => {
     writeText(writer, 2, kind)
     writeText(writer, 1, apiVersion)

@@ -123,6 +123,10 @@ export class Cacher {
     return this.#ring !== undefined
   }
 
+  get clock(): Clock {
+    return this.#options.clock
+  }
+
   get revision(): number {
     return this.#revision
   }

@@ -12,6 +12,11 @@ export class Slicer {
     this.#clock = clock
   }
 
+  async filter<T>(items: readonly T[], isKept: (item: T) => boolean): Promise<readonly T[]> {
+    const kept = await this.map(items, isKept)
+    return items.filter((_, index) => kept[index])
+  }
+
   async map<T, R>(items: readonly T[], work: (item: T) => R): Promise<readonly R[]> {
     const results: R[] = []
     for (const item of items) {

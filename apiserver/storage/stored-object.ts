@@ -17,6 +17,7 @@ import { refuseEncrypted, type ValueTransformer } from './value-transformer.ts'
 const encoder = new TextEncoder()
 const decoder = new TextDecoder()
 const headBytesMax = 256
+const largeBytes = 64 * 1024
 const canonicalHead = /^\{"apiVersion":"([^"\\]*)","kind":"([^"\\]*)","metadata":\{(?=")/
 
 /** Encodes Go-compatible JSON with the canonical head and no resourceVersion. */
@@ -140,6 +141,11 @@ export class StoredObject {
     this.#object = undefined
     this.#view = undefined
     this.#message = undefined
+  }
+
+  /** Call this after a scan, which would leave a second copy of every large object in the cache. */
+  forgetIfLarge(): void {
+    if (this.value.length > largeBytes) this.forget()
   }
 
   /** Returns the same value at a later revision, for a DELETED event. */

@@ -44,8 +44,14 @@ async function list(
     continueToken: 'c',
     remaining: 4,
   })
-  if (!(body instanceof Uint8Array)) throw new Error('no bytes')
-  return { body: Buffer.from(body), pauses }
+  if (typeof body !== 'object') throw new Error('no bytes')
+  const chunks = 'read' in body ? [] : [body]
+  if ('read' in body) for (let chunk = await body.read(); chunk; chunk = await body.read()) chunks.push(chunk)
+  return {
+    body: Buffer.concat(chunks),
+    pauses,
+    chunkBytesMax: Math.max(...chunks.map(({ length }) => length)),
+  }
 }
 
 void t.test('a protobuf list joined from its items equals the JSON list encoded as a whole', async (t) => {
@@ -81,5 +87,29 @@ void t.test('tables and metadata lists are encoded in slices too', async (t) => 
   const json = await list(kind, jsonMediaType, objects, 'PartialObjectMetadataList')
   const protobuf = await list(kind, protobufMediaType, objects, 'PartialObjectMetadataList')
   t.ok(protobuf.body.equals(encode(JSON.parse(json.body.toString()), protobufMediaType)))
-  t.same([table.pauses, json.pauses, protobuf.pauses], [10, 10, 20])
+  t.same([table.pauses, json.pauses, protobuf.pauses], [10, 10, 10])
+})
+
+void t.test('a large list is streamed in small chunks, and fails if it cannot be read', async (t) => {
+  const kind = defined(
+    listed.find((each) => each.kind === 'ConfigMap'),
+    'the kind',
+  )
+  const value = encodeForStore({
+    apiVersion: 'v1',
+    kind: kind.kind,
+    metadata: { name: 'a' },
+    data: { a: 'x'.repeat(1 << 20) },
+  })
+  const objects = Array.from({ length: 33 }, (_, n) => new StoredObject(`/${n}`, n + 1, value))
+  const [json, protobuf] = [
+    await list(kind, jsonMediaType, objects),
+    await list(kind, protobufMediaType, objects),
+  ]
+  const parsed = JSON.parse(json.body.toString())
+  t.equal(parsed.items.length, 33)
+  t.ok(protobuf.body.equals(encode(parsed, protobufMediaType)))
+  t.ok(Math.max(json.chunkBytesMax, protobuf.chunkBytesMax) < 2 << 20)
+  const sealed = new StoredObject('/z', 1, Buffer.from('k8s:enc:aesgcm:v1:lost:…'))
+  await t.rejects(list(kind, jsonMediaType, [...objects, sealed]), { code: 500 })
 })

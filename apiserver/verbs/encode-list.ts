@@ -1,20 +1,21 @@
 /**
- * Encodes a list response. Items are encoded in time slices, between which other requests are served. YAML is
- * encoded in one step, on the side server.
+ * Encodes a list response. Items are encoded in time slices, between which other requests are served. A large
+ * list is encoded as its client reads it. YAML is encoded in one step, on the side server.
  */
 import type { Kind, KubeObject } from '../../api/kind.ts'
 import { encode, jsonMediaType, protobufMediaType, protobufMessage } from '../../api/meta/codec.ts'
 import { stringifyJson } from '../../api/meta/json-text.ts'
 import { escapeJson } from '../../api/meta/json.ts'
-import { sealEnvelope } from '../../api/meta/protobuf.ts'
+import { envelopeEnd, listItemHeader, listStart } from '../../api/meta/protobuf.ts'
 import { notAcceptable } from '../../api/meta/status.ts'
 import type { Clock } from '../../platform/clock.ts'
-import type { HttpResponse } from '../../platform/network.ts'
+import type { ByteSource, HttpResponse } from '../../platform/network.ts'
 import { concatBytes } from '../../platform/read-all.ts'
 import { Slicer } from '../pipeline/slicer.ts'
 import { fromStorage, jsonFromStorage } from '../registry/conversion.ts'
 import { apiVersionOf } from '../storage/keys.ts'
 import type { StoredObject } from '../storage/stored-object.ts'
+import { refuseEncrypted } from '../storage/value-transformer.ts'
 import { parseIncludeObject, partialMetadata, tableOf, rowOf, type TableOptions } from '../table.ts'
 import type { EncodeContext } from './encode.ts'
 
@@ -32,6 +33,19 @@ interface ListHead {
   readonly metadata: Readonly<Record<string, unknown>>
 }
 
+/** An encoding in which each item can be produced by itself. */
+interface Format {
+  /** Whether `start` needs the size of all items. */
+  readonly isSized: boolean
+  start(itemsBytes: number): Uint8Array
+  item(stored: StoredObject): readonly Uint8Array[]
+  readonly end: Uint8Array
+}
+
+/** A list up to this stored size is sent in one piece, which can be compressed. Every page is smaller. */
+const bufferedBytesMax = 32 * 1024 * 1024
+const chunkBytes = 256 * 1024
+
 const encoder = new TextEncoder()
 const comma = encoder.encode(',')
 
@@ -44,51 +58,102 @@ export async function listResponse(
   return { status: 200, headers, body: await listBody(clock, context, list) }
 }
 
-async function listBody(clock: Clock, context: EncodeContext, list: ListPayload): Promise<Uint8Array> {
-  const { kind } = context
-  const { as, mediaType } = context.representation
-  const head = headOf(kind, list)
-  if (as === 'none' && mediaType === jsonMediaType)
-    return jsonList(
-      head,
-      await new Slicer(clock).map(list.objects, (stored) => jsonFromStorage(kind, stored)),
-    )
-  if (as === 'none' && mediaType === protobufMediaType) {
-    const items = await new Slicer(clock).map(list.objects, (stored) =>
-      stored.message(kind, () => protobufMessage(fromStorage(kind, stored))),
-    )
-    return sealEnvelope({ ...head, raw: protobufMessage(head) }, items)
-  }
-  if (mediaType === jsonMediaType) return await transformedJson(clock, context, head, list)
-  const objects = await new Slicer(clock).map(list.objects, (stored) => fromStorage(kind, stored))
-  if (as === 'PartialObjectMetadataList' && mediaType === protobufMediaType) {
-    const { asVersion } = context.representation
-    const partial = { ...head, kind: as, apiVersion: `meta.k8s.io/${asVersion}` }
-    const items = await new Slicer(clock).map(objects, (object) =>
-      protobufMessage(partialMetadata(object, asVersion)),
-    )
-    return sealEnvelope({ ...partial, raw: protobufMessage(partial) }, items)
-  }
-  return encode(listValue(context, head, objects), mediaType)
-}
-
-/** A Table or a PartialObjectMetadataList in JSON. */
-async function transformedJson(
+async function listBody(
   clock: Clock,
   context: EncodeContext,
-  head: ListHead,
   list: ListPayload,
-): Promise<Uint8Array> {
+): Promise<Uint8Array | ByteSource> {
+  const { objects } = list
+  const head = headOf(context.kind, list)
+  const slicer = new Slicer(clock)
+  const format = formatOf(context, head, objects[0])
+  if (format === undefined) {
+    const values = await slicer.map(objects, (stored) => fromStorage(context.kind, stored))
+    return encode(listValue(context, head, values), context.representation.mediaType)
+  }
+  const item = (stored: StoredObject): readonly Uint8Array[] => {
+    const chunks = format.item(stored)
+    stored.forgetIfLarge()
+    return chunks
+  }
+  if (sizeOf(objects.map(({ value }) => value)) > bufferedBytesMax)
+    return await streamed(slicer, { ...format, item }, objects)
+  const chunks: Uint8Array[] = []
+  await slicer.map(objects, (stored) => chunks.push(...item(stored)))
+  return concatBytes([format.start(sizeOf(chunks)), ...chunks, format.end])
+}
+
+/** @throws ApiError 500 if an object cannot be decrypted, while that can still be the response */
+async function streamed(
+  slicer: Slicer,
+  format: Format,
+  objects: readonly StoredObject[],
+): Promise<ByteSource> {
+  let itemsBytes = 0
+  await slicer.map(objects, (stored) => {
+    refuseEncrypted(stored.key, stored.value)
+    if (format.isSized) itemsBytes += sizeOf(format.item(stored))
+  })
+  async function* generate(): AsyncGenerator<Uint8Array, undefined> {
+    yield format.start(itemsBytes)
+    for (let from = 0, to = 0; from < objects.length; from = to) {
+      for (let bytes = 0; bytes < chunkBytes && to < objects.length; to += 1)
+        bytes += objects[to]?.value.length ?? 0
+      yield concatBytes((await slicer.map(objects.slice(from, to), (stored) => format.item(stored))).flat())
+    }
+    yield format.end
+    return undefined
+  }
+  const chunks = generate()
+  return { read: async () => (await chunks.next()).value, cancel: () => void chunks.return(undefined) }
+}
+
+function sizeOf(chunks: readonly Uint8Array[]): number {
+  return chunks.reduce((sum, { length }) => sum + length, 0)
+}
+
+function formatOf(
+  context: EncodeContext,
+  head: ListHead,
+  first: StoredObject | undefined,
+): Format | undefined {
+  const { kind } = context
+  const { as, asVersion, mediaType } = context.representation
+  if (mediaType === jsonMediaType) return jsonFormat(context, head, first)
+  if (mediaType !== protobufMediaType || (as !== 'none' && as !== 'PartialObjectMetadataList'))
+    return undefined
+  const own = as === 'none' ? head : { ...head, kind: as, apiVersion: `meta.k8s.io/${asVersion}` }
+  return {
+    isSized: true,
+    start: (itemsBytes) => listStart({ ...own, raw: protobufMessage(own) }, itemsBytes),
+    item: (stored) => {
+      const message =
+        as === 'none'
+          ? stored.message(kind, () => protobufMessage(fromStorage(kind, stored)))
+          : protobufMessage(partialMetadata(fromStorage(kind, stored), asVersion))
+      return [listItemHeader(message.length), message]
+    },
+    end: envelopeEnd,
+  }
+}
+
+function jsonFormat(context: EncodeContext, head: ListHead, first: StoredObject | undefined): Format {
   const { kind, representation } = context
   const table = representation.as === 'Table' ? tableOptions(context) : undefined
   const field = table ? 'rows' : 'items'
-  const envelope = { ...listValue(context, head, []), [field]: undefined }
-  const items = await new Slicer(clock).map(list.objects, (stored) => {
+  const envelope = JSON.stringify({ ...listValue(context, head, []), [field]: undefined })
+  const bytesOf = (stored: StoredObject): readonly Uint8Array[] => {
+    if (representation.as === 'none') return jsonFromStorage(kind, stored)
     const object = fromStorage(kind, stored)
     const item = table ? rowOf(kind, object, table) : partialMetadata(object, representation.asVersion)
     return [Buffer.from(escapeJson(stringifyJson(item)))]
-  })
-  return jsonList(envelope, items, field)
+  }
+  return {
+    isSized: false,
+    start: () => encoder.encode(`${envelope.slice(0, -1)},"${field}":[`),
+    item: (stored) => (stored === first ? bytesOf(stored) : [comma, ...bytesOf(stored)]),
+    end: encoder.encode(']}\n'),
+  }
 }
 
 function tableOptions({ representation, query, nowMs }: EncodeContext): TableOptions {
@@ -103,16 +168,6 @@ function headOf(kind: Kind, { resourceVersion, continueToken, remaining }: ListP
     ...(remaining === undefined ? {} : { remainingItemCount: remaining }),
   }
   return { kind: kind.listKind, apiVersion: apiVersionOf(kind), metadata }
-}
-
-function jsonList(head: object, items: readonly (readonly Uint8Array[])[], field = 'items'): Uint8Array {
-  const chunks: Uint8Array[] = [encoder.encode(`${JSON.stringify(head).slice(0, -1)},"${field}":[`)]
-  for (const item of items) {
-    if (chunks.length > 1) chunks.push(comma)
-    chunks.push(...item)
-  }
-  chunks.push(encoder.encode(']}\n'))
-  return concatBytes(chunks)
 }
 
 function listValue(context: EncodeContext, head: ListHead, objects: readonly KubeObject[]): object {

@@ -18,6 +18,7 @@ import { sometimes } from '../../platform/coverage.ts'
 import { StoreError } from '../../store/client/store-client.ts'
 import type { Cacher } from '../cacher/cacher.ts'
 import { freshObjects, type ReadSources } from '../cacher/fresh-objects.ts'
+import { Slicer } from '../pipeline/slicer.ts'
 import { prepare } from '../registry/conversion.ts'
 import { type ContinueToken, decodeContinue, encodeContinue } from '../storage/continue-token.ts'
 import { kindPrefix } from '../storage/keys.ts'
@@ -63,7 +64,12 @@ async function listFromCache(cacher: Cacher, request: ListRequest): Promise<List
   const { revision } = cacher
   const all = cacher.list(selection.prefix, selection.nodeName)
   if (!selection.isEverything) await prepare(kind, all)
-  const objects = selection.isEverything ? all : all.filter(selection.matches)
+  const matches = (stored: StoredObject): boolean => {
+    const isMatch = selection.matches(stored)
+    stored.forgetIfLarge()
+    return isMatch
+  }
+  const objects = selection.isEverything ? all : await new Slicer(cacher.clock).filter(all, matches)
   const limit = options.resourceVersion === '0' ? 0 : options.limit
   const page = limit === 0 ? objects : firstPage(objects, limit)
   if (page.length === objects.length) return payload(objects, revision)

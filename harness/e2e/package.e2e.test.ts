@@ -92,7 +92,10 @@ t.test("the examples pass, and the README's test is one of them", async (t) => {
     readFileSync(`${directory}/runs/stale-read/report.html`, 'utf8'),
     /longest valid order.*Raft messages/s,
   )
-  t.match(await run(process.execPath, 'lock.mjs').catch((error: unknown) => error), { code: 1, stdout: /cannot be extended/ })
+  t.match(await run(process.execPath, 'lock.mjs').catch((error: unknown) => error), {
+    code: 1,
+    stdout: /cannot be extended/,
+  })
   t.match(await run(process.execPath, 'lock.mjs', '--fenced'), /held/)
   t.match(
     await run(
