@@ -1,5 +1,6 @@
 /** Storage conformance tests, run against Skedia's store (native protocol), etcd and the in-memory store. */
 import t, { type Test } from 'tap'
+import { withTermRecord } from '../../api/coordination/leader-term.ts'
 import type { Clock } from '../../platform/clock.ts'
 import { prefixEnd, type StoreClient, StoreError } from '../../store/client/store-client.ts'
 import { compactOnce, compactRevKey } from './compactor.ts'
@@ -45,6 +46,7 @@ export function storageConformance(name: string, create: CreateStorage): void {
   objects(test)
   lostResponses(test)
   fencedCreates(test)
+  terms(test)
   maintenance(test)
 }
 
@@ -234,6 +236,27 @@ function beforeSecondTxn(store: LossyStore, run: () => Promise<unknown>): void {
     calls += 1
     if (calls === 2) await run()
   }
+}
+
+function terms(test: Declare): void {
+  test("a leader's write survives renewals of its Lease, but not the end of its term", async (t, world) => {
+    const { store, storage, key } = world
+    const term = { namespace: 'test', leaseName: 'terms', id: 'first' }
+    const hold = (id: string) => {
+      const lease = { apiVersion: 'coordination.k8s.io/v1', kind: 'Lease', metadata: { name: 'terms' } }
+      return store.put('/registry/leases/test/terms', JSON.stringify(withTermRecord(lease, { id })))
+    }
+    const revision = async () => (await storage.get(key))?.revision ?? 0
+    for (const value of ['1', '2']) {
+      await hold('first')
+      t.equal((await storage.put(key, bytes(value), await revision(), { term })).outcome, 'written')
+    }
+    t.equal((await storage.put(key, bytes('3'), 0, { term })).outcome, 'stale')
+    await hold('second')
+    await t.rejects(storage.put(key, bytes('4'), await revision(), { term }), { code: 'E_TERM_ENDED' })
+    await t.rejects(storage.delete(key, await revision(), term), { code: 'E_TERM_ENDED' })
+    t.equal(decoder.decode((await storage.get(key))?.value), '2')
+  })
 }
 
 function maintenance(test: Declare): void {

@@ -313,6 +313,27 @@ void t.test('a full disk rejects puts until space is available, but allows reads
   t.same(cluster.world.violations, [])
 })
 
+void t.test('watches deliver acknowledged writes while the disk of any one member hangs', async (t) => {
+  const cluster = new ClusterFixture({ seed: 10n, members: 3 })
+  await cluster.start()
+  const client = cluster.client()
+  await cluster.settle(client.txn(putOf('b', '1')))
+  for (const name of ['m1', 'm2', 'm3']) {
+    // The client spreads its watches over the members.
+    const watches = [1, 2, 3].map(() => client.watch({ key: bytes(name) }))
+    await cluster.world.run(3000)
+    const resume = cluster.world.machine(name).disk.hang()
+    const startMs = cluster.world.nowMs
+    const write = client
+      .txn(putOf(name, '1'))
+      .catch((error: unknown) => t.match(error, { code: 'unknown-outcome' }))
+    await cluster.settle(Promise.all([write, ...watches.map((watch) => watch.read())]))
+    t.ok(cluster.world.nowMs - startMs < 3500, `${name}: ${cluster.world.nowMs - startMs} ms`)
+    resume()
+    await cluster.world.run(3000)
+  }
+})
+
 void t.test('one full disk of three stops no put, but two do', async (t) => {
   const cluster = new ClusterFixture({ seed: 10n, members: 3 })
   await cluster.start()
