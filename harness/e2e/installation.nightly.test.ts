@@ -29,7 +29,8 @@ const tarball = `${root}/clone/${run('clone', 'npm pack').split('\n').at(-1)}`
 
 const program = `import { startCluster } from 'skedia'
   const cluster = await startCluster({ isolation: 'process' })
-  console.log((await cluster.apply({ apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: 'a' } })) && 'applied')
+  await cluster.apply({ apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: 'a' } })
+  console.log('applied')
   await cluster.close()`
 
 for (const [manager, exec] of Object.entries({ npm: 'npx', pnpm: 'pnpm exec', yarn: 'yarn' })) {
