@@ -110,5 +110,7 @@ function hasFailed(clock: Clock, { backend, pool, timeout, isBusy }: BackendWatc
   )
   if (!hasAlternative || !isOver(sinceMs, timeout.ms)) return false
   if (backend.state !== 'silent' || isOver(sinceMs, deadlinesMs.request + timeout.ms)) return true
-  return isOver(backend.lastDataMs, silencesMs.watches + timeout.ms) && !isBusy()
+  // Data is weak evidence: one that cannot send to its store still delivers watch events.
+  const isQuiet = isOver(backend.lastDataMs, silencesMs.watches + timeout.ms)
+  return (isQuiet || isOver(sinceMs, deadlinesMs.stall + timeout.ms)) && !isBusy()
 }
