@@ -46,7 +46,7 @@ export function diskConformance(name: string, create: () => DiskUnderTest): void
     file.sync((error) => calls.push(error))
     file.sync((error) => calls.push(error), { isBrief: true })
     t.same(calls, [], 'not called synchronously')
-    await settle()
+    while (calls.length < 2) await settle()
     t.same(calls, [undefined, undefined])
     file.close()
   })
