@@ -1,6 +1,6 @@
 /** Checks a user's history against the user's model, and explains a failure in the history's own values. */
-import { inspect } from 'node:util'
 import { messageOf } from '../../../platform/assert.ts'
+import { showValue } from '../../../platform/show-value.ts'
 import { addTo } from '../sorted.ts'
 import { orderShownMax, type Verdict } from '../verdict.ts'
 import { type Model, type ModelOperation, stateText } from './model.ts'
@@ -51,7 +51,7 @@ export function checkAgainstModel<State, Input, Output>(
     const lines = [
       `The longest valid order has ${order.length} of ${operations.length} operations${order.length > 0 ? ', and ends with:' : '.'}`,
       ...order.slice(-orderShownMax).map(describe),
-      `It cannot be extended, because the model refuses the next operation to return in the state ${show(state.value)}:`,
+      `It cannot be extended, because the model refuses the next operation to return in the state ${showValue(state.value)}:`,
       describe(stuck),
     ]
     return { result: 'violated', findings: lines.join('\n') }
@@ -66,7 +66,7 @@ function byKey<Input, Output>(
   const groups = new Map<string, Numbered<Input, Output>[]>()
   for (const [id, given] of history.entries()) {
     const problem = problemOf(given)
-    if (problem) throw new RangeError(`operation ${id} ${problem}: ${show(given)}`)
+    if (problem) throw new RangeError(`operation ${id} ${problem}: ${showValue(given)}`)
     addTo(groups, given.key ?? '', { id, given, callMs: given.callMs, returnMs: given.returnMs ?? Infinity })
   }
   return groups
@@ -106,14 +106,14 @@ function statesOf<State, Input, Output>(
       try {
         const result = model.step(state.value, given.input, given.output)
         if (!Array.isArray(result) || typeof result[0] !== 'boolean')
-          throw new RangeError(`step must return [isLegal, nextState], found ${show(result)}`)
+          throw new RangeError(`step must return [isLegal, nextState], found ${showValue(result)}`)
         if (typeof state.value === 'object' && stateText(state.value) !== state.text)
           throw new RangeError('step must return a new state instead of changing the given one')
         if (!result[0]) return undefined
         return result[1] === state.value ? state : know(result[1])
       } catch (cause) {
         throw new RangeError(
-          `the model fails on operation ${id}, ${show(given.input)}: ${messageOf(cause)}`,
+          `the model fails on operation ${id}, ${showValue(given.input)}: ${messageOf(cause)}`,
           { cause },
         )
       }
@@ -126,10 +126,6 @@ function describe({ id, given }: Numbered<unknown, unknown>): string {
   const round = (ms: number): number => Number(ms.toFixed(3))
   const time =
     returnMs === undefined ? `from ${round(callMs)} ms` : `${round(callMs)} to ${round(returnMs)} ms`
-  const request = [client, key, show(input)].filter(Boolean).join(' ')
-  return `  #${id} ${request} → ${returnMs === undefined ? 'unknown' : show(output)} (${time})`
-}
-
-function show(value: unknown): string {
-  return inspect(value, { breakLength: Infinity, compact: true, depth: 5 })
+  const request = [client, key, showValue(input)].filter(Boolean).join(' ')
+  return `  #${id} ${request} → ${returnMs === undefined ? 'unknown' : showValue(output)} (${time})`
 }
