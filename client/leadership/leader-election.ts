@@ -19,7 +19,7 @@ import type { Lease } from '../../api/types.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { formatMicroTime, sleep, type Timer } from '../../platform/clock.ts'
 import { sometimes } from '../../platform/coverage.ts'
-import { Backoff, backoffs, StallRecord } from '../../platform/liveness.ts'
+import { backoffMs, backoffs, StallRecord } from '../../platform/liveness.ts'
 import type { Component } from '../../platform/platform.ts'
 import { type Random, uuid } from '../../platform/random.ts'
 import { withAnySignal } from '../../platform/signals.ts'
@@ -73,6 +73,8 @@ interface Tenure {
 
 /** The retry period until the API first responds. */
 const firstContactMs = 100
+/** A renewal that was abandoned with its apiserver is sent again, and can then conflict with itself. */
+const failoverRetries = 2
 /** A leader resigns after this many renewals in a row beside which it could not work. */
 const blockedRenewalsMax = 2
 
@@ -313,10 +315,14 @@ class Elector {
         () => isOver() || tenure.isRenewalDue || view.record?.isDisconnected === true,
       )
       tenure.isRenewalDue = false
-      const backoff = new Backoff({ ...backoffs.urgent, maxMs: periodMs })
-      while (!isOver() && !(await this.#attempt(signal, () => tenure))) {
+      for (let retries = 0; !isOver() && !(await this.#attempt(signal, () => tenure)); retries += 1) {
         blockedRenewals = 0
-        await view.wait(this.#takesOverEarly ? backoff.nextMs() : periodMs, signal, isOver)
+        const isUrgent = this.#takesOverEarly || retries < failoverRetries
+        await view.wait(
+          isUrgent ? backoffMs({ ...backoffs.urgent, maxMs: periodMs }, retries) : periodMs,
+          signal,
+          isOver,
+        )
       }
       if (isOver()) return
       this.#timing.recordLateness(clock.monotonicMs() - dueMs)

@@ -37,7 +37,7 @@ class ControlPlane {
   /** How often a controller-manager has begun to lead. */
   leaderships = 0
 
-  constructor(seed: bigint) {
+  constructor(seed: bigint, leaderElection = {}) {
     const simulation = new Simulation(seed, 11 * minuteMs)
     this.simulation = simulation
     this.store = new StoreCluster(simulation, {
@@ -54,7 +54,7 @@ class ControlPlane {
     })
     this.#client = simApiClient({ platform: simulation.outside, apiservers }, adminIdentity, 'user')
     addApiservers(simulation, ({ platform }) => ({ store: this.store.nativeClient(platform) }))
-    const config = { controllers: ['node-lifecycle-controller'], leaderElection: leaderElectionTimings }
+    const config = { controllers: ['node-lifecycle-controller'], leaderElection }
     for (const name of controllerManagers)
       this.#add(name, (placement) => startSimControllers(this.#countingLeaderships(placement), config))
     this.#add('n1', (placement) => startSimKubelet(placement, createSimNodeHost(placement.platform, 'n1')))
@@ -151,18 +151,23 @@ for (const seed of seeds) {
     t.same(plane.simulation.violations, [])
   })
 
-  t.test(`with 100 ms of latency and 5 % loss the cluster is stable, seed ${seed}`, async (t) => {
-    const plane = new ControlPlane(seed)
-    const { slots, world } = plane.simulation
-    await plane.run(async () => {
-      const faults = { delayUs: [100_000, 105_000], lossProbability: 0.05, retransmitUs: [250_000, 900_000] }
-      for (const from of slots.keys())
-        for (const to of slots.keys())
-          if (from !== to) Object.assign(world.network.links.faults(from, to), faults)
-      t.same(await plane.endure(), undisturbed)
+  for (const [name, timings] of Object.entries({ default: {}, explicit: leaderElectionTimings }))
+    t.test(`with 100 ms of latency and 5 % loss, ${name} timings are stable, seed ${seed}`, async (t) => {
+      const plane = new ControlPlane(seed, timings)
+      const { slots, world } = plane.simulation
+      await plane.run(async () => {
+        const faults = {
+          delayUs: [100_000, 105_000],
+          lossProbability: 0.05,
+          retransmitUs: [250_000, 900_000],
+        }
+        for (const from of slots.keys())
+          for (const to of slots.keys())
+            if (from !== to) Object.assign(world.network.links.faults(from, to), faults)
+        t.same(await plane.endure(), undisturbed)
+      })
+      t.same(plane.simulation.violations, [])
     })
-    t.same(plane.simulation.violations, [])
-  })
 
   t.test(`the first write after an idle leader froze takes less than a second, seed ${seed}`, async (t) => {
     const plane = new ControlPlane(seed)

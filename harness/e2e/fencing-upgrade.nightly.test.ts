@@ -1,0 +1,52 @@
+/** Release 0.4.0 cannot fence. Its cluster is upgraded under writes, and then its leaders fence. */
+import t from 'tap'
+import { termRecordOf } from '../../api/coordination/leader-term.ts'
+import { leases } from '../../api/coordination/lease.ts'
+import { pods } from '../../api/core/pod.ts'
+import { skip } from '../../platform/testing/skip.ts'
+import { testTimeoutMs } from './cluster.ts'
+import { buildRelease, release040 } from './earlier-release.ts'
+import { Lan, serveFrom } from './machines.ts'
+import { responsesOf, runningContainers } from './user.ts'
+import { WriteLoad } from './write-load.ts'
+
+const lan = new Lan()
+const load = new WriteLoad()
+const scratch = t.testdir()
+
+t.setTimeout(2 * testTimeoutMs)
+t.teardown(async () => {
+  await load.stop()
+  await lan.close()
+})
+
+void t.test('a cluster of 0.4.0 keeps its writes and pods', { timeout: 2 * testTimeoutMs }, async (t) => {
+  if (process.getuid?.() !== 0) return skip(t, 'needs root')
+  const old = buildRelease(release040, scratch)
+  if (old === undefined) return skip(t, 'needs the git history')
+  const machine = await lan.addMachine()
+  const { address, dir, name } = machine
+  const up = [old, 'up', '--detach', '--advertise-address', address, '--dir', dir, '--name', name]
+  t.match(await machine.run(process.execPath, up), { code: 0 })
+  const url = await serveFrom(machine, 'n1')
+  await machine.waitFor('the Service', 60_000, () => responsesOf(machine, url, 1))
+  const containers = await runningContainers(machine)
+  load.start(() => machine.user.client)
+  await machine.mustSkedia('upgrade')
+  const { client } = machine.user
+  for (const lease of ['kube-scheduler', 'kube-controller-manager'])
+    await machine.waitFor(
+      `${lease} to fence its writes`,
+      90_000,
+      async () => termRecordOf(await client.resource(leases, 'kube-system').get(lease))?.renewsWithinMs,
+    )
+  await load.stop()
+  t.same(await load.lost(client), [])
+  t.same(await runningContainers(machine), containers)
+  const own = client.resource(pods, 'default')
+  const before = new Set((await own.list()).items.map(({ metadata }) => metadata.uid))
+  await own.deleteCollection({ gracePeriodSeconds: 1 })
+  await machine.waitFor('the pods of the old release to end', 60_000, async () =>
+    (await own.list()).items.every(({ metadata }) => !before.has(metadata.uid)),
+  )
+})
