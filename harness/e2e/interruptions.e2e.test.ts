@@ -66,8 +66,12 @@ void t.test(
     await cluster.waitFor('the advice', 30_000, async () =>
       /fix +skedia recover/.test((await cluster.skedia('status')).stdout),
     )
+    // The watchdog would finish the recovery by itself.
+    const watchdog = Number(cluster.pids().get('watchdog'))
+    process.kill(watchdog, 'SIGSTOP')
     t.ok(await killer.during(10, () => cluster.skedia('recover', '--yes')))
     t.notOk(existsSync(`${cluster.dir}/data/m1`), 'the old data has been moved aside')
+    process.kill(watchdog, 'SIGKILL')
     await site.settle()
     user.close()
     t.same(await names(), ['before', 'without-m1'])
