@@ -40,6 +40,18 @@ t.test('the cache stays in sync across watch timeouts', async (t) => {
   await world.until(() => informer.list().length === 6, 'all objects')
 })
 
+t.test('the tenth interruption of a quiet watch costs no more than the first', async (t) => {
+  const world = await testWorld(3n, 1)
+  const { informer } = start(world, 'k')
+  for (let round = 0; round < 10; round += 1) {
+    await world.world.run(7000)
+    world.world.network.resetBetween('k', 'a1')
+  }
+  put(world, 'a', 1)
+  await world.world.run(500)
+  t.equal(informer.list().length, 1)
+})
+
 t.test('a compaction causes a relist, and no deletion is missed', async (t) => {
   const world = await testWorld(2n, 1)
   put(world, 'a', 1)

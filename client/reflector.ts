@@ -55,7 +55,6 @@ export async function runReflector<T>(
   const { progress = new StallRecord(platform.clock) } = options
   let resourceVersion: string | undefined
   const watchOnce = async (from: string) => {
-    const startMs = platform.clock.monotonicMs()
     const stream = await options.client.watch({
       ...options.selectors,
       resourceVersion: from,
@@ -64,6 +63,8 @@ export async function runReflector<T>(
       signal,
     })
     progress.succeeded()
+    const startMs = platform.clock.monotonicMs()
+    const hasLasted = (): boolean => platform.clock.monotonicMs() - startMs >= watchMsMin
     try {
       for (let event = await stream.read(); event !== undefined; event = await stream.read()) {
         backoff.reset()
@@ -73,9 +74,10 @@ export async function runReflector<T>(
       }
     } finally {
       stream.cancel()
+      // Also after an error. Otherwise each failover would double the next delay of a quiet resource.
+      if (hasLasted()) backoff.reset()
     }
-    if (platform.clock.monotonicMs() - startMs < watchMsMin) throw new Error('the watch ended immediately')
-    backoff.reset()
+    if (!hasLasted()) throw new Error('the watch ended immediately')
   }
   while (!signal.aborted) {
     try {

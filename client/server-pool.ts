@@ -17,7 +17,7 @@ import { NetworkError } from '../platform/network.ts'
 import type { Platform } from '../platform/platform.ts'
 import { toSlowdown } from '../platform/slowdown.ts'
 
-/** A probe may take this many times as long as the slowest recent one. */
+/** A probe may take this many times as long as the server's slowest recent one. */
 const probeTolerance = 3
 const halfLifeMs = 5000
 
@@ -31,6 +31,8 @@ interface Server {
   /** The probe in flight. It resolves with whether the server is healthy. */
   probe: Promise<boolean> | undefined
   isSuspected: boolean
+  /** A frozen server answers no probe, so only a slow one raises this. */
+  slowestProbe: { readonly durationMs: number; readonly atMs: number }
 }
 
 export interface ServerPoolOptions extends Pick<Platform, 'clock' | 'log'> {
@@ -48,8 +50,6 @@ export class ServerPool {
   readonly #options: ServerPoolOptions
   readonly #isEager: boolean
   readonly #byUrl: ReadonlyMap<string, Server>
-  /** A frozen server answers no probe, so only a slow one raises this. */
-  #slowestProbe = { durationMs: 0, atMs: 0 }
   readonly #contact: StallRecord
   #preferred: number
   #isClosed = false
@@ -122,7 +122,10 @@ export class ServerPool {
         return server.streams.size > 0 ? silenceMs : undefined
       },
       slowdown: () =>
-        Math.max(clock.slowdown(), toSlowdown((probeTolerance * this.#recentProbeMs()) / deadlinesMs.ping)),
+        Math.max(
+          clock.slowdown(),
+          toSlowdown((probeTolerance * this.#recentProbeMs(server)) / deadlinesMs.ping),
+        ),
       ping: () =>
         void this.#probe(server).then(
           (isHealthy) => isHealthy || this.#suspect(server, 'has failed its readiness probe'),
@@ -140,12 +143,12 @@ export class ServerPool {
       detector,
       probe: undefined,
       isSuspected: false,
+      slowestProbe: { durationMs: 0, atMs: 0 },
     }
     return server
   }
 
-  #recentProbeMs(): number {
-    const { durationMs, atMs } = this.#slowestProbe
+  #recentProbeMs({ slowestProbe: { durationMs, atMs } }: Server): number {
     return durationMs * 0.5 ** ((this.#options.clock.monotonicMs() - atMs) / halfLifeMs)
   }
 
@@ -158,7 +161,7 @@ export class ServerPool {
         this.#contact.succeeded()
         if (this.#isEager && status >= 500) return false
         const atMs = clock.monotonicMs()
-        this.#slowestProbe = { durationMs: Math.max(atMs - startMs, this.#recentProbeMs()), atMs }
+        server.slowestProbe = { durationMs: Math.max(atMs - startMs, this.#recentProbeMs(server)), atMs }
         this.noteActivity(server.url)
         return true
       },

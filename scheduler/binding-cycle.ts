@@ -12,6 +12,8 @@
  *                     ├─ no node ─────────────────▶ failed: forget and requeue
  *                     └─ no response ─────────────▶ get again; the pod stays assumed
  *
+ * A request that was lost with its apiserver is sent once more, to spare the pod the queue's backoff.
+ *
  * The apiserver rejects a second binding. If the first request arrives after the get, one of the two binds
  * fails with a Conflict, so a pod is never bound twice.
  */
@@ -19,6 +21,8 @@ import { isNotFound } from '../api/meta/status.ts'
 import { messageOf } from '../platform/assert.ts'
 import { type Clock, sleep } from '../platform/clock.ts'
 import { sometimes } from '../platform/coverage.ts'
+import { Backoff, backoffs } from '../platform/liveness.ts'
+import { NetworkError } from '../platform/network.ts'
 import type { PodInfo } from './cache/pod-info.ts'
 import type { Extenders } from './extenders/extenders.ts'
 import type { CycleState } from './framework/cycle-state.ts'
@@ -44,9 +48,6 @@ export interface Binding {
   readonly clock: Clock
 }
 
-/** The retry interval for reading a pod whose binding outcome is unknown. */
-const retryMs = 500
-
 /** @throws only the signal's reason, in which case the outcome is unknown */
 export async function bindPod(binding: Binding, signal: AbortSignal): Promise<BindingOutcome> {
   const { framework, state, pod, nodeName } = binding
@@ -59,20 +60,29 @@ export async function bindPod(binding: Binding, signal: AbortSignal): Promise<Bi
     signal.throwIfAborted()
     return { kind: 'failed', error: asError(error) }
   }
-  try {
-    const binder = binding.extenders.binderOf(pod)
-    await (binder ? binder.bind(pod, nodeName, signal) : framework.bind(state, pod, nodeName, signal))
-  } catch (error) {
-    signal.throwIfAborted()
-    const outcome = await findOut(binding, asError(error), signal)
-    if (outcome.kind !== 'bound') return outcome
-  }
+  const outcome = await bind(binding, signal)
+  if (outcome.kind !== 'bound') return outcome
   framework.postBind(state, pod, nodeName)
   return { kind: 'bound' }
 }
 
+async function bind(binding: Binding, signal: AbortSignal, isRepeated = false): Promise<BindingOutcome> {
+  const { framework, state, pod, nodeName } = binding
+  const binder = binding.extenders.binderOf(pod)
+  try {
+    await (binder ? binder.bind(pod, nodeName, signal) : framework.bind(state, pod, nodeName, signal))
+    return { kind: 'bound' }
+  } catch (error) {
+    signal.throwIfAborted()
+    const outcome = await findOut(binding, asError(error), signal)
+    const wasLost = outcome.kind === 'failed' && !binder && error instanceof NetworkError
+    return wasLost && !isRepeated ? await bind(binding, signal, true) : outcome
+  }
+}
+
 async function findOut(binding: Binding, bindError: Error, signal: AbortSignal): Promise<BindingOutcome> {
   const { api, pod, nodeName, clock } = binding
+  const backoff = new Backoff(backoffs.reconnect)
   if (isNotFound(bindError)) return { kind: 'gone' }
   for (;;) {
     try {
@@ -88,7 +98,7 @@ async function findOut(binding: Binding, bindError: Error, signal: AbortSignal):
       signal.throwIfAborted()
       if (isNotFound(error)) return { kind: 'gone' }
       sometimes('scheduler: the outcome of a binding stays unknown')
-      await sleep(clock, retryMs, signal)
+      await sleep(clock, backoff.nextMs(), signal)
     }
   }
 }

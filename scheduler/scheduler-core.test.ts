@@ -130,6 +130,17 @@ void t.test('after a lost bind response, the pod is read back instead of bound a
   })
 })
 
+void t.test('a bind request that was lost is repeated without the backoff of the queue', async (t) => {
+  await withCluster(8n, async (cluster) => {
+    const outcomes: BindResult[] = ['lost before']
+    cluster.outcomeOf = () => outcomes.shift() ?? 'ok'
+    cluster.setNode(nodeOf({ name: 'n1' }))
+    cluster.setPod(podOf({ name: 'web' }))
+    await cluster.run(500)
+    t.equal(cluster.nodeOf('web'), 'n1')
+  })
+})
+
 void t.test('a pod deleted during binding releases its resources', async (t) => {
   await withCluster(9n, async (cluster) => {
     cluster.setNode(nodeOf({ name: 'n1', cpu: '1' }))

@@ -308,7 +308,7 @@ class Elector {
     const isOver = (): boolean => signal.aborted || view.record?.id !== tenure.fence.id.id
     for (let blockedRenewals = 0; ; ) {
       const periodMs = this.#timing.retryPeriodMs(view.lease)
-      const dueMs = clock.monotonicMs() + periodMs
+      let dueMs = clock.monotonicMs() + periodMs
       await view.wait(
         periodMs,
         signal,
@@ -323,6 +323,8 @@ class Elector {
           signal,
           isOver,
         )
+        // A failover says nothing about how late the next renewal will be.
+        dueMs = clock.monotonicMs()
       }
       if (isOver()) return
       this.#timing.recordLateness(clock.monotonicMs() - dueMs)

@@ -29,7 +29,9 @@ export async function awaitSuspicion(
     const hasChanged = (): boolean => view.lease !== lease
     if (!record.isDisconnected)
       await view.wait(changedMs + record.renewsWithinMs - clock.monotonicMs(), signal, hasChanged)
-    const needed = record.isDisconnected ? rounds.disconnected : rounds.overdue
+    // A holder that is filling its caches asks for the whole duration.
+    const isBusy = record.renewsWithinMs >= (lease?.spec?.leaseDurationSeconds ?? 0) * 1000
+    const needed = record.isDisconnected && !isBusy ? rounds.disconnected : rounds.overdue
     for (let round = 0; round < needed; round += 1) {
       await view.wait(stretchMs(roundMs, clock.slowdown()), signal, hasChanged)
       if (hasChanged()) break

@@ -51,7 +51,7 @@ const cluster = new E2eCluster('matrix', 15_800)
 t.setTimeout(12 * testTimeoutMs)
 t.teardown(() => cluster.purge())
 process.env['LD_PRELOAD'] = buildDiskFaults(cluster, t.testdir())
-await cluster.create('--runtime=fake', '--nodes=2')
+await cluster.create('--nodes=2')
 delete process.env['LD_PRELOAD']
 const matrix = new FailureMatrix(cluster)
 t.teardown(() => matrix.close())
