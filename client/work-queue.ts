@@ -12,6 +12,7 @@ import type { Clock, Timer } from '../platform/clock.ts'
 import { sometimes } from '../platform/coverage.ts'
 import { backoffMs } from '../platform/liveness.ts'
 import { type Counter, type Gauge, type Histogram, type Metrics, silentMetrics } from '../platform/metrics.ts'
+import type { Timeline } from '../platform/timeline.ts'
 
 export interface WorkQueueOptions {
   readonly clock: Clock
@@ -25,6 +26,7 @@ export interface WorkQueueOptions {
 const durationBuckets = [0.00001, 0.0001, 0.001, 0.01, 0.1, 1, 10]
 
 interface Instruments {
+  readonly timeline: Timeline
   readonly depth: Gauge
   readonly adds: Counter
   readonly retries: Counter
@@ -37,6 +39,7 @@ interface Instruments {
 function instruments(metrics: Metrics): Instruments {
   const labels = ['name']
   return {
+    timeline: metrics.timeline,
     depth: metrics.gauge({ name: 'workqueue_depth', help: 'Keys waiting.', labels }),
     adds: metrics.counter({ name: 'workqueue_adds_total', help: 'Keys added.', labels }),
     retries: metrics.counter({
@@ -171,7 +174,9 @@ export class WorkQueue<K extends string = string> {
     const sinceMs = this.#working.get(key)
     if (sinceMs === undefined) return
     this.#working.delete(key)
-    this.#instruments.working.observe((this.#clock.monotonicMs() - sinceMs) / 1000, this.#labels)
+    const durationMs = this.#clock.monotonicMs() - sinceMs
+    this.#instruments.working.observe(durationMs / 1000, this.#labels)
+    this.#instruments.timeline.span(this.#labels.name, key, durationMs)
     if (this.#again.delete(key)) this.add(key)
   }
 
@@ -195,6 +200,7 @@ export class WorkQueue<K extends string = string> {
     const nowMs = this.#clock.monotonicMs()
     this.#waiting.delete(key)
     this.#working.set(key, nowMs)
+    this.#instruments.timeline.span('queued', key, nowMs - sinceMs)
     this.#instruments.waiting.observe((nowMs - sinceMs) / 1000, this.#labels)
     this.#measureDepth()
     return key

@@ -1,4 +1,6 @@
 /** The Prometheus metrics interface. Requesting a name twice returns the same instrument. */
+import { Timeline } from './timeline.ts'
+
 export type Labels = Readonly<Record<string, string>>
 
 export interface Counter {
@@ -22,6 +24,7 @@ export interface Instrument {
 }
 
 export interface Metrics {
+  readonly timeline: Timeline
   counter(instrument: Instrument): Counter
   gauge(instrument: Instrument): Gauge
   histogram(instrument: Instrument & { readonly buckets: readonly number[] }): Histogram
@@ -31,12 +34,13 @@ export interface Metrics {
   prune(isStale: (labels: Labels) => boolean): void
   /** The text exposition format, version 0.0.4. */
   expose(): Promise<string>
-  /** Creates a separate, empty registry. */
+  /** Creates a separate, empty registry with the same timeline. */
   another(): Metrics
 }
 
 /** Discards all values. */
 export const silentMetrics: Metrics = {
+  timeline: new Timeline(),
   counter: () => ({ add: () => {} }),
   gauge: () => ({ set: () => {}, clear: () => {} }),
   histogram: () => ({ observe: () => {} }),

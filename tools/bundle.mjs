@@ -1,6 +1,7 @@
 /**
  * Bundles the package into `dist/bundle`. `skedia up` starts many processes, and bundling cuts the CPU time
- * of each start by a third. Function names and module path comments are kept for stack traces and profiles.
+ * of each start by a third. Function names and module path comments are kept for stack traces.
+ * Profiles use the source maps.
  * The licences of bundled packages are written to LICENSES.txt.
  */
 import { build } from 'esbuild'
@@ -32,6 +33,8 @@ export async function bundle(root) {
     chunkNames: '[name]-[hash]',
     bundle: true,
     splitting: true,
+    sourcemap: 'external',
+    sourcesContent: false,
     metafile: true,
     format: 'esm',
     platform: 'node',

@@ -1,6 +1,7 @@
 /** An authenticated API request. */
 import type { CostListener } from '../../api/kind.ts'
 import type { HttpRequest, HttpResponse } from '../../platform/network.ts'
+import type { Lap } from '../../platform/timeline.ts'
 import type { User } from '../authn/user.ts'
 import type { RequestInfo } from './request-info.ts'
 import type { StoredObject } from '../storage/stored-object.ts'
@@ -17,6 +18,8 @@ export interface Exchange {
   readonly annotations?: Record<string, string> | undefined
   /** Receives the cost of CEL expressions as they run. */
   readonly onCost?: CostListener | undefined
+  /** Set while a latency profile is recorded. */
+  readonly lap?: Lap | undefined
   /** The target object, if it was already read from the store during this request. */
   readonly prefetched?: StoredObject | undefined
 }

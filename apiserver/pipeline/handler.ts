@@ -13,6 +13,7 @@ import type { Metrics } from '../../platform/metrics.ts'
 import type { HttpHandler, HttpRequest, HttpResponse, HttpUpgrade } from '../../platform/network.ts'
 import { uuid, type Random } from '../../platform/random.ts'
 import { untilAborted } from '../../platform/signals.ts'
+import type { Lap, Timeline } from '../../platform/timeline.ts'
 import type { Auditor, AuditRecord } from '../audit/audit.ts'
 import type { Authenticator } from '../authn/authenticator.ts'
 import type { User } from '../authn/user.ts'
@@ -63,6 +64,7 @@ interface RequestState {
   readonly warnings: string[]
   readonly headers: Record<string, string>
   readonly measured: MeasuredRequest
+  readonly lap: Lap | undefined
   /** Set after authentication if the audit policy matches. */
   audit: AuditRecord | undefined
   /** The limit for each wait. As upstream, it is a quarter of the request's timeout. */
@@ -101,6 +103,7 @@ async function respond<R extends HttpResponse | HttpUpgrade>(
     warnings: [],
     headers: {},
     measured,
+    lap: beginLaps(parts.metrics.timeline, auditId, http.method, info.path),
     audit: undefined,
     waitMsMax: parts.requestTimeoutMs / 4,
   }
@@ -119,7 +122,15 @@ async function respond<R extends HttpResponse | HttpUpgrade>(
   if (delayMs > 0) await sleep(parts.clock, Math.min(delayMs, state.waitMsMax))
   const extra = { ...general, ...state.headers, ...warningHeaders(state.warnings) }
   const whole = measured.finish({ ...response, headers: { ...extra, ...response.headers } })
+  if (state.lap) parts.metrics.timeline.mark('responded', auditId)
   return state.audit ? state.audit.responded(whole) : whole
+}
+
+/** Deletions are left out, because they would fill the recording of the built-in load. */
+function beginLaps(timeline: Timeline, auditId: string, method: string, path: string): Lap | undefined {
+  if (!timeline.isRecording || method === 'GET' || method === 'DELETE') return undefined
+  timeline.mark('received', auditId, `${method} ${path}`)
+  return (stage, revision) => timeline.mark(stage, auditId, revision)
 }
 
 function readInfo(http: HttpRequest): RequestInfo | undefined {
@@ -131,7 +142,7 @@ function readInfo(http: HttpRequest): RequestInfo | undefined {
 }
 
 async function admit<R>(parts: HandlerParts, state: RequestState, route: Route<R>): Promise<R> {
-  const { info, auditId, warnings, headers } = state
+  const { info, auditId, warnings, headers, lap } = state
   const authenticated = await parts.authenticator.authenticate(state.http)
   const http = withoutWebSocketToken(state.http)
   state.audit = parts.auditor?.begin({ http, info, auditId, user: authenticated })
@@ -142,6 +153,7 @@ async function admit<R>(parts: HandlerParts, state: RequestState, route: Route<R
   const user = impersonation?.user ?? authenticated
   if (!isAlwaysAllowed(info))
     await authorize(parts.authorizer, impersonation ? { ...access, user } : access, annotations)
+  lap?.('authentication')
   const isWatch = info.verb === 'watch'
   if (isLongRunning(info) && !isWatch)
     return await parts.bodies.hold(user.name, http, (body) =>
@@ -155,9 +167,13 @@ async function admit<R>(parts: HandlerParts, state: RequestState, route: Route<R
   // A route sees only a body that the budget has covered.
   const execute = async (signal: AbortSignal, body: Uint8Array = noBody): Promise<R> => {
     const seats = await flow.enter(signal, { userAgent, bodyBytes: body.length, waitMsMax: state.waitMsMax })
+    lap?.('queueing')
     try {
       const whole = { ...http, body: sourceOf(body) }
-      return await untilAborted(route({ info, user, warnings, annotations, http: whole, signal }), signal)
+      return await untilAborted(
+        route({ info, user, warnings, annotations, lap, http: whole, signal }),
+        signal,
+      )
     } finally {
       seats.release()
     }

@@ -27,7 +27,7 @@ import { recordManager } from './field-managers.ts'
 import { hookKey, type Prepared, unprepared, type Validated, withHook } from './hooks.ts'
 import { distinctOwners, fillSystemFields, ensureNamespace, withMetadata } from './metadata.ts'
 import type { RegistryParts } from './registry-parts.ts'
-import { attributesOf, type WriteOutcome, type WriteScope, writtenOutcome } from './scope.ts'
+import { admitting, attributesOf, type WriteOutcome, type WriteScope, writtenOutcome } from './scope.ts'
 
 /** Matches upstream's retry limit for `generateName`. */
 const nameAttemptsMax = 8
@@ -63,7 +63,7 @@ export async function createOnce(
       throw badRequest('resourceVersion should not be set on objects to be created')
     // kube-apiserver adds the defaults of a status only when it reads the object back.
     const shown = withFields(object, { status: withoutDefaults(object.status) })
-    await parts.admission.validate(createAttributes(scope, shown))
+    await admitting(scope, () => parts.admission.validate(createAttributes(scope, shown)))
     const stored = scope.dryRun ? undefined : await writeNew(parts, scope, object)
     return { stored, isWritten: stored !== undefined }
   })
@@ -90,7 +90,8 @@ async function prepareCreate(
     ownerReferences: distinctOwners(given.metadata),
   })
   const requested = recordManager(parts, scope, undefined, defaulted(parts.hooks, kind, placed, features))
-  const admitted = (await parts.admission.mutate(createAttributes(scope, requested))) ?? requested
+  const admitted =
+    (await admitting(scope, () => parts.admission.mutate(createAttributes(scope, requested)))) ?? requested
   const filled = fillSystemFields(parts, kind, ensureNamespace(scope, admitted))
   const prepared = kind.prepareForCreate(gated(features, scope, filled), features)
   const object = defaulted(parts.hooks, kind, prepared)
@@ -141,7 +142,12 @@ async function writeNew(
   const value = encodeForStore(await toStorage(scope.kind, object))
   const lease = await leaseOf(parts, scope)
   try {
-    const result = await parts.storage.put(key, value, 0, { lease, term: scope.term, needsMargin: true })
+    const result = await parts.storage.put(key, value, 0, {
+      lease,
+      term: scope.term,
+      lap: scope.lap,
+      needsMargin: true,
+    })
     return result.outcome === 'written' ? result.object : undefined
   } catch (error) {
     if (!(error instanceof StoreError) || error.code !== 'lease-not-found') throw error
@@ -149,6 +155,7 @@ async function writeNew(
     const result = await parts.storage.put(key, value, 0, {
       lease: await leaseOf(parts, scope),
       term: scope.term,
+      lap: scope.lap,
       needsMargin: true,
     })
     return result.outcome === 'written' ? result.object : undefined

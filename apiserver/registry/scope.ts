@@ -1,6 +1,7 @@
 /** The request context and result types shared by all registry writes. */
 import type { TermId } from '../../api/coordination/leader-term.ts'
 import type { CostListener, Kind, KubeObject } from '../../api/kind.ts'
+import type { Lap } from '../../platform/timeline.ts'
 import type { Attributes } from '../admission/plugin.ts'
 import type { User } from '../authn/user.ts'
 import type { StoredObject } from '../storage/stored-object.ts'
@@ -27,6 +28,8 @@ export interface WriteScope {
   readonly annotations?: Record<string, string> | undefined
   /** Receives the cost of CEL expressions as they run. */
   readonly onCost?: CostListener | undefined
+  /** Set while a latency profile is recorded. */
+  readonly lap?: Lap | undefined
   /** The target object, if it was already read from the store during this request. */
   readonly prefetched?: StoredObject | undefined
 }
@@ -70,6 +73,12 @@ export function attributesOf(
     onCost,
     ...write,
   }
+}
+
+/** Runs one phase of admission. A latency profile counts what precedes it as validation. */
+export function admitting<T>({ lap }: WriteScope, phase: () => Promise<T>): Promise<T> {
+  lap?.('validation')
+  return lap ? phase().finally(() => lap('admission')) : phase()
 }
 
 /** The outcome of a write that reached the store. The object is decoded only if a caller reads it. */

@@ -36,7 +36,7 @@ import {
 } from './metadata.ts'
 import { addedProblems } from './ratchet.ts'
 import type { RegistryParts } from './registry-parts.ts'
-import { attributesOf, type WriteOutcome, type WriteScope, writtenOutcome } from './scope.ts'
+import { admitting, attributesOf, type WriteOutcome, type WriteScope, writtenOutcome } from './scope.ts'
 
 /** The number of conflicts after which an update fails. */
 const conflictsMax = 30
@@ -59,6 +59,7 @@ export async function updateObject(
   const prefetched = scope.prefetched?.key === key ? scope.prefetched : undefined
   const cached = prefetched || scope.dryRun ? undefined : parts.cachers.peek(scope.kind, key)
   let stored = prefetched ?? cached ?? (await parts.storage.get(key))
+  if (cached === undefined) scope.lap?.('store')
   for (let race = 1; ; race += 1) {
     const attempt = stored
       ? await updateOnce(parts, scope, { name, key, stored, change, isCached: stored === cached })
@@ -99,7 +100,10 @@ async function updateOnce(parts: RegistryParts, scope: WriteScope, attempt: Atte
     const current = await readStored(scope.kind, attempt.stored)
     const next = await prepareUpdate(parts, scope, attempt, current)
     const result = await withHook(await runUpdateHook(parts, scope, next, current), async (object) => {
-      if (!scope.isAdmitted) await parts.admission.validate(updateAttributes(scope, attempt, object, current))
+      if (!scope.isAdmitted)
+        await admitting(scope, () =>
+          parts.admission.validate(updateAttributes(scope, attempt, object, current)),
+        )
       if (scope.dryRun || (isSameState(object, current) && isStoredForm(scope.kind, attempt.stored)))
         return { outcome: { object: scope.dryRun ? object : current, created: false }, isWritten: false }
       isSent = true
@@ -140,7 +144,9 @@ async function prepareUpdate(
   const split = inFormOf(kind.definition, splitStatus(scope, kept, current), current)
   const requested = recordManager(parts, scope, current, defaulted(parts.hooks, kind, split, parts.features))
   const attributes = updateAttributes(scope, attempt, requested, current)
-  const admitted = scope.isAdmitted ? requested : ((await parts.admission.mutate(attributes)) ?? requested)
+  const admitted = scope.isAdmitted
+    ? requested
+    : ((await admitting(scope, () => parts.admission.mutate(attributes))) ?? requested)
   const mutated = admitted === requested ? requested : keepUid(ensureNamespace(scope, admitted), current)
   const allowed = gated(parts.features, scope, mutated, current)
   const formed = allowed === requested ? allowed : inFormOf(kind.definition, allowed, current)
@@ -272,6 +278,7 @@ async function swap(
   const result = await parts.storage.put(attempt.key, value, attempt.stored.revision, {
     lease,
     term: scope.term,
+    lap: scope.lap,
     needsMargin: value.length > attempt.stored.value.length && !next.metadata.deletionTimestamp,
   })
   if (result.outcome === 'stale') return { outcome: undefined, found: result.found }

@@ -11,6 +11,7 @@ import { type Clock, sleep } from '../../platform/clock.ts'
 import { sometimes } from '../../platform/coverage.ts'
 import { backoffMs, backoffs, deadlinesMs } from '../../platform/liveness.ts'
 import { stretchMs } from '../../platform/slowdown.ts'
+import type { Lap } from '../../platform/timeline.ts'
 import {
   type KeyValue,
   prefixEnd,
@@ -61,6 +62,7 @@ export interface WriteConditions {
   readonly term?: TermId | undefined
   /** The write must leave space below the store's size limit for the fields that a deletion adds. */
   readonly needsMargin?: boolean
+  readonly lap?: Lap | undefined
 }
 
 interface Write extends WriteConditions {
@@ -133,9 +135,9 @@ export class ObjectStorage {
     key: string,
     value: Uint8Array,
     expectedRevision: number,
-    { lease, term, needsMargin }: WriteConditions = {},
+    { lease, term, needsMargin, lap }: WriteConditions = {},
   ): Promise<WriteResult> {
-    const write = { key, value, expectedRevision, lease, term, needsMargin }
+    const write = { key, value, expectedRevision, lease, term, needsMargin, lap }
     for (let tries = 0; tries < fencesMax; tries += 1) {
       const result = await this.#fences.with((fence) => this.#put(write, fence))
       sometimes('storage: a write is repeated because its fence has moved', result === undefined)
@@ -149,11 +151,12 @@ export class ObjectStorage {
 
   /** @returns undefined if only the fence prevented the write, as it does after a restart */
   async #put(
-    { key, value, expectedRevision, lease, term, needsMargin }: Write,
+    { key, value, expectedRevision, lease, term, needsMargin, lap }: Write,
     fence: Fence,
   ): Promise<WriteResult | undefined> {
     const bytes = keyBytes(key)
     const sent = this.#transformer ? await this.#transformer.toStorage(key, value) : value
+    lap?.('encoding')
     const { response, hadUnknown } = await this.#attempt(`write of ${key}`, term, {
       compare: [
         { key: bytes, operator: '=', target: 'mod', value: expectedRevision },
@@ -163,6 +166,7 @@ export class ObjectStorage {
       success: [{ type: 'put', key: bytes, value: sent, ...(lease ? { lease } : {}) }, fence.put],
       failure: [{ type: 'range', key: bytes, limit: 1 }, fence.read],
     })
+    lap?.('store', response.succeeded ? response.revision : undefined)
     if (response.succeeded)
       return { outcome: 'written', object: new StoredObject(key, response.revision, value) }
     const [found, foundFence] = [rangeResult(response, 0), rangeResult(response, 1)]

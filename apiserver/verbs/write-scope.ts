@@ -20,7 +20,7 @@ export interface WriteCall {
 
 /** @throws ApiError 400, 422 */
 export function writeCall(request: ResourceExchange, subresource: string): WriteCall {
-  const { kind, info, user, warnings, annotations, onCost, prefetched, http } = request
+  const { kind, info, user, warnings, annotations, onCost, lap, prefetched, http } = request
   const options = parseWriteOptions(info, http.headers)
   const namespace = kind.namespaced ? info.namespace : ''
   const { dryRun, fieldManager, isApply } = options
@@ -39,6 +39,7 @@ export function writeCall(request: ResourceExchange, subresource: string): Write
       warnings,
       annotations,
       onCost,
+      lap,
       prefetched,
     },
   }
@@ -51,7 +52,7 @@ export async function readObject(request: ResourceExchange, options: WriteOption
 
 /** `previous` is the object that the body updates. @throws ApiError 400, 415 */
 export function decodeBody(
-  { kind, http, warnings }: ResourceExchange,
+  { kind, http, warnings, lap }: ResourceExchange,
   options: WriteOptions,
   bytes: Uint8Array,
   previous?: KubeObject,
@@ -60,6 +61,7 @@ export function decodeBody(
   const contentType = http.headers['content-type'] ?? ''
   const decoded = decode(bytes, contentType, { ...bodyKind(kind), previous }, options.fieldValidation)
   warnings.push(...decoded.warnings)
+  lap?.('decoding')
   return decoded.object
 }
 

@@ -1,47 +1,39 @@
-/** `skedia profile`: a clinic report for one process of a running cluster. See `docs/profiling.md`. */
+/** `skedia profile`: a clinic report for one process, or the latency of writes. See `docs/profiling.md`. */
 import { InvalidArgumentError, Option } from 'commander'
 import { CliError, exitCodes } from '../../cluster/messages/cli-error.ts'
-import { clusterPaths, type ProcessSpec, processNamed } from '../../cluster/definition/cluster-file.ts'
+import { type ProcessSpec, processNamed } from '../../cluster/definition/cluster-file.ts'
 import { healthUrl } from '../../cluster/health/health-client.ts'
-import { absolute, type FoundCluster } from '../../cluster/directory/location.ts'
+import { absolute } from '../../cluster/directory/location.ts'
 import { startLoad } from '../../cluster/profiling/load.ts'
 import { fetchProfile } from '../../cluster/profiling/profile-client.ts'
 import { openWorkload } from '../../cluster/profiling/workloads.ts'
 import { withNodeAccess } from '../../cluster/rootless/node-tunnel.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
-import { requireControl } from '../../cluster/supervisor/control-client.ts'
 import { messageOf } from '../../platform/assert.ts'
-import { formatTime } from '../../platform/clock.ts'
 import { installClinic, writeClinicReport } from '../../platform/node/profiling/clinic.ts'
+import { hottestOf, summarize } from '../../platform/node/profiling/cpu-profile.ts'
 import {
   type ClinicTool,
   clinicTools,
   durationMsMax,
   type Recording,
 } from '../../platform/node/profiling/recorder.ts'
-import type { Platform } from '../../platform/platform.ts'
+import { SourceNames } from '../../platform/node/profiling/source-names.ts'
 import { parseDurationFlag } from '../components/component-flags.ts'
 import { integer } from '../integer-flag.ts'
 import type { Subcommand } from '../subcommand.ts'
-import { addClusterFlags, type ClusterFlags, openCluster } from './cluster-flags.ts'
+import { addClusterFlags, openCluster } from './cluster-flags.ts'
+import { profileLatency } from './profile-latency.ts'
+import {
+  isUp,
+  type ProfileFlags,
+  profilingToken,
+  reportStem,
+  type Session,
+  statusOf,
+} from './profile-session.ts'
 
-interface ProfileFlags extends ClusterFlags {
-  readonly tool: ClinicTool
-  readonly time: number
-  readonly clients: number
-  readonly load: boolean
-  readonly out: string
-}
-
-interface Session {
-  readonly platform: Platform
-  readonly found: FoundCluster
-  readonly flags: ProfileFlags
-  readonly signal: AbortSignal
-  /** Prints progress to stderr. Only the path of the report goes to stdout. */
-  readonly report: (line: string, mark?: string) => void
-}
-
+const hottestCount = 10
 const progressIntervalMs = 2_000
 
 export const profile: Subcommand = {
@@ -49,14 +41,21 @@ export const profile: Subcommand = {
     addClusterFlags(command)
       .argument('[target]', 'the store leader, or a process such as m2, a1, c1, s1 or n1', 'leader')
       .addOption(
-        new Option('--tool <name>', 'clinic tool: CPU flame graph, event-loop diagnosis or allocations')
-          .choices(clinicTools)
+        new Option(
+          '--tool <name>',
+          "clinic's CPU flame graph, event-loop diagnosis or allocations, or the stages of a write",
+        )
+          .choices([...clinicTools, 'latency'])
           .default('flame'),
       )
       .addOption(
         new Option('--time <duration>', 'how long to record').argParser(parseTime).default(10_000, '10s'),
       )
-      .option('--clients <count>', 'concurrent clients of the built-in load', integer(1, 1000), 20)
+      .option(
+        '--clients <count>',
+        'concurrent clients of the built-in load (default: 20, or 1 for latency)',
+        integer(1, 1000),
+      )
       .option('--no-load', 'generate no load, to profile your own workload')
       .option('--out <directory>', 'directory for the report', '.clinic')
       .action((target: string) => choose((shell) => runProfile(shell, target, command.opts<ProfileFlags>())))
@@ -68,63 +67,74 @@ async function runProfile(shell: Shell, target: string, flags: ProfileFlags): Pr
   const interrupt = new AbortController()
   const { signal } = interrupt
   const report: Session['report'] = (line, mark = ' ') => shell.stderr.write(` ${mark} ${line}\n`)
-  const session = { platform, found, flags, signal, report }
+  const { tool } = flags
+  // With a clinic tool, scripts read the path of the report from stdout.
+  const print = (text: string): void =>
+    void (tool === 'latency' ? shell.stdout : shell.stderr).write(`\n${text}\n`)
+  const session = { platform, found, flags, signal, report, print, directory: absolute(shell, flags.out) }
   for (const name of ['SIGINT', 'SIGTERM'] as const)
     shell.onSignal(name, () => (signal.aborted ? shell.exit(exitCodes.interrupted) : interrupt.abort()))
   try {
-    // Resolved twice: a wrong target should fail before the install, and the leader can change during it.
-    await resolveTarget(session, target)
-    const directory = absolute(shell, flags.out)
-    platform.files.makeDirectory(directory)
-    await installClinic(flags.tool, report, signal)
-    const { spec, activeReplica } = await resolveTarget(session, target)
-    if (activeReplica !== undefined && activeReplica !== spec.name)
-      report(`${spec.name} is on standby and does little work; the leader is ${activeReplica}`, '!')
-    const recording = await record(session, spec)
-    report('building the report')
-    const time = formatTime(platform.clock.wallMs()).replace(/[-:]/g, '')
-    shell.stdout.write(`${await writeClinicReport(recording, `${directory}/${spec.name}-${time}`)}\n`)
+    platform.files.makeDirectory(session.directory)
+    const path = await (tool === 'latency'
+      ? profileLatency(session, target)
+      : profileProcess(session, target, tool))
+    shell.stdout.write(`${path}\n`)
     return exitCodes.ok
   } catch (cause) {
     if (signal.aborted) return exitCodes.interrupted
     if (cause instanceof CliError) throw cause
     throw new CliError({
       code: 'E_PROFILE',
-      message: `cannot profile ${target}`,
+      message: `cannot profile ${tool === 'latency' ? 'writes' : target}`,
       found: messageOf(cause),
       cause,
     })
   }
 }
 
+/** Returns the path of the report. */
+async function profileProcess(session: Session, target: string, tool: ClinicTool): Promise<string> {
+  const { platform, signal, report, print } = session
+  const { spec, activeReplica } = await resolveTarget(session, target)
+  if (activeReplica !== undefined && activeReplica !== spec.name)
+    report(`${spec.name} is on standby and does little work; the leader is ${activeReplica}`, '!')
+  const recording = await record(session, spec, tool)
+  const stem = reportStem(session, spec.name)
+  if (recording.tool === 'flame') {
+    const named = new SourceNames().inCpuProfile(recording.profile)
+    platform.files.write(`${stem}.cpuprofile`, JSON.stringify(named))
+    print(`   ${hottestOf(summarize(named, hottestCount))}\n`)
+    report(`saved ${stem}.cpuprofile, which Chrome's DevTools open`)
+  }
+  await installClinic(tool, report, signal)
+  report('building the report')
+  return await writeClinicReport(recording, stem)
+}
+
 async function resolveTarget(
-  { platform, found }: Session,
+  session: Session,
   target: string,
 ): Promise<{ readonly spec: ProcessSpec; readonly activeReplica: string | undefined }> {
-  const control = requireControl(platform, found)
-  const status = await control.status().finally(() => control.close())
+  const status = await statusOf(session)
   if (target === 'leader' && status.store === 'etcd') throw new Error('the store is an external etcd')
   const name = target === 'leader' ? status.leader : target
   const failure = { message: `cannot profile ${target}`, fixes: [{ command: 'skedia status' }] }
   if (name === null) throw new CliError({ ...failure, code: 'E_NO_LEADER', found: 'the store has no leader' })
-  const spec = processNamed(found.cluster, name)
-  const isUp =
-    status.members.some((row) => row.name === name && row.term !== null) ||
-    status.processes.some((row) => row.name === name && row.pid !== null && row.state !== 'paused')
-  if (!isUp)
+  const spec = processNamed(session.found.cluster, name)
+  if (!isUp(status, name))
     throw new CliError({ ...failure, code: 'E_NOT_RUNNING', found: `${name} is down or not responding` })
   return { spec, activeReplica: status.processes.find((row) => row.kind === spec.kind && row.leading)?.name }
 }
 
-async function record(
-  { platform, found, flags, signal, report }: Session,
-  spec: ProcessSpec,
-): Promise<Recording> {
-  const { clock, files } = platform
-  const token = files.readText(`${clusterPaths(found.dir).run}/fault-token`)
+async function record(session: Session, spec: ProcessSpec, tool: ClinicTool): Promise<Recording> {
+  const { platform, found, flags, signal, report } = session
+  const { clock } = platform
+  const { clients = 20, time: durationMs } = flags
+  const token = profilingToken(session)
   const workload = flags.load ? await openWorkload(platform, found, spec) : undefined
-  const load = workload && startLoad(clock, workload, flags.clients)
-  const activity = workload ? `${flags.clients} clients ${workload.description}` : 'no built-in load'
+  const load = workload && startLoad(clock, workload, clients)
+  const activity = workload ? `${clients} clients ${workload.description}` : 'no built-in load'
   report(`recording ${spec.name} for ${flags.time / 1000} s with ${activity}`)
   const startMs = clock.monotonicMs()
   const showProgress = (): void => {
@@ -134,7 +144,6 @@ async function record(
   }
   let timer = clock.setTimer(progressIntervalMs, showProgress)
   try {
-    const { tool, time: durationMs } = flags
     return await fetchProfile(withNodeAccess(platform, found), {
       healthUrl: healthUrl(spec),
       token,

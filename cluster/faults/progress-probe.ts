@@ -16,7 +16,7 @@ import type { ConfigMap, Deployment, Pod } from '../../api/types.ts'
 import { processesOfKind } from '../definition/cluster-file.ts'
 import { endpointOf } from '../definition/configuration.ts'
 import type { FoundCluster } from '../directory/location.ts'
-import { fetchText } from '../health/http-text.ts'
+import { fetchText, readWatch } from '../health/http-text.ts'
 import { clusterIdentity } from '../pki/identities.ts'
 import { writeTimeoutMs } from './probe-targets.ts'
 import { type Gap, type ProgressKind, progressKinds, ProgressRecord } from './progress-record.ts'
@@ -160,16 +160,12 @@ export class ProgressProbe {
         signal: this.#tasks.signal,
       })
       try {
-        for (let rest = '', chunk = await body.read(); chunk && status === 200; chunk = await body.read()) {
-          const lines = (rest + Buffer.from(chunk).toString()).split('\n')
-          rest = lines.pop() ?? ''
-          for (const line of lines) {
-            const { object }: { readonly object: ConfigMap } = JSON.parse(line)
+        if (status === 200)
+          await readWatch<ConfigMap>(body, (object) => {
             // An error has no resource version, so the next watch starts from the present.
             metadata = object.metadata
             if (object.data) done(Number(object.data['sentMs']))
-          }
-        }
+          })
       } finally {
         body.cancel()
       }
@@ -180,7 +176,7 @@ export class ProgressProbe {
   async #startScaling(): Promise<void> {
     const deployments = `/apis/apps/v1/namespaces/${this.namespace}/deployments`
     const labels = { app: 'scaled' }
-    const template = { metadata: { labels }, spec: { ...podSpec, schedulerName: 'none' } }
+    const template = { metadata: { labels }, spec: { ...inertPodSpec, schedulerName: 'none' } }
     await this.#call(0, `POST ${deployments}`, {
       metadata: { name: 'scaled' },
       spec: { replicas: 0, selector: { matchLabels: labels }, template },
@@ -201,7 +197,7 @@ export class ProgressProbe {
     await this.#call(lane, `DELETE ${pods}?labelSelector=app%3Dbound`)
     const { metadata } = await this.#call<Pod>(lane, `POST ${pods}`, {
       metadata: { generateName: 'bound-', labels: { app: 'bound' } },
-      spec: podSpec,
+      spec: inertPodSpec,
     })
     await this.#poll<Pod>(lane, `${pods}/${metadata?.name}`, ({ spec, status }) => {
       this.#hasBound ||= Boolean(spec?.nodeName)
@@ -243,7 +239,7 @@ export class ProgressProbe {
 }
 
 /** It meets the restricted Pod Security Standard. Its volume does not exist, so no kubelet starts it. */
-const podSpec = {
+export const inertPodSpec = {
   serviceAccountName: 'probe',
   automountServiceAccountToken: false,
   terminationGracePeriodSeconds: 0,

@@ -6,6 +6,8 @@
 import { messageOf } from '../../platform/assert.ts'
 import type { Metrics } from '../../platform/metrics.ts'
 import type { Address, HttpRequest, HttpResponse, Listener, Network } from '../../platform/network.ts'
+import { machineMs } from '../../platform/node/clock.ts'
+import type { Timeline, TimelineEvents } from '../../platform/timeline.ts'
 import type { Problem } from '../messages/problem.ts'
 import { readText } from './http-text.ts'
 
@@ -29,7 +31,7 @@ export interface HealthSource {
   readonly actions: ReadonlyMap<string, HealthAction>
   /** Required for actions. Undefined disables them. */
   readonly actionToken: string | undefined
-  /** Enables `POST /profile` for callers that present this token. */
+  /** Enables `POST /profile` and `POST /timeline` for callers that present this token. */
   readonly profilingToken?: string | undefined
 }
 
@@ -57,7 +59,7 @@ export function listenHealth(
 
 async function response(metrics: Metrics, source: HealthSource, request: HttpRequest): Promise<HttpResponse> {
   const path = request.url.split('?')[0] ?? '/'
-  if (request.method === 'POST') return act(source, path.slice(1), request)
+  if (request.method === 'POST') return act(metrics, source, path.slice(1), request)
   const isDetail = path === '/metrics' || path === '/status'
   if (isDetail && source.detailClients?.includes(request.remote.host) === false)
     return text(403, `${path} is restricted to the addresses in --metrics-clients`)
@@ -84,11 +86,19 @@ async function response(metrics: Metrics, source: HealthSource, request: HttpReq
   }
 }
 
-async function act(source: HealthSource, name: string, request: HttpRequest): Promise<HttpResponse> {
-  const [action, token] =
-    name === 'profile'
-      ? [(body: unknown) => profile(body, request.signal), source.profilingToken]
-      : [source.actions.get(name), source.actionToken]
+async function act(
+  { timeline }: Metrics,
+  source: HealthSource,
+  name: string,
+  request: HttpRequest,
+): Promise<HttpResponse> {
+  const profiler = new Map<string, HealthAction>([
+    ['profile', (body) => profile(body, request.signal)],
+    ['timeline', (body) => switchTimeline(timeline, Number(body))],
+  ]).get(name)
+  const [action, token] = profiler
+    ? [profiler, source.profilingToken]
+    : [source.actions.get(name), source.actionToken]
   if (action === undefined || !token) return text(404, `unknown action ${name}`)
   if (request.headers['authorization'] !== `Bearer ${token}`)
     return text(401, 'the token is missing or wrong')
@@ -103,6 +113,13 @@ async function act(source: HealthSource, name: string, request: HttpRequest): Pr
 async function profile(request: unknown, signal: AbortSignal): Promise<unknown> {
   const { recordProfile } = await import('../../platform/node/profiling/recorder.ts')
   return recordProfile(request, signal)
+}
+
+/** Starts a recording of at most `durationMs`. A duration of 0 ends it, and returns its events. */
+function switchTimeline(timeline: Timeline, durationMs: number): TimelineEvents {
+  if (!(durationMs > 0)) return timeline.stop()
+  timeline.start(machineMs, durationMs)
+  return { marks: [], spans: [] }
 }
 
 function text(status: number, body: string): HttpResponse {

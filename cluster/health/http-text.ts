@@ -49,3 +49,13 @@ export function fetchText(
 export function readText(body: ByteSource, sizeBytesMax: number = bodyBytesMax): Promise<string> {
   return readAllText(body, { sizeBytesMax })
 }
+
+/** Passes on the object of each event of a JSON watch, until it ends. @throws NetworkError */
+export async function readWatch<T>(body: ByteSource, onObject: (object: T) => void): Promise<void> {
+  const decoder = new TextDecoder()
+  for (let rest = '', chunk = await body.read(); chunk; chunk = await body.read()) {
+    const lines = (rest + decoder.decode(chunk, { stream: true })).split('\n')
+    rest = lines.pop() ?? ''
+    for (const line of lines) onObject(JSON.parse(line).object)
+  }
+}

@@ -13,7 +13,7 @@ export interface Load {
 const operationsMax = 1_000_000
 const backoffMs = 100
 
-export function startLoad(clock: Clock, workload: Workload, clients: number): Load {
+export function startLoad(clock: Clock, workload: Omit<Workload, 'description'>, clients: number): Load {
   const counts: { completed: number; failed: number; lastError?: string } = { completed: 0, failed: 0 }
   let started = 0
   let isStopped = false

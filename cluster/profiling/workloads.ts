@@ -1,17 +1,14 @@
 /**
  * The built-in load of `skedia profile`. It is safe on a cluster in use: it writes only under its own key
- * prefix or namespace, and its pods can never be scheduled.
+ * prefix or namespace, and its pods never start a container. The scheduler's load has its own Node objects.
  */
-import { sleep } from '../../platform/clock.ts'
-import { formatAddress } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { prefixEnd } from '../../store/client/index.ts'
-import { type ProcessKind, type ProcessSpec, portOf } from '../definition/cluster-file.ts'
-import { endpointOf } from '../definition/configuration.ts'
-import { openStoreOf } from '../faults/probe-targets.ts'
-import { fetchText } from '../health/http-text.ts'
+import type { ProcessKind, ProcessSpec } from '../definition/cluster-file.ts'
 import type { FoundCluster } from '../directory/location.ts'
-import { clusterIdentity } from '../pki/identities.ts'
+import { openStoreOf } from '../faults/probe-targets.ts'
+import { inertPodSpec } from '../faults/progress-probe.ts'
+import { type LoadApi, loadTimeoutMs as timeoutMs, newLoadName, openLoadApi } from './load-api.ts'
 
 export interface Workload {
   readonly description: string
@@ -21,21 +18,16 @@ export interface Workload {
   close(): Promise<void>
 }
 
-interface Api {
-  call(method: string, path: string, body?: unknown): Promise<string>
-  /** Polls an object until its JSON contains `text`. */
-  waitFor(path: string, text: string): Promise<void>
-}
-
 interface ApiScenario {
   readonly description: string
-  run(api: Api, namespace: string, name: string): Promise<void>
+  prepare?(api: LoadApi): Promise<void>
+  run(api: LoadApi, namespace: string, name: string): Promise<void>
 }
 
-const timeoutMs = 30_000
-const pollMs = 100
 const keyCount = 1_000
 const valueBytes = 256
+const nodeCount = 10
+const nodeLabel = 'skedia.dev/profile'
 
 /** Returns undefined if there is no built-in load for this kind of process. */
 export async function openWorkload(
@@ -43,18 +35,17 @@ export async function openWorkload(
   found: FoundCluster,
   spec: ProcessSpec,
 ): Promise<Workload | undefined> {
-  const id = `skedia-profile-${platform.random.int(1_000_000_000)}`
-  if (spec.kind === 'store') return openPuts(platform, found, id)
+  if (spec.kind === 'store') return openPuts(platform, found, newLoadName(platform))
   const scenario = apiScenarios[spec.kind]
   if (scenario === undefined) return undefined
-  const api = openApi(platform, found, spec)
-  await api.call('POST', '/api/v1/namespaces', { metadata: { name: id } })
+  const api = await openLoadApi(platform, found, spec)
+  const account = { metadata: { name: inertPodSpec.serviceAccountName } }
+  await api.call('POST', `/api/v1/namespaces/${api.namespace}/serviceaccounts`, account)
+  await scenario.prepare?.(api)
   return {
     description: scenario.description,
-    run: (sequence) => scenario.run(api, id, `load-${sequence}`),
-    close: async () => {
-      await api.call('DELETE', `/api/v1/namespaces/${id}`).finally(api.close)
-    },
+    run: (sequence) => scenario.run(api, api.namespace, `load-${sequence}`),
+    close: () => api.close(),
   }
 }
 
@@ -78,37 +69,20 @@ function openPuts(platform: Platform, found: FoundCluster, id: string): Workload
   }
 }
 
-function openApi(platform: Platform, found: FoundCluster, spec: ProcessSpec): Api & { close(): void } {
-  const server =
-    spec.kind === 'apiserver'
-      ? `https://${formatAddress({ host: spec.host, port: portOf(spec, 'secure') })}`
-      : endpointOf(found.cluster)
-  const tls = clusterIdentity(platform.files, found.dir, 'admin')
-  const client = platform.network.httpClient({ tls, connectTimeoutMs: timeoutMs })
-  const call: Api['call'] = async (method, path, body) => {
-    const { status, text } = await fetchText(platform, client, {
-      method,
-      url: server + path,
-      headers: { 'content-type': method === 'PATCH' ? 'application/merge-patch+json' : 'application/json' },
-      body: JSON.stringify(body),
-      timeoutMs,
+/** A scheduler scores only if it has a choice. These have no kubelet, and go with the namespace. */
+async function addNodes({ call, namespace }: LoadApi): Promise<void> {
+  const { uid } = JSON.parse(await call('GET', `/api/v1/namespaces/${namespace}`)).metadata
+  const capacity = { cpu: '4', memory: '8Gi', pods: '110' }
+  for (let number = 1; number <= nodeCount; number += 1)
+    await call('POST', '/api/v1/nodes', {
+      metadata: {
+        name: `${namespace}-${number}`,
+        labels: { [nodeLabel]: namespace, 'node.kubernetes.io/exclude-from-external-load-balancers': '' },
+        ownerReferences: [{ apiVersion: 'v1', kind: 'Namespace', name: namespace, uid }],
+      },
+      spec: { taints: [{ key: nodeLabel, effect: 'NoExecute' }] },
+      status: { capacity, allocatable: capacity, conditions: [{ type: 'Ready', status: 'True' }] },
     })
-    if (status >= 300) throw new Error(`${method} ${path}: ${status} ${text.slice(0, 300)}`)
-    return text
-  }
-  const waitFor: Api['waitFor'] = async (path, text) => {
-    const deadlineMs = platform.clock.monotonicMs() + timeoutMs
-    while (!(await call('GET', path)).includes(text)) {
-      if (platform.clock.monotonicMs() > deadlineMs)
-        throw new Error(`timed out waiting for ${text} in ${path}`)
-      await sleep(platform.clock, pollMs)
-    }
-  }
-  return { call, waitFor, close: () => client.close() }
-}
-
-const unschedulableSpec = {
-  containers: [{ name: 'main', image: 'skedia.local/web:1', resources: { requests: { cpu: '1M' } } }],
 }
 
 const apiScenarios: Partial<Record<ProcessKind, ApiScenario>> = {
@@ -127,7 +101,7 @@ const apiScenarios: Partial<Record<ProcessKind, ApiScenario>> = {
     run: async (api, namespace, name) => {
       const path = `/apis/apps/v1/namespaces/${namespace}/deployments`
       const labels = { app: name }
-      const template = { metadata: { labels }, spec: { ...unschedulableSpec, schedulerName: namespace } }
+      const template = { metadata: { labels }, spec: { ...inertPodSpec, schedulerName: namespace } }
       await api.call('POST', path, {
         metadata: { name },
         spec: { selector: { matchLabels: labels }, template },
@@ -137,11 +111,11 @@ const apiScenarios: Partial<Record<ProcessKind, ApiScenario>> = {
     },
   },
   scheduler: {
-    description: 'creating and deleting pods that fit no node',
+    description: 'creating pods, and deleting each once it is bound',
+    prepare: addNodes,
     run: async (api, namespace, name) => {
       const path = `/api/v1/namespaces/${namespace}/pods`
-      await api.waitFor(`/api/v1/namespaces/${namespace}/serviceaccounts`, '"name":"default"')
-      await api.call('POST', path, { metadata: { name }, spec: unschedulableSpec })
+      await api.call('POST', path, { metadata: { name }, spec: { ...inertPodSpec, nodeSelector: { [nodeLabel]: namespace } } })
       await api.waitFor(`${path}/${name}`, '"PodScheduled"')
       await api.call('DELETE', `${path}/${name}`)
     },

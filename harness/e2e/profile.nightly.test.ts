@@ -9,9 +9,9 @@ t.teardown(() => cluster.purge())
 
 const cases = [
   ['leader', 'doctor', /"name":"V8.GCScavenger".*"issueCategory"/s],
-  ['a', 'heapprofiler', /apiserver\/registry\/[\w-]+\.ts@/],
-  ['c', 'flame', /controllers\/[\w/-]+\.ts@/],
-  ['s', 'flame', /scheduler\/[\w/-]+\.ts@/],
+  ['a', 'heapprofiler', /apiserver\/registry\/[\w-]+\.ts/],
+  ['c', 'flame', /controllers\/[\w/-]+\.ts/],
+  ['s', 'flame', /scheduler\/[\w/-]+\.ts/],
 ] as const
 
 for (const [prefix, tool, expected] of cases) {

@@ -75,7 +75,7 @@ export class KubeletMetrics {
 
   runtime<T>(operation: string, work: () => Promise<T>): Promise<T> {
     const labels = { operation_type: operation }
-    return this.#time(work, (seconds, hasFailed) => {
+    return this.#time(operation, work, (seconds, hasFailed) => {
       this.#runtimeOperations.add(1, labels)
       this.#runtimeErrors.add(hasFailed ? 1 : 0, labels)
       this.#runtimeSeconds.observe(seconds, labels)
@@ -83,15 +83,19 @@ export class KubeletMetrics {
   }
 
   podSync(work: () => Promise<void>): Promise<void> {
-    return this.#time(work, (seconds) => this.#syncSeconds.observe(seconds, { operation_type: 'sync' }))
+    return this.#time('sync_pod', work, (seconds) =>
+      this.#syncSeconds.observe(seconds, { operation_type: 'sync' }),
+    )
   }
 
   cgroup(operation: 'create' | 'update', work: () => Promise<void>): Promise<void> {
-    return this.#time(work, (seconds) => this.#cgroupSeconds.observe(seconds, { operation_type: operation }))
+    return this.#time(`${operation}_cgroup`, work, (seconds) =>
+      this.#cgroupSeconds.observe(seconds, { operation_type: operation }),
+    )
   }
 
   storage(operation: 'volume_mount' | 'volume_unmount', work: () => Promise<void>): Promise<void> {
-    return this.#time(work, (seconds, hasFailed) =>
+    return this.#time(operation, work, (seconds, hasFailed) =>
       this.#storageSeconds.observe(seconds, {
         operation_name: operation,
         status: hasFailed ? 'fail-unknown' : 'success',
@@ -99,10 +103,17 @@ export class KubeletMetrics {
     )
   }
 
-  #time<T>(work: () => Promise<T>, record: (seconds: number, hasFailed: boolean) => void): Promise<T> {
+  #time<T>(
+    name: string,
+    work: () => Promise<T>,
+    record: (seconds: number, hasFailed: boolean) => void,
+  ): Promise<T> {
     const startMs = this.#clock.monotonicMs()
-    const finish = (hasFailed: boolean): void =>
-      record((this.#clock.monotonicMs() - startMs) / 1000, hasFailed)
+    const finish = (hasFailed: boolean): void => {
+      const durationMs = this.#clock.monotonicMs() - startMs
+      record(durationMs / 1000, hasFailed)
+      this.registry.timeline.span(name, '', durationMs)
+    }
     const result = work()
     result.then(
       () => finish(false),

@@ -29,6 +29,11 @@ export function createNodeClock(): Clock {
   }
 }
 
+/** A monotonic time that all processes of a machine share. */
+export function machineMs(): number {
+  return Number(process.hrtime.bigint() / 1000n) / 1000
+}
+
 /** Source: Linux, Documentation/scheduler/sched-stats.rst. */
 function readCpuWaits(): CpuWaits {
   try {

@@ -5,6 +5,7 @@
  * Source: Prometheus, "Exposition formats".
  */
 import type { Instrument, Labels, Metrics } from '../metrics.ts'
+import { Timeline } from '../timeline.ts'
 
 type Kind = 'counter' | 'gauge' | 'histogram'
 
@@ -34,7 +35,7 @@ interface Series {
 }
 
 /** Creates an independent registry. */
-export function createNodeMetrics(): Metrics {
+export function createNodeMetrics(timeline: Timeline = new Timeline()): Metrics {
   const families = new Map<string, Family>()
   const refreshes = new Set<() => void>()
   const family = (kind: Kind, instrument: Instrument, buckets: readonly number[] = []): Family => {
@@ -53,6 +54,7 @@ export function createNodeMetrics(): Metrics {
     return made
   }
   return {
+    timeline,
     counter: (instrument) => {
       const counter = family('counter', instrument)
       return {
@@ -96,7 +98,7 @@ export function createNodeMetrics(): Metrics {
       for (const refresh of refreshes) refresh()
       return Promise.resolve([...families.values()].map(render).join('\n'))
     },
-    another: createNodeMetrics,
+    another: () => createNodeMetrics(timeline),
   }
 }
 

@@ -354,6 +354,7 @@ export class Driver implements RaftNode {
 
   /** Called when every write up to `sequence` is durable. */
   durable(sequence: number): void {
+    this.#parts.platform.metrics.timeline.mark('synced', 0, sequence)
     this.#parts.metrics.fsyncSeconds.observe(this.#parts.wal.latencies.last / 1000)
     this.#run(() => {
       this.#core.durable(sequence, this.#nowMs())
@@ -437,6 +438,8 @@ export class Driver implements RaftNode {
   }
 
   #write(write: DiskWrite): void {
+    const last = write.entries.at(-1)
+    if (last) this.#parts.platform.metrics.timeline.mark('written', last.index, write.sequence)
     this.#parts.wal.append(write)
     this.#parts.wal.flush()
   }
@@ -445,7 +448,8 @@ export class Driver implements RaftNode {
     const { committed } = ready
     const last = committed.at(-1)
     if (!last) return
-    const { stateMachine, metrics } = this.#parts
+    const { stateMachine, metrics, platform } = this.#parts
+    platform.metrics.timeline.mark('committed', last.entry.index)
     stateMachine.apply(committed)
     this.#membership.refresh(this.#core.status().confState)
     metrics.appliedIndex.set(last.entry.index)

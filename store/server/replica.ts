@@ -39,7 +39,7 @@ export class Replica {
   readonly limits: ReplicaLimits
   readonly leaseClock: LeaseClock
   readonly proposals = new Proposals()
-  readonly #platform: Pick<Platform, 'clock' | 'fatal'>
+  readonly #platform: Pick<Platform, 'clock' | 'fatal' | 'metrics'>
   readonly #batcher: CommandBatcher
   readonly #reads: Reads
   readonly #clusterListeners: (() => void)[] = []
@@ -49,7 +49,7 @@ export class Replica {
   #isClosed = false
 
   constructor(
-    platform: Pick<Platform, 'clock' | 'fatal'>,
+    platform: Pick<Platform, 'clock' | 'fatal' | 'metrics'>,
     parts: Pick<Replica, 'machine' | 'raft' | 'limits'>,
   ) {
     const { machine, raft } = parts
@@ -117,6 +117,7 @@ export class Replica {
    */
   #awaitOutcomes({ index, term, sizeBytes, responders }: AppendedCommands): void {
     this.#lastProposalMs = this.#platform.clock.monotonicMs()
+    this.#platform.metrics.timeline.mark('proposed', index)
     this.proposals.add(index, { term, sizeBytes, sinceMs: this.#lastProposalMs, responders })
     if (index <= this.machine.state.index) this.proposals.missed(index)
   }
@@ -269,7 +270,10 @@ export class Replica {
 
   /** Completes the proposals and reads that were waiting for these entries. */
   applied(outcomes: readonly EntryOutcome[]): void {
+    const { timeline } = this.#platform.metrics
     for (const outcome of outcomes) {
+      const last = timeline.isRecording ? outcome.outcomes.findLast(({ ok }) => ok) : undefined
+      if (last?.ok) timeline.mark('applied', outcome.index, last.revision)
       this.leaseClock.applied(outcome.term)
       this.proposals.applied(outcome)
     }

@@ -24,6 +24,7 @@ export function countCall(metrics: Metrics, { name, type, operation, seconds, ou
     buckets: [0.005, 0.025, 0.1, 0.5, 1, 2.5, 10, 25],
   })
   durations.observe(seconds, labels)
+  metrics.timeline.span(`webhook ${name}`, '', seconds * 1000)
   count('request_total', 'Number of admission webhook calls.', labels)
   if (outcome === 'ignored')
     count('fail_open_count', 'Number of admission webhook calls that failed open.', { name, type })

@@ -11,7 +11,12 @@ import type { LoadResult } from '../store/closed-loop.ts'
 import { fill, type LoadKind, listedKey, listedKeys, loadSubject } from '../store/scenarios.ts'
 import { SkediaCluster } from '../store/skedia-cluster.ts'
 import type { MemberProcess } from '../store/subject.ts'
-import { type CpuProfile, type ProfileSummary, readNewestProfile, summarize } from './cpu-profile.ts'
+import {
+  type CpuProfile,
+  hottestOf,
+  readNewestProfile,
+  summarize,
+} from '../../../platform/node/profiling/cpu-profile.ts'
 import { describeLongest, isLong, readDelays } from './delays.ts'
 import { installClinic, writeClinicReport } from '../../../platform/node/profiling/clinic.ts'
 import { clinicTools } from '../../../platform/node/profiling/recorder.ts'
@@ -160,12 +165,4 @@ function figuresOf(options: ProfileOptions, found: Found): string {
   }
   say(`client: event-loop delay p99 ${client.delayP99Ms.toFixed(1)} ms`)
   return lines.join('\n')
-}
-
-function hottestOf({ busyMs, idleMs, gcShare, top }: ProfileSummary): string {
-  const busy = Math.round((100 * busyMs) / (busyMs + idleMs))
-  return [
-    `busy ${Math.round(busyMs)} ms (${busy} %), garbage collector ${(100 * gcShare).toFixed(1)} %`,
-    ...top.map(({ name, share }) => `  ${(100 * share).toFixed(1).padStart(5)} %  ${name}`),
-  ].join('\n')
 }

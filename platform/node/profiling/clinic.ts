@@ -14,7 +14,7 @@ import {
   statSync,
   writeFileSync,
 } from 'node:fs'
-import type { HeapProfiler, Profiler } from 'node:inspector'
+import type { Profiler } from 'node:inspector'
 import { createRequire } from 'node:module'
 import { homedir, userInfo } from 'node:os'
 import { basename, delimiter, dirname, resolve } from 'node:path'
@@ -111,15 +111,14 @@ export async function writeClinicReport(recording: Recording, stem: string): Pro
   switch (recording.tool) {
     case 'flame':
       write(part('systeminfo'), { ...system, mainDirectory: sourceRoot, pathSeparator: '/' })
-      write(part('samples'), stacksOf(recording.profile))
+      write(part('samples'), stacksOf(new SourceNames().inCpuProfile(recording.profile)))
       write(part('inlinedfunctions'), {})
-      write(`${stem}.cpuprofile`, recording.profile)
       visualizer.elapsedTime = Math.round((recording.profile.endTime - recording.profile.startTime) / 1e6)
       break
     case 'heapprofiler':
       write(dataPath, {
         ...recording.profile,
-        head: withSourceNames(recording.profile.head, new SourceNames()),
+        head: new SourceNames().inHeapNode(recording.profile.head),
       })
       break
     case 'doctor': {
@@ -142,7 +141,6 @@ interface Frame {
 
 /** One stack per sample, outermost frame first. Idle samples are dropped. */
 function stacksOf({ nodes, samples = [] }: Profiler.Profile): readonly (readonly Frame[])[] {
-  const sources = new SourceNames()
   const callers = new Map<number, readonly Frame[]>()
   const stacks = new Map<number, readonly Frame[]>()
   // V8 lists each node before its children.
@@ -153,20 +151,12 @@ function stacksOf({ nodes, samples = [] }: Profiler.Profile): readonly (readonly
     const frame: Frame =
       url === ''
         ? { name, type: 'CPP' }
-        : { name: `${name} ${sources.fileOf(callFrame)}:${lineNumber + 1}:${columnNumber + 1}`, type: 'JS' }
+        : { name: `${name} ${url}:${lineNumber + 1}:${columnNumber + 1}`, type: 'JS' }
     const stack = [...(callers.get(id) ?? []), frame]
     stacks.set(id, stack)
     for (const child of children) callers.set(child, stack)
   }
   return samples.map((id) => stacks.get(id)).filter((stack) => stack !== undefined)
-}
-
-function withSourceNames(
-  node: HeapProfiler.SamplingHeapProfileNode,
-  sources: SourceNames,
-): HeapProfiler.SamplingHeapProfileNode {
-  const callFrame = { ...node.callFrame, url: sources.fileOf(node.callFrame) }
-  return { ...node, callFrame, children: node.children.map((child) => withSourceNames(child, sources)) }
 }
 
 function traceEventsOf({ pauses }: DoctorProfile): readonly object[] {

@@ -1,4 +1,4 @@
-import { pathToFileURL } from 'node:url'
+import { readFileSync } from 'node:fs'
 import t from 'tap'
 import { recordProfile } from './recorder.ts'
 import { SourceNames } from './source-names.ts'
@@ -32,8 +32,13 @@ t.test('invalid requests are rejected', async (t) => {
     await t.rejects(recordProfile(request, signal), /expected a tool/)
 })
 
-t.test('a frame in the bundle is named after its source file', async (t) => {
-  const root = t.testdir({ dist: { bundle: { 'c.js': '// raft/a.ts\na()\n// raft/b.ts\nb()' } } })
-  const url = pathToFileURL(`${root}/dist/bundle/c.js`).href
-  t.equal(new SourceNames().fileOf({ url, lineNumber: 3 }), '/skedia/raft/b.ts@c.js')
+t.test('a frame is named after its TypeScript file and line', async (t) => {
+  const url = new URL('./recorder.js', import.meta.url)
+  const lineIn = (file: URL | string) =>
+    readFileSync(file, 'utf8')
+      .split('\n')
+      .findIndex((line) => line.startsWith('function parseRequest'))
+  const frame = { functionName: '', scriptId: '', url: url.href, lineNumber: lineIn(url), columnNumber: 21 }
+  const source = 'platform/node/profiling/recorder.ts'
+  t.has(new SourceNames().of(frame), { url: `/skedia/${source}`, lineNumber: lineIn(source) })
 })

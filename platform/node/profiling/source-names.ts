@@ -1,34 +1,52 @@
-/** Maps stack frames in the bundle to source files, using the comment that esbuild puts above each module. */
+/** Maps the frames of a recording from the compiled files to their TypeScript sources. */
 import { existsSync, readFileSync } from 'node:fs'
-import type { Runtime } from 'node:inspector'
-import { basename } from 'node:path'
-import { fileURLToPath } from 'node:url'
+import type { HeapProfiler, Profiler, Runtime } from 'node:inspector'
+import { SourceMap, type SourceMapping } from 'node:module'
 
 /** The directory that source names are reported under. */
 export const sourceRoot = '/skedia'
 
 export class SourceNames {
-  readonly #sourceByLine = new Map<string, readonly (string | undefined)[]>()
+  readonly #maps = new Map<string, SourceMap | undefined>()
 
-  /** Returns `/skedia/raft/log.ts@chunk-X.js` for a frame in the bundle. Line numbers refer to the chunk. */
-  fileOf({ url, lineNumber }: Pick<Runtime.CallFrame, 'url' | 'lineNumber'>): string {
-    if (!url.startsWith('file:')) return url
-    const path = fileURLToPath(url)
-    const sources = this.#sourceByLine.get(path) ?? readSourceByLine(path)
-    this.#sourceByLine.set(path, sources)
-    const source = sources[lineNumber]
-    const name = source === undefined ? path : `${sourceRoot}/${source}@${basename(path)}`
-    return name.replace(/^.*(?=\/node_modules\/)/, sourceRoot)
+  inCpuProfile(profile: Profiler.Profile): Profiler.Profile {
+    // The ticks by line refer to the compiled file.
+    const nodes = profile.nodes.map((node) => ({
+      ...node,
+      callFrame: this.of(node.callFrame),
+      positionTicks: [],
+    }))
+    return { ...profile, nodes }
   }
-}
 
-function readSourceByLine(path: string): readonly (string | undefined)[] {
-  if (!path.includes('/dist/bundle/') || !existsSync(path)) return []
-  let source: string | undefined
-  return readFileSync(path, 'utf8')
-    .split('\n')
-    .map((line) => {
-      source = /^\/\/ (\S+\.[cm]?[jt]s)$/.exec(line)?.[1] ?? source
-      return source
-    })
+  inHeapNode(node: HeapProfiler.SamplingHeapProfileNode): HeapProfiler.SamplingHeapProfileNode {
+    return {
+      ...node,
+      callFrame: this.of(node.callFrame),
+      children: node.children.map((child) => this.inHeapNode(child)),
+    }
+  }
+
+  /** Returns the frame with a `url` such as `/skedia/raft/log.ts`, and the position in that file. */
+  of(frame: Runtime.CallFrame): Runtime.CallFrame {
+    const { url, lineNumber, columnNumber } = frame
+    if (!url.startsWith('file:')) return frame
+    if (!this.#maps.has(url)) {
+      const file = new URL(`${url}.map`)
+      this.#maps.set(
+        url,
+        existsSync(file) ? new SourceMap(JSON.parse(readFileSync(file, 'utf8'))) : undefined,
+      )
+    }
+    const entry: Partial<SourceMapping> = this.#maps.get(url)?.findEntry(lineNumber, columnNumber) ?? {}
+    if (entry.originalSource === undefined)
+      return { ...frame, url: url.replace(/^.*(?=\/node_modules\/)/, sourceRoot) }
+    const source = `${sourceRoot}/${entry.originalSource.replace(/^(\.\.\/)+/, '')}`
+    return {
+      ...frame,
+      url: source,
+      lineNumber: entry.originalLine ?? 0,
+      columnNumber: entry.originalColumn ?? 0,
+    }
+  }
 }

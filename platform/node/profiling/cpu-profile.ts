@@ -1,4 +1,4 @@
-/** Summarizes the output of `node --cpu-prof` by function. */
+/** Summarizes a V8 CPU profile by function. */
 import { readdirSync, readFileSync } from 'node:fs'
 
 /** The parts of the format that are used (DevTools protocol, Profiler.Profile). Times are microseconds. */
@@ -7,8 +7,8 @@ export interface CpuProfile {
     readonly id: number
     readonly callFrame: { readonly functionName: string; readonly url: string; readonly lineNumber: number }
   }[]
-  readonly samples: readonly number[]
-  readonly timeDeltas: readonly number[]
+  readonly samples?: readonly number[] | undefined
+  readonly timeDeltas?: readonly number[] | undefined
 }
 
 export interface HotFunction {
@@ -37,12 +37,14 @@ export function readNewestProfile(directory: string): CpuProfile | undefined {
 export function summarize(profile: CpuProfile, topCount: number): ProfileSummary {
   const names = new Map(profile.nodes.map(({ id, callFrame }) => [id, nameOf(callFrame)]))
   const selfUs = new Map<string, number>()
-  profile.samples.forEach((id, i) => {
+  profile.samples?.forEach((id, i) => {
     const name = names.get(id) ?? '(unknown)'
-    selfUs.set(name, (selfUs.get(name) ?? 0) + (profile.timeDeltas[i] ?? 0))
+    selfUs.set(name, (selfUs.get(name) ?? 0) + (profile.timeDeltas?.[i] ?? 0))
   })
   const idleUs = selfUs.get('(idle)') ?? 0
   selfUs.delete('(idle)')
+  // The inspector's own call that starts the profiler.
+  selfUs.delete('dispatch')
   const busyUs = [...selfUs.values()].reduce((sum, us) => sum + us, 0)
   const top = [...selfUs]
     .sort(([, one], [, other]) => other - one)
@@ -56,8 +58,16 @@ export function summarize(profile: CpuProfile, topCount: number): ProfileSummary
   }
 }
 
+export function hottestOf({ busyMs, idleMs, gcShare, top }: ProfileSummary): string {
+  const busy = Math.round((100 * busyMs) / (busyMs + idleMs))
+  return [
+    `busy ${Math.round(busyMs)} ms (${busy} %), garbage collector ${(100 * gcShare).toFixed(1)} %`,
+    ...top.map(({ name, share }) => `  ${(100 * share).toFixed(1).padStart(5)} %  ${name}`),
+  ].join('\n')
+}
+
 /** `apply store/apply.js:7`. */
 function nameOf(frame: { functionName: string; url: string; lineNumber: number }): string {
-  const file = frame.url.replace(/^.*\/(dist|node_modules)\//, '')
+  const file = frame.url.replace(/^.*\/(dist|node_modules)\/|^\/skedia\//, '')
   return `${frame.functionName || '(anonymous)'}${file === '' ? '' : ` ${file}:${frame.lineNumber + 1}`}`
 }
