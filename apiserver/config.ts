@@ -34,6 +34,8 @@ export interface SideRequest {
   readonly headers: Readonly<Record<string, string>>
   readonly body: Uint8Array
   readonly user: User
+  /** Only converts `body` from JSON to YAML. */
+  readonly isConversion?: boolean
 }
 
 export interface SideResponse {

@@ -146,7 +146,7 @@ async function listVerb(parts: Parts, request: ResourceExchange): Promise<HttpRe
   const options = parseListOptions(info.query, false)
   const selection = parseSelection(kind, info.namespace, info.query)
   const list = await listObjects(parts, { kind, selection, options, signal })
-  return await listResponse(parts.platform.clock, context, list)
+  return await listResponse(parts.platform.clock, context, list, request.toYaml)
 }
 
 async function watchVerb(parts: Parts, request: ResourceExchange): Promise<HttpResponse> {

@@ -6,6 +6,7 @@
 import type { Kind } from '../api/kind.ts'
 import { isJson } from '../api/meta/codec.ts'
 import { aliasesMax } from '../api/meta/yaml.ts'
+import { defined } from '../platform/assert.ts'
 import type { SideServer } from './config.ts'
 import type { Parts } from './parts.ts'
 import { CelHistory } from './pipeline/cel-history.ts'
@@ -43,6 +44,11 @@ export function withOffloading(parts: Parts, side: SideServer, main: Route): Rou
     const body = method === 'GET' ? noBody : await readBody(http.body)
     const { reason, prefetched } = await decide(parts, cel, exchange, body)
     if (reason) offloaded.add(1, { reason })
+    if (reason === 'encoding' && info.verb === 'list') {
+      const toYaml = async (json: Uint8Array): Promise<Uint8Array> =>
+        defined((await side.serve({ method, url, headers, body: json, user, isConversion: true }, http.signal))?.body, 'YAML')
+      return await main({ ...exchange, toYaml })
+    }
     const response = reason && (await side.serve({ method, url, headers, body, user }, signal))
     if (!response) {
       const onCost = reason ? undefined : cel.listener(info)

@@ -16,6 +16,7 @@ import { readBody, sourceOf } from './pipeline/read-body.ts'
 import { parseRequestInfo } from './pipeline/request-info.ts'
 import { buildParts, routeOf } from './server.ts'
 import { isInstalled } from './resource-route.ts'
+import { yamlOfJson } from './verbs/encode-list.ts'
 
 const encoder = new TextEncoder()
 const noAddress = { host: '', port: 0 }
@@ -45,6 +46,7 @@ async function serve(
   signal: AbortSignal,
 ): Promise<SideResponse | undefined> {
   const { method, url, headers, user } = request
+  if (request.isConversion) return { status: 200, headers: {}, body: yamlOfJson(request.body), warnings: [], annotations: {} }
   const info = parseRequestInfo(method, url)
   // The side server does not watch CRDs, and schemas may have changed since the last request.
   if (info.isResource) await parts.customResources.catchUp(signal)

@@ -231,6 +231,8 @@ export function resourceClient<T extends ApiObject>(
       await transport.json({
         method: 'DELETE',
         path: `${resourcePath(resource, { namespace })}${formatQuery(selectorQuery(options))}`,
+        // The response lists all that was deleted, which can exceed the limit for a body.
+        accept: acceptOf({ isMetadataOnly: true }, `${partialKind}List`),
         body: deleteBody(options),
         ...callOf(options),
       })

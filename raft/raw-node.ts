@@ -79,7 +79,7 @@ export interface Ready {
    */
   readonly write: DiskWrite | undefined
   /**
-   * Apply these in order, before sending `messagesAfterSync` and before the next `ready()`. They are
+   * Apply these in order before the next `ready()`, or set `isApplying` until that is done. They are
    * committed and locally durable. A `conf-change` includes the resulting configuration.
    */
   readonly committed: readonly AppliedEntry[]
@@ -119,6 +119,8 @@ export interface CoreStatus {
 
 export class RawNode {
   readonly id: MemberId
+  /** Set by the driver while the entries of an earlier Ready are still being applied. */
+  isApplying = false
   readonly #state: RaftState
   /** The hard state most recently submitted for writing. */
   #written: HardState
@@ -405,7 +407,7 @@ export class RawNode {
 
   /** Whether committed entries remain after the batch returned by the last `ready()`. */
   get hasMoreCommitted(): boolean {
-    return !this.#state.installing && this.#state.log.hasApplicable
+    return !this.isApplying && !this.#state.installing && this.#state.log.hasApplicable
   }
 
   status(): CoreStatus {
@@ -509,7 +511,7 @@ export class RawNode {
 
   #takeCommitted(): readonly AppliedEntry[] {
     const state = this.#state
-    if (state.installing || !state.log.hasApplicable) return []
+    if (!this.hasMoreCommitted) return []
     const entries = state.log.takeApplicable(state.options.maxApplyBytes)
     const applied = entries.map((entry) => {
       if (entry.kind === 'conf-change') return this.#changeMembership(entry)

@@ -2,9 +2,10 @@
  * The interface of the replicated state machine. The store implements it, and Raft depends on nothing else in
  * the store.
  *
- * All calls come from one event loop and are never reentrant. `apply` is synchronous: its writes may reach
- * the disk later, but must be visible to reads immediately.
+ * All calls come from one event loop and are never reentrant. The writes of `apply` may reach the disk
+ * later, but must be visible to reads as soon as it has ended.
  */
+import type { Sliced } from '../platform/slices.ts'
 import type { RaftMember } from './raft-node.ts'
 import type { ConfState, Entry, LogIndex, MemberId, Term } from './types.ts'
 
@@ -58,9 +59,11 @@ export interface StateMachine {
   /**
    * Applies committed entries, continuing from the applied index without gaps or repeats. Every entry, even
    * an empty or rejected one, must update the stored applied index atomically with its data.
+   *
+   * Between its slices Raft keeps running, but applies nothing else, and opens and installs no snapshot.
    * @throws on any failure; the member halts rather than diverge
    */
-  apply(entries: readonly AppliedEntry[]): void
+  apply(entries: readonly AppliedEntry[]): Sliced
   /** Starts a background checkpoint that raises `durableIndex()` to at least the current applied index. */
   checkpoint(done: (error: Error | undefined) => void): void
   /**

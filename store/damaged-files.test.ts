@@ -11,6 +11,7 @@ import { createNodeClock } from '../platform/node/clock.ts'
 import { createNodeDisk } from '../platform/node/disk.ts'
 import type { Platform } from '../platform/platform.ts'
 import { SimWorld } from '../platform/sim/index.ts'
+import { complete } from '../platform/slices.ts'
 import { Identity } from '../raft/driver/identity.ts'
 import { toLogIndex, toMemberId, toTerm } from '../raft/index.ts'
 import { createLevelHost } from './backend/level/level-backend.ts'
@@ -127,7 +128,7 @@ void t.test('bit flips in LevelDB’s own files yield the checkpointed state or 
   const machine = await openMachine(intact)
   const apply = (i: number, command: Command) => {
     const data = encodeFrame({ leaseClockMs: i, commands: [command] })
-    machine.apply([{ entry: { index: toLogIndex(i), term: toTerm(1), kind: 'normal', data } }])
+    complete(machine.apply([{ entry: { index: toLogIndex(i), term: toTerm(1), kind: 'normal', data } }]))
   }
   apply(1, { kind: 'tick' })
   for (let i = 2; i <= 21; i += 1)

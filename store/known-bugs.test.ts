@@ -2,6 +2,7 @@
 import t from 'tap'
 import { defined } from '../platform/assert.ts'
 import { SimWorld } from '../platform/sim/index.ts'
+import { complete } from '../platform/slices.ts'
 import { type ConfState, toLogIndex, toMemberId, toTerm } from '../raft/index.ts'
 import { MemoryBackendHost } from './backend/memory/memory-backend.ts'
 import { bytes, ClusterFixture, type FixtureMember, putOf } from './cluster.fixture.ts'
@@ -135,7 +136,7 @@ class Fixture {
       const request = encodeTxn(putOf(`k${index % 5}`, `${value} ${index}`))
       const data = encodeFrame({ leaseClockMs: index, commands: [{ kind: 'txn', request }] })
       const entry = { index: toLogIndex(index), term: toTerm(1), kind: 'normal' as const, data }
-      machine.apply([index === 1 ? { entry, confState } : { entry }])
+      complete(machine.apply([index === 1 ? { entry, confState } : { entry }]))
     }
   }
 

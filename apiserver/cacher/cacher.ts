@@ -59,6 +59,7 @@ export interface CacherOptions {
 
 export interface WatchStart {
   readonly prefix: string
+  /** Selects changes. The reader selects the initial objects, because decoding them all takes long. */
   readonly matches: (object: StoredObject) => boolean
   /** Set if `matches` accepts only pods on this node. */
   readonly nodeName?: string | undefined
@@ -271,9 +272,7 @@ export class Cacher {
       objects: this.list(start.prefix, start.nodeName),
       revision: this.#revision,
     }
-    for (const object of objects) {
-      if (start.matches(object)) items.push({ kind: 'event', type: 'ADDED', object, source: undefined })
-    }
+    for (const object of objects) items.push({ kind: 'event', type: 'ADDED', object, source: undefined })
     if (start.withInitialEnd) items.push({ kind: 'bookmark', revision, isInitialEnd: true })
     return items
   }

@@ -30,6 +30,14 @@ export interface WatcherOptions {
 /** `expired`: the watch timed out. `slow`: the reader fell behind. `reset`: the cache was reloaded. */
 export type WatcherEnd = 'open' | 'cancelled' | 'expired' | 'slow' | 'reset'
 
+const batchBytes = 512 * 1024
+
+function upToBatchBytes(items: readonly WatchItem[]): readonly WatchItem[] {
+  let bytes = 0
+  const last = items.findIndex((item) => item.kind === 'event' && (bytes += item.object.value.length) >= batchBytes)
+  return last < 0 ? items : items.slice(0, last + 1)
+}
+
 export class Watcher {
   readonly #options: WatcherOptions
   readonly #initial: WatchItem[] = []
@@ -74,15 +82,12 @@ export class Watcher {
   async read(batchMax: number): Promise<readonly WatchItem[] | undefined> {
     for (;;) {
       if (this.#initialAt < this.#initial.length) {
-        const batch = this.#initial.slice(this.#initialAt, this.#initialAt + batchMax)
+        const batch = upToBatchBytes(this.#initial.slice(this.#initialAt, this.#initialAt + batchMax))
         this.#initialAt += batch.length
         if (this.#initialAt >= this.#initial.length) this.#initial.length = this.#initialAt = 0
         return batch
       }
-      if (this.#queue.length > 0) {
-        const batch = this.#queue.splice(0, batchMax)
-        return batch
-      }
+      if (this.#queue.length > 0) return this.#queue.splice(0, upToBatchBytes(this.#queue.slice(0, batchMax)).length)
       if (this.#end !== 'open') return undefined
       await new Promise<void>((resolve) => {
         this.#waiting = resolve

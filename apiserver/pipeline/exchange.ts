@@ -18,6 +18,8 @@ export interface Exchange {
   readonly annotations?: Record<string, string> | undefined
   /** Receives the cost of CEL expressions as they run. */
   readonly onCost?: CostListener | undefined
+  /** Converts JSON on another thread. */
+  readonly toYaml?: (json: Uint8Array) => Promise<Uint8Array>
   /** Set while a latency profile is recorded. */
   readonly lap?: Lap | undefined
   /** The target object, if it was already read from the store during this request. */

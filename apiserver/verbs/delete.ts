@@ -60,6 +60,7 @@ export async function deleteCollectionVerb(
   const list = await listObjects(parts, { kind, selection, options: listOptions, signal })
   for (const stored of list.objects) {
     const { name, namespace = '' } = fromStorage(kind, stored).metadata
+    stored.forgetIfLarge()
     try {
       await deleteObject(parts.registry, { ...scope, namespace, dryRun }, name, options)
     } catch (error) {

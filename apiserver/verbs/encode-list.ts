@@ -1,10 +1,11 @@
 /**
  * Encodes a list response. Items are encoded in time slices, between which other requests are served. A large
- * list is encoded as its client reads it. YAML is encoded in one step, on the side server.
+ * list is encoded as its client reads it. YAML is slow to produce, so it is converted from JSON in batches,
+ * which the side server can do.
  */
 import type { Kind, KubeObject } from '../../api/kind.ts'
-import { encode, jsonMediaType, protobufMediaType, protobufMessage } from '../../api/meta/codec.ts'
-import { stringifyJson } from '../../api/meta/json-text.ts'
+import { encode, jsonMediaType, protobufMediaType, protobufMessage, yamlMediaType } from '../../api/meta/codec.ts'
+import { parseJsonText, stringifyJson } from '../../api/meta/json-text.ts'
 import { escapeJson } from '../../api/meta/json.ts'
 import { envelopeEnd, listItemHeader, listStart } from '../../api/meta/protobuf.ts'
 import { notAcceptable } from '../../api/meta/status.ts'
@@ -38,23 +39,29 @@ interface Format {
   /** Whether `start` needs the size of all items. */
   readonly isSized: boolean
   start(itemsBytes: number): Uint8Array
-  item(stored: StoredObject): readonly Uint8Array[]
+  readonly item: (stored: StoredObject) => readonly Uint8Array[]
   readonly end: Uint8Array
 }
+
+export type ToYaml = (json: Uint8Array) => Promise<Uint8Array>
 
 /** A list up to this stored size is sent in one piece, which can be compressed. Every page is smaller. */
 const bufferedBytesMax = 32 * 1024 * 1024
 const chunkBytes = 256 * 1024
 
 const encoder = new TextEncoder()
+const decoder = new TextDecoder()
 const comma = encoder.encode(',')
 
 export async function listResponse(
   clock: Clock,
   context: EncodeContext,
   list: ListPayload,
+  toYaml: ToYaml = async (json) => yamlOfJson(json),
 ): Promise<HttpResponse> {
   const headers = { 'content-type': context.representation.mediaType }
+  if (context.representation.mediaType === yamlMediaType && list.objects.length > 0)
+    return { status: 200, headers, body: yamlBody(new Slicer(clock), context, list, toYaml) }
   return { status: 200, headers, body: await listBody(clock, context, list) }
 }
 
@@ -96,15 +103,46 @@ async function streamed(
   })
   async function* generate(): AsyncGenerator<Uint8Array, undefined> {
     yield format.start(itemsBytes)
-    for (let from = 0, to = 0; from < objects.length; from = to) {
-      for (let bytes = 0; bytes < chunkBytes && to < objects.length; to += 1)
-        bytes += objects[to]?.value.length ?? 0
-      yield concatBytes((await slicer.map(objects.slice(from, to), (stored) => format.item(stored))).flat())
-    }
+    for (const batch of batchesOf(objects)) yield concatBytes((await slicer.map(batch, (stored) => format.item(stored))).flat())
     yield format.end
     return undefined
   }
-  const chunks = generate()
+  return sourceOf(generate())
+}
+
+export function yamlOfJson(json: Uint8Array): Uint8Array {
+  return encode(parseJsonText(decoder.decode(json)), yamlMediaType)
+}
+
+/** @throws ApiError 500 if an object cannot be decrypted */
+function yamlBody(slicer: Slicer, context: EncodeContext, list: ListPayload, toYaml: ToYaml): ByteSource {
+  for (const { key, value } of list.objects) refuseEncrypted(key, value)
+  const head = headOf(context.kind, list)
+  const field = context.representation.as === 'Table' ? 'rows' : 'items'
+  const empty = decoder.decode(encode({ ...listValue(context, head, []), [field]: [] }, yamlMediaType))
+  const [before, after] = empty.split(`\n${field}: []\n`)
+  async function* generate(): AsyncGenerator<Uint8Array, undefined> {
+    yield encoder.encode(`${before}\n${field}:\n`)
+    for (const batch of batchesOf(list.objects)) {
+      const items = await slicer.map(batch, jsonFormat(context, head, batch[0]).item)
+      for (const stored of batch) stored.forgetIfLarge()
+      const yaml = await toYaml(concatBytes([encoder.encode(`{"${field}":[`), ...items.flat(), encoder.encode(']}')]))
+      yield yaml.subarray(`${field}:\n`.length)
+    }
+    if (after) yield encoder.encode(after)
+    return undefined
+  }
+  return sourceOf(generate())
+}
+
+function* batchesOf(objects: readonly StoredObject[]): Generator<readonly StoredObject[]> {
+  for (let from = 0, to = 0; from < objects.length; from = to) {
+    for (let bytes = 0; bytes < chunkBytes && to < objects.length; to += 1) bytes += objects[to]?.value.length ?? 0
+    yield objects.slice(from, to)
+  }
+}
+
+function sourceOf(chunks: AsyncGenerator<Uint8Array, undefined>): ByteSource {
   return { read: async () => (await chunks.next()).value, cancel: () => void chunks.return(undefined) }
 }
 

@@ -140,7 +140,7 @@ async function selectConverted(
   )
   return items.flatMap((item): readonly WatchItem[] => {
     if (item.kind === 'bookmark') return [item]
-    if (!item.source) return selection.matches(item.object) ? [item] : []
+    if (!item.source) return [item]
     const view = viewOf(item.source, selection.matches)
     return view ? [{ kind: 'event', ...view }] : []
   })
@@ -210,6 +210,7 @@ class WatchBody implements ByteSource {
     if (item.kind === 'bookmark')
       return framing.ofValue('BOOKMARK', this.#bookmarkValue(item.revision, item.isInitialEnd))
     try {
+      if (item.source === undefined && !this.#options.request.selection.matches(item.object)) return new Uint8Array()
       if (context.representation.as !== 'none') {
         const value = transformed(context, fromStorage(kind, item.object), !this.#hasSentDefinitions)
         this.#hasSentDefinitions = true
@@ -225,6 +226,8 @@ class WatchBody implements ByteSource {
         'ERROR',
         toApiError(internalError(`cannot encode ${item.object.key}: ${String(error)}`)).error.status,
       )
+    } finally {
+      item.object.forgetIfLarge()
     }
   }
 

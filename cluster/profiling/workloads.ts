@@ -115,7 +115,10 @@ const apiScenarios: Partial<Record<ProcessKind, ApiScenario>> = {
     prepare: addNodes,
     run: async (api, namespace, name) => {
       const path = `/api/v1/namespaces/${namespace}/pods`
-      await api.call('POST', path, { metadata: { name }, spec: { ...inertPodSpec, nodeSelector: { [nodeLabel]: namespace } } })
+      await api.call('POST', path, {
+        metadata: { name },
+        spec: { ...inertPodSpec, nodeSelector: { [nodeLabel]: namespace } },
+      })
       await api.waitFor(`${path}/${name}`, '"PodScheduled"')
       await api.call('DELETE', `${path}/${name}`)
     },

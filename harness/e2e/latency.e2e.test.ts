@@ -138,5 +138,9 @@ void t.test('without clinic, the hottest functions and the CPU profile remain', 
   t.ok(readFileSync(`${out}/${saved}`, 'utf8').includes('"functionName":"score"'))
   const api = await openLoadApi(platform, found)
   t.teardown(() => api.close())
-  await cluster.waitFor("the load's nodes to go", 60_000, async () => !(await api.call('GET', '/api/v1/nodes')).includes('skedia-profile'))
+  await cluster.waitFor(
+    "the load's nodes to go",
+    60_000,
+    async () => !(await api.call('GET', '/api/v1/nodes')).includes('skedia-profile'),
+  )
 })

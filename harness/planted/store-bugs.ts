@@ -29,8 +29,8 @@ export const storeBugs: readonly Patch[] = [
   {
     name: 'one-true-compare-is-enough',
     file: 'store/txn/compare.ts',
-    find: 'request.compare.every(',
-    replace: 'request.compare.length === 0 || request.compare.some(',
+    find: 'if (!succeeded) break',
+    replace: 'if (succeeded) break',
   },
   {
     name: 'deleting-a-missing-key-takes-a-revision',

@@ -12,7 +12,9 @@
  */
 import { defined, messageOf } from '../../platform/assert.ts'
 import type { Timer } from '../../platform/clock.ts'
+import { sometimes } from '../../platform/coverage.ts'
 import type { Platform } from '../../platform/platform.ts'
+import type { Sliced } from '../../platform/slices.ts'
 import { stretchMs } from '../../platform/slowdown.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
 import type { ConfChange } from '../conf-change.ts'
@@ -34,7 +36,7 @@ import type { StateMachine } from '../state-machine.ts'
 import type { LeaderRole } from '../state.ts'
 import type { HandshakeRules } from '../transport/handshake.ts'
 import { Transport, type TransportOptions } from '../transport/transport.ts'
-import type { MemberId } from '../types.ts'
+import type { LogIndex, MemberId } from '../types.ts'
 import type { Wal } from '../wal/wal.ts'
 import { ActivityRecorder } from './activity.ts'
 import { Checkpoints } from './checkpoints.ts'
@@ -448,13 +450,23 @@ export class Driver implements RaftNode {
     const { committed } = ready
     const last = committed.at(-1)
     if (!last) return
-    const { stateMachine, metrics, platform } = this.#parts
+    const { stateMachine, platform } = this.#parts
     platform.metrics.timeline.mark('committed', last.entry.index)
-    stateMachine.apply(committed)
+    this.#continueApply(stateMachine.apply(committed), last.entry.index)
+  }
+
+  #continueApply(work: Sliced, lastIndex: LogIndex): void {
+    const { metrics, platform } = this.#parts
+    this.#core.isApplying = !work.next().done
+    sometimes('raft: applying takes several turns', this.#core.isApplying)
+    if (this.#core.isApplying) {
+      platform.clock.setTimer(0, () => this.#run(() => this.#continueApply(work, lastIndex)))
+      return
+    }
     this.#membership.refresh(this.#core.status().confState)
-    metrics.appliedIndex.set(last.entry.index)
+    metrics.appliedIndex.set(lastIndex)
     metrics.commitIndex.set(this.#core.status().log.commitIndex)
-    this.#checkpoints.applied(last.entry.index)
+    this.#checkpoints.applied(lastIndex)
   }
 
   /** Sends one frame per peer, preserving message order. */

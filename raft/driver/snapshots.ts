@@ -69,7 +69,7 @@ export class Snapshots {
 
   send(to: MemberId): void {
     const { core, stateMachine, platform } = this.#parts
-    if (!this.#sender.mayBegin(to)) {
+    if (core.isApplying || !this.#sender.mayBegin(to)) {
       core.snapshotSent(to, false)
       return
     }
@@ -87,6 +87,10 @@ export class Snapshots {
    */
   install(meta: SnapshotMeta): void {
     const { core, wal, platform, run, onInstalled } = this.#parts
+    if (core.isApplying) {
+      platform.clock.setTimer(0, () => run(() => this.install(meta)))
+      return
+    }
     const writer = this.#receiver.takeComplete(meta)
     if (!writer) {
       core.snapshotRefused()

@@ -4,6 +4,7 @@
  */
 import { assert } from '../../platform/assert.ts'
 import type { Clock } from '../../platform/clock.ts'
+import type { Sliced } from '../../platform/slices.ts'
 import type {
   AppliedEntry,
   PeerDirectory,
@@ -58,7 +59,9 @@ export class FakeStateMachine implements StateMachine {
     return this.#disk.durable.index
   }
 
-  apply(entries: readonly AppliedEntry[]): void {
+  *apply(entries: readonly AppliedEntry[]): Sliced {
+    // The driver must keep its contract across turns too.
+    if (entries.length > 3) yield
     assert(!this.#isInstalling, 'entry applied during a snapshot install')
     let { index, term, confState } = this.#state
     const commands = [...this.#state.commands]

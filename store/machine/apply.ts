@@ -8,13 +8,13 @@
  */
 import { unreachable } from '../../platform/assert.ts'
 import { sometimes } from '../../platform/coverage.ts'
+import { Slice, type Sliced } from '../../platform/slices.ts'
 import type { AppliedEntry } from '../../raft/state-machine.ts'
 import { type ConfState, type LogIndex, type Term, toLogIndex, toTerm } from '../../raft/types.ts'
 import { type Alarm, AlarmTable } from '../alarm/alarm-table.ts'
-import type { AuthAction, Caller } from '../auth/actions.ts'
+import type { AuthAction } from '../auth/actions.ts'
 import { AuthState } from '../auth/auth-state.ts'
 import { checkCommand, checkTxnAccess } from '../auth/check.ts'
-import type { TxnRequest } from '../client/store-client.ts'
 import { Refusal } from '../errors.ts'
 import { type Lease, LeaseTable } from '../lease/lease-table.ts'
 import { MemberTable } from '../members/member-table.ts'
@@ -55,6 +55,7 @@ export type ChangeSink = (changes: RevisionChanges) => void
 
 interface ApplyOptions {
   readonly sink: ChangeSink
+  readonly slice: Slice
   /**
    * True only on the member that proposed the entry. Other members skip reads that only the response needs.
    */
@@ -88,36 +89,48 @@ export class StoreState {
   }
 
   /** Applies the next entry. @throws any error that is not deterministic: the member must halt */
-  apply({ entry, confState, context }: AppliedEntry, wantsResults: boolean, sink: ChangeSink): EntryOutcome {
+  *apply(
+    { entry, confState, context }: AppliedEntry,
+    wantsResults: boolean,
+    sink: ChangeSink,
+    slice: Slice = new Slice(),
+  ): Sliced<EntryOutcome> {
     this.index = entry.index
     this.term = entry.term
     if (confState) this.confState = confState
     const data = entry.kind === 'normal' ? entry.data : context
     const authActions: AuthAction[] = []
-    const outcomes = data ? this.#applyFrame(data, { sink, wantsResults, authActions }) : []
+    const outcomes = data ? yield* this.#applyFrame(data, { sink, slice, wantsResults, authActions }) : []
     // Raft omits the context if the change had become invalid and was applied as a no-op.
     if (entry.kind === 'conf-change' && !context) outcomes.push({ ok: false, refusal: overtaken() })
     return { index: entry.index, term: entry.term, outcomes, authActions }
   }
 
-  #applyFrame(data: Uint8Array, options: ApplyOptions): CommandOutcome[] {
+  *#applyFrame(data: Uint8Array, options: ApplyOptions): Sliced<CommandOutcome[]> {
     const { leaseClockMs, commands } = decodeFrame(data)
     this.leases.advance(leaseClockMs)
     const outcomes: CommandOutcome[] = []
     for (const command of commands) {
-      const outcome = this.#applyCommand(command, options)
+      const outcome = yield* this.#applyCommand(command, options)
       if (options.wantsResults) outcomes.push(outcome)
     }
     return outcomes
   }
 
-  #applyCommand(command: Command, options: ApplyOptions): CommandOutcome {
+  *#applyCommand(command: Command, options: ApplyOptions): Sliced<CommandOutcome> {
     try {
       const caller = command.kind === 'as' ? command.caller : undefined
       const plain = command.kind === 'as' ? command.command : command
-      if (plain.kind === 'txn') return this.#applyTxn(decodeTxn(plain.request), caller, options)
+      if (plain.kind === 'txn') {
+        const request = decodeTxn(plain.request)
+        checkTxnAccess(this, caller, request)
+        if (this.alarms.has('nospace') && hasPut(request)) throw noSpace()
+        const txn = yield* applyTxn(this, request, options)
+        if (txn.changes) options.sink(txn.changes)
+        return { ok: true, revision: txn.revision, txn }
+      }
       checkCommand(this, caller, plain)
-      const effects = this.#execute(plain, options)
+      const effects = yield* this.#execute(plain, options)
       return { ok: true, revision: this.mvcc.revision, ...effects }
     } catch (error) {
       if (error instanceof Refusal) return { ok: false, refusal: error }
@@ -125,19 +138,7 @@ export class StoreState {
     }
   }
 
-  #applyTxn(
-    request: TxnRequest,
-    caller: Caller | undefined,
-    { sink, wantsResults }: ApplyOptions,
-  ): CommandOutcome {
-    checkTxnAccess(this, caller, request)
-    if (this.alarms.has('nospace') && hasPut(request)) throw noSpace()
-    const txn = applyTxn(this, request, wantsResults)
-    if (txn.changes) sink(txn.changes)
-    return { ok: true, revision: txn.revision, txn }
-  }
-
-  #execute(command: Exclude<PlainCommand, { kind: 'txn' }>, { sink, authActions }: ApplyOptions): Effects {
+  *#execute(command: Exclude<PlainCommand, { kind: 'txn' }>, options: ApplyOptions): Sliced<Effects> {
     switch (command.kind) {
       case 'lease-grant':
         if (this.alarms.has('nospace')) throw noSpace()
@@ -146,14 +147,14 @@ export class StoreState {
       case 'lease-keep-alive':
         return { lease: this.leases.keepAlive(command.id) }
       case 'lease-revoke':
-        this.#endLease(command.id, sink)
+        yield* this.#endLease(command.id, options)
         return nothing
       case 'lease-expire':
         sometimes(
           'store: an expiry names a lease that is still valid',
           command.ids.some((id) => this.leases.has(id) && !this.leases.isExpired(id)),
         )
-        for (const id of command.ids) if (this.leases.isExpired(id)) this.#endLease(id, sink)
+        for (const id of command.ids) if (this.leases.isExpired(id)) yield* this.#endLease(id, options)
         return nothing
       case 'compact':
         this.#compact(command.revision)
@@ -162,7 +163,7 @@ export class StoreState {
         return nothing
       case 'auth':
         this.auth.apply(command.action)
-        authActions.push(command.action)
+        options.authActions.push(command.action)
         return { auth: { index: this.index, revision: this.auth.revision } }
       case 'member':
         this.members.apply(command.action)
@@ -186,9 +187,9 @@ export class StoreState {
     return changed ? [changed] : []
   }
 
-  #endLease(id: string, sink: ChangeSink): void {
+  *#endLease(id: string, { sink, slice }: ApplyOptions): Sliced {
     this.leases.revoke(id)
-    const ended = deleteKeys(this.mvcc, this.mvcc.keysOfLease(id))
+    const ended = yield* deleteKeys(this.mvcc, this.mvcc.keysOfLease(id), slice)
     if (ended) sink(ended)
   }
 

@@ -2,6 +2,7 @@
 import { defined } from '../../platform/assert.ts'
 import { seededRandom } from '../../platform/random.ts'
 import { type SimProcess, SimWorld } from '../../platform/sim/index.ts'
+import { complete } from '../../platform/slices.ts'
 import { type ConfState, type Entry, toLogIndex, toMemberId, toTerm } from '../../raft/index.ts'
 import { MemoryBackendHost } from '../backend/memory/memory-backend.ts'
 import type { Compare, Operation } from '../client/store-client.ts'
@@ -99,7 +100,7 @@ export function entryOf(index: number, commands: readonly Command[]): Entry {
 }
 
 export function apply(machine: StoreMachine, entries: readonly Entry[]): void {
-  machine.apply(entries.map((entry) => (entry.kind === 'empty' ? { entry, confState } : { entry })))
+  complete(machine.apply(entries.map((entry) => (entry.kind === 'empty' ? { entry, confState } : { entry }))))
 }
 
 const everything = { start: '', end: undefined }
@@ -115,7 +116,7 @@ export function dumpState(machine: StoreMachine): string {
       `${revision} (${count}): ${records.map((record) => showKeyValue(toKeyValue(record))).join('; ')}`,
     )
     if (revision <= mvcc.compactRevision) continue
-    const { changes } = machine.changesAt(revision)
+    const changes = [...machine.changesAt(revision).changes]
     lines.push(
       changes.map(({ key, previous }) => `${key} after ${previous?.main}/${previous?.sub}`).join('; '),
     )

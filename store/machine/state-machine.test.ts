@@ -5,7 +5,7 @@ import { runs } from '../../platform/testing/runs.ts'
 import type { Entry } from '../../raft/index.ts'
 import type { Operation } from '../client/store-client.ts'
 import { bytes } from '../cluster.fixture.ts'
-import type { RevisionChanges } from '../mvcc/mvcc.ts'
+import type { Change } from '../mvcc/mvcc.ts'
 import { backendKeyOf } from '../mvcc/record.ts'
 import { encodeTxn } from '../txn/txn-codec.ts'
 import type { Command } from './command.ts'
@@ -182,7 +182,8 @@ void t.test('a watch from the compact revision sees the surviving changes of tha
   })
   const there = [putOf('kept', '1'), inner(putOf('k', '1')), inner({ type: 'delete', key: bytes('k') })]
   apply(machine, [entryOf(1, []), entryOf(2, [txnOf(there)]), entryOf(3, [{ kind: 'compact', revision: 2 }])])
-  const keysOf = ({ changes }: RevisionChanges) => changes.map(({ sub, key }) => `${sub} ${key}`)
+  const keysOf = ({ changes }: { changes: Iterable<Change> }) =>
+    [...changes].map(({ sub, key }) => `${sub} ${key}`)
   t.same(keysOf(machine.changesAt(2)), ['0 kept', '1 k', '2 k'], 'while the changes are still in memory')
   await fixture.checkpoint(machine)
   fixture.collect()

@@ -13,6 +13,7 @@
 import { assert } from '../../platform/assert.ts'
 import { sometimes } from '../../platform/coverage.ts'
 import type { Platform } from '../../platform/platform.ts'
+import { Slice, type Sliced } from '../../platform/slices.ts'
 import { tunable } from '../../platform/tunable.ts'
 import type {
   AppliedEntry,
@@ -24,7 +25,7 @@ import type {
 } from '../../raft/state-machine.ts'
 import type { ConfState, LogIndex, Term } from '../../raft/types.ts'
 import type { Backend, BackendHost } from '../backend/backend.ts'
-import type { RevisionChanges } from '../mvcc/mvcc.ts'
+import type { Change, RevisionChanges } from '../mvcc/mvcc.ts'
 import { isLastOfRevision, type RecordWithId, recordKeyText, type RecordId } from '../mvcc/record.ts'
 import type { StoredRecords } from '../records/stored-records.ts'
 import type { ChangeLog } from '../watch/change-log.ts'
@@ -45,13 +46,16 @@ export interface MachineListener {
   /** Whether a local request is waiting for this entry's results. */
   wantsResults: (index: LogIndex, term: Term) => boolean
   /** Called after entries are applied and their records are submitted to the backend. */
-  onApplied: (outcomes: readonly EntryOutcome[], changes: readonly RevisionChanges[]) => void
+  publish: (changes: readonly RevisionChanges[]) => Sliced
+  /** Called after `publish`, when the state may be read again. */
+  onApplied: (outcomes: readonly EntryOutcome[]) => void
   /** Called after a snapshot replaces the state. */
   onReplaced: () => void
 }
 
 /** A batch is written once it reaches this size, even partway through an `apply` call. */
 const batchBytesMax = tunable('backend batch bytes', 1024 * 1024, [1, 300])
+const batchRecordsMax = tunable('backend batch records', 8192, [2, 3])
 
 export type MachinePlatform = Pick<Platform, 'disk' | 'log' | 'fatal'>
 
@@ -88,6 +92,8 @@ export class StoreMachine implements StateMachine {
         install: (() => void) | undefined
       }
     | undefined
+  /** Set during `apply`, with what waits for its end. */
+  #afterApply: (() => void)[] | undefined
   #isClosed = false
 
   /** Use `openStoreMachine`. */
@@ -131,6 +137,17 @@ export class StoreMachine implements StateMachine {
     return this.#isClosed
   }
 
+  /** Between two slices of `apply` the state may contain half of a transaction, and must not be served. */
+  get isApplying(): boolean {
+    return this.#afterApply !== undefined
+  }
+
+  /** Calls `run` now, or as soon as `isApplying` is false. */
+  whenConsistent(run: () => void): void {
+    if (this.#afterApply) this.#afterApply.push(run)
+    else run()
+  }
+
   applied(): { readonly index: LogIndex; readonly term: Term; readonly confState: ConfState | undefined } {
     const { index, term, confState } = this.state
     return { index, term, confState }
@@ -145,29 +162,36 @@ export class StoreMachine implements StateMachine {
   }
 
   /** Applies committed entries, then notifies the listener once. */
-  apply(entries: readonly AppliedEntry[]): void {
+  *apply(entries: readonly AppliedEntry[]): Sliced {
     if (this.#isClosed) return
+    assert(!this.isApplying, 'entries are applied while others still are')
+    const waiting: (() => void)[] = []
+    this.#afterApply = waiting
+    const slice = new Slice()
     const outcomes: EntryOutcome[] = []
     const revisions: RevisionChanges[] = []
     let batch: RecordWithId[] = []
     let bytes = 0
+    const sink = (changes: RevisionChanges): void => {
+      bytes += this.#addToBatch(changes, batch)
+      revisions.push(changes)
+    }
     for (const applied of entries) {
       const { index, term } = applied.entry
       assert(index === this.state.index + 1, () => `entry ${index} is applied after ${this.state.index}`)
       const wantsResults = this.#listener?.wantsResults(index, term) ?? false
-      const outcome = this.state.apply(applied, wantsResults, (changes) => {
-        bytes += this.#addToBatch(changes, batch)
-        revisions.push(changes)
-      })
-      outcomes.push(outcome)
+      outcomes.push(yield* this.state.apply(applied, wantsResults, sink, slice))
       if (bytes >= batchBytesMax()) {
-        this.#write(batch)
+        yield* this.#write(batch)
         batch = []
         bytes = 0
       }
     }
-    this.#write(batch)
-    this.#listener?.onApplied(outcomes, revisions)
+    yield* this.#write(batch)
+    if (this.#listener) yield* this.#listener.publish(revisions)
+    this.#afterApply = undefined
+    this.#listener?.onApplied(outcomes)
+    for (const run of waiting) run()
   }
 
   /** Returns the bytes added. Until the batch is written, its records are read from the change log. */
@@ -182,9 +206,13 @@ export class StoreMachine implements StateMachine {
   }
 
   /** Each block stores the applied index. A batch without records stores it under a separate key. */
-  #write(batch: readonly RecordWithId[]): void {
+  *#write(batch: readonly RecordWithId[]): Sliced {
     const { state, records, backend } = this.#current
-    backend.write(batch.length > 0 ? records.append(batch, state.index) : [appliedWrite(state)])
+    if (batch.length === 0) backend.write([appliedWrite(state)])
+    for (let from = 0; from < batch.length; from += batchRecordsMax()) {
+      if (from > 0) yield
+      backend.write(records.append(batch.slice(from, from + batchRecordsMax()), state.index))
+    }
     this.#changeLog.stored()
   }
 
@@ -192,29 +220,36 @@ export class StoreMachine implements StateMachine {
    * Returns a revision's changes from memory or the backend. The revision must not be below the compact
    * revision, for which only the surviving changes are returned.
    */
-  changesAt(revision: number): RevisionChanges {
-    const held = this.#changeLog.get(revision)
-    if (held) return held
+  changesAt(revision: number): { readonly changes: Iterable<Change> } {
+    return this.#changeLog.get(revision) ?? { changes: this.#storedChanges(revision) }
+  }
+
+  *#storedChanges(revision: number): Generator<Change> {
     const { mvcc } = this.state
-    const changes: RevisionChanges['changes'][number][] = []
     // A transaction may put and then delete a key, so the previous record can be in the same revision.
     const before = new Map<string, RecordId>()
-    const add = (sub: number): Uint8Array => {
+    const read = (sub: number): Change => {
       const record = mvcc.readAt({ main: revision, sub })
       const key = recordKeyText(record)
       const previous = before.get(key) ?? mvcc.recordIdBefore(key, revision)
-      changes.push({ main: revision, sub, key, record, previous })
       before.set(key, { main: revision, sub })
-      return record
+      return { main: revision, sub, key, record, previous }
     }
     sometimes('store: a watch reads the compact revision from the backend', revision === mvcc.compactRevision)
-    if (revision === mvcc.compactRevision) mvcc.survivingSubs.forEach(add)
+    if (revision === mvcc.compactRevision) {
+      for (const sub of mvcc.survivingSubs) yield read(sub)
+      return
+    }
     // Revision 1 is the empty store.
-    else if (revision > 1) for (let sub = 0; !isLastOfRevision(add(sub)); ) sub += 1
-    return { revision, changes }
+    for (let sub = 0, isLast = revision === 1; !isLast; sub += 1) {
+      const change = read(sub)
+      isLast = isLastOfRevision(change.record)
+      yield change
+    }
   }
 
   checkpoint(done: (error: Error | undefined) => void): void {
+    if (this.isApplying) return this.whenConsistent(() => this.checkpoint(done))
     if (this.#checkpoint) {
       // The running checkpoint may not cover the caller's writes, so wait for the next one.
       sometimes('store: a checkpoint waits for another')
@@ -254,6 +289,7 @@ export class StoreMachine implements StateMachine {
 
   /** Returns the current state with a matching backend snapshot. */
   snapshotSource(): SnapshotReaderOptions {
+    assert(!this.isApplying, 'a snapshot is taken while entries are applied')
     const { state, records, database } = this.#current
     return { state, snapshot: records.openSnapshot(), path: this.#path(database) }
   }
@@ -324,7 +360,8 @@ export class StoreMachine implements StateMachine {
   /** Takes a final checkpoint to avoid replay at the next start, then closes the backend. Idempotent. */
   async close(): Promise<void> {
     if (this.#isClosed) return
-    await new Promise<void>((resolve) => this.checkpoint(() => resolve()))
+    // Raft has stopped, so an unfinished `apply` is left to the replay.
+    if (!this.isApplying) await new Promise<void>((resolve) => this.checkpoint(() => resolve()))
     this.#isClosed = true
     await this.backend.close()
   }

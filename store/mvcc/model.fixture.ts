@@ -3,6 +3,7 @@
  * operations on the real implementation, backed by a plain map of records.
  */
 import { defined } from '../../platform/assert.ts'
+import { complete } from '../../platform/slices.ts'
 import { toLogIndex, toTerm } from '../../raft/types.ts'
 import type { Compare, KeyValue, Operation, RangeRequest, TxnRequest } from '../client/store-client.ts'
 import { type CommandOutcome, type EntryOutcome, StoreState } from '../machine/apply.ts'
@@ -210,12 +211,14 @@ export class Real {
     const data = encodeFrame({ leaseClockMs: clockMs, commands: [command] })
     const index = toLogIndex(this.state.index + 1)
     const entry = { index, term: toTerm(1), kind: 'normal' as const, data }
-    const applied = this.state.apply({ entry }, true, ({ revision, changes }) => {
-      changes.forEach(({ record }, sub) => {
-        this.records.set(toKeyText(backendKeyOf({ main: revision, sub })), record)
-      })
-      this.changes.push({ revision, changes })
-    })
+    const applied = complete(
+      this.state.apply({ entry }, true, ({ revision, changes }) => {
+        changes.forEach(({ record }, sub) => {
+          this.records.set(toKeyText(backendKeyOf({ main: revision, sub })), record)
+        })
+        this.changes.push({ revision, changes })
+      }),
+    )
     this.entries.push(applied)
     return defined(applied.outcomes[0], 'outcome')
   }

@@ -229,8 +229,18 @@ export class Mvcc {
   }
 
   /** Visits the live keys in a range, in order, until `visit` returns false. */
-  visitLive(range: KeyRange, visit: (key: string) => boolean): void {
-    this.#index.visitLive(range, visit)
+  visitLive(
+    range: KeyRange,
+    visit: (key: string, newest: Record<'modRevision' | 'createRevision' | 'sizeBytes', number>) => boolean,
+  ): void {
+    const table = this.#table
+    this.#index.visitLive(range, (key, slot) =>
+      visit(key, {
+        modRevision: table.main(slot),
+        createRevision: table.createRevision(slot),
+        sizeBytes: table.sizeBytes(slot),
+      }),
+    )
   }
 
   /** Returns the live keys in a range, in order. */

@@ -125,6 +125,7 @@ export class CompactionOperations {
   }
 
   #collect(): void {
+    if (this.#replica.machine.isApplying) return this.#collectAfter(pauseMs)
     const before = this.#collector.collectedRevision
     let state: CollectorState
     try {

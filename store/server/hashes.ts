@@ -4,9 +4,9 @@
  */
 import type { Clock } from '../../platform/clock.ts'
 import { crc32c } from '../../platform/crc32c.ts'
+import { Slice, type Sliced } from '../../platform/slices.ts'
 import { StoreError } from '../client/store-client.ts'
 import { encodeMetadata } from '../machine/metadata.ts'
-import type { Mvcc } from '../mvcc/mvcc.ts'
 import { recordChecksum } from '../mvcc/record.ts'
 import { scrambled } from '../mvcc/space-hash.ts'
 import { checkRevision } from '../txn/read-range.ts'
@@ -21,19 +21,6 @@ export interface KeySpaceHash {
   readonly revision: number
   /** The revision that was hashed. */
   readonly hashRevision: number
-}
-
-/** Number of revisions read per step. */
-const stepRevisions = 200
-
-/** The state of a scan backwards from the oldest cached hash to an earlier revision. */
-interface HashScan {
-  /** The key space when the scan started. */
-  readonly mvcc: Mvcc
-  readonly revision: number
-  at: number
-  /** The summed hashes of the records scanned so far. */
-  later: number
 }
 
 export class HashOperations {
@@ -59,9 +46,8 @@ export class HashOperations {
     this.#replica.read<number>(
       true,
       (start) => {
-        const { mvcc } = this.#replica.machine.state
         if (start instanceof Error) respond(start)
-        else this.#stepBack({ mvcc, revision: start, at: mvcc.hash.firstRecent, later: 0 }, respond)
+        else this.#continue(this.#hashAt(start), respond)
       },
       () => {
         checkRevision(this.#replica.machine.state.mvcc, revision)
@@ -70,29 +56,31 @@ export class HashOperations {
     )
   }
 
-  /** Subtracts the records in `(revision, at]` from the sum in steps, then responds. */
-  #stepBack(back: HashScan, respond: Responder<KeySpaceHash>): void {
-    const { revision, mvcc } = back
-    const result = this.#replica.guard(() => {
-      if (mvcc !== this.#replica.machine.state.mvcc) {
-        throw new StoreError('unavailable', 'a snapshot was installed during hashing; try again')
-      }
-      checkRevision(mvcc, revision)
-      const until = Math.max(revision, back.at - stepRevisions)
-      for (; back.at > until; back.at -= 1) {
-        for (const { record } of this.#replica.machine.changesAt(back.at).changes)
-          back.later += scrambled(recordChecksum(record))
-      }
-      return back.at <= revision
-    })
-    if (result instanceof StoreError) respond(result)
-    else if (!result) this.#clock.setTimer(1, () => this.#stepBack(back, respond))
-    else respond(this.#at(revision, back.later))
+  #continue(work: Sliced<KeySpaceHash>, respond: Responder<KeySpaceHash>): void {
+    const next = this.#replica.guard(() => work.next())
+    if (next instanceof StoreError) respond(next)
+    else if (next.done) respond(next.value)
+    else this.#clock.setTimer(0, () => this.#continue(work, respond))
   }
 
-  #at(hashRevision: number, later: number): KeySpaceHash {
-    const { hash, revision, compactRevision } = this.#replica.machine.state.mvcc
-    const sum = hash.at(Math.max(hashRevision, hash.firstRecent)) - (later % 2 ** 32)
-    return { hash: sum >>> 0, compactRevision, revision, hashRevision }
+  /** Subtracts the later records from the oldest sum that is kept, which moves on under writes. */
+  *#hashAt(hashRevision: number): Sliced<KeySpaceHash> {
+    const { machine } = this.#replica
+    const { mvcc } = machine.state
+    const slice = new Slice()
+    let [at, later] = [hashRevision, 0]
+    while (at < mvcc.hash.firstRecent) {
+      at += 1
+      for (const { record } of machine.changesAt(at).changes) {
+        later = (later + scrambled(recordChecksum(record))) >>> 0
+        if (!slice.isSpent(record.length)) continue
+        yield
+        if (this.#replica.isClosed) throw new StoreError('closed', 'the member is closing')
+        if (mvcc !== machine.state.mvcc) throw new StoreError('unavailable', 'a snapshot was installed during hashing; try again')
+        checkRevision(mvcc, hashRevision)
+      }
+    }
+    const { hash, revision, compactRevision } = mvcc
+    return { hash: (hash.at(at) - later) >>> 0, compactRevision, revision, hashRevision }
   }
 }

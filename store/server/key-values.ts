@@ -2,15 +2,18 @@
  * Ranges and transactions. A single page is read synchronously. An unpaginated range is read page by page at
  * one revision, yielding in between, so that a large range does not block the event loop.
  */
+import type { Clock } from '../../platform/clock.ts'
 import { sometimes } from '../../platform/coverage.ts'
+import { runSliced, type Sliced } from '../../platform/slices.ts'
 import type { Caller } from '../auth/actions.ts'
 import { StoreError, type TxnRequest } from '../client/store-client.ts'
 import { commandAs } from '../machine/command.ts'
 import { fromKeyText } from '../mvcc/key.ts'
 import type { RangeResult } from '../mvcc/mvcc.ts'
 import { recordKeyText } from '../mvcc/record.ts'
-import { arrangeRange, checkRevision, readRange } from '../txn/read-range.ts'
-import { checkTxnReads, readTxn, type TxnOutcome } from '../txn/txn.ts'
+import { checkTxnReads, isLongScan } from '../txn/read-cost.ts'
+import { arrangeRange, checkRevision, plainOf, readRange } from '../txn/read-range.ts'
+import { readTxn, type TxnOutcome } from '../txn/txn.ts'
 import { encodeTxn, isSortedOrFiltered, type PagedRange } from '../txn/txn-codec.ts'
 import { checkRange, checkRequestSize, checkTxn, hasPut, isReadOnly, txnLimitsOf } from '../txn/validate.ts'
 import type { AlarmOperations } from './alarms.ts'
@@ -49,6 +52,7 @@ const restartsMax = 3
 export type KeyValueReplica = ReplicaWith<'propose' | 'read' | 'continueRead' | 'guard' | 'mayServe'>
 
 interface KeyValueOptions {
+  readonly clock: Clock
   readonly space: Space
   readonly alarms: Pick<AlarmOperations, 'raiseNoSpace'>
   readonly limits: KeyValueLimits
@@ -56,12 +60,14 @@ interface KeyValueOptions {
 
 export class KeyValueOperations {
   readonly #replica: KeyValueReplica
+  readonly #clock: Clock
   readonly #space: Space
   readonly #alarms: KeyValueOptions['alarms']
   readonly #limits: KeyValueLimits
 
   constructor(replica: KeyValueReplica, options: KeyValueOptions) {
     this.#replica = replica
+    this.#clock = options.clock
     this.#space = options.space
     this.#alarms = options.alarms
     this.#limits = options.limits
@@ -109,7 +115,7 @@ export class KeyValueOperations {
       const text = `the range has more than ${this.#limits.wholeBytesMax} bytes: set a limit and read it in pages`
       whole.respond(new StoreError('too-many-requests', text))
     } else if (!page.more || last === undefined || (limit > 0 && records.length >= limit)) {
-      whole.respond(combinedResult(whole))
+      runSliced(this.#clock, combinedResult(whole), whole.respond)
     } else {
       this.#next(whole, last)
     }
@@ -158,7 +164,7 @@ export class KeyValueOperations {
       // As in etcd, raise the alarm before the client sees the error.
       if (bytes.code === 'no-space') this.#alarms.raiseNoSpace(() => respond(bytes))
       else respond(bytes)
-    } else if (isReadOnly(request)) {
+    } else if (bytes === undefined) {
       this.#replica.read(options?.isSerializable ?? false, respond, () =>
         readTxn(this.#replica.machine.state.mvcc, request, this.#limits.txnReadBytesMax),
       )
@@ -173,16 +179,19 @@ export class KeyValueOperations {
   /**
    * Validates and re-encodes a request, dropping unknown fields. A deeply nested unknown field might decode
    * here but overflow the stack of another member that applies the entry.
+   * @returns undefined for a read that need not enter the log
    * @throws StoreError if the request must not enter the log
    */
-  #admit(request: TxnRequest): Uint8Array {
+  #admit(request: TxnRequest): Uint8Array | undefined {
     const { requestBytesMax, txnOperationsMax } = this.#limits
     checkTxn(request, txnLimitsOf(txnOperationsMax))
     const bytes = encodeTxn(request)
     checkRequestSize(bytes.length, requestBytesMax)
     if (hasPut(request)) this.#space.check(bytes.length)
-    if (!isReadOnly(request))
-      checkTxnReads(this.#replica.machine.state.mvcc, request, this.#limits.txnReadBytesMax)
+    const { mvcc } = this.#replica.machine.state
+    // Only `apply` keeps the state unchanged over several turns, so a long read takes that way too.
+    if (isReadOnly(request) && !isLongScan(mvcc, request)) return undefined
+    checkTxnReads(mvcc, request, this.#limits.txnReadBytesMax)
     return bytes
   }
 }
@@ -204,21 +213,9 @@ function respondWithTxn(respond: Responder<TxnOutcome>): Responder<Applied> {
   }
 }
 
-function combinedResult({ request, records, first }: Whole): RangeOutcome {
+function* combinedResult({ request, records, first }: Whole): Sliced<RangeOutcome> {
   const { revision, count } = first ?? { revision: 0, count: 0 }
   const isCut = !request.countOnly && count > records.length
   if (!isSortedOrFiltered(request)) return { revision, records, count, more: isCut }
-  return { revision, ...arrangeRange(request, { records, count, more: false }) }
-}
-
-/** Returns the request used for each page. Sorting, filtering and the limit apply to the combined result. */
-function plainOf(request: ServiceRange): PagedRange {
-  if (!isSortedOrFiltered(request)) return request
-  const { key, rangeEnd, revision, countOnly } = request
-  return {
-    key,
-    ...(rangeEnd && { rangeEnd }),
-    ...(revision && { revision }),
-    ...(countOnly && { countOnly }),
-  }
+  return { revision, ...(yield* arrangeRange(request, { records, count, more: false })) }
 }

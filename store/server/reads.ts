@@ -25,6 +25,7 @@ interface PendingRead extends Ready {
 export interface ReadsOptions {
   readonly clock: Clock
   readonly raft: Pick<RaftNode, 'readIndex' | 'beforeTurn'>
+  /** Negative while the state must not be read at all. */
   readonly appliedIndex: () => number
 }
 
@@ -81,7 +82,7 @@ export class Reads {
 
   /** Serves ready reads, unless a slice is already scheduled. */
   #serveReady(): void {
-    if (this.#timer !== undefined) return
+    if (this.#timer !== undefined || this.#appliedIndex() < 0) return
     const ready = this.#ready
     this.#ready = []
     const endMs = this.#clock.monotonicMs() + sliceMs
@@ -116,7 +117,7 @@ export class Reads {
 
   /** Call after applying entries. */
   applied(): void {
-    if (this.#waiting.length === 0) return
+    if (this.#waiting.length + this.#ready.length === 0) return
     const index = this.#appliedIndex()
     this.#ready.push(...this.#waiting.filter((each) => each.index <= index))
     this.#waiting = this.#waiting.filter((each) => each.index > index)

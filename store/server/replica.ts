@@ -60,7 +60,11 @@ export class Replica {
     this.limits = parts.limits
     this.leaseClock = new LeaseClock(clock, () => machine.state.leases.clockMs)
     this.#endpoints = this.endpoints()
-    this.#reads = new Reads({ clock, raft, appliedIndex: () => machine.state.index })
+    this.#reads = new Reads({
+      clock,
+      raft,
+      appliedIndex: () => (machine.isApplying ? -1 : machine.state.index),
+    })
     this.#batcher = new CommandBatcher({
       raft,
       leaseClockMs: () => this.leaseClock.nowMs(),
@@ -295,6 +299,7 @@ export class Replica {
 
   /** Fails requests that have timed out. Call a few times a second. */
   tick(nowMs: number, wasPaused: boolean): void {
+    if (this.machine.isApplying) return
     const timeoutMs = this.isOvertaken && !wasPaused ? 0 : this.limits.requestTimeoutMs
     const cutoffMs = nowMs - stretchMs(timeoutMs, this.raft.slowdown)
     this.proposals.expire(cutoffMs)

@@ -81,7 +81,7 @@ export function createService(
     fullDisk,
     alarms,
     hashes,
-    kv: new KeyValueOperations(replica, { space, alarms, limits }),
+    kv: new KeyValueOperations(replica, { clock, space, alarms, limits }),
     watches: new Watches(replica, {
       clock,
       progressEveryMs: config.progressEveryMs ?? 5_000,
@@ -104,6 +104,7 @@ export function createService(
     snapshots: new SnapshotFiles({
       ...platform,
       directory: `${config.dataDir}/snapshot-files`,
+      whenConsistent: (run) => machine.whenConsistent(run),
       source: () => machine.snapshotSource(),
     }),
     corruption: new CorruptionCheck(replica, { clock, log, hashes, peerRequests }),
@@ -122,9 +123,9 @@ export function createService(
 function listenerOf({ replica, watches, auth, compaction }: StoreService): MachineListener {
   return {
     wantsResults: (index, term) => replica.proposals.has(index, term),
-    onApplied: (outcomes, changes) => {
+    publish: (changes) => watches.publish(changes),
+    onApplied: (outcomes) => {
       auth.applied(outcomes)
-      watches.applied(changes)
       replica.applied(outcomes)
       compaction.applied()
     },

@@ -3,6 +3,7 @@
  * cannot serve watches, it ends them so that clients move to another member.
  */
 import type { Clock, Timer } from '../../platform/clock.ts'
+import type { Sliced } from '../../platform/slices.ts'
 import { stretchMs } from '../../platform/slowdown.ts'
 import { StoreError } from '../client/store-client.ts'
 import type { RevisionChanges } from '../mvcc/mvcc.ts'
@@ -46,8 +47,8 @@ export class Watches {
   }
 
   /** Publishes newly applied changes. */
-  applied(changes: readonly RevisionChanges[]): void {
-    this.hub.publish(changes)
+  *publish(changes: readonly RevisionChanges[]): Sliced {
+    yield* this.hub.publish(changes)
     const { compactRevision } = this.#replica.machine.state.mvcc
     if (compactRevision === this.#compactRevision) return
     this.#compactRevision = compactRevision
@@ -77,7 +78,10 @@ export class Watches {
   }
 
   #pumpAfter(delayMs: number): void {
-    if (!this.#replica.isClosed) this.#pumpTimer ??= this.#options.clock.setTimer(delayMs, () => this.#pump())
+    if (!this.#replica.isClosed)
+      this.#pumpTimer ??= this.#options.clock.setTimer(delayMs, () =>
+        this.#replica.machine.whenConsistent(() => this.#pump()),
+      )
   }
 
   #pump(): void {

@@ -48,6 +48,8 @@ export interface SnapshotFilesOptions {
   readonly crypto: Crypto
   /** A dedicated directory. Files left by an earlier run are deleted. */
   readonly directory: string
+  /** Defers `run` while `source` must not be called. */
+  readonly whenConsistent?: (run: () => void) => void
   /** The current state and backend. */
   readonly source: () => SnapshotReaderOptions
 }
@@ -67,12 +69,22 @@ export class SnapshotFiles {
    * `unavailable`.
    */
   open(ready: (result: SnapshotFile | StoreError) => void): { close(): void } {
-    try {
-      return this.#begin(ready)
-    } catch (error) {
-      const timer = this.#options.clock.setTimer(0, () => ready(toStoreError(error)))
-      return { close: () => timer.cancel() }
+    const { clock, whenConsistent = (run) => run() } = this.#options
+    let isClosed = false
+    let close = (): void => {
+      isClosed = true
     }
+    whenConsistent(() => {
+      if (isClosed) return
+      try {
+        const held = this.#begin(ready)
+        close = () => held.close()
+      } catch (error) {
+        const timer = clock.setTimer(0, () => ready(toStoreError(error)))
+        close = () => timer.cancel()
+      }
+    })
+    return { close: () => close() }
   }
 
   #begin(ready: (result: SnapshotFile | StoreError) => void): { close(): void } {

@@ -3,6 +3,7 @@
  * state before the transaction. Source: etcd apply.go `compareToPath`, `applyCompare`.
  */
 import { unreachable } from '../../platform/assert.ts'
+import { Slice, type Sliced } from '../../platform/slices.ts'
 import type { Compare, Operation, TxnRequest } from '../client/store-client.ts'
 import { toKeyRange, toKeyText } from '../mvcc/key.ts'
 import type { KeyHead, Mvcc } from '../mvcc/mvcc.ts'
@@ -16,28 +17,31 @@ export interface Branch {
   readonly nested: readonly Branch[]
 }
 
-const noBranches: readonly Branch[] = []
-
 /** Chooses the branches of `request` and its nested transactions. */
-export function chooseBranch(mvcc: Mvcc, request: TxnRequest): Branch {
-  const succeeded = request.compare.every((compare) => isTrue(mvcc, compare))
+export function* chooseBranch(mvcc: Mvcc, request: TxnRequest, slice: Slice = new Slice()): Sliced<Branch> {
+  let succeeded = true
+  for (const compare of request.compare) {
+    succeeded =
+      compare.rangeEnd === undefined
+        ? isTrueOf(mvcc, compare, toKeyText(compare.key))
+        : yield* isTrueOfRange(mvcc, compare, slice)
+    if (!succeeded) break
+  }
   const operations = succeeded ? request.success : request.failure
-  const nested = operations.some(({ type }) => type === 'txn')
-    ? operations.flatMap((each) => (each.type === 'txn' ? [chooseBranch(mvcc, each.request)] : []))
-    : noBranches
+  const nested: Branch[] = []
+  for (const each of operations)
+    if (each.type === 'txn') nested.push(yield* chooseBranch(mvcc, each.request, slice))
   return { succeeded, operations, nested }
 }
 
-function isTrue(mvcc: Mvcc, compare: Compare): boolean {
-  if (compare.rangeEnd === undefined) return isTrueOf(mvcc, compare, toKeyText(compare.key))
-  let isEmpty = true
-  let isHeld = true
-  mvcc.visitLive(toKeyRange(compare.key, compare.rangeEnd), (key) => {
-    isEmpty = false
-    isHeld = isTrueOf(mvcc, compare, key)
-    return isHeld
-  })
-  return isEmpty ? compare.target !== 'value' && holdsFor(compare, noKey) : isHeld
+function* isTrueOfRange(mvcc: Mvcc, compare: Compare, slice: Slice): Sliced<boolean> {
+  const keys = mvcc.keysIn(toKeyRange(compare.key, compare.rangeEnd))
+  if (keys.length === 0) return compare.target !== 'value' && holdsFor(compare, noKey)
+  for (const key of keys) {
+    if (!isTrueOf(mvcc, compare, key)) return false
+    if (slice.isSpent(compare.target === 'value' ? mvcc.get(key)?.length : 0)) yield
+  }
+  return true
 }
 
 const noKey: KeyHead = { modRevision: 0, createRevision: 0, version: 0, lease: undefined }

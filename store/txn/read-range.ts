@@ -1,10 +1,10 @@
 /** Reads a range from the key space, with etcd's revision checks, sorting and filters (apply.go `Range`). */
-import { unreachable } from '../../platform/assert.ts'
+import { complete, itemBytes, Slice, sliceBytes, type Sliced, sortInSlices } from '../../platform/slices.ts'
 import type { RangeSort } from '../client/store-client.ts'
 import { Refusal } from '../errors.ts'
-import { toKeyRange } from '../mvcc/key.ts'
+import { fromKeyText, toKeyRange } from '../mvcc/key.ts'
 import type { Mvcc, RangeQuery, RangeResult } from '../mvcc/mvcc.ts'
-import { recordFields, recordValue, withoutValue } from '../mvcc/record.ts'
+import { recordFields, type RecordFields, recordKeyText, recordValue, withoutValue } from '../mvcc/record.ts'
 import { isSortedOrFiltered, type PagedRange } from './txn-codec.ts'
 
 /** @throws Refusal `compacted`, `future-revision` */
@@ -30,18 +30,69 @@ export function checkRevision(mvcc: Mvcc, revision: number): void {
  */
 export function readRange(mvcc: Mvcc, request: PagedRange, bytesMax?: number): RangeResult {
   if (!isSortedOrFiltered(request)) return mvcc.range(toQuery(request, bytesMax))
-  const all = mvcc.range({ ...toQuery(request), limit: 0, isKeysOnly: false })
-  return arrangeRange(request, all)
+  const all = mvcc.range(toQuery(plainOf(request)))
+  return complete(arrangeRange(request, all))
+}
+
+/** As `readRange`, without a page size. Nothing may change the key space until it ends. */
+export function* readWholeRange(mvcc: Mvcc, request: PagedRange, slice: Slice): Sliced<RangeResult> {
+  const plain = plainOf(request)
+  const records: Uint8Array[] = []
+  const wanted = plain.limit || Number.POSITIVE_INFINITY
+  const read = (from: PagedRange): RangeResult => {
+    const limit = Math.min(wanted - records.length, Math.ceil(sliceBytes() / itemBytes))
+    return mvcc.range({ ...toQuery(from, sliceBytes()), limit })
+  }
+  let page = read(plain)
+  const { count } = page
+  for (;;) {
+    for (const record of page.records) {
+      records.push(record)
+      if (slice.isSpent(record.length)) yield
+    }
+    const last = records.at(-1)
+    if (!page.more || last === undefined || records.length === wanted) break
+    page = read({ ...plain, key: fromKeyText(`${recordKeyText(last)}\0`), skipsCount: true })
+  }
+  const all = { records, count, more: page.more }
+  return plain === request ? all : yield* arrangeRange(request, all, slice)
+}
+
+/** Returns the request used for each page. Sorting, filtering and the limit apply to the combined result. */
+export function plainOf(request: PagedRange): PagedRange {
+  if (!isSortedOrFiltered(request)) return request
+  const { key, rangeEnd, revision, countOnly, keysOnly, sort } = request
+  return {
+    key,
+    ...(rangeEnd && { rangeEnd }),
+    ...(revision && { revision }),
+    ...(countOnly && { countOnly }),
+    ...(keysOnly && sort?.target !== 'value' && { keysOnly }),
+  }
 }
 
 /** Applies filters, sorting and the limit to a complete range, without modifying `all`. */
-export function arrangeRange(request: PagedRange, all: RangeResult): RangeResult {
-  const found = all.records.filter((record) => isWithin(request, record))
-  if (request.sort) sortRecords(found, request.sort)
-  const limit = request.limit ?? 0
+export function* arrangeRange(
+  request: PagedRange,
+  all: RangeResult,
+  slice: Slice = new Slice(),
+): Sliced<RangeResult> {
+  const { sort, keysOnly, limit = 0 } = request
+  let found: Sortable[] = []
+  for (const record of all.records) {
+    const fields = recordFields(record)
+    if (isWithin(request, fields)) found.push({ record, rank: rankOf(fields, sort, found.length) })
+    if (slice.isSpent()) yield
+  }
+  // The records are in key order, and ties stay in that order.
+  if (sort) found = yield* sortInSlices(found, comparerOf(sort), slice)
   const more = limit > 0 && found.length > limit
-  const page = more ? found.slice(0, limit) : found
-  return { records: request.keysOnly ? page.map(withoutValue) : page, more, count: all.count }
+  const records: Uint8Array[] = []
+  for (const { record } of more ? found.slice(0, limit) : found) {
+    records.push(keysOnly ? withoutValue(record) : record)
+    if (slice.isSpent()) yield
+  }
+  return { records, more, count: all.count }
 }
 
 function toQuery(request: PagedRange, bytesMax?: number): RangeQuery {
@@ -56,9 +107,11 @@ function toQuery(request: PagedRange, bytesMax?: number): RangeQuery {
   }
 }
 
-function isWithin(request: PagedRange, record: Uint8Array): boolean {
+export function isWithin(
+  request: PagedRange,
+  { modRevision, createRevision }: Pick<RecordFields, 'modRevision' | 'createRevision'>,
+): boolean {
   const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = request
-  const { modRevision, createRevision } = recordFields(record)
   return (
     modRevision >= (minModRevision || 0) &&
     modRevision <= (maxModRevision || Number.MAX_SAFE_INTEGER) &&
@@ -67,35 +120,19 @@ function isWithin(request: PagedRange, record: Uint8Array): boolean {
   )
 }
 
-/** `records` must be in key order. The sort is stable, so ties stay in that order. */
-function sortRecords(records: Uint8Array[], { order, target }: RangeSort): void {
-  const sign = order === 'ascend' ? 1 : -1
-  if (target === 'key') {
-    if (sign < 0) records.reverse()
-    return
-  }
-  if (target === 'value') {
-    records.sort((a, b) => sign * Buffer.compare(recordValue(a), recordValue(b)))
-    return
-  }
-  // Each number is read once, not at each comparison.
-  const numbered = records.map((record) => ({ record, number: numberOf(record, target) }))
-  numbered.sort((a, b) => sign * (a.number - b.number))
-  numbered.forEach(({ record }, i) => {
-    records[i] = record
-  })
+interface Sortable {
+  readonly record: Uint8Array
+  readonly rank: number
 }
 
-function numberOf(record: Uint8Array, target: Exclude<RangeSort['target'], 'key' | 'value'>): number {
-  const fields = recordFields(record)
-  switch (target) {
-    case 'version':
-      return fields.version
-    case 'create':
-      return fields.createRevision
-    case 'mod':
-      return fields.modRevision
-    default:
-      return unreachable(target)
-  }
+function rankOf(fields: RecordFields, sort: RangeSort | undefined, position: number): number {
+  if (sort?.target === 'version') return fields.version
+  if (sort?.target === 'create') return fields.createRevision
+  return sort?.target === 'mod' ? fields.modRevision : position
+}
+
+function comparerOf({ order, target }: RangeSort): (a: Sortable, b: Sortable) => number {
+  const sign = order === 'ascend' ? 1 : -1
+  if (target !== 'value') return (a, b) => sign * (a.rank - b.rank)
+  return (a, b) => sign * Buffer.compare(recordValue(a.record), recordValue(b.record))
 }

@@ -4,13 +4,15 @@
  * a branch that read a compacted revision was partly applied on some members.
  */
 import { defined, unreachable } from '../../platform/assert.ts'
+import { complete, type Slice, type Sliced } from '../../platform/slices.ts'
 import type { Operation, TxnRequest } from '../client/store-client.ts'
 import { Refusal } from '../errors.ts'
 import { toKeyRange, toKeyText } from '../mvcc/key.ts'
 import type { Mvcc, RangeResult, RevisionChanges } from '../mvcc/mvcc.ts'
 import { describeKey, recordValue } from '../mvcc/record.ts'
 import { type Branch, chooseBranch } from './compare.ts'
-import { checkRevision, readRange } from './read-range.ts'
+import { readsTooMuch } from './read-cost.ts'
+import { checkRevision, readRange, readWholeRange } from './read-range.ts'
 import { checkTxn, type TxnLimits } from './validate.ts'
 
 /** Results as stored records. The protocol layer converts them to messages. */
@@ -45,13 +47,17 @@ const noLimits: TxnLimits = {
 }
 
 /** Applies `request`. Without `wantsResults`, skips reads that only the response needs. @throws Refusal */
-export function applyTxn(state: TxnState, request: TxnRequest, wantsResults: boolean): AppliedTxn {
+export function* applyTxn(
+  state: TxnState,
+  request: TxnRequest,
+  { wantsResults, slice }: Omit<Run, 'mvcc'>,
+): Sliced<AppliedTxn> {
   const { mvcc } = state
   checkTxn(request, noLimits)
-  const branch = chooseBranch(mvcc, request)
+  const branch = yield* chooseBranch(mvcc, request, slice)
   checkBranch(state, branch)
   const results: OperationOutcome[] = []
-  runBranch({ mvcc, wantsResults }, branch, results)
+  yield* runBranch({ mvcc, wantsResults, slice }, branch, results)
   const changes = mvcc.commit()
   const hasChanged = changes !== undefined
   return { revision: mvcc.revision, succeeded: branch.succeeded, results, hasChanged, changes }
@@ -62,7 +68,7 @@ export function applyTxn(state: TxnState, request: TxnRequest, wantsResults: boo
  * @throws Refusal, including when the results exceed `bytesMax`
  */
 export function readTxn(mvcc: Mvcc, request: TxnRequest, bytesMax: number): TxnOutcome {
-  const branch = chooseBranch(mvcc, request)
+  const branch = complete(chooseBranch(mvcc, request))
   checkBranch({ mvcc, leases: new Set() }, branch)
   const results = readBranch(mvcc, branch, new ReadBudget(bytesMax))
   return { revision: mvcc.revision, succeeded: branch.succeeded, results, hasChanged: false }
@@ -81,24 +87,6 @@ function readBranch(mvcc: Mvcc, branch: Branch, budget: ReadBudget): readonly Op
   })
 }
 
-/**
- * Applies the same limit to a transaction with writes, before it is proposed: once committed it cannot be
- * refused. This is an estimate from the member's current state.
- * @throws Refusal
- */
-export function checkTxnReads(mvcc: Mvcc, request: TxnRequest, bytesMax: number): void {
-  const mayReadMuch = (one: Operation): boolean =>
-    one.type === 'txn' || (one.type === 'range' && !!one.rangeEnd?.length)
-  if (!request.success.some(mayReadMuch) && !request.failure.some(mayReadMuch)) return
-  const budget = new ReadBudget(bytesMax)
-  const visit = ({ operations, nested }: Branch): void => {
-    for (const operation of operations)
-      if (operation.type === 'range') budget.read(mvcc, { ...operation, revision: 0 })
-    nested.forEach(visit)
-  }
-  visit(chooseBranch(mvcc, request))
-}
-
 class ReadBudget {
   readonly #bytesMax: number
   #bytes = 0
@@ -113,10 +101,7 @@ class ReadBudget {
     for (const record of range.records) this.#bytes += record.length
     const isTruncated = range.more && range.records.length !== request.limit
     if (this.#bytes <= this.#bytesMax && !isTruncated) return range
-    throw new Refusal(
-      'invalid-argument',
-      `the transaction reads more than ${this.#bytesMax} bytes; use smaller ranges or set a limit`,
-    )
+    throw readsTooMuch(this.#bytesMax)
   }
 }
 
@@ -148,41 +133,54 @@ function checkPut({ mvcc, leases }: TxnState, { key, lease, ignoreValue, ignoreL
 interface Run {
   readonly mvcc: Mvcc
   readonly wantsResults: boolean
+  readonly slice: Slice
 }
 
-function runBranch(run: Run, branch: Branch, results: OperationOutcome[]): void {
+function* runBranch(run: Run, branch: Branch, results: OperationOutcome[]): Sliced {
   let nested = 0
   for (const operation of branch.operations) {
     if (operation.type === 'txn') {
       const inner = defined(branch.nested[nested], 'branch of a nested transaction')
       nested += 1
       const innerResults: OperationOutcome[] = []
-      runBranch(run, inner, innerResults)
+      yield* runBranch(run, inner, innerResults)
       if (run.wantsResults) results.push({ type: 'txn', succeeded: inner.succeeded, results: innerResults })
       continue
     }
-    const result = runOperation(run, operation)
+    const result: OperationOutcome =
+      operation.type === 'put'
+        ? { type: 'put', previous: runPut(run, operation) }
+        : yield* runOnRange(run, operation)
     if (run.wantsResults) results.push(result)
   }
 }
 
-function runOperation(run: Run, operation: Exclude<Operation, { type: 'txn' }>): OperationOutcome {
-  const { mvcc, wantsResults } = run
+function* runOnRange(
+  { mvcc, wantsResults, slice }: Run,
+  operation: Extract<Operation, { type: 'delete' | 'range' }>,
+): Sliced<OperationOutcome> {
   switch (operation.type) {
-    case 'put':
-      return { type: 'put', previous: runPut(run, operation) }
     case 'delete': {
       const range = toKeyRange(operation.key, operation.rangeEnd)
       const keys = mvcc.keysIn(range)
-      const previous = wantsResults && operation.prevKv ? keys.flatMap((key) => mvcc.get(key) ?? []) : []
-      for (const key of keys) mvcc.delete(key)
+      const previous: Uint8Array[] = []
+      for (const key of keys) {
+        const record = wantsResults && operation.prevKv ? mvcc.get(key) : undefined
+        if (record) previous.push(record)
+        mvcc.delete(key)
+        if (slice.isSpent(record?.length)) yield
+      }
       return { type: 'delete', deleted: keys.length, previous }
     }
     case 'range': {
       // Unlike `readTxn`, this has no byte limit. Only the proposer reads, so a limit would make it diverge.
       const skip = { records: [], more: false, count: 0 }
       const revision = mvcc.hasUncommitted ? mvcc.revision + 1 : mvcc.revision
-      return { type: 'range', revision, ...(wantsResults ? readRange(mvcc, operation) : skip) }
+      return {
+        type: 'range',
+        revision,
+        ...(wantsResults ? yield* readWholeRange(mvcc, operation, slice) : skip),
+      }
     }
     default:
       return unreachable(operation)
@@ -201,7 +199,14 @@ function runPut({ mvcc, wantsResults }: Run, operation: Put): Uint8Array | undef
 }
 
 /** Deletes the keys of a revoked or expired lease at one revision. */
-export function deleteKeys(mvcc: Mvcc, keys: readonly string[]): RevisionChanges | undefined {
-  for (const key of keys) mvcc.delete(key)
+export function* deleteKeys(
+  mvcc: Mvcc,
+  keys: readonly string[],
+  slice: Slice,
+): Sliced<RevisionChanges | undefined> {
+  for (const key of keys) {
+    mvcc.delete(key)
+    if (slice.isSpent()) yield
+  }
   return mvcc.commit()
 }

@@ -1,6 +1,7 @@
 import fc from 'fast-check'
 import t from 'tap'
 import { defined } from '../../platform/assert.ts'
+import { complete } from '../../platform/slices.ts'
 import { runs } from '../../platform/testing/runs.ts'
 import type { StoreError } from '../client/store-client.ts'
 import { bytes } from '../cluster.fixture.ts'
@@ -68,7 +69,7 @@ class Fixture {
       ),
       failure: [],
     })
-    this.hub.publish(this.real.changes.slice(before))
+    complete(this.hub.publish(this.real.changes.slice(before)))
   }
 
   compact(revision: number): void {
@@ -340,7 +341,7 @@ void t.test('a change compacted in the same turn is still delivered with its pre
   const before = fixture.real.changes.length
   fixture.real.txn({ compare: [], success: [{ type: 'delete', key: bytes('k') }], failure: [] })
   fixture.real.command({ kind: 'compact', revision: 3 })
-  fixture.hub.publish(fixture.real.changes.slice(before))
+  complete(fixture.hub.publish(fixture.real.changes.slice(before)))
   t.same(reader.lines, ['2 put k=1', '3 delete k= was 1'])
   t.end()
 })

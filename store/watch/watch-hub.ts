@@ -17,6 +17,7 @@
  */
 import { AssertionFailed } from '../../platform/assert.ts'
 import { sometimes } from '../../platform/coverage.ts'
+import { Slice, type Sliced } from '../../platform/slices.ts'
 import { tunable } from '../../platform/tunable.ts'
 import { StoreError } from '../client/store-client.ts'
 import { isInRange, type KeyRange } from '../mvcc/key.ts'
@@ -28,7 +29,7 @@ export interface WatchSource {
   readonly revision: number
   readonly compactRevision: number
   /** The changes of a revision in [compactRevision, revision], from memory or the backend. */
-  changesAt(revision: number): RevisionChanges
+  changesAt(revision: number): { readonly changes: Iterable<Change> }
   /** A record that has not been compacted. */
   recordAt(recordId: RecordId): Uint8Array
 }
@@ -127,6 +128,10 @@ class ChangeEvents {
     this.#before = before
   }
 
+  get readBytes(): number {
+    return this.#withPrevious?.previous?.length ?? 0
+  }
+
   isWanted({ options: { noPut, noDelete } }: Watcher): boolean {
     return !(noPut || noDelete) || !(isTombstone(this.#change.record) ? noDelete : noPut)
   }
@@ -153,6 +158,9 @@ export class WatchHub {
   #revision: number
   #isPublishing = false
   #isTurnOfOldest = false
+  /** A round of `pump` that has stopped inside a large revision. */
+  #round: { readonly work: Sliced; readonly compactRevision: number } | undefined
+  #shouldYield = (): boolean => false
 
   /** `onBehind` is called when a watcher needs `pump`, which must not run within that call. */
   constructor({ source, onBehind }: { readonly source: () => WatchSource; readonly onBehind: () => void }) {
@@ -203,29 +211,39 @@ export class WatchHub {
     this.#removeFromIndex(watcher)
   }
 
-  /** Delivers newly applied revisions to the synced watchers. Revisions must be consecutive across calls. */
-  publish(revisions: readonly RevisionChanges[]): void {
+  /**
+   * Delivers newly applied revisions to the synced watchers, all in the last slice. Revisions must be
+   * consecutive across calls, and `pump` must wait until it has ended.
+   */
+  *publish(revisions: readonly RevisionChanges[]): Sliced {
     const last = revisions[revisions.length - 1]
     if (last === undefined) return
     const pending = new Map<Watcher, PendingBatch>()
     this.#isPublishing = true
+    const slice = new Slice()
+    let previous = this.#revision
     for (const { revision, changes } of revisions) {
-      if (revision !== this.#revision + 1) {
-        throw new AssertionFailed(`watch: revision ${revision} follows ${this.#revision}`)
+      if (revision !== previous + 1)
+        throw new AssertionFailed(`watch: revision ${revision} follows ${previous}`)
+      previous = revision
+      for (const change of changes) {
+        const readBytes = this.#collect(pending, change, revision)
+        if (change.sub > 0 && slice.isSpent(readBytes)) yield
       }
-      this.#revision = revision
-      for (const change of changes) this.#collect(pending, change, revision)
     }
+    this.#revision = last.revision
     this.#isPublishing = false
     for (const [watcher, { events }] of pending) {
+      if (watcher.isEnded) continue
       if (watcher.sink.isReady()) this.#deliver(watcher, { revision: last.revision, events })
       else this.#fallBehind(watcher, revisions[0]?.revision ?? last.revision)
     }
   }
 
-  #collect(pending: Map<Watcher, PendingBatch>, change: Change, revision: number): void {
+  /** Returns the bytes that it has read. */
+  #collect(pending: Map<Watcher, PendingBatch>, change: Change, revision: number): number {
     const listeners = this.#byKey.get(change.key)
-    if (listeners === undefined && this.#byRange.size === 0) return
+    if (listeners === undefined && this.#byRange.size === 0) return 0
     const variants = new ChangeEvents(change, () => this.#previousOf(change, revision))
     const take = (watcher: Watcher) => {
       if (watcher.next > revision || !variants.isWanted(watcher)) return
@@ -236,6 +254,7 @@ export class WatchHub {
     }
     listeners?.forEach(take)
     for (const watcher of this.#byRange) if (isInRange(watcher.options.range, change.key)) take(watcher)
+    return variants.readBytes
   }
 
   #previousOf({ previous }: Change, revision: number): Uint8Array | undefined {
@@ -265,6 +284,16 @@ export class WatchHub {
    * share scans: every other scan starts at the oldest cursor, and gathers the watchers that it reaches.
    */
   pump(shouldYield: () => boolean = () => false): void {
+    const { compactRevision } = this.#source()
+    // After a compaction, the rest of its revision may be gone.
+    const work = this.#round?.compactRevision === compactRevision ? this.#round.work : this.#catchUp()
+    this.#round = undefined
+    this.#shouldYield = shouldYield
+    while (this.#round === undefined && !work.next().done)
+      if (shouldYield()) this.#round = { work, compactRevision }
+  }
+
+  *#catchUp(): Sliced {
     const source = this.#source()
     const waiting = new Set<Watcher>()
     for (const watcher of [...this.#behind]) {
@@ -279,17 +308,18 @@ export class WatchHub {
       const cursors = Array.from(waiting, ({ next }) => next)
       const from = cursors.reduce((first, next) => (this.#isTurnOfOldest ? Math.min(first, next) : first))
       this.#isTurnOfOldest = !this.#isTurnOfOldest
-      const { batches, next } = this.#scan(from, [...waiting], shouldYield)
+      const { batches, next } = yield* this.#scan(from, [...waiting])
       for (const [watcher, { events }] of batches) {
         waiting.delete(watcher)
         this.#advance(watcher, events, next)
       }
-      if (shouldYield()) return
+      if (this.#shouldYield()) return
     }
   }
 
   /** Reads at least revision `from`, for those `candidates` whose cursors the scan passes. */
-  #scan(from: number, candidates: readonly Watcher[], shouldYield: () => boolean): Scan {
+  *#scan(from: number, candidates: readonly Watcher[]): Sliced<Scan> {
+    const slice = new Slice()
     const source = this.#source()
     const until = Math.min(source.revision, from + pumpRevisionsMax() - 1)
     const ahead = candidates.filter(({ next }) => next >= from && next <= until)
@@ -308,9 +338,10 @@ export class WatchHub {
           addTo(pending, variants.eventFor(watcher))
           isFull ||= pending.bytes >= pumpBytesMax()
         }
+        if (change.sub > 0 && slice.isSpent(change.record.length + variants.readBytes)) yield
       }
       next += 1
-    } while (next <= until && !isFull && !shouldYield())
+    } while (next <= until && !isFull && !this.#shouldYield())
     return { batches, next }
   }
 
@@ -370,6 +401,7 @@ export class WatchHub {
 
   /** Resumes each watcher from its cursor after a snapshot install, or ends it with `compacted`. */
   restart(): void {
+    this.#round = undefined
     const next = this.#revision + 1
     for (const watcher of this.#all) if (watcher.isSynced) this.#fallBehind(watcher, next)
     this.#revision = this.#source().revision

@@ -5,6 +5,7 @@ import { defined } from '../../../platform/assert.ts'
 import { crc32c } from '../../../platform/crc32c.ts'
 import { pick, type Random } from '../../../platform/random.ts'
 import type { SimProcess } from '../../../platform/sim/index.ts'
+import { complete } from '../../../platform/slices.ts'
 import { type CollectorState, GarbageCollector } from '../../../store/compaction/collector.ts'
 import { BackendError, Refusal } from '../../../store/errors.ts'
 import { MemoryBackendHost } from '../../../store/index.ts'
@@ -97,9 +98,9 @@ export class Replica {
     const wantsResults = (index: number): boolean => (index + this.name.charCodeAt(1)) % 2 === 0
     machine.listen({
       wantsResults,
-      onApplied: (outcomes, changes) => {
+      publish: (changes) => hub.publish(changes),
+      onApplied: (outcomes) => {
         for (const outcome of outcomes) if (wantsResults(outcome.index)) this.#checkOutcomes(outcome)
-        hub.publish(changes)
       },
       onReplaced: () => hub.restart(),
     })
@@ -157,7 +158,7 @@ export class Replica {
     const first = this.machine.state.index + 1
     const entries = this.#parts.log.entries.slice(first, first + countMax)
     if (entries.length === 0 || this.isInstalling) return
-    this.machine.apply(entries.map(({ applied }) => applied))
+    complete(this.machine.apply(entries.map(({ applied }) => applied)))
     this.checkState()
   }
 

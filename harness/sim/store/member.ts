@@ -54,6 +54,7 @@ export class SimMember {
   /** Kept after the process exits, because its last event must still be observed. */
   #running: { readonly member: StoreMember; status: RaftStatus | undefined } | undefined
   #sent: WireMessage[] = []
+  #isApplying = false
   #diskRequests = 0
   #isDamaged = false
   #hasStarted = false
@@ -155,7 +156,9 @@ export class SimMember {
         `${name} removed its WAL up to entry ${this.#wal.releasedIndex}, and its state is durable only up to ${checkpointIndex}`,
       )
     if (!this.slot.isAlive) return step
-    if (after.appliedIndex !== before?.appliedIndex) this.#options.replicas.observe(name, member.inspect)
+    const hasApplied = this.#isApplying || after.appliedIndex !== before?.appliedIndex
+    this.#isApplying = member.inspect.machine.isApplying
+    if (hasApplied && !this.#isApplying) this.#options.replicas.observe(name, member.inspect)
     if (after.role === 'leader' && step.sent[0]?.type === 'heartbeat')
       for (const { id, matchIndex } of after.progress)
         this.#options.observer.safety.checkMatch(step, id, matchIndex)

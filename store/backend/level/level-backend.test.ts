@@ -6,6 +6,7 @@ import { defined } from '../../../platform/assert.ts'
 import { silentLog } from '../../../platform/log.ts'
 import { createNodeClock } from '../../../platform/node/clock.ts'
 import { createNodeDisk } from '../../../platform/node/disk.ts'
+import { complete } from '../../../platform/slices.ts'
 import { toLogIndex, toTerm } from '../../../raft/index.ts'
 import { putOf } from '../../cluster.fixture.ts'
 import { BackendError } from '../../errors.ts'
@@ -124,7 +125,7 @@ async function filledDirectory(): Promise<{ readonly directory: string; readonly
   for (let i = 1; i <= 40; i += 1) {
     const request = encodeTxn(putOf(`k${i % 17}`, `value ${i} `.repeat(10)))
     const data = encodeFrame({ leaseClockMs: i, commands: [{ kind: 'txn', request }] })
-    machine.apply([{ entry: { index: toLogIndex(i), term: toTerm(1), kind: 'normal', data } }])
+    complete(machine.apply([{ entry: { index: toLogIndex(i), term: toTerm(1), kind: 'normal', data } }]))
   }
   const wanted = dumpState(machine)
   await machine.close()

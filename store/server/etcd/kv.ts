@@ -3,6 +3,7 @@
  * pages, all at the first page's revision.
  */
 import { grpcCodes } from '../../../platform/grpc.ts'
+import { complete, runSliced, type Sliced } from '../../../platform/slices.ts'
 import { type Operation, StoreError, type TxnRequest } from '../../client/store-client.ts'
 import { HeaderOnly } from '../../etcd-protocol/header.ts'
 import * as kv from '../../etcd-protocol/kv.ts'
@@ -30,14 +31,18 @@ export function kvMethods(context: EtcdContext): Readonly<Record<string, CallHan
     RangeStream: unary(context, (message, reply) => rangeStream(context, message, reply)),
     Put: unary(context, (message, reply) => {
       writeOne(reply, toPut(kv.PutRequest.decode(message)), (result, revision) =>
-        context.replies.put(revision, result.type === 'put' ? result.previous : undefined),
+        reply.send(context.replies.put(revision, result.type === 'put' ? result.previous : undefined)),
       )
     }),
     DeleteRange: unary(context, (message, reply) => {
       writeOne(reply, toDelete(kv.DeleteRangeRequest.decode(message)), (result, revision) =>
-        result.type === 'delete'
-          ? context.replies.deleteRange(revision, result.deleted, result.previous)
-          : context.replies.deleteRange(revision, 0, []),
+        sendSliced(
+          context,
+          reply,
+          result.type === 'delete'
+            ? context.replies.deleteRange(revision, result.deleted, result.previous)
+            : context.replies.deleteRange(revision, 0, []),
+        ),
       )
     }),
     Txn: unary(context, (message, reply) => {
@@ -46,7 +51,7 @@ export function kvMethods(context: EtcdContext): Readonly<Record<string, CallHan
       const request = toTxn(kv.TxnRequest.decode(message, nestedMax))
       reply.operations.kv.txn(
         request,
-        reply.onResult((outcome) => reply.send(context.replies.txn(outcome))),
+        reply.onResult((outcome) => sendSliced(context, reply, context.replies.txn(outcome))),
         { isSerializable: isSerializable(request) },
       )
     }),
@@ -64,25 +69,30 @@ function isSerializable({ success, failure }: TxnRequest): boolean {
 function writeOne(
   reply: Reply,
   operation: Operation,
-  encode: (result: OperationOutcome, revision: number) => Uint8Array,
+  send: (result: OperationOutcome, revision: number) => void,
 ): void {
   const request: TxnRequest = { compare: [], success: [operation], failure: [] }
   reply.operations.kv.txn(
     request,
     reply.onResult(({ results, revision }) => {
       const [result] = results
-      if (result) reply.send(encode(result, revision))
+      if (result) send(result, revision)
       else reply.fail(new StoreError('closed', 'a write returned no result'))
     }),
   )
 }
 
-function range({ service, replies }: EtcdContext, message: Uint8Array, reply: Reply): void {
+function sendSliced({ clock }: EtcdContext, reply: Reply, encoding: Sliced<Uint8Array>): void {
+  runSliced(clock, encoding, (message) => reply.send(message))
+}
+
+function range(context: EtcdContext, message: Uint8Array, reply: Reply): void {
+  const { service, replies } = context
   const request = toRange(kv.RangeRequest.decode(message))
   if (!request.serializable && service.replica.isLearner) throw new EtcdRefusal(notForLearner)
   reply.operations.kv.range(
     request,
-    reply.onResult((response) => reply.send(replies.range(response.revision, response))),
+    reply.onResult((response) => sendSliced(context, reply, replies.range(response.revision, response))),
   )
 }
 
@@ -119,7 +129,7 @@ function rangeStream(context: EtcdContext, message: Uint8Array, reply: Reply): v
       },
       isEnded: () => isEnded,
       page: (records, whole) => {
-        call.send(context.replies.streamed(records, whole))
+        call.send(complete(context.replies.streamed(records, whole)))
         if (whole) call.finish({ code: grpcCodes.ok, message: '' })
       },
       fail: (error) => call.finish(statusOf(error)),

@@ -5,6 +5,7 @@
  *
  * `ProtoWriter` writes backwards, so fields are written in descending order.
  */
+import { Slice, type Sliced } from '../../../platform/slices.ts'
 import type { ResponseHeader } from '../../etcd-protocol/header.ts'
 import type { Written } from '../../../platform/protobuf/message.ts'
 import { noId } from '../../../platform/protobuf/field.ts'
@@ -29,6 +30,7 @@ const keyLengthAt = 38
 const headerBytes = 42
 /** The most that an encoded KeyValue can exceed its record in size. */
 const overheadBytes = 24
+const slabBytes = 16 * 1024
 
 export interface RangePage {
   readonly records: readonly Uint8Array[]
@@ -46,7 +48,7 @@ export interface EventsOf {
 }
 
 export class Replies {
-  readonly #writer = new ProtoWriter(16 * 1024)
+  #writer = new ProtoWriter(slabBytes)
   readonly #ids: Uint8Array
   readonly #self: { readonly clusterId: string; readonly memberId: string }
   readonly #term: () => number
@@ -128,11 +130,22 @@ export class Replies {
     this.#close(before, tag)
   }
 
-  #records(records: readonly Uint8Array[], tag: number): void {
+  *#records(records: readonly Uint8Array[], tag: number): Sliced {
+    const slice = new Slice()
+    this.#writer.reserve(sizeOf(records) + 64)
     for (let at = records.length - 1; at >= 0; at -= 1) {
       const record = records[at]
       if (record !== undefined) this.#record(record, tag)
+      if (at > 0 && slice.isSpent(record?.length)) yield* this.#pause()
     }
+  }
+
+  /** Other responses are encoded meanwhile, so the unfinished one keeps the writer for itself. */
+  *#pause(): Sliced {
+    const own = this.#writer
+    this.#writer = new ProtoWriter(slabBytes)
+    yield
+    this.#writer = own
   }
 
   put(revision: number, previous: Uint8Array | undefined): Uint8Array {
@@ -141,59 +154,57 @@ export class Replies {
     return this.#writer.finish()
   }
 
-  deleteRange(revision: number, deleted: number, previous: readonly Uint8Array[]): Uint8Array {
-    this.#records(previous, prevKvsTag)
+  *deleteRange(revision: number, deleted: number, previous: readonly Uint8Array[]): Sliced<Uint8Array> {
+    yield* this.#records(previous, prevKvsTag)
     this.#number(2, deleted)
     this.#header(revision)
     return this.#writer.finish()
   }
 
-  range(revision: number, page: RangePage): Uint8Array {
-    this.#writer.reserve(sizeOf(page.records) + 64)
-    this.#page(page)
+  *range(revision: number, page: RangePage): Sliced<Uint8Array> {
+    yield* this.#page(page)
     this.#header(revision)
     return this.#writer.finish()
   }
 
-  #page({ records, more, count }: RangePage): void {
+  *#page({ records, more, count }: RangePage): Sliced {
     this.#number(4, count)
     this.#flag(3, more)
-    this.#records(records, kvsTag)
+    yield* this.#records(records, kvsTag)
   }
 
   /** Encodes one page of a streamed range. Only the last page has the header, count and `more`. */
-  streamed(
+  *streamed(
     records: readonly Uint8Array[],
     last?: { revision: number; more: boolean; count: number },
-  ): Uint8Array {
-    this.#writer.reserve(sizeOf(records) + 64)
+  ): Sliced<Uint8Array> {
     const before = this.#writer.length
-    this.#page({ records, more: last?.more ?? false, count: last?.count ?? 0 })
+    yield* this.#page({ records, more: last?.more ?? false, count: last?.count ?? 0 })
     if (last) this.#header(last.revision)
     this.#close(before, bytesTag(1))
     return this.#writer.finish()
   }
 
-  txn(outcome: TxnOutcome): Uint8Array {
+  *txn(outcome: TxnOutcome): Sliced<Uint8Array> {
     const before = outcome.hasChanged ? outcome.revision - 1 : outcome.revision
-    this.#results(outcome.results, revisionsOf(outcome.results, { before, now: before }))
+    yield* this.#results(outcome.results, revisionsOf(outcome.results, { before, now: before }))
     this.#flag(2, outcome.succeeded)
     this.#header(outcome.revision)
     return this.#writer.finish()
   }
 
-  #results(results: readonly OperationOutcome[], revisions: readonly ResultRevision[]): void {
+  *#results(results: readonly OperationOutcome[], revisions: readonly ResultRevision[]): Sliced {
     for (let at = results.length - 1; at >= 0; at -= 1) {
       const result = results[at]
       const revision = revisions[at]
       if (result === undefined || revision === undefined) continue
       const before = this.#writer.length
-      this.#result(result, revision)
+      yield* this.#result(result, revision)
       this.#close(before, bytesTag(3))
     }
   }
 
-  #result(result: OperationOutcome, revision: ResultRevision): void {
+  *#result(result: OperationOutcome, revision: ResultRevision): Sliced {
     const before = this.#writer.length
     switch (result.type) {
       case 'put':
@@ -201,28 +212,31 @@ export class Replies {
         this.#innerHeader(revision.at)
         return this.#close(before, bytesTag(2))
       case 'delete':
-        this.#records(result.previous, prevKvsTag)
+        yield* this.#records(result.previous, prevKvsTag)
         this.#number(2, result.deleted)
         this.#innerHeader(revision.at)
         return this.#close(before, bytesTag(3))
       case 'range':
-        this.#page(result)
+        yield* this.#page(result)
         this.#innerHeader(revision.at)
         return this.#close(before, bytesTag(1))
       case 'txn':
-        this.#results(result.results, revision.nested)
+        yield* this.#results(result.results, revision.nested)
         this.#flag(2, result.succeeded)
         this.#innerHeader(0)
         return this.#close(before, bytesTag(4))
     }
   }
 
-  events({ watchId, revision, events, isFragment }: EventsOf): Uint8Array {
+  *events({ watchId, revision, events, isFragment }: EventsOf): Sliced<Uint8Array> {
     const writer = this.#writer
+    const slice = new Slice()
     writer.reserve(sizeOfEvents(events) + 64)
     for (let at = events.length - 1; at >= 0; at -= 1) {
       const event = events[at]
-      if (event !== undefined) this.#event(event)
+      if (event === undefined) continue
+      this.#event(event)
+      if (at > 0 && slice.isSpent(sizeOfEvent(event))) yield* this.#pause()
     }
     this.#flag(7, isFragment)
     if (watchId !== noId) {

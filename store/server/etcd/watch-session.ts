@@ -8,6 +8,7 @@
  * Source: etcd `v3rpc/watch.go`, `mvcc/watchable_store.go` `progressIfSync`.
  */
 import { type GrpcServerCall, type GrpcStatus, grpcCodes } from '../../../platform/grpc.ts'
+import { runSliced, type Sliced } from '../../../platform/slices.ts'
 import { StoreError } from '../../client/store-client.ts'
 import { noId } from '../../../platform/protobuf/field.ts'
 import type { Read, Written } from '../../../platform/protobuf/message.ts'
@@ -40,6 +41,8 @@ class WatchSession {
   readonly #call: GrpcServerCall
   readonly #context: EtcdContext
   readonly #entries = new Map<string, Entry>()
+  /** Responses are sent in order, so they wait while a large one is encoded. */
+  readonly #unsent: (Sliced | Uint8Array)[] = []
   #nextId = 0
   #isProgressPending = false
   #isEnded = false
@@ -85,7 +88,18 @@ class WatchSession {
 
   #send(revision: number, response: Written<typeof WatchResponse>): void {
     const header = this.#context.replies.header(revision)
-    this.#call.send(WatchResponse.encode({ header, ...response }))
+    this.#enqueue(WatchResponse.encode({ header, ...response }))
+  }
+
+  #enqueue(response: Sliced | Uint8Array): void {
+    if (this.#unsent.push(response) === 1) runSliced(this.#context.clock, this.#sendUnsent(), () => {})
+  }
+
+  *#sendUnsent(): Sliced {
+    for (const response of this.#unsent)
+      if (response instanceof Uint8Array) this.#call.send(response)
+      else yield* response
+    this.#unsent.length = 0
   }
 
   /** Authenticates and authorizes a create request. */
@@ -155,7 +169,7 @@ class WatchSession {
 
   #watcher(id: string, options: WatchOptions): Watcher {
     return this.#context.service.watches.hub.add(options, {
-      isReady: () => this.#call.bufferedBytes() < highWaterBytes,
+      isReady: () => this.#unsent.length === 0 && this.#call.bufferedBytes() < highWaterBytes,
       deliver: (batch) => this.#deliver(id, batch),
       end: (error) => this.#ended(id, error),
     })
@@ -166,19 +180,21 @@ class WatchSession {
     if (!entry) return
     if (batch.events.length > 0) {
       // Do not send progress here: other watches on this stream may not have received this revision yet.
-      this.#sendEvents(entry, batch)
+      this.#enqueue(this.#sendEvents(entry, batch))
       return
     }
     if (entry.wantsProgress) this.#send(batch.revision, { watchId: id })
     if (this.#isProgressPending) this.#progress()
   }
 
-  #sendEvents({ id, wantsFragments }: Entry, { revision, events }: OutgoingBatch): void {
+  *#sendEvents({ id, wantsFragments }: Entry, { revision, events }: OutgoingBatch): Sliced {
     const pieces = wantsFragments ? fragmentsOf(events) : [events]
-    pieces.forEach((piece, at) => {
+    for (const [at, piece] of pieces.entries()) {
       const isFragment = at < pieces.length - 1
-      this.#call.send(this.#context.replies.events({ watchId: id, revision, events: piece, isFragment }))
-    })
+      this.#call.send(
+        yield* this.#context.replies.events({ watchId: id, revision, events: piece, isFragment }),
+      )
+    }
   }
 
   #ended(id: string, error: StoreError): void {
