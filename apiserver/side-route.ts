@@ -46,7 +46,11 @@ export function withOffloading(parts: Parts, side: SideServer, main: Route): Rou
     if (reason) offloaded.add(1, { reason })
     if (reason === 'encoding' && info.verb === 'list') {
       const toYaml = async (json: Uint8Array): Promise<Uint8Array> =>
-        defined((await side.serve({ method, url, headers, body: json, user, isConversion: true }, http.signal))?.body, 'YAML')
+        defined(
+          (await side.serve({ method, url, headers, body: json, user, isConversion: true }, http.signal))
+            ?.body,
+          'YAML',
+        )
       return await main({ ...exchange, toYaml })
     }
     const response = reason && (await side.serve({ method, url, headers, body, user }, signal))

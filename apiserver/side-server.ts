@@ -46,7 +46,8 @@ async function serve(
   signal: AbortSignal,
 ): Promise<SideResponse | undefined> {
   const { method, url, headers, user } = request
-  if (request.isConversion) return { status: 200, headers: {}, body: yamlOfJson(request.body), warnings: [], annotations: {} }
+  if (request.isConversion)
+    return { status: 200, headers: {}, body: yamlOfJson(request.body), warnings: [], annotations: {} }
   const info = parseRequestInfo(method, url)
   // The side server does not watch CRDs, and schemas may have changed since the last request.
   if (info.isResource) await parts.customResources.catchUp(signal)

@@ -10,6 +10,7 @@ import type { Component, Platform } from '../platform/platform.ts'
 import { uuid } from '../platform/random.ts'
 import { TaskGroup } from '../platform/tasks.ts'
 import type { HostAlias } from './host-aliases.ts'
+import { createQueryMetrics } from './metrics.ts'
 import { LastKnownNames, type WatchedNames, watchNames } from './name-sources.ts'
 import { NameServer } from './name-server.ts'
 import type { Names } from './names.ts'
@@ -35,7 +36,7 @@ export interface Dns extends Component {
   isServing(): boolean
 }
 
-export type DnsPlatform = Pick<Platform, 'clock' | 'random' | 'network' | 'files' | 'log'>
+export type DnsPlatform = Pick<Platform, 'clock' | 'random' | 'network' | 'files' | 'log' | 'metrics'>
 
 const pollMs = 20
 /** Saving uses at most 1/50 of the time. */
@@ -50,6 +51,7 @@ export function startDns(platform: DnsPlatform, config: DnsConfig): Dns {
   const identity = uuid(platform.random)
   const names = (): Names | undefined => (watched?.hasSynced() ? watched.table() : written?.read())
   const server = new NameServer(platform, {
+    onAnswered: createQueryMetrics(platform.metrics),
     zone: { domain: config.domain.toLowerCase(), serverAddress: config.address.host },
     identity,
     aliases: config.aliases,

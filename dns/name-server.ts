@@ -18,6 +18,7 @@ import {
   writeRefusal,
   writeReply,
 } from './message.ts'
+import type { AnsweredQuery } from './metrics.ts'
 import type { Names } from './names.ts'
 import { truncatedTo } from './wire.ts'
 
@@ -31,6 +32,7 @@ export interface NameServerOptions extends ForwarderOptions {
   readonly names: (signal: AbortSignal) => Promise<Names>
   /** The response to `id.server. CH TXT`, which identifies the serving process. */
   readonly identity: string
+  readonly onAnswered?: (query: AnsweredQuery) => void
 }
 
 /** Clients retry after five seconds. */
@@ -55,8 +57,21 @@ export class NameServer {
     if (query === undefined) return undefined
     if (typeof query === 'string') return writeRefusal(bytes, query)
     const sizeMax = replySizeMax(query, transport)
-    const reply = await this.#answer(query, from)
-    return reply instanceof Uint8Array ? truncatedTo(reply, sizeMax) : writeReply(query, reply, sizeMax)
+    const { clock } = this.#platform
+    const startMs = clock.monotonicMs()
+    const answer = await this.#answer(query, from)
+    const reply =
+      answer instanceof Uint8Array ? truncatedTo(answer, sizeMax) : writeReply(query, answer, sizeMax)
+    const [isIpv6, durationMs] = [from.host.includes(':'), clock.monotonicMs() - startMs]
+    this.#options.onAnswered?.({
+      type: query.question.type,
+      transport,
+      isIpv6,
+      request: bytes,
+      reply,
+      durationMs,
+    })
+    return reply
   }
 
   async #answer(query: Query, from: Address): Promise<ReplyRecords | Uint8Array> {

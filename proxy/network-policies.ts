@@ -4,10 +4,11 @@
 import { namespaces } from '../api/core/namespace.ts'
 import { nodes } from '../api/core/node.ts'
 import { pods } from '../api/core/pod.ts'
+import { endpointSlices } from '../api/discovery/endpoint-slice.ts'
 import type { IpFamily } from '../api/meta/ip-address.ts'
 import { networkPolicies } from '../api/networking/network-policy.ts'
 import type { Namespace } from '../api/persisted.ts'
-import type { NetworkPolicy, Node, Pod } from '../api/types.ts'
+import type { EndpointSlice, NetworkPolicy, Node, Pod } from '../api/types.ts'
 import type { Informer, Informers } from '../client/index.ts'
 import { messageOf } from '../platform/assert.ts'
 import { sleep } from '../platform/clock.ts'
@@ -55,6 +56,7 @@ export function startNetworkPolicies(platform: PolicyPlatform, config: NetworkPo
 interface Watches {
   readonly pods: Informer<Pod>
   readonly namespaces: Informer<Namespace>
+  readonly api: Informer<EndpointSlice>
 }
 
 class PolicyWorker {
@@ -145,7 +147,11 @@ class PolicyWorker {
   /** Starts watching pods and namespaces, and enables filtering of bridged traffic. */
   async #startWatches(): Promise<Watches> {
     const { informers, kernel } = this.#config
-    const watches = { pods: informers.for(pods), namespaces: informers.for(namespaces) }
+    const api = informers.for(endpointSlices, {
+      namespace: 'default',
+      labelSelector: 'kubernetes.io/service-name=kubernetes',
+    })
+    const watches = { api, pods: informers.for(pods), namespaces: informers.for(namespaces) }
     const touch = () => this.#loop.touch()
     watches.pods.onChange({
       add: touch,
@@ -155,6 +161,7 @@ class PolicyWorker {
       delete: touch,
     })
     watches.namespaces.onChange({ add: touch, update: touch, delete: touch })
+    api.onChange({ add: touch, update: touch, delete: touch })
     await informers.waitForSync(this.#tasks.signal)
     const filtered = await Promise.all(
       allFamilies.map((family) => kernel.filterBridges(family).catch(() => false)),
@@ -181,6 +188,11 @@ class PolicyWorker {
         ]),
       ),
       nodeName,
+      apiservers: (this.#watches?.api.list() ?? []).flatMap(({ endpoints = [], ports = [] }) =>
+        endpoints
+          .flatMap(({ addresses }) => addresses)
+          .flatMap((address) => ports.map(({ port = 0 }) => ({ address, protocol: 'TCP', port }))),
+      ),
     })
     const localPods = found.filter((pod) => pod.nodeName === nodeName).flatMap(({ addresses }) => addresses)
     const spec = this.#node.get(undefined, nodeName)?.spec

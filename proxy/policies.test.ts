@@ -33,6 +33,7 @@ const facts = {
     ['other', { team: 'b' }],
   ]),
   nodeName: 'n1',
+  apiservers: [{ address: '10.0.0.1', protocol: 'TCP', port: 6444 }],
 }
 
 /** The resulting chains and sets, one per line. */
@@ -56,6 +57,15 @@ function rulesOf(...policies: readonly NetworkPolicy[]): readonly string[] {
     ),
   ]
 }
+
+void t.test('egress to port 6443 reaches the apiservers on their own ports', async (t) => {
+  const rulesFor = (port: number) =>
+    rulesOf(
+      policyOf('api', { podSelector: {}, policyTypes: ['Egress'], egress: [{ ports: [{ port }] }] }),
+    ).join()
+  t.match(rulesFor(6443), '10.0.0.1 . tcp . 6444')
+  t.notMatch(rulesFor(443), '6444')
+})
 
 void t.test('a policy without rules isolates the local pods that it selects', async (t) => {
   t.same(rulesOf(policyOf('deny', { podSelector: {}, policyTypes: ['Ingress'] })), [

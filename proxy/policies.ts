@@ -25,7 +25,12 @@ export interface PolicyInput {
   /** Labels by namespace. */
   readonly namespaces: ReadonlyMap<string, Readonly<Record<string, string>>>
   readonly nodeName: string
+  /** The endpoints of the `kubernetes` Service. */
+  readonly apiservers?: readonly NamedPort[]
 }
+
+/** Charts allow this port to reach the API. Apiservers that share an address cannot all listen on it. */
+const usualApiPort = 6443
 
 export interface Block {
   readonly cidr: string
@@ -139,6 +144,16 @@ function allowRuleOf(rule: {
   const pods = facts.pods.filter((pod) => matches.some((isSelected) => isSelected(pod)))
   // A named port refers to the destination pod.
   const destinations = direction === 'ingress' ? selected : peers.length === 0 ? facts.pods : pods
+  const ranges = ports.flatMap(rangeOf)
+  const allowsApi =
+    direction === 'egress' &&
+    ranges.some(
+      ({ protocol, first, last }) => protocol === 'TCP' && first <= usualApiPort && usualApiPort <= last,
+    )
+  const named = [
+    ...ports.flatMap((port) => namedPorts(port, destinations)),
+    ...((allowsApi && facts.apiservers) || []),
+  ]
   return {
     peers:
       peers.length === 0
@@ -149,10 +164,7 @@ function allowRuleOf(rule: {
               ipBlock ? [{ cidr: ipBlock.cidr, except: ipBlock.except ?? [] }] : [],
             ),
           },
-    ports:
-      ports.length === 0
-        ? undefined
-        : { ranges: ports.flatMap(rangeOf), named: ports.flatMap((port) => namedPorts(port, destinations)) },
+    ports: ports.length === 0 ? undefined : { ranges, named },
   }
 }
 

@@ -34,7 +34,9 @@ const batchBytes = 512 * 1024
 
 function upToBatchBytes(items: readonly WatchItem[]): readonly WatchItem[] {
   let bytes = 0
-  const last = items.findIndex((item) => item.kind === 'event' && (bytes += item.object.value.length) >= batchBytes)
+  const last = items.findIndex(
+    (item) => item.kind === 'event' && (bytes += item.object.value.length) >= batchBytes,
+  )
   return last < 0 ? items : items.slice(0, last + 1)
 }
 
@@ -87,7 +89,8 @@ export class Watcher {
         if (this.#initialAt >= this.#initial.length) this.#initial.length = this.#initialAt = 0
         return batch
       }
-      if (this.#queue.length > 0) return this.#queue.splice(0, upToBatchBytes(this.#queue.slice(0, batchMax)).length)
+      if (this.#queue.length > 0)
+        return this.#queue.splice(0, upToBatchBytes(this.#queue.slice(0, batchMax)).length)
       if (this.#end !== 'open') return undefined
       await new Promise<void>((resolve) => {
         this.#waiting = resolve

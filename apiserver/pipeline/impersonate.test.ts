@@ -12,7 +12,11 @@ const sender: User = {
 }
 
 /** Lists pods as `user`. Each grant is `verb resource name`. */
-function listAs(user: string, grants: readonly string[], { group = '', hasConstraints = true } = {}) {
+function listAs(
+  user: string,
+  grants: readonly string[],
+  { group = '', hasConstraints = true, from = sender } = {},
+) {
   const authorize = async ({ verb, resource, name }: AccessAttributes) => ({
     allowed: grants.includes(`${verb} ${resource} ${name}`.trim()),
     reason: '',
@@ -26,9 +30,18 @@ function listAs(user: string, grants: readonly string[], { group = '', hasConstr
     name: '',
   }
   const headers = { 'impersonate-user': user, ...(group ? { 'impersonate-group': group } : {}) }
-  const access = { user: sender, verb: 'list', isResource: true, path: '', ...target }
+  const access = { user: from, verb: 'list', isResource: true, path: '', ...target }
   return impersonate({ authorizer: { authorize }, hasConstraints }, access, { headers })
 }
+
+t.test('the process of the simulated nodes can act as one of them, and as nobody else', async (t) => {
+  const from = { ...sender, name: 'skedia-fake-nodes', groups: ['system:simulated-nodes'] }
+  const [name, group] = ['system:node:fake-12', 'system:nodes']
+  t.match(await listAs(name, [], { from, group }), { user: { name } })
+  await t.rejects(listAs(name, [], { group }), { code: 403 })
+  await t.rejects(listAs(name, [], { from, group: 'system:masters' }), { code: 403 })
+  await t.rejects(listAs('system:node:n1', [], { from, group }), { code: 403 })
+})
 
 t.test('constrained impersonation needs both the identity and the action', async (t) => {
   const grants = ['impersonate:user-info users jane', 'impersonate-on:user-info:list pods']

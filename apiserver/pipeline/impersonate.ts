@@ -35,6 +35,7 @@ export async function impersonate(
 ): Promise<Impersonation | undefined> {
   const wanted = wantedUserOf(request)
   if (wanted === undefined) return undefined
+  if (isOwnSimulatedNode(access.user, wanted)) return { user: withImpliedGroups(wanted) }
   const denialOf = async (checks: readonly AccessAttributes[]): Promise<Error | undefined> => {
     for (const check of access.user.groups.includes(mastersGroup) ? [] : checks) {
       const { allowed, reason } = await authorizer.authorize(check)
@@ -79,6 +80,15 @@ function wantedUserOf(request: RequestHeaders): User | undefined {
   if (name !== '') return wanted
   if (hasOnlyName(wanted)) return undefined
   throw badRequest('requested groups, uid or extra without impersonating a user: set Impersonate-User')
+}
+
+/** The process of `--fake-nodes` acts as each of its nodes. RBAC cannot grant that by a pattern. */
+function isOwnSimulatedNode(sender: User, wanted: User): boolean {
+  return (
+    sender.groups.includes('system:simulated-nodes') &&
+    /^system:node:fake-\d+$/.test(wanted.name) &&
+    hasOnlyName({ ...wanted, groups: wanted.groups.filter((group) => group !== 'system:nodes') })
+  )
 }
 
 function hasOnlyName({ groups, uid, extra }: User): boolean {

@@ -91,12 +91,23 @@ void t.test('tables and metadata lists are encoded in slices too', async (t) => 
 })
 
 void t.test('a YAML list joined from its batches equals the JSON list encoded as a whole', async (t) => {
-  const kind = defined(listed.find((each) => each.kind === 'ConfigMap'), 'the kind')
+  const kind = defined(
+    listed.find((each) => each.kind === 'ConfigMap'),
+    'the kind',
+  )
   const objects = ['a\n\n', 'x'.repeat(300_000), 'items: []\n', 'yes', 'b\n\n'].map(
-    (text, n) => new StoredObject(`/${n}`, n + 1, encodeForStore({ apiVersion: 'v1', kind: kind.kind, metadata: { name: 'a' }, z: text })),
+    (text, n) =>
+      new StoredObject(
+        `/${n}`,
+        n + 1,
+        encodeForStore({ apiVersion: 'v1', kind: kind.kind, metadata: { name: 'a' }, z: text }),
+      ),
   )
   for (const as of ['none', 'Table', 'PartialObjectMetadataList'] as const) {
-    const whole = encode(JSON.parse((await list(kind, jsonMediaType, objects, as)).body.toString()), 'application/yaml')
+    const whole = encode(
+      JSON.parse((await list(kind, jsonMediaType, objects, as)).body.toString()),
+      'application/yaml',
+    )
     t.ok((await list(kind, 'application/yaml', objects, as)).body.equals(whole), as)
   }
 })

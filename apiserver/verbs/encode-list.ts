@@ -4,7 +4,13 @@
  * which the side server can do.
  */
 import type { Kind, KubeObject } from '../../api/kind.ts'
-import { encode, jsonMediaType, protobufMediaType, protobufMessage, yamlMediaType } from '../../api/meta/codec.ts'
+import {
+  encode,
+  jsonMediaType,
+  protobufMediaType,
+  protobufMessage,
+  yamlMediaType,
+} from '../../api/meta/codec.ts'
 import { parseJsonText, stringifyJson } from '../../api/meta/json-text.ts'
 import { escapeJson } from '../../api/meta/json.ts'
 import { envelopeEnd, listItemHeader, listStart } from '../../api/meta/protobuf.ts'
@@ -103,7 +109,8 @@ async function streamed(
   })
   async function* generate(): AsyncGenerator<Uint8Array, undefined> {
     yield format.start(itemsBytes)
-    for (const batch of batchesOf(objects)) yield concatBytes((await slicer.map(batch, (stored) => format.item(stored))).flat())
+    for (const batch of batchesOf(objects))
+      yield concatBytes((await slicer.map(batch, (stored) => format.item(stored))).flat())
     yield format.end
     return undefined
   }
@@ -126,7 +133,9 @@ function yamlBody(slicer: Slicer, context: EncodeContext, list: ListPayload, toY
     for (const batch of batchesOf(list.objects)) {
       const items = await slicer.map(batch, jsonFormat(context, head, batch[0]).item)
       for (const stored of batch) stored.forgetIfLarge()
-      const yaml = await toYaml(concatBytes([encoder.encode(`{"${field}":[`), ...items.flat(), encoder.encode(']}')]))
+      const yaml = await toYaml(
+        concatBytes([encoder.encode(`{"${field}":[`), ...items.flat(), encoder.encode(']}')]),
+      )
       yield yaml.subarray(`${field}:\n`.length)
     }
     if (after) yield encoder.encode(after)
@@ -137,7 +146,8 @@ function yamlBody(slicer: Slicer, context: EncodeContext, list: ListPayload, toY
 
 function* batchesOf(objects: readonly StoredObject[]): Generator<readonly StoredObject[]> {
   for (let from = 0, to = 0; from < objects.length; from = to) {
-    for (let bytes = 0; bytes < chunkBytes && to < objects.length; to += 1) bytes += objects[to]?.value.length ?? 0
+    for (let bytes = 0; bytes < chunkBytes && to < objects.length; to += 1)
+      bytes += objects[to]?.value.length ?? 0
     yield objects.slice(from, to)
   }
 }

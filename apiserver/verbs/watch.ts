@@ -210,7 +210,8 @@ class WatchBody implements ByteSource {
     if (item.kind === 'bookmark')
       return framing.ofValue('BOOKMARK', this.#bookmarkValue(item.revision, item.isInitialEnd))
     try {
-      if (item.source === undefined && !this.#options.request.selection.matches(item.object)) return new Uint8Array()
+      if (item.source === undefined && !this.#options.request.selection.matches(item.object))
+        return new Uint8Array()
       if (context.representation.as !== 'none') {
         const value = transformed(context, fromStorage(kind, item.object), !this.#hasSentDefinitions)
         this.#hasSentDefinitions = true

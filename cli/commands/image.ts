@@ -15,6 +15,7 @@ import { CliError, exitCodes } from '../../cluster/messages/cli-error.ts'
 import { type Image, openImageStore } from '../../kubelet/images/index.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { formatTime } from '../../platform/clock.ts'
+import { withInputFile } from '../../platform/node/piped-input.ts'
 import { renderTable } from '../output/table.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { addClusterFlags, type ClusterFlags, openCluster } from './cluster-flags.ts'
@@ -35,9 +36,9 @@ export const image: Subcommand = {
       )
     const load = child('load', 'load an OCI layout (directory or tar) or a `docker save` archive')
     load
-      .argument('<path>', 'the archive or directory')
+      .argument('<path...>', 'archives or directories; - reads an archive from standard input')
       .option('--tag <name>', 'name for an image that has none')
-      .action((path: string) => choose((shell) => runLoad(shell, load.opts<ImageFlags>(), path)))
+      .action((paths: string[]) => choose((shell) => runLoad(shell, load.opts<ImageFlags>(), paths)))
     const copy = child('import', "copy images from this machine's docker or podman")
     copy
       .argument('<image...>', 'image names, such as myapp:dev')
@@ -56,12 +57,26 @@ export const image: Subcommand = {
   },
 }
 
-async function runLoad(shell: Shell, flags: ImageFlags, path: string): Promise<number> {
-  const { platform, found } = openCluster(shell, flags)
+async function runLoad(shell: Shell, flags: ImageFlags, paths: readonly string[]): Promise<number> {
+  if (flags.tag && paths.length > 1)
+    throw new CliError({ code: 'E_USAGE', message: '--tag names one image, so it takes one archive' })
+  const opened = openCluster(shell, flags)
   if (!needsImages(shell, flags)) return exitCodes.ok
+  const names: string[] = []
+  for (const path of paths)
+    names.push(...(await withInputFile(path, (file) => loadOne(shell, flags, opened, file))))
+  return reportLoaded(shell, flags, names)
+}
+
+function loadOne(
+  shell: Shell,
+  flags: ImageFlags,
+  { platform, found }: ReturnType<typeof openCluster>,
+  path: string,
+): Promise<readonly string[]> {
   const absolute = path.startsWith('/') ? path : `${shell.cwd}/${path}`
   const archive = { path: absolute, ...(flags.tag ? { name: flags.tag } : {}) }
-  const names = await loadClusterImages(platform, shell, found, archive).catch((error: unknown) => {
+  return loadClusterImages(platform, shell, found, archive).catch((error: unknown) => {
     throw new CliError({
       code: 'E_IMAGE',
       message: `cannot load images from ${absolute}`,
@@ -73,7 +88,6 @@ async function runLoad(shell: Shell, flags: ImageFlags, path: string): Promise<n
       cause: error,
     })
   })
-  return reportLoaded(shell, flags, names)
 }
 
 async function runImport(shell: Shell, flags: ImageFlags, names: readonly string[]): Promise<number> {
@@ -95,6 +109,10 @@ function needsImages(shell: Shell, flags: ImageFlags): boolean {
 
 async function reportLoaded(shell: Shell, flags: ImageFlags, names: readonly string[]): Promise<number> {
   printNames(shell, flags, names)
+  // The name in an OCI layout may be only a tag.
+  for (const name of flags.tag ? [] : names)
+    if (/^docker\.io\/library\/(v?\d[\d.]*|latest):latest$/.test(name))
+      shell.stderr.write(` ! the archive of ${name} seems to hold only a tag; load it with --tag NAME:TAG\n`)
   const own = ociArchitecture(shell)
   for (const { names: all, architecture } of await listImages(shell, flags)) {
     const name = all.find((one) => names.includes(one))

@@ -23,6 +23,7 @@ import { version } from '../../cluster/version.ts'
 import { type Address, formatAddress } from '../../platform/network.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
 import { watchParent } from '../../platform/node/parent.ts'
+import { withInputFile } from '../../platform/node/piped-input.ts'
 import { createNodePlatform, installFatalHandlers } from '../../platform/node/platform.ts'
 import { addHostAliasFlag, parseUpstreams } from '../components/dns-flags.ts'
 import { addVersionFlags, type Switches } from '../components/feature-flags.ts'
@@ -75,7 +76,7 @@ interface UpFlags
 export const up: Subcommand = {
   define: (command: Command, choose) => {
     command
-      .option('--config <file>', 'a YAML file with these options and more; flags override it')
+      .option('--config <file>', 'a YAML file with these options and more, or -; flags override it')
       .option('--name <name>', `the cluster's name (default: ${defaultName})`)
       .option('--dir <path>', 'state directory (default: $XDG_STATE_HOME/skedia/<name>)')
       .addOption(
@@ -196,7 +197,15 @@ function membersNumber(text: string): number {
   )
 }
 
-async function runUp(shell: Shell, given: UpFlags): Promise<number> {
+function runUp(shell: Shell, given: UpFlags): Promise<number> {
+  if (given.config === undefined) return runConfigured(shell, given)
+  // A detached supervisor reads the file again.
+  return withInputFile(given.config, (config) =>
+    runConfigured({ ...shell, args: [...shell.args, `--config=${config}`] }, { ...given, config }),
+  )
+}
+
+async function runConfigured(shell: Shell, given: UpFlags): Promise<number> {
   if (shell.platform.startsWith('win32 '))
     throw new CliError({
       code: 'E_USAGE',

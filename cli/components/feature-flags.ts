@@ -49,7 +49,7 @@ export function featuresOf({ emulatedVersion, lenient, featureGates }: FeatureFl
 }
 
 export function parseKubernetesVersion(text: string): KubernetesVersion {
-  const version = text.replace(/^(kube=|v)/, '')
+  const version = text.replace(/^(kube=|v)/, '').replace(/^(\d+\.\d+)\.\d+$/, '$1')
   if (isKubernetesVersion(version)) return version
   throw new InvalidArgumentError(`expected one of ${kubernetesVersions.join(', ')}.`)
 }
@@ -67,7 +67,10 @@ export function parseFeatureGates(text: string, before?: Switches): Switches {
 }
 
 export function parseRuntimeConfig(text: string, before?: Switches): Switches {
-  const switches = parseFeatureGates(text, before)
+  const { 'api/all': all, ...named } = parseFeatureGates(text, before)
+  if (all === false)
+    throw new InvalidArgumentError('api/all=false is not supported: stable APIs are always served.')
+  const switches = all ? { 'api/alpha': true, 'api/beta': true, ...named } : named
   const versions = new Set(prereleaseKinds.map(({ group, version }) => `${group}/${version}`))
   const known = [...versions, 'api/alpha', 'api/beta']
   const unknown = Object.keys(switches).find((name) => !known.includes(name))

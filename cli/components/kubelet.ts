@@ -23,6 +23,7 @@ import { clientOf, readApiAccess } from './api-access.ts'
 import { dnsPort } from './dns-flags.ts'
 import { startFakeNodes } from './fake-nodes.ts'
 import { featuresOf } from './feature-flags.ts'
+import { exposeExpiry } from './kubelet-certificate-metrics.ts'
 import { addKubeletFlags, type KubeletFlags, resolveKubeletFlags } from './kubelet-flags.ts'
 import { runComponent, type RunningComponent, startError } from './run-component.ts'
 
@@ -61,6 +62,8 @@ async function startOne(platform: Platform, flags: KubeletFlags, shell: Shell): 
   const credentialProviders = readCredentialProviders(platform, flags)
   const host = await hostOf(platform, flags, shell)
   const { client, close: closeClient } = await openClient(platform, flags)
+  const identity = await ownServerIdentity(platform, flags)
+  exposeExpiry(platform, 'server', identity)
   const running = await startKubelet(
     platform,
     {
@@ -68,7 +71,7 @@ async function startOne(platform: Platform, flags: KubeletFlags, shell: Shell): 
       client,
       args: shell.args,
       credentialProviders,
-      serverTls: withLiveCa(platform, flags, await ownServerIdentity(platform, flags)),
+      serverTls: withLiveCa(platform, flags, identity),
     },
     resolvConf === undefined ? host : { ...host, resolvConf: () => platform.files.readText(resolvConf) },
   )
@@ -112,6 +115,7 @@ async function openClient(
     await (await load()).bootstrapKubeconfig(platform, flags, flags.bootstrapKubeconfig)
   const access = { ...(await readApiAccess(flags)), rateLimit }
   if (flags.rotateCertificates) return (await load()).openRotatingClient(platform, flags, access)
+  exposeExpiry(platform, 'client', access.context.tls)
   const client = clientOf(platform, access, 'skedia-kubelet')
   return { client, close: async () => client.close() }
 }

@@ -14,10 +14,11 @@ import { isLocalAddress } from '../../cluster/machines/machine-options.ts'
 import { CliError } from '../../cluster/messages/cli-error.ts'
 import { quoted } from '../../cluster/messages/hints.ts'
 import { FilesError } from '../../platform/files.ts'
+import { isPipedInput } from '../../platform/node/piped-input.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import type { Platform } from '../../platform/platform.ts'
 import type { Subcommand } from '../subcommand.ts'
-import { checkApiserverArgs, parserOf } from './config-extra-args.ts'
+import { checkApiserverArgs, checkOwnPorts, parserOf } from './config-extra-args.ts'
 import { type ConfigFile, parseConfigFile } from './config-file.ts'
 import type { NodeEntry } from './config-nodes.ts'
 import { ConfigError } from './config-values.ts'
@@ -56,7 +57,10 @@ export async function applyConfig<Flags extends OptionValues>(
   const platform = createNodePlatform({ component: 'cli', logLevel: 'silent' })
   const path = absolute(shell, config)
   try {
-    const base = { directory: path.slice(0, path.lastIndexOf('/')), home: shell.env['HOME'] }
+    const base = {
+      directory: isPipedInput(path) ? shell.cwd : path.slice(0, path.lastIndexOf('/')),
+      home: shell.env['HOME'],
+    }
     const file = await parseConfigFile(platform.files.readText(path), up, base)
     const existing = clusterAt(
       platform,
@@ -77,6 +81,11 @@ export async function applyConfig<Flags extends OptionValues>(
     if (extraArgs?.apiserver) await checkApiserverArgs(argumentsOf(extraArgs.apiserver))
     const configKeys = [...file.options.keys(), ...(extraArgs ? ['extraArgs'] : [])]
     const address: string | undefined = flags['advertiseAddress']
+    if (extraArgs && !(role ?? address ?? existing?.machine ?? file.nodes?.[0]?.address))
+      checkOwnPorts(extraArgs, {
+        members: flags['members'] ?? (flags['minimal'] ? 1 : (existing?.shape?.members ?? 3)),
+        replicas: flags['minimal'] ? 1 : (existing?.shape?.replicas ?? 2),
+      })
     const nodes =
       file.nodes &&
       (await nodesOf(platform, file.nodes, { address, existing, isMachine: Boolean(role ?? address) }))

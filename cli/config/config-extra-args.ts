@@ -7,6 +7,7 @@ import {
   type ProcessKind,
 } from '../../cluster/definition/cluster-file.ts'
 import { planCluster } from '../../cluster/definition/cluster-plan.ts'
+import { listeningFlagOf } from '../../cluster/definition/extra-args.ts'
 import { commandLineOf } from '../../cluster/definition/process-arguments.ts'
 import type { Subcommand } from '../subcommand.ts'
 import {
@@ -51,6 +52,8 @@ const reserved = [
   '--service-account-signing-endpoint',
 ]
 
+const metricsAdvice = '; docs/monitoring.md shows how to scrape every component'
+
 /** Reads no file. @throws ConfigError */
 export async function parseExtraArgs(value: unknown, base: PathBase): Promise<ExtraArgs> {
   const sections = mappingAt('extraArgs', value, Object.keys(components))
@@ -65,7 +68,9 @@ export async function parseExtraArgs(value: unknown, base: PathBase): Promise<Ex
       if (option === undefined)
         throw new ConfigError(`${at}: skedia ${kind} has no such flag${suggestion(name, known)}`)
       if (managedFlagsOf(kind).includes(`--${name}`))
-        throw new ConfigError(`${at}: skedia up sets this flag itself`)
+        throw new ConfigError(
+          `${at}: skedia up sets this flag itself${name.includes('metrics') ? metricsAdvice : ''}`,
+        )
       const args = argumentsFor(at, option, one, base)
       parseArguments(at, command, args)
       const isInput = takesPath(option) && /-(file|config)$/.test(name)
@@ -73,6 +78,21 @@ export async function parseExtraArgs(value: unknown, base: PathBase): Promise<Ex
     })
   }
   return found
+}
+
+/** The replicas on one machine cannot all listen on the same port. @throws ConfigError */
+export function checkOwnPorts(
+  args: ExtraArgs,
+  counts: Readonly<Record<'members' | 'replicas', number>>,
+): void {
+  for (const [key, [kind]] of Object.entries(components)) {
+    const flag = listeningFlagOf(args[kind])
+    const count = kind === 'store' ? counts.members : counts.replicas
+    if (flag && count > 1 && ['store', 'scheduler', 'controller-manager'].includes(kind))
+      throw new ConfigError(
+        `extraArgs.${key}.${flag}: ${count} processes on this machine would share that port${metricsAdvice}`,
+      )
+  }
 }
 
 /** Reads the apiserver's policies and keys as it would. @throws CliError */

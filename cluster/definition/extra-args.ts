@@ -5,6 +5,15 @@ export function argumentsOf(args: readonly ExtraArg[] = []): readonly string[] {
   return args.map((arg) => (typeof arg === 'string' ? arg : `${arg.flag}=${arg.file}`))
 }
 
+/** The name of a flag that makes a store member, scheduler or controller-manager open another port. */
+export function listeningFlagOf(args: readonly ExtraArg[] | undefined): string | undefined {
+  const all = argumentsOf(args)
+  if (all.includes('--secure-port=0')) return undefined
+  return all.flatMap(
+    (arg) => /^--(bind-address|secure-port|listen-[\w-]+-urls)=(?!.*:0$)/.exec(arg)?.[1] ?? [],
+  )[0]
+}
+
 /** Those that a worker needs. The others can name keys that it must not get. */
 export function nodeArgsOf({ kubelet = [], proxy = [] }: ExtraArgs): ExtraArgs {
   return { kubelet, proxy }

@@ -16,7 +16,7 @@ import {
 import { etcdFlags } from '../store/etcd-engine.ts'
 import { mirrorNodeOf } from '../host/host-processes.ts'
 import { subnetOf, podCidrOf } from './address-ranges.ts'
-import { argumentsOf } from './extra-args.ts'
+import { argumentsOf, listeningFlagOf } from './extra-args.ts'
 import { nodeNameOf } from './node-identity.ts'
 import { componentV8Flags } from './memory-settings.ts'
 import { hostAddressOf } from '../network/network-plan.ts'
@@ -45,6 +45,7 @@ export function commandLineOf(input: ArgumentsInput, spec: ProcessSpec): Command
     spec.kind,
     ...flagsOf(input, spec),
     ...(spec.kind === 'store' || spec.kind === 'front' ? [] : versionFlags(input.cluster)),
+    ...delegationFlags(input, spec),
     ...(spec.name === 'fake' ? [] : argumentsOf(input.cluster.extraArgs?.[spec.kind])),
   ]
   const netns = input.cluster.network?.nodes.find((node) => node.node === spec.node)
@@ -57,6 +58,15 @@ export function commandLineOf(input: ArgumentsInput, spec: ProcessSpec): Command
   return input.cluster.runtime.rootless
     ? { command: 'sh', args: [input.paths.enterScript, 'nsenter', ...inNode] }
     : { command: 'nsenter', args: inNode }
+}
+
+/** A secure port that `extraArgs` opens asks the apiserver who may read its metrics, as under kubeadm. */
+function delegationFlags({ cluster, paths }: ArgumentsInput, { kind }: ProcessSpec): readonly string[] {
+  if ((kind !== 'scheduler' && kind !== 'controller-manager') || !listeningFlagOf(cluster.extraArgs?.[kind]))
+    return []
+  return ['authentication', 'authorization'].map(
+    (use) => `--${use}-kubeconfig=${paths.pki}/${kind}.kubeconfig`,
+  )
 }
 
 /**

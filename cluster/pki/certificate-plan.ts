@@ -147,7 +147,7 @@ function nodeCertificates(cluster: ClusterFile): readonly CertificateSpec[] {
     leaf({
       name: 'fake',
       commonName: 'skedia-fake-nodes',
-      organizations: ['system:masters'],
+      organizations: ['system:simulated-nodes'],
       usages: ['client'],
     }),
     leaf({

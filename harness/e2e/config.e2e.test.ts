@@ -61,6 +61,7 @@ nodes:
   - {name: gpu, taints: ["gpu=yes:NoSchedule"]}
 extraArgs:
   kubelet: {max-pods: 50, image-credential-provider-config: providers.yaml, image-credential-provider-bin-dir: .}
+  scheduler: {bind-address: 127.0.0.1, secure-port: 29299}
   apiserver:
     audit-policy-file: policy.yaml
     audit-log-path: audit.log
@@ -90,11 +91,18 @@ await t.test('a bad flag or policy is refused before the directory exists', limi
   t.match(await upWith(config.replace('policy.yaml', 'keys.yaml')), {
     stderr: /cannot use --audit-policy-file/,
   })
+  t.match(await upWith(config.replace('minimal: true', '')), {
+    code: 64,
+    stderr: /extraArgs.scheduler.bind-address: 2 processes/,
+  })
   t.notOk(existsSync(cluster.dir))
 })
 
 await t.test('the cluster has the nodes and ranges of the file', limits, async (t) => {
-  t.match(await upWith(config), { code: 0 })
+  const piped = 'cd "$0" && printf %s "$1" | "$2" "$OLDPWD/bin/skedia.js" up --config - --name "$3"'
+  t.match(await cluster.run('sh', ['-c', piped, directory, config, process.execPath, cluster.name]), {
+    code: 0,
+  })
   const columns =
     ':.metadata.name,:.metadata.labels.size,:.spec.taints[?(@.key=="gpu")].value,:.spec.podCIDR,:.status.capacity.pods'
   t.match(
@@ -116,6 +124,10 @@ await t.test('a Secret is audited and stored encrypted, and an ID token is accep
   }
   const client = platform.network.httpClient({ tls: { isUnverified: true }, connectTimeoutMs: 30_000 })
   const request = { url: `${cluster.endpoint}/api/v1/pods`, headers, timeoutMs: 30_000 }
+  t.match(await fetchText(platform, client, { ...request, url: 'https://127.0.0.1:29299/metrics' }), {
+    status: 403,
+    text: /sso:dev/,
+  })
   t.match(await fetchText(platform, client, request).finally(() => client.close()), {
     status: 403,
     text: /sso:dev/,

@@ -22,7 +22,10 @@ await cluster.create('--runtime=fake')
 const { platform, dir } = cluster
 const found = { dir, cluster: defined(readClusterFile(platform.files, dir), 'cluster.json') }
 const [store, api] = [openStoreOf(platform, found), await openLoadApi(platform, found)]
-const http = platform.network.httpClient({ tls: clusterIdentity(platform.files, dir, 'admin'), connectTimeoutMs: 10_000 })
+const http = platform.network.httpClient({
+  tls: clusterIdentity(platform.files, dir, 'admin'),
+  connectTimeoutMs: 10_000,
+})
 const { namespace } = api
 t.teardown(async () => {
   http.close()
@@ -30,14 +33,19 @@ t.teardown(async () => {
   await cluster.purge()
 })
 
-const put = (key: string, value: string) => ({ type: 'put', key: Buffer.from(key), value: Buffer.from(value) }) as const
-const write = (success: ReturnType<typeof put>[]) => store.txn({ compare: [], success, failure: [] }, { timeoutMs: 60_000 })
+const put = (key: string, value: string) =>
+  ({ type: 'put', key: Buffer.from(key), value: Buffer.from(value) }) as const
+const write = (success: ReturnType<typeof put>[]) =>
+  store.txn({ compare: [], success, failure: [] }, { timeoutMs: 60_000 })
 const megabytesOf = (name: string) =>
-  Math.round(Number(/RssAnon:\s+(\d+)/.exec(readFileSync(`/proc/${cluster.pids().get(name)}/status`, 'utf8'))?.[1]) / 1024)
+  Math.round(
+    Number(/RssAnon:\s+(\d+)/.exec(readFileSync(`/proc/${cluster.pids().get(name)}/status`, 'utf8'))?.[1]) /
+      1024,
+  )
 
 async function terms(): Promise<string> {
   const leases = await api.call('GET', '/apis/coordination.k8s.io/v1/namespaces/kube-system/leases')
-  return `term ${(await store.status()).term}, ${leases.match(/"leaseTransitions":\d+/g)}`
+  return `term ${(await store.status()).map(({ status }) => status?.term)}, ${leases.match(/"leaseTransitions":\d+/g)}`
 }
 
 /** Under writes, because an idle leader may stay silent for longer. `request` returns a remark. */
@@ -69,7 +77,14 @@ async function onLeader(command: string): Promise<string> {
     COMMAND_TIMEOUT: '100s',
   }
   const environment = Object.entries(settings).map(([name, value]) => `ETCDCTL_${name}=${value}`)
-  const { code, stdout, stderr } = await cluster.run('env', [...environment, 'bash', '-o', 'pipefail', '-c', `${command} | wc -c`])
+  const { code, stdout, stderr } = await cluster.run('env', [
+    ...environment,
+    'bash',
+    '-o',
+    'pipefail',
+    '-c',
+    `${command} | wc -c`,
+  ])
   if (code !== 0) throw new Error(stderr)
   return `${stdout.trim()} bytes`
 }
@@ -87,19 +102,30 @@ async function list(query: string, accept: string): Promise<string> {
   return remark
 }
 
-void t.test('the controller-managers stay small beside 550 MB of Secrets', { timeout: 3 * testTimeoutMs }, async (t) => {
-  await list('', 'application/json')
-  const data = { value: randomBytes(500_000).toString('base64') }
-  for (let n = 0; n < 820; n += 1) {
-    const metadata = { name: `s${n}`, namespace, uid: randomUUID(), creationTimestamp: '2026-01-01T00:00:00Z' }
-    const secret = { apiVersion: 'v1', kind: 'Secret', metadata, data, type: 'Opaque' }
-    await write([put(`/registry/secrets/${namespace}/s${n}`, JSON.stringify(secret))])
-  }
-  for (let n = 0; n < 1120; n += 1)
-    await write(Array.from({ length: 100 }, (_, at) => put(`/k/${n}/${at}`, data.value.slice(n + at, n + at + 4100))))
-  const sizeMb = Math.max(megabytesOf('c1'), megabytesOf('c2'))
-  t.ok(sizeMb < 100, `${sizeMb} MB`)
-})
+void t.test(
+  'the controller-managers stay small beside 550 MB of Secrets',
+  { timeout: 3 * testTimeoutMs },
+  async (t) => {
+    await list('', 'application/json')
+    const data = { value: randomBytes(500_000).toString('base64') }
+    for (let n = 0; n < 820; n += 1) {
+      const metadata = {
+        name: `s${n}`,
+        namespace,
+        uid: randomUUID(),
+        creationTimestamp: '2026-01-01T00:00:00Z',
+      }
+      const secret = { apiVersion: 'v1', kind: 'Secret', metadata, data, type: 'Opaque' }
+      await write([put(`/registry/secrets/${namespace}/s${n}`, JSON.stringify(secret))])
+    }
+    for (let n = 0; n < 1120; n += 1)
+      await write(
+        Array.from({ length: 100 }, (_, at) => put(`/k/${n}/${at}`, data.value.slice(n + at, n + at + 4100))),
+      )
+    const sizeMb = Math.max(megabytesOf('c1'), megabytesOf('c2'))
+    t.ok(sizeMb < 100, `${sizeMb} MB`)
+  },
+)
 
 const json = 'application/json'
 for (const [query, accept] of [
@@ -127,6 +153,10 @@ for (const command of [
 
 disturbsNobody('deleting the namespace of the Secrets', async () => {
   await api.call('DELETE', `/api/v1/namespaces/${namespace}`)
-  await cluster.waitFor('its end', testTimeoutMs, async () => !(await api.call('GET', '/api/v1/namespaces')).includes(namespace))
+  await cluster.waitFor(
+    'its end',
+    testTimeoutMs,
+    async () => !(await api.call('GET', '/api/v1/namespaces')).includes(namespace),
+  )
   return `the apiservers have ${megabytesOf('a1')} and ${megabytesOf('a2')} MB`
 })

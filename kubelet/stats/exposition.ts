@@ -101,7 +101,7 @@ export function resourceMetrics(node: NodeUsage, pods: readonly PodUsage[]): str
 }
 
 /** The `container_*` families of `/metrics/cadvisor`. */
-export function cadvisorMetrics(pods: readonly PodUsage[]): string {
+export function cadvisorMetrics(node: NodeUsage, pods: readonly PodUsage[]): string {
   const containers = pods.flatMap(({ pod, containers: own }) =>
     own.map((container): Row<ContainerUsage> => {
       const { name, id, image } = container
@@ -109,12 +109,24 @@ export function cadvisorMetrics(pods: readonly PodUsage[]): string {
     }),
   )
   const usages = usagesOf(containers)
+  const groups = [
+    [{ container: '', id: '/' }, node.usage] as const,
+    ...pods.flatMap(({ pod, containers: own }): readonly Row<Usage>[] => {
+      const total = totalOf(own)
+      return total ? [[{ container: '', id: `/${podGroupPath(pod)}`, ...podLabels(pod) }, total]] : []
+    }),
+    ...usages,
+  ]
   const disks = usages.flatMap(([labels, { blockDevices = [] }]) =>
     blockDevices.map((disk) => [{ ...labels, device: disk.device }, disk] as const),
   )
   return [
-    table('container', usagesOf(containers, { cpu: 'total' }), [cpu]),
-    table('container', usages, cadvisorColumns),
+    table(
+      'container',
+      groups.map(([labels, usage]): Row<Usage> => [{ ...labels, cpu: 'total' }, usage]),
+      [cpu],
+    ),
+    table('container', groups, cadvisorColumns),
     table('container', containers, [startTime]),
     table('container_fs', disks, [
       ['reads_total', 'Completed reads.', (disk) => disk.reads],
@@ -165,8 +177,8 @@ export function volumeMetrics(volumes: readonly VolumeUsage[]): string {
   )
 }
 
-function usagesOf(containers: readonly Row<ContainerUsage>[], extra: Labels = {}): readonly Row<Usage>[] {
-  return containers.map(([labels, { usage }]) => [{ ...labels, ...extra }, usage])
+function usagesOf(containers: readonly Row<ContainerUsage>[]): readonly Row<Usage>[] {
+  return containers.map(([labels, { usage }]) => [labels, usage])
 }
 
 export function podLabels({ metadata }: Pod): Labels {

@@ -25,6 +25,6 @@ t.test('the pressure of a cgroup appears in the summary and the metrics', async 
   }
   const psi = { some: { avg10: 1.5, avg60: 0.25, avg300: 0, total: 2_500_000 }, full: { total: 7 } }
   t.match(summaryOf(node, pods), { node: { io: { psi } }, pods: [{ containers: [{ io: { psi } }] }] })
-  t.match(cadvisorMetrics(pods), /^container_pressure_io_waiting_seconds_total.* 2\.5$/m)
-  t.notMatch(cadvisorMetrics(pods), 'pressure_cpu')
+  t.match(cadvisorMetrics(node, pods), /^container_pressure_io_waiting_seconds_total.* 2\.5$/m)
+  t.notMatch(cadvisorMetrics(node, pods), 'pressure_cpu')
 })

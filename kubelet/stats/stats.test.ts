@@ -61,7 +61,7 @@ void t.test('metrics have a sample per container, pod and node', async (t) => {
   t.match(text, 'pod_memory_working_set_bytes{namespace="default",pod="web"} 4000\n')
   t.match(text, '# TYPE node_cpu_usage_seconds_total counter\nnode_cpu_usage_seconds_total 2.5\n')
   t.match(
-    cadvisorMetrics(pods),
+    cadvisorMetrics(node, pods),
     /container_memory_usage_bytes\{container="b",id="\/idb",image="web:1",name="idb"/,
   )
 })

@@ -94,7 +94,9 @@ export class Stats {
       case '/metrics/resource':
         return metricsText(resourceMetrics(await this.#node(), await this.#pods()))
       case '/metrics/cadvisor':
-        return metricsText(cadvisorMetrics(await this.#pods()) + (await this.#machineMetrics()))
+        return metricsText(
+          cadvisorMetrics(await this.#node(), await this.#pods()) + (await this.#machineMetrics()),
+        )
       default:
         return undefined
     }

@@ -76,7 +76,8 @@ export class HashOperations {
         if (!slice.isSpent(record.length)) continue
         yield
         if (this.#replica.isClosed) throw new StoreError('closed', 'the member is closing')
-        if (mvcc !== machine.state.mvcc) throw new StoreError('unavailable', 'a snapshot was installed during hashing; try again')
+        if (mvcc !== machine.state.mvcc)
+          throw new StoreError('unavailable', 'a snapshot was installed during hashing; try again')
         checkRevision(mvcc, hashRevision)
       }
     }

@@ -4,7 +4,7 @@
  *   lock → identity → roll back to the checkpoint → Raft replays its WAL → open client ports
  */
 import { deferred } from '../../platform/deferred.ts'
-import type { GrpcHandler } from '../../platform/grpc.ts'
+import type { GrpcHandler, GrpcObserver } from '../../platform/grpc.ts'
 import type { Address } from '../../platform/network.ts'
 import type { Component, Platform } from '../../platform/platform.ts'
 import { defaultTuning, openRaftNode, type RaftNode } from '../../raft/index.ts'
@@ -136,13 +136,19 @@ async function serve(
   const { clock } = platform
   const service = createService(platform, config, recovered)
   undo.push(() => service.close())
-  const server = createNativeServer({ clock, service, hello: { clusterId, memberId: id, name: config.name } })
+  const observer = createGrpcMetrics(platform.metrics, clock)
+  const server = createNativeServer({
+    clock,
+    observer,
+    service,
+    hello: { clusterId, memberId: id, name: config.name },
+  })
   const leaderlessMs = 3 * (config.raftTuning?.electionTimeoutMs ?? defaultTuning.electionTimeoutMs)
   const etcd = createEtcdApi({ clock, service, clusterId, memberId: id, leaderlessMs })
   const removal = deferred<string>()
   await raft.start(raftHandlers(service, removal.resolve))
   const gate = new StartupGate()
-  const ports = await openPorts({ platform, config, service, server, etcd, gate })
+  const ports = await openPorts({ platform, config, service, server, etcd, gate, observer })
   const self = selfOf(config, { identity, client: ports.address })
   const maintenance = new MemberMaintenance(platform, {
     replica: service.replica,
@@ -217,6 +223,7 @@ function openPorts(parts: {
   readonly server: NativeServer
   readonly etcd: EtcdApi
   readonly gate: StartupGate
+  readonly observer: GrpcObserver
 }): Promise<ClientPorts> {
   const { platform, config, service, server, etcd, gate } = parts
   const { requestBytesMax } = service.limits
@@ -232,7 +239,7 @@ function openPorts(parts: {
     monitors: config.listenMetrics ?? [],
     onFrames: (connection) => server.accept(connection),
     grpc: gate.grpc(etcd.handle),
-    observer: createGrpcMetrics(platform.metrics, platform.clock),
+    observer: parts.observer,
     http: gate.http(http.clients),
     monitorHttp: gate.http(http.monitors),
     messageBytesMax: requestBytesMax + grpcOverheadBytes,

@@ -136,8 +136,37 @@ await step('a pod scrapes each component as its annotations say, and only with t
   const scrape = (url = '') => run(`kubectl exec deploy/webhook -- wget -qO- '${url}'`)
   t.match(await scrape(urls.get('m1')), /^etcd_server_has_leader(\{.*\})? 1$/m)
   t.match(await scrape(urls.get('p1')), /^kubeproxy_/m)
+  const all = (await Promise.all(['m1', 'm2', 'm3', 'p1', 'p2'].map((name) => scrape(urls.get(name))))).join(
+    '\n',
+  )
+  t.ok(/^grpc_server_handled_total\{grpc_code="OK",grpc_method="Txn".* [1-9]/m.test(all))
+  t.ok(/^coredns_dns_responses_total\{.*rcode="NOERROR".* [1-9]/m.test(all))
   await t.rejects(scrape(`${urls.get('m1')}0`), /401 Unauthorized/)
   await t.rejects(scrape(urls.get('m1')?.replace('/m1', '/a1')), /404 Not Found/)
+})
+
+await step('an egress policy reaches the API if it allows port 6443', async (t) => {
+  const allow = (port: number) => {
+    const spec = {
+      podSelector: { matchLabels: { run: 'caller' } },
+      policyTypes: ['Egress'],
+      egress: [{ ports: [{ port }] }],
+    }
+    const policy = {
+      apiVersion: 'networking.k8s.io/v1',
+      kind: 'NetworkPolicy',
+      metadata: { name: 'caller' },
+      spec,
+    }
+    return run(`echo '${JSON.stringify(policy)}' | kubectl apply -f -`)
+  }
+  const dial = `kubectl exec caller -- sh -c 'timeout 2 busybox nc $KUBERNETES_SERVICE_HOST 443 -e true && echo open || echo closed'`
+  await run('kubectl run caller --image skedia.local/web:1')
+  await allow(443)
+  await eventually(t, dial, /^closed$/)
+  await allow(6443)
+  await eventually(t, dial, /^open$/)
+  await run('kubectl delete pod,networkpolicy caller --now')
 })
 
 await step('killing the leader loses no write, and the cluster keeps working', async (t) => {

@@ -19,6 +19,7 @@ await t.test('up runs rootless containers and states what it cannot enforce', li
   t.match(banner, /limits are not enforced/)
   t.match(await sh('skedia status'), /limits are not enforced/)
   t.match(await sh(`skedia image load ${layout}`), /loaded\.test\/app:1/)
+  t.match(await sh(`tar -cC ${layout} . | skedia image load - ${layout}`), /app:1.*app:1/s)
   await checkWorkload(t, machine)
 })
 

@@ -4,6 +4,7 @@
  * responses pile up too, the connection is closed.
  */
 import type { Clock } from '../../../platform/clock.ts'
+import type { GrpcObserver } from '../../../platform/grpc.ts'
 import type { FrameConnection } from '../../../platform/network.ts'
 import type { Caller } from '../../auth/actions.ts'
 import { StoreError } from '../../client/store-client.ts'
@@ -36,6 +37,7 @@ import { NotLeader } from '../responder.ts'
 import type { ClientOperations } from '../authorized-operations.ts'
 import type { RangeOutcome } from '../key-values.ts'
 import type { StoreService } from '../service.ts'
+import { countCall } from './call-metrics.ts'
 
 /** Watches pause while more than this is unsent. */
 const watchHighWaterBytes = 1024 * 1024
@@ -47,7 +49,13 @@ export interface SessionOptions {
   readonly service: StoreService
   readonly hello: MemberHello
   readonly clock: Clock
+  readonly observer: GrpcObserver
   readonly onEnd: (session: Session) => void
+}
+
+interface Call {
+  readonly id: number
+  readonly requestType: string
 }
 
 export class Session {
@@ -95,7 +103,9 @@ export class Session {
     const [messages, bytes] = [this.#outgoing, this.#outgoingBytes]
     this.#outgoing = []
     this.#outgoingBytes = 0
-    this.#connection.send(encodeMessages(messages, bytes))
+    const frame = encodeMessages(messages, bytes)
+    this.#options.observer.onSend('', frame.length)
+    this.#connection.send(frame)
     if (this.#connection.bufferedBytes() > unreadBytesMax) this.#end()
   }
 
@@ -108,6 +118,7 @@ export class Session {
   }
 
   #readFrame(frame: Uint8Array): void {
+    this.#options.observer.onReceive('', frame.length)
     try {
       for (const message of decodeMessages(frame)) this.#readMessage(message)
     } catch (error) {
@@ -146,32 +157,33 @@ export class Session {
   #execute(id: number, message: Message): void {
     const { service } = this.#options
     const requestType = parseText(message[0], 'request type')
+    const call = { id, requestType }
     const operations = service.operationsFor(this.#caller())
     switch (requestType) {
       case 'range':
       case 'arranged-range':
         return operations.kv.range(
           { ...parseRange(message.slice(3)), serializable: parseFlag(message[2]) },
-          this.#responder(id, rangeMessage, sizeOfRange),
+          this.#responder(call, rangeMessage, sizeOfRange),
         )
       case 'txn':
         return operations.kv.txn(
           decodeTxn(parseBytes(message[2], 'transaction')),
-          this.#responder(id, txnMessage, sizeOfTxn),
+          this.#responder(call, txnMessage, sizeOfTxn),
         )
       case 'lease-grant':
         return operations.leases.grant(
           { ttlSeconds: parseMs(message[2], 'ttl') / 1000 },
-          this.#responder(id, leaseMessage),
+          this.#responder(call, leaseMessage),
         )
       case 'lease-revoke':
-        return operations.leases.revoke(parseLeaseId(message[2], 'lease id'), this.#done(id))
+        return operations.leases.revoke(parseLeaseId(message[2], 'lease id'), this.#done(call))
       case 'lease-keep-alive':
-        return keepAlive(operations, parseLeaseId(message[2], 'lease id'), this.#done(id))
+        return keepAlive(operations, parseLeaseId(message[2], 'lease id'), this.#done(call))
       case 'compact':
         return operations.compaction.compact(
           { revision: parseCount(message[2], 'revision'), isPhysical: false },
-          this.#done(id),
+          this.#done(call),
         )
       case 'status':
         return this.#send(statusMessage(id, service.status()), 256)
@@ -194,21 +206,23 @@ export class Session {
     return auth.isEnabled ? auth.callerOfCertificate(this.#connection.peer?.commonName) : undefined
   }
 
-  /** Returns a callback that sends the result or error for request `id`. */
+  /** Returns a callback that sends the result or error of a call. */
   #responder<T>(
-    id: number,
+    { id, requestType }: Call,
     message: (id: number, result: T) => Message,
     sizeOf: (result: T) => number = sizeOfSmall,
   ): (result: T | StoreError | NotLeader) => void {
+    const count = countCall(this.#options.observer, requestType)
     return (result) => {
+      count(result)
       if (result instanceof StoreError || result instanceof NotLeader) this.#fail(id, result)
       else this.#send(message(id, result), sizeOf(result))
     }
   }
 
-  /** Returns a callback that sends `done` or the error for request `id`. */
-  #done(id: number): (result: unknown) => void {
-    return this.#responder<unknown>(id, doneMessage)
+  /** Returns a callback that sends `done` or the error of a call. */
+  #done(call: Call): (result: unknown) => void {
+    return this.#responder<unknown>(call, doneMessage)
   }
 
   #fail(id: number, error: StoreError | NotLeader): void {
