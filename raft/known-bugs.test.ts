@@ -1,4 +1,4 @@
-/** Reproduces bugs of other Raft implementations as interaction scripts. See docs/bugs.md. */
+/** Reproduces bugs of other Raft implementations as interaction scripts. See store/README.md. */
 import t from 'tap'
 import { runInteraction } from './interaction.fixture.ts'
 import { append, entries, me, other, Subject, vote } from './subject.fixture.ts'

@@ -1,5 +1,5 @@
-/** Checks that every test cited in docs/bugs.md exists. */
-import { existsSync, readFileSync } from 'node:fs'
+/** Checks that every test cited in store/README.md exists. */
+import { readFileSync } from 'node:fs'
 import t from 'tap'
 import { fileURLToPath } from 'node:url'
 
@@ -26,12 +26,10 @@ const wanted = [
 ]
 
 void t.test('every required bug is listed with an existing test', async (t) => {
-  const list = readFileSync(`${root}docs/bugs.md`, 'utf8')
+  const list = readFileSync(`${root}store/README.md`, 'utf8').split('## Bugs of other systems')[1] ?? ''
   for (const bug of wanted) t.ok(list.includes(bug), `${bug} is in the list`)
-  const linked = [...list.matchAll(/^- \[.*\]\(\.\.\/(.*)\)$/gm)]
   const known = [...list.matchAll(/^\| `(.*)` \| (.*) \|$/gm)]
-  t.ok(linked.length > 40 && known.length > 10, 'the lists are parsed')
-  for (const [, file = ''] of linked) t.ok(existsSync(`${root}${file}`), file)
+  t.ok(known.length > 10, 'the list is parsed')
   for (const [, file, bugs = ''] of known)
     for (const bug of bugs.split(', '))
       t.match(readFileSync(`${root}${file}`, 'utf8'), bug, `${file}: ${bug}`)

@@ -1,4 +1,4 @@
-/** Tests for past etcd bugs involving snapshots, stalled disks and leases. See docs/bugs.md. */
+/** Tests for past etcd bugs involving snapshots, stalled disks and leases. See store/README.md. */
 import t from 'tap'
 import { defined } from '../platform/assert.ts'
 import { SimWorld } from '../platform/sim/index.ts'

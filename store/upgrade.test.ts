@@ -206,7 +206,9 @@ void t.test('a member halts on an unsupported level in the log or on disk', asyn
   const machine = await fixture.open()
   const level = levelOfRelease + 1
   t.throws(() => apply(machine, [entryOf(1, [{ kind: 'raise-level', level }])]), { message: /newer release/ })
-  machine.state.level = level
-  await fixture.checkpoint(machine)
+  const restarted = await fixture.kill()
+  apply(restarted, [entryOf(1, [{ kind: 'tick' }])])
+  restarted.state.level = level
+  await fixture.checkpoint(restarted)
   await t.rejects(fixture.kill(), { message: /newer release/ })
 })

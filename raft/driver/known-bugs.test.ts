@@ -1,4 +1,4 @@
-/** Tests complete members for disk, snapshot and network bugs of other implementations (docs/bugs.md). */
+/** Tests complete members for disk, snapshot and network bugs of other implementations (store/README.md). */
 import t from 'tap'
 import { seededRandom } from '../../platform/random.ts'
 import { SimCluster, type SimMember } from './cluster.fixture.ts'
