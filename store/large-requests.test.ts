@@ -40,7 +40,11 @@ void t.test('no read or watch sees half of a large deletion', async (t) => {
   const watch = () => client.watch({ ...all, startRevision, prevKv: true }).read()
   const synced = watch()
   await cluster.world.run(100)
-  await run(...deleteOf('k', 'l').success)
+  const [deleted] = (await run({ type: 'delete', ...all, prevKv: true })).results
+  t.equal(
+    deleted?.type === 'delete' && deleted.prevKvs.map(({ key }) => text(key)).join(),
+    [...Array(keyCount).keys()].map(keyOf).join(),
+  )
   t.ok(counts.length > 8, `it took ${counts.length} turns`)
   t.same(new Set(counts), new Set([0]))
   await run(...putOf('z', 'evicts the deletion from memory').success)

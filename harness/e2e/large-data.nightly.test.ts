@@ -74,7 +74,6 @@ async function onLeader(command: string): Promise<string> {
     CACERT: `${dir}/pki/store-ca.crt`,
     CERT: `${dir}/pki/admin-store.crt`,
     KEY: `${dir}/pki/admin-store.key`,
-    COMMAND_TIMEOUT: '100s',
   }
   const environment = Object.entries(settings).map(([name, value]) => `ETCDCTL_${name}=${value}`)
   const { code, stdout, stderr } = await cluster.run('env', [
@@ -83,7 +82,7 @@ async function onLeader(command: string): Promise<string> {
     '-o',
     'pipefail',
     '-c',
-    `${command} | wc -c`,
+    `${command.replaceAll('etcdctl', 'etcdctl --command-timeout=100s')} | wc -c`,
   ])
   if (code !== 0) throw new Error(stderr)
   return `${stdout.trim()} bytes`
@@ -143,7 +142,7 @@ for (const command of [
   'etcdctl get /k/ --prefix -w protobuf',
   'etcdctl get /k/ --prefix --sort-by=VALUE --limit=1',
   "printf '\\nget /k/ --prefix --sort-by=MODIFY --limit=1\\n\\n\\n' | etcdctl txn",
-  'etcdctl endpoint hashkv --rev=2',
+  'etcdctl endpoint hashkv',
   `etcdctl snapshot save ${dir}/snapshot.db`,
   'etcdctl del /k/ --prefix --prev-kv -w protobuf',
   `etcdctl compact ${revision}`,

@@ -46,9 +46,7 @@ export interface MachineListener {
   /** Whether a local request is waiting for this entry's results. */
   wantsResults: (index: LogIndex, term: Term) => boolean
   /** Called after entries are applied and their records are submitted to the backend. */
-  publish: (changes: readonly RevisionChanges[]) => Sliced
-  /** Called after `publish`, when the state may be read again. */
-  onApplied: (outcomes: readonly EntryOutcome[]) => void
+  onApplied: (outcomes: readonly EntryOutcome[], changes: readonly RevisionChanges[]) => void
   /** Called after a snapshot replaces the state. */
   onReplaced: () => void
 }
@@ -188,9 +186,8 @@ export class StoreMachine implements StateMachine {
       }
     }
     yield* this.#write(batch)
-    if (this.#listener) yield* this.#listener.publish(revisions)
     this.#afterApply = undefined
-    this.#listener?.onApplied(outcomes)
+    this.#listener?.onApplied(outcomes, revisions)
     for (const run of waiting) run()
   }
 

@@ -272,13 +272,14 @@ export class Mvcc {
     this.#change(key, slot, fields, value)
   }
 
-  /** Deletes a key at the next revision. Does nothing if it does not exist. */
-  delete(key: string): void {
+  /** Deletes a key at the next revision. Returns the id of the record that it had, if it existed. */
+  delete(key: string): RecordId | undefined {
     const slot = this.#index.find(key)
-    if (!this.#isLive(slot)) return
+    if (!this.#isLive(slot)) return undefined
     const modRevision = this.#revision + 1
     const fields = { modRevision, createRevision: 0, version: 0, lease: undefined, isTombstone: true }
     this.#change(key, slot, fields, noValue)
+    return this.#uncommitted.at(-1)?.previous
   }
 
   /** Whether something was put or deleted since the last `commit`. */
@@ -367,7 +368,6 @@ export class Mvcc {
   recordIds(): RecordIdList {
     const list = new RecordIdList(this.#index.size + this.#garbage.pendingCount)
     this.#table.visitEvery((main, sub) => list.add(main, sub))
-    list.sort()
     return list
   }
 

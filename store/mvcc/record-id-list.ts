@@ -1,56 +1,52 @@
-/**
- * A compact list of record ids in revision order. Most transactions write one record, so ids with
- * sub-revision 0 are stored as a typed array of revisions, and only the rest as pairs.
- */
+/** A compact list of record ids. Filling it is cheap, because that must happen in one turn of the event loop. */
 import { assert } from '../../platform/assert.ts'
 import type { RecordId } from './record.ts'
 
 export class RecordIdList {
-  /** Revisions of the ids with sub-revision 0. */
-  readonly #firsts: Float64Array
-  #firstCount = 0
-  readonly #later: RecordId[] = []
-  /** Whether `#firsts` was filled in order. */
-  #isSorted = true
+  readonly #mains: Float64Array
+  readonly #subs: Uint32Array
+  length = 0
 
   /** `countMax` is the capacity. */
   constructor(countMax: number) {
-    this.#firsts = new Float64Array(countMax)
-  }
-
-  get length(): number {
-    return this.#firstCount + this.#later.length
+    this.#mains = new Float64Array(countMax)
+    this.#subs = new Uint32Array(countMax)
   }
 
   add(main: number, sub: number): void {
-    if (sub > 0) {
-      this.#later.push({ main, sub })
-      return
-    }
-    assert(
-      this.#firstCount < this.#firsts.length,
-      () => `more records than the capacity of ${this.#firsts.length}`,
-    )
-    if (this.#firstCount > 0 && (this.#firsts[this.#firstCount - 1] ?? 0) > main) this.#isSorted = false
-    this.#firsts[this.#firstCount] = main
-    this.#firstCount += 1
+    assert(this.length < this.#mains.length, 'more records than the capacity')
+    this.#mains[this.length] = main
+    this.#subs[this.length] = sub
+    this.length += 1
   }
 
-  /** Call after the last `add`. */
-  sort(): void {
-    if (!this.#isSorted) this.#firsts.subarray(0, this.#firstCount).sort()
-    this.#later.sort((a, b) => a.main - b.main || a.sub - b.sub)
-  }
-
+  /** A heapsort, which does most of its work as the ids are taken. It can be iterated once. */
   *inOrder(): Generator<RecordId> {
-    let next = 0
-    for (const main of this.#firsts.subarray(0, this.#firstCount)) {
-      for (let recordId = this.#later[next]; recordId && recordId.main < main; recordId = this.#later[next]) {
-        yield recordId
-        next += 1
-      }
-      yield { main, sub: 0 }
+    for (let at = (this.length >> 1) - 1; at >= 0; at -= 1) this.#siftDown(at, at, this.length)
+    for (let left = this.length - 1; left >= 0; left -= 1) {
+      yield { main: this.#mains[0] ?? 0, sub: this.#subs[0] ?? 0 }
+      this.#siftDown(left, 0, left)
     }
-    yield* this.#later.slice(next)
+  }
+
+  /** Moves the id at `from` to its place at or below `top`, in a heap of `count` ids. */
+  #siftDown(from: number, top: number, count: number): void {
+    const mains = this.#mains
+    const subs = this.#subs
+    const main = mains[from] ?? 0
+    const sub = subs[from] ?? 0
+    let at = top
+    for (let child = 2 * at + 1; child < count; at = child, child = 2 * at + 1) {
+      if (child + 1 < count && this.#isBefore(child + 1, mains[child] ?? 0, subs[child] ?? 0)) child += 1
+      if (!this.#isBefore(child, main, sub)) break
+      mains[at] = mains[child] ?? 0
+      subs[at] = subs[child] ?? 0
+    }
+    mains[at] = main
+    subs[at] = sub
+  }
+
+  #isBefore(at: number, main: number, sub: number): boolean {
+    return ((this.#mains[at] ?? 0) - main || (this.#subs[at] ?? 0) - sub) < 0
   }
 }

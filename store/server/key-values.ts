@@ -9,7 +9,7 @@ import type { Caller } from '../auth/actions.ts'
 import { StoreError, type TxnRequest } from '../client/store-client.ts'
 import { commandAs } from '../machine/command.ts'
 import { fromKeyText } from '../mvcc/key.ts'
-import type { RangeResult } from '../mvcc/mvcc.ts'
+import type { Mvcc, RangeResult } from '../mvcc/mvcc.ts'
 import { recordKeyText } from '../mvcc/record.ts'
 import { checkTxnReads, isLongScan } from '../txn/read-cost.ts'
 import { arrangeRange, checkRevision, plainOf, readRange } from '../txn/read-range.ts'
@@ -17,7 +17,7 @@ import { readTxn, type TxnOutcome } from '../txn/txn.ts'
 import { encodeTxn, isSortedOrFiltered, type PagedRange } from '../txn/txn-codec.ts'
 import { checkRange, checkRequestSize, checkTxn, hasPut, isReadOnly, txnLimitsOf } from '../txn/validate.ts'
 import type { AlarmOperations } from './alarms.ts'
-import type { Responder, Applied, NotLeader } from './responder.ts'
+import type { Responder, NotLeader } from './responder.ts'
 import type { ReplicaWith } from './replica.ts'
 import type { Space } from './space.ts'
 
@@ -169,11 +169,34 @@ export class KeyValueOperations {
         readTxn(this.#replica.machine.state.mvcc, request, this.#limits.txnReadBytesMax),
       )
     } else {
-      this.#replica.propose(
-        commandAs(options?.caller, { kind: 'txn', request: bytes }),
-        respondWithTxn(respond),
-      )
+      this.#replica.propose(commandAs(options?.caller, { kind: 'txn', request: bytes }), (result) => {
+        if (result instanceof Error) respond(result)
+        else if (result.txn?.rest) this.#complete(result.txn, this.#replica.machine.state.mvcc, respond)
+        else respond(result.txn ?? new StoreError('closed', 'a transaction returned no result'))
+      })
     }
+  }
+
+  /** The write has happened, so no error may suggest that it can be repeated. */
+  #complete(outcome: TxnOutcome, mvcc: Mvcc, respond: Responder<TxnOutcome>): void {
+    this.#replica.continueRead(
+      (isDone) => {
+        if (isDone === true) respond(outcome)
+        else if (isDone === false) this.#complete(outcome, mvcc, respond)
+        else
+          respond(
+            new StoreError(
+              'unknown-outcome',
+              'the keys were deleted, but their previous values could not be read',
+            ),
+          )
+      },
+      () => {
+        const isReadable =
+          mvcc === this.#replica.machine.state.mvcc && mvcc.compactRevision < outcome.revision
+        return isReadable ? outcome.rest?.next().done : undefined
+      },
+    )
   }
 
   /**
@@ -204,13 +227,6 @@ interface Whole {
   readonly respond: Responder<RangeOutcome>
   first?: RangeOutcome
   sizeBytes: number
-}
-
-function respondWithTxn(respond: Responder<TxnOutcome>): Responder<Applied> {
-  return (result) => {
-    if (result instanceof Error) respond(result)
-    else respond(result.txn ?? new StoreError('closed', 'a transaction returned no result'))
-  }
 }
 
 function* combinedResult({ request, records, first }: Whole): Sliced<RangeOutcome> {

@@ -123,9 +123,9 @@ export function createService(
 function listenerOf({ replica, watches, auth, compaction }: StoreService): MachineListener {
   return {
     wantsResults: (index, term) => replica.proposals.has(index, term),
-    publish: (changes) => watches.publish(changes),
-    onApplied: (outcomes) => {
+    onApplied: (outcomes, changes) => {
       auth.applied(outcomes)
+      watches.applied(changes)
       replica.applied(outcomes)
       compaction.applied()
     },

@@ -3,7 +3,6 @@
  * cannot serve watches, it ends them so that clients move to another member.
  */
 import type { Clock, Timer } from '../../platform/clock.ts'
-import type { Sliced } from '../../platform/slices.ts'
 import { stretchMs } from '../../platform/slowdown.ts'
 import { StoreError } from '../client/store-client.ts'
 import type { RevisionChanges } from '../mvcc/mvcc.ts'
@@ -47,8 +46,8 @@ export class Watches {
   }
 
   /** Publishes newly applied changes. */
-  *publish(changes: readonly RevisionChanges[]): Sliced {
-    yield* this.hub.publish(changes)
+  applied(changes: readonly RevisionChanges[]): void {
+    this.hub.publish(changes)
     const { compactRevision } = this.#replica.machine.state.mvcc
     if (compactRevision === this.#compactRevision) return
     this.#compactRevision = compactRevision

@@ -4,7 +4,14 @@ import type { RangeSort } from '../client/store-client.ts'
 import { Refusal } from '../errors.ts'
 import { fromKeyText, toKeyRange } from '../mvcc/key.ts'
 import type { Mvcc, RangeQuery, RangeResult } from '../mvcc/mvcc.ts'
-import { recordFields, type RecordFields, recordKeyText, recordValue, withoutValue } from '../mvcc/record.ts'
+import {
+  type RecordFields,
+  recordFields,
+  recordKey,
+  recordKeyText,
+  recordValue,
+  withoutValue,
+} from '../mvcc/record.ts'
 import { isSortedOrFiltered, type PagedRange } from './txn-codec.ts'
 
 /** @throws Refusal `compacted`, `future-revision` */
@@ -37,6 +44,19 @@ export function readRange(mvcc: Mvcc, request: PagedRange, bytesMax?: number): R
 /** As `readRange`, without a page size. Nothing may change the key space until it ends. */
 export function* readWholeRange(mvcc: Mvcc, request: PagedRange, slice: Slice): Sliced<RangeResult> {
   const plain = plainOf(request)
+  if (plain !== request && !request.keysOnly && request.sort?.target !== 'value') {
+    // The index is enough to choose the keys, so only their values are read.
+    const chosen = yield* readWholeRange(mvcc, { ...request, keysOnly: true }, slice)
+    const records: Uint8Array[] = []
+    for (const head of chosen.records) {
+      records.push(
+        ...readRange(mvcc, { key: recordKey(head), revision: request.revision ?? 0, skipsCount: true })
+          .records,
+      )
+      if (slice.isSpent(records.at(-1)?.length)) yield
+    }
+    return { ...chosen, records }
+  }
   const records: Uint8Array[] = []
   const wanted = plain.limit || Number.POSITIVE_INFINITY
   const read = (from: PagedRange): RangeResult => {

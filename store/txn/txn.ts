@@ -4,12 +4,12 @@
  * a branch that read a compacted revision was partly applied on some members.
  */
 import { defined, unreachable } from '../../platform/assert.ts'
-import { complete, type Slice, type Sliced } from '../../platform/slices.ts'
+import { complete, itemBytes, Slice, type Sliced } from '../../platform/slices.ts'
 import type { Operation, TxnRequest } from '../client/store-client.ts'
 import { Refusal } from '../errors.ts'
 import { toKeyRange, toKeyText } from '../mvcc/key.ts'
 import type { Mvcc, RangeResult, RevisionChanges } from '../mvcc/mvcc.ts'
-import { describeKey, recordValue } from '../mvcc/record.ts'
+import { describeKey, type RecordId, recordValue } from '../mvcc/record.ts'
 import { type Branch, chooseBranch } from './compare.ts'
 import { readsTooMuch } from './read-cost.ts'
 import { checkRevision, readRange, readWholeRange } from './read-range.ts'
@@ -30,7 +30,12 @@ export interface TxnOutcome {
   readonly results: readonly OperationOutcome[]
   /** Whether this transaction created `revision`. */
   readonly hasChanged: boolean
+  /** Completes the previous values of a large deletion. They stay readable until `revision` is compacted. */
+  readonly rest?: Sliced | undefined
 }
+
+/** Further previous values are read after `apply`, so that they do not hold up other writes. */
+const previousBytesMax = 4 * 1024 * 1024
 
 /** `changes` go to the backend and the watchers. Undefined if nothing changed. */
 export type AppliedTxn = TxnOutcome & { readonly changes: RevisionChanges | undefined }
@@ -50,17 +55,28 @@ const noLimits: TxnLimits = {
 export function* applyTxn(
   state: TxnState,
   request: TxnRequest,
-  { wantsResults, slice }: Omit<Run, 'mvcc'>,
+  { wantsResults, slice }: Pick<Run, 'wantsResults' | 'slice'>,
 ): Sliced<AppliedTxn> {
   const { mvcc } = state
   checkTxn(request, noLimits)
   const branch = yield* chooseBranch(mvcc, request, slice)
   checkBranch(state, branch)
   const results: OperationOutcome[] = []
-  yield* runBranch({ mvcc, wantsResults, slice }, branch, results)
+  const unread: Run['unread'] = []
+  yield* runBranch({ mvcc, wantsResults, slice, unread }, branch, results)
   const changes = mvcc.commit()
   const hasChanged = changes !== undefined
-  return { revision: mvcc.revision, succeeded: branch.succeeded, results, hasChanged, changes }
+  const rest = unread.length > 0 ? readRest(mvcc, unread) : undefined
+  return { revision: mvcc.revision, succeeded: branch.succeeded, results, hasChanged, changes, rest }
+}
+
+function* readRest(mvcc: Mvcc, unread: Run['unread']): Sliced {
+  const slice = new Slice()
+  for (const { recordId, into } of unread) {
+    const record = mvcc.readAt(recordId)
+    into.push(record)
+    if (slice.isSpent(record.length)) yield
+  }
 }
 
 /**
@@ -134,6 +150,7 @@ interface Run {
   readonly mvcc: Mvcc
   readonly wantsResults: boolean
   readonly slice: Slice
+  readonly unread: { readonly recordId: RecordId; readonly into: Uint8Array[] }[]
 }
 
 function* runBranch(run: Run, branch: Branch, results: OperationOutcome[]): Sliced {
@@ -156,7 +173,7 @@ function* runBranch(run: Run, branch: Branch, results: OperationOutcome[]): Slic
 }
 
 function* runOnRange(
-  { mvcc, wantsResults, slice }: Run,
+  { mvcc, wantsResults, slice, unread }: Run,
   operation: Extract<Operation, { type: 'delete' | 'range' }>,
 ): Sliced<OperationOutcome> {
   switch (operation.type) {
@@ -164,11 +181,19 @@ function* runOnRange(
       const range = toKeyRange(operation.key, operation.rangeEnd)
       const keys = mvcc.keysIn(range)
       const previous: Uint8Array[] = []
+      let readBytes = 0
       for (const key of keys) {
-        const record = wantsResults && operation.prevKv ? mvcc.get(key) : undefined
-        if (record) previous.push(record)
-        mvcc.delete(key)
-        if (slice.isSpent(record?.length)) yield
+        const recordId = mvcc.delete(key)
+        if (slice.isSpent()) yield
+        if (!recordId || !wantsResults || !operation.prevKv) continue
+        if (unread.length > 0 || readBytes > previousBytesMax) {
+          unread.push({ recordId, into: previous })
+          continue
+        }
+        const record = mvcc.readAt(recordId)
+        previous.push(record)
+        readBytes += itemBytes + record.length
+        if (slice.isSpent(record.length, 0)) yield
       }
       return { type: 'delete', deleted: keys.length, previous }
     }

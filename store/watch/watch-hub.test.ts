@@ -1,7 +1,6 @@
 import fc from 'fast-check'
 import t from 'tap'
 import { defined } from '../../platform/assert.ts'
-import { complete } from '../../platform/slices.ts'
 import { runs } from '../../platform/testing/runs.ts'
 import type { StoreError } from '../client/store-client.ts'
 import { bytes } from '../cluster.fixture.ts'
@@ -69,7 +68,7 @@ class Fixture {
       ),
       failure: [],
     })
-    complete(this.hub.publish(this.real.changes.slice(before)))
+    this.hub.publish(this.real.changes.slice(before))
   }
 
   compact(revision: number): void {
@@ -341,7 +340,7 @@ void t.test('a change compacted in the same turn is still delivered with its pre
   const before = fixture.real.changes.length
   fixture.real.txn({ compare: [], success: [{ type: 'delete', key: bytes('k') }], failure: [] })
   fixture.real.command({ kind: 'compact', revision: 3 })
-  complete(fixture.hub.publish(fixture.real.changes.slice(before)))
+  fixture.hub.publish(fixture.real.changes.slice(before))
   t.same(reader.lines, ['2 put k=1', '3 delete k= was 1'])
   t.end()
 })

@@ -17,7 +17,7 @@
  */
 import { AssertionFailed } from '../../platform/assert.ts'
 import { sometimes } from '../../platform/coverage.ts'
-import { Slice, type Sliced } from '../../platform/slices.ts'
+import { itemBytes, Slice, type Sliced } from '../../platform/slices.ts'
 import { tunable } from '../../platform/tunable.ts'
 import { StoreError } from '../client/store-client.ts'
 import { isInRange, type KeyRange } from '../mvcc/key.ts'
@@ -78,6 +78,7 @@ export interface WatchOptions {
 /** Limits on the revisions and bytes that one scan collects for a watcher. */
 const pumpRevisionsMax = tunable('watch batch revisions', 1000, [1, 3])
 const pumpBytesMax = tunable('watch batch bytes', 512 * 1024, [1, 300])
+const publishBytesMax = 4 * 1024 * 1024
 
 export class Watcher {
   readonly options: WatchOptions
@@ -212,29 +213,28 @@ export class WatchHub {
   }
 
   /**
-   * Delivers newly applied revisions to the synced watchers, all in the last slice. Revisions must be
-   * consecutive across calls, and `pump` must wait until it has ended.
+   * Delivers newly applied revisions to the synced watchers. Revisions must be consecutive across calls. A
+   * large one is left to `pump`, so that it does not hold up later writes.
    */
-  *publish(revisions: readonly RevisionChanges[]): Sliced {
+  publish(revisions: readonly RevisionChanges[]): void {
     const last = revisions[revisions.length - 1]
     if (last === undefined) return
     const pending = new Map<Watcher, PendingBatch>()
     this.#isPublishing = true
-    const slice = new Slice()
-    let previous = this.#revision
+    const first = this.#revision + 1
+    let isLarge = false
     for (const { revision, changes } of revisions) {
-      if (revision !== previous + 1)
-        throw new AssertionFailed(`watch: revision ${revision} follows ${previous}`)
-      previous = revision
-      for (const change of changes) {
-        const readBytes = this.#collect(pending, change, revision)
-        if (change.sub > 0 && slice.isSpent(readBytes)) yield
-      }
+      if (revision !== this.#revision + 1)
+        throw new AssertionFailed(`watch: revision ${revision} follows ${this.#revision}`)
+      this.#revision = revision
+      let bytes = 0
+      isLarge ||= changes.some(
+        (change) => (bytes += itemBytes + this.#collect(pending, change, revision)) > publishBytesMax,
+      )
     }
-    this.#revision = last.revision
     this.#isPublishing = false
+    if (isLarge) return this.#allFallBehind(first)
     for (const [watcher, { events }] of pending) {
-      if (watcher.isEnded) continue
       if (watcher.sink.isReady()) this.#deliver(watcher, { revision: last.revision, events })
       else this.#fallBehind(watcher, revisions[0]?.revision ?? last.revision)
     }
@@ -402,9 +402,12 @@ export class WatchHub {
   /** Resumes each watcher from its cursor after a snapshot install, or ends it with `compacted`. */
   restart(): void {
     this.#round = undefined
-    const next = this.#revision + 1
-    for (const watcher of this.#all) if (watcher.isSynced) this.#fallBehind(watcher, next)
+    this.#allFallBehind(this.#revision + 1)
     this.#revision = this.#source().revision
+  }
+
+  #allFallBehind(next: number): void {
+    for (const watcher of this.#all) if (watcher.isSynced) this.#fallBehind(watcher, next)
   }
 
   #end(watcher: Watcher, error: StoreError): void {

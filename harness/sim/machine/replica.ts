@@ -98,9 +98,9 @@ export class Replica {
     const wantsResults = (index: number): boolean => (index + this.name.charCodeAt(1)) % 2 === 0
     machine.listen({
       wantsResults,
-      publish: (changes) => hub.publish(changes),
-      onApplied: (outcomes) => {
+      onApplied: (outcomes, changes) => {
         for (const outcome of outcomes) if (wantsResults(outcome.index)) this.#checkOutcomes(outcome)
+        hub.publish(changes)
       },
       onReplaced: () => hub.restart(),
     })
