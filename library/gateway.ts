@@ -26,6 +26,10 @@ export async function openGateway(
   const leaf = await issueCertificate(ca, {
     commonName: 'admin',
     ipAddresses: [host],
+    // A controller in a sandbox may use the names of the apiserver's Service.
+    dnsNames: ['', '.default', '.default.svc', '.default.svc.cluster.local'].map(
+      (suffix) => `kubernetes${suffix}`,
+    ),
     usages: ['server', 'client'],
   })
   const tls = { ...leaf, certificateAuthority: ca.certificate }

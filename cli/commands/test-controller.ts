@@ -11,7 +11,7 @@ import { faultCounts, gapLines } from '../../library/controller-test/coverage.ts
 import { junitReport } from '../../library/controller-test/report-junit.ts'
 import { reportPage } from '../../library/controller-test/report-page.ts'
 import { findingText, summaryOf } from '../../library/controller-test/report-text.ts'
-import { search } from '../../library/controller-test/search.ts'
+import { search, UntestableError } from '../../library/controller-test/search.ts'
 import type {
   ControllerTestOptions,
   ControllerTestProgress,
@@ -174,17 +174,36 @@ async function run(shell: Shell, program: readonly string[], flags: Flags): Prom
     replays.set(finding, replayCommand(shell.args, program, finding, extra))
     return `\n${findingText(finding)}   replay  ${replay(finding)}\n\n`
   }
+  const saveReports = (report: ControllerTestReport): string | undefined => {
+    if (flags.junit !== undefined) save(flags.junit, junitReport(report, replay))
+    if (!flags.report && report.result === 'held') return undefined
+    return save(
+      `${directory}/report.html`,
+      reportPage(config.project?.workload.name ?? program.join(' '), report, replay),
+    )
+  }
   const timeMs = config.timeMs && config.timeMs - (platform.clock.monotonicMs() - startMs)
   const report = await follow(shell, platform, { ...config, timeMs }, (result) => {
     const text = onResult(result)
     if (!flags.json) shell.stdout.write(text)
+    else if (result.text.startsWith('! ')) shell.stderr.write(text)
+  }).catch((cause: unknown) => {
+    throw cannotTest(
+      'E_CONTROLLER',
+      cause,
+      cause instanceof UntestableError ? saveReports(cause.report) : undefined,
+    )
   })
-  const isKept = flags.report || report.result !== 'held'
-  const path = isKept ? save(`${directory}/report.html`, reportPage(report, replay)) : undefined
-  if (flags.junit !== undefined) save(flags.junit, junitReport(report, replay))
+  const path = saveReports(report)
   if (flags.json) {
     const findings = report.findings.map((one) => ({ ...one, trace: undefined, replay: replay(one) }))
-    const fields = { ...report, findings, referenceTrace: undefined, report: path ?? null }
+    const fields = {
+      ...report,
+      findings,
+      referenceTrace: undefined,
+      inconclusiveTrace: undefined,
+      report: path ?? null,
+    }
     shell.stdout.write(`${JSON.stringify({ v: 1, type: 'test-controller', ...fields })}\n`)
   } else shell.stdout.write(closingText(report, path))
   return { held: exitCodes.ok, violated: exitCodes.failed, unknown: exitCodes.unknown }[report.result]
@@ -255,17 +274,22 @@ async function follow(
   }
   try {
     return await search({ ...config, onProgress, signal: interrupt.signal }, clock)
-  } catch (cause) {
-    throw cannotTest('E_CONTROLLER', cause)
   } finally {
     stderr.write(erase)
     for (const remove of removers) remove()
   }
 }
 
-function cannotTest(code: 'E_USAGE' | 'E_CONTROLLER', cause: unknown): CliError {
+function cannotTest(code: 'E_USAGE' | 'E_CONTROLLER', cause: unknown, reportPath?: string): CliError {
+  const report = reportPath === undefined ? '' : `\n    its requests and output are in ${fileUrl(reportPath)}`
   const fixes = [{ command: 'skedia test-controller --help' }]
-  return new CliError({ code, message: 'cannot test the controller', found: messageOf(cause), fixes, cause })
+  return new CliError({
+    code,
+    message: 'cannot test the controller',
+    found: messageOf(cause) + report,
+    fixes,
+    cause,
+  })
 }
 
 /** The same command line, with `--only` and `extra` in place of the flags that select runs and outputs. */

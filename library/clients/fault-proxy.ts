@@ -33,6 +33,8 @@ export interface Write {
   readonly canConflict: boolean
   readonly resourceVersion: string | undefined
   readonly deletedUids: readonly string[]
+  /** The newest resourceVersion that its watches had brought when the client sent it. */
+  readonly viewRevision: number
 }
 
 interface WriteFault {
@@ -203,7 +205,8 @@ export class FaultProxy {
       this.#armed.delete(conflict)
       await this.#touch(info)
     }
-    const seenRevision = Math.max(this.#writtenRevision, this.watches.revision)
+    const viewRevision = this.watches.revision
+    const seenRevision = Math.max(this.#writtenRevision, viewRevision)
     // A write that has reached the apiserver completes even if its client dies.
     const response = await this.#send({ ...call, signal: undefined })
     const { signal } = new AbortController()
@@ -231,6 +234,7 @@ export class FaultProxy {
       resource,
       canConflict,
       deletedUids,
+      viewRevision,
       resourceVersion: body.metadata?.resourceVersion,
     })
     return this.#fire(matching, record) ? timeoutResponse() : withBody(response, bytes)

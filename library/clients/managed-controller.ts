@@ -20,8 +20,8 @@ export class ManagedController {
     command,
     kubeconfigPath: this.#connection.handle.kubeconfigPath,
   })
-  /** How long it stays down after an injected crash. */
-  downtimeMs: number = restartDelayMs.afterKill
+  /** How long it stays down after an injected crash. By default it restarts at once. */
+  downtimeMs: number | undefined
   readonly #platform: ClientPlatform
   readonly #connection: OpenConnection
   readonly #program: ControllerProgram
@@ -64,7 +64,7 @@ export class ManagedController {
   restart(delayMs: number = restartDelayMs.afterKill): void {
     this.#kill()
     const epoch = this.#epoch
-    const report = (error: unknown): void => this.#log(`while restarting: ${messageOf(error)}`)
+    const report = (error: unknown): void => this.log(`while restarting: ${messageOf(error)}`)
     this.#restartTimer = this.#platform.clock.setTimer(delayMs, () => {
       const released = this.#connection.proxy.releaseLeases().catch(report)
       released.then(() => (epoch === this.#epoch ? this.start() : undefined)).catch(report)
@@ -86,7 +86,7 @@ export class ManagedController {
 
   async #launch(epoch: number): Promise<RunningProgram> {
     const { send } = this.#connection
-    const log = (line: string): void => this.#log(line)
+    const log = (line: string): void => this.log(line)
     this.onStart()
     const running =
       typeof this.#program === 'function'
@@ -103,7 +103,8 @@ export class ManagedController {
     return running
   }
 
-  #log(line: string): void {
+  /** Adds a line to its output. */
+  log(line: string): void {
     if (this.output.push(line) > outputLinesMax) this.output.splice(0, outputLinesMax / 2)
     this.onOutput(line)
   }

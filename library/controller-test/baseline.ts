@@ -1,16 +1,18 @@
 /** The fault-free runs of a controller test, and perturbed runs judged against them. */
 import type { Config } from './config.ts'
-import { Expectation } from './expectation.ts'
 import { describePerturbation, type Perturbation, planPerturbations } from './perturbation.ts'
 import { missingThings } from './project/missing-things.ts'
 import { outputOf } from './report-text.ts'
 import { ignoreRulesOf, type KnownProblems } from './problems.ts'
 import type { Runner } from './runner.ts'
+import type { Snapshot } from './snapshot.ts'
 import type { Oracle, TrialPlan, TrialResult } from './trial.ts'
 import type { Finding } from './types.ts'
+import { type Evidence, racesOf, verdictOf } from './verdict.ts'
 
 /** Each purpose has its own seeds, so that random values differ and a replay repeats its run. */
 export const seeds = { references: [2, 3], control: 5, perturbed: 1 }
+const outputLinesMax = 10
 
 export class Baseline {
   readonly references: TrialResult[] = []
@@ -18,7 +20,7 @@ export class Baseline {
   readonly runner: Runner
   readonly known: KnownProblems
   /** By the step that was omitted: the expected state after the following one. */
-  readonly #alternatives = new Map<number, Promise<Expectation | undefined>>()
+  readonly #alternatives = new Map<number, Promise<readonly Snapshot[]>>()
   readonly #controls = new Map<number, TrialResult>()
 
   constructor(config: Config, runner: Runner, known: KnownProblems) {
@@ -45,8 +47,7 @@ export class Baseline {
     for (const run of runs) {
       const result = await run
       const [problem] = result.problems
-      if (result.doubt) throw new Error(`without faults, ${result.doubt}`)
-      throwIfStepFailed(result)
+      throwIfUnfinished(result)
       if (problem) return result
       this.references.push(result)
     }
@@ -61,16 +62,31 @@ export class Baseline {
       .filter(({ kind }) => this.config.faults?.includes(kind) ?? true)
   }
 
-  expectation(step: number): Expectation {
-    const runs = [...this.references, this.#controls.get(step)]
-    return new Expectation(runs.flatMap((run) => run?.steps[step]?.snapshot ?? []))
+  /** The controller cannot reach its pods, so its work stays unfinished. */
+  get lacksStub(): boolean {
+    return missingThings(outputOf(this.references[0]?.trace ?? [])).some((text) => text.includes('--stub'))
   }
 
-  /**
-   * A controller that missed a step may end up as if the step had never happened: a Deployment has no
-   * ReplicaSet for a template that nobody saw. So after a skip each object may match either history, and the
-   * run ends there.
-   */
+  evidence(step: number): Evidence {
+    return { references: snapshotsOf(this.#faultFreeRuns(step), step), lacksStub: this.lacksStub }
+  }
+
+  /** A fault-free run, up to `step`, in which a resource settled otherwise than in the first one. */
+  race(step: number): TrialResult | undefined {
+    const evidence = { ...this.evidence(step), references: snapshotsOf(this.references.slice(0, 1), step) }
+    return this.#faultFreeRuns(step)
+      .slice(1)
+      .map((run) => ({
+        ...run,
+        steps: run.steps.slice(0, step + 1),
+        problems: this.known.withoutHarmless(
+          snapshotsOf([run], step).flatMap((one) => racesOf(evidence, one)),
+        ),
+      }))
+      .find(({ problems }) => problems.length > 0)
+  }
+
+  /** A run ends one step after a skip, because the two histories that it may match diverge from there. */
   async perturb(
     label: string,
     perturbations: readonly Perturbation[],
@@ -94,16 +110,18 @@ export class Baseline {
   async explains({ steps }: TrialResult): Promise<boolean> {
     const lastStep = steps.length - 1
     if (this.#controls.has(lastStep)) return false
+    if (!(await this.control(lastStep))) return true
+    const oracle = this.oracle(lastStep)
+    return steps.slice(-1).every(({ snapshot }) => oracle.withoutKnown(oracle.compare(snapshot)).length === 0)
+  }
+
+  /** The fault-free run that waits for the recovery time in `lastStep`. Undefined if it does not get that far. */
+  async control(lastStep: number): Promise<TrialResult | undefined> {
     const oracle = (step: number): Oracle | undefined => (step < lastStep ? this.oracle(step) : undefined)
-    const control = await this.#run('checking that it does not happen without faults', {
-      seed: seeds.control,
-      lastStep,
-      lingersIn: lastStep,
-      oracle,
-    })
-    if (control.problems.length > 0 || control.doubt) return true
-    this.#controls.set(lastStep, control)
-    return steps.slice(-1).every(({ snapshot }) => this.expectation(lastStep).compare(snapshot).length === 0)
+    const plan = { seed: seeds.control, lastStep, lingersIn: lastStep, oracle }
+    const control = this.#controls.get(lastStep) ?? (await this.#run('one more run without faults', plan))
+    if (control.problems.length === 0 && !control.doubt) this.#controls.set(lastStep, control)
+    return this.#controls.get(lastStep)
   }
 
   findingOf({ injected, problems, steps, trace }: TrialResult): Finding {
@@ -117,38 +135,52 @@ export class Baseline {
     }
   }
 
-  oracle(step: number, alternative?: Expectation): Oracle {
-    const expectation = this.expectation(step)
+  oracle(step: number, alternatives?: readonly Snapshot[]): Oracle {
+    const evidence = { ...this.evidence(step), alternatives }
     return {
       watched: this.references[0]?.steps[step]?.watched ?? new Set(),
       withoutKnown: (problems) => this.known.withoutHarmless(problems),
-      compare: (snapshot) => {
-        const others = alternative?.compare(snapshot).map(({ subject }) => subject)
-        return expectation.compare(snapshot).filter(({ subject }) => others?.includes(subject) ?? true)
-      },
+      compare: (snapshot) => verdictOf(evidence, snapshot).problems,
     }
   }
 
-  #alternative(omittedStep: number): Promise<Expectation | undefined> {
+  #faultFreeRuns(step: number): readonly TrialResult[] {
+    const control = this.#controls.get(step)
+    return control ? [...this.references, control] : this.references
+  }
+
+  #alternative(omittedStep: number): Promise<readonly Snapshot[]> {
     const alternative = this.#alternatives.get(omittedStep) ?? this.#recordWithout(omittedStep)
     this.#alternatives.set(omittedStep, alternative)
     return alternative
   }
 
-  async #recordWithout(omittedStep: number): Promise<Expectation | undefined> {
+  async #recordWithout(omittedStep: number): Promise<readonly Snapshot[]> {
     const label = `fault-free run without ${this.config.steps[omittedStep]?.name}`
     const lastStep = omittedStep + 1
     const oracle = (step: number): Oracle | undefined => (step < omittedStep ? this.oracle(step) : undefined)
     const runs: TrialResult[] = []
     for (const seed of seeds.references)
       runs.push(await this.#run(label, { seed, omittedStep, lastStep, oracle }))
-    const snapshots = runs.flatMap(({ steps }) => steps[lastStep]?.snapshot ?? [])
-    return snapshots.length === 0 ? undefined : new Expectation(snapshots)
+    return snapshotsOf(runs, lastStep)
   }
 
   #run(text: string, plan: TrialPlan): Promise<TrialResult> {
     return this.runner.run(text, this.config, plan)
   }
+}
+
+export function snapshotsOf(runs: readonly TrialResult[], step: number): readonly Snapshot[] {
+  return runs.flatMap(({ steps }) => steps[step]?.snapshot ?? [])
+}
+
+/** For a run that is to serve as a reference. */
+export function throwIfUnfinished(result: TrialResult): void {
+  throwIfStepFailed(result)
+  if (result.doubt === undefined) return
+  const output = outputOf(result.trace)
+  const lines = [`without faults, ${result.doubt}`, ...output.slice(-outputLinesMax)].join('\n    | ')
+  throw new Error([lines, ...missingThings(output)].join('\n    '))
 }
 
 /** For a fault-free run, in which a failed step is a mistake in the scenario or the setup. */

@@ -76,7 +76,7 @@ export async function configOf(options: Options): Promise<Config> {
   for (const [name, value] of Object.entries({ settle: settleMs, recovery: recoveryMs, timeout: timeoutMs }))
     if (!(value > 0)) throw new TypeError(`${name} must be a positive duration, found ${value}`)
   const { project, objects, notes } = await readProject(options)
-  const given = options.samples && (await render(options.samples)).objects
+  const given = options.samples && (await render(options.samples, { kubernetesVersion })).objects
   const leftOut = given?.filter((sample) => isUndefinedKind(sample, objects)) ?? []
   const samples =
     given &&
@@ -140,7 +140,7 @@ async function readProject(
   options: Options,
 ): Promise<Pick<Config, 'project' | 'notes'> & { readonly objects: readonly NamedObject[] }> {
   const { controller, deployment, samples, nodes, disableControllers = [] } = options
-  const { objects, isRendered } = await render(options.manifests ?? [], options.values)
+  const { objects, isRendered } = await render(options.manifests ?? [], options)
   const plain = { objects, project: undefined, notes: [] }
   if (typeof controller === 'function') return plain
   if (!isRendered && samples === undefined && deployment === undefined) {

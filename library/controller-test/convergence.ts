@@ -3,25 +3,18 @@
  * a fresh cluster. After a bad value, this tests recovery. Both checks follow Acto (Gu et al., SOSP 2023).
  */
 import { deepEqual } from '../../api/meta/json.ts'
-import { type Baseline, seeds, throwIfStepFailed } from './baseline.ts'
-import { Expectation } from './expectation.ts'
+import { type Baseline, seeds, snapshotsOf, throwIfStepFailed } from './baseline.ts'
 import { haveCommonProblem } from './problems.ts'
-import { historyMark, type Snapshot } from './snapshot.ts'
 import type { Oracle, TrialResult } from './trial.ts'
 import type { Finding, Problem } from './types.ts'
-
-/** Kubernetes keeps these on purpose after a change. */
-const historicKinds = /^(ControllerRevision|ReplicaSet|PersistentVolume|PersistentVolumeClaim) /
-/** A status may record history, so only its summary is compared. */
-const historicPaths =
-  /^status\.(?!(phase|state|ready|conditions\[(Ready|Available)\]\.status)$)|^metadata\.annotations\..*(revision|generation)$/i
+import { type Evidence, verdictOf } from './verdict.ts'
 
 export const notComparedAcrossPaths =
   'between paths to a state: old revisions, volume claims, and a status apart from its phase and readiness'
 
 export class Convergence {
   readonly #baseline: Baseline
-  readonly #expectations = new Map<number, Expectation>()
+  readonly #expectations = new Map<number, Evidence>()
   readonly #lingered = new Set<number>()
 
   constructor(baseline: Baseline) {
@@ -35,7 +28,9 @@ export class Convergence {
   /** Runs the scenario without faults, up to its first new problem. @throws Error if a step fails */
   async check(label: string, lastStep?: number): Promise<TrialResult> {
     const { config, runner } = this.#baseline
-    const steps = config.steps.slice(0, lastStep === undefined ? undefined : lastStep + 1)
+    const hasBadStep = config.steps.some(({ isBad }) => isBad)
+    const last = lastStep ?? config.steps.findLastIndex(({ converges }) => hasBadStep || converges)
+    const steps = config.steps.slice(0, last + 1)
     for (const [index, { converges }] of steps.entries())
       if (converges && !this.#expectations.has(index))
         this.#expectations.set(index, await this.#record(index))
@@ -61,8 +56,18 @@ export class Convergence {
     const expectation = await this.#record(index, 1)
     this.#expectations.set(index, expectation)
     this.#lingered.add(index)
-    const remaining = steps.slice(-1).flatMap(({ snapshot }) => expectation.compare(withoutHistory(snapshot)))
+    const remaining = steps.slice(-1).flatMap(({ snapshot }) => verdictOf(expectation, snapshot).problems)
     return !haveCommonProblem(remaining, problems.slice(0, 1))
+  }
+
+  /** The annotations that depend on the path, and whose meaning only the controller knows. */
+  notesOf(result: TrialResult): readonly string[] {
+    return [...this.#expectations]
+      .flatMap(([step, evidence]) =>
+        snapshotsOf([result], step).flatMap((one) => verdictOf(evidence, one).exempted),
+      )
+      .filter(({ exemption }) => exemption === 'opaqueAnnotation')
+      .map(({ id, path }) => `${path} of ${id} depends on earlier steps; as a hash, it was not compared`)
   }
 
   findingOf(result: TrialResult): Finding {
@@ -86,7 +91,7 @@ export class Convergence {
       watched: new Set(),
       withoutKnown: (problems) => (problems === pending ? [] : baseline.known.withoutHarmless(problems)),
       compare: (snapshot) => {
-        const problems = expectation.compare(withoutHistory(snapshot))
+        const problems = verdictOf(expectation, snapshot).problems
         if (problems.length > 0) return problems
         pending = reference?.compare(snapshot) ?? []
         return pending
@@ -94,7 +99,7 @@ export class Convergence {
     }
   }
 
-  async #record(index: number, lingersIn?: number): Promise<Expectation> {
+  async #record(index: number, lingersIn?: number): Promise<Evidence> {
     const { config, runner, references } = this.#baseline
     const steps = config.steps.filter((_, at) => at === 0 || at === index)
     const [, step] = steps
@@ -109,22 +114,11 @@ export class Convergence {
             ),
           )
     for (const run of runs) throwIfStepFailed(run)
-    const snapshots = runs.flatMap((run) => (run.doubt ? [] : (run.steps[1]?.snapshot ?? [])))
+    const snapshots = snapshotsOf(
+      runs.filter(({ doubt }) => !doubt),
+      1,
+    )
     if (snapshots.length < runs.length) throw new Error(`${step?.name} does not settle as the only step`)
-    return new Expectation(snapshots.map(withoutHistory))
+    return { references: snapshots, isAcrossPaths: true }
   }
-}
-
-function withoutHistory({ objects }: Snapshot): Snapshot {
-  const current = objects
-    .filter(({ id }) => !historicKinds.test(id))
-    .map(({ id, fields }) => ({
-      id,
-      fields: Object.fromEntries(
-        Object.entries(fields).filter(
-          ([path]) => !historicPaths.test(path) || path === `status.conditions${historyMark}`,
-        ),
-      ),
-    }))
-  return { objects: current, deleted: [] }
 }

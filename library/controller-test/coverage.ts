@@ -25,7 +25,7 @@ const unplannedReasons: Readonly<Record<PerturbationKind, string>> = {
   skip: 'no two steps in a row change the same watched object',
 }
 const alwaysUncompared =
-  "times, UIDs, IP addresses, generated names, managedFields, conditions' messages, conditions in which a type repeats, and a pod's status apart from its phase and readiness"
+  "times, UIDs, IP addresses, generated names, managedFields, conditions' messages, conditions in which a type repeats without faults, and a pod's status apart from its phase and readiness"
 const varyingShownMax = 3
 
 export function coverageOf(baseline: Baseline, progress: Progress): ControllerTestCoverage {

@@ -7,6 +7,7 @@ import { groupOf, type Perturbation } from './perturbation.ts'
 import { haveCommonProblem } from './problems.ts'
 import { ignoreFlags, problemTitle, tally } from './report-text.ts'
 import type { TrialResult } from './trial.ts'
+import type { Finding } from './types.ts'
 
 type Run = readonly Perturbation[]
 
@@ -16,23 +17,24 @@ const shrinkRunsMax = 12
 /** Returns the confirming run, or the reason for doubt. */
 export async function confirm(baseline: Baseline, failed: TrialResult): Promise<TrialResult | string> {
   if (isCertain(failed)) return failed
-  const [title, advice] = [titleOf(baseline, failed), timingAdvice(baseline, failed)]
+  const [title, advice] = [titleOf(baseline.findingOf(failed)), timingAdvice(baseline, failed)]
   const [isExplained, again] = await Promise.all([baseline.explains(failed), reproduce(baseline, failed)])
   if (isExplained) return `fault-free runs disagree (${title}); raise the settle time${advice}`
   const ids = failed.injected.map(({ id }) => id).join(',') || 'no faults'
   return again ?? `seen but not reproduced: ${title}, with ${ids}${advice}`
 }
 
-/** Returns a confirmed run with as few of the faults as it finds. */
-export async function minimize(baseline: Baseline, confirmed: TrialResult): Promise<TrialResult> {
+/** Yields confirmed runs with ever fewer of the faults. */
+export async function* minimize(baseline: Baseline, confirmed: TrialResult): AsyncGenerator<TrialResult> {
   let smallest = confirmed
   for (const subsetsOf of [promisingSubsets, allButOne]) {
     const smaller = await shrink(baseline, smallest, subsetsOf)
     if (smaller === smallest) continue
     const again = isCertain(smaller) ? smaller : await confirm(baseline, smaller)
-    if (typeof again !== 'string') smallest = again
+    if (typeof again === 'string') continue
+    smallest = again
+    yield smallest
   }
-  return smallest
 }
 
 /** An invariant is checked on actual states, so its violation does not depend on waiting long enough. */
@@ -45,8 +47,8 @@ export function timingAdvice(baseline: Baseline, failed: TrialResult): string {
   return flags && `; if this depends on the time, add ${flags}`
 }
 
-export function titleOf(baseline: Baseline, failed: TrialResult): string {
-  return `${failed.problems.slice(0, 1).map(problemTitle)} in ${baseline.findingOf(failed).step}`
+export function titleOf({ problems, step }: Finding): string {
+  return `${problems.slice(0, 1).map(problemTitle)} in ${step}`
 }
 
 export function labelOf(run: readonly Perturbation[]): string {
@@ -83,7 +85,7 @@ async function shrink(
     tried.add(keyOf(subset))
     const plan = { recoveryMs: baseline.config.settleMs, lastStep: smallest.steps.length - 1 }
     const result = await baseline.perturb(`shrinking: ${labelOf(subset)}`, subset, plan)
-    if (haveCommonProblem(result.problems, failed.problems)) smallest = result
+    if (haveCommonProblem(result.problems, failed.problems.slice(0, 1))) smallest = result
   }
   return smallest
 }

@@ -7,7 +7,7 @@
  */
 import { isPodReady } from '../../api/core/pod-conditions.ts'
 import { deepEqual, trusted, valueAt } from '../../api/meta/json.ts'
-import type { Pod } from '../../api/types.ts'
+import type { Pod, StatefulSet } from '../../api/types.ts'
 import { keyOf } from '../../client/index.ts'
 import type { Clock } from '../../platform/clock.ts'
 import { acceptsStaleData, type FaultProxy, isBookkeeping, writeVerbs } from '../clients/fault-proxy.ts'
@@ -15,7 +15,7 @@ import type { ManagedController } from '../clients/managed-controller.ts'
 import type { Change, StateObserver } from '../clients/state-observer.ts'
 import type { ClientRequest } from '../clients/types.ts'
 import type { StepActivity } from './perturbation.ts'
-import { idOf, isLock, type Normalizer, type Snapshot } from './snapshot.ts'
+import { idOf, isCustom, isLock, type Normalizer, type Snapshot } from './snapshot.ts'
 import type { TraceEntry } from './types.ts'
 
 const tickMs = 25
@@ -29,21 +29,25 @@ const crowding =
 export interface MonitorParts {
   readonly proxy: FaultProxy
   readonly controller: ManagedController
-  readonly observer: StateObserver
+  readonly observer: Pick<StateObserver, 'objects' | 'state' | 'revision' | 'failure' | 'onChange'>
   readonly normalizer: Normalizer
   readonly clock: Pick<Clock, 'wallMs'>
   onChange(change: Change): void
+  /** Receives what the controller prints. */
+  onOutput(line: string): void
   /** Whether the controller's webhook servers accept connections. */
   isServing(): Promise<boolean>
   /** Resolves with the time that passed on both the cluster's clock and the real one. */
   sleep(durationMs: number): Promise<number>
 }
 
-export interface StepRecord extends StepActivity {
+export interface StepRecord extends Omit<StepActivity, 'snapshot' | 'idsByUid'> {
   /** The revision just before the controller's first write: it has seen the step but not reacted yet. */
   viewRevision?: number
   /** The longest time after which the controller sent a request although nothing had happened. */
   pauseMs: number
+  /** The longest idle time after which an object still changed. */
+  lateChangeMs: number
   /** The longest time ahead that a status has named, as kopf's does for the retry of a handler. */
   announcedDelayMs: number
   /** The reasons for which the controller exited by itself. */
@@ -54,6 +58,8 @@ export interface StepRecord extends StepActivity {
 
 export class Monitor {
   readonly trace: TraceEntry[] = []
+  /** Of every object that has changed. */
+  readonly idsByUid = new Map<unknown, string>()
   step: StepRecord = newStep()
   /** Idle time since anything happened. */
   quietMs = 0
@@ -65,10 +71,14 @@ export class Monitor {
   /** Repeating one of these is polling, not progress. */
   readonly #seenRequests = new Set<string>()
   readonly #deleteRequests = new Set<string>()
-  readonly #idsByUid = new Map<string | undefined, string>()
+  /** The step in which each UID appeared. */
+  readonly #creations = new Map<unknown, number>()
+  #stepIndex = -1
   #isIdle = false
   /** Idle time since the controller's last request, apart from bookkeeping. */
   #silentMs = 0
+  /** Idle time in this step since a compared field changed. */
+  #unchangedMs = 0
   #snapshot: Snapshot | undefined
 
   constructor(parts: MonitorParts) {
@@ -90,7 +100,10 @@ export class Monitor {
       if (!isBookkeeping(resource) && !isLock(object))
         this.step.events.push({ resource, key: keyOf(object), resourceVersion })
     }
-    controller.onOutput = (line) => this.note('output', line)
+    controller.onOutput = (line) => {
+      this.note('output', line)
+      parts.onOutput(line)
+    }
     controller.onExit = (reason) => void this.step.exits.push(reason)
     controller.onStart = () => {
       this.isConnected = false
@@ -101,6 +114,9 @@ export class Monitor {
   }
 
   beginStep(name: string): void {
+    this.#forgetTransients()
+    this.#stepIndex += 1
+    this.#unchangedMs = 0
     this.step = newStep()
     this.#seenRequests.clear()
     this.note('step', name)
@@ -127,6 +143,7 @@ export class Monitor {
       this.quietMs += elapsedMs
       this.stableMs += elapsedMs
       this.#silentMs += elapsedMs
+      this.#unchangedMs += elapsedMs
     }
     return elapsedMs
   }
@@ -136,14 +153,15 @@ export class Monitor {
     const { normalizer, observer } = this.#parts
     this.#snapshot ??= normalizer.snapshot(
       observer.objects,
-      [...this.#deleteRequests].flatMap((uid) => this.#idsByUid.get(uid) ?? []),
+      [...this.#deleteRequests].flatMap((uid) => this.idsByUid.get(uid) ?? []),
+      this.#creations,
     )
     return this.#snapshot
   }
 
   /**
    * Undefined unless the cluster is visibly in transition: an object is terminating or has lost its owners,
-   * or a pod is starting or running to completion. Otherwise, the longest delay that a pod's probes impose.
+   * or a pod is due, starting or running to completion. Otherwise, the longest delay that probes impose.
    */
   transitionDelayMs(): number | undefined {
     const { objects } = this.#parts.observer
@@ -151,6 +169,7 @@ export class Monitor {
     const delays = objects.flatMap((object) => {
       const { deletionTimestamp, ownerReferences: owners = [] } = object.metadata
       if (deletionTimestamp || (owners.length > 0 && !owners.some(({ uid }) => uids.has(uid)))) return [0]
+      if (object.kind === 'StatefulSet' && isPodDue(trusted(object))) return [0]
       return object.kind === 'Pod' ? podDelaysMs(trusted<Pod>(object)) : []
     })
     return delays.length === 0 ? undefined : Math.max(...delays)
@@ -162,7 +181,7 @@ export class Monitor {
       .filter((object) => {
         const observed = valueAt(object, ['status', 'observedGeneration'])
         const isBehind = typeof observed === 'number' && observed < (object.metadata.generation ?? 0)
-        return isBehind && object.apiVersion.includes('.') && !object.metadata.deletionTimestamp
+        return isBehind && isCustom(object) && !object.metadata.deletionTimestamp
       })
       .map(idOf)
   }
@@ -176,6 +195,16 @@ export class Monitor {
     return this.#parts.observer.objects
       .filter((object) => object.kind === 'Pod' && isCrowdedOut(trusted(object)))
       .map(idOf)
+  }
+
+  /** To remove an object that the step created and does not need is no loss, even if its name returns later. */
+  #forgetTransients(): void {
+    for (const uid of this.#deleteRequests) {
+      if (this.#creations.get(uid) !== this.#stepIndex) continue
+      if (this.snapshot().objects.every(({ id }) => id !== this.idsByUid.get(uid)))
+        this.#deleteRequests.delete(uid)
+    }
+    this.#snapshot = undefined
   }
 
   #onRequest(request: ClientRequest): void {
@@ -209,13 +238,20 @@ export class Monitor {
       if (paths.length === 0) return
       for (const path of paths) if (path.startsWith('status.')) this.#noteTime(after[path])
       last = `updated: ${paths.slice(0, 4).join(', ')}${paths.length > 4 ? ', …' : ''}`
-      if (!deepEqual(normalizer.fields(previous), normalizer.fields(object))) this.markActive()
-    } else this.markActive()
+      if (!deepEqual(normalizer.fields(previous), normalizer.fields(object))) this.#markChanged()
+    } else this.#markChanged()
+    if (type === 'created') this.#creations.set(object.metadata.uid, this.#stepIndex)
     this.quietMs = 0
     this.#snapshot = undefined
-    this.#idsByUid.set(object.metadata.uid, id)
+    this.idsByUid.set(object.metadata.uid, id)
     this.step.churn.set(id, { count: (this.step.churn.get(id)?.count ?? 0) + 1, last })
     this.note('change', `${object.kind} ${keyOf(object)} ${last}`)
+  }
+
+  #markChanged(): void {
+    this.step.lateChangeMs = Math.max(this.step.lateChangeMs, this.#unchangedMs)
+    this.#unchangedMs = 0
+    this.markActive()
   }
 
   #noteTime(json = ''): void {
@@ -236,10 +272,17 @@ function newStep(): StepRecord {
     events: [],
     acceptsStaleLists: false,
     pauseMs: 0,
+    lateChangeMs: 0,
     announcedDelayMs: 0,
     exits: [],
     churn: new Map(),
   }
+}
+
+/** Its controller backs off while a predecessor's pod has the name. */
+function isPodDue({ spec, status }: StatefulSet): boolean {
+  const { replicas = 0, readyReplicas = 0 } = status ?? {}
+  return readyReplicas === replicas && replicas < (spec?.replicas ?? 0)
 }
 
 function podDelaysMs(pod: Pod): readonly number[] {

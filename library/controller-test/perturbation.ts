@@ -3,12 +3,14 @@
  *
  *     crash:2:create:secrets:1     also lose, conflict: step, verb, resource, nth such write in the step
  *     delay:2:pods                 also expire, skip: step, resource
- *     stale:4:3                    restart after step 4 with the view of step 3
+ *     stale:4:3                    restart after step 4 with the view of step 3, before its first write
+ *     stale:4:3:secrets:1          the same, before its nth deletion of that resource
  *
  * Crashes, stale views and skipped states follow Sieve (Sun et al., OSDI 2022).
  */
 import { createHash } from 'node:crypto'
 import { type Write, type WriteFaultKind, writeVerbs } from '../clients/fault-proxy.ts'
+import type { Snapshot } from './snapshot.ts'
 import type { ControllerTestOptions, PerturbationKind, ScenarioStep } from './types.ts'
 
 export const perturbationKinds: readonly PerturbationKind[] = [
@@ -21,10 +23,19 @@ export const perturbationKinds: readonly PerturbationKind[] = [
   'skip',
 ]
 
-export type Perturbation = { readonly id: string; readonly step: number } & (
+export type Perturbation = {
+  readonly id: string
+  readonly step: number
+  /** The reference run suggests that it can do lasting harm, so it is tried early. */
+  readonly isDangerous?: boolean
+} & (
   | { readonly kind: WriteFaultKind; readonly verb: string; readonly resource: string; readonly nth: number }
   | { readonly kind: 'delay' | 'expire' | 'skip'; readonly resource: string }
-  | { readonly kind: 'stale'; readonly viewStep: number }
+  | {
+      readonly kind: 'stale'
+      readonly viewStep: number
+      readonly deletion?: { readonly resource: string; readonly nth: number }
+    }
 )
 
 /** What the controller did and saw during one step. */
@@ -33,7 +44,20 @@ export interface StepActivity {
   readonly events: { readonly resource: string; readonly key: string; readonly resourceVersion?: string }[]
   /** It listed with `resourceVersion=0`, or streamed its first list. */
   acceptsStaleLists: boolean
+  readonly snapshot: Snapshot
+  readonly idsByUid: ReadonlyMap<unknown, string>
 }
+
+/** Faults that leave work half done come before those that only make the controller wait. */
+const runOrder: readonly PerturbationKind[] = [
+  'crash',
+  'stale',
+  'skip',
+  'lose',
+  'conflict',
+  'expire',
+  'delay',
+]
 
 export function planPerturbations(steps: readonly StepActivity[]): readonly Perturbation[] {
   const ids: string[] = []
@@ -44,13 +68,17 @@ export function planPerturbations(steps: readonly StepActivity[]): readonly Pert
     ),
   )
   const counts = new Map<string, number>()
+  const dangerous = new Set(canBeStale ? steps.flatMap((_, step) => viewsBeforeDeletions(steps, step)) : [])
   for (const [step, activity] of steps.entries()) {
     const { writes, events } = activity
-    for (const { verb, resource, canConflict } of writes) {
+    for (const [index, { verb, resource, canConflict }] of writes.entries()) {
+      const following = writes[index + 1]
+      const hasDependent = following && (verb === 'create' || following.resource !== resource)
       for (const kind of ['crash', 'lose', ...(canConflict ? ['conflict'] : [])]) {
         const prefix = `${kind}:${step}:${verb}:${resource}`
         counts.set(prefix, (counts.get(prefix) ?? 0) + 1)
         ids.push(`${prefix}:${counts.get(prefix)}`)
+        if (kind === 'crash' && hasDependent) dangerous.add(`${prefix}:${counts.get(prefix)}`)
       }
     }
     if (step === 0) continue
@@ -65,7 +93,37 @@ export function planPerturbations(steps: readonly StepActivity[]): readonly Pert
     if (canBeStale && writes.length > 0)
       ids.push(`stale:${step + 1}:${step}`, `stale:${steps.length - 1}:${step}`)
   }
-  return [...new Set(ids)].map((id) => parsePerturbation(id, steps.length))
+  return [...new Set([...ids, ...dangerous])].map((id) => ({
+    ...parsePerturbation(id, steps.length),
+    isDangerous: dangerous.has(id),
+  }))
+}
+
+/**
+ * Shows the controller each state that made it delete an object, as soon as that object's name is in use
+ * again. A series of deletions shares the view before its first one.
+ */
+function viewsBeforeDeletions(steps: readonly StepActivity[], viewStep: number): readonly string[] {
+  const { writes = [], idsByUid } = steps[viewStep] ?? {}
+  let view = `${viewStep}`
+  return writes.flatMap((write, index) => {
+    const { resource, deletedUids } = write
+    const previous = writes[index - 1]
+    if (previous && (previous.deletedUids.length === 0 || previous.resource !== resource))
+      view = `${viewStep}:${resource}:${deletionsOf(writes, resource).indexOf(write) + 1}`
+    return deletedUids.flatMap((uid) => {
+      const step = steps.findIndex(
+        ({ snapshot }, at) =>
+          at >= viewStep &&
+          snapshot.objects.some(({ id, createdIn }) => id === idsByUid?.get(uid) && createdIn >= viewStep),
+      )
+      return step < 1 ? [] : [`stale:${step}:${view}`]
+    })
+  })
+}
+
+export function deletionsOf(writes: readonly Write[], resource: string): readonly Write[] {
+  return writes.filter((write) => write.resource === resource && write.deletedUids.length > 0)
 }
 
 function externalEvents({ writes, events }: StepActivity): StepActivity['events'] {
@@ -74,9 +132,9 @@ function externalEvents({ writes, events }: StepActivity): StepActivity['events'
 }
 
 export interface RunPlan {
-  /** Each injects all perturbations of one kind. Most bugs show in these. */
+  /** Each injects all perturbations of one kind, the most dangerous first. Most bugs show in these. */
   readonly batches: readonly (readonly Perturbation[])[]
-  /** Faults can mask each other, so each is then also the only one in its step. The kinds take turns. */
+  /** Faults can mask each other, so each is then also the only one in its step. Dangerous ones come first. */
   readonly singles: readonly Perturbation[]
 }
 
@@ -88,14 +146,16 @@ export function planRuns(
   const isOwn = (name: string): boolean =>
     !shard || createHash('sha256').update(name).digest().readUInt32BE() % shard.count === shard.index - 1
   const groups = new Map<string, Perturbation[]>()
-  for (const one of perturbationKinds.flatMap((kind) => perturbations.filter((each) => each.kind === kind))) {
-    const name = one.kind === 'skip' ? one.id : groupOf(one)
+  const rankOf = ({ kind, isDangerous }: Perturbation): number =>
+    kind === 'stale' && isDangerous ? -1 : runOrder.indexOf(kind)
+  for (const one of perturbations.toSorted((a, b) => rankOf(a) - rankOf(b))) {
+    const name = one.kind === 'skip' ? one.id : rankOf(one) < 0 ? 'stale deletion' : groupOf(one)
     groups.set(name, [...(groups.get(name) ?? []), one])
   }
   const singles = [...groups.values()]
     .filter((group) => group.length > 1)
     .flatMap((group) => [...group.entries()])
-    .sort(([a], [b]) => a - b)
+    .sort(([a, first], [b, second]) => Number(!first.isDangerous) - Number(!second.isDangerous) || a - b)
   return {
     batches: [...groups].filter(([name]) => isOwn(name)).map(([, group]) => group),
     singles: singles.map(([, one]) => one).filter(({ id }) => isOwn(id)),
@@ -125,13 +185,15 @@ export function parsePerturbation(id: string, stepCount: number): Perturbation {
   const [first = '', resource = '', nth = ''] = rest
   const step = Number(stepText)
   if (/^\d+$/.test(stepText) && step < stepCount - (kind === 'skip' ? 1 : 0)) {
-    const isWrite = rest.length === 3 && writeVerbs.includes(first) && /^[1-9]\d*$/.test(nth)
+    const hasNth = rest.length === 3 && /^[1-9]\d*$/.test(nth)
+    const isWrite = hasNth && writeVerbs.includes(first)
     if (isWrite && (kind === 'crash' || kind === 'lose' || kind === 'conflict'))
       return { id, kind, step, verb: first, resource, nth: Number(nth) }
     if (rest.length === 1 && (kind === 'delay' || kind === 'expire' || kind === 'skip'))
       return { id, kind, step, resource: first }
-    if (rest.length === 1 && kind === 'stale' && Number(first) < step)
-      return { id, kind, step, viewStep: Number(first) }
+    const deletion = hasNth ? { resource, nth: Number(nth) } : undefined
+    if ((rest.length === 1 || deletion) && kind === 'stale' && Number(first) <= step)
+      return { id, kind, step, viewStep: Number(first), deletion }
   }
   throw new TypeError(`"${id}" is not a perturbation of this scenario; copy one from a finding`)
 }
@@ -154,6 +216,6 @@ export function describePerturbation(one: Perturbation, steps: readonly Scenario
     case 'skip':
       return `the watch on ${one.resource} missed ${step} and ${steps[one.step + 1]?.name} and expired (410 Gone)`
     case 'stale':
-      return `after ${step}, the controller restarted against an apiserver whose cache was still at ${steps[one.viewStep]?.name}`
+      return `after ${step}, the controller restarted against an apiserver whose cache was still at ${steps[one.viewStep]?.name}${one.deletion ? `, just before "delete ${one.deletion.resource}"` : ''}`
   }
 }

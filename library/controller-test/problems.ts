@@ -7,8 +7,6 @@ const harmlessTypes: readonly Problem['type'][] = ['different', 'leaked', 'dupli
 const rulesMax = 4
 
 export class KnownProblems {
-  /** Whether every difference in a status counts as known. */
-  includesStatus = false
   readonly #keys = new Set<string>()
 
   add(problems: readonly Problem[]): void {
@@ -16,10 +14,11 @@ export class KnownProblems {
   }
 
   hasAll(problems: readonly Problem[]): boolean {
-    const isStatus = (key: string): boolean => /^different \S+ \S+ status\./.test(key)
-    return problems
-      .flatMap(keysOf)
-      .every((key) => this.#keys.has(key) || (this.includesStatus && isStatus(key)))
+    return problems.flatMap(keysOf).every((key) => this.#keys.has(key))
+  }
+
+  clear(): void {
+    this.#keys.clear()
   }
 
   /** Also removes the known fields of an object that differs in new ones too. */

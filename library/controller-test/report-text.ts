@@ -4,7 +4,7 @@ import { isBookkeeping, writeVerbs } from '../clients/fault-proxy.ts'
 import type { ClientRequest } from '../clients/types.ts'
 import type { ControllerTestReport, Finding, PerturbationKind, Problem, TraceEntry } from './types.ts'
 
-const shownMax = { problems: 6, details: 6, trace: 10, columns: 160 }
+const shownMax = { causes: 6, problems: 6, details: 6, trace: 10, columns: 160, context: 30 }
 
 const hints: Readonly<Record<string, string>> = {
   crash:
@@ -20,16 +20,21 @@ const hints: Readonly<Record<string, string>> = {
 } satisfies Record<PerturbationKind, string>
 
 export function findingText(finding: Finding): string {
-  const { step, causes, problems, trace } = finding
+  const { step, causes, problems } = finding
   const found = problems.map((problem) => {
-    const details = truncated(problem.details, shownMax.details).map((line) => `  ${clipped(line)}`)
+    const details = truncated(problem.details, shownMax.details).map(
+      (line) => `  ${clipped(line, problem.details)}`,
+    )
     return [problemTitle(problem), ...details].join('\n')
   })
   return [
     ` ✗ ${problems.slice(0, 1).map(problemTitle)} (${step})\n\n`,
-    section('fault', causes.length > 0 ? causes : ['none: this happens without faults']),
+    section(
+      'fault',
+      causes.length > 0 ? truncated(causes, shownMax.causes) : ['none: this happens without faults'],
+    ),
     section('found', truncated(found, shownMax.problems)),
-    section('writes', truncated(writesAroundFault(trace), shownMax.trace)),
+    section('writes', truncated(writesAroundFault(finding), shownMax.trace)),
     section('hint', hintsOf(finding)),
     section('ignore', finding.ignore.length === 0 ? [] : [ignoreFlags(finding)]),
   ].join('')
@@ -93,7 +98,31 @@ export function isFault(entry: TraceEntry): boolean {
   return entry.type === 'request' ? entry.request.fault !== undefined : entry.type === 'fault'
 }
 
-function writesAroundFault(trace: readonly TraceEntry[]): readonly string[] {
+/** The writes after the first fault that deleted a needed object or created a surplus one. */
+export function harmfulWrites({ problems, trace }: Finding): ReadonlyMap<TraceEntry, string> {
+  const writes = trace.slice(trace.findIndex(isFault) + 1).filter(isWrite)
+  const verbs: Partial<Record<Problem['type'], RegExp>> = {
+    'wrongly deleted': /^delete/,
+    leaked: /^create/,
+    duplicated: /^create/,
+  }
+  const marks = problems.flatMap((problem) => {
+    const [, kind = '', name = '', wildcard] = /^(\S+) (?:.*\/)?([^*]*)(\*)?/.exec(problem.subject) ?? []
+    const write = writes.findLast((entry) => {
+      if (entry.type !== 'request') return false
+      const { verb, resource, name: written, status } = entry.request
+      const isNamed = wildcard ? written.startsWith(name) : written === name || verb === 'deletecollection'
+      // A plural may change the last letter of its kind.
+      const isOfKind = resource.startsWith(kind.toLowerCase().slice(0, -1))
+      return status < 300 && isNamed && isOfKind && verbs[problem.type]?.test(verb)
+    })
+    return write ? [[write, problem.type] as const] : []
+  })
+  return new Map(marks)
+}
+
+function writesAroundFault(finding: Finding): readonly string[] {
+  const [{ trace }, harmful] = [finding, harmfulWrites(finding)]
   const isFutile = (entry: TraceEntry): boolean =>
     entry.type === 'request' && entry.request.verb === 'delete' && entry.request.status === 404
   const entries = trace.filter(
@@ -103,7 +132,8 @@ function writesAroundFault(trace: readonly TraceEntry[]): readonly string[] {
   const step = entries.findLastIndex(({ type }, index) => type === 'step' && index < fault)
   return entries.slice(fault === -1 ? -shownMax.trace : Math.max(step, fault - 3, 0)).map((entry) => {
     if (entry.type !== 'request') return entry.type === 'step' ? `[${entry.text}]` : `◀ ${entry.text}`
-    return requestText(entry.request) + (entry.request.fault ? `  ◀ ${entry.request.fault}` : '')
+    const remark = entry.request.fault ?? harmful.get(entry)
+    return requestText(entry.request) + (remark ? `  ◀ ${remark}` : '')
   })
 }
 
@@ -119,6 +149,14 @@ function truncated(lines: readonly string[], countMax: number): readonly string[
     : [...lines.slice(0, countMax), `… ${lines.length - countMax} more`]
 }
 
-function clipped(line: string): string {
-  return line.length > shownMax.columns ? `${line.slice(0, shownMax.columns)}…` : line
+/** A long value is shown from just before the place where it departs from its counterpart in the diff. */
+function clipped(line: string, diff: readonly string[]): string {
+  if (line.length <= shownMax.columns) return line
+  const [label = ''] = /^[-+] .+?: /.exec(line) ?? []
+  const other = label && diff.find((one) => one !== line && one.startsWith(label.slice(1), 1))
+  let same = label.length
+  while (other && same < line.length && line[same] === other[same]) same += 1
+  const start = Math.max(label.length, same - shownMax.context)
+  const end = start + Math.max(shownMax.columns - label.length, 2 * shownMax.context)
+  return `${label}${start > label.length ? '…' : ''}${line.slice(start, end)}${end < line.length ? '…' : ''}`
 }

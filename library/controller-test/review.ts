@@ -1,7 +1,7 @@
 /** Describes what the controller does without faults, and what in that would weaken the test. */
 import type { Baseline } from './baseline.ts'
-import { missingThings } from './project/missing-things.ts'
-import { outputOf, tally } from './report-text.ts'
+import { tally } from './report-text.ts'
+import { variationsOf } from './verdict.ts'
 
 export interface Review {
   /** The writes of each step. */
@@ -10,10 +10,8 @@ export interface Review {
   readonly notes: readonly string[]
   /** False if faults could show nothing, because the controller does no work or is blocked. */
   readonly isTestable: boolean
-  /** The controller cannot reach its pods, so its work stays unfinished. */
-  readonly lacksStub: boolean
-  /** A pod fits on no node, so a rollout stops half-way. */
-  readonly lacksNodes: boolean
+  /** Why its work stays unfinished, so that paths to a state cannot be compared. */
+  readonly obstacle: string | false
 }
 
 export function reviewOf(baseline: Baseline): Review {
@@ -25,7 +23,7 @@ export function reviewOf(baseline: Baseline): Review {
     const { name = '', objects } = baseline.config.steps[index] ?? {}
     const summary = tally(writes.map(({ verb, resource }) => `${verb} ${resource}`))
     if (index > 0 || writes.length > 0) lines.push(`${name.padEnd(width)}  ${summary || 'no writes'}`)
-    for (const id of baseline.expectation(index).varyingCounts())
+    for (const id of variationsOf(baseline.evidence(index).references).counts)
       doubts.push(`after ${name}, the number of ${id} differs between fault-free runs`)
     for (const reason of exits) notes.push(`in ${name}, the controller ${reason} without faults`)
     if (objects && writes.length === 0) notes.push(`the controller did not react to ${name}; ${advice}`)
@@ -35,9 +33,7 @@ export function reviewOf(baseline: Baseline): Review {
   const requests = trace.flatMap((entry) => (entry.type === 'request' ? [entry.request] : []))
   for (const { verb, resource, url } of requests.filter(({ status }) => status === 403))
     notes.push(`the controller was forbidden to ${verb} ${resource || url}`)
-  const missing = missingThings(outputOf(trace))
-  notes.push(...missing)
-  const lacksStub = missing.some((text) => text.includes('--stub'))
+  const { lacksStub } = baseline
   const isBlocked =
     lacksStub &&
     steps.some(({ writes }, index) => baseline.config.steps[index]?.objects && writes.length === 0)
@@ -60,7 +56,6 @@ export function reviewOf(baseline: Baseline): Review {
     doubts,
     notes,
     isTestable: hasWrites && !isBlocked,
-    lacksStub,
-    lacksNodes: unplaced.length > 0,
+    obstacle: lacksStub ? 'the controller cannot reach its pods' : unplaced.length > 0 && 'a pod has no node',
   }
 }

@@ -15,6 +15,7 @@ import type { Cluster } from '../types.ts'
 import type { Config } from './config.ts'
 import type { MonitorParts } from './monitor.ts'
 import { combinePodRules } from './pod-rules.ts'
+import { missingThings, unreachableText } from './project/missing-things.ts'
 import { type Mount, mountsOf } from './project/mounts.ts'
 import { placeholderPod, redirectServices, StandIn, type StandInParts } from './project/stand-in.ts'
 import { namespaceProblem, Sandbox, type SandboxOptions } from './sandbox/sandbox.ts'
@@ -32,6 +33,10 @@ const handshakeTimeoutMs = 5000
 
 export class Runner {
   runs = 0
+  /** The trace of the first run that ended without a verdict. */
+  inconclusiveTrace: TrialResult['trace'] | undefined
+  /** Told as soon as a fault-free run shows that the controller lacks something. */
+  onAdvice: (text: string) => void = () => {}
   readonly placement: Placement
   readonly #config: Config
   readonly #permits: Semaphore
@@ -94,6 +99,8 @@ export class Runner {
       seed: plan.seed,
     })
     const cleanups: (() => unknown)[] = [() => cluster.close()]
+    let trial: Trial | undefined
+    let result: TrialResult | undefined
     try {
       const pod = project && (await placeholderPod(cluster, project))
       if (project && sandbox) await redirectServices(cluster, project, sandbox)
@@ -119,15 +126,22 @@ export class Runner {
           if (/^(Secret|ConfigMap)$/.test(kind) && metadata.namespace === pod?.metadata.namespace)
             standIn?.refresh()
         },
+        onOutput: (line) => {
+          if (!plan.perturbations) for (const text of missingThings([line])) this.onAdvice(text)
+        },
         isServing: async () => (await Promise.all(ports.map(acceptsTls))).every(Boolean),
         sleep: (ms) => backend.track(sleepOnAll([backend.platform.clock, ...realClocks], ms)),
       }
-      return await new Trial(config, plan, parts).run(cluster, async ({ writes }) => {
+      trial = new Trial(config, plan, parts)
+      result = await trial.run(cluster, async ({ writes }) => {
         // A snapshot has no Leases, but it would keep an older kind of lock held.
         const isUseful = project && plan.isCold && writes.length > 0 && !observer.objects.some(isLock)
         if (isUseful) this.#initialized ??= await openSnapshot(await cluster.snapshot())
       })
+      return result
     } finally {
+      if (!result || result.doubt || result.problems[0]?.type === 'step failed')
+        this.inconclusiveTrace ??= trial?.trace
       for (const cleanup of cleanups.reverse()) await cleanup()
     }
   }
@@ -152,6 +166,8 @@ export class Runner {
     }
     const standIn = project && pod && new StandIn({ ...parts, project, pod })
     sandbox.attach(kubeconfig)
+    sandbox.onUnreachable = (target) =>
+      controller.log(unreachableText(target, observer.state.list('Service')))
     controller.launchOf = (command) => standIn?.launch(command) ?? sandbox.launch({ command })
     return standIn
   }

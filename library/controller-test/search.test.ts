@@ -13,9 +13,10 @@ import {
 } from '../index.ts'
 import { gapLines } from './coverage.ts'
 import { pack, parsePerturbation, planRuns } from './perturbation.ts'
-import { KnownProblems } from './problems.ts'
 import { boatDefinition } from './project/project.fixture.ts'
 import { junitReport } from './report-junit.ts'
+import { reportPage } from './report-page.ts'
+import { UntestableError } from './search.ts'
 
 interface Boat {
   readonly metadata: { readonly name: string }
@@ -286,15 +287,80 @@ t.test('a pod without room is named, and the advice gives it a node', { timeout 
   t.same(await notesWith(2), [])
 })
 
-t.test('while connections to pods time out, only differences outside a status count', async (t) => {
-  const known = new KnownProblems()
-  const different = (...details: string[]) => [
-    { type: 'different' as const, subject: 'Boat default/ida', details },
-  ]
-  t.equal(known.withoutHarmless(different('+ status.ready: 1')).length, 1)
-  known.includesStatus = true
-  t.same(known.withoutHarmless(different('+ status.ready: 1')), [])
-  t.same(known.withoutHarmless(different('+ status.ready: 1', '+ spec.size: 2')), different('+ spec.size: 2'))
+t.test(
+  'a phase that differs between identical runs is a finding, unless it is only late',
+  { timeout },
+  async (t) => {
+    const withDelays = (delaysMs: readonly number[]) => {
+      let starts = 0
+      const controller: ControllerProgram = async ({ client, informer, sleep }) => {
+        const delayMs = delaysMs[starts++] ?? 0
+        const setPhase = (phase: string) =>
+          client
+            .resource(boats, 'default')
+            .patch('ida', { status: { phase } }, { type: 'merge', subresource: 'status' })
+        const cache = await informer(boats)
+        await new Promise((add) => cache.onChange({ add }))
+        await setPhase('Pending')
+        await sleep(delayMs)
+        await setPhase('Running')
+      }
+      return testController({ ...common, controller, scenario: [create], faults: [] })
+    }
+    t.match((await withDelays([0, 60_000, 0])).findings, [
+      { causes: [/identical runs/], problems: [{ details: [/- .*Running/, /\+ .*Pending/] }] },
+    ])
+    t.match(await withDelays([150, 400, 400]), {
+      result: 'unknown',
+      doubts: [/Running.*Pending.*raise the settle time/],
+    })
+  },
+)
+
+t.test(
+  'faults follow the fault-free runs at once, advice precedes them, and shrinking comes last',
+  { timeout },
+  async (t) => {
+    const controller = onBoats(({ spec: { colour } }, context) => {
+      context.log('open /templates/a.yaml: no such file or directory')
+      return putMap(context, 'ida', { data: { [colour]: 'true' } })
+    })
+    const texts: string[] = []
+    await testController({
+      ...common,
+      controller,
+      samples: [{ ...sample, spec: { colour: 'red' } }],
+      faults: ['crash'],
+      onProgress: ({ text }) => void texts.push(text),
+    })
+    const phases = texts.flatMap(
+      (text) => /^(! the controller may|fault-free|run|checking|shrinking)/.exec(text)?.[0] ?? [],
+    )
+    t.same(
+      phases.filter((phase, index) => phase !== phases[index - 1]),
+      ['! the controller may', 'fault-free', 'run', 'checking', 'run', 'shrinking'],
+    )
+  },
+)
+
+t.test("a run that does not settle leaves a report with the controller's output", { timeout }, async (t) => {
+  const controller = onBoats(async (_, { client, log, sleep }) => {
+    for (let count = 0; ; count += 1) {
+      await client
+        .resource(boats, 'default')
+        .get(`b${count}`)
+        .catch(() => log('still looking'))
+      await sleep(50)
+    }
+  })
+  const error = await testController({ ...common, controller, scenario: [create], timeoutMs: 1000 }).catch(
+    (cause: unknown) => cause,
+  )
+  t.match(error, { message: /did not settle within 1 s\n.*still looking/ })
+  t.match(
+    error instanceof UntestableError && reportPage('boats', error.report, () => ''),
+    /<h1>boats.*get boats b1 → 404.*still looking/s,
+  )
 })
 
 t.test('a controller that is blocked by a call to its pods is not given faults', { timeout }, async (t) => {

@@ -8,10 +8,18 @@ import { type ApiObject, objectKey } from '../../client/index.ts'
 import { conflictAnnotation, lockAnnotation } from '../clients/fault-proxy.ts'
 
 /** JSON text by field path. */
-export type Fields = Readonly<Record<string, string>>
+type Fields = Readonly<Record<string, string>>
+
+export interface SnapshotObject {
+  readonly id: string
+  readonly fields: Fields
+  readonly isCustom: boolean
+  /** The step in which this incarnation of the object appeared. */
+  readonly createdIn: number
+}
 
 export interface Snapshot {
-  readonly objects: readonly { readonly id: string; readonly fields: Fields }[]
+  readonly objects: readonly SnapshotObject[]
   /** One id for each object that the controller has deleted since the run began. */
   readonly deleted: readonly string[]
 }
@@ -42,7 +50,7 @@ const ignoredPaths =
 /** The number of generations depends on timing, so only its relation to `metadata.generation` is compared. */
 const observedGenerationPath = /^status\.(.+\.)?observedGeneration$/
 /** Appended to the path of conditions that are a log. */
-export const historyMark = '[<history>]'
+export const historyMark = '[<a type repeats>]'
 const cachedMax = 5000
 const placeholders: readonly (readonly [RegExp, string])[] = [
   [/\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)?/g, '<time>'],
@@ -56,6 +64,11 @@ export function idOf({ kind, metadata: { namespace, name = '', generateName } }:
   // StatefulSet pods have a generateName too, but no random suffix.
   const isGenerated = generateName && name.length === Math.min(generateName.length, 58) + 5
   return `${kind} ${objectKey(namespace, isGenerated ? `${generateName}*` : withPlaceholders(name))}`
+}
+
+/** The group of a CRD has a dot, and those of the built-in workloads have none. */
+export function isCustom({ apiVersion }: ApiObject): boolean {
+  return apiVersion.includes('.')
 }
 
 export function isLock({ metadata }: ApiObject): boolean {
@@ -86,9 +99,23 @@ export class Normalizer {
     return !(isDerived || ignoredKinds.has(`${group}/${kind}`) || this.#ignore.has(kind))
   }
 
-  snapshot(objects: readonly ApiObject[], deleted: readonly string[]): Snapshot {
-    const compared = objects.filter((object) => this.isCompared(object))
-    return { objects: compared.map((object) => ({ id: idOf(object), fields: this.fields(object) })), deleted }
+  /** `creations` has the step in which each UID appeared. */
+  snapshot(
+    all: readonly ApiObject[],
+    deleted: readonly string[],
+    creations?: ReadonlyMap<unknown, number>,
+  ): Snapshot {
+    const objects = all
+      .filter((object) => this.isCompared(object))
+      .map((object) => ({
+        id: idOf(object),
+        fields: this.fields(object),
+        isCustom: isCustom(object),
+        createdIn: this.#isIgnored(object.kind, 'metadata.uid')
+          ? 0
+          : (creations?.get(object.metadata.uid) ?? 0),
+      }))
+    return { objects, deleted }
   }
 
   /** With placeholders for times, UIDs and IP addresses. */
@@ -167,7 +194,8 @@ function isHistory(value: unknown, path: string): boolean {
 
 /** Ignores the order of conditions, finalizers and string lists in a status. */
 function keyedItems(items: readonly unknown[], path: string): Iterable<readonly [unknown, unknown]> {
-  if (path.endsWith('.conditions')) return items.map((item, index) => [fieldOf(item, 'type') ?? index, item])
+  if (path.endsWith('.conditions'))
+    return new Map(items.map((item, index) => [fieldOf(item, 'type') ?? index, item]))
   const isSet = /^status\.|\.finalizers$/.test(path) && items.every((item) => typeof item === 'string')
   return (isSet ? [...items].sort() : items).entries()
 }

@@ -5,7 +5,7 @@ import type { ArmedFault } from '../clients/types.ts'
 import type { Cluster } from '../types.ts'
 import type { Config } from './config.ts'
 import { Monitor, type MonitorParts, type StepRecord } from './monitor.ts'
-import type { Perturbation } from './perturbation.ts'
+import { deletionsOf, type Perturbation, type StepActivity } from './perturbation.ts'
 import { missingThings } from './project/missing-things.ts'
 import type { Step } from './scenario.ts'
 import type { Snapshot } from './snapshot.ts'
@@ -18,6 +18,9 @@ const pollMs = 50
 const relistDelayMsMax = 60_000
 /** Changes to one object that show a loop: at any time, or once the step has timed out. */
 const churnMax = { immediate: 1000, atTimeout: 20 }
+
+/** The part of the settle time for which the expected state must last. After a fault, a retry may follow. */
+const holdShare = { perturbed: 1 / 8, faultFree: 1 / 20 }
 
 export interface TrialPlan {
   readonly seed: number
@@ -42,12 +45,12 @@ export interface Oracle {
 }
 
 export interface TrialResult {
-  readonly steps: readonly (StepRecord & {
-    readonly snapshot: Snapshot
-    readonly watched: ReadonlySet<string>
-    readonly unobserved: readonly string[]
-    readonly unplaced: readonly string[]
-  })[]
+  readonly steps: readonly (StepRecord &
+    StepActivity & {
+      readonly watched: ReadonlySet<string>
+      readonly unobserved: readonly string[]
+      readonly unplaced: readonly string[]
+    })[]
   readonly injected: readonly Perturbation[]
   /** Found in the last of `steps`. */
   readonly problems: readonly Problem[]
@@ -79,12 +82,18 @@ export class Trial {
     this.#plan = plan
     this.#parts = parts
     this.#monitor = new Monitor(parts)
-    // What a controller misses in a short downtime depends on the machine, so a replay could miss less.
-    if (plan.perturbations?.length === 1) parts.controller.downtimeMs = config.settleMs
+  }
+
+  get trace(): readonly TraceEntry[] {
+    return [...this.#monitor.trace]
   }
 
   get #isOver(): boolean {
     return this.#problems.length > 0 || this.#doubt !== undefined || this.#ended.signal.aborted
+  }
+
+  get #isQuiet(): boolean {
+    return !this.#isActing && this.#monitor.quietMs >= this.#config.settleMs
   }
 
   /** How much longer than usual the controller may take to recover. */
@@ -105,6 +114,7 @@ export class Trial {
         this.#steps.push({
           ...monitor.step,
           snapshot: monitor.snapshot(),
+          idsByUid: monitor.idsByUid,
           watched,
           unobserved: monitor.unobserved(),
           unplaced: step.isBad ? [] : monitor.unplaced(),
@@ -120,7 +130,7 @@ export class Trial {
       injected: this.#injected,
       problems: this.#problems,
       doubt: this.#doubt,
-      trace: [...monitor.trace],
+      trace: this.trace,
     }
   }
 
@@ -130,6 +140,8 @@ export class Trial {
     const isAfterSkip = this.#holds.length > 0
     this.#monitor.beginStep(step.name)
     if (index === this.#plan.omittedStep) return
+    // What a controller misses in a short downtime depends on the machine, so a replay could miss less.
+    controller.downtimeMs = own.length === 1 ? this.#config.settleMs : undefined
     for (const perturbation of own) this.#arm(perturbation)
     if (index === 0) await controller.start()
     void this.#act(cluster, step, isAfterSkip)
@@ -212,8 +224,11 @@ export class Trial {
 
   async #restartStale(perturbation: Extract<Perturbation, { kind: 'stale' }>): Promise<void> {
     const { proxy, controller } = this.#parts
-    const revision = this.#steps[perturbation.viewStep]?.viewRevision
-    if (revision === undefined || this.#isOver) return
+    const { viewStep, deletion } = perturbation
+    const record = this.#steps[viewStep] ?? this.#monitor.step
+    const revision = (deletion ? deletionsOf(record.writes, deletion.resource)[deletion.nth - 1] : record)
+      ?.viewRevision
+    if (!revision || this.#isOver) return
     this.#monitor.note(
       'fault',
       `restarting against an apiserver whose cache is at resourceVersion ${revision}`,
@@ -227,44 +242,50 @@ export class Trial {
     await this.#settle(perturbation.step, true)
   }
 
-  /** A step ends soon after it reaches the expected state. Only a wrong state is given the full time. */
   async #settle(index: number, isPerturbed: boolean): Promise<void> {
-    const { settleMs } = this.#config
-    const { recoveryMs = this.#config.recoveryMs, lingersIn } = this.#plan
-    const monitor = this.#monitor
     const oracle = this.#plan.oracle?.(index)
+    if (oracle)
+      await this.#awaitExpected(index, oracle, isPerturbed ? holdShare.perturbed : holdShare.faultFree)
+    else await this.#until(() => this.#isQuiet && (!this.#mayContinue(index) || this.#hasOutlastedRecovery()))
+  }
+
+  /** A step ends soon after it reaches the expected state. Only a wrong state is given the full time. */
+  async #awaitExpected(index: number, oracle: Oracle, share: number): Promise<void> {
+    const [monitor, { proxy }] = [this.#monitor, this.#parts]
     let compared: { readonly snapshot: Snapshot; readonly problems: readonly Problem[] } | undefined
     await this.#until(() => {
-      if (this.#isActing || monitor.quietMs < settleMs / (isPerturbed ? 8 : 20)) return false
-      const isQuiet = monitor.quietMs >= settleMs
-      const delayMs = isQuiet ? monitor.transitionDelayMs() : undefined
-      const isFinal = isQuiet && monitor.stableMs >= recoveryMs + (delayMs ?? 0)
-      if (oracle === undefined) {
-        if (this.#config.steps[index]?.isBad) return isQuiet
-        const isPending = delayMs !== undefined || index === lingersIn
-        return isFinal || (isQuiet && !isPending && !this.#isUnanswered(index))
-      }
+      if (this.#isActing || monitor.quietMs < share * this.#config.settleMs) return false
       const snapshot = monitor.snapshot()
       if (compared?.snapshot !== snapshot) compared = { snapshot, problems: oracle.compare(snapshot) }
-      // No recovery can undo a deletion.
-      const isLasting = isQuiet && compared.problems.some(({ type }) => type === 'wrongly deleted')
-      const unknown = oracle.withoutKnown(compared.problems)
-      const { watchedResources } = this.#parts.proxy.watches
+      const { watchedResources } = proxy.watches
       const isWatching = [...oracle.watched].every((resource) => watchedResources.has(resource))
-      const hasExpired = this.#injected.some((one) => one.kind === 'expire' || one.kind === 'skip')
+      const hasExpired = this.#injected.some(({ kind }) => kind === 'expire' || kind === 'skip')
       this.#relistDelayMs = hasExpired && !isWatching ? relistDelayMsMax : 0
-      const isOverdue = isFinal && monitor.stableMs >= recoveryMs + this.#graceMs
-      if (isOverdue || isLasting) this.#problems = unknown
+      if (!this.#isQuiet) return isWatching && compared.problems.length === 0
+
       // Each further failure would double the controller's backoff, until no wait is long enough.
-      if (isQuiet && this.#injected.some(({ step }) => step === index)) this.#parts.proxy.disarmWrites()
-      return unknown.length === 0 && (isQuiet || (isWatching && compared.problems.length === 0))
+      if (this.#injected.some(({ step }) => step === index)) proxy.disarmWrites()
+      const problems = oracle.withoutKnown(compared.problems)
+      const isIrreparable = problems.some(({ type }) => type === 'wrongly deleted')
+      if (isIrreparable || this.#hasOutlastedRecovery(this.#graceMs)) this.#problems = problems
+      return problems.length === 0
     })
   }
 
-  /** The controller may be blocked, for example in a call to a pod. */
-  #isUnanswered(index: number): boolean {
-    const isApplied = this.#config.steps[index]?.objects !== undefined
-    return (isApplied && this.#monitor.step.writes.length === 0) || this.#monitor.unobserved().length > 0
+  #hasOutlastedRecovery(graceMs = 0): boolean {
+    const { recoveryMs = this.#config.recoveryMs } = this.#plan
+    const extraMs = this.#monitor.stableMs - recoveryMs
+    return extraMs >= graceMs && extraMs >= (this.#monitor.transitionDelayMs() ?? 0)
+  }
+
+  /** Whether a quiet step may be unfinished. The controller may be blocked, for example in a call to a pod. */
+  #mayContinue(index: number): boolean {
+    const [monitor, step] = [this.#monitor, this.#config.steps[index]]
+    if (step?.isBad) return false
+    if (index === this.#plan.lingersIn || monitor.transitionDelayMs() !== undefined) return true
+    return (
+      (step?.objects !== undefined && monitor.step.writes.length === 0) || monitor.unobserved().length > 0
+    )
   }
 
   async #until(isDone: (tickMs: number) => boolean): Promise<void> {

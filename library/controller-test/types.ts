@@ -155,6 +155,8 @@ export interface ControllerTestReport {
   readonly runs: number
   readonly perturbations: { readonly planned: number; readonly injected: number }
   readonly referenceTrace: readonly TraceEntry[]
+  /** If the result is inconclusive: the first run that ended without a verdict. */
+  readonly inconclusiveTrace?: readonly TraceEntry[]
 }
 
 export interface PreparedControllerTest {

@@ -27,11 +27,11 @@ export const databases: Resource<Database> = {
   namespaced: true,
 }
 
-export function databaseOf(spec: Partial<Database['spec']>): Database {
+export function databaseOf(spec: Partial<Database['spec']>, namespace = 'default'): Database {
   return {
     apiVersion: 'example.com/v1',
     kind: 'Database',
-    metadata: { name: 'db' },
+    metadata: { name: 'db', namespace },
     spec: { replicas: 1, image: 'db:1', ...spec },
   }
 }

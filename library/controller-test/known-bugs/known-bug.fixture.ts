@@ -31,12 +31,12 @@ export function searchOptionsOf(bug: KnownBug, hasBug: boolean): ControllerTestO
   }
 }
 
-export function scenarioOf({ steps }: Pick<KnownBug, 'steps'>): readonly ScenarioStep[] {
+export function scenarioOf({ steps }: KnownBug, namespace = 'default'): readonly ScenarioStep[] {
   return steps.map((step, index) => ({
     name: `step ${index + 1}`,
     run: (cluster) =>
       step === 'delete'
-        ? cluster.client.resource(databases, 'default').delete('db')
-        : cluster.apply(databaseOf(step)),
+        ? cluster.client.resource(databases, namespace).delete('db')
+        : cluster.apply(databaseOf(step, namespace)),
   }))
 }

@@ -16,13 +16,14 @@ export async function runOperator(
   context: ControllerContext,
   watches: readonly Kind[],
   reconcile: (pass: Pass) => Promise<unknown>,
+  namespace = 'default',
 ): Promise<never> {
   const caches = new Map<Kind, Informer<ApiObject>>()
   for (const kind of [databases, ...watches])
-    caches.set(kind, await context.informer<ApiObject>(kind, { namespace: 'default' }))
+    caches.set(kind, await context.informer<ApiObject>(kind, { namespace }))
   return new Promise((_, exit) => {
     const queue = context.workQueue(async () => {
-      const database = caches.get(databases)?.get('default', 'db')
+      const database = caches.get(databases)?.get(namespace, 'db')
       try {
         if (database) await reconcile(new Pass(context, caches, trusted(database)))
       } catch (error) {
@@ -161,7 +162,7 @@ export class Pass {
   }
 
   #api(kind: Kind) {
-    return this.#client.resource(kind, 'default')
+    return this.#client.resource(kind, this.database.metadata.namespace)
   }
 }
 

@@ -43,3 +43,35 @@ t.test(
     t.match(readFileSync(`${directory}/out.xml`, 'utf8'), /failures="0"[^]*name="crash faults"><\/testcase>/)
   },
 )
+
+t.test(
+  'a program that logs nothing reaches the apiserver by name, and is told what else it lacks',
+  { timeout },
+  async (t) => {
+    const problem = spawnSync('nft', ['--version']).error?.message ?? (await namespaceProblem())
+    if (problem) return skip(t, `needs nft and user namespaces: ${problem}`)
+    const program = `
+      const read = (name) => require('fs').readFileSync('/var/run/secrets/kubernetes.io/serviceaccount/' + name)
+      const options = { ca: read('ca.crt'), headers: { authorization: 'Bearer ' + read('token') } }
+      require('https').get('https://kubernetes.default.svc/api/v1/namespaces/boats', options, () => {
+        for (const host of ['10.244.1.9', 'webhook.boats.svc']) require('net').connect(5432, host).on('error', () => {})
+      })
+      setInterval(() => {}, 1000)`
+    const directory = t.testdir({
+      'all.yaml': operatorManifests(9443),
+      steps: operatorSteps(),
+      'main.cjs': program,
+    })
+    const flags = '--manifests all.yaml --deployment manager --scenario steps --jobs 1 --timeout 15s'
+    const { status, output } = await runTestController(directory, [
+      ...flags.split(' '),
+      '--',
+      process.execPath,
+      'main.cjs',
+    ])
+    t.equal(status, 2, 'it never serves its webhook', { output })
+    t.match(output, /! the controller may need a server on port 5432/)
+    t.match(output, /! the controller may need to connect to Service webhook on port 443/)
+    t.match(readFileSync(new URL(/file:\S+/.exec(output)?.[0] ?? ''), 'utf8'), /get namespaces boats → 200/)
+  },
+)

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { trusted, valueAt } from '../../../api/meta/json.ts'
 import { parseManifests } from '../../manifests.ts'
-import { missingThings } from './missing-things.ts'
+import { missingThings, unreachableText } from './missing-things.ts'
 import { operatorManifests } from './project.fixture.ts'
 import { projectOf } from './project.ts'
 import { findWorkload, inheritedArguments } from './workload.ts'
@@ -57,8 +57,13 @@ t.test("a controller's complaints are turned into what it needs", async (t) => {
       'open /templates/a.yaml: no such file or directory',
       'listen tcp :8081: bind: address already in use',
       'dial tcp 10.244.1.3:5432: connect: connection refused',
-      'dial tcp: lookup db-0.db.default.svc.cluster.local on 127.0.0.1:53: refused',
-      'dial tcp: lookup example.com on 127.0.0.1:53: refused',
+      'dial tcp: lookup db-0.db.default.svc.cluster.local on 127.0.0.53:53: refused',
+      ...[{ host: 'example.com' }, { host: 'db-0.db.default' }, { host: '10.96.0.9', port: 81 }].map(
+        (target) =>
+          unreachableText(target, [
+            trusted({ metadata: { name: 'db', namespace: 'default' }, spec: { ports: [{ port: 80 }] } }),
+          ]),
+      ),
     ]),
     [
       /kind Route of route.openshift.io\/v1/,
@@ -67,6 +72,8 @@ t.test("a controller's complaints are turned into what it needs", async (t) => {
       /--stub 5432:/,
       /by name/,
       /--host-network/,
+      /Service db on port 80.*--stub/,
+      /--stub 81:/,
     ],
   )
 })

@@ -2,11 +2,13 @@
 import { existsSync } from 'node:fs'
 import { basename, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { latestVersion } from '../../../api/features.ts'
 import { messageOf } from '../../../platform/assert.ts'
 import { createNodeProcesses } from '../../../platform/node/processes.ts'
 import { ProcessError } from '../../../platform/processes.ts'
 import { type NamedObject, parseManifests, readManifests } from '../../manifests.ts'
 import type { Manifest } from '../../types.ts'
+import type { ControllerTestOptions } from '../types.ts'
 
 export interface Rendered {
   readonly objects: readonly NamedObject[]
@@ -19,13 +21,16 @@ const renderTimeoutMs = 120_000
 /** @throws Error that names the missing tool, or repeats its complaint */
 export async function render(
   manifests: readonly Manifest[],
-  values: readonly string[] = [],
+  {
+    values = [],
+    kubernetesVersion = latestVersion,
+  }: Pick<ControllerTestOptions, 'values' | 'kubernetesVersion'>,
 ): Promise<Rendered> {
   const objects: NamedObject[] = []
   const tools = new Set<string | undefined>()
   for (const manifest of manifests) {
     const path = manifest instanceof URL ? fileURLToPath(manifest) : manifest
-    const command = typeof path === 'string' ? rendererOf(path, values) : undefined
+    const command = typeof path === 'string' ? rendererOf(path, values, kubernetesVersion) : undefined
     if (command) tools.add(command[0])
     if (command === undefined) objects.push(...readManifests([manifest]))
     else objects.push(...parseManifests(await run(command), command.join(' ')).filter(isInstalled))
@@ -34,14 +39,14 @@ export async function render(
   return { objects, isRendered: tools.size > 0 }
 }
 
-function rendererOf(path: string, values: readonly string[]): readonly string[] | undefined {
+function rendererOf(path: string, values: readonly string[], version: string): readonly string[] | undefined {
   const has = (name: string): boolean => existsSync(join(path, name))
   if (['kustomization.yaml', 'kustomization.yml', 'Kustomization'].some(has))
     return ['kubectl', 'kustomize', path]
   if (!has('Chart.yaml') && !path.endsWith('.tgz')) return undefined
   const release = /[a-z]+(-[a-z]+)*/.exec(basename(resolve(path)).toLowerCase())?.[0] ?? 'release'
   // Without a cluster, helm would assume the Kubernetes version of its own build.
-  const flags = ['--include-crds', '--namespace=default', '--kube-version=1.36.0']
+  const flags = ['--include-crds', '--namespace=default', `--kube-version=${version}.0`]
   return ['helm', 'template', release, resolve(path), ...flags, ...values.map((file) => `--values=${file}`)]
 }
 

@@ -1,5 +1,5 @@
 /** Proposes changes to a custom resource from its CRD's schema. Some of them may be invalid. */
-import { isArray, isObject, setField } from '../../../api/meta/json.ts'
+import { fieldOf, isArray, isObject, setField } from '../../../api/meta/json.ts'
 import type { JSONSchemaProps } from '../../../api/types.ts'
 import { pick, type Random } from '../../../platform/random.ts'
 
@@ -19,6 +19,7 @@ interface Field {
 /** Changing them would test Kubernetes' own types, or an identity, more than the controller. */
 const avoidedFields =
   /^(securityContext|\w*[pP]robe|lifecycle|ports|host\w+|tty|stdin\w*|\w*[sS]elector|affinity)$/
+const metadataDepthMax = 5
 
 /** In a seeded order that favours sizes and images, fields which the sample sets, and shallow fields. */
 export function proposeChanges(sample: object, schema: JSONSchemaProps, random: Random): readonly Change[] {
@@ -36,6 +37,33 @@ export function proposeChanges(sample: object, schema: JSONSchemaProps, random: 
     })
     .sort((a, b) => a.rank - b.rank)
     .map(({ change }) => change)
+}
+
+/**
+ * Sets each label map, annotation map and domain name, also in objects that the sample lacks. A controller
+ * only passes these on, so all can change at once. Each value names its field. Shallow fields come first.
+ */
+export function proposeMetadataChanges(sample: object, schema: JSONSchemaProps): readonly Change[] {
+  const visit = (field: Field): readonly Change[] => {
+    const { path, value } = field
+    const { type, properties = {}, additionalProperties } = field.schema
+    const name = String(path.at(-1))
+    if (path.length > metadataDepthMax || avoidedFields.test(name)) return []
+    if (additionalProperties && /(?<!match)(labels|annotations)$/i.test(name))
+      return [{ path, value: { ...(isObject(value) ? value : {}), [markOf(path)]: 'true' }, isBad: false }]
+    if (type === 'string' && /^(domain|host)(name)?$/i.test(name) && value === undefined)
+      return [{ path, value: `${markOf(path)}.example`, isBad: false }]
+    return Object.entries(properties).flatMap(([key, child]) =>
+      visit({ path: [...path, key], schema: child, value: fieldOf(value, key) }),
+    )
+  }
+  const spec = { path: ['spec'], schema: schema.properties?.spec ?? {}, value: fieldOf(sample, 'spec') }
+  return visit(spec).toSorted((a, b) => a.path.length - b.path.length)
+}
+
+/** Valid as a label's key and as part of a domain name. */
+export function markOf(path: Change['path']): string {
+  return `${path.join('-').toLowerCase().slice(0, 55)}-changed`
 }
 
 /** Descends only into objects and lists that the sample has, because a new one needs its required fields. */

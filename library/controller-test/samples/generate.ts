@@ -7,10 +7,11 @@ import { applyObject, type NamedObject } from '../../manifests.ts'
 import type { Cluster } from '../../types.ts'
 import type { Workload } from '../project/workload.ts'
 import type { Snapshot } from '../snapshot.ts'
-import { proposeChanges } from './changes.ts'
+import { type Change, proposeChanges, proposeMetadataChanges } from './changes.ts'
 import { changed, type Outline, type SampleChange } from './outline.ts'
 
 const changesMax = 3
+const metadataChangesMax = 16
 const attemptsMax = 60
 
 /** Gives each sample a namespace that the controller watches, and a name of its own. */
@@ -44,16 +45,20 @@ export async function chooseOutline(
 ): Promise<Outline> {
   const random = seededRandom(BigInt(seed))
   // The samples take turns.
-  const proposals = samples
-    .flatMap((sample) => {
-      const schema = schemaOf(sample, manifests)
-      const changes = schema === undefined ? [] : proposeChanges(sample, schema, random)
-      return changes.map((change, turn) => ({ ...change, sample, turn }))
-    })
-    .sort((a, b) => a.turn - b.turn)
-  const choose = async (isBad: boolean, count: number): Promise<readonly SampleChange[]> => {
+  const propose = (changesOf: (sample: object, schema: JSONSchemaProps) => readonly Change[]) =>
+    samples
+      .flatMap((sample) => {
+        const schema = schemaOf(sample, manifests)
+        const changes = schema === undefined ? [] : changesOf(sample, schema)
+        return changes.map((change, turn) => ({ ...change, sample, turn }))
+      })
+      .sort((a, b) => a.turn - b.turn)
+  const choose = async (
+    candidates: readonly SampleChange[],
+    count: number,
+  ): Promise<readonly SampleChange[]> => {
     const chosen: SampleChange[] = []
-    for (const change of proposals.filter((one) => one.isBad === isBad).slice(0, attemptsMax)) {
+    for (const change of candidates.slice(0, attemptsMax)) {
       if (chosen.length === count) break
       try {
         // Alone too, because shrinking tries it so.
@@ -66,7 +71,14 @@ export async function chooseOutline(
     }
     return chosen
   }
-  return { samples, changes: await choose(false, changesMax), badChange: (await choose(true, 1))[0] }
+  const proposals = propose((sample, schema) => proposeChanges(sample, schema, random))
+  const [good, bad] = [proposals.filter(({ isBad }) => !isBad), proposals.filter(({ isBad }) => isBad)]
+  return {
+    samples,
+    changes: await choose(good, changesMax),
+    badChange: (await choose(bad, 1))[0],
+    metadataChanges: await choose(propose(proposeMetadataChanges), metadataChangesMax),
+  }
 }
 
 /** Whether a Job has completed, and a custom resource too. */

@@ -1,7 +1,7 @@
 /** A generated scenario: its samples and changes, its step files, and its smaller versions. */
 import { formatYaml } from '../../../api/meta/yaml.ts'
 import type { NamedObject } from '../../manifests.ts'
-import { type Change, describeChange, withChange } from './changes.ts'
+import { type Change, describeChange, markOf, withChange } from './changes.ts'
 
 export interface SampleChange extends Change {
   readonly sample: NamedObject
@@ -11,6 +11,8 @@ export interface Outline {
   readonly samples: readonly NamedObject[]
   readonly changes: readonly SampleChange[]
   readonly badChange: SampleChange | undefined
+  /** Made and undone in a scenario of their own, without faults. */
+  readonly metadataChanges?: readonly SampleChange[]
   /** Keeps the pods of Jobs from completing. */
   readonly holdsJobs?: boolean
 }
@@ -26,7 +28,12 @@ export function stepFiles({
 }: Outline): Readonly<Record<string, string>> {
   const steps: (readonly [string, string])[] = [['create', textOf(samples, [])]]
   if (changes.length > 0)
-    steps.push(['change.converge', textOf(samples, changes)], ['change-back.converge', textOf(samples, [])])
+    steps.push(
+      ['change.converge', textOf(samples, changes)],
+      ['change-back.converge', textOf(samples, [])],
+      // What the previous step deleted exists again, where a stale view can harm it.
+      ['change-again', textOf(samples, changes)],
+    )
   steps.push(['remove.delete', textOf(samples, [])], ['recreate', textOf(samples, [])])
   if (badChange)
     steps.push(['break.bad', textOf(samples, [badChange])], ['correct.converge', textOf(samples, [])])
@@ -49,9 +56,10 @@ function textOf(samples: readonly NamedObject[], changes: readonly SampleChange[
   return comments + samples.map((sample) => formatYaml(changed(sample, changes))).join('---\n')
 }
 
-/** The smallest first: no change, then each change alone. */
-export function smallerOutlines(outline: Outline): readonly Outline[] {
-  return [[], ...outline.changes.map((change) => [change])]
+/** The smallest first: no change, then each change alone, or only those that `details` mention. */
+export function smallerOutlines(outline: Outline, details: string): readonly Outline[] {
+  const named = outline.changes.filter(({ path }) => details.includes(markOf(path)))
+  return [[], ...(named.length > 0 ? named : outline.changes).map((change) => [change])]
     .filter(({ length }) => length < outline.changes.length)
     .map((changes) => ({ ...outline, changes }))
 }

@@ -1,5 +1,5 @@
 /** Runs the controller once on the samples, to learn which changes it accepts and how long it pauses. */
-import { seeds, throwIfStepFailed } from '../baseline.ts'
+import { seeds, throwIfUnfinished } from '../baseline.ts'
 import { type Config, withStartup } from '../config.ts'
 import type { Runner } from '../runner.ts'
 import { type Step, stepsOfFiles } from '../scenario.ts'
@@ -33,8 +33,7 @@ export async function probeSamples(config: Config, runner: Runner, holdsJobs = f
       steps[step] === choose ? { compare: () => [], withoutKnown: () => [], watched: new Set() } : undefined,
   }
   const result = await runner.run('choosing changes to the samples', { ...config, steps }, plan)
-  throwIfStepFailed(result)
-  if (result.doubt) throw new Error(`without faults, ${result.doubt}`)
+  throwIfUnfinished(result)
   const { snapshot, pauseMs = 0 } = result.steps[1] ?? {}
   if (!holdsJobs && endsWithItsJobs(snapshot)) return probeSamples(config, runner, true)
   const neededMs = 1000 * Math.ceil(pauseMs / 1000 + 1)

@@ -13,7 +13,8 @@ export async function shrinkOutline(
   outline: Outline,
   finding: Finding,
 ): Promise<Finding> {
-  for (const smaller of isInFirstStep(finding) ? [] : smallerOutlines(outline)) {
+  const details = finding.problems.flatMap((problem) => problem.details).join()
+  for (const smaller of isInFirstStep(finding) ? [] : smallerOutlines(outline, details)) {
     const found = await attempt(baseline, smaller, finding)
     if (found && haveCommonProblem(found.problems, finding.problems)) return withSteps(found, smaller)
   }
@@ -32,16 +33,27 @@ export function withSteps(finding: Finding, outline: Outline): Finding {
   return { ...finding, steps: Object.fromEntries(files.slice(0, count)) }
 }
 
+/** A check of convergence needs references only up to the first step, which all outlines share. */
+export function convergenceOf(
+  { config, runner, known, references }: Baseline,
+  outline: Outline,
+): Convergence {
+  const baseline = new Baseline(
+    { ...config, steps: withStartup(stepsOfFiles(stepFiles(outline))) },
+    runner,
+    known,
+  )
+  baseline.references.push(...references.map((run) => ({ ...run, steps: run.steps.slice(0, 2) })))
+  return new Convergence(baseline)
+}
+
 function isInFirstStep({ step }: Finding): boolean {
   return !/^[2-9]/.test(step)
 }
 
 /** Undefined if `outline` lacks a step that the finding needs. */
-async function attempt(
-  { config, runner, known, references }: Baseline,
-  outline: Outline,
-  finding: Finding,
-): Promise<Finding | undefined> {
+async function attempt(original: Baseline, outline: Outline, finding: Finding): Promise<Finding | undefined> {
+  const { config, runner, known } = original
   const steps = withStartup(stepsOfFiles(stepFiles(outline)))
   const roleOf = (name = ''): string => name.replace(/^\d+-/, '')
   const indexOf = (name?: string): number => steps.findIndex((step) => roleOf(step.name) === roleOf(name))
@@ -49,13 +61,11 @@ async function attempt(
   const ids = finding.perturbations.map((id) => id.replace(/(?<=^\w+:|^stale:\d+:)\d+/g, renumbered))
   const lastStep = indexOf(finding.step)
   if (lastStep === -1 || ids.some((id) => id.includes(':-1'))) return undefined
-  const baseline = new Baseline({ ...config, steps }, runner, known)
   if (ids.length === 0) {
-    // A check of convergence needs references only up to the first step, which all outlines share.
-    baseline.references.push(...references.map((run) => ({ ...run, steps: run.steps.slice(0, 2) })))
-    const convergence = new Convergence(baseline)
+    const convergence = convergenceOf(original, outline)
     return convergence.findingOf(await convergence.check('shrinking the scenario', lastStep))
   }
+  const baseline = new Baseline({ ...config, steps }, runner, known)
   if (await baseline.record(lastStep)) return undefined
   const perturbations = ids.map((id) => parsePerturbation(id, steps.length))
   return baseline.findingOf(await baseline.perturb('shrinking the scenario', perturbations, { lastStep }))

@@ -14,7 +14,7 @@ import type { ChildProcess } from '../../../platform/processes.ts'
 import type { Launch } from '../../clients/program.ts'
 import { type Endpoint, openRelay, type Relay } from './relay.ts'
 import { type MountPoint, rootScript } from './root-script.ts'
-import type { AgentConfig } from './sandbox-agent.ts'
+import type { AgentConfig, Unreachable } from './sandbox-agent.ts'
 
 export interface SandboxOptions {
   /** `none` only provides the directory of files. */
@@ -29,6 +29,8 @@ export interface SandboxOptions {
 const loopback = '127.0.0.1'
 /** Unlikely to be one of the program's own. */
 const innerApiPort = 16_443
+/** Where `kubernetes.default.svc` leads. */
+const apiService = { host: '10.96.0.1', port: 443 }
 const resolverFile = { path: '/etc/resolv.conf', isFile: true }
 /** A webhook call's default timeout. */
 const restartMsMax = 10_000
@@ -45,6 +47,7 @@ export async function namespaceProblem(): Promise<string | undefined> {
 }
 
 export class Sandbox {
+  onUnreachable: (target: Unreachable) => void = () => {}
   readonly #options: SandboxOptions
   readonly #directory: string
   readonly #hostPorts = new Map<number, number>()
@@ -138,14 +141,17 @@ export class Sandbox {
     const root = join(this.#directory, 'root')
     mkdirSync(root)
     const agent = [process.execPath, fileURLToPath(new URL('./sandbox-agent.js', import.meta.url))]
-    const servesDns = Object.keys(this.#options.stubs).length > 0
+    const hasStubs = Object.keys(this.#options.stubs).length > 0
     const network = ['ip link set lo up', 'ip route add local 10.0.0.0/8 dev lo']
     const script = [
       ...(this.#hasNetwork ? network : []),
       ...rootScript(root, this.filesRoot, mounts),
       `exec ${['unshare', `--root=${root}`, `--wd=${resolve()}`, ...agent].map(quoted).join(' ')}`,
     ]
-    await this.#spawnAgent(script, { relays: this.#hasNetwork ? await this.#openRelays() : [], servesDns })
+    await this.#spawnAgent(script, {
+      relays: this.#hasNetwork ? await this.#openRelays() : [],
+      network: this.#hasNetwork ? { apiserverAddress: apiService.host, hasStubs } : undefined,
+    })
   }
 
   /** Opens the outer end of each relay, and returns the inner ones. */
@@ -160,6 +166,9 @@ export class Sandbox {
       )
       inner.push({ from: { host: '0.0.0.0', port }, to })
     }
+    // A listener on one address would keep a stub or a webhook server from listening on all of them.
+    if (!(apiService.port in stubs) && !servedPorts.includes(apiService.port))
+      inner.push({ from: apiService, to: socket(`out-${innerApiPort}`) })
     for (const port of new Set(servedPorts)) {
       const from = socket(`in-${port}`)
       await this.#serve(port, from)
@@ -186,7 +195,11 @@ export class Sandbox {
     this.#agent = agent
     const output: string[] = []
     await new Promise<void>((resolve, reject) => {
-      agent.onLine = (line) => (line === 'ready' ? resolve() : void output.push(line))
+      agent.onLine = (line) => {
+        if (line === 'ready') resolve()
+        else if (line.startsWith('{')) this.onUnreachable(JSON.parse(line))
+        else output.push(line)
+      }
       void agent.exited.then(() =>
         reject(new Error(`cannot set up the controller's namespaces: ${output.join('\n')}`)),
       )

@@ -1,0 +1,113 @@
+/**
+ * Lists every way in which a state departs from its references, without judging any of them. Objects with
+ * generated or random names are compared as a group.
+ */
+import { deepEqual } from '../../api/meta/json.ts'
+import type { Snapshot, SnapshotObject } from './snapshot.ts'
+
+export type Group = readonly SnapshotObject[]
+
+export interface Subject {
+  /** `Service default/db`, or `Pod default/db-*` for a group. */
+  readonly id: string
+  /** One group for each reference. */
+  readonly expected: readonly Group[]
+  readonly found: Group
+}
+
+export interface Difference extends Subject {
+  /**
+   * - `count`: the number of objects.
+   * - `deletion`: the controller deleted the object more often.
+   * - `survival`: every reference has replaced the object, and this run has kept it.
+   * - `field`: the values at `path`.
+   * - `copy`: a random value at `path` equals `original` in every reference, but not in this run.
+   */
+  readonly aspect: 'count' | 'deletion' | 'survival' | 'field' | 'copy'
+  /** Empty if it concerns the whole object. */
+  readonly path: string
+  readonly original?: string
+}
+
+/** Unlike a number or a time, such a value does not occur twice by chance. */
+const token = /^"(<hash \w+>|(?=.*[a-z])[^\s:]{8,})"$/i
+
+export function differencesOf(references: readonly Snapshot[], actual: Snapshot): readonly Difference[] {
+  const subjects = subjectsOf(references, actual)
+  const differences = subjects.flatMap((subject): readonly Difference[] => {
+    const { id, expected, found } = subject
+    const deletions = ({ deleted }: Snapshot): number => deleted.filter((one) => one === id).length
+    const oldest = (group: Group): number => Math.min(...group.map(({ createdIn }) => createdIn))
+    const isExpected = expected.every(({ length }) => length > 0)
+    const result: Difference[] = []
+    if (isExpected && references.every((reference) => deletions(reference) < deletions(actual)))
+      result.push({ ...subject, aspect: 'deletion', path: '' })
+    if (expected.some(({ length }) => length !== found.length))
+      return [...result, { ...subject, aspect: 'count', path: '' }]
+    if (expected.every((group) => oldest(found) < oldest(group)))
+      result.push({ ...subject, aspect: 'survival', path: 'metadata.uid' })
+    for (const path of differingPaths([...expected, found]))
+      result.push({ ...subject, aspect: 'field', path })
+    return result
+  })
+  return [...differences, ...brokenCopies(differences)]
+}
+
+/** Sorted by id. A name that only some references have is random, and joins the group `Kind namespace/*`. */
+export function subjectsOf(references: readonly Snapshot[], actual?: Snapshot): readonly Subject[] {
+  const idSets = references.map(({ objects }) => new Set(objects.map(({ id }) => id)))
+  const isStable = (id: string): boolean => idSets.every((set) => set.has(id))
+  const poolOf = (id: string): string => id.replace(/[^ /]+$/, '*')
+  const pools = new Set(idSets.flatMap((set) => [...set].filter((id) => !isStable(id)).map(poolOf)))
+  const grouped = (objects: Group = []): ReadonlyMap<string, Group> => {
+    const groups = new Map<string, Group>()
+    for (const object of objects) {
+      const id = !isStable(object.id) && pools.has(poolOf(object.id)) ? poolOf(object.id) : object.id
+      groups.set(id, [...(groups.get(id) ?? []), object])
+    }
+    return groups
+  }
+  const [found, expected] = [grouped(actual?.objects), references.map(({ objects }) => grouped(objects))]
+  return [...new Set([found, ...expected].flatMap((groups) => [...groups.keys()]))].sort().map((id) => ({
+    id,
+    expected: expected.map((groups) => groups.get(id) ?? []),
+    found: found.get(id) ?? [],
+  }))
+}
+
+function brokenCopies(differences: readonly Difference[]): readonly Difference[] {
+  const originals = new Map<string, Difference>()
+  return differences.flatMap((difference) => {
+    const { aspect, expected, found, path } = difference
+    // Which of several pods a status names first is a matter of chance.
+    if (aspect !== 'field' || found.length !== 1 || path.startsWith('status.')) return []
+    const values = expected.map((group) => textAt(group, path))
+    if (allEqual(values) || !values.every((value) => token.test(value))) return []
+    const first = originals.get(values.join()) ?? difference
+    originals.set(values.join(), first)
+    return textAt(first.found, first.path) === textAt(found, path)
+      ? []
+      : [{ ...difference, aspect: 'copy', original: `${first.path} of ${first.id}` }]
+  })
+}
+
+export function differingPaths(groups: readonly Group[]): readonly string[] {
+  if (groups.every((group) => deepEqual(group, groups[0]))) return []
+  return pathsOf(groups).filter((path) => !allEqual(groups.map((group) => textAt(group, path))))
+}
+
+export function pathsOf(groups: readonly Group[]): readonly string[] {
+  return [...new Set(groups.flat().flatMap(({ fields }) => Object.keys(fields)))].sort()
+}
+
+export function valuesAt(group: Group, path: string): readonly string[] {
+  return group.flatMap(({ fields }) => fields[path] ?? []).sort()
+}
+
+export function textAt(group: Group, path: string): string {
+  return valuesAt(group, path).join(', ')
+}
+
+export function allEqual(values: readonly unknown[]): boolean {
+  return new Set(values).size <= 1
+}

@@ -1,0 +1,110 @@
+/**
+ * The differences that are not findings. Only fault-free runs can switch an exemption on. For each entry,
+ * verdict.test.ts has a harmless difference that needs it and a bug that it must not hide.
+ */
+import { allEqual, type Difference, type Group, pathsOf, textAt, valuesAt } from './differences.ts'
+import { historyMark } from './snapshot.ts'
+
+export interface Circumstances {
+  /** The references applied the step to a fresh cluster, and the run applied it after other steps. */
+  readonly isAcrossPaths?: boolean
+  /** In the references, the controller could not connect to its pods. */
+  readonly lacksStub?: boolean
+  /** If the controller missed a step: how the run differs from fault-free runs that omit that step. */
+  readonly withoutMissedStep?: readonly Difference[]
+}
+
+/** The fields by which a resource tells its users whether it works. */
+export const summaryPath = /^status\.(phase|state|ready|conditions\[(Ready|Available)\]\.status)$/
+
+export type Exemption = keyof typeof exemptions
+
+export const exemptions = {
+  /** The number must still be within the range of the references. */
+  varyingCount: ({ aspect, expected, found }) =>
+    aspect === 'count' &&
+    expected.some(({ length }) => length <= found.length) &&
+    expected.some(({ length }) => length >= found.length),
+
+  /** The field must still be present, and a summary must have a value that some reference has. */
+  varyingValue: ({ aspect, expected, found, path }) => {
+    const values = expected.map((group) => textAt(group, path))
+    if (aspect !== 'field' || allEqual(values)) return false
+    if (summaryPath.test(path) && found.length === 1) return values.includes(textAt(found, path))
+    return isOptional(expected, path) || !isOptional([...expected, found], path)
+  },
+
+  /** A map whose keys differ between the references has new ones in every run. */
+  randomKey: ({ aspect, expected, path }) => {
+    const paths = pathsOf(expected)
+    if (aspect !== 'field' || paths.includes(path) || summaryPath.test(path)) return false
+    const common = paths.filter((one) => !isOptional(expected, one))
+    return paths.some((one) => !common.includes(one) && mapOf(one, common) === mapOf(path, common))
+  },
+
+  /** Conditions whose types repeat without faults are a log. Its latest word on readiness still counts. */
+  conditionLog: ({ expected, path }) => {
+    const list = /^.*\.conditions(?=\[)/.exec(path)?.[0]
+    return !summaryPath.test(path) && valuesAt(expected.flat(), `${list}${historyMark}`).length > 0
+  },
+
+  /** Controllers often add a condition only once it is true, so its absence says as much as False. */
+  absentCondition: ({ expected: [expected = []], found, path }) => {
+    const status = `${/^.*\.conditions\[[^\]]*\]/.exec(path)?.[0]}.status`
+    const others = (group: Group): string =>
+      valuesAt(group, status)
+        .filter((one) => one !== '"False"')
+        .join()
+    return isOptional([expected, found], status) && others(expected) === others(found)
+  },
+
+  /** Pods and objects with generated names are interchangeable, so one more replacement does no harm. */
+  replacedPod: ({ aspect, id }) => aspect === 'deletion' && /^Pod |[*<]/.test(id),
+
+  /** The status then depends on when each connection times out. */
+  unreachablePods: ({ path }, { lacksStub }) => lacksStub && path.startsWith('status.'),
+
+  /**
+   * An object may be as if the step had never happened: a Deployment has no ReplicaSet for a template that
+   * nobody saw. The size of an application must not depend on that.
+   */
+  missedStep: ({ aspect, id, path }, { withoutMissedStep }) =>
+    !(path === 'spec.replicas' && /^(StatefulSet|Deployment) /.test(id)) &&
+    withoutMissedStep?.every(
+      (other) => other.id !== id || (other.aspect === 'survival') !== (aspect === 'survival'),
+    ),
+
+  /** Earlier steps create and delete objects, and Kubernetes keeps revisions and volumes on purpose. */
+  earlierObjects: ({ aspect, id }, { isAcrossPaths }) =>
+    isAcrossPaths &&
+    ((aspect !== 'count' && aspect !== 'field') ||
+      /^(ControllerRevision|ReplicaSet|PersistentVolume|PersistentVolumeClaim) /.test(id)),
+
+  /** A status may record earlier steps, so only its summary is compared. */
+  earlierStatus: ({ path }, { isAcrossPaths }) =>
+    isAcrossPaths &&
+    /^status\.|^metadata\.annotations\..*(revision|generation)$/i.test(path) &&
+    !summaryPath.test(path),
+
+  /** A hash of the controller's inputs may include a generation. In a pod template it would restart pods. */
+  opaqueAnnotation: ({ expected, found, path }, { isAcrossPaths }) =>
+    isAcrossPaths &&
+    path.startsWith('metadata.annotations.') &&
+    [...expected, found].every((group) => isOpaque(path, textAt(group, path))),
+} satisfies Record<string, (difference: Difference, circumstances: Circumstances) => boolean | undefined>
+
+function isOptional(groups: readonly Group[], path: string): boolean {
+  return !allEqual(groups.map((group) => valuesAt(group, path).length))
+}
+
+function isOpaque(path: string, value: string): boolean {
+  return /hash|checksum|digest/i.test(path) ? value !== '' : /^"[\da-f]{16,}"$/.test(value)
+}
+
+/** The deepest ancestor of `path` that all references have, or else its top-level field. */
+function mapOf(path: string, commonPaths: readonly string[]): string {
+  const ancestors = Array.from(path.matchAll(/[.[]/g), ({ index }) => path.slice(0, index + 1))
+  return (
+    ancestors.findLast((prefix) => commonPaths.some((one) => one.startsWith(prefix))) ?? ancestors[0] ?? path
+  )
+}

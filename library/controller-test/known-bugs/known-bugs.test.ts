@@ -1,0 +1,81 @@
+/**
+ * A fault-free run of each twin must plan the bug's fault, which must fail the bug and pass the twin. The
+ * nightly test performs the whole search instead.
+ */
+import t from 'tap'
+import { controllerCatalog } from '../../../controllers/index.ts'
+import { defined } from '../../../platform/assert.ts'
+import { snapshotsOf } from '../baseline.ts'
+import { configOf, withStartup } from '../config.ts'
+import { planPerturbations } from '../perturbation.ts'
+import { problemTitle } from '../report-text.ts'
+import type { Oracle, TrialResult } from '../trial.ts'
+import { verdictOf } from '../verdict.ts'
+import { knownBugs } from './catalog.fixture.ts'
+import { type KnownBug, scenarioOf, searchOptionsOf } from './known-bug.fixture.ts'
+import { runOperator } from './operator.fixture.ts'
+import { runTogether, type Tenant } from './shared-cluster.fixture.ts'
+
+const timeout = 600_000
+t.setTimeout(timeout)
+
+const bugs = knownBugs.filter(({ fault }) => fault !== 'missed')
+const needed =
+  /^(serviceaccount|root-ca.*|statefulset|garbage-collector|persistentvolume(-binder|.*-protection)|node-lifecycle)-controller$/
+
+function tenantOf(bug: KnownBug, hasBug: boolean): Tenant {
+  const namespace = `bug-${bugs.indexOf(bug)}`
+  return {
+    namespace,
+    controller: (context) =>
+      runOperator(context, bug.watches, (pass) => bug.reconcile(pass, hasBug), namespace),
+    steps: withStartup(scenarioOf(bug, namespace)),
+    plan: {},
+  }
+}
+
+/** If the bug needs no fault, its reference is the last step alone. */
+function referenceOf(bug: KnownBug): Tenant {
+  const tenant = tenantOf(bug, false)
+  return bug.fault === 'none' ? { ...tenant, steps: withStartup(tenant.steps.slice(-1)) } : tenant
+}
+
+function planOf({ fault, steps }: KnownBug, reference: TrialResult): Tenant['plan'] {
+  const isAcrossPaths = fault === 'none'
+  const oracle = (step: number): Oracle => ({
+    compare: (state) =>
+      verdictOf({ references: snapshotsOf([reference], step), isAcrossPaths }, state).problems,
+    withoutKnown: (problems) => problems,
+    watched: reference.steps[step]?.watched ?? new Set(),
+  })
+  if (isAcrossPaths) return { oracle: (step) => (step === steps.length ? oracle(1) : undefined) }
+  return { oracle, perturbations: planPerturbations(reference.steps).filter(({ id }) => id === fault) }
+}
+
+t.test('published bugs are found, and their twins pass', { timeout }, async (t) => {
+  const config = await configOf({
+    ...searchOptionsOf(defined(bugs[0], 'a bug'), false),
+    disableControllers: controllerCatalog.map(({ name }) => name).filter((name) => !needed.test(name)),
+    settleMs: 1000,
+  })
+  const references = await runTogether(config, bugs.map(referenceOf))
+  const runAll = (hasBug: boolean) =>
+    runTogether(
+      config,
+      bugs.map((bug, at) => ({
+        ...tenantOf(bug, hasBug),
+        plan: planOf(bug, defined(references[at], 'a run')),
+      })),
+    )
+  const [twins, broken] = [await runAll(false), await runAll(true)]
+  for (const [at, { report, mistake, fault, problem }] of bugs.entries()) {
+    const titles = broken[at]?.problems.map((one) => problemTitle(one).replace(/bug-\d+/, 'default'))
+    t.ok(titles?.includes(problem), `${report} ${mistake}`, { titles })
+    const { injected, problems, doubt } = defined(twins[at], 'a run')
+    t.same(
+      [injected[0]?.id ?? 'none', problems.map(problemTitle), doubt],
+      [fault, [], undefined],
+      `the twin of ${report}`,
+    )
+  }
+})
