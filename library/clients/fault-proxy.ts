@@ -33,7 +33,7 @@ export interface Write {
   readonly canConflict: boolean
   readonly resourceVersion: string | undefined
   readonly deletedUids: readonly string[]
-  /** The newest resourceVersion that its watches had brought when the client sent it. */
+  /** The newest resourceVersion that the client had been sent before it. */
   readonly viewRevision: number
 }
 
@@ -205,8 +205,7 @@ export class FaultProxy {
       this.#armed.delete(conflict)
       await this.#touch(info)
     }
-    const viewRevision = this.watches.revision
-    const seenRevision = Math.max(this.#writtenRevision, viewRevision)
+    const seenRevision = Math.max(this.#writtenRevision, this.watches.revision)
     // A write that has reached the apiserver completes even if its client dies.
     const response = await this.#send({ ...call, signal: undefined })
     const { signal } = new AbortController()
@@ -234,7 +233,7 @@ export class FaultProxy {
       resource,
       canConflict,
       deletedUids,
-      viewRevision,
+      viewRevision: seenRevision,
       resourceVersion: body.metadata?.resourceVersion,
     })
     return this.#fire(matching, record) ? timeoutResponse() : withBody(response, bytes)

@@ -1,5 +1,5 @@
 /**
- * A fault-free run of each twin must plan the bug's fault, which must fail the bug and pass the twin. The
+ * A fault-free run must lead to a plan with the bug's fault, which must fail the bug and pass the twin. The
  * nightly test performs the whole search instead.
  */
 import t from 'tap'
@@ -23,8 +23,13 @@ const bugs = knownBugs.filter(({ fault }) => fault !== 'missed')
 const needed =
   /^(serviceaccount|root-ca.*|statefulset|garbage-collector|persistentvolume(-binder|.*-protection)|node-lifecycle)-controller$/
 
+/** The others behave like their twins in the reference run, so they share it. */
+function hasOwnReference({ fault }: KnownBug): boolean {
+  return fault.startsWith('skip')
+}
+
 function tenantOf(bug: KnownBug, hasBug: boolean): Tenant {
-  const namespace = `bug-${bugs.indexOf(bug)}`
+  const namespace = `${hasBug && hasOwnReference(bug) ? 'own-' : ''}bug-${bugs.indexOf(bug)}`
   return {
     namespace,
     controller: (context) =>
@@ -58,18 +63,23 @@ t.test('published bugs are found, and their twins pass', { timeout }, async (t) 
     disableControllers: controllerCatalog.map(({ name }) => name).filter((name) => !needed.test(name)),
     settleMs: 1000,
   })
-  const references = await runTogether(config, bugs.map(referenceOf))
+  const faultFree = [
+    ...bugs.map(referenceOf),
+    ...bugs.filter(hasOwnReference).map((bug) => tenantOf(bug, true)),
+  ]
+  const references = await runTogether(config, faultFree)
+  const withPlan = (bug: KnownBug, tenant: Tenant): Tenant => {
+    const reference = references[faultFree.findIndex(({ namespace }) => namespace === tenant.namespace)]
+    return { ...tenant, plan: planOf(bug, defined(reference, 'a reference')) }
+  }
   const runAll = (hasBug: boolean) =>
     runTogether(
       config,
-      bugs.map((bug, at) => ({
-        ...tenantOf(bug, hasBug),
-        plan: planOf(bug, defined(references[at], 'a run')),
-      })),
+      bugs.map((bug) => withPlan(bug, tenantOf(bug, hasBug))),
     )
   const [twins, broken] = [await runAll(false), await runAll(true)]
   for (const [at, { report, mistake, fault, problem }] of bugs.entries()) {
-    const titles = broken[at]?.problems.map((one) => problemTitle(one).replace(/bug-\d+/, 'default'))
+    const titles = broken[at]?.problems.map((one) => problemTitle(one).replace(/(own-)?bug-\d+/, 'default'))
     t.ok(titles?.includes(problem), `${report} ${mistake}`, { titles })
     const { injected, problems, doubt } = defined(twins[at], 'a run')
     t.same(
