@@ -23,6 +23,7 @@ export const conflictAnnotation = 'skedia.dev/injected-conflict'
 export const lockAnnotation = 'control-plane.alpha.kubernetes.io/leader'
 export const writeVerbs: readonly string[] = ['create', 'update', 'patch', 'delete', 'deletecollection']
 const requestsMax = 20_000
+const customPath = /^\/apis\/[^/]+\.[^/]+(?<!\.k8s\.io)\//
 
 export type WriteFaultKind = 'crash' | 'lose' | 'conflict'
 
@@ -83,12 +84,7 @@ export class FaultProxy {
     conflict: (write) => this.arm('conflict', write),
     delayWatch: (resource) => this.watches.delay(checkResource(resource)),
     expireWatch: (resource) => this.watches.expire(checkResource(resource)),
-    staleCache: (resourceVersion) => {
-      if (!(Number(resourceVersion) > 0)) throw new TypeError(`invalid resourceVersion ${resourceVersion}`)
-      this.watches.stall()
-      this.#stale = { resourceVersion, hasFired: false }
-      return this.#stale
-    },
+    staleCache: (resourceVersion) => this.makeStale(resourceVersion, false),
     heal: () => {
       this.disarmWrites()
       this.catchUp()
@@ -100,7 +96,7 @@ export class FaultProxy {
   readonly #armed = new Set<WriteFault>()
   /** By path, the patch that releases each lock which the client wrote. */
   readonly #locks = new Map<string, object>()
-  #stale: { readonly resourceVersion: string; hasFired: boolean } | undefined
+  #stale: { readonly resourceVersion: string; readonly isCustomOnly: boolean; hasFired: boolean } | undefined
   #inFlight = 0
   #writtenRevision = 0
 
@@ -127,6 +123,14 @@ export class FaultProxy {
     const fault = { kind, selector, remaining: nth, hasFired: false }
     this.#armed.add(fault)
     return fault
+  }
+
+  /** An apiserver has a cache for each resource, so those of custom resources can be behind on their own. */
+  makeStale(resourceVersion: string, isCustomOnly: boolean): ArmedFault {
+    if (!(Number(resourceVersion) > 0)) throw new TypeError(`invalid resourceVersion ${resourceVersion}`)
+    this.watches.stall()
+    this.#stale = { resourceVersion, isCustomOnly, hasFired: false }
+    return this.#stale
   }
 
   /** Cancels the write faults that have not fired. */
@@ -174,7 +178,11 @@ export class FaultProxy {
     record: RequestRecord,
   ): Promise<HttpClientResponse> {
     let { url } = call
-    if (this.#stale && acceptsStaleData(verb, query)) {
+    if (
+      this.#stale &&
+      acceptsStaleData(verb, query) &&
+      (!this.#stale.isCustomOnly || customPath.test(path))
+    ) {
       if (verb === 'watch') {
         record.status = 422
         return streamingRefusal()

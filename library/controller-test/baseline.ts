@@ -86,7 +86,7 @@ export class Baseline {
       .find(({ problems }) => problems.length > 0)
   }
 
-  /** A run ends one step after a skip, because the two histories that it may match diverge from there. */
+  /** A run ends where a missed step or an old spec may have given it another history than the references. */
   async perturb(
     label: string,
     perturbations: readonly Perturbation[],
@@ -94,12 +94,17 @@ export class Baseline {
   ): Promise<TrialResult> {
     const skipped = Math.min(...perturbations.filter(({ kind }) => kind === 'skip').map(({ step }) => step))
     const alternative = Number.isFinite(skipped) ? await this.#alternative(skipped) : undefined
+    const rolledBack = perturbations.find(({ isCustomOnly }) => isCustomOnly)?.step ?? Infinity
     return this.#run(label, {
       perturbations,
       seed: plan.seed ?? seeds.perturbed,
       recoveryMs: plan.recoveryMs,
-      lastStep: Math.min(skipped + 1, plan.lastStep ?? this.#lastGoodStep),
-      oracle: (step) => this.oracle(step, step > skipped ? alternative : undefined),
+      lastStep: Math.min(skipped + 1, rolledBack, plan.lastStep ?? this.#lastGoodStep),
+      oracle: (step) =>
+        this.oracle(step, {
+          alternatives: step > skipped ? alternative : undefined,
+          hasOldSpec: step === rolledBack,
+        }),
     })
   }
 
@@ -135,8 +140,8 @@ export class Baseline {
     }
   }
 
-  oracle(step: number, alternatives?: readonly Snapshot[]): Oracle {
-    const evidence = { ...this.evidence(step), alternatives }
+  oracle(step: number, circumstances?: Omit<Evidence, 'references'>): Oracle {
+    const evidence = { ...this.evidence(step), ...circumstances }
     return {
       watched: this.references[0]?.steps[step]?.watched ?? new Set(),
       withoutKnown: (problems) => this.known.withoutHarmless(problems),

@@ -1,6 +1,6 @@
 /**
- * The differences that are not findings. Only fault-free runs can switch an exemption on. For each entry,
- * verdict.test.ts has a harmless difference that needs it and a bug that it must not hide.
+ * The differences that are not findings. Nothing that a controller does under faults can switch one on. For
+ * each entry, verdict.test.ts has a harmless difference that needs it and a bug that it must not hide.
  */
 import { allEqual, type Difference, type Group, pathsOf, textAt, valuesAt } from './differences.ts'
 import { historyMark } from './snapshot.ts'
@@ -10,6 +10,8 @@ export interface Circumstances {
   readonly isAcrossPaths?: boolean
   /** In the references, the controller could not connect to its pods. */
   readonly lacksStub?: boolean
+  /** The controller was shown an old custom resource beside the current state of everything else. */
+  readonly hasOldSpec?: boolean
   /** If the controller missed a step: how the run differs from fault-free runs that omit that step. */
   readonly withoutMissedStep?: readonly Difference[]
 }
@@ -73,6 +75,9 @@ export const exemptions = {
     withoutMissedStep?.every(
       (other) => other.id !== id || (other.aspect === 'survival') !== (aspect === 'survival'),
     ),
+
+  /** Nearly every controller then rolls its objects back and forth, which leaves traces. It must lose none. */
+  oldSpec: ({ aspect }, { hasOldSpec }) => hasOldSpec && aspect !== 'deletion',
 
   /** Earlier steps create and delete objects, and Kubernetes keeps revisions and volumes on purpose. */
   earlierObjects: ({ aspect, id }, { isAcrossPaths }) =>

@@ -5,6 +5,7 @@
  *     delay:2:pods                 also expire, skip: step, resource
  *     stale:4:3                    restart after step 4 with the view of step 3, before its first write
  *     stale:4:3:secrets:1          the same, before its nth deletion of that resource
+ *     stale:4:3:secrets:1:custom   the same, but only the view of custom resources is old
  *
  * Crashes, stale views and skipped states follow Sieve (Sun et al., OSDI 2022).
  */
@@ -28,6 +29,8 @@ export type Perturbation = {
   readonly step: number
   /** The reference run suggests that it can do lasting harm, so it is tried early. */
   readonly isDangerous?: boolean
+  /** For `stale`. Such a run is judged only by its deletions, so it has no other faults. */
+  readonly isCustomOnly?: boolean
 } & (
   | { readonly kind: WriteFaultKind; readonly verb: string; readonly resource: string; readonly nth: number }
   | { readonly kind: 'delay' | 'expire' | 'skip'; readonly resource: string }
@@ -101,12 +104,14 @@ export function planPerturbations(steps: readonly StepActivity[]): readonly Pert
 
 /**
  * Shows the controller each state that made it delete an object, as soon as that object's name is in use
- * again. A series of deletions shares the view before its first one.
+ * again. A series of deletions shares the view before its first one. A conflict on some other stale object
+ * can end a reconciliation early, so one view is repeated with only the custom resources out of date.
  */
 function viewsBeforeDeletions(steps: readonly StepActivity[], viewStep: number): readonly string[] {
   const { writes = [], idsByUid } = steps[viewStep] ?? {}
   let view = `${viewStep}`
-  return writes.flatMap((write, index) => {
+  let customView: string | undefined
+  const views = writes.flatMap((write, index) => {
     const { resource, deletedUids } = write
     const previous = writes[index - 1]
     if (previous && (previous.deletedUids.length === 0 || previous.resource !== resource))
@@ -117,9 +122,12 @@ function viewsBeforeDeletions(steps: readonly StepActivity[], viewStep: number):
           at >= viewStep &&
           snapshot.objects.some(({ id, createdIn }) => id === idsByUid?.get(uid) && createdIn >= viewStep),
       )
-      return step < 1 ? [] : [`stale:${step}:${view}`]
+      if (step < 1) return []
+      if (resource !== 'pods' && step > viewStep) customView ??= `stale:${step}:${view}:custom`
+      return [`stale:${step}:${view}`]
     })
   })
+  return customView ? [...views, customView] : views
 }
 
 export function deletionsOf(writes: readonly Write[], resource: string): readonly Write[] {
@@ -149,7 +157,8 @@ export function planRuns(
   const rankOf = ({ kind, isDangerous }: Perturbation): number =>
     kind === 'stale' && isDangerous ? -1 : runOrder.indexOf(kind)
   for (const one of perturbations.toSorted((a, b) => rankOf(a) - rankOf(b))) {
-    const name = one.kind === 'skip' ? one.id : rankOf(one) < 0 ? 'stale deletion' : groupOf(one)
+    const name =
+      one.kind === 'skip' || one.isCustomOnly ? one.id : rankOf(one) < 0 ? 'stale deletion' : groupOf(one)
     groups.set(name, [...(groups.get(name) ?? []), one])
   }
   const singles = [...groups.values()]
@@ -181,7 +190,8 @@ export function groupOf(one: Perturbation): string {
 }
 
 export function parsePerturbation(id: string, stepCount: number): Perturbation {
-  const [kind, stepText = '', ...rest] = id.split(':')
+  const isCustomOnly = /^stale:.*:custom$/.test(id)
+  const [kind, stepText = '', ...rest] = id.split(':').slice(0, isCustomOnly ? -1 : undefined)
   const [first = '', resource = '', nth = ''] = rest
   const step = Number(stepText)
   if (/^\d+$/.test(stepText) && step < stepCount - (kind === 'skip' ? 1 : 0)) {
@@ -193,7 +203,7 @@ export function parsePerturbation(id: string, stepCount: number): Perturbation {
       return { id, kind, step, resource: first }
     const deletion = hasNth ? { resource, nth: Number(nth) } : undefined
     if ((rest.length === 1 || deletion) && kind === 'stale' && Number(first) <= step)
-      return { id, kind, step, viewStep: Number(first), deletion }
+      return { id, kind, step, viewStep: Number(first), deletion, isCustomOnly }
   }
   throw new TypeError(`"${id}" is not a perturbation of this scenario; copy one from a finding`)
 }
@@ -216,6 +226,6 @@ export function describePerturbation(one: Perturbation, steps: readonly Scenario
     case 'skip':
       return `the watch on ${one.resource} missed ${step} and ${steps[one.step + 1]?.name} and expired (410 Gone)`
     case 'stale':
-      return `after ${step}, the controller restarted against an apiserver whose cache was still at ${steps[one.viewStep]?.name}${one.deletion ? `, just before "delete ${one.deletion.resource}"` : ''}`
+      return `after ${step}, the controller restarted against an apiserver whose cache${one.isCustomOnly ? ' of custom resources' : ''} was still at ${steps[one.viewStep]?.name}${one.deletion ? `, just before "delete ${one.deletion.resource}"` : ''}`
   }
 }

@@ -16,7 +16,7 @@ const hints: Readonly<Record<string, string>> = {
   expire: 'After 410 Gone, list again and act on the current state. Individual events are not guaranteed.',
   skip: 'Intermediate states can be missed. Act on the current state, and use a finalizer for cleanup.',
   stale:
-    'After a restart, a cache can be older than what was already processed. Use UID and resourceVersion preconditions.',
+    'After a restart, a cache can be older than what was already processed. Use UID and resourceVersion preconditions, and read the owner uncached before a deletion.',
 } satisfies Record<PerturbationKind, string>
 
 export function findingText(finding: Finding): string {

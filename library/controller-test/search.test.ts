@@ -12,6 +12,9 @@ import {
   testController,
 } from '../index.ts'
 import { gapLines } from './coverage.ts'
+import { databaseDefinition } from './known-bugs/database.fixture.ts'
+import { scenarioOf } from './known-bugs/known-bug.fixture.ts'
+import { runOperator } from './known-bugs/operator.fixture.ts'
 import { pack, parsePerturbation, planRuns } from './perturbation.ts'
 import { boatDefinition } from './project/project.fixture.ts'
 import { junitReport } from './report-junit.ts'
@@ -361,6 +364,28 @@ t.test("a run that does not settle leaves a report with the controller's output"
     error instanceof UntestableError && reportPage('boats', error.report, () => ''),
     /<h1>boats.*get boats b1 → 404.*still looking/s,
   )
+})
+
+t.test('a stale deletion is found although a conflict precedes it', { timeout }, async (t) => {
+  const controller: ControllerProgram = (context) =>
+    runOperator(context, [resources.configMaps], async (pass) => {
+      const [settings, port] = [pass.get(resources.configMaps), `${pass.spec.uiPort}`]
+      if (settings === undefined) return pass.ensure(resources.configMaps, 'db')
+      await pass.update(resources.configMaps, settings, { data: { port } })
+      if (port !== '0') return pass.ensure(resources.configMaps, 'ui')
+      return pass.remove(resources.configMaps, pass.get(resources.configMaps, 'ui'), { isByName: true })
+    })
+  const scenario = scenarioOf({ steps: [{ uiPort: 80 }, { uiPort: 0 }, { uiPort: 80 }] })
+  const { findings } = await testController({
+    ...common,
+    manifests: [databaseDefinition],
+    controller,
+    scenario,
+    faults: ['stale'],
+  })
+  t.match(findings, [
+    { perturbations: ['stale:3:2:configmaps:1:custom'], problems: [{ type: 'wrongly deleted' }] },
+  ])
 })
 
 t.test('a controller that is blocked by a call to its pods is not given faults', { timeout }, async (t) => {

@@ -234,7 +234,7 @@ export class Trial {
       `restarting against an apiserver whose cache is at resourceVersion ${revision}`,
     )
     controller.restart()
-    this.#armed.set(perturbation, proxy.faults.staleCache(String(revision)))
+    this.#armed.set(perturbation, proxy.makeStale(String(revision), perturbation.isCustomOnly === true))
     this.#monitor.markActive()
     await this.#hold([perturbation])
     this.#monitor.note('fault', 'the apiserver catches up')

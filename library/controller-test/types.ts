@@ -160,7 +160,7 @@ export interface ControllerTestReport {
 }
 
 export interface PreparedControllerTest {
-  /** Every perturbation that applies to this controller and scenario. */
+  /** Every perturbation that applies to this controller and scenario, and can be combined with others. */
   readonly perturbations: string[]
   /**
    * Runs the scenario with a combination of them. In `sim` isolation, equal arguments give equal runs.

@@ -82,6 +82,12 @@ const planted: Record<Exemption, Evidence & { harmless: Snapshot; bugs: Record<s
     harmless: state(set(3)),
     bugs: { 'a state of neither history': state(set(3, 'b')), 'a size that depends on it': state(set(2)) },
   },
+  oldSpec: {
+    hasOldSpec: true,
+    references: [state(claim)],
+    harmless: state(claim, object('ControllerRevision', 'a')),
+    bugs: { 'a replaced claim': { ...state(claim), deleted: ['PersistentVolumeClaim a'] } },
+  },
   earlierObjects: {
     isAcrossPaths: true,
     references: [state(set(1))],

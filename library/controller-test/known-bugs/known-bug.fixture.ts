@@ -31,7 +31,10 @@ export function searchOptionsOf(bug: KnownBug, hasBug: boolean): ControllerTestO
   }
 }
 
-export function scenarioOf({ steps }: KnownBug, namespace = 'default'): readonly ScenarioStep[] {
+export function scenarioOf(
+  { steps }: Pick<KnownBug, 'steps'>,
+  namespace = 'default',
+): readonly ScenarioStep[] {
   return steps.map((step, index) => ({
     name: `step ${index + 1}`,
     run: (cluster) =>

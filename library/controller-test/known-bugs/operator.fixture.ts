@@ -74,11 +74,12 @@ export class Pass {
 
   /** Creates the object unless it is cached, or the Database has changed in the meantime. */
   async ensure(kind: Kind, name: string, fields: object = {}, metadata: object = {}): Promise<void> {
-    if (this.get(kind, name)) return
-    const { uid = '', generation } = this.database.metadata
-    const live = await this.#api(databases).get('db')
-    if (live.metadata.uid !== uid || live.metadata.generation !== generation) return
-    const ownerReferences = [{ apiVersion: live.apiVersion, kind: live.kind, name: 'db', uid }]
+    if (this.get(kind, name) || !(await this.#isCurrent())) return
+    const {
+      apiVersion,
+      metadata: { uid = '' },
+    } = this.database
+    const ownerReferences = [{ apiVersion, kind: 'Database', name: 'db', uid }]
     await this.#api(kind)
       .create({ ...fields, metadata: { ...metadata, name, ownerReferences } })
       .catch(ignoring(409))
@@ -102,6 +103,7 @@ export class Pass {
   /** With `isByName`, it deletes whichever object has that name now. */
   async remove(kind: Kind, object: ApiObject | undefined, { isByName = false } = {}): Promise<void> {
     if (object === undefined || object.metadata.deletionTimestamp) return
+    if (!isByName && !(await this.#isCurrent())) return
     const { name = '', uid } = object.metadata
     await this.#api(kind)
       .delete(name, isByName ? {} : { preconditions: { uid } })
@@ -123,8 +125,9 @@ export class Pass {
     const { storage, image } = this.spec
     const set = this.get(statefulSets)
     const spec = { replicas, template: { metadata: { labels }, spec: this.podSpec } }
-    if (set && (set.spec?.replicas !== replicas || set.spec.template.spec?.containers[0]?.image !== image))
-      await this.update(statefulSets, set, { spec })
+    const isWanted =
+      set?.spec?.replicas === replicas && set.spec.template.spec?.containers[0]?.image === image
+    if (set && !isWanted && (await this.#isCurrent())) await this.update(statefulSets, set, { spec })
     const claim = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage } } }
     const volumeClaimTemplates = storage ? [{ metadata: { name: 'data' }, spec: claim }] : []
     await this.ensure(statefulSets, 'db', {
@@ -159,6 +162,11 @@ export class Pass {
     for (const claim of this.list(claims))
       if (claim.spec?.resources?.requests?.storage !== storage)
         await this.update(claims, claim, { spec: { resources: { requests: { storage } } } })
+  }
+
+  async #isCurrent(): Promise<boolean> {
+    const { uid, generation } = (await this.#api(databases).get('db')).metadata
+    return uid === this.database.metadata.uid && generation === this.database.metadata.generation
   }
 
   #api(kind: Kind) {
