@@ -188,8 +188,8 @@ class PolicyWorker {
         ]),
       ),
       nodeName,
-      apiservers: (this.#watches?.api.list() ?? []).flatMap(({ endpoints = [], ports = [] }) =>
-        endpoints
+      apiservers: (this.#watches?.api.list() ?? []).flatMap(({ endpoints, ports = [] }) =>
+        (endpoints ?? [])
           .flatMap(({ addresses }) => addresses)
           .flatMap((address) => ports.map(({ port = 0 }) => ({ address, protocol: 'TCP', port }))),
       ),

@@ -70,7 +70,7 @@ async function runProfile(shell: Shell, target: string, flags: ProfileFlags): Pr
   const { tool } = flags
   // With a clinic tool, scripts read the path of the report from stdout.
   const print = (text: string): void =>
-    void (tool === 'latency' ? shell.stdout : shell.stderr).write(`\n${text}\n`)
+    (tool === 'latency' ? shell.stdout : shell.stderr).write(`\n${text}\n`)
   const session = { platform, found, flags, signal, report, print, directory: absolute(shell, flags.out) }
   for (const name of ['SIGINT', 'SIGTERM'] as const)
     shell.onSignal(name, () => (signal.aborted ? shell.exit(exitCodes.interrupted) : interrupt.abort()))

@@ -1,4 +1,4 @@
-/** A minimal API client for the built-in loads. It retries nothing, so that each time is that of one request. */
+/** The API client of the built-in loads. It retries nothing, so each time is that of one request. */
 import { sleep } from '../../platform/clock.ts'
 import { formatAddress } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'

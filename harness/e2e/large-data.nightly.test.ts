@@ -1,4 +1,4 @@
-/** With 1 GB in the store, no single request causes an election or moves a Lease, and lists cost little memory. */
+/** With 1 GB in the store, no single request causes an election or moves a Lease. */
 import { spawnSync } from 'node:child_process'
 import { randomBytes, randomUUID } from 'node:crypto'
 import { readFileSync } from 'node:fs'

@@ -1,4 +1,4 @@
-/** A compact list of record ids. Filling it is cheap, because that must happen in one turn of the event loop. */
+/** A compact list of record ids. Filling it is cheap, because that cannot yield. */
 import { assert } from '../../platform/assert.ts'
 import type { RecordId } from './record.ts'
 
