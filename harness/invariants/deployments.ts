@@ -14,6 +14,7 @@ import {
   on,
   onCreate,
   onDelete,
+  onUpdate,
   ownedBy,
   type Problem,
   unless,
@@ -85,11 +86,44 @@ function scalingProblem(view: View, set: ReplicaSet, before: number): Problem {
   )
   const available =
     sum(old.map(replicasOf)) + Math.max(0, ...updated.map(({ status }) => status?.availableReplicas ?? 0))
-  const needed = wanted - resolveIntOrPercent(rollingUpdate?.maxUnavailable ?? 0, wanted, false)
+  const needed = minAvailableOf(deployment)
   const isOld = wantedImage(set) !== wantedImage(deployment)
   return unless(
     !isOld || available >= needed,
     `was scaled down to ${available} available replicas, where ${needed} are needed`,
+  )
+}
+
+/**
+ * A step of a rollout leaves enough available pods, even while the spec keeps changing. Proportional scaling
+ * promises no such thing. It is in progress until every active ReplicaSet records the Deployment's new size.
+ */
+function availabilityProblem(before: ReplicaSet, after: ReplicaSet, view: View): Problem {
+  const availableOf = (set: ReplicaSet): number =>
+    Math.min(replicasOf(set), set.status?.availableReplicas ?? 0)
+  const recordedSize = ({ metadata }: ReplicaSet): unknown =>
+    metadata.annotations?.['deployment.kubernetes.io/desired-replicas']
+  if (availableOf(after) >= availableOf(before)) return undefined
+  const { namespace, uid } = after.metadata
+  const [versions, owner] = [view.owners(deployments, after), controllerOf(after)?.uid]
+  const isRolling =
+    versions.length > 0 && versions.every(({ spec }) => !spec?.paused && spec?.strategy?.rollingUpdate)
+  const isScaling = [before, ...ownedBy(view.objects.list(replicaSets, namespace), owner)].some(
+    (set) => replicasOf(set) > 0 && recordedSize(set) !== recordedSize(after),
+  )
+  if (!isRolling || isScaling) return undefined
+  const most = new Map<unknown, number>()
+  for (const set of ownedBy(view.all(replicaSets, namespace), owner))
+    most.set(set.metadata.uid, Math.max(most.get(set.metadata.uid) ?? 0, availableOf(set)))
+  const left = sum([...most.set(uid, availableOf(after)).values()])
+  const needed = Math.min(...versions.map(minAvailableOf))
+  return unless(left >= needed, `gave up working pods, leaving ${left} where ${needed} are needed`)
+}
+
+function minAvailableOf(deployment: Deployment): number {
+  const wanted = replicasOf(deployment)
+  return (
+    wanted - resolveIntOrPercent(deployment.spec?.strategy?.rollingUpdate?.maxUnavailable ?? 0, wanted, false)
   )
 }
 
@@ -116,6 +150,7 @@ export const deploymentInvariant: Invariant = {
       replicaSets,
       ({ before, after }, view) => after && scalingProblem(view, after, before ? replicasOf(before) : 0),
     ),
+    onUpdate(replicaSets, availabilityProblem),
     onDelete(replicaSets, (set, view) => {
       // Of several adopted sets with the wanted template, only the oldest is current (kubernetes#40415).
       const hasOlderTwin = ownedBy(

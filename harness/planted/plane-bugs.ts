@@ -81,4 +81,16 @@ export const planeBugs: readonly Patch[] = [
     find: 'live.metadata.uid === identity.uid ? live : undefined',
     replace: 'live',
   },
+  {
+    name: 'the-collector-takes-an-uncached-owner-for-deleted',
+    file: 'controllers/garbage-collector/controller.ts',
+    find: 'collector.absent.has(scoped) ?',
+    replace: 'collector.graph.get(scoped.uid)?.isVirtual !== false ?',
+  },
+  {
+    name: 'a-rollout-counts-pods-that-it-has-given-up',
+    file: 'controllers/deployment/rolling.ts',
+    find: 'Math.min(availableOf(set), sizeOf(set))',
+    replace: 'availableOf(set)',
+  },
 ]

@@ -34,11 +34,13 @@ export function scale<T extends ApiObject>(kind: Kind<T>): Verb {
   )
 }
 
+function withImage(image: string): object {
+  return { spec: { template: { spec: { containers: [{ name: 'c', image }] } } } }
+}
+
 function setImage<T extends ApiObject>(kind: Kind<T>): Verb {
   return verb({ name: names, version: versions }, (user, { name, version }) =>
-    user.patch(kind, name, {
-      spec: { template: { spec: { containers: [{ name: 'c', image: imageOf(version) }] } } },
-    }),
+    user.patch(kind, name, withImage(imageOf(version))),
   )
 }
 
@@ -140,6 +142,25 @@ export const deploymentsWorkload: Workload = {
     'delete-replicaset': verb({ index: indexes }, (user, { index }) =>
       user.withOne(replicaSets, index, ({ metadata }) => user.delete(replicaSets, metadata.name)),
     ),
+    // Other rollouts end so soon that a change of size hardly ever meets two active ReplicaSets.
+    'scale-stuck-rollout': verb(
+      { replicas: [2, 2, 2, 5], maxSurge: [1, 2] },
+      async (user, { replicas, maxSurge }) => {
+        const stuck = `stuck-${user.serial}`
+        const strategy = { rollingUpdate: { maxSurge, maxUnavailable: 1 } }
+        await user.create(deployments, stuck, { spec: { ...replicated(stuck, 4), strategy } })
+        await user.sleep(1000)
+        await user.patch(deployments, stuck, withImage('skedia.local/missing'))
+        await user.sleep(500)
+        await user.patch(deployments, stuck, { spec: { replicas } })
+        await user.sleep(500)
+        await user.delete(deployments, stuck)
+      },
+    ),
+  },
+  finish: async (user) => {
+    for (const { metadata } of user.all(deployments))
+      if (metadata.name.startsWith('stuck-')) await user.delete(deployments, metadata.name)
   },
 }
 

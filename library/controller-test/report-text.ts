@@ -98,9 +98,13 @@ export function isFault(entry: TraceEntry): boolean {
   return entry.type === 'request' ? entry.request.fault !== undefined : entry.type === 'fault'
 }
 
-/** The writes after the first fault that deleted a needed object or created a surplus one. */
+/** The failing step's writes, after the first fault, that deleted a needed object or created a surplus one. */
 export function harmfulWrites({ problems, trace }: Finding): ReadonlyMap<TraceEntry, string> {
-  const writes = trace.slice(trace.findIndex(isFault) + 1).filter(isWrite)
+  const start = Math.max(
+    trace.findIndex(isFault),
+    trace.findLastIndex(({ type }) => type === 'step'),
+  )
+  const writes = trace.slice(start + 1).filter(isWrite)
   const verbs: Partial<Record<Problem['type'], RegExp>> = {
     'wrongly deleted': /^delete/,
     leaked: /^create/,
@@ -108,7 +112,7 @@ export function harmfulWrites({ problems, trace }: Finding): ReadonlyMap<TraceEn
   }
   const marks = problems.flatMap((problem) => {
     const [, kind = '', name = '', wildcard] = /^(\S+) (?:.*\/)?([^*]*)(\*)?/.exec(problem.subject) ?? []
-    const write = writes.findLast((entry) => {
+    const own = writes.filter((entry) => {
       if (entry.type !== 'request') return false
       const { verb, resource, name: written, status } = entry.request
       const isNamed = wildcard ? written.startsWith(name) : written === name || verb === 'deletecollection'
@@ -116,7 +120,7 @@ export function harmfulWrites({ problems, trace }: Finding): ReadonlyMap<TraceEn
       const isOfKind = resource.startsWith(kind.toLowerCase().slice(0, -1))
       return status < 300 && isNamed && isOfKind && verbs[problem.type]?.test(verb)
     })
-    return write ? [[write, problem.type] as const] : []
+    return own.map((write) => [write, problem.type] as const)
   })
   return new Map(marks)
 }
