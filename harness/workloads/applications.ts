@@ -142,6 +142,14 @@ export const deploymentsWorkload: Workload = {
     'delete-replicaset': verb({ index: indexes }, (user, { index }) =>
       user.withOne(replicaSets, index, ({ metadata }) => user.delete(replicaSets, metadata.name)),
     ),
+  },
+}
+
+/** For simulated nodes, on which more pods and a failing pull cost nothing. */
+export const simulatedDeploymentsWorkload: Workload = {
+  ...deploymentsWorkload,
+  verbs: {
+    ...deploymentsWorkload.verbs,
     // Other rollouts end so soon that a change of size hardly ever meets two active ReplicaSets.
     'scale-stuck-rollout': verb(
       { replicas: [2, 2, 2, 5], maxSurge: [1, 2] },

@@ -3,7 +3,7 @@ import { accessWorkload, certificatesWorkload } from './access.ts'
 import {
   cronJobsWorkload,
   daemonSetsWorkload,
-  deploymentsWorkload,
+  simulatedDeploymentsWorkload,
   jobsWorkload,
   replicaSetsWorkload,
   replicationWorkload,
@@ -23,7 +23,7 @@ import {
   credentialsWorkload,
   disruptionWorkload,
   namespacesWorkload,
-  ownershipWorkload,
+  simulatedOwnershipWorkload,
   quotaWorkload,
 } from './policies.ts'
 import {
@@ -50,12 +50,12 @@ export const requestWorkloads: readonly Workload[] = [
 /** For a cluster with controllers, a scheduler and kubelets. */
 export const clusterWorkloads: readonly Workload[] = [
   replicaSetsWorkload,
-  deploymentsWorkload,
+  simulatedDeploymentsWorkload,
   statefulSetsWorkload,
   jobsWorkload,
   schedulingWorkload,
   containersWorkload,
-  ownershipWorkload,
+  simulatedOwnershipWorkload,
   daemonSetsWorkload,
   volumesWorkload,
   nodesWorkload,

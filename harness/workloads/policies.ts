@@ -55,17 +55,6 @@ export const ownershipWorkload: Workload = {
       (user, { name, finalizer }) =>
         user.of(configMaps).patch(name, { metadata: { finalizers: [finalizer] } }, { type: 'strategic' }),
     ),
-    // The new owner has another kind, so its event can reach the collector after the old owner's deletion.
-    'hand-over': verb({ from: names }, async (user, { from }) => {
-      const name = `transferred-${user.serial}`
-      const { apiVersion, kind, metadata } = await user.create(secrets, name)
-      const ownerReferences = [
-        ...ownersOf(user, from, name, false),
-        { apiVersion, kind, name, uid: metadata.uid },
-      ]
-      await user.create(configMaps, name, { metadata: { ownerReferences } })
-      await user.delete(configMaps, from)
-    }),
     'create-with-unknown-owner': verb({ hasMissingOwner: flag }, (user, { hasMissingOwner }) => {
       const unknown = { apiVersion: 'unknown.example.com/v1', kind: 'Unknown', name: 'a', uid: 'unknown' }
       const missing = { apiVersion: 'v1', kind: 'ConfigMap', name: 'missing', uid: 'missing' }
@@ -79,6 +68,25 @@ export const ownershipWorkload: Workload = {
         if (isReplaced) await user.create(configMaps, name)
       },
     ),
+  },
+}
+
+/** For simulations, in which the watch on one kind can fall behind. */
+export const simulatedOwnershipWorkload: Workload = {
+  ...ownershipWorkload,
+  verbs: {
+    ...ownershipWorkload.verbs,
+    // The new owner has another kind, so its event can reach the collector after the old owner's deletion.
+    'hand-over': verb({ from: names }, async (user, { from }) => {
+      const name = `transferred-${user.serial}`
+      const { apiVersion, kind, metadata } = await user.create(secrets, name)
+      const ownerReferences = [
+        ...ownersOf(user, from, name, false),
+        { apiVersion, kind, name, uid: metadata.uid },
+      ]
+      await user.create(configMaps, name, { metadata: { ownerReferences } })
+      await user.delete(configMaps, from)
+    }),
   },
 }
 

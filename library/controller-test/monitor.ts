@@ -7,7 +7,7 @@
  */
 import { isPodReady } from '../../api/core/pod-conditions.ts'
 import { deepEqual, trusted, valueAt } from '../../api/meta/json.ts'
-import type { Pod, StatefulSet } from '../../api/types.ts'
+import type { Pod } from '../../api/types.ts'
 import { keyOf } from '../../client/index.ts'
 import type { Clock } from '../../platform/clock.ts'
 import { acceptsStaleData, type FaultProxy, isBookkeeping, writeVerbs } from '../clients/fault-proxy.ts'
@@ -161,7 +161,7 @@ export class Monitor {
 
   /**
    * Undefined unless the cluster is visibly in transition: an object is terminating or has lost its owners,
-   * or a pod is due, starting or running to completion. Otherwise, the longest delay that probes impose.
+   * or a pod is starting or running to completion. Otherwise, the longest delay that probes impose.
    */
   transitionDelayMs(): number | undefined {
     const { objects } = this.#parts.observer
@@ -169,7 +169,6 @@ export class Monitor {
     const delays = objects.flatMap((object) => {
       const { deletionTimestamp, ownerReferences: owners = [] } = object.metadata
       if (deletionTimestamp || (owners.length > 0 && !owners.some(({ uid }) => uids.has(uid)))) return [0]
-      if (object.kind === 'StatefulSet' && isPodDue(trusted(object))) return [0]
       return object.kind === 'Pod' ? podDelaysMs(trusted<Pod>(object)) : []
     })
     return delays.length === 0 ? undefined : Math.max(...delays)
@@ -277,12 +276,6 @@ function newStep(): StepRecord {
     exits: [],
     churn: new Map(),
   }
-}
-
-/** Its controller backs off while a predecessor's pod has the name. */
-function isPodDue({ spec, status }: StatefulSet): boolean {
-  const { replicas = 0, readyReplicas = 0 } = status ?? {}
-  return readyReplicas === replicas && replicas < (spec?.replicas ?? 0)
 }
 
 function podDelaysMs(pod: Pod): readonly number[] {

@@ -366,27 +366,34 @@ t.test("a run that does not settle leaves a report with the controller's output"
   )
 })
 
-t.test('a stale deletion is found although a conflict precedes it', { timeout }, async (t) => {
-  const controller: ControllerProgram = (context) =>
-    runOperator(context, [resources.configMaps], async (pass) => {
-      const [settings, port] = [pass.get(resources.configMaps), `${pass.spec.uiPort}`]
-      if (settings === undefined) return pass.ensure(resources.configMaps, 'db')
-      await pass.update(resources.configMaps, settings, { data: { port } })
-      if (port !== '0') return pass.ensure(resources.configMaps, 'ui')
-      return pass.remove(resources.configMaps, pass.get(resources.configMaps, 'ui'), { isByName: true })
+t.test(
+  'a stale deletion is found although a slow start and a conflict precede it',
+  { timeout },
+  async (t) => {
+    const controller: ControllerProgram = async (context) => {
+      await context.client.resource(resources.namespaces).get('default')
+      await context.sleep(300)
+      return runOperator(context, [resources.configMaps], async (pass) => {
+        const [settings, port] = [pass.get(resources.configMaps), `${pass.spec.uiPort}`]
+        if (settings === undefined) return pass.ensure(resources.configMaps, 'db')
+        await pass.update(resources.configMaps, settings, { data: { port } })
+        if (port !== '0') return pass.ensure(resources.configMaps, 'ui')
+        return pass.remove(resources.configMaps, pass.get(resources.configMaps, 'ui'), { isByName: true })
+      })
+    }
+    const scenario = scenarioOf({ steps: [{ uiPort: 80 }, { uiPort: 0 }, { uiPort: 80 }] })
+    const { findings } = await testController({
+      ...common,
+      manifests: [databaseDefinition],
+      controller,
+      scenario,
+      faults: ['stale'],
     })
-  const scenario = scenarioOf({ steps: [{ uiPort: 80 }, { uiPort: 0 }, { uiPort: 80 }] })
-  const { findings } = await testController({
-    ...common,
-    manifests: [databaseDefinition],
-    controller,
-    scenario,
-    faults: ['stale'],
-  })
-  t.match(findings, [
-    { perturbations: ['stale:3:2:configmaps:1:custom'], problems: [{ type: 'wrongly deleted' }] },
-  ])
-})
+    t.match(findings, [
+      { perturbations: ['stale:3:2:configmaps:1:custom'], problems: [{ type: 'wrongly deleted' }] },
+    ])
+  },
+)
 
 t.test('a controller that is blocked by a call to its pods is not given faults', { timeout }, async (t) => {
   const controller = onBoats(async (_, context) => {

@@ -195,14 +195,14 @@ export class Trial {
   }
 
   /** Lets the controller act on its outdated view. It may loop while it does, so the wait is bounded. */
-  async #hold(perturbations: readonly Perturbation[]): Promise<void> {
+  async #hold(perturbations: readonly Perturbation[], patienceMs = this.#config.settleMs): Promise<void> {
     const { settleMs } = this.#config
     const monitor = this.#monitor
     let heldMs = 0
     await this.#until((tickMs) => {
       const hasFired = perturbations.some((one) => this.#armed.get(one)?.hasFired)
       monitor.step.churn.clear()
-      if (!hasFired) return !this.#isActing && monitor.stableMs >= settleMs
+      if (!hasFired) return !this.#isActing && monitor.stableMs >= patienceMs
       if (!this.#parts.controller.isBusy()) heldMs += tickMs
       const isWaiting = this.#isActing || monitor.transitionDelayMs() !== undefined
       return monitor.quietMs >= settleMs / (isWaiting ? 2 : 5) || heldMs >= 2 * settleMs
@@ -236,7 +236,8 @@ export class Trial {
     controller.restart()
     this.#armed.set(perturbation, proxy.makeStale(String(revision), perturbation.isCustomOnly === true))
     this.#monitor.markActive()
-    await this.#hold([perturbation])
+    // A controller may pause between its first request and its lists, as client-go's rate limit makes it do.
+    await this.#hold([perturbation], this.#config.recoveryMs)
     this.#monitor.note('fault', 'the apiserver catches up')
     this.#release()
     await this.#settle(perturbation.step, true)
