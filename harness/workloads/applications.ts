@@ -146,30 +146,32 @@ export const deploymentsWorkload: Workload = {
 }
 
 /** For simulated nodes, on which more pods and a failing pull cost nothing. */
-export const simulatedDeploymentsWorkload: Workload = {
-  ...deploymentsWorkload,
-  verbs: {
-    ...deploymentsWorkload.verbs,
-    // Other rollouts end so soon that a change of size hardly ever meets two active ReplicaSets.
-    'scale-stuck-rollout': verb(
-      { replicas: [2, 2, 2, 5], maxSurge: [1, 2] },
-      async (user, { replicas, maxSurge }) => {
-        const stuck = `stuck-${user.serial}`
-        const strategy = { rollingUpdate: { maxSurge, maxUnavailable: 1 } }
-        await user.create(deployments, stuck, { spec: { ...replicated(stuck, 4), strategy } })
-        await user.sleep(1000)
-        await user.patch(deployments, stuck, withImage('skedia.local/missing'))
-        await user.sleep(500)
-        await user.patch(deployments, stuck, { spec: { replicas } })
-        await user.sleep(500)
-        await user.delete(deployments, stuck)
-      },
-    ),
-  },
-  finish: async (user) => {
-    for (const { metadata } of user.all(deployments))
-      if (metadata.name.startsWith('stuck-')) await user.delete(deployments, metadata.name)
-  },
+export function withStuckRollouts(workload: Workload): Workload {
+  return {
+    ...workload,
+    verbs: {
+      ...workload.verbs,
+      // Other rollouts end so soon that a change of size hardly ever meets two active ReplicaSets.
+      'scale-stuck-rollout': verb(
+        { replicas: [2, 2, 2, 5], maxSurge: [1, 2] },
+        async (user, { replicas, maxSurge }) => {
+          const stuck = `stuck-${user.serial}`
+          const strategy = { rollingUpdate: { maxSurge, maxUnavailable: 1 } }
+          await user.create(deployments, stuck, { spec: { ...replicated(stuck, 4), strategy } })
+          await user.sleep(1000)
+          await user.patch(deployments, stuck, withImage('skedia.local/missing'))
+          await user.sleep(500)
+          await user.patch(deployments, stuck, { spec: { replicas } })
+          await user.sleep(500)
+          await user.delete(deployments, stuck)
+        },
+      ),
+    },
+    finish: async (user) => {
+      for (const { metadata } of user.all(deployments))
+        if (metadata.name.startsWith('stuck-')) await user.delete(deployments, metadata.name)
+    },
+  }
 }
 
 export const statefulSetsWorkload: Workload = {

@@ -3,7 +3,8 @@ import { accessWorkload, certificatesWorkload } from './access.ts'
 import {
   cronJobsWorkload,
   daemonSetsWorkload,
-  simulatedDeploymentsWorkload,
+  deploymentsWorkload,
+  withStuckRollouts,
   jobsWorkload,
   replicaSetsWorkload,
   replicationWorkload,
@@ -23,7 +24,8 @@ import {
   credentialsWorkload,
   disruptionWorkload,
   namespacesWorkload,
-  simulatedOwnershipWorkload,
+  ownershipWorkload,
+  withHandOvers,
   quotaWorkload,
 } from './policies.ts'
 import {
@@ -50,12 +52,12 @@ export const requestWorkloads: readonly Workload[] = [
 /** For a cluster with controllers, a scheduler and kubelets. */
 export const clusterWorkloads: readonly Workload[] = [
   replicaSetsWorkload,
-  simulatedDeploymentsWorkload,
+  withStuckRollouts(deploymentsWorkload),
   statefulSetsWorkload,
   jobsWorkload,
   schedulingWorkload,
   containersWorkload,
-  simulatedOwnershipWorkload,
+  withHandOvers(ownershipWorkload),
   daemonSetsWorkload,
   volumesWorkload,
   nodesWorkload,

@@ -72,22 +72,24 @@ export const ownershipWorkload: Workload = {
 }
 
 /** For simulations, in which the watch on one kind can fall behind. */
-export const simulatedOwnershipWorkload: Workload = {
-  ...ownershipWorkload,
-  verbs: {
-    ...ownershipWorkload.verbs,
-    // The new owner has another kind, so its event can reach the collector after the old owner's deletion.
-    'hand-over': verb({ from: names }, async (user, { from }) => {
-      const name = `transferred-${user.serial}`
-      const { apiVersion, kind, metadata } = await user.create(secrets, name)
-      const ownerReferences = [
-        ...ownersOf(user, from, name, false),
-        { apiVersion, kind, name, uid: metadata.uid },
-      ]
-      await user.create(configMaps, name, { metadata: { ownerReferences } })
-      await user.delete(configMaps, from)
-    }),
-  },
+export function withHandOvers(workload: Workload): Workload {
+  return {
+    ...workload,
+    verbs: {
+      ...workload.verbs,
+      // The new owner has another kind, so its event can reach the collector after the old owner's deletion.
+      'hand-over': verb({ from: names }, async (user, { from }) => {
+        const name = `transferred-${user.serial}`
+        const { apiVersion, kind, metadata } = await user.create(secrets, name)
+        const ownerReferences = [
+          ...ownersOf(user, from, name, false),
+          { apiVersion, kind, name, uid: metadata.uid },
+        ]
+        await user.create(configMaps, name, { metadata: { ownerReferences } })
+        await user.delete(configMaps, from)
+      }),
+    },
+  }
 }
 
 const suffixes = ['x', 'y'] as const

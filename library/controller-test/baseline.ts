@@ -120,7 +120,9 @@ export class Baseline {
     return steps.slice(-1).every(({ snapshot }) => oracle.withoutKnown(oracle.compare(snapshot)).length === 0)
   }
 
-  /** The fault-free run that waits for the recovery time in `lastStep`. Undefined if it does not get that far. */
+  /**
+   * The fault-free run that waits for the recovery time in `lastStep`. Undefined if it does not get that far.
+   */
   async control(lastStep: number): Promise<TrialResult | undefined> {
     const oracle = (step: number): Oracle | undefined => (step < lastStep ? this.oracle(step) : undefined)
     const plan = { seed: seeds.control, lastStep, lingersIn: lastStep, oracle }

@@ -76,7 +76,9 @@ export const exemptions = {
       (other) => other.id !== id || (other.aspect === 'survival') !== (aspect === 'survival'),
     ),
 
-  /** Nearly every controller then rolls its objects back and forth, which leaves traces. It must lose none. */
+  /**
+   * Nearly every controller then rolls its objects back and forth, which leaves traces. It must lose none.
+   */
   oldSpec: ({ aspect }, { hasOldSpec }) => hasOldSpec && aspect !== 'deletion',
 
   /** Earlier steps create and delete objects, and Kubernetes keeps revisions and volumes on purpose. */

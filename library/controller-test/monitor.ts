@@ -196,7 +196,9 @@ export class Monitor {
       .map(idOf)
   }
 
-  /** To remove an object that the step created and does not need is no loss, even if its name returns later. */
+  /**
+   * To remove an object that the step created and does not need is no loss, even if its name returns later.
+   */
   #forgetTransients(): void {
     for (const uid of this.#deleteRequests) {
       if (this.#creations.get(uid) !== this.#stepIndex) continue

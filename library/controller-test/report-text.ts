@@ -98,7 +98,9 @@ export function isFault(entry: TraceEntry): boolean {
   return entry.type === 'request' ? entry.request.fault !== undefined : entry.type === 'fault'
 }
 
-/** The failing step's writes, after the first fault, that deleted a needed object or created a surplus one. */
+/**
+ * The failing step's writes, after the first fault, that deleted a needed object or created a surplus one.
+ */
 export function harmfulWrites({ problems, trace }: Finding): ReadonlyMap<TraceEntry, string> {
   const start = Math.max(
     trace.findIndex(isFault),

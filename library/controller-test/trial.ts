@@ -279,7 +279,9 @@ export class Trial {
     return extraMs >= graceMs && extraMs >= (this.#monitor.transitionDelayMs() ?? 0)
   }
 
-  /** Whether a quiet step may be unfinished. The controller may be blocked, for example in a call to a pod. */
+  /**
+   * Whether a quiet step may be unfinished. The controller may be blocked, for example in a call to a pod.
+   */
   #mayContinue(index: number): boolean {
     const [monitor, step] = [this.#monitor, this.#config.steps[index]]
     if (step?.isBad) return false

@@ -1,4 +1,6 @@
-/** Judges the state after one step, as a pure function of recorded runs: its differences, less the exemptions. */
+/**
+ * Judges the state after one step, as a pure function of recorded runs: its differences, less the exemptions.
+ */
 import { trusted } from '../../api/meta/json.ts'
 import {
   allEqual,

@@ -1,6 +1,7 @@
 /**
  * A bug that the authors of Sieve (Sun et al., OSDI 2022) or Acto (Gu et al., SOSP 2023) found in a real
- * operator, as a small operator with the same mistake. With `hasBug` false, that operator is its correct twin.
+ * operator, as a small operator with the same mistake. With `hasBug` false, that operator is its correct
+ * twin.
  */
 import type { ControllerTestOptions, SampleTestOptions, ScenarioStep } from '../types.ts'
 import { type Database, databaseDefinition, databaseOf, databases } from './database.fixture.ts'

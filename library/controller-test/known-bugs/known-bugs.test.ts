@@ -14,7 +14,7 @@ import { verdictOf } from '../verdict.ts'
 import { knownBugs } from './catalog.fixture.ts'
 import { type KnownBug, scenarioOf, searchOptionsOf } from './known-bug.fixture.ts'
 import { runOperator } from './operator.fixture.ts'
-import { runTogether, type Tenant } from './shared-cluster.fixture.ts'
+import { runTogether, type Tenant } from './tenants.fixture.ts'
 
 const timeout = 600_000
 t.setTimeout(timeout)

@@ -1,4 +1,7 @@
-/** Runs many trials side by side, each in a namespace of its own, because starting a cluster costs more than a trial. */
+/**
+ * Runs many trials side by side, each in a namespace of its own, because starting a cluster costs more than a
+ * trial.
+ */
 import { openConnection } from '../../clients/connection.ts'
 import { ManagedController } from '../../clients/managed-controller.ts'
 import { StateObserver } from '../../clients/state-observer.ts'
