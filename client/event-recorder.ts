@@ -235,7 +235,8 @@ export class EventCorrelator {
   }
 
   #mayPass(event: Event): boolean {
-    const key = sourceKey(event)
+    // Repeated warnings must not use up the budget of the Event that reports the recovery.
+    const key = `${sourceKey(event)}|${event.type}`
     const bucket = this.#buckets.get(key) ?? new TokenBucket(this.#clock, spamLimit)
     bounded(this.#buckets, key, bucket)
     return bucket.tryTake()
