@@ -6,7 +6,7 @@
 import { isPodReady, isPodTerminal, isPodTerminating } from '../../api/core/pod-conditions.ts'
 import { asKind } from '../../api/meta/as-kind.ts'
 import { decode } from '../../api/meta/codec.ts'
-import { setCondition } from '../../api/meta/conditions.ts'
+import { findCondition, setCondition } from '../../api/meta/conditions.ts'
 import { stringifyJson } from '../../api/meta/json-text.ts'
 import { labelSelectorFrom, matchesLabels } from '../../api/meta/selector.ts'
 import {
@@ -102,6 +102,7 @@ function withDisruptionTarget(pod: Pod, nowText: string): KubeObject {
   const target: PodCondition = {
     type: 'DisruptionTarget',
     status: 'True',
+    observedGeneration: findCondition(pod.status?.conditions, 'DisruptionTarget')?.observedGeneration,
     reason: 'EvictionByEvictionAPI',
     message: 'Eviction API: evicting',
   }
