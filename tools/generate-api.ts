@@ -6,6 +6,7 @@
 import { execFileSync } from 'node:child_process'
 import { existsSync, writeFileSync } from 'node:fs'
 import { schemaText } from '../api/generated/schema.ts'
+import { renderEnums } from './api-schema/enums.ts'
 import { renderFlowControl } from './api-schema/flow-control.ts'
 import { renderReleases } from './api-schema/releases.ts'
 import { renderRoles } from './api-schema/roles.ts'
@@ -33,6 +34,7 @@ function main(root: string | undefined): number {
   writeFileSync('api/generated/schema.ts', header + renderTable(table))
   writeFileSync('api/types.ts', header + format(renderTypes(upstream.definitions)))
   writeFileSync('api/generated/releases.ts', header + format(renderReleases(root)))
+  writeFileSync('api/generated/enums.ts', header + renderEnums(root, Object.keys(upstream.definitions)))
   writeFileSync('api/generated/rbac.ts', header + renderRoles(root))
   writeFileSync('api/generated/flow-control.ts', header + renderFlowControl(root))
   return 0

@@ -1,4 +1,6 @@
 /** Converts the built-in schema table to OpenAPI schemas with `x-kubernetes-*` extensions. */
+import { enums } from '../../api/generated/enums.ts'
+import { withValueAt } from '../../api/meta/json.ts'
 import {
   type Definition,
   definitionByGvk,
@@ -79,7 +81,7 @@ function definitionSchema(definition: Definition, dialect: SchemaDialect): Json 
       const text =
         descriptions?.ofField(definition.name, field.name) ??
         (field.type.kind === 'struct' ? descriptions?.ofType(field.type.name) : undefined)
-      const schema = fieldSchema(field, dialect)
+      const schema = withEnum(fieldSchema(field, dialect), enums[`${definition.name}.${field.name}`])
       return [field.name, text === undefined ? schema : { description: text, ...schema }]
     }),
   )
@@ -91,6 +93,12 @@ function definitionSchema(definition: Definition, dialect: SchemaDialect): Json 
     ...(definition.isAtomic ? { 'x-kubernetes-map-type': 'atomic' } : {}),
     ...(definition.gvks.length === 0 ? {} : { 'x-kubernetes-group-version-kind': definition.gvks }),
   }
+}
+
+/** The values of a list or map apply to its items. */
+function withEnum(schema: Json, values: readonly string[] | undefined): Json {
+  const container = ['items', 'additionalProperties'].filter((key) => key in schema)
+  return values ? withValueAt(schema, [...container, 'enum'], values) : schema
 }
 
 function fieldSchema(field: FieldSchema, dialect: SchemaDialect): Json {
