@@ -57,7 +57,7 @@ function problemOf(spec: ValidatingAdmissionPolicySpec, expression: string, obje
   } catch (error) {
     if (!(error instanceof CompileError)) throw error
     const { group, version, kind } = object
-    return `${group === '' ? version : `${group}/${version}`}, Kind=${kind}: ${error.message}\n`
+    return `${group}/${version}, Kind=${kind}: ${error.message}\n`
   }
 }
 

@@ -97,16 +97,16 @@ export function customKind(
       setDefaults: (object) => normalizeResource(object, schema, { keepsNulls: true }),
       prepareForCreate: hasStatus ? withoutStatus : (object) => object,
       validate: (object, features, onCost) => [
-        ...resourceProblems(object, { ...problems, onCost }),
+        ...resourceProblems(object, { ...problems, features, onCost }),
         ...numberFormatProblems(features, schema, object),
       ],
       judgesChanges: true,
       validateUpdate: (next, previous, features, onCost) => [
-        ...updateProblems(next, previous, { ...problems, onCost }),
+        ...updateProblems(next, previous, { ...problems, features, onCost }),
         ...numberFormatProblems(features, schema, next, previous),
       ],
       validateStatusUpdate: (next, previous, features, onCost) => [
-        ...updateProblems(next, previous, { ...problems, onCost, part: 'status' }),
+        ...updateProblems(next, previous, { ...problems, features, onCost, part: 'status' }),
         ...numberFormatProblems(features, schema, next, previous),
       ],
       columns: printerColumns(version.additionalPrinterColumns),

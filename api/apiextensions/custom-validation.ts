@@ -6,6 +6,7 @@
  *
  * Source: apiextensions-apiserver pkg/registry/customresource/{strategy,status_strategy,validator}.go.
  */
+import type { Features } from '../features.ts'
 import type { CostListener, KubeObject } from '../kind.ts'
 import type { FieldError, FieldErrorType } from '../meta/field-error.ts'
 import { invalidValue } from '../meta/field-error.ts'
@@ -20,6 +21,7 @@ import { valueProblems } from './value-validation.ts'
 
 export interface CustomRules {
   readonly schema: Schema
+  readonly features: Features
   readonly scale: CustomResourceSubresourceScale | undefined
   /** Validate only this part against the schema, because nothing else changed. */
   readonly part?: 'status'
@@ -34,7 +36,7 @@ export function resourceProblems(object: KubeObject, rules: CustomRules): readon
     ...embeddedProblems(object, schema, ''),
     ...listProblems(object, schema, ''),
   ]
-  return withRules(problems, schema, () => ruleProblems(object, schema, undefined, rules.onCost))
+  return withRules(problems, rules, () => ruleProblems(object, schema, undefined, rules.onCost))
 }
 
 /** Validates an update with ratcheting: errors in unchanged values are ignored. */
@@ -57,7 +59,7 @@ export function updateProblems(
     ...(part === undefined ? embeddedProblems(next, schema, '') : []),
     ...(lists.length > 0 && listProblems(previous, schema, '').length > 0 ? [] : lists),
   ]
-  return withRules(problems, schema, () => ruleProblems(next, schema, previous, rules.onCost))
+  return withRules(problems, rules, () => ruleProblems(next, schema, previous, rules.onCost))
 }
 
 function partProblems(
@@ -82,17 +84,14 @@ const blocking: ReadonlySet<FieldErrorType> = new Set<FieldErrorType>([
 
 function withRules(
   problems: readonly FieldError[],
-  schema: Schema,
+  { schema, features }: CustomRules,
   run: () => readonly FieldError[],
 ): readonly FieldError[] {
   if (!reachesRules(schema)) return problems
   if (!problems.some(({ type }) => blocking.has(type))) return [...problems, ...run()]
   const text =
     'some validation rules were not checked because the object was invalid; correct the existing errors to complete validation'
-  return [
-    ...problems,
-    { type: 'FieldValueInvalid', field: '<nil>', message: `Invalid value: "null": ${text}` },
-  ]
+  return [...problems, invalidValue('<nil>', features.minor < 34 ? 'null' : null, text)]
 }
 
 const replicasMax = 2 ** 31 - 1

@@ -74,7 +74,7 @@ function validate({ spec }: DaemonSet, features: Features): readonly FieldError[
 const integer = { type: 'integer' } as const
 
 /** Counts template changes, for clients that predate ControllerRevisions. */
-const templateGeneration = 'deprecated.daemonset.template.generation'
+export const templateGeneration = 'deprecated.daemonset.template.generation'
 
 function templateGenerationOf({ metadata }: DaemonSet): number {
   return Math.max(1, Number.parseInt(metadata.annotations?.[templateGeneration] ?? '', 10) || 1)

@@ -61,6 +61,7 @@ export const namespaces = defineKind<Namespace>({
   hasOwnFinalizers: ({ spec }) => (spec?.finalizers ?? []).length > 0,
   prepareForDeletion: (namespace) => ({
     ...namespace,
+    metadata: { ...namespace.metadata, deletionGracePeriodSeconds: undefined },
     status: { ...namespace.status, phase: 'Terminating' },
   }),
   zeroStatus: { phase: 'Active' },
