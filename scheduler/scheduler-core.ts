@@ -345,8 +345,8 @@ export class SchedulerCore {
       lastTransitionTime: previous?.status === 'False' ? (previous.lastTransitionTime ?? now) : now,
     }
     const isSame = deepEqual(
-      [previous?.status, previous?.reason, previous?.message],
-      [condition.status, condition.reason, condition.message],
+      [previous?.status, previous?.reason, previous?.message, previous?.observedGeneration],
+      [condition.status, condition.reason, condition.message, condition.observedGeneration],
     )
     const nominated = failure.nominatedNodeName
     const isNominatedSame = nominated === undefined || nominated === (status?.nominatedNodeName ?? '')

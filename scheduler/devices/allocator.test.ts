@@ -123,7 +123,7 @@ t.test('a shareable device is allocated until its capacity is used up', async (t
 t.test("a request for all devices waits while one of the node's pools is incomplete", async (t) => {
   const half = slice({ pool: { name: 'q', generation: 1, resourceSliceCount: 2 }, devices: [{ name: 'd' }] })
   const all = { requests: [request('r', { allocationMode: 'All' })] }
-  t.match(resultOf([...three, half], all), /pool gpu.example.com\/q is/)
+  t.throws(() => resultOf([...three, half], all), /pool gpu.example.com\/q is/)
   t.equal(chosen([...three, { ...half, nodeName: 'n2' }], all), 'a,b,c')
   t.equal(chosen([...three, half], { requests: [request('r')] }), 'a')
 })

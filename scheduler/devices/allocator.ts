@@ -64,7 +64,7 @@ export function covers(requests: readonly string[] | undefined, { name }: Altern
   return !requests?.length || requests.includes(name) || requests.includes(name.split('/')[0] ?? name)
 }
 
-/** The chosen devices, or why there are none. @throws Error if a selector fails */
+/** The chosen devices, or why there are none. @throws Error if a selector or a needed pool is broken */
 export function allocate(
   claims: readonly WantedClaim[],
   node: Node,
@@ -76,7 +76,9 @@ export function allocate(
   const forAll = requests.flat().find(({ request }) => request.allocationMode === 'All')
   const pool = forAll && supply.inventory.unusablePoolFor(node)
   if (pool)
-    return `request ${forAll.name} of claim ${forAll.claim.name} needs all devices, and pool ${pool} is incomplete or invalid`
+    throw new Error(
+      `request ${forAll.name} of claim ${forAll.claim.name} needs all devices, and pool ${pool} is incomplete or invalid`,
+    )
   const search = new Search(requests, supply.inventory.offersFor(node), supply)
   return search.satisfy(0) ? search.choices : search.explain()
 }

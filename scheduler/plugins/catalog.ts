@@ -42,7 +42,7 @@ export const catalog: readonly CatalogEntry[] = [
   {
     name: 'DynamicResources',
     create: dynamicResources,
-    points: ['filter', 'postFilter', 'score', 'reserve', 'preBind'],
+    points: ['preEnqueue', 'filter', 'postFilter', 'score', 'reserve', 'preBind'],
     weight: 2,
   },
   { name: 'DefaultPreemption', create: defaultPreemption, points: ['preEnqueue', 'postFilter'] },

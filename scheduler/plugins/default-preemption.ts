@@ -150,7 +150,7 @@ async function evict(
   }
   for (const victim of candidate.victims) {
     const isRequested = await quietly(handle, 'preempt', victim, async () => {
-      await handle.api.patchStatus(victim, { condition: disruptionCondition(handle, pod) }, signal)
+      await handle.api.patchStatus(victim, { condition: disruptionCondition(handle, pod, victim) }, signal)
       await handle.api.remove(victim, signal)
       handle.api.event(victim, {
         type: 'Normal',
@@ -180,11 +180,14 @@ async function quietly(
   }
 }
 
-function disruptionCondition(handle: Handle, pod: PodInfo) {
+function disruptionCondition(handle: Handle, pod: PodInfo, victim: PodInfo) {
   const schedulerName = schedulerNameOf(pod.pod)
   return {
     type: 'DisruptionTarget',
     status: 'True',
+    observedGeneration: handle.features.gates.PodObservedGenerationTracking
+      ? victim.pod.metadata.generation
+      : undefined,
     reason: disruptionReason,
     message: `${schedulerName}: preempting to accommodate a higher priority pod`,
     lastTransitionTime: formatTime(handle.clock.wallMs()),

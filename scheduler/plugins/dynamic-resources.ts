@@ -74,6 +74,10 @@ export function dynamicResources(handle: Handle): Plugin {
   return {
     name,
     hints,
+    preEnqueue(pod) {
+      const claims = claimsOf(devices.view, pod)
+      return typeof claims === 'string' ? unresolvable(name, claims) : undefined
+    },
     preFilter(state, pod) {
       if (!pod.pod.spec?.resourceClaims) return { kind: 'skip' }
       const findings = findingsOf(devices.view, pod)
@@ -92,16 +96,7 @@ export function dynamicResources(handle: Handle): Plugin {
       findings.choices.set(nodeName, choices)
       return undefined
     },
-    async postFilter(state, pod, _diagnosis, signal) {
-      const own = [...(slot.read(state)?.obstacles ?? [])].find(
-        (claim) =>
-          !devices.view.isHeld(claim) &&
-          (claim.status?.reservedFor ?? []).every(({ uid }) => uid === pod.uid),
-      )
-      if (own) await devices.writer.deallocate(own, signal)
-      sometimes('scheduler: a claim that its pod cannot use is deallocated', own !== undefined)
-      return { nominatedNodeName: undefined, message: own ? 'deallocation of ResourceClaim completed' : '' }
-    },
+    postFilter: (state, pod, _diagnosis, signal) => freeObstacle(devices, slot.read(state), pod, signal),
     preScore: (state) =>
       slot
         .read(state)
@@ -130,6 +125,20 @@ export function dynamicResources(handle: Handle): Plugin {
   }
 }
 
+async function freeObstacle(
+  { view, writer }: NonNullable<Handle['listers']['devices']>,
+  findings: Findings | undefined,
+  pod: PodInfo,
+  signal: AbortSignal,
+) {
+  const own = [...(findings?.obstacles ?? [])].find(
+    (claim) => !view.isHeld(claim) && (claim.status?.reservedFor ?? []).every(({ uid }) => uid === pod.uid),
+  )
+  if (own) await writer.deallocate(own, signal)
+  sometimes('scheduler: a claim that its pod cannot use is deallocated', own !== undefined)
+  return { nominatedNodeName: undefined, message: own ? 'deallocation of ResourceClaim completed' : '' }
+}
+
 /** Whether the change is to one of the pod's claims, or frees devices. */
 function isRelevant(pod: PodInfo, change: ClusterChange): boolean {
   if (change.resource !== 'resourceClaim') return true
@@ -139,8 +148,8 @@ function isRelevant(pod: PodInfo, change: ClusterChange): boolean {
   return isOwn || (previous !== undefined && !next?.status?.allocation)
 }
 
-/** The pod's claims, or why it cannot be scheduled on any node. */
-function findingsOf(view: DeviceView, pod: PodInfo): Findings | string {
+/** The pod's claims, or why it must wait for them. */
+function claimsOf(view: DeviceView, pod: PodInfo): ReadonlySet<ResourceClaim> | string {
   const claims = new Set<ResourceClaim>()
   for (const entry of pod.pod.spec?.resourceClaims ?? []) {
     const claimName = claimNameOf(pod.pod, entry)
@@ -148,16 +157,23 @@ function findingsOf(view: DeviceView, pod: PodInfo): Findings | string {
     if (claimName === undefined)
       return `waiting for a ResourceClaim to be made from the template "${entry.resourceClaimTemplateName}"`
     const claim = view.claim(pod.namespace, claimName)
-    const { reservedFor = [] } = claim?.status ?? {}
     const subject = `resourceclaim "${claimName}"`
     if (!claim) return `${subject} not found`
     if (claim.metadata.deletionTimestamp !== undefined) return `${subject} is being deleted`
     if (entry.resourceClaimTemplateName && controllerOf(claim)?.uid !== pod.uid)
       return `${subject} was not created for this pod`
-    if (reservedFor.length >= consumersMax && !reservedFor.some(({ uid }) => uid === pod.uid))
-      return `${subject} is in use by ${consumersMax} pods`
     claims.add(claim)
   }
+  return claims
+}
+
+/** What the pod needs, or why it cannot be scheduled on any node. */
+function findingsOf(view: DeviceView, pod: PodInfo): Findings | string {
+  const claims = claimsOf(view, pod)
+  if (typeof claims === 'string') return claims
+  for (const { metadata, status: { reservedFor = [] } = {} } of claims)
+    if (reservedFor.length >= consumersMax && !reservedFor.some(({ uid }) => uid === pod.uid))
+      return `resourceclaim "${metadata.name}" is in use by ${consumersMax} pods`
   const supply = view.supply()
   const pending = [...claims].filter(({ status }) => !status?.allocation)
   const wanted = new Map(
