@@ -12,14 +12,14 @@ import { byName } from './framework/adoption.ts'
 import type { Controller, ControllerContext } from './framework/controller.ts'
 import { ignoreNotFound } from './framework/errors.ts'
 
-/** The deduplicated rules of the selected roles, ordered by role name. Pure. */
+/** The deduplicated rules of the selected roles, ordered by selector and role name. Pure. */
 export function aggregatedRules(role: ClusterRole, all: readonly ClusterRole[]): readonly PolicyRule[] {
   const selectors = (role.aggregationRule?.clusterRoleSelectors ?? []).map(labelSelectorFrom)
   const rules = new Map<string, PolicyRule>()
-  for (const other of [...all].sort(byName)) {
-    if (other.metadata.name === role.metadata.name) continue
-    if (!selectors.some((selector) => matchesLabels(selector, other.metadata.labels))) continue
-    for (const rule of other.rules ?? []) rules.set(canonicalJson(rule), rule)
+  const others = all.filter(({ metadata }) => metadata.name !== role.metadata.name).sort(byName)
+  for (const selector of selectors) {
+    const selected = others.filter(({ metadata }) => matchesLabels(selector, metadata.labels))
+    for (const rule of selected.flatMap((other) => other.rules ?? [])) rules.set(canonicalJson(rule), rule)
   }
   return [...rules.values()]
 }

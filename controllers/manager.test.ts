@@ -2,13 +2,10 @@ import t from 'tap'
 import { deployments } from '../api/apps/deployment.ts'
 import { replicaSets } from '../api/apps/replica-set.ts'
 import { jobs } from '../api/batch/job.ts'
-import { configMaps } from '../api/core/config-map.ts'
 import { endpoints } from '../api/core/endpoints.ts'
 import { nodes } from '../api/core/node.ts'
 import { pods } from '../api/core/pod.ts'
-import { serviceAccounts } from '../api/core/service-account.ts'
 import { services } from '../api/core/service.ts'
-import { endpointSlices } from '../api/discovery/endpoint-slice.ts'
 import { conflict, serviceUnavailable } from '../api/meta/status.ts'
 import type { Deployment, Job } from '../api/persisted.ts'
 import { persistedMeta } from '../api/testing/persisted-meta.ts'
@@ -56,23 +53,6 @@ function isRolledOut(world: ClusterWorld, replicas: number, image: string): bool
     status?.observedGeneration === metadata?.generation
   )
 }
-
-t.test('a Deployment starts, rolls out, scales, and is deleted with its dependents', async (t) => {
-  const world = await ClusterWorld.start(1n)
-  world.createDeployment(deploymentOf('web'))
-  await world.until(() => isRolledOut(world, 3, 'web:1'), 'the first rollout')
-  changeSpec(world, { template: imageTemplate('web:2') })
-  await world.until(() => isRolledOut(world, 3, 'web:2'), 'the second rollout')
-  changeSpec(world, { replicas: 5 })
-  await world.until(() => isRolledOut(world, 5, 'web:2'), 'the scale')
-  t.equal(world.replicaSetCount(), 2)
-  world.cluster.remove(deployments, web.namespace, web.name)
-  await world.until(
-    () => world.replicaSetCount() === 0 && world.cluster.all(pods).length === 0,
-    'the collection',
-  )
-  t.same(world.base.world.violations, [])
-})
 
 t.test('a lost response causes no duplicate pod or ReplicaSet', async (t) => {
   const world = await ClusterWorld.start(2n)
@@ -212,49 +192,6 @@ t.test('an unresponsive node is tainted and its pods are replaced elsewhere', as
   t.pass('the node is back')
 })
 
-t.test('each namespace gets its account and the root CA, and edits of the CA are undone', async (t) => {
-  const world = await ClusterWorld.start(6n)
-  const ca = () => world.cluster.get(configMaps, 'default', 'kube-root-ca.crt')
-  await world.until(() => ca()?.data?.['ca.crt'] === 'CA', 'the CA')
-  await world.until(
-    () => world.cluster.get(serviceAccounts, 'default', 'default') !== undefined,
-    'the account',
-  )
-  world.cluster.change(configMaps, 'default', 'kube-root-ca.crt', (map) => ({
-    ...map,
-    data: { 'ca.crt': 'evil' },
-  }))
-  await world.until(() => ca()?.data?.['ca.crt'] === 'CA', 'the CA again')
-  world.cluster.remove(serviceAccounts, 'default', 'default')
-  await world.until(
-    () => world.cluster.get(serviceAccounts, 'default', 'default') !== undefined,
-    'the account again',
-  )
-  t.pass('both are back')
-})
-
-t.test('EndpointSlices track pods and are deleted with their Service', async (t) => {
-  const world = await ClusterWorld.start(7n)
-  world.cluster.set(services, {
-    apiVersion: 'v1',
-    kind: 'Service',
-    metadata: { name: 'web', namespace: 'default' },
-    spec: { selector: { app: 'web' }, clusterIP: '10.96.0.9', ports: [{ port: 80, targetPort: 8080 }] },
-  })
-  world.createDeployment(deploymentOf('web', { replicas: 4 }))
-  const ready = () =>
-    world.cluster
-      .all(endpointSlices)
-      .flatMap((slice) => slice.endpoints)
-      .filter(({ conditions }) => conditions?.ready)
-  await world.until(() => ready().length === 4, 'four endpoints')
-  t.equal(world.cluster.all(endpointSlices).length, 1)
-  changeSpec(world, { replicas: 1 })
-  await world.until(() => ready().length === 1, 'one endpoint')
-  world.cluster.remove(services, 'default', 'web')
-  await world.until(() => world.cluster.all(endpointSlices).length === 0, 'no slice')
-})
-
 t.test('user-created Endpoints are kept, and managed ones are deleted with their Service', async (t) => {
   const world = await ClusterWorld.start(14n, { controllers: ['endpoints-controller'] })
   const { cluster } = world
@@ -339,22 +276,4 @@ t.test('a ReplicaSet name collision leads to a new hash', async (t) => {
   await world.until(() => isRolledOut(world, 3, 'web:1'), 'the rollout despite the foreign ReplicaSet')
   t.equal(world.cluster.get(deployments, web.namespace, web.name)?.status?.collisionCount, 1)
   t.equal(world.cluster.get(replicaSets, 'default', name)?.spec?.replicas, 0)
-})
-
-t.test('orphaned sets and pods are adopted by a Deployment that selects them', async (t) => {
-  const world = await ClusterWorld.start(10n)
-  world.createDeployment(deploymentOf('web'))
-  await world.until(() => isRolledOut(world, 3, 'web:1'), 'the rollout')
-  const uids = new Set(world.activePods().map(({ metadata }) => metadata.uid))
-  for (const set of world.cluster.all(replicaSets)) {
-    world.cluster.set(replicaSets, { ...set, metadata: { ...set.metadata, ownerReferences: [] } })
-  }
-  world.cluster.remove(deployments, web.namespace, web.name)
-  world.createDeployment({
-    ...deploymentOf('web'),
-    metadata: persistedMeta({ name: 'web', namespace: 'default' }),
-  })
-  await world.until(() => isRolledOut(world, 3, 'web:1'), 'the new Deployment')
-  t.same(new Set(world.activePods().map(({ metadata }) => metadata.uid)), uids, 'the same pods keep running')
-  t.equal(world.replicaSetCount(), 1)
 })

@@ -13,6 +13,7 @@ import type { Kind, Resource } from '../api/kind.ts'
 import { deepEqual } from '../api/meta/json.ts'
 import { setCondition } from '../api/meta/conditions.ts'
 import { ApiError, isConflict, isNotFound } from '../api/meta/status.ts'
+import { parseTime } from '../api/meta/time.ts'
 import type { Namespace, Unsaved } from '../api/persisted.ts'
 import type { NamespaceCondition } from '../api/types.ts'
 import { type ApiClient, type ApiObject, keyOf, listAll } from '../client/index.ts'
@@ -24,8 +25,8 @@ import { discoverResources } from './framework/discovered-resources.ts'
 import { ignoreNotFound } from './framework/errors.ts'
 
 export const namespaceFinalizer = 'kubernetes'
-/** The requeue delay for a namespace that still has content. */
-const retryMs = 1000
+/** The requeue delay for a namespace that still has content is a quarter of the time that it has waited. */
+const retryMs = { min: 1000, max: 15_000 }
 
 /** The content that remains in a terminating namespace. */
 export interface Remains {
@@ -162,7 +163,8 @@ async function reconcile(
     latest = await client.resource(namespaces).updateStatus({ ...namespace, status }, { signal })
   }
   sometimes('namespace: content delays the deletion', isLeft(remains))
-  if (isLeft(remains)) return { requeueAfterMs: retryMs }
+  const waitedMs = context.nowMs() - (parseTime(namespace.metadata.deletionTimestamp) ?? 0)
+  if (isLeft(remains)) return { requeueAfterMs: Math.min(Math.max(waitedMs / 4, retryMs.min), retryMs.max) }
   await finalize(client, latest, signal)
   return undefined
 }

@@ -8,12 +8,11 @@ import { isPodScheduled, isPodTerminal, isPodTerminating } from '../api/core/pod
 import { pods as podResource } from '../api/core/pod.ts'
 import { parseTime } from '../api/meta/time.ts'
 import type { Pod } from '../api/persisted.ts'
-import type { PodCondition } from '../api/types.ts'
-import { setCondition } from '../api/meta/conditions.ts'
 import { sometimes } from '../platform/coverage.ts'
 import { compareTexts } from './framework/adoption.ts'
 import type { Controller, ControllerContext } from './framework/controller.ts'
-import { ignoreNotFound } from './framework/errors.ts'
+import { trackedGeneration, withDisruptionTarget } from './framework/disruption-target.ts'
+import { ignoreNotFound, refusalOf, throwIfFailed } from './framework/errors.ts'
 import { isNodeReady, isOutOfService } from './framework/node-state.ts'
 
 const periodMs = 20_000
@@ -85,12 +84,13 @@ async function collect(
     .filter((node) => isOutOfService(node) && !isNodeReady(node))
   const shutDownNodes = new Set(shutDown.map(({ metadata }) => metadata.name))
   const plan = planPodGc({ pods, shutDownNodes, isNodeGone: (name) => gone.has(name), terminatedMax })
-  const cause = 'DeletionByPodGC'
-  for (const pod of plan.orphaned) {
-    await failAndDelete(context, pod, { reason: cause, message: 'PodGC: node no longer exists' }, signal)
-  }
-  for (const pod of [...plan.abandoned, ...plan.terminated])
-    await failAndDelete(context, pod, undefined, signal)
+  const cause = { reason: 'DeletionByPodGC', message: 'PodGC: node no longer exists' }
+  const orphaned = new Set(plan.orphaned)
+  let refusal: unknown
+  for (const pod of [...orphaned, ...plan.abandoned, ...plan.terminated])
+    refusal =
+      (await refusalOf(failAndDelete(context, pod, orphaned.has(pod) ? cause : undefined, signal))) ?? refusal
+  throwIfFailed(refusal)
 }
 
 /** Finds the pods' nodes that have been missing for the quarantine period, confirmed by a live read. */
@@ -126,11 +126,13 @@ async function failAndDelete(
   const { name, namespace, uid } = pod.metadata
   const resource = context.client.resource(podResource, namespace)
   if (!isPodTerminal(pod)) {
-    const target: PodCondition = { type: 'DisruptionTarget', status: 'True', ...disruption }
-    const conditions = disruption
-      ? setCondition(pod.status?.conditions, target, context.now())
-      : pod.status?.conditions
-    const failed: Pod = { ...pod, status: { ...pod.status, phase: 'Failed', conditions } }
+    const { status } = disruption
+      ? withDisruptionTarget(context, pod, { status: 'True', ...disruption })
+      : pod
+    const failed: Pod = {
+      ...pod,
+      status: { ...status, phase: 'Failed', observedGeneration: trackedGeneration(context, pod) },
+    }
     if (!(await ignoreNotFound(resource.updateStatus(failed, { signal })))) return
   }
   await ignoreNotFound(resource.delete(name, { gracePeriodSeconds: 0, preconditions: { uid }, signal }))

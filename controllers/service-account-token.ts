@@ -77,7 +77,15 @@ export const serviceAccountTokenController: Controller = {
     })
     const all = context.informer(secrets, tokenSecrets)
     const syncContext = (secret: Secret) => queue.add(keyOf(secret))
-    all.onChange({ add: syncContext, update: (_, secret) => syncContext(secret) })
+    const references = context.reconciler('serviceaccount-token-references', {
+      reconcile: (key, signal) => removeReference(context, key, signal),
+    })
+    all.onChange({
+      add: syncContext,
+      update: (_, secret) => syncContext(secret),
+      delete: (secret) =>
+        references.add(`${keyOf(secret)}/${secret.metadata.annotations?.[accountNameAnnotation]}`),
+    })
     context.informer(serviceAccounts).onChange({
       add: ({ metadata }) => all.list(metadata.namespace).forEach(syncContext),
       delete: ({ metadata }) => all.list(metadata.namespace).forEach(syncContext),
@@ -114,4 +122,14 @@ async function reconcile(
     await ignoreNotFound(resource.delete(name, { preconditions: { uid, resourceVersion }, signal }))
   }
   if (account && !cached) return afterCacheMiss
+}
+
+/** Takes a deleted token out of its account's `secrets`. The key is `namespace/secret/account`. */
+async function removeReference(context: ControllerContext, key: string, signal: AbortSignal): Promise<void> {
+  const [namespace, secretName = '', accountName = ''] = key.split('/')
+  const account = context.informer(serviceAccounts).get(namespace, accountName)
+  if (!account?.secrets?.some(({ name }) => name === secretName)) return
+  if (context.informer(secrets, tokenSecrets).get(namespace, secretName)) return
+  const next = { ...account, secrets: account.secrets.filter(({ name }) => name !== secretName) }
+  await ignoreNotFound(context.client.resource(serviceAccounts, namespace).update(next, { signal }))
 }

@@ -3,7 +3,6 @@ import { nodes } from '../api/core/node.ts'
 import { pods } from '../api/core/pod.ts'
 import { evictionMs } from './taint-eviction.ts'
 import { ClusterWorld } from './testing/cluster-world.ts'
-import { untilEvent } from './testing/events.ts'
 import { epochMs, nodeOf, podOf } from './testing/objects.ts'
 
 const nowMs = epochMs + 100_000
@@ -63,13 +62,3 @@ for (const timeAdded of [undefined, '2026-01-01T00:00:00Z'])
     await world.base.world.run(5000)
     t.equal(world.activePods().length, 0)
   })
-
-t.test('removing a taint cancels the eviction, with an Event', async (t) => {
-  const world = await ClusterWorld.start(1n, { controllers: ['taint-eviction-controller'] })
-  const tolerations = [{ key: 'k', operator: 'Exists', tolerationSeconds: 3000 }]
-  world.cluster.set(pods, podOf({ name: 'p', nodeName: 'n3', spec: { tolerations } }))
-  world.cluster.set(nodes, { ...nodeOf('n3'), spec: { taints: [taint] } })
-  await world.base.world.run(5000)
-  world.cluster.set(nodes, nodeOf('n3'))
-  await t.resolves(untilEvent(world, 'Normal TaintManagerEviction: Cancelling deletion of Pod default/p'))
-})

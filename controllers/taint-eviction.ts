@@ -7,10 +7,9 @@
  * Source: Kubernetes pkg/controller/tainteviction.
  */
 import { nodes } from '../api/core/node.ts'
-import { isPodTerminating } from '../api/core/pod-conditions.ts'
 import { pods as podResource } from '../api/core/pod.ts'
 import { isSameTaint, toleratesTaint } from '../api/core/taints.ts'
-import { findCondition, setCondition } from '../api/meta/conditions.ts'
+import { findCondition } from '../api/meta/conditions.ts'
 import { deepEqual } from '../api/meta/json.ts'
 import { parseTime } from '../api/meta/time.ts'
 import type { Node, Pod } from '../api/persisted.ts'
@@ -18,6 +17,7 @@ import type { Taint } from '../api/types.ts'
 import { keyOf, splitKey } from '../client/index.ts'
 import { sometimes } from '../platform/coverage.ts'
 import type { Controller, ControllerContext, ReconcileResult } from './framework/controller.ts'
+import { withDisruptionTarget } from './framework/disruption-target.ts'
 import { ignoreNotFound } from './framework/errors.ts'
 import { addNodeNameIndex, nodeNameIndex } from './framework/pods-by-node.ts'
 
@@ -33,14 +33,13 @@ export function evictionMs(
   let earliest: number | undefined
   for (const taint of taints) {
     if (taint.effect !== 'NoExecute') continue
-    const tolerations = all.filter((toleration) => toleratesTaint(toleration, taint))
-    if (tolerations.length === 0) return nowMs
-    const seconds = tolerations.flatMap(({ tolerationSeconds }) =>
-      tolerationSeconds === undefined || tolerationSeconds === null ? [] : [Math.max(tolerationSeconds, 0)],
-    )
-    if (seconds.length === 0) continue
+    // Only the first toleration that matches counts.
+    const toleration = all.find((each) => toleratesTaint(each, taint))
+    if (!toleration) return nowMs
+    const seconds = toleration.tolerationSeconds ?? undefined
+    if (seconds === undefined) continue
     const sinceMs = Math.max(parseTime(taint.timeAdded) ?? nowMs, startedMs)
-    const untilMs = sinceMs + Math.min(...seconds) * 1000
+    const untilMs = sinceMs + Math.max(seconds, 0) * 1000
     earliest = Math.min(earliest ?? untilMs, untilMs)
   }
   return earliest
@@ -53,6 +52,8 @@ interface State {
   readonly tainted: TaintsByNode
   /** The uids of the pods that are going to be evicted. */
   readonly pending: Set<string>
+  /** The uids of those that have been, and are still terminating. */
+  readonly evicted: Set<string>
 }
 
 const controllerName = 'taint-eviction-controller'
@@ -64,8 +65,9 @@ export const taintEvictionController: Controller = {
     const pods = context.informer(podResource)
     const tainted: TaintsByNode = new Map()
     const pending = new Set<string>()
+    const evicted = new Set<string>()
     const queue = context.reconciler('taint-eviction', {
-      reconcile: (key, signal) => reconcile(context, { tainted, pending }, key, signal),
+      reconcile: (key, signal) => reconcile(context, { tainted, pending, evicted }, key, signal),
     })
     const enqueueForNode = (node: Node) => {
       const name = keyOf(node)
@@ -87,7 +89,10 @@ export const taintEvictionController: Controller = {
     pods.onChange({
       add: enqueueForPod,
       update: (_, pod) => enqueueForPod(pod),
-      delete: (pod) => pending.delete(pod.metadata.uid),
+      delete: (pod) => {
+        evicted.delete(pod.metadata.uid)
+        cancel(context, pending, pod)
+      },
     })
   },
 }
@@ -103,31 +108,38 @@ function datedTaints(node: Node, known: readonly Taint[], now: string): readonly
 
 async function reconcile(
   context: ControllerContext,
-  { tainted, pending }: State,
+  { tainted, pending, evicted }: State,
   key: string,
   signal: AbortSignal,
 ): Promise<ReconcileResult | undefined> {
   const { namespace, name } = splitKey(key)
   const pod = context.informer(podResource).get(namespace, name)
-  if (!pod || isPodTerminating(pod)) return undefined
+  if (!pod || evicted.has(pod.metadata.uid)) return undefined
   const atMs = evictionMs(pod, tainted.get(pod.spec?.nodeName ?? '') ?? [], context.nowMs())
   if (atMs === undefined) {
-    if (pending.delete(pod.metadata.uid))
-      context
-        .recorder(controllerName)
-        .event(pod, 'Normal', 'TaintManagerEviction', `Cancelling deletion of Pod ${key}`)
+    cancel(context, pending, pod)
     return undefined
   }
   pending.add(pod.metadata.uid)
   sometimes('taint eviction: a toleration delays an eviction', atMs > context.nowMs())
   if (atMs > context.nowMs()) return { requeueAfterMs: atMs - context.nowMs() }
+  pending.delete(pod.metadata.uid)
   await evictPod(
     context,
     pod,
     { manager: 'TaintManager', component: controllerName, label: 'Taint manager' },
     signal,
   )
+  if (context.informer(podResource).get(namespace, name)?.metadata.uid === pod.metadata.uid)
+    evicted.add(pod.metadata.uid)
   return undefined
+}
+
+function cancel(context: ControllerContext, pending: Set<string>, pod: Pod): void {
+  if (!pending.delete(pod.metadata.uid)) return
+  context
+    .recorder(controllerName)
+    .event(pod, 'Normal', 'TaintManagerEviction', `Cancelling deletion of Pod ${keyOf(pod)}`)
 }
 
 /** The third argument holds the names by which upstream's events and conditions call the controller. */
@@ -141,14 +153,11 @@ export async function evictPod(
   const resource = context.client.resource(podResource, namespace)
   const message = `Marking for deletion Pod ${namespace}/${name}`
   context.recorder(component).event(pod, 'Normal', `${manager}Eviction`, message)
-  const target = {
-    type: 'DisruptionTarget',
+  const marked = withDisruptionTarget(context, pod, {
     status: 'True',
     reason: `DeletionBy${manager}`,
     message: `${label}: deleting due to NoExecute taint`,
-  }
-  const conditions = setCondition(pod.status?.conditions, target, context.now())
-  const marked = { ...pod, status: { ...pod.status, conditions } }
+  })
   if (!(await ignoreNotFound(resource.updateStatus(marked, { signal })))) return
   await ignoreNotFound(resource.delete(name, { preconditions: { uid }, signal }))
 }

@@ -104,7 +104,10 @@ function stabilize(
   const downSeconds = behavior?.scaleDown?.stabilizationWindowSeconds ?? downscaleWindowSeconds
   const isUp = behavior !== undefined && proposedReplicas >= currentReplicas
   const past = recent(recommendations, isUp ? upSeconds : downSeconds, nowMs).map(({ replicas }) => replicas)
-  const replicas = isUp ? Math.min(proposedReplicas, ...past) : Math.max(proposedReplicas, ...past)
+  const extreme = isUp ? Math.min(proposedReplicas, ...past) : Math.max(proposedReplicas, ...past)
+  // With a behavior, a window only holds a change back, and never reverses it.
+  const bound = isUp ? Math.max : Math.min
+  const replicas = behavior ? bound(extreme, currentReplicas) : extreme
   const held = isUp ? heldUp : heldDown
   const windowSeconds = Math.max(upSeconds, downSeconds)
   return { replicas, stabilized: replicas === proposedReplicas ? ready : held, windowSeconds }

@@ -13,9 +13,9 @@ import type { HorizontalPodAutoscalerStatus, MetricSpec, Scale } from '../../api
 import { keyOf, splitKey } from '../../client/index.ts'
 import { messageOf } from '../../platform/assert.ts'
 import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
-import { ignoreNotFound } from '../framework/errors.ts'
+import { ignoreNotFound, refusalOf } from '../framework/errors.ts'
 import { findResource } from '../framework/resource-lookup.ts'
-import { emptyHistory, type ScaleHistory, withChange } from './behavior.ts'
+import { emptyHistory, type Reason, type ScaleHistory, withChange } from './behavior.ts'
 import {
   type MetricsScope,
   readExternalMetric,
@@ -23,7 +23,7 @@ import {
   readPodsMetric,
   readResourceMetric,
 } from './metrics.ts'
-import { type AutoscalerPlan, needsMetrics, planAutoscaler, withStatusCondition } from './plan.ts'
+import { type AutoscalerPlan, needsMetrics, planAutoscaler, withScale, withStatusCondition } from './plan.ts'
 import type { Reading } from './proposal.ts'
 
 const syncPeriodMs = 15_000
@@ -78,7 +78,11 @@ async function reconcile(
   const status = await follow({ state, key, autoscaler, signal })
   if (!deepEqual(status, autoscaler.status ?? {})) {
     const resource = context.client.resource(horizontalPodAutoscalers, namespace)
-    await ignoreNotFound(resource.updateStatus({ ...autoscaler, status }, { signal }))
+    const refusal = await refusalOf(
+      ignoreNotFound(resource.updateStatus({ ...autoscaler, status }, { signal })),
+    )
+    if (refusal)
+      context.recorder(component).event(autoscaler, 'Warning', 'FailedUpdateStatus', messageOf(refusal))
   }
   return { requeueAfterMs: syncPeriodMs }
 }
@@ -88,7 +92,7 @@ async function follow(syncContext: SyncContext): Promise<HorizontalPodAutoscaler
   const { state, key, autoscaler, signal } = syncContext
   const { context, records } = state
   const target = await readTarget(syncContext)
-  if ('failure' in target) return withFailure(syncContext, 'AbleToScale', 'FailedGetScale', target.failure)
+  if ('failure' in target) return withoutScale(syncContext, target.failure)
   const { scale } = target
   const size = { specReplicas: scale.spec?.replicas ?? 0, statusReplicas: scale.status?.replicas ?? 0 }
   const selector = scale.status?.selector ?? ''
@@ -99,8 +103,7 @@ async function follow(syncContext: SyncContext): Promise<HorizontalPodAutoscaler
   let readings: readonly Reading[] = []
   if (needsMetrics(autoscaler, size)) {
     const selected = selectPods(syncContext, selector)
-    if ('reason' in selected)
-      return withFailure(syncContext, 'ScalingActive', selected.reason, selected.message)
+    if ('reason' in selected) return withoutPods(syncContext, scale, selected)
     pods = selected.pods
     const { namespace = '' } = autoscaler.metadata
     const scope = { client: context.client, namespace, selector, signal }
@@ -139,20 +142,31 @@ async function readTarget({
   }
 }
 
-/** Records a failed reconcile in the status and as an event. */
-function withFailure(
+/** Reports that the target's scale cannot be read. */
+function withoutScale(
   { state: { context }, autoscaler }: SyncContext,
-  type: 'AbleToScale' | 'ScalingActive',
-  reason: string,
-  message: string,
+  cause: string,
 ): HorizontalPodAutoscalerStatus {
-  context.recorder(component).event(autoscaler, 'Warning', reason, message)
-  const text =
-    type === 'AbleToScale'
-      ? `the HPA controller was unable to get the target's current scale: ${message}`
-      : message
+  const reason = 'FailedGetScale'
+  context.recorder(component).event(autoscaler, 'Warning', reason, cause)
+  const message = `the HPA controller was unable to get the target's current scale: ${cause}`
   const status = { desiredReplicas: 0, ...autoscaler.status }
-  return withStatusCondition(status, type, { isTrue: false, reason, message: text }, context.nowMs())
+  return withStatusCondition(status, 'AbleToScale', { isTrue: false, reason, message }, context.nowMs())
+}
+
+/** Reports that the target's selector is unusable. */
+function withoutPods(
+  { state: { context }, autoscaler }: SyncContext,
+  scale: Scale,
+  { reason, message }: Reason,
+): HorizontalPodAutoscalerStatus {
+  for (const each of [scale.status?.selector ? reason : 'SelectorRequired', 'FailedComputeMetricsReplicas'])
+    context.recorder(component).event(autoscaler, 'Warning', each, message)
+  const status = {
+    ...withScale(autoscaler, scale.spec?.replicas ?? 0, context.nowMs()),
+    currentMetrics: undefined,
+  }
+  return withStatusCondition(status, 'ScalingActive', { isTrue: false, reason, message }, context.nowMs())
 }
 
 /** Selects the target's pods. Fails if the selector is invalid or overlaps with another HPA's. */

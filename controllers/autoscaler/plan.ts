@@ -77,19 +77,21 @@ export function withStatusCondition(
   return { ...status, conditions: setCondition(status.conditions, condition, formatTime(nowMs)) }
 }
 
+/** The status once the target's scale has been read. */
+export function withScale(
+  { status }: HorizontalPodAutoscaler,
+  currentReplicas: number,
+  nowMs: number,
+): HorizontalPodAutoscalerStatus {
+  const message = "the HPA controller was able to get the target's current scale"
+  const able = { isTrue: true, reason: 'SucceededGetScale', message }
+  return withStatusCondition({ desiredReplicas: 0, ...status, currentReplicas }, 'AbleToScale', able, nowMs)
+}
+
 export function planAutoscaler(observed: ObservedAutoscaler): AutoscalerPlan {
   const { autoscaler, scale, history, nowMs } = observed
   const current = scale.specReplicas
-  const gotScale = withStatusCondition(
-    { desiredReplicas: 0, ...autoscaler.status, currentReplicas: current },
-    'AbleToScale',
-    {
-      isTrue: true,
-      reason: 'SucceededGetScale',
-      message: "the HPA controller was able to get the target's current scale",
-    },
-    nowMs,
-  )
+  const gotScale = withScale(autoscaler, current, nowMs)
   const forced = forcedSize(autoscaler, current)
   if (!forced) return planByMetrics(observed, gotScale)
   const status = { ...gotScale, desiredReplicas: forced.replicas, currentMetrics: undefined }

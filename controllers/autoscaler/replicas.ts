@@ -240,6 +240,6 @@ export function replicasByShare(
   const replicas = isWithin(ratio, tolerance)
     ? statusReplicas
     : Math.ceil(Number(milli) / Number(targetMilli))
-  const averageMilli = statusReplicas === 0 ? milli : -(-milli / BigInt(statusReplicas))
+  const averageMilli = statusReplicas === 0 ? milli : BigInt(Math.ceil(Number(milli) / statusReplicas))
   return { replicas, averageMilli }
 }

@@ -20,10 +20,10 @@ import {
   type ControllerContext,
   type ReconcileResult,
 } from '../framework/controller.ts'
-import { ignoreNotFound } from '../framework/errors.ts'
+import { ignoreNotFound, refusalOf, throwIfFailed } from '../framework/errors.ts'
 import { ownerKeyIn } from '../framework/owned.ts'
 import { isSameStatus } from '../framework/status.ts'
-import { type CronJobPlan, planCronJob } from './plan.ts'
+import { completionEvent, type CronEvent, type CronJobPlan, planCronJob } from './plan.ts'
 
 const component = 'cronjob-controller'
 
@@ -38,7 +38,17 @@ export const cronJobController: Controller = {
     })
     all.onChange({
       add: (cronJob) => queue.add(keyOf(cronJob)),
-      update: (_, cronJob) => queue.add(keyOf(cronJob)),
+      update: ({ metadata, spec: old }, cronJob) => {
+        // A new schedule takes effect at its next time, instead of starting a run for its last one.
+        const isRescheduled =
+          old?.schedule !== cronJob.spec?.schedule || old?.timeZone !== cronJob.spec?.timeZone
+        const waitMs =
+          isRescheduled && metadata.uid === cronJob.metadata.uid
+            ? planCronJob({ cronJob, jobs: [], missing: new Set(), nowMs: context.nowMs() }).requeueAfterMs
+            : undefined
+        if (waitMs === undefined) queue.add(keyOf(cronJob))
+        else queue.addAfter(keyOf(cronJob), waitMs)
+      },
     })
     const ownerKey = ownerKeyIn(all, 'CronJob')
     const syncContext = (job: Job) => {
@@ -98,13 +108,25 @@ interface Performing {
 async function execute(performing: Performing, { status, ...plan }: CronJobPlan): Promise<void> {
   const { context, cronJob, signal } = performing
   const recorder = context.recorder(component)
-  for (const { type, reason, message } of plan.events) recorder.event(cronJob, type, reason, message)
-  for (const { name = '', uid } of plan.replace) await deleteJob(performing, name, uid)
-  const next = plan.run ? await start(performing, status, plan.run) : status
-  for (const { metadata } of plan.forget) await deleteJob(performing, metadata.name, metadata.uid)
-  if (isSameStatus(next, cronJob.status)) return
+  const record = ({ type, reason, message }: CronEvent) => recorder.event(cronJob, type, reason, message)
+  plan.events.forEach(record)
+  let next = plan.replace.length > 0 ? { ...status, active: plan.replace } : status
+  const run = async () => {
+    for (const { name = '', uid } of plan.replace) await deleteJob(performing, name, uid)
+    next = status
+    if (plan.run) next = await start(performing, status, plan.run)
+  }
+  let refusal = await refusalOf(run())
+  for (const job of plan.forget) {
+    const { name, uid } = job.metadata
+    const failure = await refusalOf(deleteJob(performing, name, uid))
+    if (failure && cronJob.status?.active?.some((active) => active.uid === uid)) record(completionEvent(job))
+    refusal ??= failure
+  }
   const resource = context.client.resource(cronJobs, cronJob.metadata.namespace)
-  await ignoreNotFound(resource.updateStatus({ ...cronJob, status: next }, { signal }))
+  if (!isSameStatus(next, cronJob.status))
+    await ignoreNotFound(resource.updateStatus({ ...cronJob, status: next }, { signal }))
+  throwIfFailed(refusal)
 }
 
 /** Creates the Job for a run and returns the updated status. */

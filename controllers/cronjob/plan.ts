@@ -55,10 +55,9 @@ const scheduledAnnotation = 'batch.kubernetes.io/cronjob-scheduled-timestamp'
 
 export function planCronJob(observed: ObservedCronJob): CronJobPlan {
   const { cronJob, nowMs } = observed
-  const accounted = account(observed)
   const forget = outdated(observed)
-  const gone = new Set<string | undefined>(forget.map(({ metadata }) => metadata.uid))
-  const active = (accounted.status.active ?? []).filter(({ uid }) => !gone.has(uid))
+  const accounted = account(observed, forget)
+  const { active = [] } = accounted.status
   const base = {
     status: { ...accounted.status, active: active.length > 0 ? active : undefined },
     events: accounted.events,
@@ -73,6 +72,10 @@ export function planCronJob(observed: ObservedCronJob): CronJobPlan {
   const requeueAfterMs =
     due.nextMs === undefined ? undefined : Math.min(due.nextMs + lateMs - nowMs, waitMsMax)
   const plan = { ...base, requeueAfterMs }
+  if (due.scheduledMs === undefined && due.nextMs === undefined) {
+    const message = `invalid schedule: ${cronJob.spec?.schedule} : it never occurs`
+    return { ...plan, events: [...plan.events, { type: 'Warning', reason: 'InvalidSchedule', message }] }
+  }
   if (due.scheduledMs === undefined) return plan
   return withRun(observed, plan, { scheduledMs: due.scheduledMs, missed: due.missed, schedule })
 }
@@ -168,7 +171,10 @@ function isJobFinished({ status }: Job): boolean {
 }
 
 /** Derives the status and events from the existing Jobs. */
-function account({ cronJob, jobs, missing }: ObservedCronJob): {
+function account(
+  { cronJob, jobs, missing }: ObservedCronJob,
+  forget: readonly Job[],
+): {
   readonly status: CronJobStatus
   readonly events: readonly CronEvent[]
 } {
@@ -186,9 +192,7 @@ function account({ cronJob, jobs, missing }: ObservedCronJob): {
     }
     if (isActive) {
       active = active.filter((reference) => reference.uid !== uid)
-      const condition = isConditionTrue(job.status?.conditions, 'Complete') ? 'Complete' : 'Failed'
-      const message = `Saw completed job: ${name}, condition: ${condition}`
-      events.push({ type: 'Normal', reason: 'SawCompletedJob', message })
+      if (!forget.includes(job)) events.push(completionEvent(job))
     }
     const endMs = parseTime(completedAt(job))
     if (endMs !== undefined && endMs > (parseTime(lastSuccessfulTime) ?? 0))
@@ -200,6 +204,16 @@ function account({ cronJob, jobs, missing }: ObservedCronJob): {
   }
   active = active.filter(({ uid = '' }) => !missing.has(uid))
   return { status: { ...cronJob.status, active, lastSuccessfulTime }, events }
+}
+
+/** A Job that is deleted as soon as it has finished gets no such Event. */
+export function completionEvent({ metadata, status }: Job): CronEvent {
+  const condition = isConditionTrue(status?.conditions, 'Complete') ? 'Complete' : 'Failed'
+  return {
+    type: 'Normal',
+    reason: 'SawCompletedJob',
+    message: `Saw completed job: ${metadata.name}, condition: ${condition}`,
+  }
 }
 
 function completedAt({ status }: Job): string | undefined {

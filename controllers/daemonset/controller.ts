@@ -6,11 +6,11 @@ import { pods as podResource } from '../../api/core/pod.ts'
 import { isPodAvailable, isPodReady } from '../../api/core/pod-conditions.ts'
 import { deepEqual } from '../../api/meta/json.ts'
 import { labelSelectorFrom } from '../../api/meta/selector.ts'
-import type { DaemonSet, Node, Pod } from '../../api/persisted.ts'
+import type { ControllerRevision, DaemonSet, Node, Pod } from '../../api/persisted.ts'
 import { keyOf, splitKey } from '../../client/index.ts'
-import { addOwnerIndexes, adoptAndRelease, candidatesFor, controllerIndex } from '../framework/adoption.ts'
+import { addOwnerIndexes, adoptAndRelease, candidatesFor } from '../framework/adoption.ts'
 import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
-import { throwIfFailed } from '../framework/errors.ts'
+import { refusalOf, throwIfFailed } from '../framework/errors.ts'
 import { Expectations } from '../framework/expectations.ts'
 import { handleOwned } from '../framework/owned.ts'
 import { createPods, deletePods, untilAvailableMs } from '../framework/pod-control.ts'
@@ -90,7 +90,8 @@ async function reconcile(
     return undefined
   }
   const mayAct = expectations.isSatisfied(key)
-  const hash = await currentHash(context, set, signal)
+  const revisions = await ownedRevisions(context, daemonSets, set)
+  const hash = await currentHash(context, set, revisions, signal)
   if (hash === undefined) return undefined
   const pods = await adoptAndRelease({
     client: context.client,
@@ -110,12 +111,19 @@ async function reconcile(
     mayReplaceFailed: (nodeName) =>
       (failures.get(`${key} ${nodeName}`)?.untilMs ?? 0) <= context.platform.clock.monotonicMs(),
   })
-  if (!isSameStatus(plan.status, set.status)) {
-    await context.client
-      .resource(daemonSets, namespace)
-      .updateStatus({ ...set, status: plan.status }, { signal })
-  }
+  const resource = context.client.resource(daemonSets, namespace)
+  const refusal = isSameStatus(plan.status, set.status)
+    ? undefined
+    : await refusalOf(resource.updateStatus({ ...set, status: plan.status }, { signal }))
   if (mayAct) await execute(state, { key, set, hash, plan, signal })
+  const live = new Set([hash, ...pods.map(({ metadata }) => metadata.labels?.[revisionHashLabel])])
+  await cleanHistory(context.client, {
+    revisions: revisions.filter((revision) => hashOfRevision(revision) !== hash),
+    limit: set.spec?.revisionHistoryLimit ?? 10,
+    isLive: (each) => live.has(each),
+    signal,
+  })
+  throwIfFailed(refusal)
   const requeueAfterMs = nextSyncMs(state, key) ?? expectations.retryAfterMs(key)
   const waitMs = untilAllAvailableMs(pods, set.spec?.minReadySeconds ?? 0, context.nowMs())
   return {
@@ -138,10 +146,10 @@ export function untilAllAvailableMs(
 async function currentHash(
   context: ControllerContext,
   set: DaemonSet,
+  revisions: readonly ControllerRevision[],
   signal: AbortSignal,
 ): Promise<string | undefined> {
-  const { uid, namespace } = set.metadata
-  const revisions = await ownedRevisions(context, daemonSets, set)
+  const { namespace } = set.metadata
   const { collisionCount } = set.status ?? {}
   const plan = planHistory({
     owner: set,
@@ -157,21 +165,7 @@ async function currentHash(
     await context.client.resource(daemonSets, namespace).updateStatus({ ...set, status }, { signal })
     return undefined
   }
-  const hash = hashOfRevision(revision)
-  const live = new Set(
-    context
-      .informer(podResource)
-      .byIndex(controllerIndex, uid)
-      .map(({ metadata }) => metadata.labels?.[revisionHashLabel]),
-  )
-  const limit = set.spec?.revisionHistoryLimit ?? 10
-  await cleanHistory(context.client, {
-    revisions,
-    limit,
-    isLive: (each) => each === hash || live.has(each),
-    signal,
-  })
-  return hash
+  return hashOfRevision(revision)
 }
 
 const emptyStatus = {
@@ -195,10 +189,14 @@ async function execute(
     const message = `Found failed daemon pod ${set.metadata.namespace}/${pod.metadata.name} on node ${nodeName}, will try to kill it`
     recorder.event(set, 'Warning', 'FailedDaemonPod', message)
   }
+  for (const pod of plan.delete.filter(({ status }) => status?.phase === 'Succeeded')) {
+    const message = `Found succeeded daemon pod ${keyOf(pod)} on node ${pod.spec?.nodeName}, will try to delete it`
+    recorder.event(set, 'Normal', 'SucceededDaemonPod', message)
+  }
   const control = { client: context.client, recorder, expectations, random: context.platform.random }
   const deleteError = await deletePods(control, { owner: set, key, pods: plan.delete, signal })
   const pods = plan.create.map((nodeName) => daemonPod(set, { nodeName, hash }))
-  throwIfFailed(deleteError ?? (await createPods(control, { owner: set, key, pods, signal })))
+  throwIfFailed((await createPods(control, { owner: set, key, pods, signal })) ?? deleteError)
 }
 
 /** When the DaemonSet's earliest backoff expires. Also drops old entries. */

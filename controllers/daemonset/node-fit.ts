@@ -4,7 +4,7 @@
  * Source: Kubernetes pkg/controller/daemon/util/daemonset_util.go, daemon_controller.go
  * (NodeShouldRunDaemonPod).
  */
-import { daemonSets } from '../../api/apps/daemon-set.ts'
+import { daemonSets, templateGeneration } from '../../api/apps/daemon-set.ts'
 import { matchesRequiredNodeAffinity } from '../../api/core/node-affinity.ts'
 import { findUntoleratedTaint } from '../../api/core/taints.ts'
 import { deepEqual } from '../../api/meta/json.ts'
@@ -12,6 +12,8 @@ import type { DaemonSet, Node, Pod, Unsaved } from '../../api/persisted.ts'
 import type { PodSpec, Toleration } from '../../api/types.ts'
 import { podFromTemplate } from '../framework/pod-control.ts'
 import { revisionHashLabel } from '../framework/revisions.ts'
+
+export const generationLabel = 'pod-template-generation'
 
 const taint = (name: string, effect: string): Toleration => ({
   key: `node.kubernetes.io/${name}`,
@@ -34,8 +36,11 @@ function withDaemonTolerations(spec: PodSpec): PodSpec {
     ...daemonTolerations,
     ...(spec.hostNetwork ? [taint('network-unavailable', 'NoSchedule')] : []),
   ]
-  const missing = wanted.filter((toleration) => !own.some((known) => deepEqual(known, toleration)))
-  return { ...spec, tolerations: [...own, ...missing] }
+  // One that the template limits with `tolerationSeconds` becomes unlimited.
+  const widened = own.map(
+    (known) => wanted.find((one) => deepEqual(one, { ...known, tolerationSeconds: undefined })) ?? known,
+  )
+  return { ...spec, tolerations: [...widened, ...wanted.filter((one) => !widened.includes(one))] }
 }
 
 export interface NodeFit {
@@ -73,11 +78,9 @@ export function daemonPod(
       requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms: [{ matchFields }] },
     },
   }
-  return {
-    ...pod,
-    metadata: { ...pod.metadata, labels: { ...pod.metadata.labels, [revisionHashLabel]: options.hash } },
-    spec: { ...spec, affinity },
-  }
+  const generation = set.metadata.annotations?.[templateGeneration] ?? '1'
+  const labels = { ...pod.metadata.labels, [revisionHashLabel]: options.hash, [generationLabel]: generation }
+  return { ...pod, metadata: { ...pod.metadata, labels }, spec: { ...spec, affinity } }
 }
 
 /** The node that a daemon pod is bound to, or that its affinity targets. */

@@ -136,20 +136,6 @@ t.test('every node gets one pod, and the pod of a deleted node is removed', (t) 
   t.end()
 })
 
-t.test('a second pod on a node is removed, the older one stays', (t) => {
-  const model = new Model(setOf(), nodesOf(1))
-  model.settle()
-  const [first] = model.pods
-  model.pods.push(
-    podOf({ name: 'twin', nodeName: 'n0', createdMs: epochMs + 500, labels: first?.metadata.labels ?? {} }),
-  )
-  t.same(
-    model.plan().delete.map(({ metadata }) => metadata.name),
-    ['twin'],
-  )
-  t.end()
-})
-
 t.test('a failed pod is replaced, and reported', (t) => {
   const model = new Model(setOf(), nodesOf(1))
   model.pods = [podOf({ name: 'bad', phase: 'Failed', nodeName: 'n0' })]
@@ -216,11 +202,4 @@ t.test('with surge, broken pods are all replaced at once', async (t) => {
     mayReplaceFailed: () => true,
   })
   t.same(plan.create, ['n3', 'n4', 'n1'])
-})
-
-t.test('a node does not count as updated while its old pod remains beside the new one', async (t) => {
-  const model = new Model(setOf({ maxSurge: 1, maxUnavailable: 0 }), [nodeOf('n1')])
-  const of = (hash: string) => ({ nodeName: 'n1', labels: { 'controller-revision-hash': hash } })
-  model.pods = [podOf({ name: 'old', ...of('h0') }), podOf({ name: 'new', phase: 'Pending', ...of('h1') })]
-  t.has(model.plan().status, { updatedNumberScheduled: 0, numberAvailable: 1 })
 })

@@ -7,7 +7,13 @@
  * replaced regardless of that limit.
  * Source: Kubernetes pkg/controller/daemon/daemon_controller.go, update.go.
  */
-import { isPodAvailable, isPodReady, isPodTerminal, isPodTerminating } from '../../api/core/pod-conditions.ts'
+import {
+  isPodAvailable,
+  isPodReady,
+  isPodScheduled,
+  isPodTerminal,
+  isPodTerminating,
+} from '../../api/core/pod-conditions.ts'
 import { resolveIntOrPercent } from '../../api/meta/int-or-string.ts'
 import { parseTime } from '../../api/meta/time.ts'
 import type { DaemonSet, Node, Pod } from '../../api/persisted.ts'
@@ -15,7 +21,7 @@ import type { DaemonSetStatus } from '../../api/types.ts'
 import { byName, compareTexts } from '../framework/adoption.ts'
 import { podBurstMax } from '../framework/pod-control.ts'
 import { revisionHashLabel } from '../framework/revisions.ts'
-import { fitOf, type NodeFit, targetNode } from './node-fit.ts'
+import { fitOf, generationLabel, type NodeFit, targetNode } from './node-fit.ts'
 
 export interface ObservedDaemonSet {
   readonly set: DaemonSet
@@ -43,7 +49,8 @@ interface NodeView {
   readonly fit: NodeFit
   /** Non-terminating pods, oldest first. */
   readonly pods: readonly Pod[]
-  readonly hasTerminating: boolean
+  /** The pod that stands for the node in the status. During a surge it is the old one, until that is gone. */
+  readonly oldest: Pod | undefined
 }
 
 export function planDaemonSet(observed: ObservedDaemonSet): DaemonSetPlan {
@@ -54,10 +61,14 @@ export function planDaemonSet(observed: ObservedDaemonSet): DaemonSetPlan {
   )
   const status = statusOf(observed, views)
   if (observed.set.metadata.deletionTimestamp !== undefined)
-    return { create: [], delete: [], failed: [], status }
+    return { ...none, status: observed.set.status ?? status }
   const managed = views.map((view) => manageNode(observed, view))
+  // A rollout goes on only once every node has the right number of pods.
+  const isRepairing = managed.some((each) => each.create.length + each.delete.length > 0)
   const update =
-    observed.set.spec?.updateStrategy?.type === 'OnDelete' ? none : rollingUpdate(observed, views)
+    isRepairing || observed.set.spec?.updateStrategy?.type === 'OnDelete'
+      ? none
+      : rollingUpdate(observed, views)
   const failed = managed.flatMap(({ failed: list }) => list)
   const toDelete = new Set([...managed.flatMap((each) => each.delete), ...stray, ...update.delete])
   const create = new Set([...managed.flatMap((each) => each.create), ...update.create])
@@ -77,29 +88,40 @@ interface NodePlan {
 
 const none: NodePlan = { create: [], delete: [], failed: [] }
 
-function viewsOf({ set, nodes, pods }: ObservedDaemonSet): readonly NodeView[] {
+function viewsOf({ set, nodes, pods, hash }: ObservedDaemonSet): readonly NodeView[] {
   const byNode = new Map<string, Pod[]>()
   for (const pod of pods) {
+    if (isPodTerminal(pod) && isPodTerminating(pod)) continue
     const name = targetNode(pod)
     if (name !== undefined) byNode.set(name, [...(byNode.get(name) ?? []), pod])
   }
   return [...nodes].sort(byName).map((node) => {
     const nodeName = node.metadata.name
-    const here = byNode.get(nodeName) ?? []
-    const active = here.filter((pod) => !isPodTerminating(pod)).sort(byAge)
-    return { nodeName, fit: fitOf(set, node), pods: active, hasTerminating: active.length < here.length }
+    const here = (byNode.get(nodeName) ?? []).sort((a, b) => byAge(a, b, hash))
+    return {
+      nodeName,
+      fit: fitOf(set, node),
+      pods: here.filter((pod) => !isPodTerminating(pod)),
+      oldest: here[0],
+    }
   })
 }
 
-function byAge(a: Pod, b: Pod): number {
+/** Scheduled pods come first. Of those created in the same second, an outdated one is the older. */
+function byAge(a: Pod, b: Pod, hash: string): number {
   const difference =
     (parseTime(a.metadata.creationTimestamp) ?? 0) - (parseTime(b.metadata.creationTimestamp) ?? 0)
-  return difference || compareTexts(a.metadata.name, b.metadata.name)
+  return (
+    Number(isPodScheduled(b)) - Number(isPodScheduled(a)) ||
+    difference ||
+    Number(isUpdated(a, hash)) - Number(isUpdated(b, hash)) ||
+    compareTexts(a.metadata.name, b.metadata.name)
+  )
 }
 
 /** Creates a missing pod, replaces a terminated one and deletes duplicates. */
 function manageNode(observed: ObservedDaemonSet, view: NodeView): NodePlan {
-  const { nodeName, fit, pods, hasTerminating } = view
+  const { nodeName, fit, pods, oldest } = view
   if (!fit.mayStay) return { ...none, delete: pods }
   const ended = pods.filter(isPodTerminal)
   const running = pods.filter((pod) => !isPodTerminal(pod))
@@ -108,8 +130,9 @@ function manageNode(observed: ObservedDaemonSet, view: NodeView): NodePlan {
   )
   const failed = replaceable.filter((pod) => pod.status?.phase === 'Failed').map((pod) => ({ pod, nodeName }))
   const surplus = surplusOf(observed, running)
-  // A terminating pod still holds its host ports, so its replacement waits until it is gone.
-  const create = fit.shouldRun && pods.length === 0 && !hasTerminating ? [nodeName] : []
+  // A terminating pod still holds its host ports, so without a surge its replacement waits until it is gone.
+  const isVacant = limitsOf(observed, 1).maxSurge > 0 ? running.length === 0 : oldest === undefined
+  const create = fit.shouldRun && isVacant ? [nodeName] : []
   return { create, delete: [...replaceable, ...surplus], failed }
 }
 
@@ -119,8 +142,17 @@ function surplusOf(observed: ObservedDaemonSet, running: readonly Pod[]): readon
   const isNew = (pod: Pod) => isUpdated(pod, observed.hash)
   const updated = running.filter(isNew)
   const old = running.filter((pod) => !isNew(pod))
-  const isReplaced = updated[0] !== undefined && isAvailable(observed, updated[0])
+  const isUseless = old[0] !== undefined && !isPodReady(old[0]) && mayGoUnreplaced(old[0])
+  const isReplaced = updated[0] !== undefined && (isAvailable(observed, updated[0]) || isUseless)
   return [...updated.slice(1), ...old.slice(isReplaced ? 0 : 1)]
+}
+
+/**
+ * Whether an outdated pod may be deleted although no working pod takes its place. Releases that did not set
+ * this label kept such pods, and upgrading a cluster must not end them.
+ */
+function mayGoUnreplaced(pod: Pod): boolean {
+  return pod.metadata.labels?.[generationLabel] !== undefined
 }
 
 function isUpdated(pod: Pod, hash: string): boolean {
@@ -135,7 +167,8 @@ function isAvailable({ set, nowMs }: ObservedDaemonSet, pod: Pod): boolean {
  * Resolves maxSurge and maxUnavailable for `desired` nodes, rounding up. If both are 0, maxUnavailable is 1.
  */
 function limitsOf({ set }: ObservedDaemonSet, desired: number): { maxSurge: number; maxUnavailable: number } {
-  const { maxSurge = 0, maxUnavailable = 1 } = set.spec?.updateStrategy?.rollingUpdate ?? {}
+  const { type, rollingUpdate: limits } = set.spec?.updateStrategy ?? {}
+  const { maxSurge = 0, maxUnavailable = 1 } = (type === 'OnDelete' ? undefined : limits) ?? {}
   const surge = resolveIntOrPercent(maxSurge, desired, true)
   const unavailable = resolveIntOrPercent(maxUnavailable, desired, true)
   return { maxSurge: surge, maxUnavailable: surge === 0 && unavailable === 0 ? 1 : unavailable }
@@ -144,7 +177,9 @@ function limitsOf({ set }: ObservedDaemonSet, desired: number): { maxSurge: numb
 function rollingUpdate(observed: ObservedDaemonSet, views: readonly NodeView[]): NodePlan {
   const wanted = views.filter(({ fit }) => fit.shouldRun)
   const limits = limitsOf(observed, wanted.length)
-  const live = wanted.map((view) => ({ ...view, pods: view.pods.filter((pod) => !isPodTerminal(pod)) }))
+  const live = views
+    .filter(({ fit, oldest }) => fit.shouldRun || (oldest && mayGoUnreplaced(oldest)))
+    .map((view) => ({ ...view, pods: view.pods.filter((pod) => !isPodTerminal(pod)) }))
   return limits.maxSurge > 0
     ? surge(observed, live, limits.maxSurge)
     : replace(observed, live, limits.maxUnavailable)
@@ -165,34 +200,37 @@ function replace(observed: ObservedDaemonSet, views: readonly NodeView[], maxUna
 }
 
 function surge(observed: ObservedDaemonSet, views: readonly NodeView[], maxSurge: number): NodePlan {
-  const candidates: string[] = []
-  const urgent: string[] = []
-  let surging = 0
-  for (const { nodeName, pods, hasTerminating } of views) {
-    const updated = pods.some((pod) => isUpdated(pod, observed.hash))
-    const old = pods.some((pod) => !isUpdated(pod, observed.hash))
-    if (updated && old) surging += 1
-    if (!old || updated || hasTerminating) continue
-    if (pods.some((pod) => isAvailable(observed, pod))) candidates.push(nodeName)
-    else urgent.push(nodeName)
+  const isOld = (pod: Pod) => !isUpdated(pod, observed.hash)
+  const isServed = ({ pods }: NodeView) => pods.some((pod) => isAvailable(observed, pod))
+  const withOld = views.filter(({ pods }) => pods.some(isOld))
+  const waiting = withOld.filter(({ pods }) => pods.every(isOld))
+  // A node whose pod is unavailable has nothing to lose, so the limits do not apply to it.
+  const choose = (shouldRun: boolean, limit: number) => {
+    const nodes = waiting.filter(({ fit }) => fit.shouldRun === shouldRun)
+    return [
+      ...nodes.filter((view) => !isServed(view)),
+      ...nodes.filter(isServed).slice(0, Math.max(limit, 0)),
+    ]
   }
-  return { ...none, create: [...urgent, ...candidates.slice(0, Math.max(maxSurge - surging, 0))] }
+  const spare = views.filter(isServed).length - views.filter(({ fit }) => fit.shouldRun).length
+  return {
+    ...none,
+    create: choose(true, maxSurge - (withOld.length - waiting.length)).map(({ nodeName }) => nodeName),
+    delete: choose(false, spare).flatMap(({ pods }) => pods),
+  }
 }
 
 function statusOf(observed: ObservedDaemonSet, views: readonly NodeView[]): DaemonSetStatus {
   const { set, hash } = observed
   const wanted = views.filter(({ fit }) => fit.shouldRun)
-  const nodesWithPod = (list: readonly NodeView[]) =>
-    list.filter(({ pods, hasTerminating }) => pods.length > 0 || hasTerminating)
-  // One pod stands for each node. During a surge it is the old one, so that the rollout is not yet complete.
-  const counted = wanted.flatMap(({ pods }) => pods.find((pod) => !isUpdated(pod, hash)) ?? pods[0] ?? [])
+  const counted = wanted.flatMap(({ oldest }) => oldest ?? [])
   const has = (test: (pod: Pod) => boolean) => counted.filter(test).length
   const available = has((pod) => isAvailable(observed, pod))
   return {
     ...set.status,
     desiredNumberScheduled: wanted.length,
-    currentNumberScheduled: nodesWithPod(wanted).length,
-    numberMisscheduled: nodesWithPod(views.filter(({ fit }) => !fit.shouldRun)).length,
+    currentNumberScheduled: counted.length,
+    numberMisscheduled: views.filter(({ fit, oldest }) => !fit.shouldRun && oldest).length,
     numberReady: has(isPodReady),
     numberAvailable: available,
     numberUnavailable: wanted.length - available,

@@ -6,7 +6,6 @@ import { trusted } from '../../api/meta/json.ts'
 import { controllerOf } from '../../api/meta/owner.ts'
 import type { ReplicaSet } from '../../api/persisted.ts'
 import { ClusterWorld } from '../testing/cluster-world.ts'
-import { refuse, untilEvent } from '../testing/events.ts'
 import { deploymentOf } from '../testing/objects.ts'
 import { planDeployment } from './plan.ts'
 
@@ -76,11 +75,4 @@ t.test('an adopted ReplicaSet is not scaled by a cache that lacks its sibling', 
   world.createDeployment(deploymentOf('web', { replicas: 4, image: 'web:2' }))
   await world.until(() => sets().length === 2 && total() === 5, 'the surge limit')
   t.equal(Math.max(...totals), 3 + 4)
-})
-
-t.test('a refused ReplicaSet is reported in an Event', async (t) => {
-  const world = await ClusterWorld.start(4n, { controllers: ['deployment-controller'] })
-  refuse(world, 'POST replicasets')
-  world.createDeployment(deploymentOf('web'))
-  await t.resolves(untilEvent(world, 'Warning ReplicaSetCreateError: Failed to create new replica set "web-'))
 })

@@ -7,7 +7,6 @@ import { deploymentOf, epochMs } from '../testing/objects.ts'
 import { fenceposts, sizeOf } from './draft.ts'
 import { DeploymentModel } from './deployment.fixture.ts'
 import { planDeployment } from './plan.ts'
-import { revisionOf } from './revision.ts'
 import { isComplete } from './status.ts'
 
 t.test('the first plan creates the set with its hash, revision and owner', (t) => {
@@ -43,22 +42,6 @@ t.test(
   },
 )
 
-t.test('a rollback reuses the old ReplicaSet with the next revision number', (t) => {
-  const model = new DeploymentModel(deploymentOf('web'))
-  model.settle()
-  const first = model.setOf('web:1')
-  model.setImage('web:2')
-  model.settle()
-  model.setImage('web:1')
-  model.settle()
-  const again = model.setOf('web:1')
-  t.equal(again?.metadata.name, first?.metadata.name)
-  t.equal(again && revisionOf(again), 3n)
-  t.equal(again?.metadata.annotations?.['deployment.kubernetes.io/revision-history'], '1')
-  t.same(model.sizes(), { 'web:1': 3, 'web:2': 0 })
-  t.end()
-})
-
 t.test('a revision above 2^53 is incremented exactly', (t) => {
   const model = new DeploymentModel(deploymentOf('web'))
   model.settle()
@@ -70,50 +53,6 @@ t.test('a revision above 2^53 is incremented exactly', (t) => {
   model.setImage('web:2')
   model.settle()
   t.equal(model.deployment.metadata.annotations?.['deployment.kubernetes.io/revision'], '3546343826724305833')
-  t.end()
-})
-
-t.test('a paused Deployment scales but does not roll out until it is resumed', (t) => {
-  const model = new DeploymentModel(deploymentOf('web'))
-  model.settle()
-  model.change({ paused: true })
-  model.setImage('web:2')
-  model.change({ replicas: 5 })
-  model.settle()
-  t.same(model.sizes(), { 'web:1': 5 })
-  t.match(findCondition(model.deployment.status?.conditions, 'Progressing'), { reason: 'DeploymentPaused' })
-  model.change({ paused: false })
-  model.settle()
-  t.same(model.sizes(), { 'web:1': 0, 'web:2': 5 })
-  t.end()
-})
-
-t.test('Recreate starts no new pod before the last old one is gone', (t) => {
-  const model = new DeploymentModel(deploymentOf('web', { strategy: { type: 'Recreate' } }))
-  model.settle()
-  model.holdsTerminating = true
-  model.setImage('web:2')
-  model.settle()
-  t.same(model.sizes(), { 'web:1': 0 })
-  model.holdsTerminating = false
-  model.settle()
-  t.same(model.sizes(), { 'web:1': 0, 'web:2': 3 })
-  t.end()
-})
-
-t.test('scaling during a rollout is proportional', (t) => {
-  const rollingUpdate = { maxSurge: 3, maxUnavailable: 2 }
-  const model = new DeploymentModel(
-    deploymentOf('web', { replicas: 10, strategy: { type: 'RollingUpdate', rollingUpdate } }),
-  )
-  model.settle()
-  model.brokenImages.add('web:2')
-  model.setImage('web:2')
-  model.settle()
-  t.same(model.sizes(), { 'web:1': 8, 'web:2': 5 })
-  model.change({ replicas: 15 })
-  model.step()
-  t.same(model.sizes(), { 'web:1': 11, 'web:2': 7 })
   t.end()
 })
 

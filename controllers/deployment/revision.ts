@@ -98,7 +98,7 @@ function newReplicaSet(draft: Draft, replicas: number): Named<ReplicaSet> {
     apiVersion: apiVersionOf(replicaSetResource),
     kind: replicaSetResource.kind,
     metadata: {
-      name: `${deployment.metadata.name}-${hash}`,
+      name: `${deployment.metadata.name.slice(0, 252 - hash.length)}-${hash}`,
       namespace: deployment.metadata.namespace,
       labels,
       annotations: {

@@ -37,7 +37,8 @@ export function scaleCurrentSet(draft: Draft): boolean {
   if (!current) return false
   const replicas = desiredReplicas(deployment)
   if (sizeOf(current) === replicas) return false
-  return scale(draft, current, sizeOf(current) > replicas ? replicas : newSetSize(draft))
+  const size = sizeOf(current) > replicas ? replicas : newSetSize(draft)
+  return size !== sizeOf(current) && scale(draft, current, size)
 }
 
 /** Scales old ReplicaSets down within maxUnavailable, starting with unavailable pods. */

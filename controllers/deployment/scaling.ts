@@ -20,6 +20,7 @@ import {
   sizeOf,
   sum,
 } from './draft.ts'
+import { isScalingEvent } from './revision.ts'
 
 /** False for Recreate with several active ReplicaSets, where the rollout must finish first. */
 export function canScale(draft: Draft): boolean {
@@ -31,7 +32,7 @@ export function scaleToReplicas(draft: Draft): void {
   const replicas = desiredReplicas(draft.deployment)
   const only = activeOrLatest(draft)
   if (only) {
-    scale(draft, only, replicas)
+    if (sizeOf(only) !== replicas || isScalingEvent(draft)) scale(draft, only, replicas)
     return
   }
   if (isSaturated(draft)) {

@@ -115,6 +115,7 @@ async function createClaim(
   const { labels, annotations } = template.spec.metadata ?? {}
   const metadata = {
     name,
+    generateName: `${stem}-`,
     labels,
     annotations: { ...annotations, [podClaimAnnotation]: entry.name },
     ownerReferences: [ownerReferenceFor(pod, podResource)],

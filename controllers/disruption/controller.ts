@@ -9,7 +9,7 @@ import { type ApiObject, keyOf, splitKey } from '../../client/index.ts'
 import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
 import { ownerScale, workloadInformers } from './owner-scale.ts'
-import { type OwnerScale, planBudget } from './plan.ts'
+import { needsScale, type OwnerScale, planBudget } from './plan.ts'
 import { resetStaleTargets } from './stale-targets.ts'
 
 /** No event signals that an owner's scale has become readable, so it is polled. */
@@ -67,6 +67,7 @@ async function reconcile(
   const scales = await scalesFor(context, budget, pods)
   const scaleOf = (pod: Pod) => scales.get(controllerOf(pod)?.uid ?? '')
   const plan = planBudget({ budget, pods, scaleOf, nowMs: context.nowMs() })
+  if (plan.warning) recorder.event(budget, 'Warning', plan.warning.reason, plan.warning.message)
   for (const podName of plan.notDeleted) {
     const message = `Pod was expected by PDB ${key} to be deleted but it wasn't`
     const pod = context.informer(podResource).get(namespace, podName)
@@ -84,12 +85,13 @@ async function reconcile(
 /** The scale of each of the pods' controllers, by uid. Not needed for an integer `minAvailable`. */
 async function scalesFor(
   context: ControllerContext,
-  { metadata, spec }: PodDisruptionBudget,
+  budget: PodDisruptionBudget,
   pods: readonly Pod[],
 ): Promise<ReadonlyMap<string, OwnerScale | undefined>> {
   const scales = new Map<string, OwnerScale | undefined>()
-  if (typeof spec?.minAvailable === 'number') return scales
+  if (!needsScale(budget)) return scales
   for (const owner of pods.flatMap((pod) => controllerOf(pod) ?? []))
-    if (!scales.has(owner.uid)) scales.set(owner.uid, await ownerScale(context, owner, metadata.namespace))
+    if (!scales.has(owner.uid))
+      scales.set(owner.uid, await ownerScale(context, owner, budget.metadata.namespace))
   return scales
 }

@@ -36,6 +36,8 @@ export interface BudgetPlan {
   readonly requeueAfterMs?: number | undefined
   /** Pods whose entry expired before they were deleted. */
   readonly notDeleted: readonly string[]
+  /** Why the counts are unknown or incomplete. */
+  readonly warning?: { readonly reason: string; readonly message: string } | undefined
 }
 
 /** Pure. */
@@ -43,12 +45,13 @@ export function planBudget(observed: ObservedBudget): BudgetPlan {
   const { budget, pods, nowMs } = observed
   const disrupted = stillDisrupted(observed)
   const counts = expectedCounts(observed)
+  if (!counts) return planUnknown(observed)
   const currentHealthy = pods.filter(
     (pod) => !isPodTerminating(pod) && disrupted.pods[pod.metadata.name] === undefined && isPodReady(pod),
   ).length
-  const { expectedPods, desiredHealthy } = counts ?? { expectedPods: 0, desiredHealthy: 0 }
+  const { expectedPods, desiredHealthy } = counts
   const surplus = currentHealthy - desiredHealthy
-  const disruptionsAllowed = counts && expectedPods > 0 ? Math.max(surplus, 0) : 0
+  const disruptionsAllowed = expectedPods > 0 ? Math.max(surplus, 0) : 0
   const status: PodDisruptionBudgetStatus = {
     ...budget.status,
     currentHealthy,
@@ -59,24 +62,68 @@ export function planBudget(observed: ObservedBudget): BudgetPlan {
     observedGeneration: budget.metadata.generation,
     conditions: setCondition(
       budget.status?.conditions,
-      allowedCondition(budget, counts !== undefined, disruptionsAllowed),
+      allowedCondition(budget, disruptionsAllowed),
       formatTime(nowMs),
     ),
   }
   const requeueAfterMs = disrupted.untilMs === undefined ? undefined : disrupted.untilMs - nowMs + 1
-  return { status, requeueAfterMs, notDeleted: disrupted.overdue }
+  const hasUnmanaged = needsScale(budget) && pods.some((pod) => !controllerOf(pod))
+  return {
+    status,
+    requeueAfterMs,
+    notDeleted: disrupted.overdue,
+    warning: hasUnmanaged ? unmanaged : undefined,
+  }
 }
 
-function allowedCondition(budget: PodDisruptionBudget, isCounted: boolean, allowed: number): Condition {
+const unmanaged = {
+  reason: 'UnmanagedPods',
+  message:
+    'Some selected pods have no controller, so they are not expected. Only an integer ".spec.minAvailable" accounts for them',
+}
+
+/** Keeps the last counts and the generation that they belong to. */
+function planUnknown({ budget, pods, scaleOf, nowMs }: ObservedBudget): BudgetPlan {
+  const { conditions, observedGeneration } = budget.status ?? {}
+  const pod = pods.find((each) => controllerOf(each) && !scaleOf(each))
+  const message = `found no controllers for pod "${pod?.metadata.name}"`
+  const failed: Condition = {
+    type: 'DisruptionAllowed',
+    status: 'False',
+    reason: 'SyncFailed',
+    message,
+    observedGeneration,
+    lastTransitionTime: '',
+  }
+  return {
+    status: {
+      currentHealthy: 0,
+      desiredHealthy: 0,
+      expectedPods: 0,
+      ...budget.status,
+      disruptionsAllowed: 0,
+      conditions: setCondition(conditions, failed, formatTime(nowMs)),
+    },
+    notDeleted: [],
+    warning: {
+      reason: 'CalculateExpectedPodCountFailed',
+      message: `Failed to calculate the number of expected pods: ${message}`,
+    },
+  }
+}
+
+/** Whether the budget is relative to the replicas of its pods' workloads. */
+export function needsScale({ spec }: PodDisruptionBudget): boolean {
+  return spec?.maxUnavailable !== undefined || typeof spec?.minAvailable === 'string'
+}
+
+function allowedCondition(budget: PodDisruptionBudget, allowed: number): Condition {
   const base = {
     type: 'DisruptionAllowed',
     lastTransitionTime: '',
     observedGeneration: budget.metadata.generation,
   }
-  if (!isCounted) {
-    const message = 'found pods whose controller has no scale'
-    return { ...base, status: 'False', reason: 'SyncFailed', message }
-  }
+
   return allowed > 0
     ? { ...base, status: 'True', reason: 'SufficientPods', message: '' }
     : { ...base, status: 'False', reason: 'InsufficientPods', message: '' }
@@ -120,7 +167,10 @@ function expectedCounts(
     if (expectedPods === undefined) return undefined
     return { expectedPods, desiredHealthy: resolveIntOrPercent(minAvailable, expectedPods, true) }
   }
-  return { expectedPods: observed.pods.length, desiredHealthy: minAvailable ?? 0 }
+  return {
+    expectedPods: minAvailable === undefined ? 0 : observed.pods.length,
+    desiredHealthy: minAvailable ?? 0,
+  }
 }
 
 /** The total scale of the pods' workloads. Pods without a controller are ignored. */

@@ -5,12 +5,12 @@
  */
 import { isPodTerminal, isPodTerminating } from '../../api/core/pod-conditions.ts'
 import { pods } from '../../api/core/pod.ts'
-import { findCondition, setCondition } from '../../api/meta/conditions.ts'
+import { findCondition } from '../../api/meta/conditions.ts'
 import { parseTime } from '../../api/meta/time.ts'
 import type { Pod } from '../../api/persisted.ts'
-import type { PodCondition } from '../../api/types.ts'
 import { keyOf, splitKey } from '../../client/index.ts'
 import type { ControllerContext, ReconcileResult } from '../framework/controller.ts'
+import { withDisruptionTarget } from '../framework/disruption-target.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
 import { disruptedTimeoutMs } from './plan.ts'
 
@@ -44,8 +44,7 @@ async function reconcile(
   const atMs = pod && staleAtMs(pod)
   if (pod === undefined || atMs === undefined) return undefined
   if (atMs > context.nowMs()) return { requeueAfterMs: atMs - context.nowMs() }
-  const reset: PodCondition = { type: 'DisruptionTarget', status: 'False' }
-  const status = { ...pod.status, conditions: setCondition(pod.status?.conditions, reset, context.now()) }
-  await ignoreNotFound(context.client.resource(pods, namespace).updateStatus({ ...pod, status }, { signal }))
+  const reset = withDisruptionTarget(context, pod, { status: 'False' })
+  await ignoreNotFound(context.client.resource(pods, namespace).updateStatus(reset, { signal }))
   return undefined
 }

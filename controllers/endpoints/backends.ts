@@ -98,7 +98,10 @@ function portsOf(service: Service, pod: Pod): readonly BackendPort[] {
 export function targetPort(servicePort: ServicePort, pod: Pod): number | undefined {
   const target = servicePort.targetPort ?? servicePort.port
   if (typeof target === 'number') return target === 0 ? servicePort.port : target
-  const containers = [...(pod.spec?.containers ?? []), ...(pod.spec?.initContainers ?? [])]
+  const containers = [
+    ...(pod.spec?.containers ?? []),
+    ...(pod.spec?.initContainers ?? []).filter(({ restartPolicy }) => restartPolicy === 'Always'),
+  ]
   const named = containers
     .flatMap(({ ports }) => ports ?? [])
     .find(({ name, protocol = 'TCP' }) => name === target && protocol === (servicePort.protocol ?? 'TCP'))

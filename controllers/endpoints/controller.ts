@@ -11,20 +11,23 @@ import { deepEqual } from '../../api/meta/json.ts'
 import { serviceNameLabel } from '../../api/meta/labels.ts'
 import type { Endpoints, EndpointSlice, Pod, Service } from '../../api/persisted.ts'
 import { keyOf, objectKey, splitKey, type WorkQueue } from '../../client/index.ts'
+import { messageOf } from '../../platform/assert.ts'
 import {
   afterCacheMiss,
   type Controller,
   type ControllerContext,
   type ReconcileResult,
 } from '../framework/controller.ts'
-import { createOnce, ignoreNotFound } from '../framework/errors.ts'
+import { createOnce, ignoreNotFound, refusalOf, throwIfFailed } from '../framework/errors.ts'
 import { applySlicePlan } from './apply-slices.ts'
 import { isProvisionedHere, planEndpoints } from './endpoints-plan.ts'
-import { managedBy, planSlices } from './slice-plan.ts'
-import { managedByLabel } from './slices.ts'
+import { isStranded, managedBy, type ObservedService, planSlices } from './slice-plan.ts'
+import { managedByLabel, type SlicePlan } from './slices.ts'
+import { TriggerTimes, withTriggerTime } from './trigger-times.ts'
 import { capacityOf, isTopologyAware, zoneLabel } from './zone-hints.ts'
 
 const serviceIndex = 'service-name'
+const sliceComponent = 'endpoint-slice-controller'
 
 export const endpointSliceController: Controller = {
   name: 'endpointslice-controller',
@@ -34,8 +37,9 @@ export const endpointSliceController: Controller = {
       const name = ownService(slice)
       return name === undefined ? [] : [name]
     })
+    const times = new TriggerTimes()
     const queue = context.reconciler('endpointslice', {
-      reconcile: (key, signal) => reconcileSlices(context, key, signal),
+      reconcile: (key, signal) => reconcileSlices(context, times, key, signal),
     })
     watchBackends(context, queue)
     const syncContext = (slice: EndpointSlice) => {
@@ -50,8 +54,9 @@ export const endpointSliceController: Controller = {
 export const endpointsController: Controller = {
   name: 'endpoints-controller',
   start: (context) => {
+    const times = new TriggerTimes()
     const queue = context.reconciler('endpoints', {
-      reconcile: (key, signal) => reconcileEndpoints(context, key, signal),
+      reconcile: (key, signal) => reconcileEndpoints(context, times, key, signal),
     })
     watchBackends(context, queue)
     // Ignore Endpoints that have no Service and were not created by this controller.
@@ -118,8 +123,7 @@ function selects({ spec }: Service, { metadata }: Pod): boolean {
 function managedService(context: ControllerContext, key: string): Service | undefined {
   const { namespace, name } = splitKey(key)
   const service = context.informer(services).get(namespace, name)
-  if (!service || service.spec?.type === 'ExternalName' || service.metadata.deletionTimestamp)
-    return undefined
+  if (!service || service.spec?.type === 'ExternalName') return undefined
   return Object.keys(service.spec?.selector ?? {}).length > 0 ? service : undefined
 }
 
@@ -128,22 +132,71 @@ function backendsOf(context: ControllerContext, service: Service): readonly Pod[
   return pods.filter((pod) => selects(service, pod))
 }
 
-async function reconcileSlices(context: ControllerContext, key: string, signal: AbortSignal): Promise<void> {
+async function reconcileSlices(
+  context: ControllerContext,
+  times: TriggerTimes,
+  key: string,
+  signal: AbortSignal,
+): Promise<ReconcileResult | void> {
   const service = managedService(context, key)
   // The garbage collector deletes the slices of a deleted Service.
-  if (!service) return
-  const plan = planSlices({
+  if (!service) return times.forget(key)
+  const observed: ObservedService = {
     service,
     pods: backendsOf(context, service),
     slices: context.informer(endpointSlices).byIndex(serviceIndex, key),
     node: (name) => context.informer(nodes).get(undefined, name),
     nodes: () => context.informer(nodes).list(),
-  })
-  await applySlicePlan(context, { namespace: service.metadata.namespace, plan, signal })
+  }
+  const planned = planSlices(observed)
+  const time = times.next(service, observed.pods)
+  const dated = (slices: SlicePlan['create']) => slices.map((slice) => withTriggerTime(slice, time))
+  const plan = { ...planned, create: dated(planned.create), update: dated(planned.update) }
+  const refusal = await refusalOf(
+    applySlicePlan(context, { namespace: service.metadata.namespace, plan, signal }),
+  )
+  const warn = (cause: string) =>
+    context
+      .recorder(sliceComponent)
+      .event(
+        service,
+        'Warning',
+        'FailedToUpdateEndpointSlices',
+        `Error updating Endpoint Slices for Service ${key}: ${cause}`,
+      )
+  if (refusal) warn(messageOf(refusal))
+  throwIfFailed(refusal)
+  if (isTopologyAware(service)) reportHints(context, observed, plan)
+  const stranded = observed.pods.find((pod) => isStranded(pod, observed))
+  if (!stranded) return
+  warn(`skipping Pod ${stranded.metadata.name}: Node ${stranded.spec?.nodeName} Not Found`)
+  return afterCacheMiss
+}
+
+function reportHints(
+  context: ControllerContext,
+  { service, slices }: ObservedService,
+  plan: SlicePlan,
+): void {
+  const hasHints = (list: SlicePlan['create']) =>
+    list.some((slice) => slice.endpoints?.some(({ hints }) => hints))
+  const written = [...plan.create, ...plan.update]
+  const recorder = context.recorder(sliceComponent)
+  if (hasHints(slices)) return
+  if (hasHints(written))
+    recorder.event(service, 'Normal', 'TopologyAwareHintsEnabled', 'Topology Aware Hints has been enabled')
+  else
+    recorder.event(
+      service,
+      'Warning',
+      'TopologyAwareHintsDisabled',
+      'Hints need a zone and CPU on every node, and enough ready endpoints for at least two zones',
+    )
 }
 
 async function reconcileEndpoints(
   context: ControllerContext,
+  times: TriggerTimes,
   key: string,
   signal: AbortSignal,
 ): Promise<ReconcileResult | void> {
@@ -152,6 +205,7 @@ async function reconcileEndpoints(
   const existing = context.informer(endpoints).get(namespace, name)
   const service = managedService(context, key)
   if (!service) {
+    times.forget(key)
     // Endpoints have no owner reference, so this controller deletes them with their Service.
     const isServiceGone = !context.informer(services).get(namespace, name)
     if (!existing || !isServiceGone) return
@@ -161,8 +215,22 @@ async function reconcileEndpoints(
     await ignoreNotFound(resource.delete(name, { preconditions, signal }))
     return
   }
-  const wanted = planEndpoints(service, backendsOf(context, service), existing)
-  if (!wanted) return
-  if (existing) await ignoreNotFound(resource.update(wanted, { signal }))
-  else await createOnce(resource.create(wanted, { signal }))
+  const pods = backendsOf(context, service)
+  const time = times.next(service, pods)
+  const planned = planEndpoints(service, pods, existing)
+  if (!planned) return
+  const wanted = withTriggerTime(planned, time)
+  const refusal = await refusalOf(
+    existing
+      ? ignoreNotFound(resource.update(wanted, { signal }))
+      : createOnce(resource.create(wanted, { signal })),
+  )
+  if (!refusal) return
+  const [reason, action] = existing
+    ? ['FailedToUpdateEndpoint', 'update endpoint']
+    : ['FailedToCreateEndpoint', 'create endpoint for service']
+  context
+    .recorder('endpoint-controller')
+    .event(wanted, 'Warning', reason, `Failed to ${action} ${key}: ${messageOf(refusal)}`)
+  throw refusal
 }

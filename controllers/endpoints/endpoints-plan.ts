@@ -2,10 +2,11 @@
  * Computes a Service's legacy Endpoints object. Above 1000 addresses it is truncated and annotated. Pure.
  * Source: Kubernetes pkg/controller/endpoint.
  */
-import { deepEqual } from '../../api/meta/json.ts'
+import { isPodTerminating } from '../../api/core/pod-conditions.ts'
+import { canonicalJson, deepEqual } from '../../api/meta/json.ts'
 import type { Pod, Service } from '../../api/persisted.ts'
 import type { EndpointAddress, EndpointPort, Endpoints, EndpointSubset } from '../../api/types.ts'
-import { addressTypes, type Backend, backendGroups, isHeadless } from './backends.ts'
+import { addressTypes, type Backend, type BackendGroup, backendGroups, isHeadless } from './backends.ts'
 import { headlessLabel } from './slice-plan.ts'
 
 export const addressesMax = 1000
@@ -55,9 +56,7 @@ function subsetsOf(
   let remaining = addressesMax
   let isTruncated = false
   const subsets: EndpointSubset[] = []
-  for (const { ports, backends } of backendGroups(service, pods, addressTypes(service)[0] ?? 'IPv4')) {
-    // Terminating pods are omitted, because Endpoints cannot express "serving but terminating".
-    const usable = backends.filter(({ ready, terminating }) => ready || !terminating)
+  for (const { ports, backends: usable } of groupsOf(service, pods)) {
     const taken = usable.slice(0, remaining)
     isTruncated ||= taken.length < usable.length
     remaining -= taken.length
@@ -67,10 +66,31 @@ function subsetsOf(
     subsets.push({
       ...(ready.length > 0 ? { addresses: ready } : {}),
       ...(notReady.length > 0 ? { notReadyAddresses: notReady } : {}),
-      ports: ports.map(portOf),
+      ...(ports.length > 0 ? { ports: ports.map(portOf) } : {}),
     })
   }
   return { subsets, isTruncated }
+}
+
+/** Unlike in slices, each port appears once, together with the other ports that the same pods serve. */
+function groupsOf(service: Service, pods: readonly Pod[]): readonly BackendGroup[] {
+  // Terminating pods are omitted, because Endpoints cannot express "serving but terminating".
+  const usable = service.spec?.publishNotReadyAddresses ? pods : pods.filter((pod) => !isPodTerminating(pod))
+  const groups = backendGroups(service, usable, addressTypes(service)[0] ?? 'IPv4')
+  if (!service.spec?.ports?.length) return groups
+  const packed = new Map<string, BackendGroup>()
+  const ports = new Map(
+    groups.flatMap((group) => group.ports.map((port) => [canonicalJson(port), port] as const)),
+  )
+  for (const port of ports.values()) {
+    const serving = groups.filter((group) => group.ports.some((own) => deepEqual(own, port)))
+    const key = serving.map((group) => groups.indexOf(group)).join()
+    packed.set(key, {
+      ports: [...(packed.get(key)?.ports ?? []), port],
+      backends: serving.flatMap(({ backends }) => backends),
+    })
+  }
+  return [...packed.values()]
 }
 
 function addressOf({ address, pod, hostname }: Backend): EndpointAddress {

@@ -4,19 +4,21 @@
  * Source: Kubernetes pkg/controller/endpointslicemirroring; KEP-752.
  */
 import { endpoints as endpointsResource } from '../../api/core/endpoints.ts'
+import { canonicalJson, withValueAt } from '../../api/meta/json.ts'
 import { serviceNameLabel } from '../../api/meta/labels.ts'
 import { ownerReferenceFor } from '../../api/meta/owner.ts'
 import type { Endpoints, EndpointSlice, Service } from '../../api/persisted.ts'
 import type { Endpoint, EndpointAddress, EndpointSubset } from '../../api/types.ts'
 import type { AddressType } from './backends.ts'
 import { type EndpointGroup, isTerminating, managedByLabel, planFamily, type SlicePlan } from './slices.ts'
+import { triggerTimeAnnotation } from './trigger-times.ts'
 
 export const mirrorManager = 'endpointslicemirroring-controller.k8s.io'
 const skipLabel = 'endpointslice.kubernetes.io/skip-mirror'
 const leaderAnnotation = 'control-plane.alpha.kubernetes.io/leader'
 const ownAnnotations: ReadonlySet<string> = new Set([
   'kubectl.kubernetes.io/last-applied-configuration',
-  'endpoints.kubernetes.io/last-change-trigger-time',
+  triggerTimeAnnotation,
 ])
 /** The maximum number of mirrored addresses per subset. */
 export const mirroredMax = 1000
@@ -57,13 +59,16 @@ export function planMirror({ endpoints, service, slices }: ObservedEndpoints): S
   }
   const plans = types.map((type) =>
     planFamily(owner, type, {
-      groups: (endpoints.subsets ?? []).flatMap((subset) => groupOf(subset, type)),
+      groups: mergedByPorts((endpoints.subsets ?? []).flatMap((subset) => groupOf(subset, type))),
       slices: present.filter(({ addressType }) => addressType === type),
     }),
   )
   return {
     create: plans.flatMap((plan) => plan.create),
-    update: plans.flatMap((plan) => plan.update),
+    // As in Kubernetes, a rewritten slice has only its name.
+    update: plans
+      .flatMap((plan) => plan.update)
+      .map((slice) => withValueAt(slice, ['metadata', 'generateName'], undefined)),
     delete: plans.flatMap((plan) => plan.delete),
   }
 }
@@ -90,4 +95,13 @@ function endpointOf({ ip, hostname, nodeName, targetRef }: EndpointAddress, read
     ...(nodeName ? { nodeName } : {}),
     ...(targetRef ? { targetRef } : {}),
   }
+}
+
+function mergedByPorts(groups: readonly EndpointGroup[]): readonly EndpointGroup[] {
+  const merged = new Map<string, EndpointGroup>()
+  for (const { ports, endpoints } of groups) {
+    const key = canonicalJson(ports)
+    merged.set(key, { ports, endpoints: [...(merged.get(key)?.endpoints ?? []), ...endpoints] })
+  }
+  return [...merged.values()]
 }

@@ -3,7 +3,7 @@ import t from 'tap'
 import type { EndpointSlice, Pod, Service } from '../../api/persisted.ts'
 import { persisted, persistedMeta } from '../../api/testing/persisted-meta.ts'
 import { runs } from '../../platform/testing/runs.ts'
-import { podOf } from '../testing/objects.ts'
+import { nodeOf, podOf } from '../testing/objects.ts'
 import { planEndpoints } from './endpoints-plan.ts'
 import { planSlices } from './slice-plan.ts'
 import { endpointsPerSliceMax } from './slices.ts'
@@ -34,7 +34,7 @@ function apply(
   slices: readonly EndpointSlice[],
   pods: readonly Pod[],
 ): { slices: readonly EndpointSlice[]; writes: number } {
-  const plan = planSlices({ service, pods, slices, nodes: () => [], node: () => undefined })
+  const plan = planSlices({ service, pods, slices, nodes: () => [], node: (name) => nodeOf(name) })
   const gone = new Set(plan.delete.map(({ metadata }) => metadata.name))
   const updated = new Map(plan.update.map((slice) => [slice.metadata.name, slice]))
   const kept = slices

@@ -1,6 +1,7 @@
 /**
  * Plans a Service's EndpointSlices from the pods that it selects, grouped by address family and ports. Pure.
  */
+import { isPodTerminal } from '../../api/core/pod-conditions.ts'
 import { services } from '../../api/core/service.ts'
 import { serviceNameLabel } from '../../api/meta/labels.ts'
 import { ownerReferenceFor } from '../../api/meta/owner.ts'
@@ -32,10 +33,14 @@ export interface ObservedService {
 
 export function planSlices(observed: ObservedService): SlicePlan {
   const { service, pods, slices } = observed
+  const placed = pods.filter((pod) => !isStranded(pod, observed))
   const types = addressTypes(service)
   const plans = types.map((type) => {
-    const groups = backendGroups(service, pods, type).map(({ ports, backends }): EndpointGroup => {
-      return { ports, endpoints: backends.map((backend) => endpointOf(backend, observed)) }
+    const groups = backendGroups(service, placed, type).map(({ ports, backends }): EndpointGroup => {
+      return {
+        ports,
+        endpoints: backends.map((backend) => endpointOf(backend, observed)),
+      }
     })
     return planFamily(ownerOf(service), type, {
       // A Service without endpoints gets an empty placeholder slice.
@@ -45,10 +50,17 @@ export function planSlices(observed: ObservedService): SlicePlan {
   })
   const foreign = slices.filter(({ addressType }) => !types.some((type) => type === addressType))
   return {
-    create: plans.flatMap((plan) => plan.create),
+    // The garbage collector would delete a new slice of a Service that is being deleted.
+    create: service.metadata.deletionTimestamp ? [] : plans.flatMap((plan) => plan.create),
     update: plans.flatMap((plan) => plan.update),
     delete: [...plans.flatMap((plan) => plan.delete), ...foreign.filter((slice) => !isTerminating(slice))],
   }
+}
+
+/** Whether the pod has an address, but is left out because its node does not exist. */
+export function isStranded(pod: Pod, { service, node }: ObservedService): boolean {
+  if (service.spec?.publishNotReadyAddresses || !pod.status?.podIP || isPodTerminal(pod)) return false
+  return node(pod.spec?.nodeName ?? '') === undefined
 }
 
 function ownerOf(service: Service): SliceOwner {

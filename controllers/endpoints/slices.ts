@@ -64,7 +64,11 @@ export function planFamily(
       if (!slice)
         create.push({
           ...next,
-          metadata: { ...next.metadata, name: freeName(owner, [type, group.ports], names) },
+          metadata: {
+            ...next.metadata,
+            generateName: `${owner.name}-`,
+            name: freeName(owner, [type, group.ports], names),
+          },
         })
       else if (!isSameSlice(slice, next)) update.push(next)
     }
@@ -101,7 +105,7 @@ function distribute(
   group: EndpointGroup,
   slices: readonly EndpointSlice[],
 ): { readonly kept: readonly EndpointSlice[]; readonly contents: readonly Content[] } {
-  const wanted = new Map(group.endpoints.map((endpoint) => [endpoint.addresses[0] ?? '', endpoint]))
+  const wanted = new Map(group.endpoints.map((endpoint) => [keyOfEndpoint(endpoint), endpoint]))
   const filled = slices.map((slice) => ({ slice, endpoints: takeKnown(slice, wanted) }))
   const rest = [...wanted.values()]
   const isTouched = ({ slice, endpoints }: (typeof filled)[number]) => !deepEqual(slice.endpoints, endpoints)
@@ -116,12 +120,17 @@ function distribute(
 
 /** Removes a slice's endpoints from `wanted` and returns their current versions, in the slice's order. */
 function takeKnown(slice: EndpointSlice, wanted: Map<string, Endpoint>): Endpoint[] {
-  return (slice.endpoints ?? []).flatMap(({ addresses }) => {
-    const address = addresses[0] ?? ''
-    const endpoint = wanted.get(address)
-    wanted.delete(address)
+  return (slice.endpoints ?? []).flatMap((known) => {
+    const key = keyOfEndpoint(known)
+    const endpoint = wanted.get(key)
+    wanted.delete(key)
     return endpoint ? [endpoint] : []
   })
+}
+
+/** Pods on the host's network share an address. */
+function keyOfEndpoint({ addresses, targetRef }: Endpoint): string {
+  return `${addresses[0]} ${targetRef?.name}`
 }
 
 function isSamePorts(slice: Unsaved<EndpointSlice>, ports: readonly BackendPort[]): boolean {

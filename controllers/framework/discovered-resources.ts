@@ -11,6 +11,8 @@ export interface DiscoveredResource extends Resource {
 export interface Discovered {
   /** Each in the version that the server prefers. */
   readonly resources: readonly DiscoveredResource[]
+  /** The `group/version` of every API. */
+  readonly versions: ReadonlySet<string>
   /** The `group/version` of each unavailable API, whose resources are unknown. */
   readonly unknown: readonly string[]
 }
@@ -26,10 +28,12 @@ export async function discoverResources(client: ApiClient, signal: AbortSignal):
 export function discoveredIn(document: unknown): Discovered {
   const resources = new Map<string, DiscoveredResource>()
   const unknown: string[] = []
+  const versions = new Set<string>()
   for (const item of listAt(document, ['items'])) {
     const group = textAt(item, ['metadata', 'name'])
     for (const served of listAt(item, ['versions'])) {
       const version = textAt(served, ['version'])
+      versions.add(`${group}/${version}`)
       if (valueAt(served, ['freshness']) === 'Stale') unknown.push(`${group}/${version}`)
       for (const each of listAt(served, ['resources'])) {
         const resource = textAt(each, ['resource'])
@@ -46,7 +50,7 @@ export function discoveredIn(document: unknown): Discovered {
       }
     }
   }
-  return { resources: [...resources.values()], unknown }
+  return { resources: [...resources.values()], versions, unknown }
 }
 
 const builtIn = new Set(commonKinds.map(({ group, resource }) => `${resource}.${group}`))

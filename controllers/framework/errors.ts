@@ -1,5 +1,5 @@
 /** Error handling that several controllers share. */
-import { isAlreadyExists, isNamespaceTerminating, isNotFound } from '../../api/meta/status.ts'
+import { ApiError, isAlreadyExists, isNamespaceTerminating, isNotFound } from '../../api/meta/status.ts'
 
 /**
  * Throws `error` unless it is undefined. For callers that finish all work before reporting the first error.
@@ -24,5 +24,21 @@ export async function createOnce(create: Promise<unknown>): Promise<void> {
     await ignoreNotFound(create)
   } catch (error) {
     if (!isAlreadyExists(error) && !isNamespaceTerminating(error)) throw error
+  }
+}
+
+/** Whether authorization, admission or validation rejected a write, as opposed to a race or an outage. */
+export function isRefusal(error: unknown): boolean {
+  return error instanceof ApiError && [400, 403, 422].includes(error.code)
+}
+
+/** Returns a refusal, so that it does not hold up the writes that are independent of this one. */
+export async function refusalOf(write: Promise<unknown>): Promise<unknown> {
+  try {
+    await write
+    return undefined
+  } catch (error) {
+    if (isRefusal(error)) return error
+    throw error
   }
 }

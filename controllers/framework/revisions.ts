@@ -150,7 +150,7 @@ export async function syncHistory(
   }
 }
 
-/** Deletes the oldest revisions beyond `limit`, except the current one and those that a pod uses. */
+/** Deletes the oldest revisions beyond `limit`, except the live ones. A negative limit keeps all. */
 export async function cleanHistory(
   client: ApiClient,
   options: {
@@ -160,10 +160,11 @@ export async function cleanHistory(
     readonly signal: AbortSignal
   },
 ): Promise<void> {
+  if (options.limit < 0) return
   const idle = sortRevisions(options.revisions).filter(
     (revision) => !options.isLive(hashOfRevision(revision)),
   )
-  for (const { metadata } of idle.slice(0, Math.max(idle.length - options.limit, 0))) {
+  for (const { metadata } of idle.slice(0, Math.max(options.revisions.length - options.limit, 0))) {
     const preconditions = { uid: metadata.uid }
     const resource = client.resource(controllerRevisions, metadata.namespace)
     await ignoreNotFound(resource.delete(metadata.name, { preconditions, signal: options.signal }))

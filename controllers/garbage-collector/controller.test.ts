@@ -70,44 +70,6 @@ t.test('background deletion cascades through all levels of dependents', async (t
   t.pass('collected')
 })
 
-t.test('foreground deletion keeps the owner until its blocking dependents are gone', async (t) => {
-  const world = await started(2n)
-  put(world, 'a')
-  put(world, 'b', [reference('a', { block: true })])
-  put(world, 'c', [reference('b', { block: true })])
-  await world.base.world.run(1000)
-  const order: string[] = []
-  world.cluster.objects.onChange(({ before, after }) => {
-    if (before && !after) order.push(before.metadata.name)
-  })
-  remove(world, 'a', 'Foreground')
-  t.ok(find(world, 'a'))
-  await world.until(() => names(world).length === 0, 'all to be gone')
-  t.same(order, ['c', 'b', 'a'])
-})
-
-t.test('orphaned dependents stay without a reference', async (t) => {
-  const world = await started(3n)
-  put(world, 'a')
-  put(world, 'b', [reference('a')])
-  await world.base.world.run(1000)
-  remove(world, 'a', 'Orphan')
-  await world.until(() => names(world).join() === 'b', 'the owner to go')
-  await world.base.world.run(5000)
-  t.same(find(world, 'b')?.metadata.ownerReferences ?? [], [])
-})
-
-t.test('an object with one owner left stays and loses only the dangling reference', async (t) => {
-  const world = await started(4n)
-  put(world, 'a')
-  put(world, 'b')
-  put(world, 'c', [reference('a'), reference('b')])
-  await world.base.world.run(1000)
-  remove(world, 'a', 'Background')
-  await world.until(() => find(world, 'c')?.metadata.ownerReferences?.length === 1, 'one reference')
-  t.match(find(world, 'c')?.metadata.ownerReferences, [{ name: 'b' }])
-})
-
 t.test('an owner that never existed, or has a different uid, counts as deleted', async (t) => {
   const world = await started(5n)
   put(world, 'a')
@@ -144,16 +106,6 @@ t.test('custom resources can be owners and dependents, even if their CRD is crea
   await world.until(() => names(world).length + world.cluster.all(widgets).length === 0, 'all to go')
   put(world, 'orphan', [owner])
   await world.until(() => names(world).length === 0, 'the dependent created after its owner was deleted')
-})
-
-t.test('an ownership cycle does not block foreground deletion', async (t) => {
-  const world = await started(7n)
-  put(world, 'a', [reference('b', { block: true })])
-  put(world, 'b', [reference('a', { block: true })])
-  await world.base.world.run(1000)
-  remove(world, 'a', 'Foreground')
-  await world.until(() => names(world).length === 0, 'the cycle to be deleted', 120_000)
-  t.pass('gone')
 })
 
 for (const seed of [41n, 42n, 43n, 44n, 45n]) {

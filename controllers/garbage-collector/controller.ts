@@ -21,6 +21,7 @@ import {
   type ControllerContext,
   type ReconcileResult,
 } from '../framework/controller.ts'
+import { inBatches } from '../framework/slow-start.ts'
 import { AbsentOwners } from './absent-owners.ts'
 import {
   blockingDependents,
@@ -326,6 +327,15 @@ async function finishForeground(
     return
   }
   if (!live.metadata.finalizers?.includes(foregroundFinalizer)) return
+  // Another finalizer may keep the owner, which then looks solid again. So the dependents that do not block
+  // get one attempt first. They are queued too, which repeats an attempt that fails.
+  const others =
+    live.metadata.finalizers.length > 1
+      ? collector.graph.dependentsOf(uid).filter(({ isDeleting }) => !isDeleting)
+      : []
+  await inBatches(others.length, async (index) => {
+    await collect(collector, others[index]?.identity.uid ?? '', signal)
+  })
   await patchMetadata(collector, { kind, live, signal }, withoutFinalizer(live, foregroundFinalizer))
 }
 

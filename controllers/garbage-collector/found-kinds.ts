@@ -31,6 +31,8 @@ export class FoundKinds {
   readonly #sink: ObjectSink
   /** By group and kind. */
   readonly #known = new Map<string, Resource>()
+  /** Every `group/version` that has been served. A reference to any other cannot be resolved. */
+  readonly #versions = new Set<string>()
   readonly #watches = new Map<string, AbortController>()
   readonly #unreported: (readonly [uid: string, kind: string])[] = []
   readonly #waiting = new Map<string, Set<string>>()
@@ -45,7 +47,7 @@ export class FoundKinds {
     const { group } = parseApiVersion(identity.apiVersion)
     const name = `${identity.kind}.${group}`
     const known = this.#known.get(name)
-    if (known) return known
+    if (known && this.#versions.has(identity.apiVersion)) return known
     if (!this.#waiting.has(name)) this.#sink.discover()
     const waiting = this.#waiting.get(name) ?? new Set()
     if (!waiting.has(uid)) this.#unreported.push([uid, name])
@@ -56,15 +58,18 @@ export class FoundKinds {
   /** Syncs the watches with discovery. @throws ApiError, NetworkError */
   async refresh(signal: AbortSignal): Promise<void> {
     const askedCount = this.#unreported.length
-    const { resources, unknown } = await discoverResources(this.#context.client, signal)
+    const { resources, versions, unknown } = await discoverResources(this.#context.client, signal)
+    const hasNewVersion = [...versions].some((version) => !this.#versions.has(version))
+    for (const version of versions) this.#versions.add(version)
     const served = new Map(resources.filter(isCollectable).map((resource) => [nameOf(resource), resource]))
     for (const [name, resource] of served) {
       const known = this.#known.get(name)
       const isSame = known?.version === resource.version && known.resource === resource.resource
-      if (isSame && this.#watches.has(name)) continue
-      this.#watches.get(name)?.abort()
-      this.#known.set(name, resource)
-      this.#watch(name, resource)
+      if (!isSame || !this.#watches.has(name)) {
+        this.#watches.get(name)?.abort()
+        this.#known.set(name, resource)
+        this.#watch(name, resource)
+      } else if (!hasNewVersion) continue
       for (const uid of this.#waiting.get(name) ?? []) this.#sink.lookAgain(uid)
       this.#waiting.delete(name)
     }

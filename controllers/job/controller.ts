@@ -18,19 +18,22 @@ import {
   type ControllerContext,
   type ReconcileResult,
 } from '../framework/controller.ts'
-import { throwIfFailed } from '../framework/errors.ts'
+import { refusalOf, throwIfFailed } from '../framework/errors.ts'
 import { Expectations } from '../framework/expectations.ts'
 import { handleOwned, ownerKeyIn } from '../framework/owned.ts'
 import { createPods, deletePods } from '../framework/pod-control.ts'
 import { isSameStatus } from '../framework/status.ts'
+import type { ObservedJob } from './facts.ts'
 import { isTracked, newJobPod, trackingFinalizer } from './job-pods.ts'
-import { isFinished, type JobPlan, planJob } from './plan.ts'
+import { isFinished, type JobPlan, planJob, recentFailuresMs } from './plan.ts'
 
 interface JobState {
   readonly context: ControllerContext
   readonly expectations: Expectations
   /** By pod uid, the resourceVersion at which the finalizer was removed. Kept until the cache catches up. */
   readonly released: Map<string, number>
+  /** By Job uid; see `ObservedJob`. */
+  readonly failuresMs: Map<string, ReadonlyMap<string, number>>
 }
 
 export const jobController: Controller = {
@@ -43,6 +46,7 @@ export const jobController: Controller = {
       context,
       expectations: new Expectations(context.platform.clock),
       released: new Map(),
+      failuresMs: new Map(),
     }
     const queue = context.reconciler('job', { reconcile: (key, signal) => reconcile(state, key, signal) })
     const orphans = context.reconciler('job-orphan-pods', {
@@ -52,6 +56,7 @@ export const jobController: Controller = {
       add: (job) => queue.add(keyOf(job)),
       update: (_, job) => queue.add(keyOf(job)),
       delete: (job) => {
+        state.failuresMs.delete(job.metadata.uid)
         queue.add(keyOf(job))
         for (const pod of candidatesFor(pods, job)) if (isTracked(pod)) orphans.add(keyOf(pod))
       },
@@ -166,13 +171,18 @@ async function reconcile(
     adoptMetadata: (pod) => ({ finalizers: [...(pod.metadata.finalizers ?? []), trackingFinalizer] }),
     signal,
   })
-  const plan = planJob({
+  const observed: ObservedJob = {
     job,
     pods,
     mayAct: mayAct && job.metadata.deletionTimestamp === undefined,
     isReleased: (uid) => releasedUids.has(uid),
+    failuresMs: state.failuresMs.get(job.metadata.uid) ?? new Map(),
+    resetsStartTime: context.features.gates.MutableSchedulingDirectivesForSuspendedJobs,
     nowMs: context.nowMs(),
-  })
+  }
+  const plan = planJob(observed)
+  if (context.informer(jobs).get(namespace, name))
+    state.failuresMs.set(job.metadata.uid, recentFailuresMs(observed))
   await execute(state, { key, job, plan, signal })
   return { requeueAfterMs: plan.requeueAfterMs ?? expectations.retryAfterMs(key) }
 }
@@ -183,17 +193,32 @@ async function execute(
 ): Promise<void> {
   const { context, expectations } = state
   const recorder = context.recorder('job-controller')
-  if (!isSameStatus(plan.status, job.status)) {
-    const resource = context.client.resource(jobs, job.metadata.namespace)
-    await resource.updateStatus({ ...job, status: plan.status }, { signal })
-  }
-  if (plan.event) recorder.event(job, plan.event.type, plan.event.reason, plan.event.message)
-  for (const pod of [...plan.release, ...plan.discard]) await release(state, pod, signal)
+  const refusal = await refusalOf(count(state, job, plan, signal))
+  for (const pod of plan.discard) await release(state, pod, signal)
   const control = { client: context.client, recorder, expectations, random: context.platform.random }
   const gone = [...plan.discard, ...plan.end]
   const deleteError = await deletePods(control, { owner: job, key, pods: gone, signal })
   const pods = plan.create.map(({ index, annotations }) => newJobPod(job, index, annotations))
-  throwIfFailed(deleteError ?? (await createPods(control, { owner: job, key, pods, signal })))
+  throwIfFailed(deleteError ?? (await createPods(control, { owner: job, key, pods, signal })) ?? refusal)
+}
+
+/** Writes the status, and then lets go of the pods that it accounts for. */
+async function count(
+  state: JobState,
+  job: Job,
+  { status, event, release: counted }: JobPlan,
+  signal: AbortSignal,
+): Promise<void> {
+  const { context } = state
+  const recorder = context.recorder('job-controller')
+  if (!isSameStatus(status, job.status))
+    await context.client.resource(jobs, job.metadata.namespace).updateStatus({ ...job, status }, { signal })
+  if (event?.reason === 'Completed' && (status.succeeded ?? 0) > (job.spec?.completions ?? Infinity)) {
+    const message = 'Too many succeeded pods running after completion count reached'
+    recorder.event(job, 'Warning', 'TooManySucceededPods', message)
+  }
+  if (event) recorder.event(job, event.type, event.reason, event.message)
+  for (const pod of counted) await release(state, pod, signal)
 }
 
 /** Removes the tracking finalizer. A missing pod is not an error. */

@@ -25,6 +25,10 @@ export interface ObservedJob {
   readonly mayAct: boolean
   /** Whether the pod's finalizer has been removed, even though the cache still shows it. */
   readonly isReleased: (uid: string) => boolean
+  /** When the pods that were seen to fail did so, by uid. A deleted pod still delays its replacement. */
+  readonly failuresMs?: ReadonlyMap<string, number>
+  /** Whether a suspension removes `startTime`, as with MutableSchedulingDirectivesForSuspendedJobs. */
+  readonly resetsStartTime?: boolean
   readonly nowMs: number
 }
 

@@ -4,7 +4,7 @@
  * Source: Kubernetes pkg/controller/job/job_controller.go (syncJob).
  */
 import { findCondition } from '../../api/meta/conditions.ts'
-import { parseTime } from '../../api/meta/time.ts'
+import { formatTime, parseTime } from '../../api/meta/time.ts'
 import type { Job } from '../../api/persisted.ts'
 import type { JobFacts, ObservedJob } from './facts.ts'
 import { failureActionOf } from './failure-policy.ts'
@@ -42,7 +42,7 @@ function failureOf({ job, pods, nowMs }: ObservedJob, facts: JobFacts): Outcome 
   }
   if (isPastBackoffLimit(job, facts))
     return failed('BackoffLimitExceeded', 'Job has reached the specified backoff limit')
-  const deadlineMs = deadlineOf(job)
+  const deadlineMs = deadlineOf({ ...job, status: { startTime: formatTime(nowMs), ...job.status } })
   return deadlineMs !== undefined && nowMs >= deadlineMs
     ? failed('DeadlineExceeded', 'Job was active longer than specified deadline')
     : undefined

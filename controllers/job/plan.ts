@@ -12,7 +12,7 @@
  * `facts.ts` classifies the pods, and `outcome.ts` decides whether the Job has finished.
  * Source: KEP-2307; Kubernetes pkg/controller/job/job_controller.go.
  */
-import { isPodReady } from '../../api/core/pod-conditions.ts'
+import { isPodReady, isPodTerminating } from '../../api/core/pod-conditions.ts'
 import { findCondition, isConditionTrue } from '../../api/meta/conditions.ts'
 import { formatTime } from '../../api/meta/time.ts'
 import type { Job, Pod } from '../../api/persisted.ts'
@@ -59,6 +59,8 @@ export interface JobPlan {
 const uncountedMax = 500
 const backoffBaseMs = 10_000
 const backoffMaxMs = 600_000
+/** More failures than this do not lengthen the backoff. */
+const failuresMax = 7
 
 export function isFinished(job: Job): boolean {
   const { conditions } = job.status ?? {}
@@ -134,7 +136,7 @@ function countPods(observed: ObservedJob, facts: JobFacts, outcome: Outcome | un
 
 /** Whether the finalizer can be removed: the pod has finished and is not needed, or the Job has finished. */
 function isDue(job: Job, pod: Pod, { predecessors }: JobFacts, outcome: Outcome | undefined): boolean {
-  if (outcome || isSucceeded(pod)) return true
+  if (outcome || isSucceeded(pod) || job.metadata.deletionTimestamp !== undefined) return true
   return isFailed(pod, job) && predecessors.get(indexOf(pod) ?? -1) !== pod
 }
 
@@ -157,7 +159,7 @@ function conclude(
     { ...outcome, type: outcome.target, status: 'True' },
     observed,
   )
-  const { job, mayAct, nowMs } = observed
+  const { mayAct, nowMs } = observed
   const base = { release: counted.release, discard: [], create: [] }
   const isEnded = active.length === 0 && ending.length === 0 && counted.isSettled
   if (!isEnded || !mayAct) return { ...base, status: announced, end: mayAct ? active : [] }
@@ -165,21 +167,16 @@ function conclude(
   const isFailure = outcome.target === 'FailureTarget'
   const type = isFailure ? 'Failed' : 'Complete'
   const status = withCondition(announced, { type, status: 'True', reason, message }, observed)
-  const isTooMany = (status.succeeded ?? 0) > (job.spec?.completions ?? Number.POSITIVE_INFINITY)
+
   return {
     ...base,
     end: [],
     status: isFailure ? status : { ...status, completionTime: formatTime(nowMs) },
-    event: isFailure ? { type: 'Warning', reason, message } : isTooMany ? tooManySucceeded : completed,
+    event: isFailure ? { type: 'Warning', reason, message } : completed,
   }
 }
 
 const completed = { type: 'Normal', reason: 'Completed', message: 'Job completed' } as const
-const tooManySucceeded = {
-  type: 'Warning',
-  reason: 'TooManySucceededPods',
-  message: 'Too many succeeded pods running after completion count reached',
-} as const
 
 function withCondition(
   status: JobStatus,
@@ -211,7 +208,13 @@ function manage(observed: ObservedJob, facts: JobFacts, counted: Counted): JobPl
     const condition = { type: 'Suspended', status: 'True', reason: 'JobSuspended', message: 'Job suspended' }
     return {
       ...base,
-      status: withCondition(counted.status, condition, observed),
+      status: withCondition(
+        observed.resetsStartTime && !wasSuspended
+          ? { ...counted.status, startTime: undefined }
+          : counted.status,
+        condition,
+        observed,
+      ),
       discard: facts.active,
       ...(wasSuspended ? {} : { event: { type: 'Normal', reason: 'Suspended', message: 'Job suspended' } }),
     }
@@ -302,14 +305,27 @@ function delayMs(failures: number): number {
 }
 
 /** The remaining backoff, based on the failures since the last success. */
-function backoffMs({ job, pods, nowMs }: ObservedJob): number {
-  const lastSuccessMs = Math.max(0, ...pods.filter(isSucceeded).map(finishedMs))
-  const failures = pods.filter((pod) => isFailed(pod, job) && !isSucceeded(pod)).map(finishedMs)
-  const recent = failures.filter((ms) => ms > lastSuccessMs)
+function backoffMs(observed: ObservedJob): number {
+  const { nowMs } = observed
+  const recent = [...recentFailuresMs(observed).values()]
   return recent.length === 0 ? 0 : Math.max(...recent) + delayMs(recent.length) - nowMs
 }
 
 /** How long an index waits after its last failed pod. */
 function indexBackoffMs(last: Pod | undefined, nowMs: number): number {
   return last ? finishedMs(last) + delayMs(failuresBefore(last) + 1) - nowMs : 0
+}
+
+/** The failures since the last success. A pod that the controller itself has discarded is none. */
+export function recentFailuresMs({
+  job,
+  pods,
+  failuresMs = new Map(),
+}: ObservedJob): ReadonlyMap<string, number> {
+  const lastSuccessMs = Math.max(0, ...pods.filter(isSucceeded).map(finishedMs))
+  const visible = pods
+    .filter((pod) => isFailed(pod, job) && (isTracked(pod) || !isPodTerminating(pod)))
+    .map((pod) => [uidOf(pod), finishedMs(pod)] as const)
+  const recent = [...new Map([...visible, ...failuresMs])].filter(([, ms]) => ms > lastSuccessMs)
+  return new Map(recent.sort(([, a], [, b]) => b - a).slice(0, failuresMax))
 }

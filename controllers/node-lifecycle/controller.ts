@@ -5,25 +5,28 @@
  */
 import { leases } from '../../api/coordination/lease.ts'
 import { nodes as nodeResource } from '../../api/core/node.ts'
-import { isPodReady } from '../../api/core/pod-conditions.ts'
+import { isPodReady, podCondition } from '../../api/core/pod-conditions.ts'
 import { pods as podResource } from '../../api/core/pod.ts'
 import { setCondition } from '../../api/meta/conditions.ts'
+import { deepEqual } from '../../api/meta/json.ts'
 import { isConflict } from '../../api/meta/status.ts'
 import type { Node, Pod } from '../../api/persisted.ts'
 import { keyOf, TokenBucket } from '../../client/index.ts'
 import { sometimes } from '../../platform/coverage.ts'
 import { byName } from '../framework/adoption.ts'
 import type { Controller, ControllerContext } from '../framework/controller.ts'
-import { ignoreNotFound } from '../framework/errors.ts'
+import { ignoreNotFound, isRefusal, refusalOf, throwIfFailed } from '../framework/errors.ts'
+import { isNodeReady } from '../framework/node-state.ts'
 import { addNodeNameIndex, nodeNameIndex } from '../framework/pods-by-node.ts'
 import {
   currentNoExecute,
   desiredNoExecute,
   evictionRate,
   isUnresponsive,
-  type NodeHealth,
   nextHealth,
   nextTaints,
+  type NodeHealth,
+  staleBetaLabels,
   unknownConditions,
   zoneOf,
   zoneState,
@@ -79,13 +82,17 @@ export const nodeLifecycleController: Controller = {
 async function syncContext(monitor: Monitor, signal: AbortSignal): Promise<void> {
   const { context } = monitor
   const nodes = [...context.informer(nodeResource).list()].sort(byName)
-  for (const node of nodes) await enqueueForNode(monitor, node, signal)
+  // A node or pod whose writes are refused must not keep the others from being checked.
+  let refusal: unknown
+  for (const node of nodes) refusal = (await refusalOf(enqueueForNode(monitor, node, signal))) ?? refusal
   rateZones(monitor, nodes)
   for (const node of nodes) {
     await syncTaints(monitor, node.metadata.name, signal).catch((error: unknown) => {
-      if (!isConflict(error)) throw error
+      if (isRefusal(error)) refusal = error
+      else if (!isConflict(error)) throw error
     })
   }
+  throwIfFailed(refusal)
 }
 
 async function enqueueForNode(monitor: Monitor, node: Node, signal: AbortSignal): Promise<void> {
@@ -123,7 +130,8 @@ async function enqueueForNode(monitor: Monitor, node: Node, signal: AbortSignal)
       if (isConflict(error)) return
       throw error
     }
-    recorder.event(node, 'Normal', 'NodeNotReady', `Node ${name} status is now: NodeNotReady`)
+    if (isNodeReady(node))
+      recorder.event(node, 'Normal', 'NodeNotReady', `Node ${name} status is now: NodeNotReady`)
   }
   await markPodsNotReady(context, name, signal)
 }
@@ -136,13 +144,14 @@ async function markPodsNotReady(
 ): Promise<void> {
   for (const pod of context.informer(podResource).byIndex(nodeNameIndex, nodeName)) {
     if (!isPodReady(pod)) continue
-    const ready = { type: 'Ready', status: 'False', reason: 'NodeNotReady' }
+    const ready = { ...podCondition(pod, 'Ready'), type: 'Ready', status: 'False' }
     const conditions = setCondition(pod.status?.conditions, ready, context.now())
     const next: Pod = { ...pod, status: { ...pod.status, conditions } }
     try {
       await ignoreNotFound(
         context.client.resource(podResource, pod.metadata.namespace).updateStatus(next, { signal }),
       )
+      context.recorder('node-controller').event(pod, 'Warning', 'NodeNotReady', 'Node is not ready')
     } catch (error) {
       if (!isConflict(error)) throw error
     }
@@ -177,9 +186,11 @@ async function syncTaints(monitor: Monitor, name: string, signal: AbortSignal): 
   const node = context.informer(nodeResource).get(undefined, name)
   if (!node) return
   const taints = nextTaints(node, { noExecute: chooseNoExecute(monitor, node), now: context.now() })
-  if (taints === node.spec?.taints || (taints.length === 0 && !node.spec?.taints)) return
+  const labels = staleBetaLabels(node)
+  if (labels.length === 0 && deepEqual(taints, node.spec?.taints ?? [])) return
+  const metadata = { ...node.metadata, labels: { ...node.metadata.labels, ...Object.fromEntries(labels) } }
   const spec = { ...node.spec, taints }
-  await ignoreNotFound(context.client.resource(nodeResource).update({ ...node, spec }, { signal }))
+  await ignoreNotFound(context.client.resource(nodeResource).update({ ...node, metadata, spec }, { signal }))
 }
 
 /** The NoExecute taint that the node should have. Adding one is subject to the zone's rate limit. */

@@ -166,3 +166,11 @@ export function zoneOf(node: Node): string {
   const labels = node.metadata.labels ?? {}
   return `${labels['topology.kubernetes.io/region'] ?? ''}:${labels['topology.kubernetes.io/zone'] ?? ''}`
 }
+
+/** The deprecated labels that must change to repeat the node's operating system and architecture. */
+export function staleBetaLabels({ metadata: { labels = {} } }: Node): readonly (readonly [string, string])[] {
+  return ['kubernetes.io/os', 'kubernetes.io/arch'].flatMap((key) => {
+    const value = labels[key]
+    return value === undefined || value === labels[`beta.${key}`] ? [] : [[`beta.${key}`, value] as const]
+  })
+}

@@ -25,7 +25,7 @@ t.test('the status tracks creations and deletions, and an unused charge is refun
   cluster.set(resourceQuotas, quota)
   const used = () => cluster.get(resourceQuotas, 'default', 'q')?.status?.used ?? {}
   await world.until(() => used()['pods'] === '2', 'the first count')
-  t.same(used(), { pods: '2', configmaps: '0', 'count/widgets.example.com': '0' })
+  t.same(used(), { pods: '2', configmaps: '0' })
   cluster.remove(pods, 'default', 'a')
   await world.until(() => used()['pods'] === '1', 'one pod fewer', 2000)
   cluster.change(resourceQuotas, 'default', 'q', (known) => ({

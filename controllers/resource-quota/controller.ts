@@ -4,7 +4,7 @@
  */
 import { commonKinds } from '../../api/catalog.ts'
 import { quotaSubjects } from '../../api/core/quota/quota.ts'
-import type { QuotaSubject } from '../../api/core/quota/usage.ts'
+import { type QuotaSubject, subjectOf } from '../../api/core/quota/usage.ts'
 import { resourceQuotas } from '../../api/core/resource-quota.ts'
 import type { KubeObject, Resource } from '../../api/kind.ts'
 import { deepEqual } from '../../api/meta/json.ts'
@@ -15,6 +15,7 @@ import type { Controller, ControllerContext, ReconcileResult } from '../framewor
 import { ignoreNotFound } from '../framework/errors.ts'
 import { isUncertain } from '../framework/pod-control.ts'
 import { findResourceNamed } from '../framework/resource-lookup.ts'
+import { isSameStatus } from '../framework/status.ts'
 import { type AccountPlan, type CountedObject, QuotaAccount } from './account.ts'
 
 /** Must exceed the time between a write's admission and its storage. */
@@ -22,6 +23,7 @@ export const quietMs = 30_000
 /** The maximum interval between syncs of a quota. */
 const resyncMs = 300_000
 const cachePollMs = 200
+const discoveryPollMs = 10_000
 
 interface QuotaRecord {
   readonly account: QuotaAccount
@@ -94,8 +96,17 @@ async function reconcile(
     sometimes('quota: usage is recounted')
     plan = record.account.plan(quota, objects(), { nowMs: context.nowMs(), isSettled: true })
   }
-  await write(state, { quota, record, plan, signal })
+  await write(state, { quota, record, plan: withKnownUsage(plan, watched), signal })
+  if (watched.length < quotaSubjects(quota).length) return { requeueAfterMs: discoveryPollMs }
   return { requeueAfterMs: plan.isOpen ? quietMs + 1000 : resyncMs }
+}
+
+/** The usage of a resource that the server does not have is unknown, rather than zero. */
+function withKnownUsage(plan: AccountPlan, watched: readonly Watched[]): AccountPlan {
+  const known = Object.entries(plan.status.used ?? {}).filter(([name]) =>
+    watched.some(({ subject, resource }) => resource.namespaced && deepEqual(subject, subjectOf(name))),
+  )
+  return { ...plan, status: { ...plan.status, used: Object.fromEntries(known) } }
 }
 
 /** Writes the status with the planned resourceVersion, so a concurrent charge causes a conflict. */
@@ -109,7 +120,7 @@ async function write(
   },
 ): Promise<void> {
   const { quota, record, plan, signal } = work
-  if (!deepEqual(plan.status, quota.status ?? {})) {
+  if (!isSameStatus(plan.status, quota.status)) {
     const resource = context.client.resource(resourceQuotas, quota.metadata.namespace)
     try {
       const written = await resource.updateStatus({ ...quota, status: plan.status }, { signal })

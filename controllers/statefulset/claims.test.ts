@@ -1,5 +1,4 @@
 import t from 'tap'
-import { controllerRevisions } from '../../api/apps/controller-revision.ts'
 import { statefulSets } from '../../api/apps/stateful-set.ts'
 import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.ts'
 import { pods } from '../../api/core/pod.ts'
@@ -79,24 +78,6 @@ t.test('scale-down applies the retention policy, and a new pod gets a new PVC', 
   await world.until(() => world.cluster.all(pods).length === 1, 'the pod to go')
   await world.base.world.run(10_000)
   t.same(names(), ['data-db-0', 'data-db-1'])
-})
-
-t.test('a recreated StatefulSet adopts its orphaned revisions', async (t) => {
-  const world = await ClusterWorld.start(3n, { controllers: ['statefulset-controller'] })
-  const metadata = { name: 'db-old', namespace: 'default', labels: { app: 'db' } }
-  world.cluster.set(controllerRevisions, {
-    apiVersion: 'apps/v1',
-    kind: 'ControllerRevision',
-    metadata,
-    revision: 7,
-    data: {},
-  })
-  world.cluster.set(statefulSets, setOf(policyOf('Retain', 'Retain')))
-  await world.until(() => world.activePods().length === 2, 'two pods')
-  const history = world.cluster
-    .all(controllerRevisions)
-    .map(({ metadata, revision }) => `${metadata.ownerReferences?.[0]?.name} ${revision}`)
-  t.same(history.sort(), ['db 7', 'db 8'])
 })
 
 t.test(

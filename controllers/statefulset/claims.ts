@@ -11,8 +11,8 @@ import { statefulSets } from '../../api/apps/stateful-set.ts'
 import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.ts'
 import { pods } from '../../api/core/pod.ts'
 import { deepEqual } from '../../api/meta/json.ts'
-import { ownerReferenceFor } from '../../api/meta/owner.ts'
-import { conflict } from '../../api/meta/status.ts'
+import { controllerOf, ownerReferenceFor } from '../../api/meta/owner.ts'
+import { serviceUnavailable } from '../../api/meta/status.ts'
 import type { Named, Pod, StatefulSet } from '../../api/persisted.ts'
 import type { OwnerReference, PersistentVolumeClaim } from '../../api/types.ts'
 import { keyOf, type WorkQueue } from '../../client/index.ts'
@@ -63,10 +63,13 @@ export function claimOwners(
   )
   if (others.some(({ controller }) => controller === true)) return others
   const { whenDeleted, whenScaled } = set.spec?.persistentVolumeClaimRetentionPolicy ?? {}
-  const index = (ordinalOf(set, pod) ?? 0) - firstOrdinal(set)
-  const isScaledDown = index < 0 || index >= wantedReplicas(set)
-  if (whenScaled === 'Delete' && isScaledDown) return [...others, ownerReferenceFor(pod, pods)]
+  if (whenScaled === 'Delete' && isScaledDown(set, pod)) return [...others, ownerReferenceFor(pod, pods)]
   return whenDeleted === 'Delete' ? [...others, ownerReferenceFor(set, statefulSets)] : others
+}
+
+function isScaledDown(set: StatefulSet, pod: Pod): boolean {
+  const index = (ordinalOf(set, pod) ?? 0) - firstOrdinal(set)
+  return index < 0 || index >= wantedReplicas(set)
 }
 
 /** Applies the retention policy to the pods' PVCs. Must run before pods are deleted. */
@@ -82,19 +85,41 @@ export async function reconcileClaimOwners(
       const claim = context.informer(persistentVolumeClaims).get(namespace, name)
       if (claim === undefined || claim.metadata.deletionTimestamp !== undefined) continue
       const ownerReferences = claimOwners(set, pod, claim)
+      const isRunning = pod.status?.phase !== 'Pending' && !isScaledDown(set, pod)
+      if (!isRunning) reportConflict(context, set, pod, claim)
       if (deepEqual(ownerReferences, claim.metadata.ownerReferences ?? [])) continue
       const next = { ...claim, metadata: { ...claim.metadata, ownerReferences } }
-      await ignoreNotFound(
-        context.client.resource(persistentVolumeClaims, namespace).update(next, { signal }),
-      )
+      const write = () =>
+        ignoreNotFound(context.client.resource(persistentVolumeClaims, namespace).update(next, { signal }))
+      await (isRunning ? reported(context, { set, verb: 'Update', pod: pod.metadata.name }, write) : write())
     }
   }
 }
 
-/**
- * Creates an ordinal's missing PVCs.
- * @throws Conflict if a PVC is terminating or is still owned by a previous pod
- */
+function reportConflict(
+  context: ControllerContext,
+  set: StatefulSet,
+  pod: Pod,
+  claim: PersistentVolumeClaim,
+): void {
+  const uid = controllerOf(claim)?.uid
+  const deletes = Object.values(set.spec?.persistentVolumeClaimRetentionPolicy ?? {}).includes('Delete')
+  if (!deletes || [undefined, set.metadata.uid, pod.metadata.uid].includes(uid)) return
+  const message = `PersistentVolumeClaim ${claim.metadata.name} has another controller, so the retention policy is ignored for it`
+  context.recorder('statefulset-controller').event(set, 'Warning', 'ConflictingController', message)
+}
+
+/** Whether a previous pod still owns one of the ordinal's PVCs, which the garbage collector will delete. */
+export function hasStaleClaim(context: ControllerContext, set: StatefulSet, ordinal: number): boolean {
+  return claimsFor(set, ordinal).some(({ metadata: { namespace, name } }) =>
+    context
+      .informer(persistentVolumeClaims)
+      .get(namespace, name)
+      ?.metadata.ownerReferences?.some(({ kind }) => kind === pods.kind),
+  )
+}
+
+/** Creates an ordinal's missing PVCs. @throws ApiError if one is terminating */
 export async function ensureClaims(
   context: ControllerContext,
   set: StatefulSet,
@@ -110,14 +135,7 @@ export async function ensureClaims(
       await reported(context, { set, verb: 'Create', pod: podName(set, ordinal), claim: name }, () =>
         claims.create(wanted, { signal }),
       )
-      continue
-    }
-    const isOwnedByPod = known.metadata.ownerReferences?.some(({ kind }) => kind === pods.kind) === true
-    if (isOwnedByPod || known.metadata.deletionTimestamp !== undefined)
-      throw conflict(
-        persistentVolumeClaims,
-        name,
-        `pod ${podName(set, ordinal)} waits: the claim is being deleted`,
-      )
+    } else if (known.metadata.deletionTimestamp !== undefined)
+      throw serviceUnavailable(`pvc ${name} is being deleted`)
   }
 }

@@ -5,10 +5,10 @@
  */
 import { controllerRevisions } from '../../api/apps/controller-revision.ts'
 import { statefulSets } from '../../api/apps/stateful-set.ts'
-import { isPodTerminating } from '../../api/core/pod-conditions.ts'
+import { isPodTerminal } from '../../api/core/pod-conditions.ts'
 import { pods as podResource } from '../../api/core/pod.ts'
 import { labelSelectorFrom } from '../../api/meta/selector.ts'
-import type { Pod, StatefulSet } from '../../api/persisted.ts'
+import type { ControllerRevision, Pod, StatefulSet } from '../../api/persisted.ts'
 import { keyOf, splitKey } from '../../client/index.ts'
 import { addOwnerIndexes, adoptAndRelease, candidatesFor, controllerIndex } from '../framework/adoption.ts'
 import {
@@ -17,6 +17,7 @@ import {
   type ControllerContext,
   type ReconcileResult,
 } from '../framework/controller.ts'
+import { throwIfFailed } from '../framework/errors.ts'
 import { handleOwned } from '../framework/owned.ts'
 import { untilAvailableMs } from '../framework/pod-control.ts'
 import {
@@ -27,11 +28,20 @@ import {
   syncHistory,
   requeueOnRevisionChange,
 } from '../framework/revisions.ts'
+import { slowStart } from '../framework/slow-start.ts'
 import { templateOf } from '../framework/template-patch.ts'
 import { isSameStatus } from '../framework/status.ts'
-import { ensureClaims, reconcileClaimOwners, requeueOnClaimChange } from './claims.ts'
+import { ensureClaims, hasStaleClaim, reconcileClaimOwners, requeueOnClaimChange } from './claims.ts'
 import { reported } from './events.ts'
-import { ordinalOf, relabelled, type Revision, statefulPod } from './identity.ts'
+import {
+  firstOrdinal,
+  ordinalOf,
+  podName,
+  relabelled,
+  type Revision,
+  statefulPod,
+  wantedReplicas,
+} from './identity.ts'
 import { planStatefulSet, type StatefulSetPlan } from './plan.ts'
 
 export const statefulSetController: Controller = {
@@ -47,6 +57,13 @@ export const statefulSetController: Controller = {
     sets.onChange({ add: (set) => queue.add(keyOf(set)), update: (_, set) => queue.add(keyOf(set)) })
     requeueOnRevisionChange(context, 'StatefulSet', queue)
     requeueOnClaimChange(context, queue)
+    // A pod that the set does not own may have held a name that it needs.
+    pods.onChange({
+      delete: (pod) => {
+        const set = sets.get(pod.metadata.namespace, pod.metadata.name.replace(/-\d+$/, ''))
+        if (set) queue.add(keyOf(set))
+      },
+    })
     handleOwned({
       owners: sets,
       kind: 'StatefulSet',
@@ -81,7 +98,7 @@ async function reconcile(
   const plan = planStatefulSet({ set, pods, ...revisions, nowMs: context.nowMs() })
   try {
     await reconcileClaimOwners(context, { set, pods }, signal)
-    await execute(context, { set, pods, plan, signal })
+    await execute(context, set, plan, signal)
   } finally {
     // The status describes the pods that exist, so it is due even if a write was refused.
     if (!isSameStatus(plan.status, set.status)) {
@@ -90,9 +107,16 @@ async function reconcile(
         .updateStatus({ ...set, status: plan.status }, { signal })
     }
   }
+  await trimHistory(context, set, revisions, signal)
   const { readyReplicas: ready, availableReplicas: available } = plan.status
   const requeueAfterMs = untilAvailableMs(set.spec?.minReadySeconds, { ready, available })
   return requeueAfterMs === undefined && plan.create.length > 0 ? afterCreate : { requeueAfterMs }
+}
+
+interface Revisions {
+  readonly known: readonly ControllerRevision[]
+  readonly current: Revision
+  readonly update: Revision
 }
 
 /** Returns the current and update revisions; undefined if `collisionCount` had to be incremented. */
@@ -100,8 +124,8 @@ async function syncRevisions(
   context: ControllerContext,
   set: StatefulSet,
   signal: AbortSignal,
-): Promise<{ readonly current: Revision; readonly update: Revision } | undefined> {
-  const { uid, namespace } = set.metadata
+): Promise<Revisions | undefined> {
+  const { namespace } = set.metadata
   const known = await ownedRevisions(context, statefulSets, set)
   const { collisionCount, currentRevision } = set.status ?? {}
   const { template } = set.spec ?? {}
@@ -122,7 +146,16 @@ async function syncRevisions(
   const update = { name: found.metadata.name, template }
   const before = known.find(({ metadata }) => metadata.name === currentRevision)
   const current = before ? { name: before.metadata.name, template: templateOf(before) } : update
-  const pods = context.informer(podResource).byIndex(controllerIndex, uid)
+  return { known, current, update }
+}
+
+async function trimHistory(
+  context: ControllerContext,
+  set: StatefulSet,
+  { known, current, update }: Revisions,
+  signal: AbortSignal,
+): Promise<void> {
+  const pods = context.informer(podResource).byIndex(controllerIndex, set.metadata.uid)
   const live = new Set([
     update.name,
     current.name,
@@ -132,35 +165,42 @@ async function syncRevisions(
   const unused = known.filter(({ metadata }) => !live.has(metadata.name))
   const limit = set.spec?.revisionHistoryLimit ?? 10
   await cleanHistory(context.client, { revisions: unused, limit, isLive: () => false, signal })
-  return { current, update }
 }
 
+/** The desired ordinals come first, in batches. Scaling down and updating wait until none of them fails. */
 async function execute(
   context: ControllerContext,
-  {
-    set,
-    pods,
-    plan,
-    signal,
-  }: { set: StatefulSet; pods: readonly Pod[]; plan: StatefulSetPlan; signal: AbortSignal },
+  set: StatefulSet,
+  plan: StatefulSetPlan,
+  signal: AbortSignal,
 ): Promise<void> {
   const resource = context.client.resource(podResource, set.metadata.namespace)
-  for (const { ordinal, revision } of plan.create) {
-    const pod = statefulPod(set, ordinal, revision)
-    await reported(context, { set, verb: 'Create', pod: pod.metadata.name }, async () => {
-      await ensureClaims(context, set, ordinal, signal)
-      await resource.create(pod, { signal })
-    })
-  }
-  for (const { name, uid } of plan.delete.map(({ metadata }) => metadata))
-    await reported(context, { set, verb: 'Delete', pod: name }, () =>
+  const remove = ({ metadata: { name, uid } }: Pod) =>
+    reported(context, { set, verb: 'Delete', pod: name }, () =>
       resource.delete(name, { preconditions: { uid }, signal }),
     )
-  for (const pod of pods) {
-    const next = relabelled(set, ordinalOf(set, pod) ?? 0, pod)
-    if (!next || isPodTerminating(pod) || plan.delete.includes(pod)) continue
-    await reported(context, { set, verb: 'Update', pod: pod.metadata.name }, () =>
-      resource.update(next, { signal }),
-    )
-  }
+  const byOrdinal = (pods: readonly Pod[]) => new Map(pods.map((pod) => [ordinalOf(set, pod), pod]))
+  const [toDelete, toRepair] = [byOrdinal(plan.delete), byOrdinal(plan.repair)]
+  const toCreate = new Map(plan.create.map(({ ordinal, revision }) => [ordinal, revision]))
+  const { errors } = await slowStart(wantedReplicas(set), async (index) => {
+    const ordinal = firstOrdinal(set) + index
+    const [revision, outgoing, kept] = [toCreate.get(ordinal), toDelete.get(ordinal), toRepair.get(ordinal)]
+    const pod = podName(set, ordinal)
+    if (revision) {
+      if (hasStaleClaim(context, set, ordinal)) return
+      await reported(context, { set, verb: 'Create', pod }, async () => {
+        await ensureClaims(context, set, ordinal, signal)
+        await resource.create(statefulPod(set, ordinal, revision), { signal })
+      })
+    } else if (outgoing && isPodTerminal(outgoing)) {
+      toDelete.delete(ordinal)
+      await remove(outgoing)
+    } else if (kept) {
+      if (kept.status?.phase === 'Pending') await ensureClaims(context, set, ordinal, signal)
+      const next = relabelled(set, ordinal, kept)
+      if (next) await reported(context, { set, verb: 'Update', pod }, () => resource.update(next, { signal }))
+    }
+  })
+  throwIfFailed(errors[0])
+  for (const pod of toDelete.values()) await remove(pod)
 }

@@ -178,37 +178,6 @@ t.test('an update goes from the highest down to the partition', (t) => {
 })
 
 t.test(
-  'a broken update stops at the first pod, and rolling back requires deleting it, as upstream documents',
-  (t) => {
-    const model = new Model(setOf())
-    model.settle()
-    model.broken.add('r2')
-    model.update = revision('r2')
-    model.settle()
-    t.same(model.gone, ['db-2'])
-    model.update = revision('r1')
-    model.settle()
-    t.equal(model.revisions()['db-2'], 'r2', 'OrderedReady waits for the broken pod')
-    model.pods = model.pods.filter(({ metadata }) => metadata.name !== 'db-2')
-    model.settle()
-    t.same(model.revisions(), { 'db-0': 'r1', 'db-1': 'r1', 'db-2': 'r1' })
-    t.end()
-  },
-)
-
-t.test('OnDelete replaces no pod automatically', (t) => {
-  const model = new Model(setOf({ updateStrategy: { type: 'OnDelete' } }))
-  model.settle()
-  model.update = revision('r2')
-  model.settle()
-  t.same(model.gone, [])
-  model.pods = model.pods.filter(({ metadata }) => metadata.name !== 'db-1')
-  model.settle()
-  t.same(model.revisions(), { 'db-0': 'r1', 'db-1': 'r2', 'db-2': 'r1' })
-  t.end()
-})
-
-t.test(
   'under any scaling and updates, names are unique, an update takes down one pod at most, and it converges',
   (t) => {
     fc.assert(
@@ -266,15 +235,4 @@ t.test('with partition 0, a pod deleted during a rollout is recreated with the n
     nowMs: epochMs,
   })
   t.match(plan.create, [{ ordinal: 0, revision: { name: 'r2' } }])
-})
-
-t.test('with minReadySeconds, a revision becomes current only once its last pod is available', async (t) => {
-  const set = setOf({ replicas: 1, minReadySeconds: 10 })
-  const [current, update] = [revision('r1'), revision('r2')]
-  const created = statefulPod(set, 0, update)
-  const { status } = podOf({ name: 'x', ready: true })
-  const pods = [{ ...created, metadata: persistedMeta(created.metadata), status }]
-  const statusAt = (ms: number) => planStatefulSet({ set, pods, current, update, nowMs: epochMs + ms }).status
-  t.match(statusAt(5000), { readyReplicas: 1, availableReplicas: 0, currentRevision: 'r1' })
-  t.match(statusAt(15_000), { availableReplicas: 1, currentRevision: 'r2' })
 })

@@ -9,7 +9,13 @@
  * name cannot be reused until its pod is deleted.
  * Source: Kubernetes pkg/controller/statefulset/stateful_set_control.go.
  */
-import { isPodAvailable, isPodReady, isPodTerminal, isPodTerminating } from '../../api/core/pod-conditions.ts'
+import {
+  isPodActive,
+  isPodAvailable,
+  isPodReady,
+  isPodTerminal,
+  isPodTerminating,
+} from '../../api/core/pod-conditions.ts'
 import { resolveIntOrPercent } from '../../api/meta/int-or-string.ts'
 import type { Pod, StatefulSet } from '../../api/persisted.ts'
 import type { StatefulSetStatus } from '../../api/types.ts'
@@ -30,6 +36,8 @@ export interface StatefulSetPlan {
   /** The pods to create. */
   readonly create: readonly { readonly ordinal: number; readonly revision: Revision }[]
   readonly delete: readonly Pod[]
+  /** The existing pods that have their turn, whose labels and claims are restored if they are missing. */
+  readonly repair: readonly Pod[]
   readonly status: StatefulSetStatus
 }
 
@@ -47,14 +55,28 @@ type Step = Pick<StatefulSetPlan, 'create' | 'delete'>
 export function planStatefulSet(observed: ObservedStatefulSet): StatefulSetPlan {
   const view = viewOf(observed)
   const status = statusOf(view)
-  if (observed.set.metadata.deletionTimestamp !== undefined) return { create: [], delete: [], status }
+  if (observed.set.metadata.deletionTimestamp !== undefined) return { ...nothing, repair: [], status }
+  return { ...planStep(view), repair: planRepair(view), status }
+}
+
+function planStep(view: View): Step {
   const replicas = planReplicas(view)
-  if (replicas.mustWait) return { ...replicas.step, status }
+  if (replicas.mustWait) return replicas.step
   const condemned = planCondemned(view)
   const joined = join(replicas.step, condemned.step)
-  if (condemned.mustWait || observed.set.spec?.updateStrategy?.type === 'OnDelete')
-    return { ...joined, status }
-  return { ...join(joined, planUpdate(view)), status }
+  if (condemned.mustWait || view.observed.set.spec?.updateStrategy?.type === 'OnDelete') return joined
+  return join(joined, planUpdate(view))
+}
+
+function planRepair({ observed, wanted, byOrdinal, isOrdered }: View): readonly Pod[] {
+  const pods: Pod[] = []
+  for (const ordinal of wanted) {
+    const pod = byOrdinal.get(ordinal)
+    const isBlocking = isOrdered && !(pod && isHealthy(observed, pod))
+    if (pod && isPodActive(pod) && (!isBlocking || pod.status?.phase === 'Pending')) pods.push(pod)
+    if (isBlocking) break
+  }
+  return pods
 }
 
 function join(a: Step, b: Step): Step {
@@ -158,19 +180,22 @@ function planUpdate({ observed, wanted, byOrdinal }: View): Step {
 
 function statusOf({ observed, byOrdinal }: View): StatefulSetStatus {
   const { set, current, update } = observed
-  const pods = [...byOrdinal.values()].filter((pod) => !isPodTerminal(pod))
+  const pods = [...byOrdinal.values()]
   const count = (test: (pod: Pod) => boolean) => pods.filter(test).length
   const ofRevision = ({ name }: Revision) =>
     count((pod) => !isPodTerminating(pod) && pod.metadata.labels?.[revisionHashLabel] === name)
   const replicas = pods.length
   const updatedReplicas = ofRevision(update)
   const readyReplicas = count((pod) => isPodReady(pod) && pod.status?.phase === 'Running')
-  const availableReplicas = count((pod) => isHealthy(observed, pod))
+  const availableReplicas = count(
+    (pod) =>
+      pod.status?.phase === 'Running' && isPodAvailable(pod, set.spec?.minReadySeconds ?? 0, observed.nowMs),
+  )
   const isOnDelete = set.spec?.updateStrategy?.type === 'OnDelete'
   const isRolledOut =
     !isOnDelete &&
     updatedReplicas === replicas &&
-    availableReplicas === replicas &&
+    readyReplicas === replicas &&
     replicas === wantedReplicas(set)
   return {
     collisionCount: 0,

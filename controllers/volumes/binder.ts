@@ -22,7 +22,7 @@ import {
   type ControllerContext,
   type ReconcileResult,
 } from '../framework/controller.ts'
-import { addClaimIndex, podsUsing } from './claim-pods.ts'
+import { addClaimIndex, claimKeysOf, podsUsing } from './claim-pods.ts'
 import { publishCapacities } from './capacity.ts'
 import { bind, setClaimStatus, setVolumePhase, statusWithoutVolume } from './binding.ts'
 import { type ClaimPlan, planClaim } from './claim-plan.ts'
@@ -33,6 +33,8 @@ import { planVolume } from './volume-plan.ts'
 const component = 'persistentvolume-controller'
 /** A pending PVC is resynced this often to repeat its event, because events expire. */
 const resyncMs = 60_000
+/** If a pod is still unscheduled after this long, its pending PVCs report that they wait for it. */
+const consumerWaitMs = 15_000
 const provisionWorkers = 10
 
 const classIndex = 'storage-class'
@@ -94,6 +96,9 @@ export const persistentVolumeBinder: Controller = {
       add: enqueueVolume,
       update: (_, volume) => enqueueVolume(volume),
       delete: enqueueVolume,
+    })
+    pods.onChange({
+      add: (pod) => claimKeysOf(pod).forEach((key) => queues.claims.addAfter(key, consumerWaitMs)),
     })
     const enqueueForClass = (name: string) => {
       for (const claim of [...claims.byIndex(classIndex, name), ...claims.byIndex(classIndex, '')])

@@ -58,6 +58,7 @@ export async function provision(context: ControllerContext, key: string, signal:
     return fail(
       `no volume matches, and class "${className}" cannot provision one: its provisioner is ${noProvisioner}`,
     )
+  if (provisioner.startsWith('kubernetes.io/')) return fail(`no volume plugin matched name: ${provisioner}`)
   const annotated = await noteProvisioner(context, claim, provisioner, signal)
   const driver = driverFor(context, provisioner)
   try {
@@ -183,7 +184,9 @@ export async function removeStorage(
   signal: AbortSignal,
 ): Promise<string | undefined> {
   const provisioner = volume.metadata.annotations?.[provisionedByAnnotation]
-  if (provisioner === undefined) return 'it was not dynamically provisioned, so no driver can delete it'
+  // An external provisioner decides about any CSI volume.
+  if (provisioner === undefined)
+    return volume.spec?.csi ? undefined : 'it was not dynamically provisioned, so no driver can delete it'
   const driver = driverFor(context, provisioner)
   // An external provisioner deletes its own volumes when it sees the Released phase.
   if (driver === undefined) return undefined

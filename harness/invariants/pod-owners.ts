@@ -356,8 +356,12 @@ export const daemonSetInvariant: Invariant = {
           ),
           'was deleted, although it is wanted and up to date',
         ) ??
+        // A node that takes no new pod cannot have a replacement.
         unless(
-          !isAvailable || sets.some((set) => surgeOf(set) === 0),
+          !isAvailable ||
+            sets.some(
+              (set) => surgeOf(set) === 0 || states.some((node) => !isEligible(set, node, ['NoSchedule'])),
+            ),
           'was deleted before it had a replacement',
         )
       )

@@ -1,0 +1,26 @@
+/** The DisruptionTarget condition, which tells a pod's owner why the pod is about to be deleted. */
+import { setCondition } from '../../api/meta/conditions.ts'
+import type { Pod } from '../../api/persisted.ts'
+import type { PodCondition } from '../../api/types.ts'
+import type { ControllerContext } from './controller.ts'
+
+export function withDisruptionTarget(
+  context: ControllerContext,
+  pod: Pod,
+  fields: Pick<PodCondition, 'status' | 'reason' | 'message'>,
+): Pod {
+  const target: PodCondition = {
+    type: 'DisruptionTarget',
+    observedGeneration: trackedGeneration(context, pod),
+    ...fields,
+  }
+  return {
+    ...pod,
+    status: { ...pod.status, conditions: setCondition(pod.status?.conditions, target, context.now()) },
+  }
+}
+
+/** The `observedGeneration` for a pod's status, in the releases that have it. */
+export function trackedGeneration({ features }: ControllerContext, pod: Pod): number | undefined {
+  return features.gates.PodObservedGenerationTracking ? pod.metadata.generation : undefined
+}
