@@ -8,6 +8,8 @@ import type { Kind } from '../api/kind.ts'
 import { subresourcesOf } from '../api/meta/kind-definition.ts'
 import { controllerCatalog } from '../controllers/index.ts'
 import { readPublished, verdicts } from '../harness/conformance/results.ts'
+import { deliberate } from '../harness/upstream/cluster/deliberate.ts'
+import { deliberate as deliberateResponses } from '../harness/upstream/sequences/deliberate.ts'
 import { access, admissionPlugins, type Feature } from './features.ts'
 
 /** The part of the page that is not derived from the code. */
@@ -19,9 +21,20 @@ const notes = `## Missing features
 
 ## Deliberate differences
 
-| | Kubernetes | Skedia |
-| --- | --- | --- |
-| A terminating namespace still has pods | It reports that all content is removed, and \`ContentDeletionFailed\` once the grace period is over | \`NamespaceContentRemaining\` is true and counts the pods |`
+The controllers and the scheduler differ in these cases:
+
+${table(
+  ['', 'Kubernetes', 'Skedia'],
+  deliberate.map(({ when, kubernetes, skedia }) => [when, kubernetes, skedia]),
+)}
+
+The names of a Deployment's ReplicaSets and of a DaemonSet's revisions contain other hashes than in Kubernetes.
+
+Unlike kube-apiserver, Skedia's apiserver:
+
+${Object.keys(deliberateResponses)
+  .map((text) => `- ${text}`)
+  .join('\n')}`
 
 function conformanceSection(): string {
   const lists = readPublished({
@@ -37,8 +50,7 @@ function conformanceSection(): string {
   })
   const paragraphs = [
     '## Conformance',
-    `Skedia differs on purpose in [some responses](../harness/differential/deliberate.ts), and a
-[differential test](../harness/differential/README.md) compares the rest with kube-apiserver.`,
+
     "The conformance tests, built from OpenShift's patched copy of Kubernetes, on two runc nodes that act as the suite's release:",
     table(['suite', 'commit', 'images', 'run', ...verdicts], rows.toReversed()),
     `\`passed-alone\` tests failed at first, and passed when run again with no other test on the cluster. Each row is one run, not a

@@ -1,37 +1,66 @@
-/** Records `harness/upstream/outcomes/` from a real kube-apiserver. See `harness/upstream/README.md`. */
+/** Records what Kubernetes does, or searches for differences from it. See `README.md`. */
 import { writeFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'
-import { isKubernetesVersion, latestVersion, oldestVersion } from '../../api/features.ts'
-import { formatOutcomes } from './outcome-file.ts'
-import { outcomeOf } from './outcome.ts'
-import { requestOutcomes } from './requests.ts'
-import { startUpstream } from './servers.ts'
-import { outcomesPath, readOutcomes, subjectsOf, topics } from './subjects.ts'
-import { keyOf, type Send, trialsOf } from './trials.ts'
+import { isKubernetesVersion, type KubernetesVersion, latestVersion } from '../../api/features.ts'
+import { stringifyJson } from '../../api/meta/json-text.ts'
+import { generateScenarios } from './cluster/generator.ts'
+import { findDifferences, formatFinding, record, shrink } from './cluster/search.ts'
+import { readScenarios, topics, transcriptPath } from './cluster/topics.ts'
+import { formatTranscript } from './cluster/transcript.ts'
+import { recordResponses } from './record.ts'
+import { findDifferences as findSequences } from './sequences/search.ts'
 
 const { positionals, values } = parseArgs({
   allowPositionals: true,
-  options: { 'kubernetes-version': { type: 'string', default: latestVersion } },
+  options: {
+    seed: { type: 'string', default: '1' },
+    count: { type: 'string', default: '500' },
+    'kubernetes-version': { type: 'string', default: latestVersion },
+  },
 })
+const [seed, count] = [Number(values.seed), Number(values.count)]
+if (!Number.isInteger(seed) || !Number.isInteger(count) || count < 1)
+  throw new Error('--seed must be an integer, and --count a positive one')
 const version = values['kubernetes-version']
 if (!isKubernetesVersion(version)) throw new Error(`unknown --kubernetes-version ${version}`)
-const record = (topic: string, outcomes: ReadonlyMap<string, string>): void => {
-  const known = version === oldestVersion ? undefined : readOutcomes(topic, oldestVersion)
-  const changed = new Map([...outcomes].filter(([key, outcome]) => known?.get(key) !== outcome))
-  if (changed.size > 0) writeFileSync(outcomesPath(topic, version), formatOutcomes(changed))
-}
-const isWanted = (topic: string): boolean => positionals.length === 0 || positionals.includes(topic)
 
-await using server = await startUpstream(version)
-/**
- * Upstream's admission plugins read from informers, and there is no way to tell when those have caught up.
- */
-const sendPaced: Send = (...request) => server.wait(200).then(() => server.send(...request))
-if (isWanted('requests')) record('requests', await requestOutcomes(sendPaced))
-for (const topic of topics().filter(isWanted)) {
-  const outcomes = new Map<string, string>()
-  for (const subject of subjectsOf(topic, version))
-    for await (const trial of trialsOf(server.send, subject))
-      outcomes.set(keyOf(subject, trial), outcomeOf(trial))
-  record(topic, outcomes)
+const commands = new Map([
+  ['record cluster', () => recordScenarios(positionals.slice(2))],
+  ['record api', () => recordResponses(version, positionals.slice(2))],
+  ['search cluster', searchScenarios],
+  ['search api', () => searchSequences(version)],
+])
+const command = commands.get(positionals.slice(0, 2).join(' '))
+if (!command) throw new Error(`expected one of: ${[...commands.keys()].join(', ')}`)
+await command()
+
+async function recordScenarios(wanted: readonly string[]): Promise<void> {
+  const chosen = wanted.length > 0 ? wanted : topics()
+  const transcripts = await record(chosen.flatMap(readScenarios))
+  for (const topic of chosen)
+    writeFileSync(
+      transcriptPath(topic),
+      transcripts.splice(0, readScenarios(topic).length).map(formatTranscript).join('\n'),
+    )
+}
+
+async function searchScenarios(): Promise<void> {
+  const findings = await findDifferences(generateScenarios(seed, count))
+  console.error(`${findings.length} of ${count} scenarios differ`)
+  for (const { title, differences } of findings) console.error(`shrinking ${title}: ${differences[0]?.key}`)
+  for (const finding of await shrink(findings)) console.log(formatFinding(finding))
+  process.exitCode = findings.length === 0 ? 0 : 1
+}
+
+async function searchSequences(version: KubernetesVersion): Promise<void> {
+  const tally = new Map<string, number>()
+  const onDeliberate = (name: string) => void tally.set(name, (tally.get(name) ?? 0) + 1)
+  let found = 0
+  for await (const difference of findSequences({ version, seed, count }, onDeliberate)) {
+    found += 1
+    console.log(stringifyJson(difference))
+  }
+  for (const [name, times] of tally) console.error(`deliberate, in ${times}: Skedia ${name}`)
+  console.error(`${found} of ${count} sequences differ otherwise`)
+  process.exitCode = found === 0 ? 0 : 1
 }

@@ -1,15 +1,15 @@
 /** Replays the shrunk sequences on which Skedia once differed from kube-apiserver. */
 import { readFileSync } from 'node:fs'
 import t from 'tap'
-import { type KubernetesVersion, latestVersion } from '../../api/features.ts'
-import { parseJsonText } from '../../api/meta/json-text.ts'
-import { trusted } from '../../api/meta/json.ts'
-import { featuresOf, startSkedia } from '../upstream/servers.ts'
+import { type KubernetesVersion, latestVersion } from '../../../api/features.ts'
+import { parseJsonText } from '../../../api/meta/json-text.ts'
+import { trusted } from '../../../api/meta/json.ts'
+import { featuresOf, startSkedia } from '../servers.ts'
 import { Player } from './player.ts'
 import { type Difference, valuesAt } from './search.ts'
 import { targetOf } from './targets.ts'
 
-const lines = readFileSync('harness/differential/recorded.jsonl', 'utf8').trimEnd().split('\n')
+const lines = readFileSync('harness/upstream/sequences/recorded.jsonl', 'utf8').trimEnd().split('\n')
 
 void t.test('each recorded sequence ends as it does on kube-apiserver', async (t) => {
   const players = new Map<KubernetesVersion | undefined, Player>()

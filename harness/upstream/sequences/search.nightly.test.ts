@@ -1,10 +1,10 @@
 import { execFileSync } from 'node:child_process'
 import { randomInt } from 'node:crypto'
 import t from 'tap'
-import { latestVersion } from '../../api/features.ts'
-import { stringifyJson } from '../../api/meta/json-text.ts'
-import { skip } from '../../platform/testing/skip.ts'
-import { findKubeApiserver } from '../e2e/kube-apiserver.ts'
+import { latestVersion } from '../../../api/features.ts'
+import { stringifyJson } from '../../../api/meta/json-text.ts'
+import { skip } from '../../../platform/testing/skip.ts'
+import { findKubeApiserver } from '../../e2e/kube-apiserver.ts'
 import { findDifferences } from './search.ts'
 
 const sequences = 1_000

@@ -1,8 +1,8 @@
 /** Sends sequences to one server. Each gets an object with a new name, which is deleted afterwards. */
-import { fieldOf, valueAt, withValueAt } from '../../api/meta/json.ts'
-import { patchTypes } from '../upstream/requests.ts'
-import type { Server } from '../upstream/servers.ts'
-import type { Reply } from '../upstream/trials.ts'
+import { fieldOf, valueAt, withValueAt } from '../../../api/meta/json.ts'
+import { patchTypes } from '../requests.ts'
+import type { Server } from '../servers.ts'
+import type { Reply } from '../trials.ts'
 import { AdmissionLog } from './admission-log.ts'
 import { type Observation, observe } from './observation.ts'
 import { edited, jsonPatchOf, patchOf, type Sequence, type Step } from './sequence.ts'

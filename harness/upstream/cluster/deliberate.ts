@@ -1,0 +1,109 @@
+/** Where Skedia's controllers and scheduler differ on purpose. `docs/compatibility.md` lists these. */
+import { absent, type Difference, differencesOf, type Transcript } from './transcript.ts'
+
+interface Deliberate {
+  readonly when: string
+  readonly kubernetes: string
+  /** What Skedia does, and why. */
+  readonly skedia: string
+  /** `history` holds the scenario's steps up to the difference. */
+  readonly explains: (difference: Difference, history: string) => boolean
+}
+
+export const deliberate: readonly Deliberate[] = [
+  {
+    when: 'The scheduler considers a pod',
+    kubernetes: 'It logs the scores',
+    skedia: 'It records them in a `NodesConsidered` Event, so that a placement can be explained later',
+    explains: ({ key }) => key.endsWith(' events.NodesConsidered'),
+  },
+  {
+    when: "An owner's kind does not exist",
+    kubernetes: 'It logs an error',
+    skedia: 'It records an `OwnerRefUnknownKind` Event, because the object will never be collected',
+    explains: ({ key }) => key.endsWith(' events.OwnerRefUnknownKind'),
+  },
+  {
+    when: 'A terminating namespace still has pods',
+    kubernetes:
+      'It reports that all content is removed, and `ContentDeletionFailed` once the grace period is over',
+    skedia: '`NamespaceContentRemaining` is true and counts the pods, which are what the deletion waits for',
+    explains: ({ key }, history) =>
+      /conditions\.Namespace(ContentRemaining|DeletionContentFailure)/.test(key) && /^hold$/m.test(history),
+  },
+  {
+    when: 'A Deployment has the annotation `deprecated.deployment.rollback.to`',
+    kubernetes: 'It rolls back, as the removed `extensions/v1beta1` API did',
+    skedia:
+      'It ignores the annotation, so that a stored one cannot start a rollout. `kubectl rollout undo` works',
+    explains: (_, history) => history.includes('deprecated.deployment.rollback.to'),
+  },
+  {
+    when: 'A required field is empty',
+    kubernetes: 'It writes the empty value, such as `serviceName: ""`',
+    skedia: 'It leaves the field out, which typed clients read in the same way',
+    explains: ({ key, skedia, upstream }) =>
+      skedia === absent &&
+      (/ status\.(nodeInfo|daemonEndpoints)$/.test(key) ||
+        (key.endsWith(' spec.serviceName') && upstream === '""')),
+  },
+  {
+    when: "A daemon pod's node gets a `NoSchedule` taint",
+    kubernetes: "The DaemonSet's status is stale until something else changes",
+    skedia: 'It counts the pod as misscheduled at once',
+    explains: ({ key }, history) =>
+      /^DaemonSet\S+ status\./.test(key) &&
+      /NoSchedule\}\](\n(apply Node|hold|release|refuse).*)*($|daemonsets\/status)/.test(history),
+  },
+  {
+    when: 'A StatefulSet is deleted in the foreground',
+    kubernetes: 'It creates its revision again each time the garbage collector deletes it',
+    skedia: 'It does not, because that only delays the deletion',
+    explains: ({ key }, history) =>
+      key.startsWith('ControllerRevision/') && /delete StatefulSet.*Foreground/.test(history),
+  },
+  {
+    when: "The deletion of a Job's pod is refused",
+    kubernetes: 'It stops counting the pod as ready, and does not report that the Job is failing',
+    skedia: 'It reports the pod as it is, and stores the outcome first, so that a crash cannot change it',
+    explains: ({ key }, history) =>
+      /^Job\S+ (status\.(ready|failed)|conditions\.FailureTarget)$|^Pod\S+ metadata\.finalizers/.test(key) &&
+      /apply Job.*\nrefuse delete pods/.test(history),
+  },
+  {
+    when: "A ResourceClaim's allocation cannot be written",
+    kubernetes: 'The claim keeps its finalizer',
+    skedia:
+      'It removes the finalizer, so that a delayed write cannot take devices that were given to another claim',
+    explains: ({ key }, history) =>
+      /^ResourceClaim\S+ metadata\.finalizers/.test(key) &&
+      history.includes('refuse update resourceclaims/status'),
+  },
+  {
+    when: "A Service's Endpoints cannot be created",
+    kubernetes: 'It records the Event in the namespace `default`',
+    skedia: "It records it in the Service's namespace, where its owner can read it",
+    explains: ({ key }) => key.endsWith(' events.FailedToCreateEndpoint'),
+  },
+  {
+    when: 'A pod that shares a ResourceClaim ends',
+    kubernetes: 'It removes and restores the reservation in an endless loop',
+    skedia: 'It removes the reservation, because the pod will not run again',
+    explains: ({ key, upstream, skedia }, history) =>
+      key.endsWith(' status.reservedFor') &&
+      upstream.length > skedia.length &&
+      /^set Pod.*exit/m.test(history),
+  },
+]
+
+/** The differences that are not deliberate. */
+export function unexplained(
+  upstream: Transcript,
+  skedia: Transcript,
+  rules = deliberate,
+): readonly Difference[] {
+  return differencesOf(upstream, skedia).filter((difference) => {
+    const history = upstream.steps.slice(0, difference.step + 1).join('\n')
+    return !rules.some(({ explains }) => explains(difference, history))
+  })
+}

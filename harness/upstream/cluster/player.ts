@@ -1,0 +1,66 @@
+/** Plays many scenarios at once on one control plane. Each has its own namespace and nodes. */
+import { events } from '../../../api/core/event.ts'
+import { parseTime } from '../../../api/meta/time.ts'
+import type { Event } from '../../../api/types.ts'
+import { createInformers, type Informer } from '../../../client/index.ts'
+import { TaskGroup } from '../../../platform/tasks.ts'
+import type { ControlPlane } from './control-plane.ts'
+import { comparedKinds } from './manifests.ts'
+import { Run } from './run.ts'
+import type { Scenario } from './scenario.ts'
+import { Scope, scopeNameOf, type Stored } from './scope.ts'
+import type { Transcript } from './transcript.ts'
+
+/** Scenarios mostly wait, so the rate at which they start decides the load. It falls when ticks slow down. */
+const startsPerTick = 2
+/** A controller writes its Events one at a time. If one arrives this late, more are waiting behind it. */
+const eventDelayMsMax = 2500
+
+export async function playAll(plane: ControlPlane, scenarios: readonly Scenario[]): Promise<Transcript[]> {
+  const { platform, client } = plane
+  const tasks = new TaskGroup((error) => platform.fatal(error))
+  const informers = createInformers(platform, client, tasks)
+  const scopes = new Map<string | undefined, Scope>()
+  const scopeOf = (object: Stored) => scopes.get(scopeNameOf(object))
+  for (const kind of comparedKinds)
+    informers.for(kind).onChange({
+      add: (object) => scopeOf(object)?.put(object),
+      update: (_, object) => scopeOf(object)?.put(object),
+      delete: (object) => scopeOf(object)?.remove(object),
+    })
+  const tick = afterLateEvents(plane, informers.for(events))
+  try {
+    informers.start()
+    await informers.waitForSync(tasks.signal)
+    const starts: (() => Promise<Transcript>)[] = []
+    // All nodes come first, because each new one makes the scheduler retry the pods of other scenarios.
+    for (const [index, scenario] of scenarios.entries()) {
+      const scope = new Scope(index)
+      const run = new Run({ ...plane, tick }, scope)
+      scopes.set(scope.name, scope)
+      await run.prepare()
+      starts.push(() => run.play(scenario).finally(() => scopes.delete(scope.name)))
+    }
+    const runs: Promise<Transcript>[] = []
+    for (const [index, start] of starts.entries()) {
+      if (index % startsPerTick === 0) await tick()
+      runs.push(start())
+    }
+    return await Promise.all(runs)
+  } finally {
+    await tasks.close()
+  }
+}
+
+/** Returns a tick that lasts until the controllers have caught up with their Events. */
+function afterLateEvents(plane: ControlPlane, informer: Informer<Event>): ControlPlane['tick'] {
+  let lateCount = 0
+  const observe = ({ lastTimestamp }: Event) => {
+    if (plane.platform.clock.wallMs() - (parseTime(lastTimestamp) ?? Infinity) > eventDelayMsMax)
+      lateCount += 1
+  }
+  informer.onChange({ add: observe, update: (_, event) => observe(event) })
+  return async () => {
+    for (let seen = -1; seen < lateCount; await plane.tick()) seen = lateCount
+  }
+}

@@ -1,0 +1,86 @@
+/** Finds the scenarios on which Skedia differs from Kubernetes, and shrinks them. */
+import { defined } from '../../../platform/assert.ts'
+import { unexplained } from './deliberate.ts'
+import { playOnKubernetes } from './on-kubernetes.ts'
+import { playOnSkedia } from './on-skedia.ts'
+import { formatScenario, type Scenario } from './scenario.ts'
+import { type Difference, mergeRuns, type Transcript } from './transcript.ts'
+
+export interface Finding extends Scenario {
+  /** Those after the last step, which is the first one that has any. */
+  readonly differences: readonly Difference[]
+}
+
+/** How often Kubernetes plays a scenario, to tell what is certain from what is a race. */
+const runCount = 3
+
+export async function record(scenarios: readonly Scenario[], count = runCount): Promise<Transcript[]> {
+  const runs = await playOnKubernetes(Array.from({ length: count }, () => scenarios).flat())
+  return scenarios.map((_, index) =>
+    runs.filter((__, at) => at % scenarios.length === index).reduce(mergeRuns),
+  )
+}
+
+/** Further runs can only mask values, so only the scenarios that differ from the first run need them. */
+export async function findDifferences(scenarios: readonly Scenario[]): Promise<readonly Finding[]> {
+  const own = await playOnSkedia(scenarios)
+  const suspects = (await record(scenarios, 1))
+    .map((upstream, index) => ({ upstream, skedia: defined(own[index], upstream.title) }))
+    .filter(({ upstream, skedia }) => findingOf(upstream, skedia))
+  const repeats = await record(
+    suspects.map(({ upstream }) => upstream),
+    runCount - 1,
+  )
+  return suspects.flatMap(
+    ({ upstream, skedia }, index) =>
+      findingOf(mergeRuns(upstream, defined(repeats[index], upstream.title)), skedia) ?? [],
+  )
+}
+
+export function findingOf(upstream: Transcript, skedia: Transcript): Finding | undefined {
+  const all = unexplained(upstream, skedia)
+  const [first] = all
+  return (
+    first && {
+      title: upstream.title,
+      steps: upstream.steps.slice(0, first.step + 1),
+      differences: all.filter(({ step }) => step === first.step),
+    }
+  )
+}
+
+/**
+ * Removes steps for as long as the same field still differs. A run takes a minute however many scenarios it
+ * has, so each round tries all candidates at once, which fast-check's own shrinking cannot.
+ */
+export async function shrink(
+  findings: readonly Finding[],
+  find = findDifferences,
+): Promise<readonly Finding[]> {
+  if (findings.length === 0) return []
+  const candidates = findings.flatMap(({ title, steps }) =>
+    steps.flatMap((step, index) =>
+      step.startsWith('wait') ? [] : [{ title, steps: steps.toSpliced(index, 1) }],
+    ),
+  )
+  const found = await find(candidates)
+  const smallerThan = ({ title, differences }: Finding) =>
+    found.find(
+      (other) => other.title === title && other.differences.some(({ key }) => key === differences[0]?.key),
+    )
+  return [
+    ...findings.filter((one) => !smallerThan(one)),
+    ...(await shrink(
+      findings.flatMap((one) => smallerThan(one) ?? []),
+      find,
+    )),
+  ]
+}
+
+/** A scenario that can be added to a file as it is, with the differences as comments. */
+export function formatFinding(finding: Finding): string {
+  const comments = finding.differences.map(
+    ({ key, upstream, skedia }) => `# ${key}\n#   Kubernetes: ${upstream}\n#   Skedia:     ${skedia}\n`,
+  )
+  return `${formatScenario(finding)}${comments.join('')}`
+}
