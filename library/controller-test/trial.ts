@@ -195,14 +195,14 @@ export class Trial {
   }
 
   /** Lets the controller act on its outdated view. It may loop while it does, so the wait is bounded. */
-  async #hold(perturbations: readonly Perturbation[], patienceMs = this.#config.settleMs): Promise<void> {
+  async #hold(perturbations: readonly Perturbation[]): Promise<void> {
     const { settleMs } = this.#config
     const monitor = this.#monitor
     let heldMs = 0
     await this.#until((tickMs) => {
       const hasFired = perturbations.some((one) => this.#armed.get(one)?.hasFired)
       monitor.step.churn.clear()
-      if (!hasFired) return !this.#isActing && monitor.stableMs >= patienceMs
+      if (!hasFired) return !this.#isActing && monitor.stableMs >= settleMs
       if (!this.#parts.controller.isBusy()) heldMs += tickMs
       const isWaiting = this.#isActing || monitor.transitionDelayMs() !== undefined
       return monitor.quietMs >= settleMs / (isWaiting ? 2 : 5) || heldMs >= 2 * settleMs
@@ -233,14 +233,36 @@ export class Trial {
       'fault',
       `restarting against an apiserver whose cache is at resourceVersion ${revision}`,
     )
+    const watched = proxy.watches.watchedResources
     controller.restart()
     this.#armed.set(perturbation, proxy.makeStale(String(revision), perturbation.isCustomOnly === true))
     this.#monitor.markActive()
-    // A controller may pause between its first request and its lists, as client-go's rate limit makes it do.
-    await this.#hold([perturbation], this.#config.recoveryMs)
+    await this.#awaitWatches(watched)
+    await this.#hold([perturbation])
     this.#monitor.note('fault', 'the apiserver catches up')
     this.#release()
     await this.#settle(perturbation.step, true)
+  }
+
+  /**
+   * A starting controller may pause before each list, as client-go's rate limit makes it do. The wait is
+   * bounded, because it may start some informers only on demand.
+   */
+  async #awaitWatches(resources: ReadonlySet<string>): Promise<void> {
+    let waitedMs = 0
+    await this.#until((tickMs) => {
+      this.#monitor.step.churn.clear()
+      if (!this.#parts.controller.isBusy()) waitedMs += tickMs
+      return (
+        this.#watchesAll(resources) ||
+        waitedMs >= Math.min(this.#config.recoveryMs, this.#config.timeoutMs / 2)
+      )
+    })
+  }
+
+  #watchesAll(resources: ReadonlySet<string>): boolean {
+    const { watchedResources } = this.#parts.proxy.watches
+    return [...resources].every((resource) => watchedResources.has(resource))
   }
 
   async #settle(index: number, isPerturbed: boolean): Promise<void> {
@@ -258,8 +280,7 @@ export class Trial {
       if (this.#isActing || monitor.quietMs < share * this.#config.settleMs) return false
       const snapshot = monitor.snapshot()
       if (compared?.snapshot !== snapshot) compared = { snapshot, problems: oracle.compare(snapshot) }
-      const { watchedResources } = proxy.watches
-      const isWatching = [...oracle.watched].every((resource) => watchedResources.has(resource))
+      const isWatching = this.#watchesAll(oracle.watched)
       const hasExpired = this.#injected.some(({ kind }) => kind === 'expire' || kind === 'skip')
       this.#relistDelayMs = hasExpired && !isWatching ? relistDelayMsMax : 0
       if (!this.#isQuiet) return isWatching && compared.problems.length === 0
