@@ -120,7 +120,8 @@ async function write(
   },
 ): Promise<void> {
   const { quota, record, plan, signal } = work
-  if (!isSameStatus(plan.status, quota.status)) {
+  // A refund that seems to change nothing may have missed a charge, which only a conflict reveals.
+  if (plan.credit.size > 0 || !isSameStatus(plan.status, quota.status)) {
     const resource = context.client.resource(resourceQuotas, quota.metadata.namespace)
     try {
       const written = await resource.updateStatus({ ...quota, status: plan.status }, { signal })

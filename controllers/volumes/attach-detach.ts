@@ -25,6 +25,7 @@ import {
 } from '../framework/controller.ts'
 import { createOnce, ignoreNotFound } from '../framework/errors.ts'
 import { nodeIndex, reportAttached, watchNodes } from './attached-volumes.ts'
+import { reportAttachments } from './attachment-events.ts'
 import { isSingleNode, planAttachments } from './attachment-plan.ts'
 import { syncAttachment } from './attacher.ts'
 import { addClaimIndex, claimKeysOf, podsUsing } from './claim-pods.ts'
@@ -96,6 +97,7 @@ export const attachDetachController: Controller = {
     }
     context.informer(csiDrivers).onChange({ add: enqueueDriver, delete: enqueueDriver })
     watchNodes(context, reported)
+    reportAttachments(context)
     const syncDesiredAttachment = (attachment: VolumeAttachment) => {
       requested.add(keyOf(attachment))
       reported.add(attachment.spec.nodeName)
@@ -104,7 +106,6 @@ export const attachDetachController: Controller = {
     attachments.onChange({
       add: syncDesiredAttachment,
       update: (old, one) => {
-        reportOutcome(context, old, one)
         if (!onlyRecordsFailure(old, one)) syncDesiredAttachment(one)
       },
       delete: (one) => {
@@ -125,41 +126,6 @@ function onlyRecordsFailure(old: VolumeAttachment, next: VolumeAttachment): bool
     status?.attached === true,
   ]
   return next.status?.attachError !== undefined && deepEqual(stateOf(old), stateOf(next))
-}
-
-/** Tells the pods that wait for an attachment how an attempt has ended. */
-function reportOutcome(
-  context: ControllerContext,
-  old: VolumeAttachment,
-  { spec, status }: VolumeAttachment,
-): void {
-  const failure = status?.attachError?.message
-  if (
-    old.status?.attached ||
-    (!status?.attached && (!failure || failure === old.status?.attachError?.message))
-  )
-    return
-  const volume = spec.source.persistentVolumeName ?? ''
-  const { namespace, name = '' } =
-    context.informer(persistentVolumes).get(undefined, volume)?.spec?.claimRef ?? {}
-  const recorder = context.recorder(component)
-  for (const pod of podsUsing(context.informer(podResource), objectKey(namespace, name))) {
-    if (pod.spec?.nodeName !== spec.nodeName) continue
-    if (status?.attached)
-      recorder.event(
-        pod,
-        'Normal',
-        'SuccessfulAttachVolume',
-        `AttachVolume.Attach succeeded for volume "${volume}"`,
-      )
-    else
-      recorder.event(
-        pod,
-        'Warning',
-        'FailedAttachVolume',
-        `AttachVolume.Attach failed for volume "${volume}" : ${failure}`,
-      )
-  }
 }
 
 function enqueueVolumeOf(context: ControllerContext, queue: WorkQueue, claimKey: string): void {

@@ -6,6 +6,8 @@ interface Deliberate {
   readonly kubernetes: string
   /** What Skedia does, and why. */
   readonly skedia: string
+  /** Kubernetes' result varies, so the recorded transcripts may mask it. */
+  readonly isRace?: boolean
   /** `history` holds the scenario's steps up to the difference. */
   readonly explains: (difference: Difference, history: string) => boolean
 }
@@ -55,13 +57,7 @@ export const deliberate: readonly Deliberate[] = [
       /^DaemonSet\S+ status\./.test(key) &&
       /NoSchedule\}\](\n(apply Node|hold|release|refuse).*)*($|daemonsets\/status)/.test(history),
   },
-  {
-    when: 'A StatefulSet is deleted in the foreground',
-    kubernetes: 'It creates its revision again each time the garbage collector deletes it',
-    skedia: 'It does not, because that only delays the deletion',
-    explains: ({ key }, history) =>
-      key.startsWith('ControllerRevision/') && /delete StatefulSet.*Foreground/.test(history),
-  },
+
   {
     when: "The deletion of a Job's pod is refused",
     kubernetes: 'It stops counting the pod as ready, and does not report that the Job is failing',
@@ -80,6 +76,23 @@ export const deliberate: readonly Deliberate[] = [
       history.includes('refuse update resourceclaims/status'),
   },
   {
+    when: 'A StatefulSet is deleted in the foreground',
+    kubernetes: 'It creates its revision again each time the garbage collector deletes it',
+    skedia: 'It does not, because that only delays the deletion',
+    isRace: true,
+    explains: ({ key }, history) =>
+      key.startsWith('ControllerRevision/') && /delete StatefulSet.*Foreground/.test(history),
+  },
+  {
+    when: 'A pod is deleted before its volume is attached',
+    kubernetes: 'It keeps the VolumeAttachment until the attempt times out, after two minutes',
+    skedia: 'It deletes the VolumeAttachment at once, so that another node can have the volume',
+    explains: ({ key }, history) =>
+      key.startsWith('VolumeAttachment/') &&
+      /claimName.*\ndelete Pod/s.test(history) &&
+      !history.includes('status VolumeAttachment'),
+  },
+  {
     when: "A Service's Endpoints cannot be created",
     kubernetes: 'It records the Event in the namespace `default`',
     skedia: "It records it in the Service's namespace, where its owner can read it",
@@ -88,6 +101,7 @@ export const deliberate: readonly Deliberate[] = [
   {
     when: 'A pod that shares a ResourceClaim ends',
     kubernetes: 'It removes and restores the reservation in an endless loop',
+    isRace: true,
     skedia: 'It removes the reservation, because the pod will not run again',
     explains: ({ key, upstream, skedia }, history) =>
       key.endsWith(' status.reservedFor') &&

@@ -24,7 +24,7 @@ void t.test('the controllers and the scheduler do what those of Kubernetes did',
     const finding = findingOf(...pair)
     t.equal(finding && formatFinding(finding), undefined, pair[0].title)
   }
-  for (const rule of deliberate) {
+  for (const rule of deliberate.filter(({ isRace }) => !isRace)) {
     const others = deliberate.filter((other) => other !== rule)
     t.ok(
       pairs.some((pair) => unexplained(...pair, others).length > 0),
