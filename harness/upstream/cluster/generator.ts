@@ -224,9 +224,12 @@ const placement = story(
 )
 
 const access = some('spec.accessModes: [ReadWriteMany]')
-/** Kubernetes looks at pending claims every 15 seconds. */
+/**
+ * Kubernetes looks at pending claims every 15 seconds. Nothing is attached, because the step at which an
+ * attachment times out would depend on the speed of the machine.
+ */
 const volumes = story(
-  text`apply StorageClass/~ ${some('volumeBindingMode: WaitForFirstConsumer', 'provisioner: kubernetes.io/no-provisioner')}\napply PersistentVolume/~a ${some('spec.capacity.storage: 2Gi', 'spec.persistentVolumeReclaimPolicy: Delete', oneOf(access, 'spec.claimRef: {namespace: ~, name: a}'))}\napply PersistentVolumeClaim/a ${some('spec.volumeName: ~a', oneOf(access, 'spec.resources.requests.storage: 2Gi'))}\nwait 18`,
+  text`apply CSIDriver/~.example.com spec.attachRequired: false\napply StorageClass/~ ${some('volumeBindingMode: WaitForFirstConsumer', 'provisioner: kubernetes.io/no-provisioner')}\napply PersistentVolume/~a ${some('spec.capacity.storage: 2Gi', 'spec.persistentVolumeReclaimPolicy: Delete', oneOf(access, 'spec.claimRef: {namespace: ~, name: a}'))}\napply PersistentVolumeClaim/a ${some('spec.volumeName: ~a', oneOf(access, 'spec.resources.requests.storage: 2Gi'))}\nwait 18`,
   text`${oneOf('apply PersistentVolumeClaim/b', 'delete PersistentVolumeClaim/a', 'delete PersistentVolume/~a', 'delete Pod/a', 'apply Pod/a spec.volumes: [{name: v, persistentVolumeClaim: {claimName: a}}]')}\nwait 18`,
 )
 
