@@ -43,7 +43,7 @@ await step("the dashboard's API", async (t) => {
 })
 
 await step('a backup, and the kubeconfig', async (t) => {
-  await reader.follow('docs/operations.md', 'Backup and restore', { skipped: /--backup-hook/ })
+  await reader.follow('docs/operations.md', 'Backup and restore')
   t.match(await reader.run('kubectl get deployments -o name'), /web/)
   await reader.run('skedia down --purge')
   await reader.follow('docs/everyday-commands.md', 'Add the cluster to your kubeconfig')
