@@ -42,6 +42,13 @@ await step("the dashboard's API", async (t) => {
   await reader.run('skedia start leader')
 })
 
+await step('the profiling tutorial', async (t) => {
+  t.match(
+    await reader.follow('docs/profiling.md', 'Find why writes are slow'),
+    /WAL sync +\d{3}\..*WAL sync +\d\d?\./s,
+  )
+})
+
 await step('a backup, and the kubeconfig', async (t) => {
   await reader.follow('docs/operations.md', 'Backup and restore')
   t.match(await reader.run('kubectl get deployments -o name'), /web/)

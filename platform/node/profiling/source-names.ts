@@ -31,6 +31,8 @@ export class SourceNames {
   of(frame: Runtime.CallFrame): Runtime.CallFrame {
     const { url, lineNumber, columnNumber } = frame
     if (!url.startsWith('file:')) return frame
+    if (url.includes('/node_modules/') && !url.includes('/dist/bundle/'))
+      return { ...frame, url: url.replace(/^.*(?=\/node_modules\/)/, sourceRoot) }
     if (!this.#maps.has(url)) {
       const file = new URL(`${url}.map`)
       this.#maps.set(
@@ -39,8 +41,7 @@ export class SourceNames {
       )
     }
     const entry: Partial<SourceMapping> = this.#maps.get(url)?.findEntry(lineNumber, columnNumber) ?? {}
-    if (entry.originalSource === undefined)
-      return { ...frame, url: url.replace(/^.*(?=\/node_modules\/)/, sourceRoot) }
+    if (entry.originalSource === undefined) return frame
     const source = `${sourceRoot}/${entry.originalSource.replace(/^(\.\.\/)+/, '')}`
     return {
       ...frame,
