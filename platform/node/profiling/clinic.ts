@@ -148,10 +148,12 @@ function stacksOf({ nodes, samples = [] }: Profiler.Profile): readonly (readonly
     const { functionName, url, lineNumber, columnNumber } = callFrame
     if (functionName === '(root)' || functionName === '(idle)') continue
     const name = functionName || '(anonymous)'
+    // clinic hides a frame without `.js` as V8's own, and normalizes its path afterwards.
+    const file = url.replace(`${sourceRoot}/`, `${sourceRoot}/bundle.js/../`)
     const frame: Frame =
       url === ''
         ? { name, type: 'CPP' }
-        : { name: `${name} ${url}:${lineNumber + 1}:${columnNumber + 1}`, type: 'JS' }
+        : { name: `${name} ${file}:${lineNumber + 1}:${columnNumber + 1}`, type: 'JS' }
     const stack = [...(callers.get(id) ?? []), frame]
     stacks.set(id, stack)
     for (const child of children) callers.set(child, stack)
