@@ -160,7 +160,7 @@ await step('an egress policy reaches the API if it allows port 6443', async (t) 
     }
     return run(`echo '${JSON.stringify(policy)}' | kubectl apply -f -`)
   }
-  const dial = `kubectl exec caller -- sh -c 'timeout 2 busybox nc $KUBERNETES_SERVICE_HOST 443 -e true && echo open || echo closed'`
+  const dial = `kubectl exec caller -- sh -c 'timeout 2 busybox nc $KUBERNETES_SERVICE_HOST 443 -e true && echo open || echo closed' 2>/dev/null`
   await run('kubectl run caller --image skedia.local/web:1')
   await allow(443)
   await eventually(t, dial, /^closed$/)
