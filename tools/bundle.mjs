@@ -4,6 +4,7 @@
  * Profiles use the source maps.
  * The licences of bundled packages are written to LICENSES.txt.
  */
+import { decode, encode } from '@jridgewell/sourcemap-codec'
 import { build } from 'esbuild'
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
@@ -46,8 +47,20 @@ export async function bundle(root) {
     logLevel: 'warning',
   })
   writeExports(outdir, metafile)
+  for (const name of readdirSync(outdir)) if (name.endsWith('.map')) keepOnlyLines(join(outdir, name))
   const page = await bundlePage(root, join(outdir, 'dashboard'))
   writeFileSync(join(outdir, 'LICENSES.txt'), licences(root, packagesIn({ ...metafile.inputs, ...page.metafile.inputs })))
+}
+
+/** Profiles need no columns, which would make the package half as large again. */
+function keepOnlyLines(path) {
+  const map = JSON.parse(readFileSync(path, 'utf8'))
+  const lines = decode(map.mappings).map((segments) =>
+    segments
+      .filter((segment, at) => segment.length > 1 && segment[2] !== segments[at - 1]?.[2])
+      .map(([column, source, line], at) => [at === 0 ? 0 : column, source, line, 0]),
+  )
+  writeFileSync(path, JSON.stringify({ ...map, names: [], mappings: encode(lines) }))
 }
 
 /** The package's exports load their entries through V8's code cache. */
