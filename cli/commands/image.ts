@@ -109,10 +109,6 @@ function needsImages(shell: Shell, flags: ImageFlags): boolean {
 
 async function reportLoaded(shell: Shell, flags: ImageFlags, names: readonly string[]): Promise<number> {
   printNames(shell, flags, names)
-  // The name in an OCI layout may be only a tag.
-  for (const name of flags.tag ? [] : names)
-    if (/^docker\.io\/library\/(v?\d[\d.]*|latest):latest$/.test(name))
-      shell.stderr.write(` ! the archive of ${name} seems to hold only a tag; load it with --tag NAME:TAG\n`)
   const own = ociArchitecture(shell)
   for (const { names: all, architecture } of await listImages(shell, flags)) {
     const name = all.find((one) => names.includes(one))

@@ -84,16 +84,7 @@ async function loadLayout(
     // Docker lists an image's attestations and signatures beside it.
     if (entry.annotations['io.containerd.manifest.subject'] !== undefined) continue
     const manifest = imageManifest(platform, source, entry, options)
-    const name =
-      options.name ??
-      entry.annotations['io.containerd.image.name'] ??
-      entry.annotations['org.opencontainers.image.ref.name']
-    if (name === undefined || name === '') {
-      throw new ImageError(
-        'ErrImagePull',
-        `cannot load ${options.path}: the image ${entry.digest} has no name; set one with --tag`,
-      )
-    }
+    const name = options.name ?? nameOf(entry, options)
     const config = blob(platform, source, manifest.config.digest)
     const layers: LayerArchive[] = []
     for (const { digest } of manifest.layers) {
@@ -102,6 +93,16 @@ async function loadLayout(
     images.push(await store.add({ config, layers, names: [formatReference(parseReference(name))] }))
   }
   return images
+}
+
+/** `ref.name` may hold a full name or only a tag. A single word is a name unless it looks like a version. */
+function nameOf({ annotations, digest }: Descriptor, { path }: LoadOptions): string {
+  const name = annotations['io.containerd.image.name'] ?? annotations['org.opencontainers.image.ref.name']
+  if (name && !/^(latest|v?\d+)([._-][\w.-]*)?$/.test(name)) return name
+  const problem = name
+    ? `has only the tag ${name}; name it with --tag NAME:${name}`
+    : 'has no name; set one with --tag'
+  throw new ImageError('ErrImagePull', `cannot load ${path}: the image ${digest} ${problem}`)
 }
 
 function imageManifest(platform: LoadPlatform, source: string, entry: Descriptor, options: LoadOptions) {

@@ -82,6 +82,17 @@ t.test('the same content gives the same image on every machine, and shares its l
   t.same(files.list(`${config.directory}/layers`).length, 1)
 })
 
+t.test('a layout that holds only a tag needs a name', async (t) => {
+  const { directory: path, config } = setUp(t)
+  for (const tag of ['v1', 'latest', '1.27-alpine']) {
+    await writeLayout(platform, path, [description(tag, [hello])])
+    await t.rejects(loadImages(platform, config, { path }), { message: `--tag NAME:${tag}` })
+  }
+  t.match(await loadImages(platform, config, { path, name: 'app:1' }), [
+    { names: ['docker.io/library/app:1'] },
+  ])
+})
+
 t.test('a tar of a layout loads, under another name if wanted', async (t) => {
   const { directory, config } = setUp(t)
   await writeLayout(platform, `${directory}/layout`, [description('skedia.local/a:1', [hello])])
