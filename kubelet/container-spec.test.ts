@@ -1,7 +1,6 @@
 import t from 'tap'
 import type { Container, PodSpec } from '../api/types.ts'
 import { containerSpecOf, oomScoreAdjOf } from './container-spec.ts'
-import { ContainerConfigError } from './environment.ts'
 import type { Image } from './images/image-service.ts'
 import type { ContainerSpec } from './runtime/oci-runtime.ts'
 import { containerOf, podOf, sandboxOf } from './testing/pod-fixtures.ts'
@@ -69,7 +68,7 @@ t.test('runAsNonRoot rejects root and non-numeric users', async (t) => {
   const securityContext = { runAsNonRoot: true }
   const as = (user: string) => () =>
     specOf({ securityContext }, {}, { ...image, config: { ...image.config, user } })
-  t.equal(as('7:7')().user, '7:7')
+  t.equal(as('7:7')().user, '7')
   t.throws(as(''), /image will run as root/)
   t.throws(as('0:5'), /image will run as root/)
   t.throws(as('app'), /non-numeric user \(app\)/)
@@ -78,7 +77,7 @@ t.test('runAsNonRoot rejects root and non-numeric users', async (t) => {
 
 t.test('an image without a command needs one from the pod', async (t) => {
   const bare = { ...image, config: { ...image.config, entrypoint: [], command: [] } }
-  t.throws(() => specOf({}, {}, bare), ContainerConfigError)
+  t.throws(() => specOf({}, {}, bare), /no command specified/)
 })
 
 t.test('imageID is the repo digest of a pulled image', async (t) => {

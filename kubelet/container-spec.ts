@@ -9,7 +9,7 @@ import { cleanPath } from './container-path.ts'
 import { cpuPeriodUsDefault, cpuQuotaOf, cpuSharesOf, podGroupPath } from './control-groups.ts'
 import { ContainerConfigError, type EnvVariable, expand } from './environment.ts'
 import type { Image } from './images/image-service.ts'
-import { parseReference } from './images/reference.ts'
+import { formatReference, parseReference } from './images/reference.ts'
 import type { Sandbox } from './network/pod-network.ts'
 import type { Pod } from './pod.ts'
 import type {
@@ -45,16 +45,18 @@ export interface ContainerSpecInput {
   /** The node's memory, for the out-of-memory score of burstable pods. */
   readonly nodeMemoryBytes: number
   readonly cpuPeriodUs?: number | undefined
+  readonly isSimulated?: boolean
 }
 
-/** @throws ContainerConfigError */
+/** @throws ContainerConfigError, or Error if there is no command */
 export function containerSpecOf(input: ContainerSpecInput): ContainerSpec {
   const { pod, container, image, sandbox } = input
   const { metadata, spec } = pod
   const security = container.securityContext
   const podSecurity = spec?.securityContext
   const runAsUser = security?.runAsUser ?? podSecurity?.runAsUser
-  const user = runAsUser === undefined ? image.config.user : String(runAsUser)
+  // Kubernetes passes on the image's user without its group.
+  const user = runAsUser === undefined ? image.config.user.replace(/:.*/, '') : String(runAsUser)
   if ((security?.runAsNonRoot ?? podSecurity?.runAsNonRoot) === true)
     refuseRoot(user, runAsUser !== undefined)
   const group = security?.runAsGroup ?? podSecurity?.runAsGroup
@@ -75,6 +77,7 @@ export function containerSpecOf(input: ContainerSpecInput): ContainerSpec {
       specHash: containerSpecHash(container),
       image: container.image ?? '',
       imageId: image.id,
+      imageName: input.isSimulated ? (container.image ?? '') : tagNameOf(image, container.image ?? ''),
       imageRef: digestNameOf(image, container.image ?? ''),
       resources: resourceTextsOf(container),
     },
@@ -139,8 +142,7 @@ function withGrants({
 }
 
 /** Enforces runAsNonRoot, which can only be verified for a numeric user. @throws ContainerConfigError */
-function refuseRoot(user: string, isOfPod: boolean): void {
-  const [name = ''] = user.split(':')
+function refuseRoot(name: string, isOfPod: boolean): void {
   if (name === '' || Number(name) === 0) {
     throw new ContainerConfigError(
       isOfPod
@@ -153,6 +155,12 @@ function refuseRoot(user: string, isOfPod: boolean): void {
       `container has runAsNonRoot and image has non-numeric user (${name}), cannot verify user is non-root; set runAsUser`,
     )
   }
+}
+
+/** The full form of a name with a tag. For a digest it is any tag of the image, or else the image's id. */
+function tagNameOf(image: Image, name: string): string {
+  const reference = parseReference(name)
+  return reference.digest === undefined ? formatReference(reference) : (image.names[0] ?? image.id)
 }
 
 /** The image's repo digest, preferring the repository that the pod refers to. */
@@ -174,9 +182,11 @@ function argumentsOf(
   const command = expanded(container.command)
   // Overriding the command also drops the image's CMD.
   const rest = expanded(container.args) ?? (command === undefined ? image.config.command : [])
-  const result = [...(command ?? image.config.entrypoint), ...rest]
+  // `ENTRYPOINT [""]` clears the entrypoint of a base image.
+  const entrypoint = image.config.entrypoint.join() === '' ? [] : image.config.entrypoint
+  const result = [...(command ?? entrypoint), ...rest]
   if (result.length === 0)
-    throw new ContainerConfigError(
+    throw new Error(
       `no command specified: image ${container.image} has neither entrypoint nor command; set command`,
     )
   return result

@@ -146,6 +146,7 @@ async function specFor(context: WorkerContext, request: StartRequest, id: string
     hostname: utsHostname(pod, config),
     nodeMemoryBytes: context.nodeMemoryBytes,
     cpuPeriodUs: config.cpuPeriodUs,
+    isSimulated: context.isSimulated,
   })
 }
 
@@ -181,7 +182,7 @@ function utsHostname(pod: Pod, config: WorkerContext['config']): string {
  */
 async function systemMounts(
   context: WorkerContext,
-  { pod }: StartRequest,
+  { pod, container, reference, sandbox }: StartRequest,
   podIP: string,
   own: readonly ContainerMount[],
 ): Promise<readonly ContainerMount[]> {
@@ -198,17 +199,26 @@ async function systemMounts(
       clusterDns: config.clusterDns ?? [],
       clusterDomain,
       nodeText: host.resolvConf(),
+      warn: (message) =>
+        context.events.eventFor(podReference(reference), 'Warning', 'DNSConfigForming', message),
     }),
   }
   const mounts: ContainerMount[] = []
   for (const [destination, text] of Object.entries(texts)) {
     if (taken.has(destination)) continue
     const name = destination.slice(destination.lastIndexOf('/') + 1)
+    // The others belong to the sandbox, so what an init container writes to them lasts.
+    const isOfSandbox = name !== 'hosts'
     mounts.push({
       type: 'bind',
       destination,
-      source: await host.volumes.writePodFile(podUid, name, text),
-      isReadOnly: false,
+      source: await host.volumes.writePodFile(
+        podUid,
+        isOfSandbox ? `${name}.${sandbox.id}` : name,
+        text,
+        isOfSandbox,
+      ),
+      isReadOnly: isOfSandbox && container.securityContext?.readOnlyRootFilesystem === true,
     })
   }
   if (!taken.has('/dev/shm')) {
@@ -222,7 +232,13 @@ async function systemMounts(
             sizeLimitBytes: 64 * 1024 * 1024,
             fsGroup: undefined,
           })
-    mounts.push({ type: 'bind', destination: '/dev/shm', source, isReadOnly: false })
+    mounts.push({
+      type: 'bind',
+      destination: '/dev/shm',
+      source,
+      isReadOnly: false,
+      flags: pod.spec?.hostIPC ? [] : ['nosuid', 'nodev', 'noexec'],
+    })
   }
   return mounts
 }

@@ -12,13 +12,14 @@ import type {
 import { formatTime } from '../platform/clock.ts'
 import { retryAtMs } from './backoff.ts'
 import {
+  allContainersOf,
   initContainersOf,
   isAlive,
   isSidecar,
   isSuperseded,
+  latestRecord,
   mainContainersOf,
   type PodObservation,
-  presentRecord,
   reportedRecord,
   shouldRestart,
 } from './pod-model.ts'
@@ -27,6 +28,8 @@ import type { ContainerKind, ContainerRecord, ResolvedUser } from './runtime/oci
 
 /** How long a failed pull is shown as ErrImagePull before it is shown as a back-off. */
 export const pullErrorShownMs = 2000
+/** The termination messages of a pod's containers share this equally. */
+const podMessageBytesMax = 12 * 1024
 
 export interface ContainerStatusInput {
   readonly pod: Pod
@@ -47,18 +50,21 @@ export function containerStatusOf(
     (one) => one.containerName === container.name && one.attempt === (record?.attempt ?? 0) - 1,
   )
   const { state, last } = statesOf(input, container, kind, record, before)
+  const messageBytesMax = Math.floor(podMessageBytesMax / allContainersOf(input.pod).length)
   const probeState = record?.state === 'running' ? observed.work.get(container.name)?.probeState : undefined
-  const isInitDone =
-    kind === 'init' && !isSidecar(container) && record?.state === 'exited' && record.exitCode === 0
+  const isReady =
+    kind === 'init' && !isSidecar(container)
+      ? record?.state === 'exited' && record.exitCode === 0
+      : probeState?.isReady === true && !record?.isUnready
   return {
     name: container.name,
-    image: record?.image ?? container.image ?? '',
+    image: record?.imageName ?? record?.image ?? container.image ?? '',
     imageID: record?.imageRef ?? record?.imageId ?? '',
     restartCount: record?.attempt ?? 0,
-    ready: kind !== 'ephemeral' && (isInitDone || (probeState?.isReady === true && !record?.isUnready)),
+    ready: kind !== 'ephemeral' && isReady,
     ...(kind === 'ephemeral' ? {} : { started: probeState?.isStarted ?? false }),
-    state,
-    lastState: last,
+    state: truncated(state, messageBytesMax),
+    lastState: truncated(last, messageBytesMax),
     ...(record?.resources !== undefined
       ? { resources: record.resources, allocatedResources: container.resources?.requests }
       : {}),
@@ -68,6 +74,12 @@ export function containerStatusOf(
     ...(record?.user === undefined ? {} : { user: userOf(record.user) }),
     ...(record === undefined ? {} : { containerID: containerIdText(record) }),
   }
+}
+
+function truncated(state: ContainerState, bytesMax: number): ContainerState {
+  if (!state.terminated?.message) return state
+  const message = Buffer.from(state.terminated.message).toString('utf8', 0, bytesMax)
+  return { terminated: { ...state.terminated, message } }
 }
 
 function mountStatusOf(
@@ -166,7 +178,8 @@ function neverStarted(
 ): ContainerState {
   const { phase, pod, observed } = input
   const isOver = (phase === 'Succeeded' || phase === 'Failed') && !observed.containers.some(isAlive)
-  if (isOver && kind === 'main' && !hasInitPending(input)) {
+  const wasDue = kind === 'main' ? !hasInitPending(input) : container.name === initContainersOf(pod)[0]?.name
+  if (isOver && wasDue) {
     const message = 'The container could not be located when the pod was terminated'
     return { terminated: { exitCode: 137, reason: 'ContainerStatusUnknown', message } }
   }
@@ -177,7 +190,7 @@ function neverStarted(
 }
 
 function isInitPending(input: ContainerStatusInput, container: Container): boolean {
-  const record = presentRecord(input.observed, container.name)
+  const record = latestRecord(input.observed, container.name)
   if (record === undefined) return true
   if (isSidecar(container)) return !(input.observed.work.get(container.name)?.probeState?.isStarted ?? false)
   return !(record.state === 'exited' && record.exitCode === 0)
@@ -185,7 +198,7 @@ function isInitPending(input: ContainerStatusInput, container: Container): boole
 
 function hasInitPending(input: ContainerStatusInput): boolean {
   const hasMain = mainContainersOf(input.pod).some(
-    (one) => presentRecord(input.observed, one.name) !== undefined,
+    (one) => latestRecord(input.observed, one.name) !== undefined,
   )
   return !hasMain && initContainersOf(input.pod).some((one) => isInitPending(input, one))
 }

@@ -326,17 +326,25 @@ export class ContainerWorker implements ContainerWork {
       containerId: record.id,
       podIP: this.#parent.sandbox()?.ip || context.config.address,
       startedAtMs: record.startedAtMs ?? record.createdAtMs,
+      // An upgrade must not make the probes of an earlier release's container fail.
+      isVerbatim: record.imageName === undefined,
       wasReady: known?.ready === true,
       wasStarted: known?.started === true,
       onChange: notify,
-      onResult: (probe, { isSuccess, message }) => {
+      onResult: (probe, { isSuccess, isWarning, isUnknown, message }) => {
         const name = `${probe.charAt(0).toUpperCase()}${probe.slice(1)}`
         const result = isSuccess ? 'successful' : 'failed'
         const count = (this.#probeCounts.get(name + result)?.count ?? 0) + 1
         this.#probeCounts.set(name + result, { container: container.name, probe_type: name, result, count })
-        if (isSuccess) return
+        if (isSuccess && !isWarning) return
         const reference = referenceTo(this.#parent.pod(), container)
-        context.events.eventFor(reference, 'Warning', 'Unhealthy', `${name} probe failed: ${message}`)
+        const outcome = isWarning ? 'warning' : isUnknown ? 'errored and resulted in unknown state' : 'failed'
+        context.events.eventFor(
+          reference,
+          'Warning',
+          isWarning ? 'ProbeWarning' : 'Unhealthy',
+          `${name} probe ${outcome}: ${message}`,
+        )
       },
       signal: tasks.signal,
     })

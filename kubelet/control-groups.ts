@@ -11,7 +11,7 @@
  * Source: kubelet `cm/helpers_linux.go` (ResourceConfigForPod), `cm/qos_container_manager_linux.go`.
  */
 import { podLimits, podRequests, qosClass } from '../api/core/pod-resources.ts'
-import { toMilli, toWhole } from '../api/meta/quantity.ts'
+import { parseQuantity, toMilli, toWhole } from '../api/meta/quantity.ts'
 import type { Pod } from './pod.ts'
 import type { GroupResources } from './runtime/oci-runtime.ts'
 
@@ -51,7 +51,7 @@ export function possibleGroupPaths(podUid: string): readonly string[] {
   return Object.values(classPaths).map((path) => `${path}/pod${podUid}`)
 }
 
-/** The pod's cgroup. A resource is limited only if every container has a limit for it. */
+/** The pod's cgroup. A resource is limited only if every container has a limit above zero. */
 export function podGroup(
   pod: Pod,
   pidsLimit: number | undefined,
@@ -62,7 +62,7 @@ export function podGroup(
     const all = [...(pod.spec?.containers ?? []), ...(pod.spec?.initContainers ?? [])]
     const isLimited =
       pod.spec?.resources?.limits?.[name] !== undefined ||
-      all.every(({ resources }) => resources?.limits?.[name] !== undefined)
+      all.every(({ resources }) => parseQuantity(resources?.limits?.[name] ?? 0).nano > 0n)
     return isLimited ? limits.get(name) : undefined
   }
   const [cpu, memory] = [limitOf('cpu'), limitOf('memory')]

@@ -16,6 +16,7 @@ import type {
   Secret,
 } from '../api/types.ts'
 import { messageOf } from '../platform/assert.ts'
+import { formatAddress } from '../platform/network.ts'
 import { envFileValue } from './env-file.ts'
 import type { Pod } from './pod.ts'
 
@@ -82,7 +83,7 @@ export function expand(
   /** The replacement for an undefined variable. By default the reference is left unchanged. */
   missing: (name: string) => string = (name) => `$(${name})`,
 ): string {
-  return text.replace(/\$(\$|\(([^()]*)\))/g, (_, inner: string, name: string | undefined) =>
+  return text.replace(/\$(\$|\(([^)]*)\))/g, (_, inner: string, name: string | undefined) =>
     inner === '$' || name === undefined ? '$' : (values.get(name) ?? missing(name)),
   )
 }
@@ -108,7 +109,9 @@ function notFound(kind: string, name: string | undefined): ContainerConfigError 
 }
 
 function decodeText(base64: string): string {
-  return new TextDecoder().decode(Uint8Array.from(atob(base64), (letter) => letter.charCodeAt(0)))
+  return new TextDecoder('utf-8', { ignoreBOM: true }).decode(
+    Uint8Array.from(atob(base64), (letter) => letter.charCodeAt(0)),
+  )
 }
 
 function valueFrom(
@@ -125,12 +128,12 @@ function valueFrom(
     const object = sources.configMap(configMapKeyRef.name ?? '')
     if (object === undefined && configMapKeyRef.optional !== true)
       throw notFound('configmap', configMapKeyRef.name)
-    return keyOf(object?.data?.[configMapKeyRef.key], 'ConfigMap', configMapKeyRef, sources.pod)
+    return keyOf(object?.data, 'ConfigMap', configMapKeyRef, sources.pod)
   }
   if (secretKeyRef !== undefined) {
     const object = sources.secret(secretKeyRef.name ?? '')
     if (object === undefined && secretKeyRef.optional !== true) throw notFound('secret', secretKeyRef.name)
-    const value = keyOf(object?.data?.[secretKeyRef.key], 'Secret', secretKeyRef, sources.pod)
+    const value = keyOf(object?.data, 'Secret', secretKeyRef, sources.pod)
     return value === undefined ? undefined : decodeText(value)
   }
   throw new ContainerConfigError(
@@ -153,7 +156,7 @@ function fileValue(
 }
 
 function keyOf(
-  value: string | undefined,
+  data: Readonly<Record<string, string>> | undefined,
   kind: string,
   reference: {
     readonly key: string
@@ -162,10 +165,15 @@ function keyOf(
   },
   pod: Pod,
 ): string | undefined {
+  const value = ownValue(data, reference.key)
   if (value !== undefined || reference.optional === true) return value
   throw new ContainerConfigError(
     `couldn't find key ${reference.key} in ${kind} ${pod.metadata.namespace}/${reference.name ?? ''}`,
   )
+}
+
+function ownValue(map: Readonly<Record<string, string>> | undefined, key: string): string | undefined {
+  return map && Object.hasOwn(map, key) ? map[key] : undefined
 }
 
 /** Resolves a downward API `fieldRef`. @throws ContainerConfigError */
@@ -174,7 +182,7 @@ export function fieldValue(path: string, pod: Pod, facts: PodFacts): string {
   const subscript = /^metadata\.(annotations|labels)\['(.*)'\]$/.exec(path)
   if (subscript?.[1] !== undefined) {
     const map = subscript[1] === 'labels' ? metadata.labels : metadata.annotations
-    return map?.[subscript[2] ?? ''] ?? ''
+    return ownValue(map, subscript[2] ?? '') ?? ''
   }
   switch (path) {
     case 'metadata.name':
@@ -208,8 +216,19 @@ export function fieldValue(path: string, pod: Pod, facts: PodFacts): string {
 function formatMap(map: Readonly<Record<string, string>> | undefined): string {
   return Object.entries(map ?? {})
     .sort(([a], [b]) => (a < b ? -1 : 1))
-    .map(([key, value]) => `${key}=${JSON.stringify(value)}`)
+    .map(([key, value]) => `${key}=${quoted(value)}`)
     .join('\n')
+}
+
+/** Go's `strconv.Quote`. */
+function quoted(text: string): string {
+  const escaped = text.replace(/["\\]|(?! )[\p{C}\p{Z}]/gu, (character) => {
+    const code = character.codePointAt(0) ?? 0
+    const [letter, width] = code < 0x80 ? ['x', 2] : code < 0x10000 ? ['u', 4] : ['U', 8]
+    const short = '"\\'.includes(character) ? character : 'abtnvfr'[code - 7]
+    return `\\${short ?? letter + code.toString(16).padStart(width, '0')}`
+  })
+  return `"${escaped}"`
 }
 
 /** A container's request or limit divided by the divisor, rounded up. @throws ContainerConfigError */
@@ -231,9 +250,9 @@ export function resourceValue(
   const fallback = ['cpu', 'memory', 'ephemeral-storage'].includes(name)
     ? (pod.spec?.resources?.limits?.[name] ?? facts.allocatable[name])
     : undefined
-  const text = named.resources?.[list]?.[name] ?? (list === 'limits' ? fallback : undefined) ?? '0'
   try {
-    const amount = parseQuantity(text).nano
+    const own = parseQuantity(named.resources?.[list]?.[name] ?? '0').nano
+    const amount = own === 0n && list === 'limits' ? parseQuantity(fallback ?? '0').nano : own
     const divisor = parseQuantity(selector.divisor ?? '1').nano
     const unit = divisor === 0n ? 1_000_000_000n : divisor
     return String((amount + unit - 1n) / unit)
@@ -264,7 +283,7 @@ function variablesOf({ metadata, spec }: Service): readonly (readonly [string, s
   const links = (spec?.ports ?? []).flatMap((port) => {
     const protocol = port.protocol ?? 'TCP'
     const prefix = `${name}_PORT_${port.port}_${protocol.toUpperCase()}`
-    const url = `${protocol.toLowerCase()}://${host}:${port.port}`
+    const url = `${protocol.toLowerCase()}://${formatAddress({ host, port: port.port })}`
     return [
       [prefix, url],
       [`${prefix}_PROTO`, protocol.toLowerCase()],
@@ -282,7 +301,10 @@ function variablesOf({ metadata, spec }: Service): readonly (readonly [string, s
           String(port.port),
         ] as const,
     ),
-    [`${name}_PORT`, `${(first.protocol ?? 'TCP').toLowerCase()}://${host}:${first.port}`],
+    [
+      `${name}_PORT`,
+      `${(first.protocol ?? 'TCP').toLowerCase()}://${formatAddress({ host, port: first.port })}`,
+    ],
     ...links,
   ]
 }

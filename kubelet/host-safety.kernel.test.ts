@@ -8,7 +8,7 @@ import { LinuxStorageHost } from './volumes/linux-storage-host.ts'
 import { LinuxVolumeHost } from './volumes/linux-volume-host.ts'
 
 const platform = createNodePlatform({ component: 'test', logLevel: 'error' })
-const { files, processes } = platform
+const { clock, files, processes } = platform
 const dir = mkdtempSync('/tmp/skedia-safety-')
 const userFile = `${dir}/user/sub/file`
 files.makeDirectory(`${dir}/user/sub`)
@@ -22,7 +22,7 @@ t.teardown(async () => {
 
 for (const name of ['./dot', 'link/n1', 'a space\tand tab']) {
   t.test(`removing a pod under ${JSON.stringify(name)} keeps the source of its subPath`, async (t) => {
-    const host = new LinuxVolumeHost({ files, processes, rootDir: `${dir}/${name}` })
+    const host = new LinuxVolumeHost({ clock, files, processes, rootDir: `${dir}/${name}` })
     const memory = {
       podUid: 'u',
       volume: 'v',

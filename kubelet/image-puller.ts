@@ -82,7 +82,7 @@ export async function ensureImage(
     events.eventFor(
       reference,
       'Warning',
-      isPermanent ? reason : 'Failed',
+      reason === 'InvalidImageName' ? 'InspectFailed' : isPermanent ? reason : 'Failed',
       isPermanent ? message : `Failed to pull image "${name}": ${message}`,
     )
     events.eventFor(reference, 'Warning', 'Failed', `Error: ${reason}`)
@@ -138,6 +138,8 @@ async function credentialsFor(
       found.push(await context.client.resource(secrets, pod.metadata.namespace).get(name, { signal }))
     } catch (error) {
       if (!isNotFound(error)) throw error
+      const message = `Unable to retrieve some image pull secrets (${name}); attempting to pull the image may not succeed.`
+      context.events.event(pod, 'Warning', 'FailedToRetrieveImagePullSecret', message)
     }
   }
   const own = matchingCredentials(parseReference(image), found).map((credentials) => ({

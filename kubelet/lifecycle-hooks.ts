@@ -1,7 +1,7 @@
 /** Runs postStart and preStop hooks: exec, httpGet or sleep. */
 import type { Container, LifecycleHandler } from '../api/types.ts'
 import { sleep } from '../platform/clock.ts'
-import { resolvePort } from './probes/probe-target.ts'
+import { httpRequestOf } from './probes/probe-target.ts'
 import type { WorkerContext } from './worker-context.ts'
 
 /** The longest that timers can wait: 24 days. */
@@ -33,13 +33,9 @@ export async function runHook(
         `command ${JSON.stringify(handler.exec.command ?? [])} exited with ${exitCode}: ${output.trim()}`,
       )
   } else if (handler.httpGet !== undefined) {
-    const { path, port, scheme, host: named, httpHeaders } = handler.httpGet
-    const url = `${(scheme ?? 'HTTP').toLowerCase()}://${named || podIP}:${resolvePort(port, container)}/${(path ?? '').replace(/^\//, '')}`
-    const headers = Object.fromEntries(
-      (httpHeaders ?? []).map(({ name, value }) => [name.toLowerCase(), value]),
-    )
-    await host.network.get({ url, headers, timeoutMs, signal })
+    const target = { container, podIP, userAgent: `kube-lifecycle/${context.features.version}` }
+    await host.network.get({ ...httpRequestOf(handler.httpGet, target), timeoutMs, signal })
   } else if (handler.sleep !== undefined) {
     await sleep(platform.clock, Math.min(handler.sleep.seconds * 1000, timeoutMs), signal)
-  }
+  } else throw new Error('a hook needs an exec, httpGet or sleep handler')
 }

@@ -122,10 +122,10 @@ export function linuxMachineOf(
   options: Pick<LinuxNodeHostOptions, 'rootDir' | 'logDir' | 'dnsRelay'>,
   facts: MachineFacts,
 ): Omit<NodeHost, 'runtime' | 'images' | 'network'> {
-  const { files, processes } = platform
+  const { clock, files, processes } = platform
   const { rootDir, logDir = logDirDefault } = options
   return {
-    volumes: new LinuxVolumeHost({ files, processes, rootDir, views: logViews({ rootDir, logDir }) }),
+    volumes: new LinuxVolumeHost({ clock, files, processes, rootDir, views: logViews({ rootDir, logDir }) }),
     storage: new LinuxStorageHost({ files, processes, rootDir }),
     csi: new LinuxCsiHost({ files, processes, rootDir }),
     checkpoints: createFileCheckpoints(files, `${rootDir}/checkpoints`),

@@ -1,5 +1,6 @@
 /** Object references for pod events, and the events derived from status changes. Pure. */
-import type { Container, ObjectReference, PodStatus } from '../api/types.ts'
+import { findCondition } from '../api/meta/conditions.ts'
+import type { Container, ContainerStatus, ObjectReference, PodStatus } from '../api/types.ts'
 import { allContainersOf, ephemeralContainersOf, initContainersOf } from './pod-model.ts'
 import type { Pod } from './pod.ts'
 
@@ -29,25 +30,63 @@ export function newBackoffs(
   pod: Pod,
   before: PodStatus | undefined,
   after: PodStatus,
-): readonly { readonly container: Container; readonly message: string }[] {
+): readonly {
+  readonly container: Container
+  readonly type: 'Normal' | 'Warning'
+  readonly message: string
+}[] {
   const { namespace, name, uid } = pod.metadata
-  return allContainersOf(pod).flatMap((container) => {
+  return allContainersOf(pod).flatMap((container): ReturnType<typeof newBackoffs> => {
     const reason = waitingReasonOf(after, container.name)
     if (reason === waitingReasonOf(before, container.name)) return []
     if (reason === 'ImagePullBackOff')
-      return [{ container, message: `Back-off pulling image "${container.image}"` }]
+      return [{ container, type: 'Normal', message: `Back-off pulling image "${container.image}"` }]
     if (reason !== 'CrashLoopBackOff') return []
     const message = `Back-off restarting failed container ${container.name} in pod ${name}_${namespace}(${uid})`
-    return [{ container, message }]
+    return [{ container, type: 'Warning', message }]
   })
 }
 
+/** The events for the changes of a pod's resize conditions. */
+export function resizeEvents(
+  minor: number,
+  pod: Pod,
+  before: PodStatus | undefined,
+  after: PodStatus,
+): readonly (readonly [type: 'Normal' | 'Warning', reason: string, message: string])[] {
+  const both = (type: string) => [before, after].map((status) => findCondition(status?.conditions, type))
+  const [wasPending, pending] = both('PodResizePending')
+  const [wasActive, active] = both('PodResizeInProgress')
+  const eventOf = (type: 'Normal' | 'Warning', stage = '', error?: string) => {
+    const containers = pod.spec?.containers.map(({ name, resources }) => ({ name, resources }))
+    const summary = JSON.stringify({ containers, generation: pod.metadata.generation, error })
+    return [[type, `Resize${stage}`, `Pod resize ${stage.toLowerCase()}: ${summary}`]] as const
+  }
+  const completed = wasActive && !active ? eventOf('Normal', 'Completed') : []
+  if (minor <= 34) return completed
+  return [
+    ...(pending && pending.reason !== wasPending?.reason
+      ? eventOf('Warning', pending.reason, pending.message)
+      : []),
+    ...(active && !wasActive ? eventOf('Normal', 'Started') : []),
+    ...(active?.reason && !wasActive?.reason ? eventOf('Warning', 'Error', active.message) : []),
+    ...completed,
+  ]
+}
+
 /** The waiting reason of an init, app or ephemeral container, if it is waiting. */
-export function waitingReasonOf(status: PodStatus | undefined, name: string): string | undefined {
+function waitingReasonOf(status: PodStatus | undefined, name: string): string | undefined {
+  return findContainerStatus(status, name)?.state?.waiting?.reason
+}
+
+export function findContainerStatus(
+  status: PodStatus | undefined,
+  name: string,
+): ContainerStatus | undefined {
   const all = [
     ...(status?.initContainerStatuses ?? []),
     ...(status?.containerStatuses ?? []),
     ...(status?.ephemeralContainerStatuses ?? []),
   ]
-  return all.find((one) => one.name === name)?.state?.waiting?.reason
+  return all.find((one) => one.name === name)
 }

@@ -290,7 +290,17 @@ export class PodManager {
   #reject(pod: Pod, { reason, message }: Rejection): void {
     const { context } = this.#options
     const startTime = formatTime(context.platform.clock.wallMs())
-    const refusal = { phase: 'Failed', reason, message, startTime, qosClass: qosClass(pod) }
+    const observedGeneration = context.features.gates.PodObservedGenerationTracking
+      ? pod.metadata.generation
+      : undefined
+    const refusal = {
+      phase: 'Failed',
+      reason,
+      message,
+      startTime,
+      qosClass: qosClass(pod),
+      ...(observedGeneration && { observedGeneration }),
+    }
     this.#rejected.set(pod.metadata.uid, refusal)
     context.events.event(pod, 'Warning', reason, message)
     context.report(pod, refusal, true)

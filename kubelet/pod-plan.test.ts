@@ -55,7 +55,7 @@ t.test('the image is pulled before the container starts', async (t) => {
 })
 
 t.test('app containers start in order, but their images are pulled concurrently', async (t) => {
-  const pod = podOf({ containers: [containerOf('a'), containerOf('b')] })
+  const pod = podOf({ containers: [containerOf('a'), containerOf('b', { image: 'other:1' })] })
   t.same(plan(pod, {}), ['pull a for attempt 0', 'pull b for attempt 0'])
   t.same(plan(pod, ready('a', 'b')), ['start main a attempt 0'])
   t.same(plan(pod, work({ a: { ...hasImage, operation: 'starting' }, b: hasImage })), [], 'a hook runs')

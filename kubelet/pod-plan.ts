@@ -232,22 +232,22 @@ class Planning {
   }
 
   /**
-   * Images are pulled concurrently, but containers start in order, so a postStart hook delays the later ones.
-   * A container in backoff does not delay the others. True while any is being pulled or started.
+   * Different images are pulled concurrently, but containers start in order, so a postStart hook delays the
+   * later ones. A container in backoff does not. True while any is being pulled or started.
    */
   #runMainContainers(containers = mainContainersOf(this.#pod)): boolean {
     let isHeldBack = false
+    const pulling = new Set<string | undefined>()
     for (const container of containers) {
       const before = this.#actions.length
       this.#runContainer(container, 'main')
       const [action] = this.#actions.slice(before)
       if (isHeldBack && action?.kind === 'start-container') this.#actions.pop()
       const operation = this.#observed.work.get(container.name)?.operation
-      isHeldBack ||=
-        operation === 'pulling' ||
-        operation === 'starting' ||
-        action?.kind === 'pull-image' ||
-        action?.kind === 'start-container'
+      if (action?.kind === 'pull-image' && pulling.has(container.image)) this.#actions.pop()
+      const isPulling = operation === 'pulling' || action?.kind === 'pull-image'
+      if (isPulling) pulling.add(container.image)
+      isHeldBack ||= isPulling || operation === 'starting' || action?.kind === 'start-container'
     }
     return isHeldBack
   }

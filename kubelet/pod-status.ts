@@ -69,9 +69,9 @@ export function podStatusOf(actual: PodStatusInput): PodStatus {
   const message = failure?.message ?? previous?.message
   const reason = failure?.reason ?? previous?.reason
   const init = initContainersOf(pod).map((container) => containerStatusOf(withRecords, container, 'init'))
-  const ephemeral = ephemeralContainersOf(pod).map((container) =>
-    containerStatusOf(withRecords, container, 'ephemeral'),
-  )
+  const ephemeral = ephemeralContainersOf(pod)
+    .toSorted(byName)
+    .map((container) => containerStatusOf(withRecords, container, 'ephemeral'))
   return {
     ...generationOf(input),
     phase,
@@ -84,9 +84,9 @@ export function podStatusOf(actual: PodStatusInput): PodStatus {
     qosClass: input.qosClass,
     conditions: conditionsOf(withRecords),
     ...(init.length === 0 ? {} : { initContainerStatuses: init }),
-    containerStatuses: mainContainersOf(pod).map((container) =>
-      containerStatusOf(withRecords, container, 'main'),
-    ),
+    containerStatuses: mainContainersOf(pod)
+      .toSorted(byName)
+      .map((container) => containerStatusOf(withRecords, container, 'main')),
     ...(ephemeral.length === 0 ? {} : { ephemeralContainerStatuses: ephemeral }),
   }
 }
@@ -113,6 +113,10 @@ function withoutReplacementGaps({ pod, observed }: PodStatusInput): PodObservati
     }
   }
   return result
+}
+
+function byName(a: { readonly name: string }, b: { readonly name: string }): number {
+  return a.name < b.name ? -1 : 1
 }
 
 function podIpOf({ pod, observed, previous, hostIP }: PodStatusInput): string {
@@ -179,7 +183,10 @@ function conditionsOf(input: WithPhase): readonly PodCondition[] {
     initializedOf(input),
     readyOf(input, containersReady),
     containersReady,
-    ...resizeOfPod(input),
+    ...resizeOfPod(input).map((one) => ({
+      ...one,
+      lastProbeTime: findCondition(previous?.conditions, one.type)?.lastProbeTime ?? formatTime(nowMs),
+    })),
     ...restartOf(input),
     ...evictionOf(input),
   ]
@@ -237,12 +244,12 @@ function isTerminal(phase: Phase): boolean {
 
 function initializedOf({ pod, observed, phase }: WithPhase): PodCondition {
   if (phase === 'Succeeded') return { type: 'Initialized', status: 'True', reason: 'PodCompleted' }
-  const hasMain = mainContainersOf(pod).some(
-    (container) => presentRecord(observed, container.name) !== undefined,
-  )
+  // A finished pod has no sandbox.
+  const recordOf = isTerminal(phase) ? latestRecord : presentRecord
+  const hasMain = mainContainersOf(pod).some((container) => recordOf(observed, container.name) !== undefined)
   const incomplete = initContainersOf(pod).filter((container) => {
     if (hasMain) return false
-    const record = presentRecord(observed, container.name)
+    const record = recordOf(observed, container.name)
     if (record === undefined) return true
     if (isSidecar(container)) return !(observed.work.get(container.name)?.probeState?.isStarted ?? false)
     return !(record.state === 'exited' && record.exitCode === 0)
@@ -259,7 +266,8 @@ function initializedOf({ pod, observed, phase }: WithPhase): PodCondition {
 function containersReadyOf({ pod, observed, phase }: WithPhase): PodCondition {
   const type = 'ContainersReady'
   if (phase === 'Succeeded') return { type, status: 'False', reason: 'PodCompleted' }
-  if (phase === 'Failed') return { type, status: 'False', reason: 'PodFailed' }
+  const isDeletedUnstarted = observed.termination?.failure === undefined && observed.containers.length === 0
+  if (phase === 'Failed' && !isDeletedUnstarted) return { type, status: 'False', reason: 'PodFailed' }
   const counted = [...initContainersOf(pod).filter(isSidecar), ...mainContainersOf(pod)]
   const unready = counted.filter((container) => {
     const record = latestRecord(observed, container.name)
@@ -281,16 +289,18 @@ function containersReadyOf({ pod, observed, phase }: WithPhase): PodCondition {
 function readyOf({ pod, phase }: WithPhase, containersReady: PodCondition): PodCondition {
   if (containersReady.status !== 'True') return { ...containersReady, type: 'Ready' }
   const gates = pod.spec?.readinessGates ?? []
-  const missing = gates.filter(
-    (gate) => findCondition(pod.status?.conditions, gate.conditionType)?.status !== 'True',
-  )
+  const missing = gates.flatMap(({ conditionType }) => {
+    const status = findCondition(pod.status?.conditions, conditionType)?.status
+    if (status === 'True') return []
+    return status === undefined
+      ? `corresponding condition of pod readiness gate "${conditionType}" does not exist.`
+      : `the status of pod readiness gate "${conditionType}" is not "True", but ${status}`
+  })
   if (missing.length === 0 || isTerminal(phase)) return { type: 'Ready', status: 'True' }
   return {
     type: 'Ready',
     status: 'False',
     reason: 'ReadinessGatesNotReady',
-    message: missing
-      .map((gate) => `corresponding condition of pod readiness gate "${gate.conditionType}" does not exist.`)
-      .join(', '),
+    message: missing.join(', '),
   }
 }

@@ -29,7 +29,7 @@ import {
 import { ClaimError } from './devices/claimed-devices.ts'
 import { withDeviceHealth } from './devices/device-health.ts'
 import type { Sandbox } from './network/pod-network.ts'
-import { newBackoffs, referenceTo } from './pod-events.ts'
+import { newBackoffs, referenceTo, resizeEvents } from './pod-events.ts'
 import {
   type Failure,
   allContainersOf,
@@ -167,6 +167,8 @@ export class PodWorker {
     const { labels, annotations } = this.#pod.metadata
     const isSame = deepEqual([labels, annotations], [pod.metadata.labels, pod.metadata.annotations])
     if (!isSame) this.#refreshAtMs = 0
+    // A new container may be the first to mount a volume.
+    if (allContainersOf(pod).length > allContainersOf(this.#pod).length) this.#volumesReady = undefined
     this.#pod = pod
     // The checkpoint that the worker began with can predate the start time, from which deadlines count.
     const startTime = pod.status?.startTime
@@ -358,11 +360,13 @@ export class PodWorker {
     const nowMs = platform.clock.wallMs()
     const bytes = platform.crypto.digest(`${metadata.uid}/sandbox/${nowMs}`)
     const id = toHex(bytes).slice(0, 40)
-    // Runs concurrently with network setup. Starting a container awaits the result and reports any error.
-    void this.#loadVolumes()
+    let hasVolumes = false
     const group = podGroup(this.#pod, this.#context.config.podPidsLimit, this.#context.config.cpuPeriodUs)
     try {
+      await this.#loadVolumes()
+      hasVolumes = true
       await this.#context.claims.prepare(this.#pod, this.#tasks.signal)
+      this.#checkSandboxUser()
       const runtimeHandler = await runtimeHandlerOf(this.#context, this.#pod, this.#tasks.signal)
       await this.#context.metrics.cgroup('create', () => host.runtime.setGroup(group.path, group.resources))
       this.#sandbox = await this.#context.metrics.runtime('run_podsandbox', () =>
@@ -379,13 +383,13 @@ export class PodWorker {
       this.#sandboxFailure = undefined
     } catch (error) {
       const message = messageOf(error)
-      const isOfClaim = error instanceof ClaimError
-      events.eventFor(
-        referenceTo(this.#pod),
-        'Warning',
-        isOfClaim ? 'FailedPrepareDynamicResources' : 'FailedCreatePodSandBox',
-        `Failed to ${isOfClaim ? 'prepare dynamic resources' : 'create pod sandbox'}: ${message}`,
-      )
+      const [reason, summary] = !hasVolumes
+        ? ['FailedMount', 'MountVolume.SetUp failed']
+        : error instanceof ClaimError
+          ? ['FailedPrepareDynamicResources', 'Failed to prepare dynamic resources']
+          : ['FailedCreatePodSandBox', 'Failed to create pod sandbox']
+      if (!this.#tasks.isClosed)
+        events.eventFor(referenceTo(this.#pod), 'Warning', reason, `${summary}: ${message}`)
       const atMs = platform.clock.wallMs()
       this.#sandboxFailure = {
         atMs,
@@ -393,6 +397,21 @@ export class PodWorker {
         waiting: { reason: 'ContainerCreating', message },
       }
     }
+  }
+
+  /** CRI requires a runtime to refuse a group without a user. Earlier releases ran such pods. */
+  #checkSandboxUser(): void {
+    const { features, events, isSimulated } = this.#context
+    const { runAsUser, runAsGroup } = this.#pod.spec?.securityContext ?? {}
+    if (isSimulated || runAsGroup === undefined || runAsUser !== undefined) return
+    const message = `user group "${runAsGroup}" is specified without user; set the pod's runAsUser`
+    if (!features.isLenient) throw new Error(message)
+    events.eventFor(
+      referenceTo(this.#pod),
+      'Warning',
+      'NotPortable',
+      `containerd would refuse this pod: ${message}`,
+    )
   }
 
   async #removeSandbox(): Promise<void> {
@@ -475,8 +494,10 @@ export class PodWorker {
       ? { ...base, resources, allocatedResources: this.#pod.spec?.resources?.requests }
       : base
     const status = withDeviceHealth(this.#context, this.#pod, sized)
-    for (const { container, message } of newBackoffs(this.#pod, this.#status, status))
-      this.#context.events.eventFor(referenceTo(this.#pod, container), 'Warning', 'BackOff', message)
+    for (const { container, type, message } of newBackoffs(this.#pod, this.#status, status))
+      this.#context.events.eventFor(referenceTo(this.#pod, container), type, 'BackOff', message)
+    for (const event of resizeEvents(this.#context.features.minor, this.#pod, this.#status, status))
+      this.#context.events.eventFor(referenceTo(this.#pod), ...event)
     const { metrics, platform } = this.#context
     if (status.phase === 'Running' && known?.phase !== 'Running')
       metrics.podStartSeconds.observe((platform.clock.monotonicMs() - this.#firstSeenAtMs) / 1000)

@@ -114,6 +114,7 @@ t.test("the kubelet's conditions are replaced, and others are preserved", async 
   t.same(withStatus(pod, running).status?.conditions, [
     { type: 'Ready', status: 'True' },
     { type: 'example.com/gate', status: 'True' },
+    { type: 'PodScheduled', status: 'True', lastTransitionTime: running.startTime },
   ])
 })
 
@@ -214,7 +215,10 @@ t.test('a container that runs again against its restartPolicy keeps its final st
 })
 
 t.test('a pod stays unready when a container runs again that is shown as terminated', async (t) => {
-  const readiness = (status: string) => ['Ready', 'ContainersReady'].map((type) => ({ type, status }))
+  const readiness = (status: string) => [
+    ...['Ready', 'ContainersReady'].map((type) => ({ type, status })),
+    { type: 'PodScheduled', status: 'True' },
+  ]
   const container = { name: 'web', image: 'web', imageID: '', restartCount: 0 }
   const status = {
     conditions: readiness('False'),

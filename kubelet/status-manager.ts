@@ -224,7 +224,11 @@ export function withStatus(pod: Pod, status: PodStatus): Pod {
   // The pod garbage collector can fail a pod whose node is out of reach. A final phase never changes.
   if (isPodTerminal(pod) && !isFinished) return pod
   const own = new Set<string>([...ownConditions, ...(status.conditions ?? []).map(({ type }) => type)])
-  const others = (pod.status?.conditions ?? [])
+  const stored = pod.status?.conditions ?? []
+  // No scheduler has seen a pod that was created with its node's name.
+  const isUnmarked = status.conditions && !stored.some(({ type }) => type === 'PodScheduled')
+  const others = stored
+    .concat(isUnmarked ? { type: 'PodScheduled', status: 'True', lastTransitionTime: status.startTime } : [])
     .filter((condition) => !own.has(condition.type))
     .map((condition) => {
       const { type, lastTransitionTime } = condition

@@ -46,15 +46,28 @@ export function corrections(
   const wrong = new Map<string, Attributes>()
   for (const path of new Set(layers.flatMap((layer) => [...layer.implied]))) {
     const seen = attributesOf(files, layers, path, false)
-    const intended = attributesOf(files, layers, path, true)
+    const intended = intendedOf(files, layers, path)
     if (seen === undefined || intended === undefined || isSame(seen, intended)) continue
     // The top layer also shadows the directory's parents, so it must repeat their attributes.
     for (const parent of withParents(path)) {
-      const own = attributesOf(files, layers, parent, true) ?? attributesOf(files, layers, parent, false)
+      const own = intendedOf(files, layers, parent)
       if (own !== undefined) wrong.set(parent, own)
     }
   }
   return new Map([...wrong].sort(([a], [b]) => (a < b ? -1 : 1)))
+}
+
+/** A directory that no layer names takes the group of a setgid parent. */
+function intendedOf(
+  files: Pick<Files, 'stat'>,
+  layers: readonly UnpackedLayer[],
+  path: string,
+): Attributes | undefined {
+  const named = attributesOf(files, layers, path, true)
+  if (named !== undefined) return named
+  const seen = attributesOf(files, layers, path, false)
+  const parent = attributesOf(files, layers, path.replace(/\/?[^/]*$/, ''), true)
+  return seen && parent && parent.mode & 0o2000 ? { ...seen, gid: parent.gid } : seen
 }
 
 /**
@@ -68,12 +81,22 @@ function attributesOf(
   isNamed: boolean,
 ): Attributes | undefined {
   for (const { directory, implied } of [...layers].reverse()) {
-    const stat = files.stat(`${directory}/${path}`)
+    const stat = statBelow(files, directory, path)
     if (stat === undefined) continue
     if (stat.type !== 'directory') return undefined
     if (!isNamed || !implied.has(path)) return { uid: stat.uid, gid: stat.gid, mode: stat.mode }
   }
   return undefined
+}
+
+/** Returns the entry, or the first of its parents that is not a directory. */
+function statBelow(files: Pick<Files, 'stat'>, directory: string, path: string): FileStat | undefined {
+  let stat: FileStat | undefined
+  for (const prefix of withParents(path)) {
+    stat = files.stat(`${directory}/${prefix}`)
+    if (stat?.type !== 'directory') break
+  }
+  return stat
 }
 
 /** Creates a layer that contains only these directories. */

@@ -15,23 +15,27 @@ export interface ImageReference {
 
 const domainPattern =
   /^(?:[a-zA-Z0-9](?:[a-zA-Z0-9-]*[a-zA-Z0-9])?)(?:\.[a-zA-Z0-9](?:[a-zA-Z0-9-]*[a-zA-Z0-9])?)*(?::\d+)?$/
+const ipv6Pattern = /^\[[0-9a-fA-F:]+\](?::\d+)?$/
+const repositoryLengthMax = 255
 const pathPattern = /^[a-z0-9]+(?:(?:\.|_|__|-+)[a-z0-9]+)*(?:\/[a-z0-9]+(?:(?:\.|_|__|-+)[a-z0-9]+)*)*$/
 
 /** @throws ImageError InvalidImageName */
 export function parseReference(name: string): ImageReference {
-  const [withoutDigest = '', digest] = name.split('@')
+  const [withoutDigest = '', digest] = name.split(/@(.*)/s)
   const colon = withoutDigest.lastIndexOf(':')
   const hasTag = colon > withoutDigest.lastIndexOf('/')
   const tag = hasTag ? withoutDigest.slice(colon + 1) : undefined
   const path = hasTag ? withoutDigest.slice(0, colon) : withoutDigest
   const slash = path.indexOf('/')
   const first = slash === -1 ? '' : path.slice(0, slash)
-  const isHost = first.includes('.') || first.includes(':') || first === 'localhost'
+  const isHost = /[.:A-Z]/.test(first) || first === 'localhost'
   const registry = isHost ? (first === 'index.docker.io' ? 'docker.io' : first) : 'docker.io'
   const bare = isHost ? path.slice(slash + 1) : path
   const repository = registry === 'docker.io' && !bare.includes('/') ? `library/${bare}` : bare
   const isValid =
-    domainPattern.test(registry) &&
+    [domainPattern, ipv6Pattern, pathPattern].some((pattern) => pattern.test(registry)) &&
+    !/^[0-9a-f]{64}$/.test(name) &&
+    repository.length <= repositoryLengthMax &&
     pathPattern.test(repository) &&
     (tag === undefined || /^\w[\w.-]{0,127}$/.test(tag)) &&
     (digest === undefined || /^sha256:[0-9a-f]{64}$/.test(digest))

@@ -32,7 +32,7 @@ export async function httpGet(
 async function follow(client: HttpClient, request: PodHttpRequest, signal: AbortSignal) {
   let url = request.url
   for (let step = 0; step <= redirectsMax; step += 1) {
-    const response = await client.request({ method: 'GET', url, headers: request.headers, signal })
+    const response = await client.request({ method: 'GET', url, headers: headersFor(url, request), signal })
     const { status, headers } = response
     response.body.cancel()
     const next =
@@ -42,4 +42,12 @@ async function follow(client: HttpClient, request: PodHttpRequest, signal: Abort
     url = next.toString()
   }
   return { status: 310 }
+}
+
+/** Spells the headers as Go does, because a hand-written server may compare their names exactly. */
+function headersFor(url: string, { headers }: PodHttpRequest): PodHttpRequest['headers'] {
+  const all = Object.entries({ host: url.split('/')[2] ?? '', ...headers })
+  return Object.fromEntries(
+    all.map(([name, value]) => [name.replace(/(^|-)[a-z]/g, (start) => start.toUpperCase()), value]),
+  )
 }

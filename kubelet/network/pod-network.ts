@@ -77,7 +77,7 @@ export interface PodNetwork {
 
 export interface PodHttpRequest {
   readonly url: string
-  readonly headers: Readonly<Record<string, string>>
+  readonly headers: Readonly<Record<string, string | readonly string[]>>
   readonly timeoutMs: number
   readonly signal: AbortSignal
 }

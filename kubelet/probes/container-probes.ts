@@ -21,6 +21,7 @@ export interface ContainerProbesOptions {
   readonly containerId: string
   readonly podIP: string
   readonly startedAtMs: number
+  readonly isVerbatim?: boolean
   /** The last reported state, so that an adopted container stays ready across a kubelet restart. */
   readonly wasReady: boolean
   readonly wasStarted: boolean
@@ -102,7 +103,7 @@ export class ContainerProbes {
     if (result.isSuccess) {
       tally.successes += 1
       tally.failures = 0
-    } else {
+    } else if (!result.isUnknown) {
       tally.failures += 1
       tally.successes = 0
     }

@@ -6,11 +6,16 @@
 import type { Container, Probe } from '../../api/types.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { DeadlineExceeded } from '../../platform/clock.ts'
+import { ContainerConfigError, expand } from '../environment.ts'
 import type { NodeHost } from '../node-host.ts'
-import { resolvePort } from './probe-target.ts'
+import { RuntimeError } from '../runtime/oci-runtime.ts'
+import { httpRequestOf, resolvePort } from './probe-target.ts'
 
 export interface ProbeResult {
   readonly isSuccess: boolean
+  readonly isWarning?: boolean
+  /** The probe could not be run, which says nothing about the container and counts towards no threshold. */
+  readonly isUnknown?: boolean
   /** The output or error, for the Unhealthy event. */
   readonly message: string
 }
@@ -21,17 +26,22 @@ export interface ProbeTarget {
   readonly containerId: string
   readonly podIP: string
   readonly userAgent: string
+  /** Leaves `$(NAME)` and `$$` in a command as they are. */
+  readonly isVerbatim?: boolean
   readonly signal: AbortSignal
 }
 
-/** Never throws: an error counts as a failed probe. */
+/** Never throws. */
 export async function runProbe(target: ProbeTarget, probe: Probe): Promise<ProbeResult> {
   try {
     return await attempt(target, probe)
   } catch (error) {
     const isTimeout = error instanceof DeadlineExceeded
     const message = isTimeout ? `${error.message}: context deadline exceeded` : messageOf(error)
-    return { isSuccess: false, message }
+    const isUnknown =
+      error instanceof ContainerConfigError ||
+      (error instanceof RuntimeError && error.code === 'E_RUNTIME_START')
+    return { isSuccess: false, isUnknown, message }
   }
 }
 
@@ -41,19 +51,22 @@ async function attempt(target: ProbeTarget, probe: Probe): Promise<ProbeResult> 
   const timeoutMs = (probe.timeoutSeconds ?? 1) * 1000
   const { exec, httpGet, tcpSocket, grpc } = probe
   if (exec !== undefined) {
-    const { exitCode, output } = await runtime.exec(containerId, exec.command ?? [], { timeoutMs, signal })
+    // Only the literal values of `env` apply.
+    const values = new Map(container.env?.map(({ name, value = '' }) => [name, value]))
+    const command = (exec.command ?? []).map((word) => (target.isVerbatim ? word : expand(word, values)))
+    const { exitCode, output } = await runtime.exec(containerId, command, { timeoutMs, signal })
     return { isSuccess: exitCode === 0, message: output.trim() }
   }
   if (httpGet !== undefined) {
-    const { path, port, scheme, host: customHost, httpHeaders } = httpGet
-    const url = `${(scheme ?? 'HTTP').toLowerCase()}://${customHost || podIP}:${resolvePort(port, container)}/${(path ?? '').replace(/^\//, '')}`
-    const customHeaders = Object.fromEntries(
-      (httpHeaders ?? []).map(({ name, value }) => [name.toLowerCase(), value]),
-    )
-    const headers = { 'user-agent': userAgent, accept: '*/*', connection: 'close', ...customHeaders }
-    const { status } = await network.get({ url, headers, timeoutMs, signal })
+    const { status } = await network.get({ ...httpRequestOf(httpGet, target), timeoutMs, signal })
+    if (status >= 300 && status < 400)
+      return {
+        isSuccess: true,
+        isWarning: true,
+        message: `Probe terminated redirects with statuscode: ${status}`,
+      }
     return {
-      isSuccess: status >= 200 && status < 400,
+      isSuccess: status >= 200 && status < 300,
       message: `HTTP probe failed with statuscode: ${status}`,
     }
   }

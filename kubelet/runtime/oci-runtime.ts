@@ -35,6 +35,8 @@ export interface ContainerOwner {
   readonly imageId: string
   /** `registry/repository@sha256:…`, if the image was pulled. Reported as `imageID`. */
   readonly imageRef?: string
+  /** The runtime's name for the image, which is reported as `image`. Earlier releases did not store it. */
+  readonly imageName?: string
   /** The requests and limits in effect. Changed by `update`. */
   readonly resources?: ResourceTexts
 }
@@ -111,7 +113,7 @@ export interface ContainerSpec {
   readonly arguments: readonly string[]
   readonly environment: readonly EnvVariable[]
   readonly workingDirectory: string
-  /** `user`, `uid`, `user:group`, `uid:gid` as images write it; names are looked up in the image. */
+  /** A uid, or a name that is looked up in the image. Empty is root. */
   readonly user: string
   readonly group?: number
   readonly supplementalGroups: readonly number[]
@@ -238,6 +240,8 @@ export interface ContainerStats {
   readonly rssBytes?: number | undefined
   readonly cacheBytes?: number
   readonly swapBytes?: number
+  /** How many of its processes the kernel has killed for lack of memory. */
+  readonly oomKills?: number
   readonly pageFaults?: number | undefined
   readonly majorPageFaults?: number | undefined
   readonly cfs?: Readonly<Record<'periods' | 'throttledPeriods' | 'throttledNanoseconds', number>>

@@ -62,6 +62,7 @@ const cadvisorColumns: readonly Column<Usage>[] = [
   ['memory_rss', 'Anonymous memory in bytes.', (usage) => usage.rssBytes],
   ['memory_cache', 'Page cache in bytes.', (usage) => usage.cacheBytes],
   ['memory_swap', 'Swap usage in bytes.', (usage) => usage.swapBytes],
+  ['oom_events_total', 'Processes killed for lack of memory.', (usage) => usage.oomKills],
   ['cpu_cfs_periods_total', 'Elapsed CFS periods.', ({ cfs }) => cfs?.periods],
   ['cpu_cfs_throttled_periods_total', 'Throttled CFS periods.', ({ cfs }) => cfs?.throttledPeriods],
   ['cpu_cfs_throttled_seconds_total', 'Time throttled.', ({ cfs }) => cfs && cfs.throttledNanoseconds / 1e9],

@@ -22,32 +22,35 @@ export interface LogOptions {
   readonly limitBytes: number | undefined
   /** Wall clock milliseconds; older records are left out. */
   readonly sinceMs: number | undefined
+  /** Selects one stream as it was written, for attach. Otherwise CRLF becomes LF, as with containerd. */
+  readonly stream?: 'stdout' | 'stderr'
 }
 
 const readBytesMax = 256 * 1024
 
-/** Returns the complete records and the number of bytes that they occupy. */
+/** Returns the complete records and their size. A log need not be UTF-8, so each character is one byte. */
 export function splitRecords(bytes: Uint8Array): {
   readonly records: readonly string[]
   readonly lengthBytes: number
 } {
   const end = bytes.lastIndexOf(0x0a)
   if (end === -1) return { records: [], lengthBytes: 0 }
-  const text = new TextDecoder().decode(bytes.subarray(0, end))
+  const text = Buffer.from(bytes.buffer, bytes.byteOffset, end).toString('latin1')
   return { records: text.split('\n'), lengthBytes: end + 1 }
 }
 
 /** Returns undefined if the record is filtered out. `isStart` is true if it begins a line. */
 export function formatRecord(
   record: string,
-  options: { hasTimestamps: boolean; sinceMs: number | undefined; isStart: boolean },
+  options: Pick<LogOptions, 'hasTimestamps' | 'sinceMs' | 'stream'> & { isStart: boolean },
 ): string | undefined {
   const [time = '', stream, tag] = record.split(' ', 3)
   if (stream === undefined || tag === undefined) return undefined
   if (options.sinceMs !== undefined && (parseTime(time) ?? 0) < options.sinceMs) return undefined
   const text = record.slice(time.length + stream.length + tag.length + 3)
   const head = options.hasTimestamps && options.isStart ? `${time} ` : ''
-  return `${head}${text}${tag.startsWith('P') ? '' : '\n'}`
+  if (tag.startsWith('P')) return head + text
+  return `${head}${options.stream ? text : text.replace(/\r$/, '')}\n`
 }
 
 /** Where the last `lines` records begin, found from the end backwards. */
@@ -139,12 +142,11 @@ export class LogSource implements ByteSource {
     let text = ''
     for (const line of records) {
       const record = this.#runtime.recordOf?.(line) ?? line
+      if (this.#options.stream && record.split(' ', 2)[1] !== this.#options.stream) continue
       text += formatRecord(record, { ...this.#options, isStart: this.#isStart }) ?? ''
       this.#isStart = record.split(' ', 3)[2]?.startsWith('P') !== true
     }
-    const chunk = new TextEncoder()
-      .encode(text)
-      .subarray(0, Math.min(this.#leftBytes, Number.MAX_SAFE_INTEGER))
+    const chunk = Buffer.from(text, 'latin1').subarray(0, Math.min(this.#leftBytes, Number.MAX_SAFE_INTEGER))
     this.#leftBytes -= chunk.length
     return { chunk, hasRead: lengthBytes > 0 }
   }

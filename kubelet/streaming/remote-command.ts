@@ -60,7 +60,7 @@ export async function serveAttach(
   options: {
     runtime: OciRuntime
     id: string
-    log: LogSource
+    log: Readonly<Record<'stdout' | 'stderr', LogSource>> & { cancel(): void }
     hasStdin: boolean
     isStdinOnce: boolean
     wanted: WantedStreams
@@ -82,9 +82,12 @@ export async function serveAttach(
       if (isStdinOnce && isPiped(wanted)) await runtime.closeInput(id)
     },
   })
+  const relay = async (stream: 'stdout' | 'stderr'): Promise<void> => {
+    for (let chunk = await log[stream].read(); chunk !== undefined; chunk = await log[stream].read())
+      if (wanted[stream]) await streams.send(stream, chunk)
+  }
   try {
-    for (let chunk = await log.read(); chunk !== undefined; chunk = await log.read())
-      await streams.send('stdout', chunk)
+    await Promise.all([relay('stdout'), relay('stderr')])
     // Attach does not report the container's exit code; the pod's status does.
     await streams.finish({ kind: 'exited', code: 0 })
   } catch (error) {

@@ -10,11 +10,13 @@ import { DelegatedAuth } from '../../client/index.ts'
 import { parseTime } from '../../platform/clock.ts'
 import type { HttpRequest, HttpResponse, HttpUpgrade, Listener } from '../../platform/network.ts'
 import type { TaskGroup } from '../../platform/tasks.ts'
+import { containerIdText } from '../container-status.ts'
 import type { PodConnection } from '../network/pod-network.ts'
 import type { PodManager } from '../pod-manager.ts'
+import { allContainersOf } from '../pod-model.ts'
 import type { ContainerRecord } from '../runtime/oci-runtime.ts'
 import { serveDriverCall } from '../volumes/driver-calls.ts'
-import { waitingReasonOf } from '../pod-events.ts'
+import { findContainerStatus } from '../pod-events.ts'
 import type { HostProcesses } from '../static/host-processes.ts'
 import type { Stats } from '../stats/stats.ts'
 import type { WorkerContext } from '../worker-context.ts'
@@ -243,17 +245,27 @@ class KubeletServer {
         streams: wanted,
       })
     const worker = this.#manager.find(path[0] ?? '', path[1] ?? '')
-    const { containers = [], ephemeralContainers = [] } = worker?.pod.spec ?? {}
-    const container = [...containers, ...ephemeralContainers].find((one) => one.name === path[2])
+    const container = worker && allContainersOf(worker.pod).find((one) => one.name === path[2])
     const hasStdin = container?.stdin === true
     const isStdinOnce = container?.stdinOnce === true
-    const log = new LogSource(runtime, id, {
-      isFollowed: true,
-      hasTimestamps: false,
-      tailLines: 0,
-      limitBytes: undefined,
-      sinceMs: undefined,
-    })
+    const logOf = (stream: 'stdout' | 'stderr') =>
+      new LogSource(runtime, id, {
+        isFollowed: true,
+        hasTimestamps: false,
+        tailLines: 0,
+        limitBytes: undefined,
+        sinceMs: undefined,
+        stream,
+      })
+    const [stdout, stderr] = [logOf('stdout'), logOf('stderr')]
+    const log = {
+      stdout,
+      stderr,
+      cancel: () => {
+        stdout.cancel()
+        stderr.cancel()
+      },
+    }
     const upgrade = upgradeCommand(request, {
       query,
       clock: this.#context.platform.clock,
@@ -335,11 +347,14 @@ class KubeletServer {
     const own = records
       .filter((record) => record.containerName === container)
       .sort((a, b) => b.attempt - a.attempt)
-    const record = isPrevious ? own[1] : own[0]
+    // While a container waits for its restart, the previous attempt is the latest one.
+    const { state, lastState } = findContainerStatus(worker.status, container) ?? {}
+    const previous = own.find((one) => containerIdText(one) === lastState?.terminated?.containerID)
+    const record = isPrevious ? previous : own[0]
     if (record !== undefined) return { record }
     if (isPrevious)
       return { refusal: text(400, `previous terminated container "${container}" in pod "${name}" not found`) }
-    const why = waitingReasonOf(worker.status, container) ?? 'ContainerCreating'
+    const why = state?.waiting?.reason ?? 'ContainerCreating'
     return { refusal: text(400, `container "${container}" in pod "${name}" is waiting to start: ${why}`) }
   }
 }

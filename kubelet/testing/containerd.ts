@@ -21,15 +21,19 @@ export class Containerd {
     this.socket = `${node.dir}/containerd.sock`
   }
 
-  /** Starts containerd and imports the web and sandbox images, so that it never pulls. */
-  async start(): Promise<void> {
+  /** Starts containerd and imports the web and sandbox images. `mirrors` are URLs by registry. */
+  async start(mirrors: Readonly<Record<string, string>> = {}): Promise<void> {
     const { dir, platform, machine } = this.#node
     const { files, processes } = platform
     const ipam = { type: 'host-local', subnet: machine.podCidr, dataDir: `${machine.rootDir}/ipam` }
     const plugins = [{ type: 'bridge', bridge: machine.bridge, isGateway: true, ipam }]
     files.makeDirectory(`${dir}/cni`)
     files.write(`${dir}/cni/pods.conflist`, JSON.stringify({ cniVersion: '1.0.0', name: 'skedia', plugins }))
-    files.write(`${dir}/config.toml`, this.#configuration())
+    const sections = Object.entries(mirrors).map(
+      ([registry, url]) =>
+        `[plugins."io.containerd.grpc.v1.cri".registry.mirrors."${registry}"]\nendpoint = ["${url}"]\n`,
+    )
+    files.write(`${dir}/config.toml`, this.#configuration() + sections.join(''))
     this.#process = await processes.spawn({
       command: 'containerd',
       args: ['--config', `${dir}/config.toml`],
@@ -86,6 +90,9 @@ sandbox_image = "${pauseImage}"
 restrict_oom_score_adj = true
 netns_mounts_under_state_dir = true
 disable_apparmor = true
+# The defaults since containerd 2.0.
+enable_unprivileged_ports = true
+enable_unprivileged_icmp = true
 [plugins."io.containerd.grpc.v1.cri".cni]
 bin_dir = "/usr/lib/cni"
 conf_dir = "${dir}/cni"

@@ -5,14 +5,14 @@ import { skipFile } from '../../platform/testing/skip.ts'
 
 if (process.platform !== 'linux') skipFile(t, 'needs Linux')
 
-const { files, processes } = createNodePlatform({ component: 'test', logLevel: 'error' })
+const { clock, files, processes } = createNodePlatform({ component: 'test', logLevel: 'error' })
 const bytes = (text: string) => new TextEncoder().encode(text)
 const file = (path: string, text: string, mode = 0o644) => ({ path, content: bytes(text), mode })
 
 const views = [{ path: '/var/log/pods', source: '/n1/logs' }]
 
 function hostIn(t: { testdir(): string }): LinuxVolumeHost {
-  return new LinuxVolumeHost({ files, processes, rootDir: t.testdir(), views })
+  return new LinuxVolumeHost({ clock, files, processes, rootDir: t.testdir(), views })
 }
 
 t.test('content is replaced atomically through the ..data symlink', async (t) => {

@@ -6,7 +6,9 @@
  * Source: kubelet `volume/util/atomic_writer.go`, `volume/emptydir`, `subpath`.
  */
 import { fieldOf } from '../../api/meta/json.ts'
+import { formatTime } from '../../api/meta/time.ts'
 import { type FileKind, kindAt } from '../../platform/canonical-path.ts'
+import type { Clock } from '../../platform/clock.ts'
 import type { Files } from '../../platform/files.ts'
 import { isMountPoint, unmountUnder } from '../../platform/mounts.ts'
 import type { Processes } from '../../platform/processes.ts'
@@ -17,6 +19,7 @@ import { openInside } from '../runtime/oci/open-inside.ts'
 import type { FilesystemStats, VolumeFile, VolumeHost } from './volume-host.ts'
 
 export interface LinuxVolumeHostOptions {
+  readonly clock: Clock
   readonly files: Files
   readonly processes: Processes
   readonly rootDir: string
@@ -29,6 +32,7 @@ const envFileBytesMax = 1 << 20
 const measureTimeoutMs = 120_000
 
 export class LinuxVolumeHost implements VolumeHost {
+  readonly #clock: Clock
   readonly #files: Files
   readonly #processes: Processes
   readonly #root: string
@@ -36,6 +40,7 @@ export class LinuxVolumeHost implements VolumeHost {
 
   /** Creates the `pods` directory. */
   constructor(options: LinuxVolumeHostOptions) {
+    this.#clock = options.clock
     this.#files = options.files
     this.#processes = options.processes
     this.#root = `${options.rootDir}/pods`
@@ -56,9 +61,7 @@ export class LinuxVolumeHost implements VolumeHost {
       const args = ['-t', type, '-o', ['mode=0777', ...pages, ...size].join(','), type, path]
       await this.#processes.run({ command: 'mount', args, timeoutMs: mountTimeoutMs })
     }
-    if (options.fsGroup !== undefined) this.#files.chown(path, 0, options.fsGroup)
-    const sticky = medium === 'memory' ? 0o1000 : 0
-    this.#files.chmod(path, (options.fsGroup === undefined ? 0o777 : 0o2777) | sticky)
+    this.#setDirectoryMode(path, medium === 'memory' ? 0o1777 : 0o777, options.fsGroup)
     return path
   }
 
@@ -75,7 +78,12 @@ export class LinuxVolumeHost implements VolumeHost {
       ? this.#files.readLink(`${directory}/..data`)
       : undefined
     if (current !== undefined && this.#isSame(`${directory}/${current}`, options.files)) return directory
-    const next = `..${Number(current?.slice(2) ?? 0) + 1}`
+    // Programs that watch a volume skip the names of this form.
+    const time = formatTime(this.#clock.wallMs()).slice(0, -1).replace(/\D/g, '_')
+    const next = `..${time}.${(Number(current?.split('.').at(-1)) || 0) + 1}`
+    // The volume's mode lets anybody write, so its parent keeps the host's users out.
+    this.#files.chmod(this.#volume(options.podUid, ''), 0o750)
+    this.#setDirectoryMode(directory, options.isSecret ? 0o1777 : 0o777, options.fsGroup)
     this.#files.remove(`${directory}/${next}`)
     this.#writeTree(`${directory}/${next}`, options.files, options.fsGroup)
     this.#files.symlink(next, `${directory}/..data`)
@@ -213,10 +221,10 @@ export class LinuxVolumeHost implements VolumeHost {
       .map((name) => name.replace('=', ':'))
   }
 
-  async writePodFile(podUid: string, name: string, content: string): Promise<string> {
+  async writePodFile(podUid: string, name: string, content: string, isOnce = false): Promise<string> {
     const path = `${this.#root}/${podUid}/${name}`
     this.#files.makeDirectory(`${this.#root}/${podUid}`, { mode: 0o711 })
-    if (!this.#files.exists(path) || this.#files.readText(path) !== content)
+    if (!this.#files.exists(path) || (!isOnce && this.#files.readText(path) !== content))
       this.#files.write(path, content, { mode: 0o644 })
     return path
   }
@@ -236,6 +244,12 @@ export class LinuxVolumeHost implements VolumeHost {
     return `${this.#root}/${podUid}/volumes/${volume}`
   }
 
+  /** What is created in the directory inherits `fsGroup`. */
+  #setDirectoryMode(path: string, mode: number, fsGroup: number | undefined): void {
+    if (fsGroup !== undefined) this.#files.chown(path, 0, fsGroup)
+    this.#files.chmod(path, fsGroup === undefined ? mode : mode | 0o2000)
+  }
+
   #writeTree(directory: string, entries: readonly VolumeFile[], fsGroup: number | undefined): void {
     this.#files.makeDirectory(directory)
     for (const entry of entries) {
@@ -243,7 +257,7 @@ export class LinuxVolumeHost implements VolumeHost {
       const parent = path.slice(0, path.lastIndexOf('/'))
       this.#files.makeDirectory(parent)
       this.#files.write(path, entry.content, { mode: entry.mode })
-      this.#files.chmod(path, fsGroup === undefined ? entry.mode : entry.mode | 0o040)
+      this.#files.chmod(path, fsGroup === undefined ? entry.mode : entry.mode | 0o440)
       if (fsGroup !== undefined || entry.uid !== undefined)
         this.#files.chown(path, entry.uid ?? 0, fsGroup ?? 0)
     }

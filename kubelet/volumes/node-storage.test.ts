@@ -43,7 +43,7 @@ async function nodeIn(t: { testdir(): string }): Promise<Node> {
   const root = t.testdir()
   const api = new TestApi(clock)
   const { client } = api
-  const volumes = new LinuxVolumeHost({ files, processes, rootDir: root })
+  const volumes = new LinuxVolumeHost({ clock, files, processes, rootDir: root })
   const host = new LinuxStorageHost({ files, processes, rootDir: root })
   const storage = new NodeStorage({
     client,
@@ -143,7 +143,7 @@ t.test('a claim that is not bound is not mounted', async (t) => {
     nodeName: 'n1',
     rootDir: root,
     host: new LinuxStorageHost({ files, processes, rootDir: root }),
-    volumes: new LinuxVolumeHost({ files, processes, rootDir: root }),
+    volumes: new LinuxVolumeHost({ clock, files, processes, rootDir: root }),
     clock,
     crypto,
     csi: undefined,

@@ -21,7 +21,7 @@ const hostnameLengthMax = 64
  */
 export function utsHostnameOf(pod: Pod, hostname: string, clusterDomain: string): string {
   const domain = domainOf(pod, clusterDomain)
-  if (pod.spec?.setHostnameAsFQDN !== true || domain === '') return hostname
+  if (pod.spec?.setHostnameAsFQDN !== true || pod.spec.hostNetwork || domain === '') return hostname
   const full = `${hostname}.${domain}`
   if (full.length <= hostnameLengthMax) return full
   throw new Error(
@@ -85,6 +85,8 @@ export interface ResolvConfOptions {
   readonly clusterDomain: string
   /** The node's resolv.conf. */
   readonly nodeText: string
+  /** Called if a list is too long. */
+  readonly warn?: (message: string) => void
 }
 
 /**
@@ -118,8 +120,15 @@ export function resolvConf(options: ResolvConfOptions): string {
           }
         : node
   const own = pod.spec?.dnsConfig
-  const servers = unique([...base.servers, ...(own?.nameservers ?? [])]).slice(0, 3)
-  const searches = unique([...base.searches, ...(own?.searches ?? [])]).slice(0, 32)
+  const limited = (what: string, lengthMax: number, items: readonly string[]): readonly string[] => {
+    const all = isCluster || own ? [...new Set(items)] : items
+    const kept = all.slice(0, lengthMax)
+    if (all.length > lengthMax)
+      options.warn?.(`${what} limits were exceeded, the applied line is: ${kept.join(' ')}`)
+    return kept
+  }
+  const servers = limited('Nameserver', 3, [...base.servers, ...(own?.nameservers ?? [])])
+  const searches = limited('Search Line', 32, [...base.searches, ...(own?.searches ?? [])])
   const named = new Map(base.settings.map((setting) => [setting.split(':')[0] ?? '', setting]))
   for (const option of own?.options ?? []) {
     named.set(option.name ?? '', option.value ? `${option.name}:${option.value}` : (option.name ?? ''))
@@ -139,14 +148,12 @@ function parse(text: string): {
   settings: readonly string[]
 } {
   const lines = text.split('\n').map((line) => line.trim().split(/\s+/))
-  const rest = (word: string) => lines.filter(([first]) => first === word).flatMap(([, ...values]) => values)
+  const rest = (word: string) => lines.filter(([first]) => first === word).map(([, ...values]) => values)
   // systemd-resolved writes `search .`, with which older musl resolves nothing.
-  const searches = rest('search')
-    .map((domain) => domain.replace(/\.$/, ''))
-    .filter(Boolean)
-  return { servers: rest('nameserver'), searches, settings: rest('options') }
-}
-
-function unique(items: readonly string[]): readonly string[] {
-  return [...new Set(items)]
+  const searches = (rest('search').at(-1) ?? []).map((domain) => domain.replace(/\.$/, '')).filter(Boolean)
+  return {
+    servers: rest('nameserver').flatMap((values) => values.slice(0, 1)),
+    searches,
+    settings: rest('options').flat(),
+  }
 }

@@ -11,6 +11,7 @@ import { messageOf } from '../../platform/assert.ts'
 import { type Clock, parseTime } from '../../platform/clock.ts'
 import { NetworkError } from '../../platform/network.ts'
 import { cleanPath } from '../container-path.ts'
+import { podGroup } from '../control-groups.ts'
 import { ContainerConfigError, expand, type EnvVariable, type PodFacts } from '../environment.ts'
 import type { ImageService } from '../images/image-service.ts'
 import { allContainersOf } from '../pod-model.ts'
@@ -126,7 +127,7 @@ export class PodVolumes {
    * @throws VolumeError, ApiError, NetworkError
    */
   async refresh(facts: PodFacts, signal: AbortSignal): Promise<void> {
-    const volumes = this.#pod.spec?.volumes?.filter(({ image }) => image === undefined) ?? []
+    const volumes = usedVolumesOf(this.#pod).filter(({ image }) => image === undefined)
     if (volumes.length === 0) return
     try {
       await this.#makeAll(volumes, facts, signal)
@@ -168,7 +169,9 @@ export class PodVolumes {
     environment: readonly EnvVariable[],
     canRecurse = false,
   ): Promise<readonly ContainerMount[]> {
-    const values = new Map(environment.map(({ name, value }) => [name, value]))
+    const values = new Map(
+      environment.filter(({ value }) => value !== '').map(({ name, value }) => [name, value]),
+    )
     const mounts: ContainerMount[] = []
     for (const [index, mount] of (container.volumeMounts ?? []).entries()) {
       const path = this.#paths.get(mount.name) ?? (await this.#mountImage(mount.name))
@@ -266,7 +269,15 @@ export class PodVolumes {
       const { medium = '', sizeLimit } = volume.emptyDir
       const huge = medium.startsWith('HugePages') ? hugePageVolumeOf(this.#pod, medium) : undefined
       const plainMedium = medium === 'Memory' ? 'memory' : 'disk'
-      const limitBytes = sizeLimit === undefined ? undefined : toWhole(parseQuantity(sizeLimit))
+      const limits = [
+        sizeLimit,
+        podGroup(this.#pod, undefined).resources.memoryLimitBytes,
+        facts.allocatable.memory,
+      ]
+      const [limitBytes] = limits
+        .map((limit) => toWhole(parseQuantity(limit ?? 0)))
+        .filter((bytes) => bytes > 0)
+        .sort((a, b) => a - b)
       return await this.#host.prepareDirectory({
         podUid,
         volume: volume.name,
@@ -327,6 +338,15 @@ export class PodVolumes {
   }
 }
 
+/** A volume that no container refers to is not set up, so its source need not exist. */
+function usedVolumesOf(pod: Pod): readonly Volume[] {
+  const used = allContainersOf(pod).flatMap(({ volumeMounts = [], volumeDevices = [] }) => [
+    ...volumeMounts,
+    ...volumeDevices,
+  ])
+  return (pod.spec?.volumes ?? []).filter((volume) => used.some(({ name }) => name === volume.name))
+}
+
 /** The expanded subPath, or '' for the whole volume. @throws ContainerConfigError */
 function subPathOf(mount: VolumeMount, values: ReadonlyMap<string, string>): string {
   const missing = (name: string) => {
@@ -351,7 +371,7 @@ interface References {
 
 function volumeReferences(pod: Pod): References {
   const references: References = { configMaps: new Set(), secrets: new Set() }
-  for (const { configMap, secret, projected } of pod.spec?.volumes ?? []) {
+  for (const { configMap, secret, projected } of usedVolumesOf(pod)) {
     if (configMap?.name) references.configMaps.add(configMap.name)
     if (secret?.secretName) references.secrets.add(secret.secretName)
     for (const source of projected?.sources ?? []) {

@@ -12,6 +12,7 @@ import type {
   Volume,
   VolumeProjection,
 } from '../../api/types.ts'
+import { cleanPath } from '../container-path.ts'
 import { type PodFacts, fieldValue, resourceValue } from '../environment.ts'
 import { initContainersOf, mainContainersOf } from '../pod-model.ts'
 import type { Pod } from '../pod.ts'
@@ -160,7 +161,7 @@ function safePath(path: string): string {
   if (path.startsWith('/') || path.split('/').includes('..') || path === '') {
     throw new VolumeError(`path "${path}" of a volume item must be relative and must not contain ".."`)
   }
-  return path
+  return cleanPath(path).slice(1)
 }
 
 function decodeBase64(text: string): Uint8Array {

@@ -37,7 +37,7 @@ export async function startRudePod(terminal: Terminal): Promise<void> {
 export async function checkProbes(t: Test, terminal: Terminal): Promise<void> {
   const readiness = 'kubectl get pod rude -o "jsonpath={.status.containerStatuses[*].ready}"'
   t.ok(
-    await terminal.waitFor(readiness, /^true false$/),
+    await terminal.waitFor(readiness, /^false true$/),
     'a probe succeeds although its child holds its output',
   )
   await terminal.waitFor('kubectl events --for pod/rude', /Readiness probe failed.*timed out/)

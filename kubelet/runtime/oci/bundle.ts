@@ -119,6 +119,8 @@ function warningsOf(
   const warnings: string[] = []
   if (missing.length > 0)
     warnings.push(`cannot grant capabilities that the kubelet lacks: ${missing.join(', ')}`)
+  if (missing.some((name) => name.startsWith('CAP_CAP_')))
+    warnings.push('write the names in capabilities.add without the prefix CAP_')
   if (oomScoreAdj !== spec.resources.oomScoreAdj)
     warnings.push(
       `oom_score_adj is ${oomScoreAdj} instead of ${spec.resources.oomScoreAdj} because the kubelet lacks CAP_SYS_RESOURCE`,

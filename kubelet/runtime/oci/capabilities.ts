@@ -45,12 +45,13 @@ export function capabilitiesOf(
   readonly missing: readonly string[]
 } {
   if (security.isPrivileged) return { granted: available, missing: [] }
-  const added = security.addedCapabilities.map(fullName)
+  // containerd adds the prefix even to a name that has it, which then grants nothing.
+  const added = security.addedCapabilities.map((name) => `CAP_${name.toUpperCase()}`)
   const dropped = security.droppedCapabilities.map(fullName)
   const isWanted = (name: string) => {
-    if (added.includes(name)) return true
     if (dropped.includes(name)) return false
-    return added.includes('CAP_ALL') || (defaults.has(name) && !dropped.includes('CAP_ALL'))
+    if (added.includes(name)) return true
+    return !dropped.includes('CAP_ALL') && (defaults.has(name) || added.includes('CAP_ALL'))
   }
   return {
     granted: available.filter(isWanted),

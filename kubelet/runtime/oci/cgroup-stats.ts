@@ -20,6 +20,7 @@ export function cgroupStats(version: 1 | 2, read: ReadFile): ContainerStats | un
     rssBytes: memory('rss', 'anon'),
     cacheBytes: memory('cache', 'file'),
     swapBytes: isV2 ? Number(read('memory', 'memory.swap.current') ?? 0) : memory('swap'),
+    oomKills: oomKillsOf(version, read),
     pageFaults: memory('pgfault'),
     majorPageFaults: memory('pgmajfault'),
     cpuNanoseconds: isV2 ? cpu('usage_usec') * 1000 : Number(read('cpuacct', 'cpuacct.usage') ?? 0),
@@ -34,8 +35,12 @@ export function cgroupStats(version: 1 | 2, read: ReadFile): ContainerStats | un
   }
 }
 
+export function oomKillsOf(version: 1 | 2, read: ReadFile): number {
+  return counterOf(read('memory', version === 2 ? 'memory.events' : 'memory.oom_control'), 'oom_kill')
+}
+
 /** The value of the line `<name> <value>`, or 0. */
-export function counterOf(text: string | undefined, name: string): number {
+function counterOf(text: string | undefined, name: string): number {
   return Number(new RegExp(`^${name} (\\d+)$`, 'm').exec(text ?? '')?.[1] ?? 0)
 }
 

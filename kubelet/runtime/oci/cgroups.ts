@@ -9,7 +9,7 @@ import { isInUserNamespace } from '../../../platform/user-namespace.ts'
 import type { ContainerStats, GroupResources } from '../oci-runtime.ts'
 import { limitControllers } from './config-json.ts'
 import { createControllerEnabler } from './cgroup-delegation.ts'
-import { cgroupStats, counterOf } from './cgroup-stats.ts'
+import { cgroupStats, oomKillsOf } from './cgroup-stats.ts'
 
 const mountPoint = '/sys/fs/cgroup'
 
@@ -46,8 +46,7 @@ export function openCgroups(files: Files, log: Log): Cgroups {
     version,
     missing: isV2 ? limitControllers.filter((controller) => !has(controller)) : [],
     has,
-    oomKills: (path) =>
-      counterOf(read('memory', path, isV2 ? 'memory.events' : 'memory.oom_control'), 'oom_kill'),
+    oomKills: (path) => oomKillsOf(version, (controller, name) => read(controller, path, name)),
     usage: (path) => cgroupStats(version, (controller, name) => read(controller, path, name)),
     set: (path, resources) => {
       if (isV2) enableControllers(path)

@@ -36,6 +36,7 @@ export const limitControllers = ['cpu', 'memory', 'pids'] as const
 export const maskedPaths = [
   '/proc/acpi',
   '/proc/asound',
+  '/proc/interrupts',
   '/proc/kcore',
   '/proc/keys',
   '/proc/latency_stats',
@@ -43,6 +44,7 @@ export const maskedPaths = [
   '/proc/scsi',
   '/proc/timer_list',
   '/proc/timer_stats',
+  '/sys/devices/virtual/powercap',
   '/sys/firmware',
 ] as const
 

@@ -21,10 +21,9 @@ export interface ExecCommand extends Omit<MonitorOptions, 'lingerSeconds'> {
 type Chunk = { readonly stream: 'stdout' | 'stderr'; readonly bytes: Uint8Array }
 
 export function openExecSession(processes: Processes, options: ExecCommand): ExecSession {
-  const logFile = `${options.pidFile}.log`
-  const child = start(options, 2, ['--log', logFile, '--log-format', 'json'])
+  const child = start(options, 2)
   const chunks = new ChunkPump(child)
-  const exited = exitOf(child).then((code) => ({ code, failure: takeFailure(logFile) }))
+  const exited = exitOf(child).then((code) => ({ code, failure: takeFailure(options) }))
   return {
     read: () => chunks.read(),
     // A command need not read its input, so an error is not the session's.
@@ -51,7 +50,7 @@ export function openExecSession(processes: Processes, options: ExecCommand): Exe
 
 /**
  * Runs the command of a probe or hook, and collects the start of its output.
- * @throws RuntimeError on timeout or abort, after killing the command's process group
+ * @throws RuntimeError if it cannot be started, or on timeout or abort, after killing its process group
  */
 export async function runExec(
   clock: Clock,
@@ -78,6 +77,9 @@ export async function runExec(
         })
       },
     )
+    const failure = takeFailure(options)
+    if (exitCode !== 0 && failure !== undefined)
+      throw new RuntimeError('E_RUNTIME_START', `OCI runtime ${failure}`)
     return {
       exitCode,
       output: texts
@@ -85,7 +87,9 @@ export async function runExec(
         .join('')
         .slice(0, execOutputMax),
     }
-  } catch {
+  } catch (error) {
+    if (error instanceof RuntimeError) throw error
+    child.once('exit', () => takeFailure(options))
     abandon(child, 'SIGTERM')
     const cause = signal?.aborted ? 'was cancelled' : `timed out after ${timeoutMs} ms`
     throw new RuntimeError('E_RUNTIME_EXEC', `command ${JSON.stringify(options.command)} ${cause}`)
@@ -93,7 +97,8 @@ export async function runExec(
 }
 
 /** Reads and removes the runtime's log. Its exit code cannot tell its own failure from the command's. */
-function takeFailure(logFile: string): string | undefined {
+function takeFailure({ pidFile }: Pick<ExecCommand, 'pidFile'>): string | undefined {
+  const logFile = `${pidFile}.log`
   try {
     const log = readFileSync(logFile, 'utf8')
     rmSync(logFile)
@@ -129,9 +134,18 @@ command -v script >/dev/null || {
 export SHELL=/bin/sh TERM=xterm
 exec script --quiet --flush --return --command "$1" /dev/null`
 
-function start(options: ExecCommand, lingerSeconds: number, flags: readonly string[] = []): ChildProcess {
+function start(options: ExecCommand, lingerSeconds: number): ChildProcess {
   const { runtime, runtimeRoot, id, command, hasTty, hasStdin } = options
-  const exec = [runtime, '--root', runtimeRoot, ...flags, 'exec']
+  const exec = [
+    runtime,
+    '--root',
+    runtimeRoot,
+    '--log',
+    `${options.pidFile}.log`,
+    '--log-format',
+    'json',
+    'exec',
+  ]
   if (!hasTty)
     return spawn(
       'env',

@@ -21,17 +21,15 @@ t.test('the default user is root', async (t) => {
 t.test('user names and group memberships are looked up in the image', async (t) => {
   t.same(user('web'), { uid: 101, gid: 102, additionalGids: [50, 102] })
   t.same(user('101'), { uid: 101, gid: 102, additionalGids: [50, 102] })
-  t.same(user('web:staff'), { uid: 101, gid: 50, additionalGids: [50] })
 })
 
 t.test('numeric ids need no entry in /etc/passwd', async (t) => {
-  t.same(user('7:8'), { uid: 7, gid: 8, additionalGids: [8] })
+  t.same(user('7'), { uid: 7, gid: 0, additionalGids: [0] })
   t.same(user('7', { group: 9, supplementalGroups: [3] }), { uid: 7, gid: 9, additionalGids: [3, 9] })
 })
 
 t.test('an unknown name is an error with a remedy', async (t) => {
   t.throws(() => user('nobody'), /unable to find user nobody.*numeric runAsUser/)
-  t.throws(() => user('web:nogroup'), /unable to find group nogroup/)
 })
 
 t.test("a strict policy leaves out the image's groups", async (t) => {

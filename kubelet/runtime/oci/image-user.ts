@@ -5,7 +5,7 @@
 import type { ResolvedUser } from '../oci-runtime.ts'
 
 export interface UserRequest {
-  /** `user`, `uid`, `user:group`, `uid:gid`; empty is root. */
+  /** A name or a uid; empty is root. */
   readonly user: string
   /** Overrides the group. */
   readonly group: number | undefined
@@ -17,38 +17,34 @@ export interface UserRequest {
   readonly groups: string
 }
 
-/** @throws Error if the image has no such user or group */
+/** @throws Error if the image has no such user */
 export function resolveUser(request: UserRequest): ResolvedUser {
-  const [userPart = '', groupPart] = request.user.split(':')
+  const user = request.user || '0'
   const entries = parse(request.passwd)
-  const byNumber = /^\d+$/.test(userPart)
-  const entry = entries.find((fields) => (byNumber ? fields[2] === userPart : fields[0] === userPart))
-  if (userPart !== '' && !byNumber && entry === undefined) {
+  const byNumber = /^\d+$/.test(user)
+  const entry = entries.find((fields) => (byNumber ? fields[2] === user : fields[0] === user))
+  if (!byNumber && entry === undefined) {
     throw new Error(
-      `unable to find user ${userPart}: no matching entries in the image's /etc/passwd; set a numeric runAsUser`,
+      `unable to find user ${user}: no matching entries in the image's /etc/passwd; set a numeric runAsUser`,
     )
   }
-  const uid = userPart === '' ? 0 : byNumber ? Number(userPart) : Number(entry?.[2])
-  const gid = request.group ?? groupOf(groupPart, request.groups) ?? Number(entry?.[3] ?? 0)
+  const uid = byNumber ? Number(user) : Number(entry?.[2])
+  const gid = request.group ?? Number(entry?.[3] ?? 0)
+  // containerd skips a group that has the user's own name.
   const named = parse(request.isStrict ? '' : request.groups)
-    .filter((fields) => entry?.[0] !== undefined && (fields[3] ?? '').split(',').includes(entry[0]))
+    .filter(
+      (fields) =>
+        entry?.[0] !== undefined && fields[0] !== entry[0] && (fields[3] ?? '').split(',').includes(entry[0]),
+    )
     .map((fields) => Number(fields[2]))
   const additionalGids = [...new Set([gid, ...named, ...request.supplementalGroups])].sort((a, b) => a - b)
   return { uid, gid, additionalGids }
 }
 
-function groupOf(group: string | undefined, groups: string): number | undefined {
-  if (group === undefined || group === '') return undefined
-  if (/^\d+$/.test(group)) return Number(group)
-  const entry = parse(groups).find((fields) => fields[0] === group)
-  if (entry === undefined)
-    throw new Error(`unable to find group ${group}: no matching entries in the image's /etc/group`)
-  return Number(entry[2])
-}
-
 function parse(text: string): readonly (readonly string[])[] {
   return text
     .split('\n')
+    .map((line) => line.trim())
     .filter((line) => line !== '' && !line.startsWith('#'))
     .map((line) => line.split(':'))
 }

@@ -3,27 +3,29 @@
  * Source: Kubernetes `terminationMessagePolicy`: 4096 bytes of the file; 2048 bytes or 80 lines of log.
  */
 import type { Files } from '../../../platform/files.ts'
+import { formatRecord, splitRecords } from '../../streaming/logs.ts'
 
 const fileBytesMax = 4096
 const logBytesMax = 2048
 const logLinesMax = 80
+/** Holds the last lines whole, although a record has up to 16 KiB. */
+const searchedBytesMax = 64 * 1024
 
 export function readTerminationMessage(
   files: Files,
   options: { readonly path: string; readonly logPath: string | undefined },
 ): string {
-  const own = tail(files, options.path, fileBytesMax)
+  const own = new TextDecoder().decode(tail(files, options.path, fileBytesMax))
   if (own !== '' || options.logPath === undefined) return own
-  const raw = tail(files, options.logPath, logBytesMax * 2)
-  const lines = raw.split('\n').filter((line) => line !== '')
-  // "<time> <stream> <tag> <text>"
-  const texts = lines.slice(-logLinesMax).map((line) => line.split(' ').slice(3).join(' '))
-  return texts.join('\n').slice(-logBytesMax)
+  const { records } = splitRecords(tail(files, options.logPath, searchedBytesMax))
+  const plain = { hasTimestamps: false, sinceMs: undefined, isStart: true }
+  const texts = records.slice(-logLinesMax).map((record) => formatRecord(record, plain) ?? '')
+  return Buffer.from(texts.join('').slice(-logBytesMax), 'latin1').toString()
 }
 
-function tail(files: Files, path: string, lengthMax: number): string {
+function tail(files: Files, path: string, lengthMax: number): Uint8Array {
   const stat = files.stat(path)
-  if (stat?.type !== 'file' || stat.sizeBytes === 0) return ''
+  if (stat?.type !== 'file' || stat.sizeBytes === 0) return new Uint8Array()
   const position = Math.max(0, stat.sizeBytes - lengthMax)
-  return new TextDecoder().decode(files.readBytes(path, { position, length: lengthMax }))
+  return files.readBytes(path, { position, length: lengthMax })
 }
