@@ -63,7 +63,7 @@ async function startOne(platform: Platform, flags: KubeletFlags, shell: Shell): 
   const host = await hostOf(platform, flags, shell)
   const { client, close: closeClient } = await openClient(platform, flags)
   const identity = await ownServerIdentity(platform, flags)
-  exposeExpiry(platform, 'server', identity)
+  exposeExpiry(platform, flags.rootDir, 'server', identity)
   const running = await startKubelet(
     platform,
     {
@@ -115,7 +115,7 @@ async function openClient(
     await (await load()).bootstrapKubeconfig(platform, flags, flags.bootstrapKubeconfig)
   const access = { ...(await readApiAccess(flags)), rateLimit }
   if (flags.rotateCertificates) return (await load()).openRotatingClient(platform, flags, access)
-  exposeExpiry(platform, 'client', access.context.tls)
+  exposeExpiry(platform, flags.rootDir, 'client', access.context.tls)
   const client = clientOf(platform, access, 'skedia-kubelet')
   return { client, close: async () => client.close() }
 }

@@ -9,6 +9,7 @@ import { type Change, isChange, subjectOf, titleOf } from '../operations/intent.
 import { type Entry, newEntry } from '../operations/journal.ts'
 import type { ManagedCluster } from '../operations/managed-cluster.ts'
 import type { CertificateFault } from '../pki/certificate-store.ts'
+import { countRenewalError } from '../pki/renewal-errors.ts'
 import { newAsidePath } from '../store/member-data.ts'
 import { AddonRefused, ensureAddons } from './addons.ts'
 import { rotateLogs } from './log-files.ts'
@@ -49,7 +50,10 @@ export function resumeInBackground(managed: ManagedCluster): void {
     faults = managed.certificates.faults(managed.cluster, managed.platform.clock.wallMs())
     if (journal.entries().length === 0 && dueChanges(managed, faults).length === 0) return
     const { resumeOperations } = await import('../operations/operations.ts')
-    await resumeOperations(managed, () => dueChanges(managed, faults))
+    await resumeOperations(managed, () => dueChanges(managed, faults)).catch((error: unknown) => {
+      for (const { name } of faults) countRenewalError(managed.platform.files, managed.paths.nodes, name)
+      throw error
+    })
     faults = []
   })
 }

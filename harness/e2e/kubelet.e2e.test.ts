@@ -100,6 +100,7 @@ void t.test(
   async (t) => {
     if (!cluster.hasRealPods) return skip(t, 'needs real containers')
     const cadvisor = await scrape('/metrics/cadvisor')
+    t.match(cadvisor, /container_oom_events_total\{container="web".*\} 0/)
     t.match(cadvisor, /container_memory_rss\{container="web".*\} [1-9]/)
     t.match(cadvisor, /container_memory_working_set_bytes\{container="",id="\/"\} [1-9]/)
     t.match(cadvisor, /container_memory_working_set_bytes\{container="",.*pod="web"\} [1-9]/)
@@ -212,5 +213,17 @@ void t.test(
       kubeconfigOf({ 'client-certificate-data': btoa(certificate), 'client-key-data': btoa(privateKey) }),
     )
     await join(t, 'aging', `--bootstrap-kubeconfig=${cluster.dir}/deleted.conf`)
+  },
+)
+
+void t.test(
+  "a kubelet counts the supervisor's failures to renew its certificates",
+  { timeout },
+  async (t) => {
+    const counts = async () =>
+      (await scrape('/metrics')).match(/(?<=^kubelet_\w+_expiration_renew_errors )\d+/gm) ?? []
+    t.same(await counts(), ['0', '0'])
+    for (const name of ['ca.key', 'n1.crt', 'n1-server.crt']) files.remove(`${cluster.dir}/pki/${name}`)
+    await cluster.waitFor('both errors', waitMs, async () => (await counts()).filter(Number).length === 2)
   },
 )
