@@ -9,6 +9,7 @@ import { subresourcesOf } from '../api/meta/kind-definition.ts'
 import { controllerCatalog } from '../controllers/index.ts'
 import { readPublished, verdicts } from '../harness/conformance/results.ts'
 import { deliberate } from '../harness/upstream/cluster/deliberate.ts'
+import { deliberate as deliberateOnNodes } from '../harness/upstream/node/deliberate.ts'
 import { deliberate as deliberateResponses } from '../harness/upstream/sequences/deliberate.ts'
 import { access, admissionPlugins, type Feature } from './features.ts'
 
@@ -29,6 +30,15 @@ ${table(
 )}
 
 The names of a Deployment's ReplicaSets and of a DaemonSet's revisions contain other hashes than in Kubernetes.
+
+The [comparison of the kubelet](nodes.md#comparison-with-kubernetes) with that of Kubernetes on containerd allows these differences:
+
+${table(
+  ['', 'Kubernetes', 'Skedia'],
+  deliberateOnNodes.map(({ when, kubernetes, skedia }) => [when, kubernetes, skedia]),
+)}
+
+[Nodes](nodes.md#differences-from-kubernetes) lists the features that a node lacks, and how exec and port-forward sessions end.
 
 Unlike kube-apiserver, Skedia's apiserver:
 

@@ -7,6 +7,7 @@ import { generateScenarios } from './cluster/generator.ts'
 import { findDifferences, formatFinding, record, shrink } from './cluster/search.ts'
 import { readScenarios, topics, transcriptPath } from './cluster/topics.ts'
 import { formatTranscript } from './cluster/transcript.ts'
+import { recordNode, searchNode } from './node/comparison.ts'
 import { recordResponses } from './record.ts'
 import { findDifferences as findSequences } from './sequences/search.ts'
 
@@ -26,8 +27,10 @@ if (!isKubernetesVersion(version)) throw new Error(`unknown --kubernetes-version
 
 const commands = new Map([
   ['record cluster', () => recordScenarios(positionals.slice(2))],
+  ['record node', () => recordNode(positionals.slice(2))],
   ['record api', () => recordResponses(version, positionals.slice(2))],
   ['search cluster', searchScenarios],
+  ['search node', searchPods],
   ['search api', () => searchSequences(version)],
 ])
 const command = commands.get(positionals.slice(0, 2).join(' '))
@@ -49,6 +52,13 @@ async function searchScenarios(): Promise<void> {
   console.error(`${findings.length} of ${count} scenarios differ`)
   for (const { title, differences } of findings) console.error(`shrinking ${title}: ${differences[0]?.key}`)
   for (const finding of await shrink(findings)) console.log(formatFinding(finding))
+  process.exitCode = findings.length === 0 ? 0 : 1
+}
+
+async function searchPods(): Promise<void> {
+  const findings = await searchNode(seed, count)
+  for (const finding of findings) console.log(formatFinding(finding))
+  console.error(`${findings.length} of ${count} scenarios differ`)
   process.exitCode = findings.length === 0 ? 0 : 1
 }
 

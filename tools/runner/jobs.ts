@@ -42,7 +42,7 @@ const failoverTest = 'harness/e2e/leader-kills.e2e.test.ts'
 /** Tests of real processes share ports and addresses, so they run one at a time, beside other jobs. */
 const machineLane = { cores: 1, lane: 'machine', timeoutSeconds: 400 }
 /** These start no cluster, and use no fixed port or address. */
-const portlessTests = /^(kubelet\/(images|runtime\/oci)|harness\/power-cuts)\//
+const portlessTests = /^(kubelet\/(images|runtime\/oci)|harness\/(power-cuts|upstream\/node))\//
 
 /** `npm test`, which needs only Node. `times` multiplies the number of seeds and property test runs. */
 export function quickJobs(times: number): readonly Job[] {

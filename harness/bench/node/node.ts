@@ -8,8 +8,8 @@ import { assert } from '../../../platform/assert.ts'
 import { E2eCluster } from '../../e2e/cluster.ts'
 import { User } from '../../e2e/user.ts'
 import { until } from '../../processes/children.ts'
+import { UpstreamNode } from '../../upstream/node/upstream-node.ts'
 import { memoryOf } from '../memory.ts'
-import { UpstreamNode } from './upstream-node.ts'
 
 export interface NodeBenchOptions {
   readonly pods: number

@@ -1,7 +1,7 @@
 /** Where Skedia's controllers and scheduler differ on purpose. `docs/compatibility.md` lists these. */
 import { absent, type Difference, differencesOf, type Transcript } from './transcript.ts'
 
-interface Deliberate {
+export interface Deliberate {
   readonly when: string
   readonly kubernetes: string
   /** What Skedia does, and why. */

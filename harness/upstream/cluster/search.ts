@@ -1,6 +1,6 @@
 /** Finds the scenarios on which Skedia differs from Kubernetes, and shrinks them. */
 import { defined } from '../../../platform/assert.ts'
-import { unexplained } from './deliberate.ts'
+import { deliberate, unexplained } from './deliberate.ts'
 import { playOnKubernetes } from './on-kubernetes.ts'
 import { playOnSkedia } from './on-skedia.ts'
 import { formatScenario, type Scenario } from './scenario.ts'
@@ -37,8 +37,8 @@ export async function findDifferences(scenarios: readonly Scenario[]): Promise<r
   )
 }
 
-export function findingOf(upstream: Transcript, skedia: Transcript): Finding | undefined {
-  const all = unexplained(upstream, skedia)
+export function findingOf(upstream: Transcript, skedia: Transcript, rules = deliberate): Finding | undefined {
+  const all = unexplained(upstream, skedia, rules)
   const [first] = all
   return (
     first && {

@@ -16,6 +16,16 @@ const sysctls = {
   'kernel/keys/root_maxbytes': 25_000_000,
 }
 
+interface Settings {
+  readonly flags?: readonly string[]
+  /** Fields of the KubeletConfiguration. */
+  readonly configuration?: object
+  /** URLs by registry. */
+  readonly mirrors?: Readonly<Record<string, string>>
+  /** Lets containerd see the kubelet's mounts, which volumes need. The caller must have a mount namespace. */
+  readonly sharesMounts?: boolean
+}
+
 export class UpstreamNode {
   readonly #binary: string
   readonly #kubeconfig: string
@@ -38,10 +48,13 @@ export class UpstreamNode {
     return this.#machine.dir
   }
 
-  async start(): Promise<void> {
+  async start(settings: Settings = {}): Promise<void> {
     const { directory } = this
-    await this.#containerd.start()
-    writeFileSync(`${directory}/kubelet.json`, JSON.stringify(this.#configuration()))
+    await this.#containerd.start(settings.mirrors)
+    writeFileSync(
+      `${directory}/kubelet.json`,
+      JSON.stringify({ ...this.#configuration(), ...settings.configuration }),
+    )
     const mounts = Object.entries(sysctls).map(([name, value], index) => {
       writeFileSync(`${directory}/sysctl-${index}`, `${value}\n`)
       return `mount --bind sysctl-${index} /proc/sys/${name}`
@@ -59,10 +72,11 @@ export class UpstreamNode {
       `--root-dir=${directory}/kubelet`,
       '--hostname-override=upstream',
       '--node-ip=127.0.0.1',
+      ...(settings.flags ?? []),
     ]
     const args = [
       '--mount',
-      '--propagation=slave',
+      `--propagation=${settings.sharesMounts ? 'unchanged' : 'slave'}`,
       'sh',
       '-c',
       script.join(' && '),
