@@ -1,6 +1,6 @@
 /**
- * The supervisor renews a node's certificates, but alerts expect the kubelet to count the failures. The counts
- * pass through a file for each certificate in the kubelet's root directory.
+ * The supervisor renews a node's certificates, but alerts expect the kubelet to count the failures. The
+ * counts pass through a file for each certificate in the kubelet's root directory.
  */
 import type { Files } from '../../platform/files.ts'
 

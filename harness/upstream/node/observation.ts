@@ -1,4 +1,4 @@
-/** What can be seen of a pod, the conditions that scenarios wait for, and the values that are compared. Pure. */
+/** What can be seen of a pod, the conditions that scenarios wait for, and the compared values. Pure. */
 import { isPodReady, isPodTerminal } from '../../../api/core/pod-conditions.ts'
 import { isArray, isObject } from '../../../api/meta/json.ts'
 import type { ContainerStatus, Event, Pod } from '../../../api/types.ts'

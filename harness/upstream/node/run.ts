@@ -22,7 +22,7 @@ export interface Machine {
 export const nodeName = 'node'
 const timeoutMs = 150_000
 const pollMs = 250
-/** Events and the last change of a status follow a condition. A recording waits until nothing has for this long. */
+/** Events and statuses can follow a condition, so a recording waits until none has come for this long. */
 const quietMs = 5000
 /** A replay knows what to wait for, so only one that differs takes this long. */
 const lateMs = 45_000
