@@ -2,6 +2,7 @@
 import { execFile } from 'node:child_process'
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename } from 'node:path'
+import { execPath } from 'node:process'
 import { promisify } from 'node:util'
 import { defined } from '../../../platform/assert.ts'
 import { createNodeFiles } from '../../../platform/node/files.ts'
@@ -93,7 +94,7 @@ async function play(
   const directory = mkdtempSync('/var/tmp/skedia-pods-')
   try {
     writeFileSync(`${directory}/input.txt`, scenarios.map(formatTranscript).join('\n'))
-    const worker = [process.execPath, `dist/${source}/worker.js`, directory, ...kubeApiserver]
+    const worker = [execPath, `dist/${source}/worker.js`, directory, ...kubeApiserver]
     await run('unshare', [
       '--uts',
       '--ipc',

@@ -1,7 +1,7 @@
 /** Plays one scenario, which has a namespace of its own and one pod, `p`. `README.md` describes the steps. */
-import { setTimeout as delay } from 'node:timers/promises'
 import { type JsonObject, trusted } from '../../../api/meta/json.ts'
 import { defined } from '../../../platform/assert.ts'
+import { type Clock, sleep } from '../../../platform/clock.ts'
 import type { Processes } from '../../../platform/processes.ts'
 import type { KubeApiserver } from '../../e2e/kube-apiserver.ts'
 import { unexplained } from '../cluster/deliberate.ts'
@@ -15,6 +15,7 @@ import type { Registry } from './registry.ts'
 export interface Machine {
   readonly server: Pick<KubeApiserver, 'request'>
   readonly registry: Registry
+  readonly clock: Clock
   readonly processes: Processes
   readonly observe: (namespace: string) => Observation | undefined
 }
@@ -162,17 +163,23 @@ export class Run {
   }
 
   async #until(condition: string): Promise<void> {
+    const { clock } = this.#machine
     const isReplay = 'snapshots' in this.#scenario
     let last: { readonly snapshot: Snapshot; readonly sinceMs: number } | undefined
-    for (const endMs = performance.now() + timeoutMs; performance.now() < endMs; await delay(pollMs)) {
+    for (
+      const endMs = clock.monotonicMs() + timeoutMs;
+      clock.monotonicMs() < endMs;
+      await sleep(clock, pollMs)
+    ) {
       const observation = this.#machine.observe(this.#namespace)
       if (!observation || !holds(condition, observation)) continue
       await this.#observe(observation)
       if (this.#isAsRecorded()) return
       const snapshot = this.#snapshot()
-      if (!last || changes(last.snapshot, snapshot).size > 0) last = { snapshot, sinceMs: performance.now() }
-      else if (performance.now() - last.sinceMs > (isReplay ? lateMs : quietMs)) return
-      else await delay(quietMs / 2)
+      if (!last || changes(last.snapshot, snapshot).size > 0)
+        last = { snapshot, sinceMs: clock.monotonicMs() }
+      else if (clock.monotonicMs() - last.sinceMs > (isReplay ? lateMs : quietMs)) return
+      else await sleep(clock, quietMs / 2)
     }
     await this.#observe(defined(this.#machine.observe(this.#namespace), 'the pod'))
     this.#note({ timeout: condition })

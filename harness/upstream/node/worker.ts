@@ -4,6 +4,7 @@
  */
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { basename, dirname, resolve } from 'node:path'
+import { execPath } from 'node:process'
 import { parseArgs } from 'node:util'
 import { events } from '../../../api/core/event.ts'
 import { pods } from '../../../api/core/pod.ts'
@@ -60,7 +61,7 @@ const store = new StoreCluster({
   basePort: 2379,
 })
 const server = new KubeApiserver(platform, {
-  ...(upstream ? { binary: upstream } : { binary: process.execPath, leadingArgs: skedia('apiserver') }),
+  ...(upstream ? { binary: upstream } : { binary: execPath, leadingArgs: skedia('apiserver') }),
   dir: keys,
   port,
   etcdUrls: [store.clientUrl(0)],
@@ -97,7 +98,7 @@ async function startKubelet(): Promise<void> {
       `--root-dir=${directory}/kubelet`,
       ...Object.entries(mirrors).map((pair) => `--registry-mirror=${pair.join('=')}`),
     ]
-    const child = start({ path: process.execPath, args, name: 'kubelet', directory })
+    const child = start({ path: execPath, args, name: 'kubelet', directory })
     parts.push({ close: () => end(child) })
     return
   }
@@ -137,7 +138,7 @@ async function playAll(scenarios: readonly Transcript[]): Promise<readonly Trans
     const [pod] = allPods.list(namespace)
     return pod && { pod, events: allEvents.list(namespace) }
   }
-  const machine = { server, registry, processes: platform.processes, observe }
+  const machine = { server, registry, clock: platform.clock, processes: platform.processes, observe }
   const turns = new Semaphore(scenariosAtOnce)
   const runs = scenarios.map(
     ({ snapshots, ...scenario }, index) =>
