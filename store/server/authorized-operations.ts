@@ -53,7 +53,7 @@ export function authorizedOperations(
     kv: checkedKeyValues(operations.kv, gate),
     leases: checkedLeases(operations.leases, gate),
     compaction: {
-      // Any user may compact, because Kubernetes compacts without being root.
+      // Skedia's apiserver compacts without being root. etcd's API requires root in `etcd/calls.ts`.
       compact: (request, respond) => {
         if (may(respond, isUser)) operations.compaction.compact(request, respond)
       },
@@ -95,8 +95,8 @@ function checkedKeyValues(
     txn: (request, respond, options) => {
       const check: Check = (state) => checkTxnAccess(state, caller, request)
       if (!may(respond, check)) return
-      if (isReadOnly(request)) kv.txn(request, rechecked(respond, check), options)
-      else kv.txn(request, respond, { caller })
+      // A long read also goes through the log, where it needs its caller.
+      kv.txn(request, isReadOnly(request) ? rechecked(respond, check) : respond, { ...options, caller })
     },
   }
 }

@@ -117,7 +117,7 @@ export function withCaller(
 export function credentialsOf({ metadata, peer }: GrpcServerCall): Credentials {
   const isProxied = metadata['grpcgateway-accept'] !== undefined
   return {
-    token: metadata['token'] ?? metadata['authorization'],
+    token: (metadata['token'] ?? metadata['authorization'])?.replace(/^Bearer /, ''),
     commonName: isProxied ? undefined : peer?.commonName,
   }
 }
@@ -126,8 +126,9 @@ export function credentialsOf({ metadata, peer }: GrpcServerCall): Credentials {
 const selfChecked =
   /^\/(etcdserverpb\.(KV|Watch|Lease|Auth)|v3lockpb\.Lock|v3electionpb\.Election|grpc\.health\.v1\.Health)\//
 
-/** Access levels for the other services. Methods that are not listed require root. */
+/** Methods of the other services require root unless they are listed here. */
 const rights: Readonly<Record<string, MethodAccess>> = {
+  '/etcdserverpb.KV/Compact': 'root',
   '/etcdserverpb.Maintenance/Status': 'user',
   '/etcdserverpb.Maintenance/Alarm': 'user',
   '/etcdserverpb.Cluster/MemberList': 'user',

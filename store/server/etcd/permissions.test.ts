@@ -66,13 +66,15 @@ void t.test('keys: each RPC requires permission on its keys and rejects anonymou
     ['Txn', kv.TxnRequest.encode({ success: [{ requestTxn: inner }] }), denied],
     ['Txn', kv.TxnRequest.encode({ success: [{ requestRange: { key: b('c') } }] }), denied],
     ['Txn', kv.TxnRequest.encode({ compare: [{ key: b('c'), target: 'VERSION', version: 0 }] }), denied],
-    ['Compact', kv.CompactionRequest.encode({ revision: 2 }), valid],
+    ['Compact', kv.CompactionRequest.encode({ revision: 2 }), denied],
   ] as const
   for (const [method, message, expected] of cases) {
     t.match(await call(`etcdserverpb.KV/${method}`, message, joe), expected, `${method} as joe`)
     t.match(await call(`etcdserverpb.KV/${method}`, message), userEmpty, `${method} anonymously`)
   }
   t.match(await call('etcdserverpb.KV/Put', put('b'), root), valid)
+  t.match(await call('etcdserverpb.KV/Compact', kv.CompactionRequest.encode({ revision: 2 }), root), valid)
+  t.match(await call('etcdserverpb.KV/Put', put('a'), `Bearer ${joe}`), valid)
 })
 
 void t.test(
@@ -212,4 +214,12 @@ void t.test('a put canceled while waiting for its token is not applied', async (
   await simulated.run(5000)
   const { sent } = await world.at().raw('/etcdserverpb.KV/Range', range('a'), { token })
   t.match(kv.RangeResponse.decode(sent[0] ?? b('')), { count: 0 })
+})
+
+void t.test('a user may run a read-only transaction that is long enough to go through the log', async (t) => {
+  const { call, root } = await start(9n)
+  for (let key = 0; key < 9; key += 1)
+    await call('etcdserverpb.KV/Put', put(`k${key}`, { value: new Uint8Array(1024 * 1024) }), root)
+  const read = kv.TxnRequest.encode({ success: [{ requestRange: { key: b('k'), rangeEnd: b('l') } }] })
+  t.match(await call('etcdserverpb.KV/Txn', read, root), valid)
 })
