@@ -29,13 +29,13 @@ export class Watches {
   readonly #options: WatchesOptions
   #pumpTimer: Timer | undefined
   #compactRevision = 0
-  #progressSentMs: number
+  #progressTimer: Timer
   #leaderlessSinceMs: number | undefined
 
   constructor(replica: Replica, options: WatchesOptions) {
     this.#replica = replica
     this.#options = options
-    this.#progressSentMs = options.clock.monotonicMs()
+    this.#progressTimer = this.#scheduleProgress()
     this.hub = new WatchHub({ source: () => sourceOf(replica), onBehind: () => this.#pumpAfter(0) })
   }
 
@@ -57,7 +57,7 @@ export class Watches {
 
   /** Call periodically. A process pause (`hasStalled`) does not count as time without a leader. */
   tick(nowMs: number, hasStalled: boolean): void {
-    const { progressEveryMs, leaderlessMs } = this.#options
+    const { leaderlessMs } = this.#options
     if (this.#replica.hasLeader) this.#leaderlessSinceMs = undefined
     else if (hasStalled || this.#leaderlessSinceMs === undefined) this.#leaderlessSinceMs = nowMs
     else if (nowMs - this.#leaderlessSinceMs >= stretchMs(leaderlessMs, this.#replica.raft.slowdown)) {
@@ -65,15 +65,20 @@ export class Watches {
     }
     if (this.#replica.isCorrupt || (this.#replica.isOvertaken && !hasStalled))
       this.hub.endAll(new StoreError('closed', 'this member is not serving'))
-    if (nowMs - this.#progressSentMs >= progressEveryMs) {
-      this.#progressSentMs = nowMs
-      this.hub.sendProgress()
-    }
   }
 
   close(): void {
     this.#pumpTimer?.cancel()
+    this.#progressTimer.cancel()
     this.hub.endAll(new StoreError('closed', 'the member is closing'))
+  }
+
+  /** The interval may be shorter than that of `tick`. */
+  #scheduleProgress(): Timer {
+    return this.#options.clock.setTimer(this.#options.progressEveryMs, () => {
+      this.#progressTimer = this.#scheduleProgress()
+      this.hub.sendProgress()
+    })
   }
 
   #pumpAfter(delayMs: number): void {

@@ -70,6 +70,8 @@ export interface WatchOptions {
   readonly startRevision: number
   readonly wantsPrevious: boolean
   readonly wantsProgress: boolean
+  /** Also sends progress for a revision that the watcher has seen. etcd's clients use it as a heartbeat. */
+  readonly repeatsProgress?: boolean
   /** Filters out puts. `noDelete` does the same for deletes. */
   readonly noPut?: boolean
   readonly noDelete?: boolean
@@ -93,6 +95,8 @@ export class Watcher {
   isProgressPending = false
   /** The last revision reported to the sink. */
   lastSentRevision = 0
+  /** Whether it has received events since the last `sendProgress`. */
+  hasNewEvents = false
 
   constructor(options: WatchOptions, sink: WatchSink) {
     this.options = options
@@ -266,6 +270,7 @@ export class WatchHub {
 
   #deliver(watcher: Watcher, batch: OutgoingBatch): void {
     watcher.lastSentRevision = batch.revision
+    watcher.hasNewEvents ||= batch.events.length > 0
     watcher.sink.deliver(batch)
   }
 
@@ -390,11 +395,14 @@ export class WatchHub {
     if (!watcher.isProgressPending) this.#deliver(watcher, { revision: this.#revision, events: [] })
   }
 
-  /** Sends progress to every synced `progressNotify` watcher that has not seen the newest revision. */
+  /** Sends progress to every synced `progressNotify` watcher to which it is due. */
   sendProgress(): void {
     for (const watcher of this.#all) {
       if (!watcher.isSynced) continue
-      const isDue = watcher.options.wantsProgress && watcher.lastSentRevision < this.#revision
+      const { wantsProgress, repeatsProgress } = watcher.options
+      const isRepeated = repeatsProgress && !watcher.hasNewEvents && watcher.sink.isReady()
+      const isDue = wantsProgress && (isRepeated || watcher.lastSentRevision < this.#revision)
+      watcher.hasNewEvents = false
       if (isDue || watcher.isProgressPending) this.#sendProgress(watcher)
     }
   }

@@ -204,15 +204,15 @@ void t.test('progress triggered by a write is sent after all of its events (etcd
 })
 
 void t.test('periodic progress is sent to watches with progress_notify', async (t) => {
-  const world = await start(8n, { progressEveryMs: 1000 })
+  const world = await start(8n, { progressEveryMs: 100 })
   const stream = new Stream(world)
   stream.invoke({ createRequest: { key: b('a'), progressNotify: true } })
   stream.invoke({ createRequest: { key: b('a') } })
   await world.put('b', '1')
   const seen = await stream.until((responses) => responses.length >= 3)
   t.match(seen[2], { watchId: hex(0), header: { revision: 2 }, events: [], created: false })
-  await stream.world.cluster.world.runUntil(() => false, 5_000)
-  t.equal(stream.seen.length, 3)
+  await stream.world.cluster.world.run(5_050)
+  t.equal(stream.seen.length, 53, 'it is repeated in every interval, although nothing has changed')
 })
 
 void t.test('a large revision is fragmented only if the watch requested it', async (t) => {

@@ -133,6 +133,7 @@ class WatchSession {
       startRevision: request.startRevision === 0 ? revision + 1 : request.startRevision,
       wantsPrevious: request.prevKv,
       wantsProgress: request.progressNotify,
+      repeatsProgress: true,
       noPut: request.filters.includes('NOPUT'),
       noDelete: request.filters.includes('NODELETE'),
     }
