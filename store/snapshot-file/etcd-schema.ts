@@ -7,7 +7,8 @@
  *   authUsers, authRoles   name → authpb.User, authpb.Role
  *   members          id in hex → JSON; members_removed: id in hex → `removed`
  *   cluster          clusterVersion → `3.4.0`
- *   meta             consistent_index, term → u64; scheduledCompactRev, finishedCompactRev → revision
+ *   meta             consistent_index, term → u64; scheduledCompactRev, finishedCompactRev → revision;
+ *                    storageVersion → `3.6.0`, which etcd ignores before 3.6
  *   alarm            AlarmMember → empty. Not saved or restored, because a restored cluster has new members.
  *
  * Source: etcd server/storage/schema, server/lease/leasepb, api/authpb.
@@ -173,6 +174,7 @@ function metaItems({ index, term, compactRevision }: SnapshotFacts): readonly Le
   return [
     item('consistent_index', u64(index)),
     item('term', u64(term)),
+    item('storageVersion', encoder.encode('3.6.0')),
     ...(compactRevision > 0
       ? [item('finishedCompactRev', compacted), item('scheduledCompactRev', compacted)]
       : []),

@@ -207,8 +207,8 @@ void t.test('status reports revision, keys and size, and rejects a corrupt file'
   const source = fileOf(real)
   t.match(readSnapshotStatus(platform.crypto, source), {
     revision: real.state.mvcc.revision,
-    // 304 records, 1 lease, 2 auth keys, 2 users, 1 role, the cluster version and 4 meta keys.
-    totalKeys: 304 + 1 + 2 + 2 + 1 + 1 + 4,
+    // 304 records, 1 lease, 2 auth keys, 2 users, 1 role, the cluster version and 5 meta keys.
+    totalKeys: 304 + 1 + 2 + 2 + 1 + 1 + 5,
     totalBytes: source.sizeBytes - 32,
     hasDigest: true,
   })

@@ -39,6 +39,9 @@ void t.test(
     const { keys, data } = keysOf(call)
     t.equal(keys.length, 100)
     const [first, ...more] = call.sent.map((message) => SnapshotResponse.decode(message))
+    t.equal(first?.header, undefined)
+    const meta = [...readerOf(data).bucket('meta')]
+    t.equal(text(meta.find(({ key }) => text(key) === 'storageVersion')?.value), '3.6.0')
     t.equal(first?.blob.length, 32 * 1024)
     t.equal(first?.remainingBytes, data.length - 32 * 1024)
     t.equal(more.at(-1)?.remainingBytes, 0)

@@ -101,12 +101,8 @@ class SnapshotSender {
   }
 
   #send(blob: Uint8Array): void {
-    const { replies, service } = this.#context
     this.#left = Math.max(0, this.#left - blob.length)
-    const header = replies.header(service.watches.hub.revision)
-    this.#call.send(
-      SnapshotResponse.encode({ header, remainingBytes: this.#left, blob, version: clusterVersion }),
-    )
+    this.#call.send(SnapshotResponse.encode({ remainingBytes: this.#left, blob, version: clusterVersion }))
   }
 
   #end(status: GrpcStatus): void {
