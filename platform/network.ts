@@ -23,6 +23,8 @@ export interface TlsRules {
   readonly commonNames?: readonly string[]
   /** The other side's certificate must be valid for one of these DNS names or IP addresses. */
   readonly hostnames?: readonly string[]
+  /** Called when a server rejects a client during or right after the handshake. */
+  readonly onRejected?: (reason: string, remoteHost: string | undefined) => void
 }
 
 /**
@@ -217,6 +219,8 @@ export interface HttpClient {
 export interface ClientListenOptions {
   readonly address: Address
   readonly tls: ServerTls | undefined
+  /** Also serves clients that do not start a TLS handshake. The simulation does not support this. */
+  readonly isTlsOptional?: boolean | undefined
   /** Frames larger than this close the connection. */
   readonly frameBytesMax: number
   readonly onFrames: (connection: FrameConnection) => void

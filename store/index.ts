@@ -23,3 +23,4 @@ export { type KeyValues, readSnapshotKeys, snapshotOfKeys } from './snapshot-fil
 export { fetchSnapshot, SnapshotRefused } from './snapshot-file/snapshot-fetch.ts'
 export { readSnapshotStatus, type SnapshotStatus } from './snapshot-file/snapshot-status.ts'
 export { type ClusterCalls, clusterCalls, type ListedMember } from './members/cluster-calls.ts'
+export { etcdVersion } from './server/etcd/version.ts'

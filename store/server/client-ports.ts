@@ -7,6 +7,7 @@ import {
   type Address,
   asServerTls,
   type ClientListenOptions,
+  formatAddress,
   type FrameConnection,
   type HttpHandler,
   type Listener,
@@ -24,6 +25,7 @@ export interface Endpoint {
   readonly address: Address
   /** A `TlsIdentity` requires client certificates signed by its CA. `undefined` disables TLS. */
   readonly tls: TlsIdentity | ServerTls | undefined
+  readonly isTlsOptional?: boolean
 }
 
 export interface ClientPortsOptions {
@@ -59,6 +61,17 @@ function serverTls(tls: Endpoint['tls']): ServerTls | undefined {
   return tls === undefined || 'clientCertificates' in tls ? tls : asServerTls(tls, 'required')
 }
 
+/** As in etcd, an address that is listed with and without TLS serves both. */
+function onePerAddress(endpoints: readonly Endpoint[]): Iterable<Endpoint> {
+  const merged = new Map<string | number, Endpoint>()
+  for (const [index, { address, tls }] of endpoints.entries()) {
+    const key = address.port === 0 ? index : formatAddress(address)
+    const known = merged.get(key)
+    merged.set(key, { address, tls: tls ?? known?.tls, isTlsOptional: known?.isTlsOptional || !tls })
+  }
+  return merged.values()
+}
+
 /** @throws NetworkError if an address cannot be bound, after closing the other listeners */
 export async function openClientPorts(options: ClientPortsOptions): Promise<ClientPorts> {
   const { network, onFrames, grpc, http, monitorHttp } = options
@@ -67,12 +80,15 @@ export async function openClientPorts(options: ClientPortsOptions): Promise<Clie
     await Promise.all(listeners.map((listener) => listener.close()))
   }
   const { messageBytesMax, observer } = options
-  const listen = async ({ address, tls }: Endpoint, served: Served) => {
+  const listen = async (endpoint: Endpoint, served: Served) => {
     const limits = { frameBytesMax: requestFrameBytesMax, messageBytesMax }
-    listeners.push(await network.listenClients({ address, tls: serverTls(tls), ...limits, ...served }))
+    listeners.push(
+      await network.listenClients({ ...endpoint, tls: serverTls(endpoint.tls), ...limits, ...served }),
+    )
   }
   try {
-    for (const endpoint of options.clients) await listen(endpoint, { onFrames, grpc, observer, http })
+    for (const endpoint of onePerAddress(options.clients))
+      await listen(endpoint, { onFrames, grpc, observer, http })
     for (const endpoint of options.monitors) await listen(endpoint, { ...nothing, http: monitorHttp })
   } catch (error) {
     await close()

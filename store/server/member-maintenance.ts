@@ -17,8 +17,8 @@ export interface MemberMaintenanceOptions {
   /** The members from the startup configuration. */
   readonly initial: readonly MemberRecord[]
   readonly self: MemberRecord
-  /** Called whenever this member's name and client URLs are found in the member list. */
-  readonly onPublished: () => void
+  /** Called at least once, when this member is in the member list and may serve etcd's clients. */
+  readonly onServing: () => void
 }
 
 export class MemberMaintenance {
@@ -26,6 +26,7 @@ export class MemberMaintenance {
   readonly #options: MemberMaintenanceOptions
   /** True while a proposal is in flight. */
   #isBusy = false
+  #startup: 'waiting' | 'reading' | 'ready' = 'waiting'
 
   constructor(platform: { readonly log: Log }, options: MemberMaintenanceOptions) {
     this.#log = platform.log
@@ -41,7 +42,7 @@ export class MemberMaintenance {
 
   /** Call on every cluster change, and a few times a second until it is settled. */
   tick(): void {
-    if (this.#isPublished()) this.#options.onPublished()
+    if (this.#startup !== 'ready' && this.#isPublished()) this.#finishStartup()
     const { isLeader, hasLeader } = this.#options.replica
     if (this.#isBusy || !hasLeader) return
     const unpublished = this.#options.operations.unpublished()
@@ -53,6 +54,25 @@ export class MemberMaintenance {
     if (!isLeader) return
     this.#swapIfReady()
     this.#raiseLevel()
+  }
+
+  /**
+   * A linearizable read shows that the log has been replayed. The only voter waits for it, so that not even a
+   * serializable read misses a write that it acknowledged before a crash. Others must serve without a quorum.
+   */
+  #finishStartup(): void {
+    const { replica, onServing, self } = this.#options
+    if (replica.raft.status().confState.voters.some((id) => id !== self.id)) onServing()
+    if (this.#startup !== 'waiting' || !replica.hasLeader) return
+    this.#startup = 'reading'
+    const onRead = (result: unknown): void => {
+      this.#startup = result instanceof Error ? 'waiting' : 'ready'
+      if (result instanceof Error) return
+      onServing()
+      // Programs that start etcd wait for these words.
+      this.#log.info('ready to serve client requests')
+    }
+    replica.read(false, onRead, () => true)
   }
 
   #raiseLevel(): void {

@@ -155,7 +155,7 @@ async function serve(
     operations: service.members,
     initial,
     self,
-    onPublished: () => gate.open(),
+    onServing: () => gate.open(),
   })
   const periodicTasks = startPeriodicTasks(platform, service, maintenance)
 

@@ -1,7 +1,9 @@
 /** Prometheus metrics for a member, using etcd's names where they exist. */
 import type { Metrics } from '../../platform/metrics.ts'
 import type { MemberStatus } from '../client/store-client.ts'
-import { etcdVersion } from './etcd/version.ts'
+import type { RevisionChanges } from '../mvcc/mvcc.ts'
+import { isTombstone } from '../mvcc/record.ts'
+import { clusterVersion, etcdVersion } from './etcd/version.ts'
 
 export interface ServerFacts {
   readonly status: MemberStatus
@@ -99,6 +101,13 @@ function createMemberMetrics(metrics: Metrics): (status: MemberStatus) => void {
     labels: ['server_id'],
   })
   version.set(1, { server_version: etcdVersion })
+  metrics
+    .gauge({
+      name: 'etcd_cluster_version',
+      help: 'Which version is running. 1 for the cluster_version label with current cluster version.',
+      labels: ['cluster_version'],
+    })
+    .set(1, { cluster_version: clusterVersion.replace(/\.\d+$/, '') })
   let leaderId: string | undefined
   return (status) => {
     isLearner.set(status.isLearner ? 1 : 0)
@@ -117,4 +126,26 @@ export function createCommitMetric(metrics: Metrics): (durationMs: number) => vo
     buckets: Array.from({ length: 14 }, (_, index) => 0.001 * 2 ** index),
   })
   return (durationMs) => histogram.observe(durationMs / 1000)
+}
+
+/** Returns a function that counts applied changes. */
+export function createChangeMetrics(metrics: Metrics): (revisions: readonly RevisionChanges[]) => void {
+  const puts = metrics.counter({
+    name: 'etcd_mvcc_put_total',
+    help: 'Total number of puts seen by this member.',
+  })
+  const deletes = metrics.counter({
+    name: 'etcd_mvcc_delete_total',
+    help: 'Total number of deletes seen by this member.',
+  })
+  return (revisions) => {
+    let changed = 0
+    let deleted = 0
+    for (const { changes } of revisions) {
+      changed += changes.length
+      for (const { record } of changes) if (isTombstone(record)) deleted += 1
+    }
+    puts.add(changed - deleted)
+    deletes.add(deleted)
+  }
 }

@@ -23,6 +23,7 @@ import { KeyValueOperations } from './key-values.ts'
 import { LeaseOperations } from './leases.ts'
 import { memberStatus } from './member-status.ts'
 import { MemberOperations } from './member-operations.ts'
+import { createChangeMetrics } from './metrics.ts'
 import { PeerRequests } from './peer-requests.ts'
 import { Replica } from './replica.ts'
 import { Space } from './space.ts'
@@ -115,12 +116,16 @@ export function createService(
       for (const part of [replica, service.compaction, service.snapshots, service.watches]) part.close()
     },
   }
-  machine.listen(listenerOf(service))
+  machine.listen(listenerOf(service, platform))
   return service
 }
 
 /** Updates tokens and watches before responding, because the client's next request may depend on them. */
-function listenerOf({ replica, watches, auth, compaction }: StoreService): MachineListener {
+function listenerOf(
+  { replica, watches, auth, compaction }: StoreService,
+  { metrics }: Platform,
+): MachineListener {
+  const countChanges = createChangeMetrics(metrics)
   return {
     wantsResults: (index, term) => replica.proposals.has(index, term),
     onApplied: (outcomes, changes) => {
@@ -128,6 +133,7 @@ function listenerOf({ replica, watches, auth, compaction }: StoreService): Machi
       watches.applied(changes)
       replica.applied(outcomes)
       compaction.applied()
+      countChanges(changes)
     },
     onReplaced: () => {
       auth.replaced()

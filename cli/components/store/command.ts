@@ -1,5 +1,6 @@
 /** `skedia store`: one store member, with etcd's flags. By default it serves on localhost:2379. */
 
+import type { Command } from 'commander'
 import { CliError } from '../../../cluster/messages/cli-error.ts'
 import { FaultPort } from '../../../cluster/faults/fault-port.ts'
 import type { Shell } from '../../../cluster/host/shell.ts'
@@ -9,6 +10,7 @@ import {
   type Listener,
   type Network,
   type TlsIdentity,
+  type TlsRules,
 } from '../../../platform/network.ts'
 import type { Platform } from '../../../platform/platform.ts'
 import {
@@ -23,15 +25,20 @@ import { detailOf } from '../../../cluster/supervisor/observation.ts'
 import { runComponent } from '../run-component.ts'
 import { ensureSelfSigned } from './auto-tls.ts'
 import { defineStoreFlags, type StoreFlags, type StoreUrl } from './flags.ts'
+import { ignoredFlagWarnings } from './ignored-flags.ts'
 import { type StoreSettings, settingsOf, type TlsSource } from './settings.ts'
+
+/** Anyone who can connect can cause a rejection, and must not be able to fill the disk with them. */
+const rejectionLogEveryMs = 1_000
 
 export const store: Subcommand = {
   define: (command, choose) => {
-    defineStoreFlags(command).action(() => choose((shell) => runStore(shell, command.opts<StoreFlags>())))
+    defineStoreFlags(command).action(() => choose((shell) => runStore(shell, command)))
   },
 }
 
-async function runStore(shell: Shell, flags: StoreFlags): Promise<number> {
+async function runStore(shell: Shell, command: Command): Promise<number> {
+  const flags = command.opts<StoreFlags>()
   const settings = settingsOf(flags, shell.cwd)
   let faultPort: FaultPort | undefined
   return runComponent({
@@ -50,7 +57,8 @@ async function runStore(shell: Shell, flags: StoreFlags): Promise<number> {
       return faultPort.platform
     },
     start: async (platform) => {
-      for (const warning of settings.warnings) platform.log.warn(warning)
+      for (const warning of [...settings.warnings, ...ignoredFlagWarnings(command, shell.env)])
+        platform.log.warn(warning)
       const { name } = settings.config
       try {
         const member = await startStoreMember(platform, await configOf(platform, settings))
@@ -118,7 +126,8 @@ async function identityOf(
   of: { readonly side: 'client' | 'peer'; readonly urls: readonly StoreUrl[] },
 ): Promise<TlsIdentity | undefined> {
   if (source.kind === 'none') return undefined
-  if (source.kind === 'files') return liveIdentity(platform, source, source.rules)
+  const rules = { ...source.rules, onRejected: rejectionLogger(platform, of.side) }
+  if (source.kind === 'files') return liveIdentity(platform, source, rules)
   const { files, clock } = platform
   const hosts = [...new Set(['localhost', ...of.urls.map(({ address }) => address.host)])]
   const directory = `${settings.config.dataDir}/.auto-tls`
@@ -132,7 +141,16 @@ async function identityOf(
     certificate: files.readText(paths.certificate),
     privateKey: files.readText(paths.key),
     isUnverified: true,
-    rules: source.rules,
+    rules,
+  }
+}
+
+function rejectionLogger({ clock, log }: Platform, side: string): NonNullable<TlsRules['onRejected']> {
+  let loggedMs = Number.NEGATIVE_INFINITY
+  return (error, remoteHost) => {
+    if (clock.monotonicMs() - loggedMs < rejectionLogEveryMs) return
+    loggedMs = clock.monotonicMs()
+    log.warn(`rejected connection on ${side} endpoint`, { error, remoteHost })
   }
 }
 

@@ -1,6 +1,7 @@
 /** The flags of `skedia store`: etcd's, plus those shared by all components. */
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import type { Address } from '../../../platform/network.ts'
+import { etcdVersion } from '../../../store/index.ts'
 import { integer } from '../../integer-flag.ts'
 import { addComponentFlags, type ComponentFlags, parseAddress, parseBoolean } from '../component-flags.ts'
 import { addIgnoredFlags } from './ignored-flags.ts'
@@ -27,6 +28,9 @@ export interface StoreFlags extends ComponentFlags {
   readonly initialClusterState: 'new' | 'existing'
   readonly initialClusterToken: string
   readonly snapshotCount?: number
+  readonly snapshotCatchupEntries?: number
+  /** The flag's name before etcd 3.6. */
+  readonly experimentalSnapshotCatchupEntries?: number
   readonly quotaBackendBytes?: number
   readonly autoCompactionMode: 'periodic' | 'revision'
   readonly autoCompactionRetention: string
@@ -68,22 +72,13 @@ export interface StoreFlags extends ComponentFlags {
 
 export function defineStoreFlags(command: Command): Command {
   command
+    .version(`etcd Version: ${etcdVersion}`, '--version', 'print the version of etcd that the store reports')
     .option('--name <name>', "this member's name", 'default')
     .option('--data-dir <path>', 'directory for the WAL and the database (default: ./<name>.skedia)')
   addUrlFlags(command)
   addTlsFlags(command)
+  addRaftFlags(command)
   command
-    .option('--heartbeat-interval <ms>', "interval between the leader's heartbeats (default: 50)", positive)
-    .option(
-      '--election-timeout <ms>',
-      'time without a heartbeat before a member starts an election (default: 260)',
-      positive,
-    )
-    .option(
-      '--snapshot-count <entries>',
-      'number of log entries between snapshots (default: 10000)',
-      positive,
-    )
     .option(
       '--quota-backend-bytes <bytes>',
       'database size at which writes are rejected; 0 means 8 GiB, -1 unlimited',
@@ -131,6 +126,31 @@ export function defineStoreFlags(command: Command): Command {
     .addOption(new Option('--experimental-watch-progress-notify-interval <time>', 'the same').hideHelp())
   addIgnoredFlags(command)
   return addComponentFlags(command)
+}
+
+function addRaftFlags(command: Command): void {
+  command
+    .option('--heartbeat-interval <ms>', "interval between the leader's heartbeats (default: 50)", positive)
+    .option(
+      '--election-timeout <ms>',
+      'time without a heartbeat before a member starts an election (default: 260)',
+      positive,
+    )
+    .option(
+      '--snapshot-count <entries>',
+      'number of log entries between snapshots (default: 10000)',
+      positive,
+    )
+    .option(
+      '--snapshot-catchup-entries <entries>',
+      'number of log entries kept for slow followers after a snapshot (default: 5000)',
+      integer(0),
+    )
+    .addOption(
+      new Option('--experimental-snapshot-catchup-entries <entries>', 'the same')
+        .argParser(integer(0))
+        .hideHelp(),
+    )
 }
 
 function addUrlFlags(command: Command): void {

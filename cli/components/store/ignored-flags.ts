@@ -1,6 +1,7 @@
 /**
- * Flags of etcd 3.4 to 3.6 that Skedia does not implement. A flag is ignored if that is harmless, and
- * rejected with a reason if the user would rely on its effect. See `docs/decisions/etcd-flags.md`.
+ * Flags of etcd 3.4 to 3.6 that Skedia does not implement. A flag is ignored with a warning if that is
+ * harmless, and rejected with a reason if the user would rely on its effect.
+ * See `docs/decisions/etcd-flags.md`.
  */
 import { type Command, InvalidArgumentError, Option } from 'commander'
 
@@ -18,10 +19,7 @@ const ignored: readonly FlagGroup[] = [
     'logs are not written to files',
   ],
   [['max-snapshots'], 'one snapshot is kept'],
-  [
-    ['max-wals', 'snapshot-catchup-entries', 'experimental-snapshot-catchup-entries'],
-    'WAL segments are deleted when no longer needed',
-  ],
+  [['max-wals'], 'WAL segments are deleted when no longer needed'],
   [['pre-vote'], 'always on'],
   [['unsafe-no-fsync'], 'acknowledged writes are always synced to disk'],
   [['initial-election-tick-advance'], 'the first election always starts immediately'],
@@ -187,4 +185,22 @@ export function addIgnoredFlags(command: Command): void {
     for (const flag of flags)
       command.addOption(new Option(`--${flag} [value]`, why).preset('true').argParser(parse).hideHelp())
   }
+}
+
+/** One warning for each ignored flag that was given, and for each variable that etcd would read as a flag. */
+export function ignoredFlagWarnings(
+  command: Command,
+  env: Readonly<Record<string, string | undefined>>,
+): readonly string[] {
+  const warnings: string[] = []
+  for (const option of command.options) {
+    const flag = option.name()
+    const isGiven = command.getOptionValueSource(option.attributeName()) === 'cli'
+    const why = isGiven && ignored.find(([flags]) => flags.includes(flag))?.[1]
+    if (why) warnings.push(`--${flag} has no effect: ${why}`)
+    const variable = `ETCD_${flag.toUpperCase().replaceAll('-', '_')}`
+    if (env[variable] && !isGiven && flag !== 'version')
+      warnings.push(`${variable} has no effect: use --${flag}`)
+  }
+  return warnings
 }

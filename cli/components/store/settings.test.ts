@@ -2,6 +2,7 @@ import { Command, CommanderError } from 'commander'
 import t from 'tap'
 import { CliError } from '../../../cluster/messages/cli-error.ts'
 import { defineStoreFlags, type StoreFlags } from './flags.ts'
+import { ignoredFlagWarnings } from './ignored-flags.ts'
 import { type StoreSettings, settingsOf } from './settings.ts'
 
 /** The settings for a command line. */
@@ -336,5 +337,27 @@ void t.test('a flag for an unsupported feature is rejected unless it disables th
     ['--discovery-srv=example.com', /--initial-cluster/],
   ] as const
   for (const [flag, message] of cases) t.match(refusal(flag), message, flag)
+  t.end()
+})
+
+void t.test("an ignored flag or one of etcd's variables causes a warning", (t) => {
+  const command = defineStoreFlags(new Command()).parse(['--max-snapshots=10', '--name=m1'], { from: 'user' })
+  t.same(ignoredFlagWarnings(command, { ETCD_DATA_DIR: '/data', ETCD_NAME: 'm1', ETCD_VERSION: '3' }), [
+    'ETCD_DATA_DIR has no effect: use --data-dir',
+    '--max-snapshots has no effect: one snapshot is kept',
+  ])
+  t.end()
+})
+
+void t.test("the flags that etcd's tests rely on have etcd's meaning", (t) => {
+  t.match(refusal('--version'), /^etcd Version: 3\.6\.\d+$/)
+  for (const flag of ['--snapshot-catchup-entries=7', '--experimental-snapshot-catchup-entries=7'])
+    t.equal(settings(flag).config.raftTuning?.catchUpEntries, 7)
+  t.equal(settings('--watch-progress-notify-interval=1ms').config.progressEveryMs, 100)
+  t.equal(settings('--watch-progress-notify-interval=0s').config.progressEveryMs, undefined)
+  t.equal(
+    refusal('--listen-metrics-urls=https://127.0.0.1:2381'),
+    'client TLS key/cert (--cert-file, --key-file) must be provided for metrics secure url',
+  )
   t.end()
 })

@@ -39,6 +39,8 @@ export interface StoreSettings {
 }
 
 const electionTimeoutMaxMs = 50_000
+/** etcd's `minWatchProgressInterval`. */
+const progressMinMs = 100
 const defaultHeartbeatMs = 50
 const defaultElectionMs = 260
 
@@ -110,6 +112,7 @@ function limitsOf(flags: StoreFlags): Partial<StoreMemberConfig> {
   const { authTokenTtl, bcryptCost, maxLearners = flags.experimentalMaxLearners } = flags
   const autoCompaction = autoCompactionOf(flags)
   const progress = flags.watchProgressNotifyInterval ?? flags.experimentalWatchProgressNotifyInterval
+  const progressMs = durationMs('--watch-progress-notify-interval', progress ?? '0s')
   if (maxRequestBytes !== undefined && maxRequestBytes > requestBytesLargest)
     throw refuse(`--max-request-bytes ${maxRequestBytes}: must be at most ${requestBytesLargest}`)
   return {
@@ -123,9 +126,7 @@ function limitsOf(flags: StoreFlags): Partial<StoreMemberConfig> {
     ...(maxTxnOps === undefined ? {} : { maxTxnOps }),
     ...(maxRequestBytes === undefined ? {} : { maxRequestBytes }),
     ...(autoCompaction === undefined ? {} : { autoCompaction }),
-    ...(progress === undefined
-      ? {}
-      : { progressEveryMs: durationMs('--watch-progress-notify-interval', progress) }),
+    ...(progressMs === 0 ? {} : { progressEveryMs: Math.max(progressMs, progressMinMs) }),
   }
 }
 
@@ -217,6 +218,8 @@ function clientTlsOf(
   }
   if (flags.autoTls === true)
     return { clientTls: { kind: 'auto', rules: protocol }, requiresClientCertificate: false }
+  if (flags.listenMetricsUrls?.some(({ isSecure }) => isSecure))
+    throw refuse('client TLS key/cert (--cert-file, --key-file) must be provided for metrics secure url')
   throw refuse(
     `TLS key/cert (--cert-file, --key-file) must be provided for client url ${formatUrl(secure)} with HTTPS scheme`,
   )
@@ -272,7 +275,8 @@ function tuningOf(flags: StoreFlags): NonNullable<StoreMemberConfig['raftTuning'
       `--election-timeout[${electionTimeoutMs}ms] is too long, and should be set less than ${electionTimeoutMaxMs}ms`,
     )
   const entries = snapshotCount === undefined ? {} : { snapshotEntries: snapshotCount }
-  return { heartbeatMs, electionTimeoutMs, ...entries }
+  const catchUpEntries = flags.snapshotCatchupEntries ?? flags.experimentalSnapshotCatchupEntries
+  return { heartbeatMs, electionTimeoutMs, ...entries, ...(catchUpEntries ? { catchUpEntries } : {}) }
 }
 
 function autoCompactionOf(flags: StoreFlags): StoreMemberConfig['autoCompaction'] {

@@ -27,11 +27,12 @@ const filesReserved = 150
 const filesReservedShare = 1 / 4
 /** The connection limit is never lower than this. */
 const connectionsMin = 16
+/** The first byte that a TLS client sends (RFC 8446, 5.1). */
+const handshakeRecord = 22
 
-export async function listenClients(
-  options: ClientListenOptions & { readonly onError: (error: unknown) => void },
-): Promise<Listener> {
-  const { tls } = options
+type Options = ClientListenOptions & { readonly onError: (error: unknown) => void }
+
+export async function listenClients(options: Options): Promise<Listener> {
   const connections = new Set<Http2Connection>()
   let onIdle = (): void => {}
   const http1 = createHttpServer({ noDelay: true })
@@ -64,13 +65,9 @@ export async function listenClients(
     else if (protocol === 'http/1.1') http1.emit('connection', socket)
     else sniff(socket, { http1: () => http1.emit('connection', socket), http2 })
   }
-  const server: Server =
-    tls === undefined
-      ? createTcpServer({ noDelay: true }, detectProtocol)
-      : createTlsServer({ ...serverOptions(tls), ALPNProtocols: ['h2', 'http/1.1'] }, detectProtocol)
+  const server = createServer(options, detectProtocol)
   const sockets = trackSockets(server) // the TCP sockets, including those still in the handshake
   server.maxConnections = allowedConnections() // further connections are closed immediately
-  if (tls !== undefined) followIdentity(server, tls, options.onError)
   const address = await listen(server, options.address)
   return {
     address,
@@ -91,6 +88,22 @@ export async function listenClients(
       await closed
     },
   }
+}
+
+function createServer({ tls, isTlsOptional, onError }: Options, serve: (socket: Socket) => void): Server {
+  if (tls === undefined) return createTcpServer({ noDelay: true }, serve)
+  const secure = createTlsServer({ ...serverOptions(tls), ALPNProtocols: ['h2', 'http/1.1'] }, serve)
+  followIdentity(secure, tls, onError)
+  if (!isTlsOptional) return secure
+  return createTcpServer({ noDelay: true }, (socket) => {
+    socket.on('error', () => socket.destroy())
+    socket.setTimeout(sniffTimeoutMs, () => socket.destroy())
+    socket.once('data', (head: Buffer) => {
+      socket.setTimeout(0).pause().unshift(head)
+      if (head[0] === handshakeRecord) secure.emit('connection', socket)
+      else serve(socket.resume())
+    })
+  })
 }
 
 /** Reads enough bytes to distinguish the HTTP/2 preface from an HTTP/1.1 request. */

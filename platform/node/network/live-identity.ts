@@ -11,6 +11,7 @@ import {
   type TLSSocket,
 } from 'node:tls'
 import type { ServerTls, TlsIdentity } from '../../network.ts'
+import { codeOf } from './bytes.ts'
 import { contextRules, isAllowed } from './tls-rules.ts'
 
 interface Texts {
@@ -54,7 +55,14 @@ export function followIdentity(
   if (!(server instanceof TlsServer)) return
   // Runs before the server's own listener, which then sees a destroyed socket.
   server.prependListener('secureConnection', (socket: TLSSocket) => {
-    if (!isAllowed(socket, identity.rules)) socket.destroy()
+    if (isAllowed(socket, identity.rules)) return
+    identity.rules?.onRejected?.('the certificate is revoked or has no allowed name', socket.remoteAddress)
+    socket.destroy()
+  })
+  server.prependListener('tlsClientError', (error, socket) => {
+    // Node reports an invalid certificate as a reset. Any other reset is a client that left, such as a TCP probe.
+    const reason = String(socket.authorizationError ?? codeOf(error))
+    if (reason !== 'ECONNRESET') identity.rules?.onRejected?.(reason, socket.remoteAddress)
   })
   let shown = textsOf(identity)
   // Runs before the server's own listener creates the TLS socket from the current context.

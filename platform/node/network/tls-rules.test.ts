@@ -3,6 +3,7 @@ import { webcrypto } from 'node:crypto'
 import { connect, type ConnectionOptions } from 'node:tls'
 import { X509Certificate, X509CrlGenerator } from '@peculiar/x509'
 import t from 'tap'
+import { deferred } from '../../deferred.ts'
 import type { TlsIdentity, TlsRules } from '../../network.ts'
 import { createCa, issueCertificate } from '../certificates.ts'
 import { createNodeNetwork } from './index.ts'
@@ -97,6 +98,22 @@ t.test('a revoked client or server certificate is refused, and others are accept
     () => parseRevocations(new Uint8Array(new X509Certificate(one.certificate).rawData)),
     'a certificate is not a revocation list',
   )
+})
+
+t.test('a server reports why it rejects a client', async (t) => {
+  const stranger = await issueCertificate(await createCa({ commonName: 'other CA' }), {
+    commonName: 'one',
+    usages: ['client'],
+  })
+  for (const [client, reason] of [
+    [other, /no allowed name/],
+    [{ ...one, ...stranger }, /UNABLE_TO_VERIFY/],
+    [{ ...one, certificate: '', privateKey: '' }, /DID_NOT_RETURN_A_CERTIFICATE/],
+  ] as const) {
+    const { promise, resolve: onRejected } = deferred<string>()
+    t.equal(await canConnect({ ...one, rules: { commonNames: ['one'], onRejected } }, client), false)
+    t.match(await promise, reason)
+  }
 })
 
 t.test('an updated list applies to the next client connection', async (t) => {

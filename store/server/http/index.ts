@@ -57,6 +57,7 @@ export function createHttpApi(parts: {
         if (request.method === 'OPTIONS') return { status: 200, headers: anyOrigin }
         if (/^\/v3(beta)?\//.test(request.url)) return allowOrigin(await gateway(request))
         if (request.url.split('?')[0] === '/version') return allowOrigin(version())
+        if (request.url.split('?')[0] === '/debug/vars') return allowOrigin(debugVariables(parts.service))
         return allowOrigin(await monitors.request(request))
       },
     },
@@ -66,6 +67,13 @@ export function createHttpApi(parts: {
 function version(): HttpResponse {
   const body = { etcdserver: etcdVersion, etcdcluster: clusterVersion, storage: clusterVersion }
   return { status: 200, headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) }
+}
+
+/** The part of etcd's expvar page that does not describe Go's runtime. */
+function debugVariables(service: StoreService): HttpResponse {
+  const { id, term, commitIndex: commit, leaderId: lead = '0', appliedIndex: applied } = service.status()
+  const body = JSON.stringify({ 'raft.status': { id, term, commit, lead, applied } })
+  return { status: 200, headers: { 'content-type': 'application/json; charset=utf-8' }, body }
 }
 
 function exposition(body: string): HttpResponse {
