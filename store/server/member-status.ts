@@ -21,7 +21,7 @@ export function memberStatus({ machine, raft, name, quotaBytes }: StatusSource):
   const { state, backend } = machine
   const { lastChange, confState } = status
   const id = status.id
-  const inUseBytes = state.mvcc.sizeBytes
+  const inUseBytes = Math.max(state.mvcc.sizeBytes, sizeBytesMin)
   return {
     id,
     name,
@@ -32,7 +32,7 @@ export function memberStatus({ machine, raft, name, quotaBytes }: StatusSource):
     appliedIndex: state.index,
     revision: state.mvcc.revision,
     compactRevision: state.mvcc.compactRevision,
-    dbSizeBytes: Math.max(backend.status().sizeBytes, inUseBytes, sizeBytesMin),
+    dbSizeBytes: Math.max(backend.status().sizeBytes, inUseBytes),
     fsyncP99Ms: status.fsyncP99Ms,
     version,
     lastChange: lastChange === undefined ? 'none' : `${lastChange.role}: ${lastChange.reason}`,

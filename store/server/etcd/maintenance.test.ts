@@ -5,6 +5,7 @@ import {
   AlarmRequest,
   AlarmResponse,
   DowngradeRequest,
+  HashKvResponse,
   StatusResponse,
 } from '../../etcd-protocol/maintenance.ts'
 import { bytes, EtcdWorld } from './etcd-world.fixture.ts'
@@ -33,6 +34,17 @@ void t.test('status reports versions, sizes, leader, indexes and alarms', async 
   t.match(await world.deleteRange({ key: bytes('a') }), { deleted: 1 })
   await world.at().unary(path('Alarm'), alarm, { ...raise, action: 'DEACTIVATE' })
   t.match(await world.put('a', '3'), { header: {} })
+})
+
+void t.test('a new store reports a size in use, a hash and a compact revision', async (t) => {
+  const world = new EtcdWorld({ seed: 4n, members: 1 })
+  await world.start()
+  t.ok((await world.at().unary(path('Status'), [Empty, StatusResponse], {})).dbSizeInUse > 0)
+  t.match(await world.at().unary(path('HashKV'), [Empty, HashKvResponse], {}), {
+    hash: 1_084_519_789,
+    compactRevision: -1,
+    hashRevision: 1,
+  })
 })
 
 void t.test('every downgrade request is rejected', async (t) => {

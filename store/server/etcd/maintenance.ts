@@ -25,6 +25,9 @@ import { clusterVersion, etcdVersion } from './version.ts'
 const actions = { GET: 'get', ACTIVATE: 'activate', DEACTIVATE: 'deactivate', UNKNOWN: 'get' } as const
 const alarms = { NONE: 'none', NOSPACE: 'nospace', CORRUPT: 'corrupt', UNKNOWN: 'none' } as const
 const alarmNames = { none: 'NONE', nospace: 'NOSPACE', corrupt: 'CORRUPT' } as const
+/** etcd's values for a new store. Its clients expect these fields, and JSON would omit a zero. */
+const emptyHash = 1_084_519_789
+const neverCompacted = -1
 
 export function maintenanceMethods(context: EtcdContext): Readonly<Record<string, CallHandler>> {
   const { service, replies } = context
@@ -59,7 +62,12 @@ export function maintenanceMethods(context: EtcdContext): Readonly<Record<string
         countOf(HashKvRequest.decode(message).revision),
         reply.onResult(({ hash, revision, compactRevision, hashRevision }) =>
           reply.send(
-            HashKvResponse.encode({ header: replies.header(revision), hash, compactRevision, hashRevision }),
+            HashKvResponse.encode({
+              header: replies.header(revision),
+              hash: hash || emptyHash,
+              compactRevision: compactRevision || neverCompacted,
+              hashRevision,
+            }),
           ),
         ),
       ),
