@@ -54,7 +54,7 @@ export const statuses: Readonly<Record<Exclude<StoreErrorCode, 'invalid-argument
   'too-many-learners': etcdStatus('failedPrecondition', 'too many learner members in cluster'),
   unhealthy: etcdStatus('unavailable', 'unhealthy cluster'),
   'cluster-id-mismatch': etcdStatus('failedPrecondition', 'cluster ID mismatch'),
-  'not-supported-for-learner': etcdStatus('unavailable', 'rpc not supported for learner'),
+  'not-supported-for-learner': etcdStatus('failedPrecondition', 'rpc not supported for learner'),
   'not-leader-transferee': etcdStatus('failedPrecondition', 'bad leader transferee'),
   'root-user-not-exist': etcdStatus('failedPrecondition', 'root user does not exist'),
   'root-role-not-exist': etcdStatus('failedPrecondition', 'root user does not have root role'),

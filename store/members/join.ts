@@ -52,8 +52,8 @@ function decodeDiscoveryResponse(bytes: Uint8Array): DiscoveryResponse {
 
 export interface JoinOptions {
   readonly name: string
-  /** The cluster id derived from the cluster token. */
-  readonly clusterId: string
+  /** The cluster id derived from the cluster token. Without it, any cluster that lists this member is joined. */
+  readonly clusterId: string | undefined
   /** This member's peer address, as given to MemberAdd. */
   readonly self: Address
   /** The other members' peer addresses. */
@@ -63,6 +63,7 @@ export interface JoinOptions {
 }
 
 export interface Joined {
+  readonly clusterId: string
   readonly id: string
   /** All members except this one. */
   readonly members: readonly MemberRecord[]
@@ -101,7 +102,7 @@ export async function joinCluster(
 
 /** Returns undefined if this member is not listed. @throws JoinError if the cluster id differs */
 function findSelf(discovery: DiscoveryResponse, { name, clusterId, self }: JoinOptions): Joined | undefined {
-  if (discovery.clusterId !== clusterId) {
+  if (clusterId !== undefined && discovery.clusterId !== clusterId) {
     throw new JoinError(
       `${name} cannot join cluster ${discovery.clusterId}: its --initial-cluster-token belongs to cluster ${clusterId}`,
     )
@@ -116,7 +117,12 @@ function findSelf(discovery: DiscoveryResponse, { name, clusterId, self }: JoinO
     )
   }
   const members = discovery.members.filter(({ id }) => id !== own.id)
-  return { id: own.id, members, voters: discovery.voters.filter((id) => id !== own.id) }
+  return {
+    clusterId: discovery.clusterId,
+    id: own.id,
+    members,
+    voters: discovery.voters.filter((id) => id !== own.id),
+  }
 }
 
 function isAt(url: string, { host, port }: Address): boolean {

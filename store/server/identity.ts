@@ -38,6 +38,9 @@ export class DataDirectoryError extends Error {
   }
 }
 
+/** `etcdctl member add` prints no token, so for a member that joins, the default matches every cluster. */
+export const defaultClusterToken = 'etcd-cluster'
+
 function hex16(digest: Uint8Array): string {
   return toHex(digest.subarray(0, 8))
 }
@@ -95,7 +98,7 @@ export function findIdentity(platform: IdentityPlatform, options: IdentityOption
   const found = readIdentity(platform.disk, directory)
   if (!found) return undefined
   const refuse = (message: string) => new DataDirectoryError({ code: 'foreign', directory, message })
-  if (found.clusterId !== wanted.clusterId) {
+  if (found.clusterId !== wanted.clusterId && !(found.joined && clusterToken === defaultClusterToken)) {
     throw refuse(
       `it belongs to cluster ${found.clusterId} (member ${found.name}), not to ${wanted.clusterId}, the cluster of ` +
         `token ${JSON.stringify(clusterToken)}. Use another directory or the correct --initial-cluster-token.`,
@@ -114,11 +117,11 @@ export function findIdentity(platform: IdentityPlatform, options: IdentityOption
 export function createIdentity(
   platform: IdentityPlatform,
   options: IdentityOptions & {
-    readonly joined?: Identity['joined'] & { readonly memberId: MemberId }
+    readonly joined?: Identity['joined'] & Pick<Identity, 'memberId' | 'clusterId'>
   },
 ): Identity {
   const { directory, name, clusterToken, joined } = options
-  const clusterId = clusterIdOf(platform.crypto, clusterToken)
+  const clusterId = joined?.clusterId ?? clusterIdOf(platform.crypto, clusterToken)
   const memberId = joined?.memberId ?? memberIdOf(platform.crypto, { clusterToken, name })
   // A crash during the first start leaves `identity.new`, and a new file system has `lost+found`.
   const known = /^(lock|\.|identity\.new$|lost\+found$)/i

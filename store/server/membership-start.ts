@@ -10,7 +10,14 @@ import type { StoreMachine } from '../machine/state-machine.ts'
 import type { MemberRecord } from '../members/actions.ts'
 import { encodeDiscoveryResponse, JoinError, joinCluster } from '../members/join.ts'
 import { formatUrl, parseMemberUrl } from '../members/urls.ts'
-import { clusterIdOf, createIdentity, findIdentity, type Identity, memberIdOf } from './identity.ts'
+import {
+  clusterIdOf,
+  createIdentity,
+  defaultClusterToken,
+  findIdentity,
+  type Identity,
+  memberIdOf,
+} from './identity.ts'
 
 export interface MembershipConfig {
   readonly name: string
@@ -35,9 +42,9 @@ export async function resolveIdentity(platform: Platform, config: MembershipConf
     if (config.initialCluster.some((member) => member.name === name)) return createIdentity(platform, options)
     throw new JoinError(`--initial-cluster does not name ${name}, which starts with an empty data directory`)
   }
-  const { id, members, voters } = await joinCluster(platform, {
+  const { clusterId, id, members, voters } = await joinCluster(platform, {
     name,
-    clusterId: clusterIdOf(platform.crypto, clusterToken),
+    clusterId: clusterToken === defaultClusterToken ? undefined : clusterIdOf(platform.crypto, clusterToken),
     self: peerAddressOf(config),
     others: config.initialCluster.filter((member) => member.name !== name).map(({ address }) => address),
     discover: (address, timeoutMs) => {
@@ -45,7 +52,7 @@ export async function resolveIdentity(platform: Platform, config: MembershipConf
       return discoverMembers({ clock, network, tls: config.peerTls, address, timeoutMs })
     },
   })
-  const joined = { memberId: toMemberId(id), members, voters: voters.map(toMemberId) }
+  const joined = { clusterId, memberId: toMemberId(id), members, voters: voters.map(toMemberId) }
   return createIdentity(platform, { ...options, joined })
 }
 

@@ -229,6 +229,22 @@ void t.test('joining fails with a reason if the member was not added or has the 
   await t.rejects(world.cluster.startMember(stranger), { message: /names no other member/ })
 })
 
+void t.test("a member joins and restarts without the cluster's token, as in etcd", async (t) => {
+  const world = new MembershipWorld({ seed: 9n, members: 1 })
+  await world.start()
+  const { cluster } = world
+  await world.change((service, respond) =>
+    service.members.add({ peerUrls: ['https://m2:2380'], isLearner: true }, respond),
+  )
+  const joining = cluster.addMachine('m2', ['m1'])
+  joining.config = { ...joining.config, initialClusterToken: 'etcd-cluster' }
+  await cluster.startMember(joining)
+  cluster.kill(joining)
+  await cluster.restart(joining)
+  await cluster.waitUntilFormed()
+  t.same(await world.names(), ['m1', 'm2'])
+})
+
 void t.test('a member that moves is dialled at its new address', async (t) => {
   const world = new MembershipWorld({ seed: 10n, members: 3 })
   await world.start()

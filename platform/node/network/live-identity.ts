@@ -56,7 +56,10 @@ export function followIdentity(
   // Runs before the server's own listener, which then sees a destroyed socket.
   server.prependListener('secureConnection', (socket: TLSSocket) => {
     if (isAllowed(socket, identity.rules)) return
-    identity.rules?.onRejected?.('the certificate is revoked or has no allowed name', socket.remoteAddress)
+    identity.rules?.onRejected?.(
+      'client certificate authentication failed: it is revoked or has no allowed name',
+      socket.remoteAddress,
+    )
     socket.destroy()
   })
   server.prependListener('tlsClientError', (error, socket) => {

@@ -124,7 +124,7 @@ void t.test('a learner serves only serializable reads until it is promoted', asy
   const stale = { key: bytes('a'), serializable: true }
   const caughtUp = async () => (await invoke('KV/Range', range, stale, learner)).count === 1
   while (!(await caughtUp())) await cluster.world.runUntil(() => false, 100)
-  const refused = { code: 14, message: 'etcdserver: rpc not supported for learner' }
+  const refused = { code: 9, message: 'etcdserver: rpc not supported for learner' }
   await t.rejects(invoke('KV/Range', range, { key: bytes('a') }, learner), refused)
   await t.rejects(invoke('KV/Put', [kv.PutRequest, kv.PutResponse], { key: bytes('a') }, learner), refused)
   await t.rejects(invoke('Maintenance/Defragment', [Empty, HeaderOnly], {}, learner), refused)
