@@ -52,7 +52,7 @@ function decodeDiscoveryResponse(bytes: Uint8Array): DiscoveryResponse {
 
 export interface JoinOptions {
   readonly name: string
-  /** The cluster id derived from the cluster token. Without it, any cluster that lists this member is joined. */
+  /** Derived from the cluster token. Without it, any cluster that lists this member is joined. */
   readonly clusterId: string | undefined
   /** This member's peer address, as given to MemberAdd. */
   readonly self: Address

@@ -63,7 +63,7 @@ export function followIdentity(
     socket.destroy()
   })
   server.prependListener('tlsClientError', (error, socket) => {
-    // Node reports an invalid certificate as a reset. Any other reset is a client that left, such as a TCP probe.
+    // Node reports an invalid certificate as a reset. Any other reset is a client that has left.
     const reason = String(socket.authorizationError ?? codeOf(error))
     if (reason !== 'ECONNRESET') identity.rules?.onRejected?.(reason, socket.remoteAddress)
   })
