@@ -8,7 +8,8 @@ import { skip } from '../../platform/testing/skip.ts'
 t.setTimeout(300_000)
 
 const platform = createNodePlatform({ component: 'e2e', logLevel: 'silent' })
-const root = ['--user', 'root:rootpw']
+/** The dial timeout, by default 2 s, includes the login and therefore the first election. */
+const root = ['--user', 'root:rootpw', '--dial-timeout=30s']
 
 /** Writes keys with history, a lease and users, and compacts. */
 async function fill(store: StoreCluster): Promise<void> {
@@ -85,7 +86,13 @@ if (!hasEtcd()) {
     await fill(store)
     const file = `${store.dir}/skedia.snap`
     t.match(await etcdctl(source, ...root, 'snapshot', 'save', file), { code: 0 })
-    const saved = await skedia('snapshot', 'save', `${store.dir}/own.snap`, `--endpoints=${source}`, ...root)
+    const saved = await skedia(
+      'snapshot',
+      'save',
+      `${store.dir}/own.snap`,
+      `--endpoints=${source}`,
+      '--user=root:rootpw',
+    )
     t.match(saved, { code: 0, stdout: /saved at/ })
     const keys = await keysAt(source, ...root)
     await store.stop(0, 'SIGTERM')
