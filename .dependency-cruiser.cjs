@@ -15,7 +15,7 @@ function only(name, allowed, comment, options = {}) {
 
 /** Tests and their support files. */
 const test = '\\.(test|fixture|conformance)\\.ts$|/testing/'
-const simulated = '^(platform/sim|cluster/simulated)/'
+const simulated = '^(platform/sim|cluster/simulated|client/model)/'
 
 module.exports = {
   forbidden: [
@@ -36,10 +36,10 @@ module.exports = {
     { name: 'nothing-imports-cli', severity: 'error', comment: 'cli/ only parses and prints. Move shared code into cluster/.', from: { pathNot: `^(cli|tools)/|${test}` }, to: { path: '^cli/' } },
     { name: 'component-entry-points', severity: 'error', comment: 'Import a component through its entry point, index.ts.', from: { path: '^(cli|cluster)/', pathNot: test }, to: { path: '^(raft|store|apiserver|controllers|scheduler|kubelet|proxy|dns|cloud)/', pathNot: '^(store/index\\.ts|store/client/index\\.ts|raft/index\\.ts|(apiserver|controllers|scheduler|kubelet|proxy|dns|cloud)/index\\.ts|kubelet/images/index\\.ts)$' } },
     { name: 'light-start', severity: 'error', comment: "Every process loads this file. Move what one component needs into that component's command.", from: { path: '^(cli/(main|catalog|components/run-component|components/component-flags)|cluster/(messages/cli-error|health/.*))\\.ts$', pathNot: test }, to: { path: '^(raft|store|apiserver|controllers|scheduler|kubelet|proxy|dns|cloud|harness)/', dependencyTypesNot: ['type-only'] } },
-    { name: 'cli-alone-imports-harness', severity: 'error', comment: 'Only cli/ and tools/ may import the harness.', from: { pathNot: `^(cli|harness|tools|client/testing)/|^(cluster|library)/.*(${test})` }, to: { path: '^harness/' } },
+    { name: 'cli-alone-imports-harness', severity: 'error', comment: 'Only cli/ and tools/ may import the harness.', from: { pathNot: `^(cli|harness|tools)/|^(cluster|library)/.*(${test})` }, to: { path: '^harness/' } },
     { name: 'node-apis-only-in-platform', severity: 'error', comment: 'Use platform/ for sockets, files, processes and other Node APIs.', from: { pathNot: `^(platform|library|tools|bin|store/backend/level|kubelet/runtime/oci|harness/(conformance|e2e|bench|power-cuts|processes|jepsen|planted|spec/tlc|upstream))/|${test}` }, to: { dependencyTypes: ['core'] } },
     { name: 'libraries-behind-platform', severity: 'error', comment: 'ws and level are reached through platform/ and store/backend/level.', from: { pathNot: `^(platform|store/backend/level|harness/bench)/|${test}` }, to: { path: 'node_modules/(ws|level|classic-level)/' } },
-    { name: 'no-simulation-in-production', severity: 'error', comment: 'Production code must not depend on the simulation.', from: { pathNot: `^(platform/sim|cluster/simulated|library|harness|tools)/|${test}` }, to: { path: simulated } },
+    { name: 'no-simulation-in-production', severity: 'error', comment: 'Production code must not depend on the simulation.', from: { pathNot: `^(platform/sim|cluster/simulated|client/model|library|harness|tools)/|${test}` }, to: { path: simulated } },
     { name: 'real-platform-only-in-entry-points', severity: 'error', comment: 'Only entry points create the real platform. Other modules receive it as an argument.', from: { pathNot: `^(platform|cluster|cli|library|tools|harness|bin)/|${test}` }, to: { path: '^platform/node/' } },
   ],
   options: {

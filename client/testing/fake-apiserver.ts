@@ -2,11 +2,11 @@
 import type { Kind, KubeObject } from '../../api/kind.ts'
 import { trusted } from '../../api/meta/json.ts'
 import { ApiError, pageNotFound } from '../../api/meta/status.ts'
-import type { Write } from '../../harness/objects/api-backend.ts'
-import { discoveryOf } from '../../harness/objects/discovery.ts'
 import type { ByteSource, HttpRequest, HttpResponse } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { readAll } from '../../platform/read-all.ts'
+import type { Write } from '../model/api-backend.ts'
+import { discoveryOf } from '../model/discovery.ts'
 import { TestApi } from './test-api.ts'
 
 interface Target {

@@ -1,14 +1,14 @@
 /** Rules that the apiserver must enforce, whoever writes. */
 import { configMaps } from '../../api/core/config-map.ts'
 import { namespaces } from '../../api/core/namespace.ts'
-import { pods } from '../../api/core/pod.ts'
 import { isPodReady, isPodTerminal } from '../../api/core/pod-conditions.ts'
+import { pods } from '../../api/core/pod.ts'
 import { resourceQuotas } from '../../api/core/resource-quota.ts'
 import { services } from '../../api/core/service.ts'
 import { labelSelectorFrom, matchesLabels } from '../../api/meta/selector.ts'
 import { podDisruptionBudgets } from '../../api/policy/pod-disruption-budget.ts'
 import type { PodDisruptionBudget, ResourceQuota, Service } from '../../api/types.ts'
-import type { ObjectChange, ObjectLog } from '../objects/object-log.ts'
+import type { ObjectChange, ObjectLog } from '../../client/model/object-log.ts'
 import {
   firstProblem,
   isLive,

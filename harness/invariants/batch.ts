@@ -1,14 +1,14 @@
 /** The invariants of Jobs and CronJobs. */
 import { cronJobs } from '../../api/batch/cron-job.ts'
 import { jobs } from '../../api/batch/job.ts'
-import { pods } from '../../api/core/pod.ts'
 import { isPodActive, isPodTerminal } from '../../api/core/pod-conditions.ts'
+import { pods } from '../../api/core/pod.ts'
 import { isConditionTrue } from '../../api/meta/conditions.ts'
 import { controllerOf, isControlledBy } from '../../api/meta/owner.ts'
 import { parseTime } from '../../api/meta/time.ts'
 import type { CronJob, Job, Pod } from '../../api/types.ts'
 import { keyOf } from '../../client/index.ts'
-import type { ObjectLog } from '../objects/object-log.ts'
+import type { ObjectLog } from '../../client/model/object-log.ts'
 import {
   countUids,
   firstProblem,

@@ -8,8 +8,8 @@ import { trusted } from '../../api/meta/json.ts'
 import { controllerOf } from '../../api/meta/owner.ts'
 import type { Identified } from '../../api/persisted.ts'
 import { type ApiObject, keyOf, objectKey } from '../../client/index.ts'
-import type { Term } from '../objects/api-backend.ts'
-import type { ObjectChange, ObjectLog, Storage, Stored } from '../objects/object-log.ts'
+import type { Term } from '../../client/model/api-backend.ts'
+import type { ObjectChange, ObjectLog, Storage, Stored } from '../../client/model/object-log.ts'
 import type { Problem } from '../objects/read-checks.ts'
 
 export type { Problem }

@@ -1,10 +1,10 @@
 /** The invariants of the garbage collector, namespaces, quotas and disruption budgets. */
 import { replicaSets } from '../../api/apps/replica-set.ts'
-import { configMaps } from '../../api/core/config-map.ts'
 import { findKindByGvk } from '../../api/catalog.ts'
+import { configMaps } from '../../api/core/config-map.ts'
 import { namespaces } from '../../api/core/namespace.ts'
-import { pods } from '../../api/core/pod.ts'
 import { isPodReady, isPodTerminal } from '../../api/core/pod-conditions.ts'
+import { pods } from '../../api/core/pod.ts'
 import { resourceQuotas } from '../../api/core/resource-quota.ts'
 import { secrets } from '../../api/core/secret.ts'
 import { serviceAccounts } from '../../api/core/service-account.ts'
@@ -16,7 +16,7 @@ import { parseTime } from '../../api/meta/time.ts'
 import { podDisruptionBudgets } from '../../api/policy/pod-disruption-budget.ts'
 import type { OwnerReference, Pod, PodDisruptionBudget } from '../../api/types.ts'
 import { type ApiObject, objectKey } from '../../client/index.ts'
-import type { ObjectChange, ObjectLog, Stored } from '../objects/object-log.ts'
+import type { ObjectChange, ObjectLog, Stored } from '../../client/model/object-log.ts'
 import { usageOf, usageProblem } from './api-rules.ts'
 import {
   beginsDeletion,

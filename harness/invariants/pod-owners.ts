@@ -4,8 +4,8 @@ import { daemonSets } from '../../api/apps/daemon-set.ts'
 import { replicaSets } from '../../api/apps/replica-set.ts'
 import { statefulSets } from '../../api/apps/stateful-set.ts'
 import { nodes } from '../../api/core/node.ts'
-import { pods } from '../../api/core/pod.ts'
 import { isPodActive, isPodReady, isPodTerminal } from '../../api/core/pod-conditions.ts'
+import { pods } from '../../api/core/pod.ts'
 import { replicationControllers } from '../../api/core/replication-controller.ts'
 import { resourceQuotas } from '../../api/core/resource-quota.ts'
 import { findUntoleratedTaint } from '../../api/core/taints.ts'
@@ -16,7 +16,7 @@ import { matchesLabels, selectorFromLabels } from '../../api/meta/selector.ts'
 import type { Persisted } from '../../api/persisted.ts'
 import type { DaemonSet, Node, Pod, PodTemplateSpec, ReplicaSet, StatefulSet } from '../../api/types.ts'
 import { type ApiObject, keyOf, objectKey } from '../../client/index.ts'
-import type { ObjectChange, ObjectLog } from '../objects/object-log.ts'
+import type { ObjectChange, ObjectLog } from '../../client/model/object-log.ts'
 import {
   beginsDeletion,
   countUids,

@@ -1,7 +1,7 @@
 /** The invariants of the controllers of Services. */
 import { endpoints } from '../../api/core/endpoints.ts'
-import { pods } from '../../api/core/pod.ts'
 import { isPodReady } from '../../api/core/pod-conditions.ts'
+import { pods } from '../../api/core/pod.ts'
 import { services } from '../../api/core/service.ts'
 import { endpointSlices } from '../../api/discovery/endpoint-slice.ts'
 import { isInBlock, parseIpAddress, parseIpBlock } from '../../api/meta/ip-address.ts'
@@ -9,7 +9,7 @@ import { matchesLabels, selectorFromLabels } from '../../api/meta/selector.ts'
 import { serviceCIDRs } from '../../api/networking/service-cidr.ts'
 import type { EndpointSlice, Endpoints, Pod, Service, ServiceCIDR } from '../../api/types.ts'
 import { keyOf, splitKey } from '../../client/index.ts'
-import type { ObjectLog } from '../objects/object-log.ts'
+import type { ObjectLog } from '../../client/model/object-log.ts'
 import {
   firstProblem,
   type Invariant,

@@ -1,8 +1,8 @@
 /** The invariants of the volume controllers. */
-import { persistentVolumes } from '../../api/core/persistent-volume.ts'
 import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.ts'
-import { pods } from '../../api/core/pod.ts'
+import { persistentVolumes } from '../../api/core/persistent-volume.ts'
 import { isPodTerminal } from '../../api/core/pod-conditions.ts'
+import { pods } from '../../api/core/pod.ts'
 import { claimNameOf, claimNamesOf } from '../../api/core/volume-claims.ts'
 import { claimProtection, volumeProtection } from '../../api/core/volume-protection.ts'
 import { parseQuantity, toNumber } from '../../api/meta/quantity.ts'
@@ -11,7 +11,7 @@ import { volumeAttachments } from '../../api/storage/volume-attachment.ts'
 import { volumeAttributesClasses } from '../../api/storage/volume-attributes-class.ts'
 import type { PersistentVolume } from '../../api/types.ts'
 import { keyOf } from '../../client/index.ts'
-import type { ObjectLog } from '../objects/object-log.ts'
+import type { ObjectLog } from '../../client/model/object-log.ts'
 import { csiClass } from '../workloads/csi.ts'
 import {
   beginsDeletion,

@@ -6,10 +6,10 @@ import { configMaps } from '../../api/core/config-map.ts'
 import { valueAt } from '../../api/meta/json.ts'
 import { isNotFound } from '../../api/meta/status.ts'
 import type { ConfigMap } from '../../api/types.ts'
+import type { ApiBackend, Collection, Write } from '../../client/model/api-backend.ts'
+import type { ObjectChange, ObjectLog } from '../../client/model/object-log.ts'
 import type { Clock } from '../../platform/clock.ts'
 import { type Entry, type Operation, steps, type Transaction } from '../history/history.ts'
-import type { ApiBackend, Collection, Write } from '../objects/api-backend.ts'
-import type { ObjectChange, ObjectLog } from '../objects/object-log.ts'
 
 type Call = Pick<Operation, 'client' | 'callMs' | 'returnMs'>
 type Recorded = Omit<Operation, 'id'>

@@ -1,10 +1,10 @@
 /**
  * Follows the store of a running cluster, to give a check of the API a reference that no apiserver supplies.
  */
+import { ObjectLog } from '../../client/model/object-log.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { type Clock, sleep } from '../../platform/clock.ts'
 import { prefixEnd, type StoreClient } from '../../store/client/index.ts'
-import { ObjectLog } from '../objects/object-log.ts'
 
 const root = new TextEncoder().encode('/registry/')
 const text = new TextDecoder()

@@ -5,13 +5,13 @@ import type { KubeObject } from '../../api/kind.ts'
 import { anyKind } from '../../api/meta/kind-definition.ts'
 import { serviceUnavailable } from '../../api/meta/status.ts'
 import type { ResourceClient, WatchEvent } from '../../client/index.ts'
+import { type ApiBackend, clientOf } from '../../client/model/api-backend.ts'
+import { emptyClient } from '../../client/model/discovery.ts'
+import { ModelApi } from '../../client/model/model-api.ts'
+import { ObjectLog } from '../../client/model/object-log.ts'
+import { Selection } from '../../client/model/read-model.ts'
 import { Simulation } from '../sim/simulation.ts'
-import { ModelApi } from '../sim/controllers/model-api.ts'
-import { emptyClient } from '../sim/controllers/model-client.ts'
-import { type ApiBackend, clientOf } from './api-backend.ts'
 import { Audit } from './audit.ts'
-import { ObjectLog } from './object-log.ts'
-import { Selection } from './read-model.ts'
 
 type Client = ResourceClient<KubeObject>
 

@@ -28,8 +28,10 @@ import {
   isRefusal,
   type Origin,
   type Write,
-} from './api-backend.ts'
-import { isLogged, type ObjectChange, type ObjectLog } from './object-log.ts'
+} from '../../client/model/api-backend.ts'
+import { isLogged, type ObjectChange, type ObjectLog } from '../../client/model/object-log.ts'
+import { Selection } from '../../client/model/read-model.ts'
+import { isAboutToBeRemoved } from '../../client/model/write-model.ts'
 import {
   describeObject,
   listProblem,
@@ -39,7 +41,6 @@ import {
   WatchCheck,
   type Window,
 } from './read-checks.ts'
-import { Selection } from './read-model.ts'
 import {
   describeDifference,
   explains,
@@ -48,7 +49,6 @@ import {
   refusalProblem,
   successProblem,
 } from './write-checks.ts'
-import { isAboutToBeRemoved } from './write-model.ts'
 
 export interface AuditOptions {
   readonly objects: ObjectLog

@@ -11,8 +11,8 @@ import {
   type WatchEvent,
   type WatchOptions,
 } from '../../client/index.ts'
-import { revisionOf } from './object-log.ts'
-import type { Selection } from './read-model.ts'
+import { revisionOf } from '../../client/model/object-log.ts'
+import type { Selection } from '../../client/model/read-model.ts'
 
 /** A description of what is wrong, or undefined. */
 export type Problem = string | undefined

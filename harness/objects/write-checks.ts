@@ -12,11 +12,11 @@ import { deepEqual, fieldOf, isArray, isObject, trusted, valueAt } from '../../a
 import { ApiError, isNamespaceTerminating } from '../../api/meta/status.ts'
 import { podDisruptionBudgets } from '../../api/policy/pod-disruption-budget.ts'
 import { objectKey, splitKey } from '../../client/index.ts'
-import type { Write } from './api-backend.ts'
-import type { ObjectChange, ObjectLog } from './object-log.ts'
+import type { Write } from '../../client/model/api-backend.ts'
+import type { ObjectChange, ObjectLog } from '../../client/model/object-log.ts'
+import { Selection } from '../../client/model/read-model.ts'
+import { type Effect, effectOf, isAboutToBeRemoved, stepsOf } from '../../client/model/write-model.ts'
 import { describeObject, type Problem, type Window } from './read-checks.ts'
-import { Selection } from './read-model.ts'
-import { type Effect, effectOf, isAboutToBeRemoved, stepsOf } from './write-model.ts'
 
 /** Fields whose values depend on a server's clock or bookkeeping. */
 const unpredictable = /^(managedFields|resourceVersion|creationTimestamp|last\w+Time)$/

@@ -3,11 +3,11 @@
  * and the wait for convergence.
  */
 import type { ApiClient } from '../../client/index.ts'
+import type { ObjectLog } from '../../client/model/object-log.ts'
 import type { Log } from '../../platform/log.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
 import { findWork, monitorInvariants } from '../invariants/monitor.ts'
-import type { ObjectLog } from '../objects/object-log.ts'
 import { describeDifference } from '../objects/write-checks.ts'
 import { seconds } from '../report/run-text.ts'
 import type { Action } from '../workloads/actions.ts'

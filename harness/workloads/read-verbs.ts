@@ -11,9 +11,9 @@ import {
   runReflector,
   type SelectorOptions,
 } from '../../client/index.ts'
-import { revisionOf, type Stored } from '../objects/object-log.ts'
+import { revisionOf, type Stored } from '../../client/model/object-log.ts'
+import { Selection } from '../../client/model/read-model.ts'
 import { describeObject, listProblem, WatchCheck } from '../objects/read-checks.ts'
-import { Selection } from '../objects/read-model.ts'
 import type { User } from './user.ts'
 import { flag, rarely, type Verb, verb } from './workload.ts'
 

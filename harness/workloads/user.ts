@@ -13,9 +13,9 @@ import {
   type ResourceClient,
   type WriteOptions,
 } from '../../client/index.ts'
+import type { ObjectLog, Stored } from '../../client/model/object-log.ts'
 import { sleep } from '../../platform/clock.ts'
 import type { Platform } from '../../platform/platform.ts'
-import type { ObjectLog, Stored } from '../objects/object-log.ts'
 import type { Problem } from '../objects/read-checks.ts'
 
 /** A user without any permissions of its own. */

@@ -2,6 +2,7 @@
 import { selectorFromLabels } from '../../../api/meta/selector.ts'
 import type { Node, Pod } from '../../../api/persisted.ts'
 import { Cache } from '../../../client/index.ts'
+import { emptyClient } from '../../../client/model/discovery.ts'
 import { SimWorld } from '../../../platform/sim/index.ts'
 import { feedCore } from '../../../scheduler/cluster-events.ts'
 import { defaultSettings } from '../../../scheduler/configuration/plugin-selection.ts'
@@ -9,7 +10,6 @@ import { createSchedulerApi } from '../../../scheduler/scheduler-api.ts'
 import { SchedulerCore } from '../../../scheduler/scheduler-core.ts'
 import { StorageView } from '../../../scheduler/storage-view.ts'
 import { emptyStorage } from '../../../scheduler/testing/empty-storage.ts'
-import { emptyClient } from '../../sim/controllers/model-client.ts'
 import { benchNode, benchPod, type Workload } from './workloads.ts'
 
 const runningPerNode = 10

@@ -1,16 +1,16 @@
 /** Supervised apiservers, and audited clients of them. */
 import type { ApiserverConfig } from '../../../apiserver/index.ts'
 import type { ApiClient } from '../../../client/index.ts'
-import type { SimProcess } from '../../../platform/sim/index.ts'
-import type { ApiBackend } from '../../objects/api-backend.ts'
-import { Audit } from '../../objects/audit.ts'
-import type { ObjectLog } from '../../objects/object-log.ts'
+import type { ApiBackend } from '../../../client/model/api-backend.ts'
+import type { ObjectLog } from '../../../client/model/object-log.ts'
 import {
   adminIdentity,
   simApiClient,
   startSimApiserver,
   userIdentity,
 } from '../../../cluster/simulated/components.ts'
+import type { SimProcess } from '../../../platform/sim/index.ts'
+import { Audit } from '../../objects/audit.ts'
 import { guestName } from '../../workloads/user.ts'
 import { failingOnErrors, namespacePrefix } from '../playback.ts'
 import { planeNames } from '../scenario.ts'

@@ -4,10 +4,10 @@
  */
 import { services } from '../../../api/core/service.ts'
 import type { ApiClient } from '../../../client/index.ts'
+import { ObjectLog } from '../../../client/model/object-log.ts'
 import { messageOf } from '../../../platform/assert.ts'
 import { pick, seededRandom } from '../../../platform/random.ts'
 import { ModelStore } from '../../../store/client/model-store.ts'
-import { ObjectLog } from '../../objects/object-log.ts'
 import { sampleActions } from '../../workloads/actions.ts'
 import { requestWorkloads } from '../../workloads/catalog.ts'
 import { smallRanges } from '../../workloads/requests.ts'

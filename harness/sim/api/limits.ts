@@ -1,7 +1,7 @@
 /** Buffers, windows and timeouts above the store. Small values make fallback paths run within seconds. */
 import type { ApiserverConfig } from '../../../apiserver/index.ts'
 import { pageLimit } from '../../../client/index.ts'
-import type { ApiBackend } from '../../objects/api-backend.ts'
+import type { ApiBackend } from '../../../client/model/api-backend.ts'
 
 export const limitChoices = {
   /** The changes that a watch can resume from. */

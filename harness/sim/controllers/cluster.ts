@@ -6,25 +6,25 @@ import { leases } from '../../../api/coordination/lease.ts'
 import { resourceQuotas } from '../../../api/core/resource-quota.ts'
 import { fieldOf, isArray } from '../../../api/meta/json.ts'
 import type { ApiClient } from '../../../client/index.ts'
-import { controllerManagerLeaseName } from '../../../controllers/index.ts'
-import type { Component, Platform } from '../../../platform/platform.ts'
-import { type SimProcess, simTokenKey } from '../../../platform/sim/index.ts'
-import type { Origin } from '../../objects/api-backend.ts'
-import type { ObjectChange, ObjectLog } from '../../objects/object-log.ts'
-import { describeDifference, isAlike } from '../../objects/write-checks.ts'
-import { type Action, workloadsOf } from '../../workloads/actions.ts'
+import type { Origin } from '../../../client/model/api-backend.ts'
+import type { ObjectChange, ObjectLog } from '../../../client/model/object-log.ts'
 import {
   type Placement,
   startSimControllers,
   startSimKubelet,
   startSimScheduler,
 } from '../../../cluster/simulated/components.ts'
+import { controllerManagerLeaseName } from '../../../controllers/index.ts'
+import type { Component, Platform } from '../../../platform/platform.ts'
+import { type SimProcess, simTokenKey } from '../../../platform/sim/index.ts'
+import { guardService } from '../../../platform/sim/zombie-guard.ts'
+import { describeDifference, isAlike } from '../../objects/write-checks.ts'
+import { type Action, workloadsOf } from '../../workloads/actions.ts'
 import type { RequestFaults } from '../faults/request-faults.ts'
 import { failingOnErrors, Playback } from '../playback.ts'
 import { planeNames } from '../scenario.ts'
 import type { Simulation } from '../simulation.ts'
 import { Slot } from '../slot.ts'
-import { guardService } from '../../../platform/sim/zombie-guard.ts'
 import { Containers } from './containers.ts'
 import { LeaseHolders } from './lease-holders.ts'
 

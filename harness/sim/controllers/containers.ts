@@ -1,14 +1,14 @@
 /** Simulated nodes, and the rules that connect their containers to the pods in the log. */
 import { nodes } from '../../../api/core/node.ts'
-import { pods } from '../../../api/core/pod.ts'
 import { isPodTerminal } from '../../../api/core/pod-conditions.ts'
+import { pods } from '../../../api/core/pod.ts'
 import { asKind } from '../../../api/meta/as-kind.ts'
 import type { Pod } from '../../../api/types.ts'
+import type { ObjectChange, ObjectLog, Stored } from '../../../client/model/object-log.ts'
+import { podCidrOf } from '../../../cluster/simulated/components.ts'
 import { createFakeNodeHost, type FakeNodeHost } from '../../../kubelet/index.ts'
 import type { ContainerRecord } from '../../../kubelet/runtime/oci-runtime.ts'
 import { unless } from '../../invariants/invariant.ts'
-import type { ObjectChange, ObjectLog, Stored } from '../../objects/object-log.ts'
-import { podCidrOf } from '../../../cluster/simulated/components.ts'
 import { planeNames } from '../scenario.ts'
 import type { Problem, Simulation } from '../simulation.ts'
 

@@ -2,11 +2,14 @@
  * Controller-managers, schedulers and kubelets on a model API. Their caches go stale, their requests are
  * lost, held back and refused, and they crash and lose their Leases, while users keep changing their minds.
  */
+import { type ApiBackend, clientOf } from '../../../client/model/api-backend.ts'
+import { emptyClient } from '../../../client/model/discovery.ts'
+import { ModelApi } from '../../../client/model/model-api.ts'
+import { driverCallProblem } from '../../../client/model/model-driver.ts'
+import { ObjectLog } from '../../../client/model/object-log.ts'
 import { resourcePath } from '../../../client/resource-client.ts'
 import { pick, type Random, seededRandom } from '../../../platform/random.ts'
 import type { SimProcess } from '../../../platform/sim/index.ts'
-import { type ApiBackend, clientOf } from '../../objects/api-backend.ts'
-import { ObjectLog } from '../../objects/object-log.ts'
 import type { Schedule } from '../../schedule/fault.ts'
 import { sampleActions } from '../../workloads/actions.ts'
 import { modelWorkloads } from '../../workloads/catalog.ts'
@@ -20,9 +23,7 @@ import { planeNames } from '../scenario.ts'
 import { Simulation } from '../simulation.ts'
 import { Slot } from '../slot.ts'
 import { Cluster } from './cluster.ts'
-import { ModelApi } from './model-api.ts'
-import { emptyClient, modelBackend } from './model-client.ts'
-import { driverCallProblem } from './model-driver.ts'
+import { modelBackend } from './model-client.ts'
 
 const choices = {
   clientPage: limitChoices.clientPage,

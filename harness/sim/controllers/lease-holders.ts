@@ -9,12 +9,12 @@
 import { parseFencedPath, termRecordOf } from '../../../api/coordination/leader-term.ts'
 import { leases } from '../../../api/coordination/lease.ts'
 import type { Lease } from '../../../api/types.ts'
+import type { Term, Write } from '../../../client/model/api-backend.ts'
+import type { ObjectChange, ObjectLog } from '../../../client/model/object-log.ts'
 import type { Metrics } from '../../../platform/metrics.ts'
 import type { HttpClient } from '../../../platform/network.ts'
 import type { Platform } from '../../../platform/platform.ts'
 import type { SimProcess } from '../../../platform/sim/index.ts'
-import type { Term, Write } from '../../objects/api-backend.ts'
-import type { ObjectChange, ObjectLog } from '../../objects/object-log.ts'
 import type { Simulation } from '../simulation.ts'
 
 const wakeUpMs = 50

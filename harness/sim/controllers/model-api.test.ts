@@ -3,13 +3,15 @@
  * outcomes and leave the same objects. Both run under the audit, which checks their lists and watches.
  */
 import t from 'tap'
-import { priorityClasses } from '../../../api/scheduling/priority-class.ts'
-import { ApiError } from '../../../api/meta/status.ts'
 import { withValueAt } from '../../../api/meta/json.ts'
+import { ApiError } from '../../../api/meta/status.ts'
+import { priorityClasses } from '../../../api/scheduling/priority-class.ts'
 import type { ApiClient } from '../../../client/index.ts'
+import { type ApiBackend, clientOf } from '../../../client/model/api-backend.ts'
+import { emptyClient } from '../../../client/model/discovery.ts'
+import { ModelApi } from '../../../client/model/model-api.ts'
+import { ObjectLog, type Stored } from '../../../client/model/object-log.ts'
 import { defined } from '../../../platform/assert.ts'
-import { type ApiBackend, clientOf } from '../../objects/api-backend.ts'
-import { ObjectLog, type Stored } from '../../objects/object-log.ts'
 import { describeDifference } from '../../objects/write-checks.ts'
 import { type Action, inOwnNamespace, sampleActions } from '../../workloads/actions.ts'
 import { workloads } from '../../workloads/catalog.ts'
@@ -20,8 +22,7 @@ import { noRequestFaults } from '../faults/request-faults.ts'
 import { ModelLink } from '../model-link.ts'
 import { namespacePrefix } from '../playback.ts'
 import { Simulation } from '../simulation.ts'
-import { ModelApi } from './model-api.ts'
-import { emptyClient, modelBackend } from './model-client.ts'
+import { modelBackend } from './model-client.ts'
 
 t.setTimeout(300_000)
 

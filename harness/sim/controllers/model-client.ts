@@ -1,33 +1,28 @@
 /** A client of the model API, with the failures that the real client can report. */
-import { catalog } from '../../../api/catalog.ts'
 import type { KubeObject } from '../../../api/kind.ts'
-import { trusted } from '../../../api/meta/json.ts'
 import {
   ApiError,
   expired,
-  pageNotFound,
   serviceUnavailable,
   timeout,
   tooManyRequests,
 } from '../../../api/meta/status.ts'
 import {
-  type ApiClient,
   type CallOptions,
   type ListOptions,
   type WatchEvent,
   type WatchOptions,
   type WatchStream,
 } from '../../../client/index.ts'
+import type { ApiBackend, Collection } from '../../../client/model/api-backend.ts'
+import type { ModelApi } from '../../../client/model/model-api.ts'
+import { isLogged } from '../../../client/model/object-log.ts'
+import { Selection } from '../../../client/model/read-model.ts'
 import { assert } from '../../../platform/assert.ts'
 import { sleep } from '../../../platform/clock.ts'
 import { NetworkError } from '../../../platform/network.ts'
 import { pick } from '../../../platform/random.ts'
-import type { ApiBackend, Collection } from '../../objects/api-backend.ts'
-import { discoveryOf } from '../../objects/discovery.ts'
-import { isLogged } from '../../objects/object-log.ts'
-import { Selection } from '../../objects/read-model.ts'
 import { type ModelLink, Notifier } from '../model-link.ts'
-import type { ModelApi } from './model-api.ts'
 
 const timeoutMsDefault = 10_000
 /** The longest backoff of a reflector. */
@@ -35,19 +30,6 @@ const reconnectMs = 6000
 
 const lost = (): NetworkError =>
   new NetworkError({ code: 'ECONNRESET', message: 'the connection was lost', maybeDelivered: true })
-
-/** Serves what is not a built-in kind: no custom resources, and the external metric `load-N` with value N. */
-export const emptyClient: ApiClient = {
-  resource: () => trusted(new Proxy({}, { get: () => () => Promise.reject(pageNotFound()) })),
-  read: async (path) => {
-    if (path === '/apis') return discoveryOf(catalog)
-    const [, value] = /^\/apis\/external\.metrics\.k8s\.io\/.*\/load-(\d+)$/.exec(path) ?? []
-    if (value === undefined) throw pageNotFound()
-    return { items: [{ value }] }
-  },
-  raw: () => Promise.reject(pageNotFound()),
-  close: () => {},
-}
 
 /** The apiserver is overloaded, or cannot reach its store. */
 function refuseSometimes(faults: ModelLink['faults']): void {

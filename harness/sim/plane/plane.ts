@@ -2,10 +2,10 @@
  * The whole control plane on a simulated store. It has the users, invariants and audit of the two layers that
  * it combines, and also audits the requests of every component.
  */
+import type { ApiBackend } from '../../../client/model/api-backend.ts'
+import { ObjectLog } from '../../../client/model/object-log.ts'
 import { pick, seededRandom } from '../../../platform/random.ts'
 import type { Injection } from '../../history/run.ts'
-import type { ApiBackend } from '../../objects/api-backend.ts'
-import { ObjectLog } from '../../objects/object-log.ts'
 import { type Action, sampleActions } from '../../workloads/actions.ts'
 import { clusterWorkloads } from '../../workloads/catalog.ts'
 import { objectsWorkload } from '../../workloads/requests.ts'

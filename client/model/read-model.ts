@@ -1,7 +1,7 @@
 /** What a list and a watch must return, given the log. Source: Kubernetes' "API Concepts". */
 import { fieldText, matchesFields, parseFieldSelector } from '../../api/meta/field-selector.ts'
 import { matchesLabels, parseLabelSelector } from '../../api/meta/selector.ts'
-import type { SelectorOptions } from '../../client/index.ts'
+import type { SelectorOptions } from '../index.ts'
 import type { Collection } from './api-backend.ts'
 import { atRevision, indexAfter, type ObjectChange, type ObjectLog, type Stored } from './object-log.ts'
 

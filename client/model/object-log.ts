@@ -6,8 +6,7 @@ import { catalog } from '../../api/catalog.ts'
 import type { Kind, KubeObject } from '../../api/kind.ts'
 import { deepFreeze, trusted } from '../../api/meta/json.ts'
 import type { Persisted } from '../../api/persisted.ts'
-import type { ApiObject } from '../../client/index.ts'
-import type { KeyValue } from '../../store/client/index.ts'
+import type { ApiObject } from '../index.ts'
 import type { Write } from './api-backend.ts'
 import { widgets } from './widgets.ts'
 
@@ -66,7 +65,7 @@ export class ObjectLog {
   }
 
   /** Takes a change of any key of the store. */
-  recordKey(kv: KeyValue, isDeleted: boolean): void {
+  recordKey(kv: { readonly key: Uint8Array; readonly value: Uint8Array; readonly modRevision: number }, isDeleted: boolean): void {
     this.#revision = Math.max(this.#revision, kv.modRevision)
     const path = text.decode(kv.key)
     if (!path.startsWith(root)) return

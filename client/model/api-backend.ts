@@ -6,6 +6,8 @@ import { findKind } from '../../api/catalog.ts'
 import type { Kind, KubeObject, Resource } from '../../api/kind.ts'
 import { trusted } from '../../api/meta/json.ts'
 import { ApiError } from '../../api/meta/status.ts'
+import { unreachable } from '../../platform/assert.ts'
+import { NetworkError } from '../../platform/network.ts'
 import type {
   ApiClient,
   ApiObject,
@@ -18,9 +20,7 @@ import type {
   SelectorOptions,
   WatchOptions,
   WatchStream,
-} from '../../client/index.ts'
-import { unreachable } from '../../platform/assert.ts'
-import { NetworkError } from '../../platform/network.ts'
+} from '../index.ts'
 import { widgets } from './widgets.ts'
 
 /** One period in which a process leads. */

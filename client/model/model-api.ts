@@ -3,22 +3,22 @@
  * admission that controllers and the scheduler depend on. It has no authorization or managed fields.
  * `model-api.test.ts` holds its results to the real apiserver's, and `model-faults.test.ts` its failures.
  */
-import { namespaces } from '../../../api/core/namespace.ts'
-import { pods } from '../../../api/core/pod.ts'
-import { isPodReady } from '../../../api/core/pod-conditions.ts'
-import { chargeQuota } from '../../../api/core/quota/quota.ts'
-import { resourceQuotas } from '../../../api/core/resource-quota.ts'
-import type { Kind, KubeObject } from '../../../api/kind.ts'
-import { asKind } from '../../../api/meta/as-kind.ts'
-import { deepClone, deepEqual, trusted, valueAt } from '../../../api/meta/json.ts'
-import { anyKind } from '../../../api/meta/kind-definition.ts'
-import { generateName } from '../../../api/meta/names.ts'
+import { namespaces } from '../../api/core/namespace.ts'
+import { isPodReady } from '../../api/core/pod-conditions.ts'
+import { pods } from '../../api/core/pod.ts'
+import { chargeQuota } from '../../api/core/quota/quota.ts'
+import { resourceQuotas } from '../../api/core/resource-quota.ts'
+import type { Kind, KubeObject } from '../../api/kind.ts'
+import { asKind } from '../../api/meta/as-kind.ts'
+import { deepClone, deepEqual, trusted, valueAt } from '../../api/meta/json.ts'
+import { anyKind } from '../../api/meta/kind-definition.ts'
+import { generateName } from '../../api/meta/names.ts'
 import {
   formatSelector,
   labelSelectorFrom,
   matchesLabels,
   selectorFromLabels,
-} from '../../../api/meta/selector.ts'
+} from '../../api/meta/selector.ts'
 import {
   expired,
   forbidden,
@@ -26,19 +26,19 @@ import {
   notFound,
   success,
   tooManyRequests,
-} from '../../../api/meta/status.ts'
-import { formatTime } from '../../../api/meta/time.ts'
-import { podDisruptionBudgets } from '../../../api/policy/pod-disruption-budget.ts'
-import { priorityClasses } from '../../../api/scheduling/priority-class.ts'
-import type { LabelSelector, Pod } from '../../../api/types.ts'
-import { type ApiObject, keyOf, type ListOptions, type ListResult, objectKey } from '../../../client/index.ts'
-import type { Platform } from '../../../platform/platform.ts'
-import { uuid } from '../../../platform/random.ts'
-import type { Collection, Write } from '../../objects/api-backend.ts'
-import { type ObjectLog, type Stored } from '../../objects/object-log.ts'
-import { Selection } from '../../objects/read-model.ts'
-import { effectOf, stepsOf } from '../../objects/write-model.ts'
+} from '../../api/meta/status.ts'
+import { formatTime } from '../../api/meta/time.ts'
+import { podDisruptionBudgets } from '../../api/policy/pod-disruption-budget.ts'
+import { priorityClasses } from '../../api/scheduling/priority-class.ts'
+import type { LabelSelector, Pod } from '../../api/types.ts'
+import type { Platform } from '../../platform/platform.ts'
+import { uuid } from '../../platform/random.ts'
+import { type ApiObject, keyOf, type ListOptions, type ListResult, objectKey } from '../index.ts'
+import type { Collection, Write } from './api-backend.ts'
 import { driverResponse } from './model-driver.ts'
+import { type ObjectLog, type Stored } from './object-log.ts'
+import { Selection } from './read-model.ts'
+import { effectOf, stepsOf } from './write-model.ts'
 
 const systemNamespaces = ['default', 'kube-system', 'kube-public', 'kube-node-lease']
 const toleratedTaints = ['node.kubernetes.io/not-ready', 'node.kubernetes.io/unreachable']

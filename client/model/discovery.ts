@@ -1,0 +1,31 @@
+/** What the model API serves besides objects. */
+import { catalog, commonKinds } from '../../api/catalog.ts'
+import type { Kind } from '../../api/kind.ts'
+import { trusted } from '../../api/meta/json.ts'
+import { pageNotFound } from '../../api/meta/status.ts'
+import type { ApiClient } from '../index.ts'
+
+/** An APIGroupDiscoveryList without the common kinds, which clients know. Each kind is in its own group. */
+export function discoveryOf(kinds: readonly Kind[]): unknown {
+  const custom = kinds.filter((kind) => !commonKinds.includes(kind))
+  return {
+    items: custom.map(({ group, version, kind, resource, namespaced, verbs }) => {
+      const scope = namespaced ? 'Namespaced' : 'Cluster'
+      const resources = [{ resource, responseKind: { group, version, kind }, scope, verbs }]
+      return { metadata: { name: group }, versions: [{ version, resources }] }
+    }),
+  }
+}
+
+/** Serves what is not a built-in kind: no custom resources, and the external metric `load-N` with value N. */
+export const emptyClient: ApiClient = {
+  resource: () => trusted(new Proxy({}, { get: () => () => Promise.reject(pageNotFound()) })),
+  read: async (path) => {
+    if (path === '/apis') return discoveryOf(catalog)
+    const [, value] = /^\/apis\/external\.metrics\.k8s\.io\/.*\/load-(\d+)$/.exec(path) ?? []
+    if (value === undefined) throw pageNotFound()
+    return { items: [{ value }] }
+  },
+  raw: () => Promise.reject(pageNotFound()),
+  close: () => {},
+}
