@@ -200,16 +200,6 @@ export function committedLog({ leaders }: State): Log {
   return last ? prefix(last.log, last.commitIndex) : emptyLog
 }
 
-/** Equal for equal states. */
-export function keyOf({ servers, leaders }: State): string {
-  return JSON.stringify([
-    Object.entries(servers)
-      .sort(([a], [b]) => (a < b ? -1 : 1))
-      .map(([id, server]) => [id, Object.values(server)]),
-    leaders,
-  ])
-}
-
 function areMatching(a: Log, b: Log, index: number): boolean {
   return index <= a.lastIndex && termAt(a, index) === termAt(b, index)
 }

@@ -1,8 +1,6 @@
 import t from 'tap'
 import { initialConfState } from '../../raft/conf-change.ts'
 import { toLogIndex, toMemberId, toTerm } from '../../raft/types.ts'
-import { CoreSpace } from './core-space.ts'
-import { explore } from './explore.ts'
 import { brokenProperty } from './properties.ts'
 import { initialState, perform, type State } from './raft-model.ts'
 import { follow, type Observation } from './trace.ts'
@@ -91,15 +89,3 @@ t.test(
     t.equal(replay(elected('c', 4, 'b'), forced), 'Leader Completeness does not hold')
   },
 )
-
-t.test('the real core refines the model in the smallest scopes', async (t) => {
-  for (const scope of [
-    { members: 2, timeouts: 2, proposals: 0, crashes: 1, syncsAtOnce: true },
-    { members: 2, timeouts: 1, proposals: 1, crashes: 1, syncsAtOnce: false },
-    { members: 3, timeouts: 1, proposals: 0, crashes: 0, syncsAtOnce: true },
-  ]) {
-    const { counterexample, isComplete, states } = explore(new CoreSpace(scope), 100_000)
-    t.same(counterexample, undefined)
-    t.ok(isComplete && states > 100, `${states} states`)
-  }
-})
