@@ -65,7 +65,10 @@ export class ObjectLog {
   }
 
   /** Takes a change of any key of the store. */
-  recordKey(kv: { readonly key: Uint8Array; readonly value: Uint8Array; readonly modRevision: number }, isDeleted: boolean): void {
+  recordKey(
+    kv: { readonly key: Uint8Array; readonly value: Uint8Array; readonly modRevision: number },
+    isDeleted: boolean,
+  ): void {
     this.#revision = Math.max(this.#revision, kv.modRevision)
     const path = text.decode(kv.key)
     if (!path.startsWith(root)) return

@@ -11,10 +11,12 @@ import { findCondition, isConditionTrue } from '../../api/meta/conditions.ts'
 import { deepEqual } from '../../api/meta/json.ts'
 import { parseQuantity, toMilli } from '../../api/meta/quantity.ts'
 import type { Persisted } from '../../api/persisted.ts'
+import { podDisruptionBudgets } from '../../api/policy/pod-disruption-budget.ts'
 import type { Node, Pod, Taint } from '../../api/types.ts'
 import { keyOf } from '../../client/index.ts'
 import type { ObjectChange, ObjectLog } from '../../client/model/object-log.ts'
 import { outOfServiceTaint, silentZone, zoneLabel } from '../workloads/outages.ts'
+import { protectedApp } from '../workloads/preemption.ts'
 import { allocationRules, waitsForDevices } from './devices.ts'
 import {
   beginsDeletion,
@@ -92,6 +94,22 @@ function bindingProblem(pod: Persisted<Pod>, view: View, change: ObjectChange<Po
   return isKnown(pod) ? crowdingProblem(node, together) : undefined
 }
 
+/** A pod that a budget protects is preempted only if removing the unprotected ones cannot be enough. */
+function budgetProblem(victim: Persisted<Pod>, view: View): Problem {
+  const isProtected = ({ metadata }: Pod): boolean => metadata.labels?.['app'] === protectedApp
+  const budgets = view.lasting(podDisruptionBudgets, victim.metadata.namespace, isLive)
+  if (!isProtected(victim) || budgets.length === 0) return undefined
+  // A pending pod may be assumed on the node, or nominated for it.
+  const staying = view
+    .all(pods)
+    .filter((pod) => ['', nodeOf(victim)].includes(nodeOf(pod)) && (isProtected(pod) || pod.spec?.priority))
+  const distinct = new Map(staying.map((pod) => [pod.metadata.uid, pod]))
+  return unless(
+    crowdingProblem(view.objects.get(nodes, nodeOf(victim)), [...distinct.values()]),
+    'was preempted against its budget, although other victims would have been enough',
+  )
+}
+
 export const schedulerInvariant: Invariant = {
   safety: [
     ...allocationRules,
@@ -106,6 +124,7 @@ export const schedulerInvariant: Invariant = {
         'was nominated after it was bound',
       ),
     ),
+    onDelete(pods, budgetProblem),
     onDelete(pods, (victim, view) =>
       unless(
         view

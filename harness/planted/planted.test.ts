@@ -54,5 +54,8 @@ t.test('a mutant runs in the layers in which it takes another branch', (t) => {
   t.same(layersWith({ raft: 1, store: 3, plane: 3 }), ['store'])
   t.same(layersWith({ raft: 1, store: 0 }), ['raft'])
   t.same(layersWith({ raft: 0 }), [])
+  t.same(layersWith({ raft: 3, store: 3, operations: 3, progress: 3 }), ['raft', 'store'])
+  t.same(layersWith({ plane: 3, progress: 3 }), ['plane'])
+  t.same(removal && layersFor(removal, { api: { 'f.ts: if (other)': 1 } }), ['api'])
   t.end()
 })

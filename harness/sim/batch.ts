@@ -64,6 +64,14 @@ export class WorkerError extends Error {
   }
 }
 
+const workerFlags = [
+  '--max-old-space-size=2048',
+  '--min-semi-space-size=16',
+  '--single-threaded-gc',
+  // The profile is flat, so the compiler spends more time on inlining than that saves.
+  '--no-turbo-inlining',
+]
+
 /** @throws WorkerError */
 export async function runBatch(
   { processes, node, script, signal }: Worker,
@@ -71,7 +79,7 @@ export async function runBatch(
   onOutcome: (outcome: Outcome) => void,
 ): Promise<void> {
   if (signal?.aborted) return
-  const args = ['--max-old-space-size=2048', '--single-threaded-gc', script, JSON.stringify(batch)]
+  const args = [...workerFlags, script, JSON.stringify(batch)]
   const child = await processes.spawn({ command: node, args })
   const kill = (): void => void child.kill('SIGKILL')
   if (signal?.aborted) kill()

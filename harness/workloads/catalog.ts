@@ -28,6 +28,7 @@ import {
   withHandOvers,
   quotaWorkload,
 } from './policies.ts'
+import { preemptionWorkload } from './preemption.ts'
 import {
   admissionWorkload,
   allocationsWorkload,
@@ -74,6 +75,11 @@ export const clusterWorkloads: readonly Workload[] = [
 ]
 
 /** For a cluster on the model API, which also has a CSI driver and in which minutes pass quickly. */
-export const modelWorkloads: readonly Workload[] = [...clusterWorkloads, csiWorkload, outagesWorkload]
+export const modelWorkloads: readonly Workload[] = [
+  ...clusterWorkloads,
+  csiWorkload,
+  outagesWorkload,
+  preemptionWorkload,
+]
 
 export const workloads: readonly Workload[] = [...requestWorkloads, ...modelWorkloads]

@@ -7,6 +7,10 @@ export const equivalents: Readonly<Record<string, string>> = {
   'remove raft/wal/wal.ts: if (this.#currentRef) #2': 'a frame is synced only after its segment has begun',
   'remove raft/log.ts: if (!last)': 'the only caller checks that there is an entry',
   'remove store/server/reads.ts: if (this.#ready.length > 0) #2': 'serving an empty list does nothing',
+  'remove store/server/reads.ts: if (this.#waiting.length + this.#ready.length === 0)':
+    'filtering empty lists does nothing',
+  'remove raft/driver/forwarding.ts: if (!this.#queue.some(isLate))':
+    'it stores an equal queue and fails nothing',
   'remove raft/roles/follower.ts: if (role.leaderId)': 'without a leader no read is forwarded',
   'remove store/watch/watch-hub.ts: if (!found)': 'it stores the value that the map already has',
   'remove store/mvcc/mvcc.ts: if (!this.#isLive(slot))': 'all callers pass live keys',

@@ -36,9 +36,6 @@ interface State {
   readonly trials: Record<string, Trial | undefined>
 }
 
-/** For each unit of a layer's share. */
-const surveyCpuMs = 4000
-
 /** @throws a usage message */
 function parseOptions(): Options {
   const text = (fallback: string) => ({ type: 'string', default: fallback }) as const
@@ -94,8 +91,8 @@ async function measure(build: Build, sample: readonly Mutant[], options: Options
     writeFileSync(`${statePath}.new`, JSON.stringify(state, undefined, 1))
     renameSync(`${statePath}.new`, statePath)
   }
-  await inParallel(layers, jobs, async ({ name, share }) => {
-    state.surveys[name] ??= await surveyLayer(build, name, share * surveyCpuMs)
+  await inParallel(layers, jobs, async (layer) => {
+    state.surveys[layer.name] ??= await surveyLayer(build, layer)
     save()
   })
   const cpuMsMax = options.seconds * 1000

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import type { Processes } from '../../../platform/processes.ts'
 import { type Batch, type Outcome, runBatch, WorkerError } from '../../sim/batch.ts'
-import { layers } from '../../sim/layers/catalog.ts'
+import { type LayerEntry, layers } from '../../sim/layers/catalog.ts'
 import { requireHeld } from '../hunt.ts'
 import { writeEntry } from './build.ts'
 import { hangExitCode, hangSignal, type Switch } from './guard-switch.ts'
@@ -25,13 +25,15 @@ export interface Trial {
   readonly caught?: { readonly by: string; readonly message: string }
 }
 
-/** The whole stack costs as much as hundreds of seeds of one layer, so it is the last resort. */
-const slowLayer = 'plane'
+/** A seed of these costs as much as dozens of another layer, so each is the last resort after those before. */
+const slowLayers = ['operations', 'plane', 'progress']
 
 /** Runs the unmodified code, and records which guards it reaches. @throws if it has a violation */
-export async function surveyLayer(build: Build, name: string, cpuMs: number): Promise<LayerSurvey> {
+export async function surveyLayer(build: Build, { name, testSeeds }: LayerEntry): Promise<LayerSurvey> {
   const surveyPath = `${build.directory}/survey-${name}`
-  const work = { layers: [{ name, base: '1', stride: 1 }], cpuMs }
+  const work = {
+    items: Array.from({ length: testSeeds }, (_, at) => ({ layer: name, seed: String(at + 1) })),
+  }
   await run(build, `survey-${name}`, { surveyPath }, work, requireHeld)
   const seen = readFileSync(surveyPath)
   return Object.fromEntries(
@@ -39,16 +41,26 @@ export async function surveyLayer(build: Build, name: string, cpuMs: number): Pr
   )
 }
 
-/** The layers in which the mutant takes another branch, or else those that at least evaluate its guard. */
+/**
+ * The layers in which the mutant takes another branch, or else those that evaluate its guard, or else those
+ * that run its file: the survey is too short to reach every rare path.
+ */
 export function layersFor(
   { guard, values }: Mutant,
   surveys: Readonly<Record<string, LayerSurvey>>,
 ): readonly string[] {
   const differing = Number(values[0]) + 2 * Number(!values[1])
-  const having = (bits: number): readonly string[] =>
-    layers.map(({ name }) => name).filter((name) => ((surveys[name]?.[guard.id] ?? 0) & bits) !== 0)
-  const names = having(differing).length > 0 ? having(differing) : having(3)
-  return names.length > 1 ? names.filter((name) => name !== slowLayer) : names
+  const criteria: readonly ((survey: LayerSurvey) => boolean)[] = [
+    (survey) => ((survey[guard.id] ?? 0) & differing) !== 0,
+    (survey) => (survey[guard.id] ?? 0) !== 0,
+    (survey) => Object.entries(survey).some(([id, bits]) => bits !== 0 && id.startsWith(`${guard.path}:`)),
+  ]
+  const names =
+    criteria
+      .map((holds) => layers.map(({ name }) => name).filter((name) => holds(surveys[name] ?? {})))
+      .find((found) => found.length > 0) ?? []
+  const fastest = Math.min(...names.map((name) => slowLayers.indexOf(name)))
+  return names.filter((name) => slowLayers.indexOf(name) === fastest)
 }
 
 /** Continues `before` until the first violation, or until it has used `cpuMsMax` in total. */

@@ -121,6 +121,7 @@ async function run(scenario: ApiScenario, options: LayerRunOptions): Promise<Sim
     await nemesis.run(scenario.schedule, faultsEndMs)
     await playback.converge()
     const [client] = clients
+    if (client && settings.bookmarkMs < 1000) await awaitBookmark(simulation, client, settings.bookmarkMs)
     if (client && actions.some(({ workload }) => workload === 'allocations'))
       await claimFreeValues(simulation, objects, client)
   }
@@ -187,6 +188,16 @@ function bootstrapChanges(): Promise<ModelStore['changes']> {
   }
   bootstrapped ??= compute()
   return bootstrapped
+}
+
+/** Without bookmarks, the watch of a quiet collection falls out of the window and must list again. */
+async function awaitBookmark(simulation: Simulation, api: ApiClient, intervalMs: number): Promise<void> {
+  await simulation.eventually('a bookmark', 60_000, async () => {
+    const watch = await api.resource(services, 'unused').watch({ allowWatchBookmarks: true })
+    const event = await Promise.race([watch.read(), simulation.sleep(intervalMs + 100)])
+    watch.cancel()
+    return event?.type === 'BOOKMARK' ? undefined : 'a quiet watch has received none'
+  })
 }
 
 /** Every address and node port that no Service uses must be available, whatever failed earlier. */

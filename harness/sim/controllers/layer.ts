@@ -24,6 +24,7 @@ import { Simulation } from '../simulation.ts'
 import { Slot } from '../slot.ts'
 import { Cluster } from './cluster.ts'
 import { modelBackend } from './model-client.ts'
+import { checkingOwnWrites } from './own-writes.ts'
 
 const choices = {
   clientPage: limitChoices.clientPage,
@@ -165,7 +166,7 @@ async function run(
     faults,
     terminateMs: settings.terminateMs,
     connect: (process, _client, originOf) => {
-      const backend = withClientLimits(backendOf(process, faults), settings)
+      const backend = checkingOwnWrites(simulation, withClientLimits(backendOf(process, faults), settings))
       const write: ApiBackend['write'] = (request) => {
         const {
           kind,

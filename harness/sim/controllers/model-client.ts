@@ -1,12 +1,6 @@
 /** A client of the model API, with the failures that the real client can report. */
 import type { KubeObject } from '../../../api/kind.ts'
-import {
-  ApiError,
-  expired,
-  serviceUnavailable,
-  timeout,
-  tooManyRequests,
-} from '../../../api/meta/status.ts'
+import { ApiError, expired, serviceUnavailable, timeout, tooManyRequests } from '../../../api/meta/status.ts'
 import {
   type CallOptions,
   type ListOptions,

@@ -196,7 +196,7 @@ export class CoreCluster implements Administration {
     this.#change(pick(this.#random, choices))
   }
 
-  /** Deposed leaders get the request too. */
+  /** Deposed leaders get the request too, and the other members must refuse it. */
   #change(draw: () => readonly SingleChange[]): boolean {
     const leaders = this.#leaders()
     for (const member of leaders) {
@@ -204,6 +204,12 @@ export class CoreCluster implements Administration {
       const change: ConfChange = { transition, changes: draw() }
       member.running?.after(0, (core) => this.#parts.contract.change(core, change))
     }
+    for (const { id, running } of this.members.values())
+      if (running && running.status?.role !== 'leader')
+        this.#parts.contract.change(running.core, {
+          transition: 'auto',
+          changes: [{ type: 'add-voter', id }],
+        })
     return leaders.length > 0
   }
 

@@ -148,13 +148,13 @@ export class CoreContract {
 
   /** An invalid change is refused, and a refusal is final only if the change is invalid. */
   change(core: RawNode, change: ConfChange): void {
-    const { confState } = core.status()
+    const { role, confState } = core.status()
     const isValid = changed(confState, change) !== undefined
     const result = core.proposeConfChange(change)
     if (result.accepted) this.#requested.add(`${result.index}/${result.term}`)
     if (result.accepted)
       this.#simulation.world.log(core.id, 'info', 'proposed a change', { ...change, ...result })
-    const mayAccept = isValid && isVoter(confState, core.id)
+    const mayAccept = isValid && role.kind === 'leader' && !role.transfer && isVoter(confState, core.id)
     if (result.accepted ? !mayAccept : isValid && result.isFinal)
       this.#simulation.violate(
         'membership',

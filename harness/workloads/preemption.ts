@@ -1,0 +1,38 @@
+/** One full node, on which a pod of high priority has a choice of victims, and a budget protects some. */
+import { pods } from '../../api/core/pod.ts'
+import { podDisruptionBudgets } from '../../api/policy/pod-disruption-budget.ts'
+import { priorityClasses } from '../../api/scheduling/priority-class.ts'
+import type { PodSpec } from '../../api/types.ts'
+import { deletePod } from './applications.ts'
+import { imageOf, templateOf } from './manifests.ts'
+import type { User } from './user.ts'
+import { flag, verb, type Workload } from './workload.ts'
+
+/** The value of the label `app` on the pods of which the budget allows no disruption. */
+export const protectedApp = 'protected'
+const nodeName = 'n2'
+
+export const preemptionWorkload: Workload = {
+  name: 'preemption',
+  controllers: ['pod-garbage-collector-controller'],
+  setUp: async (user) => {
+    await user.ensure(priorityClasses, 'high', { value: 100 })
+    await user.ensure(podDisruptionBudgets, 'budget', {
+      spec: { minAvailable: 100, selector: { matchLabels: { app: protectedApp } } },
+    })
+  },
+  verbs: {
+    fill: verb({ isProtectedOlder: flag }, async (user, { isProtectedOlder }) => {
+      for (const app of isProtectedOlder ? [protectedApp, 'other'] : ['other', protectedApp])
+        await ensureHalfNodePod(user, app, {})
+    }),
+    preempt: verb({}, (user) => ensureHalfNodePod(user, 'urgent', { priorityClassName: 'high' })),
+    'delete-pod': deletePod,
+  },
+}
+
+function ensureHalfNodePod(user: User, app: string, spec: Partial<PodSpec>): Promise<void> {
+  const containers = [{ name: 'c', image: imageOf(1), resources: { requests: { cpu: '2' } } }]
+  const nodeSelector = { 'kubernetes.io/hostname': nodeName }
+  return user.ensure(pods, app, { ...templateOf(app, 1, { containers, nodeSelector, ...spec }) })
+}
