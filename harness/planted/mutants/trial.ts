@@ -25,7 +25,7 @@ export interface Trial {
   readonly caught?: { readonly by: string; readonly message: string }
 }
 
-/** A seed of these costs as much as dozens of another layer, so each is the last resort after those before. */
+/** A seed of these costs as much as dozens of others, so they are the last resort, in this order. */
 const slowLayers = ['operations', 'plane', 'progress']
 
 /** Runs the unmodified code, and records which guards it reaches. @throws if it has a violation */
