@@ -9,7 +9,7 @@ import { resourceQuotas } from '../../api/core/resource-quota.ts'
 import { secrets } from '../../api/core/secret.ts'
 import { serviceAccounts } from '../../api/core/service-account.ts'
 import type { Kind } from '../../api/kind.ts'
-import { isConditionTrue } from '../../api/meta/conditions.ts'
+import { findCondition, isConditionTrue } from '../../api/meta/conditions.ts'
 import { controllerOf, parseApiVersion } from '../../api/meta/owner.ts'
 import { labelSelectorFrom, matchesLabels } from '../../api/meta/selector.ts'
 import { parseTime } from '../../api/meta/time.ts'
@@ -244,7 +244,7 @@ function desiredHealthyOf({ metadata, spec }: PodDisruptionBudget, objects: Obje
   if (owners.length < new Set(uids).size) return undefined
   const scale = owners.reduce((total, set) => total + (set.spec?.replicas ?? 1), 0)
   // Without a scale, nothing says how many pods there should be.
-  if (scale === 0) return undefined
+  if (scale === 0) return Infinity
   return minAvailable === undefined
     ? scale - Number(maxUnavailable)
     : Math.ceil((scale * Number.parseInt(minAvailable, 10)) / 100)
@@ -297,8 +297,15 @@ export const disruptionInvariant: Invariant = {
         observedGeneration,
         conditions,
       } = budget.status ?? {}
+      const desired = desiredHealthyOf(budget, objects)
+      // Kubernetes then keeps the last counts; see `upstream/cluster/transcripts/disruption.txt`.
+      if (desired === undefined)
+        return unless(
+          disruptionsAllowed === 0 && findCondition(conditions, 'DisruptionAllowed')?.reason === 'SyncFailed',
+          `does not report the missing owner of a pod: ${JSON.stringify(budget.status)}`,
+        )
       const healthy = objects.list(pods, budget.metadata.namespace).filter((pod) => isHealthyIn(budget, pod))
-      const allowed = Math.max(0, healthy.length - (desiredHealthyOf(budget, objects) ?? Infinity))
+      const allowed = Math.max(0, healthy.length - desired)
       return unless(
         currentHealthy === healthy.length &&
           disruptionsAllowed === allowed &&
