@@ -196,6 +196,9 @@ async function deleteContent(client: ApiClient, namespace: string, signal: Abort
   return { ...remains, failures: remains.failures.toSorted(), unknown }
 }
 
+/** The apiserver's default limit for a request. It deletes the objects one by one. */
+const collectionTimeoutMs = 60_000
+
 interface MutableRemains {
   readonly counts: Map<string, number>
   readonly finalizers: Map<string, number>
@@ -212,8 +215,12 @@ async function deleteCollection<T extends ApiObject>(
   try {
     const before = await objects.list({ limit: 1, signal })
     if (before.items.length === 0) return
-    await objects.deleteCollection({ propagationPolicy: 'Background', signal })
-    const { items } = await listAll(objects, { signal })
+    await objects.deleteCollection({
+      propagationPolicy: 'Background',
+      signal,
+      timeoutMs: collectionTimeoutMs,
+    })
+    const { items } = await listAll(objects, { signal, isMetadataOnly: true })
     if (items.length === 0) return
     remains.counts.set(label, items.length)
     for (const finalizer of items.flatMap(({ metadata }) => metadata.finalizers ?? [])) {

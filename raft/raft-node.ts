@@ -127,6 +127,8 @@ export interface RaftNode {
   readonly standing: Pick<RaftStatus, 'term' | 'leaderId' | 'confState'>
   /** How much this member's timeouts are stretched for slow machines or a slow network; see `timing.ts`. */
   readonly slowdown: number
+  /** Report each slice of a long read or rewrite here; see `driver/bulk-work.ts`. */
+  readonly bulkWork: { add(bytes: number): void }
   /**
    * `stalled`: a write of the log has been pending for longer than any healthy disk needs. `overtaken`: the
    * cluster also goes on without this member, which applies nothing until that write ends.

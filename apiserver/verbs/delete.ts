@@ -59,6 +59,8 @@ export async function deleteCollectionVerb(
   const listOptions = parseListOptions(info.query, false)
   const list = await listObjects(parts, { kind, selection, options: listOptions, signal })
   for (const stored of list.objects) {
+    // A client that has given up tries again, and its attempts must not add up.
+    signal.throwIfAborted()
     const { name, namespace = '' } = fromStorage(kind, stored).metadata
     stored.forgetIfLarge()
     try {

@@ -2,6 +2,7 @@
  * The supervisor's background work: unfinished operations, certificate renewal, built-in objects, log
  * rotation, scheduled backups and the check of disk space.
  */
+import { messageOf } from '../../platform/assert.ts'
 import { scheduleBackups } from '../backup/schedule.ts'
 import { quoted } from '../messages/hints.ts'
 import type { Problem } from '../messages/problem.ts'
@@ -51,7 +52,11 @@ export function resumeInBackground(managed: ManagedCluster): void {
     if (journal.entries().length === 0 && dueChanges(managed, faults).length === 0) return
     const { resumeOperations } = await import('../operations/operations.ts')
     await resumeOperations(managed, () => dueChanges(managed, faults)).catch((error: unknown) => {
-      for (const { name } of faults) countRenewalError(managed.platform.files, managed.paths.nodes, name)
+      try {
+        for (const { name } of faults) countRenewalError(managed.platform.files, managed.paths.nodes, name)
+      } catch (problem) {
+        managed.platform.log.warn('cannot count a failed renewal', { error: messageOf(problem) })
+      }
       throw error
     })
     faults = []

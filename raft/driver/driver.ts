@@ -14,7 +14,7 @@ import { defined, messageOf } from '../../platform/assert.ts'
 import type { Timer } from '../../platform/clock.ts'
 import { sometimes } from '../../platform/coverage.ts'
 import type { Platform } from '../../platform/platform.ts'
-import type { Sliced } from '../../platform/slices.ts'
+import { sliceBytes, type Sliced } from '../../platform/slices.ts'
 import { stretchMs } from '../../platform/slowdown.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
 import type { ConfChange } from '../conf-change.ts'
@@ -39,6 +39,7 @@ import { Transport, type TransportOptions } from '../transport/transport.ts'
 import type { LogIndex, MemberId } from '../types.ts'
 import type { Wal } from '../wal/wal.ts'
 import { ActivityRecorder } from './activity.ts'
+import { BulkWork } from './bulk-work.ts'
 import { Checkpoints } from './checkpoints.ts'
 import { diskStateOf } from './disk-state.ts'
 import { PeerRpc, isDriverMessage } from './peer-rpc.ts'
@@ -76,6 +77,7 @@ export interface DriverParts {
 
 export class Driver implements RaftNode {
   readonly id: MemberId
+  readonly bulkWork: BulkWork
   /** The protocol level last announced by each peer. */
   readonly #levels = new Map<MemberId, number>()
   readonly #parts: DriverParts
@@ -117,6 +119,7 @@ export class Driver implements RaftNode {
     this.#parts = parts
     this.#core = core
     this.id = core.id
+    this.bulkWork = new BulkWork(clock)
     this.#tasks = new TaskGroup((error) => this.#fatal(error))
     this.#transfers = new Transfers(clock)
     this.#reads = new Reads(clock, () => stretchMs(tuning.readTimeoutMs, core.slowdown))
@@ -373,7 +376,7 @@ export class Driver implements RaftNode {
   }
 
   #observe(): void {
-    this.#core.observe(this.#nowMs(), this.#parts.platform.clock.slowdown())
+    this.#core.observe(this.#nowMs(), Math.max(this.#parts.platform.clock.slowdown(), this.bulkWork.slowdown))
   }
 
   /** Runs an event handler, then a turn. An exception is fatal. */
@@ -460,6 +463,7 @@ export class Driver implements RaftNode {
     this.#core.isApplying = !work.next().done
     sometimes('raft: applying takes several turns', this.#core.isApplying)
     if (this.#core.isApplying) {
+      this.bulkWork.add(sliceBytes())
       platform.clock.setTimer(0, () => this.#run(() => this.#continueApply(work, lastIndex)))
       return
     }

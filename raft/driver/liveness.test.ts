@@ -160,3 +160,21 @@ void t.test('a read completes when the member it is waiting for is removed', (t)
   t.equal(leader.confirmedReads.length, 1)
   t.end()
 })
+
+void t.test('a leader may pause for longer during bulk work, and only then', async (t) => {
+  for (const { bytes, afterMs, isKept } of [
+    { bytes: 1e9, afterMs: 500, isKept: true },
+    { bytes: 1e7, afterMs: 500, isKept: false },
+    { bytes: 1e9, afterMs: 12_000, isKept: false },
+  ]) {
+    const cluster = new SimCluster({ seed: 5n, size: 3 })
+    const leader = await cluster.awaitLeader()
+    leader.node?.bulkWork.add(bytes)
+    await cluster.world.run(afterMs)
+    cluster.world.pause(defined(leader.process, 'process'))
+    await cluster.world.run(1500)
+    cluster.world.resume(defined(leader.process, 'process'))
+    await cluster.world.run(1000)
+    t.equal(cluster.leader() === leader, isKept, `${afterMs} ms after ${bytes} bytes`)
+  }
+})

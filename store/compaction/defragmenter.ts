@@ -27,6 +27,7 @@ export interface DefragmentOptions {
   readonly clock: Clock
   readonly log: Log
   readonly machine: Pick<StoreMachine, 'state' | 'backend' | 'isClosed'>
+  readonly onStep: (bytes: number) => void
 }
 
 type Done = (result: Defragmented | StoreError) => void
@@ -109,6 +110,7 @@ export class Defragmenter {
         end(undefined)
         return
       }
+      this.#options.onStep(sizeBytes / steps)
       const revisionAt = (share: number) => low + Math.floor(((high + 1 - low) * share) / steps)
       const start = backendKeyOf({ main: revisionAt(at), sub: 0 })
       backend.compactRange({ start, end: backendKeyOf({ main: revisionAt(at + 1), sub: 0 }) }, (error) => {

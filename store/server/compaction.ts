@@ -1,6 +1,7 @@
 /** The compact and defragment operations, and the timer that runs the garbage collector. */
 import type { Timer } from '../../platform/clock.ts'
 import type { Platform } from '../../platform/platform.ts'
+import { itemBytes } from '../../platform/slices.ts'
 import { StoreError } from '../client/store-client.ts'
 import { type AutoCompaction, AutoCompactor } from '../compaction/auto-compaction.ts'
 import { type CollectorState, GarbageCollector } from '../compaction/collector.ts'
@@ -49,10 +50,18 @@ export class CompactionOperations {
     const { machine } = replica
     this.#platform = platform
     this.#replica = replica
-    this.#defragmenter = new Defragmenter({ clock, log, machine })
+    this.#defragmenter = new Defragmenter({
+      clock,
+      log,
+      machine,
+      onStep: (bytes) => replica.raft.bulkWork.add(bytes),
+    })
     this.#collector = new GarbageCollector(platform, {
       machine,
-      onRemoved: (revision) => this.#defragmenter.noteRemoved(revision),
+      onRemoved: (revision) => {
+        replica.raft.bulkWork.add(itemBytes)
+        this.#defragmenter.noteRemoved(revision)
+      },
     })
     this.#autoCompactor = autoCompaction && new AutoCompactor(autoCompaction, clock.monotonicMs())
   }

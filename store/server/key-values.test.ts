@@ -40,6 +40,7 @@ async function fixture() {
   }
   const limits = { ...defaultLimits, pageKeysMax: 10, txnOperationsMax: 2 }
   const operations = new KeyValueOperations(replica, {
+    bulkWork: { add: () => {} },
     clock,
     space: new Space(machine, limits, 'm1', { isDispensable: undefined }),
     alarms: { raiseNoSpace: (done) => done() },

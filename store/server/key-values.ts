@@ -4,7 +4,8 @@
  */
 import type { Clock } from '../../platform/clock.ts'
 import { sometimes } from '../../platform/coverage.ts'
-import { runSliced, type Sliced } from '../../platform/slices.ts'
+import { runSliced, sliceBytes, type Sliced } from '../../platform/slices.ts'
+import type { RaftNode } from '../../raft/raft-node.ts'
 import type { Caller } from '../auth/actions.ts'
 import { StoreError, type TxnRequest } from '../client/store-client.ts'
 import { commandAs } from '../machine/command.ts'
@@ -53,6 +54,7 @@ export type KeyValueReplica = ReplicaWith<'propose' | 'read' | 'continueRead' | 
 
 interface KeyValueOptions {
   readonly clock: Clock
+  readonly bulkWork: RaftNode['bulkWork']
   readonly space: Space
   readonly alarms: Pick<AlarmOperations, 'raiseNoSpace'>
   readonly limits: KeyValueLimits
@@ -61,6 +63,7 @@ interface KeyValueOptions {
 export class KeyValueOperations {
   readonly #replica: KeyValueReplica
   readonly #clock: Clock
+  readonly #bulkWork: RaftNode['bulkWork']
   readonly #space: Space
   readonly #alarms: KeyValueOptions['alarms']
   readonly #limits: KeyValueLimits
@@ -68,6 +71,7 @@ export class KeyValueOperations {
   constructor(replica: KeyValueReplica, options: KeyValueOptions) {
     this.#replica = replica
     this.#clock = options.clock
+    this.#bulkWork = options.bulkWork
     this.#space = options.space
     this.#alarms = options.alarms
     this.#limits = options.limits
@@ -95,7 +99,9 @@ export class KeyValueOperations {
     checkRange(request)
     checkRevision(mvcc, request.revision ?? 0)
     const limit = Math.min(request.limit || pageKeysMax, pageKeysMax)
-    return { revision: mvcc.revision, ...readRange(mvcc, { ...request, limit }, pageBytesMax) }
+    const page = readRange(mvcc, { ...request, limit }, pageBytesMax)
+    if (page.more) this.#bulkWork.add(page.records.reduce((bytes, { length }) => bytes + length, 0))
+    return { revision: mvcc.revision, ...page }
   }
 
   #collectPages(whole: Whole, page: Parameters<Responder<RangeOutcome>>[0]): void {
@@ -192,6 +198,7 @@ export class KeyValueOperations {
           )
       },
       () => {
+        this.#bulkWork.add(sliceBytes())
         const isReadable =
           mvcc === this.#replica.machine.state.mvcc && mvcc.compactRevision < outcome.revision
         return isReadable ? outcome.rest?.next().done : undefined

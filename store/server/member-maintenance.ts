@@ -67,7 +67,8 @@ export class MemberMaintenance {
     this.#startup = 'reading'
     const onRead = (result: unknown): void => {
       this.#startup = result instanceof Error ? 'waiting' : 'ready'
-      if (result instanceof Error) return
+      if (result instanceof Error)
+        return this.#log.warn('not ready yet: the first read failed', { error: result.message })
       onServing()
       // Programs that start etcd wait for these words.
       this.#log.info('ready to serve client requests')

@@ -82,7 +82,7 @@ export function createService(
     fullDisk,
     alarms,
     hashes,
-    kv: new KeyValueOperations(replica, { clock, space, alarms, limits }),
+    kv: new KeyValueOperations(replica, { clock, bulkWork: raft.bulkWork, space, alarms, limits }),
     watches: new Watches(replica, {
       clock,
       progressEveryMs: config.progressEveryMs ?? 5_000,
@@ -105,6 +105,7 @@ export function createService(
     snapshots: new SnapshotFiles({
       ...platform,
       directory: `${config.dataDir}/snapshot-files`,
+      onSlice: (bytes) => raft.bulkWork.add(bytes),
       whenConsistent: (run) => machine.whenConsistent(run),
       source: () => machine.snapshotSource(),
     }),

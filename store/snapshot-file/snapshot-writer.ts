@@ -11,6 +11,7 @@ import { messageOf } from '../../platform/assert.ts'
 import type { Clock, Timer } from '../../platform/clock.ts'
 import type { Crypto } from '../../platform/crypto.ts'
 import { type Disk, DiskError, type DiskFile } from '../../platform/disk.ts'
+import type { Log } from '../../platform/log.ts'
 import { StoreError } from '../client/store-client.ts'
 import { BackendError } from '../errors.ts'
 import { KeyValue } from '../etcd-protocol/kv.ts'
@@ -46,6 +47,9 @@ export interface SnapshotFilesOptions {
   readonly disk: Disk
   readonly clock: Clock
   readonly crypto: Crypto
+  readonly log: Log
+  /** Called for each part of a file that is written or read back. */
+  readonly onSlice: (bytes: number) => void
   /** A dedicated directory. Files left by an earlier run are deleted. */
   readonly directory: string
   /** Defers `run` while `source` must not be called. */
@@ -142,6 +146,7 @@ class StagedSnapshot {
   }
 
   #step(): void {
+    this.#options.onSlice(sliceBytes)
     try {
       for (let bytes = 0; bytes < sliceBytes; ) {
         const next = this.#steps.next()
@@ -174,6 +179,7 @@ class StagedSnapshot {
           return hasher.digest()
         }
         const chunk = this.#file.read(position, Math.min(bytesMax, dataBytes - position))
+        this.#options.onSlice(chunk.length)
         hasher.update(chunk)
         position += chunk.length
         return chunk
@@ -190,7 +196,10 @@ class StagedSnapshot {
     this.#options.onClose()
     this.#source.snapshot.close()
     this.#file.close()
-    this.#options.disk.remove(this.#options.path)
+    // Freeing the blocks of a gigabyte takes over a second.
+    this.#options.disk.removeSoon(this.#options.path, (error) => {
+      if (error) this.#options.log.warn('cannot remove a snapshot file', { error: error.message })
+    })
   }
 }
 

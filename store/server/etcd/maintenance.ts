@@ -2,6 +2,7 @@
  * The gRPC Maintenance service. Downgrades are not supported, so every target gets etcd's error for an
  * invalid one. Source: etcd `v3rpc/maintenance.go`.
  */
+import { crc32c } from '../../../platform/crc32c.ts'
 import { StoreError } from '../../client/store-client.ts'
 import { HeaderOnly } from '../../etcd-protocol/header.ts'
 import {
@@ -25,8 +26,8 @@ import { clusterVersion, etcdVersion } from './version.ts'
 const actions = { GET: 'get', ACTIVATE: 'activate', DEACTIVATE: 'deactivate', UNKNOWN: 'get' } as const
 const alarms = { NONE: 'none', NOSPACE: 'nospace', CORRUPT: 'corrupt', UNKNOWN: 'none' } as const
 const alarmNames = { none: 'NONE', nospace: 'NOSPACE', corrupt: 'CORRUPT' } as const
-/** etcd's values for a new store. Its clients expect these fields, and JSON would omit a zero. */
-const emptyHash = 1_084_519_789
+/** etcd's hash begins with the name of its bucket. Clients need both fields, and JSON would omit a zero. */
+const emptyHash = crc32c(Buffer.from('key'))
 const neverCompacted = -1
 
 export function maintenanceMethods(context: EtcdContext): Readonly<Record<string, CallHandler>> {

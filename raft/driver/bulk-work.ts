@@ -1,0 +1,40 @@
+/**
+ * Stretches a member's timeouts while it works through a large amount of data. Such work yields between
+ * slices, but any slice may wait a second for a saturated disk or for a full garbage collection. Heartbeats
+ * carry the slowdown, so the peers know it before the first long pause.
+ */
+import type { Clock } from '../../platform/clock.ts'
+
+/** The shortest election timeout is then about 2 s. */
+const bulkSlowdown = 8
+/** The work fills a leaky bucket, and counts as bulk above this level. */
+const bulkBytes = 16_000_000
+const leakBytesPerMs = 1000
+/** The disk stays busy afterwards, for example while a client syncs the snapshot that it has received. */
+const lingerMs = 10_000
+
+export class BulkWork {
+  readonly #clock: Pick<Clock, 'monotonicMs'>
+  #emptyAtMs = Number.NEGATIVE_INFINITY
+
+  constructor(clock: Pick<Clock, 'monotonicMs'>) {
+    this.#clock = clock
+  }
+
+  /** Counts one slice of an operation that has several. */
+  add(bytes: number): void {
+    const levelMs = Math.min(
+      (this.#levelBytes() + bytes) / leakBytesPerMs,
+      bulkBytes / leakBytesPerMs + lingerMs,
+    )
+    this.#emptyAtMs = this.#clock.monotonicMs() + levelMs
+  }
+
+  get slowdown(): number {
+    return this.#levelBytes() > bulkBytes ? bulkSlowdown : 1
+  }
+
+  #levelBytes(): number {
+    return Math.max(0, this.#emptyAtMs - this.#clock.monotonicMs()) * leakBytesPerMs
+  }
+}
