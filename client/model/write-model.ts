@@ -278,16 +278,13 @@ function updated(write: Write, given: KubeObject, before: KubeObject): KubeObjec
 
 function metadataProblems({ kind, options }: Write, given: ObjectMeta, before: ObjectMeta): FieldError[] {
   const isAdded = (finalizer: string): boolean => !before.finalizers?.includes(finalizer)
-  const isChanged = (field: 'creationTimestamp' | 'deletionTimestamp'): boolean =>
-    Boolean(given[field]) && given[field] !== before[field]
   const hasBothPolicies = ['orphan', 'foregroundDeletion'].every((name) => given.finalizers?.includes(name))
   const refused = {
     resourceVersion: !given.resourceVersion && !kind.updatesUnconditionally && options.type !== 'apply',
     finalizers:
       hasBothPolicies || (before.deletionTimestamp !== undefined && given.finalizers?.some(isAdded)),
     ownerReferences: (given.ownerReferences ?? []).filter(({ controller }) => controller).length > 1,
-    creationTimestamp: isChanged('creationTimestamp'),
-    deletionTimestamp: isChanged('deletionTimestamp'),
+    deletionTimestamp: Boolean(given.deletionTimestamp) && !before.deletionTimestamp,
   }
   return Object.entries(refused)
     .filter(([, isRefused]) => isRefused)
