@@ -84,8 +84,8 @@ void t.test('a snapshot pauses for a slow client, and at most two are sent at on
   const second = calls[1]
   if (second) second.unsentBytes = 0
   second?.onDrain()
-  await world.at().until(() => second?.status !== undefined)
-  t.strictSame(files(), [])
+  await world.at().until(() => second?.status !== undefined && files().length === 0)
+  t.match(second?.status, { code: 0 })
 })
 
 void t.test('a full disk fails the snapshot but not the member', async (t) => {
@@ -96,7 +96,7 @@ void t.test('a full disk fails the snapshot but not the member', async (t) => {
   faults.freeBytes = 100_000
   const refused = await world.at().raw(path, Empty.encode({}))
   t.match(refused.status, { code: 8, message: 'etcdserver: mvcc: database space exceeded' })
-  t.strictSame(leader.process.platform.disk.list('/data/snapshot-files'), [])
+  await world.at().until(() => leader.process.platform.disk.list('/data/snapshot-files').length === 0)
   faults.freeBytes = undefined
   await world.put('k', 'again')
   t.match((await world.at().raw(path, Empty.encode({}))).status, { code: 0 })
@@ -144,27 +144,26 @@ void t.test(
 )
 
 void t.test('failing to delete snapshot files does not block later snapshots', async (t) => {
-  let isBroken = false
-  const remove = (disk: Disk, file: string) => {
-    if (isBroken) throw new DiskError({ code: 'EIO', path: file, attempted: 'remove' })
-    disk.remove(file)
+  let failures = 0
+  const removeSoon: Disk['removeSoon'] = (file, done) => {
+    failures += 1
+    done(new DiskError({ code: 'EIO', path: file, attempted: 'remove' }))
   }
   const world = new EtcdWorld({
     seed: 7n,
     members: 1,
     platform: (platform) => ({
       ...platform,
-      disk: { ...platform.disk, remove: (file) => remove(platform.disk, file) },
+      disk: { ...platform.disk, removeSoon },
     }),
   })
   await world.start()
   for (let count = 0; count < 2; count += 1) {
     const call = world.at().stream(path)
     call.onMessage(Empty.encode({}))
-    isBroken = true
-    t.throws(() => call.onCancel(), { code: 'EIO' })
-    isBroken = false
+    call.onCancel()
   }
+  t.equal(failures, 2)
   t.match((await world.at().raw(path, Empty.encode({}))).status, { code: 0 })
 })
 
