@@ -75,7 +75,8 @@ export function toScript(module) {
       /^export (\{[^}]*\});$/m,
       (_, names) => `return ${names.replace(/(\S+) as ([^\s,]+)/g, '$2: $1')};`,
     )
-    .replace(/\bimport\((?="\.\/)|(?<=await )import\(/g, '$loadLater(')
+    .replaceAll('import("./', '$loadLater("./')
+    .replaceAll('await import(', 'await $loadLater(')
     .replaceAll('import.meta.url', '$meta.url')
   return `(function ($load, $loadLater, $meta) { 'use strict'; ${body}\n})`
 }
