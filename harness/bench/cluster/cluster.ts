@@ -58,7 +58,7 @@ export async function benchCluster(options: ClusterBenchOptions): Promise<void> 
       binaries: upstream,
       dir: cluster.dir,
       fakeNodesCommand,
-      etcdPort: options.port,
+      etcdPort: options.port + 1,
     })
     await measureUpstream(cluster, plane, options).finally(() => plane.close())
   } finally {
