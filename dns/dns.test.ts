@@ -4,6 +4,8 @@ import { services } from '../api/core/service.ts'
 import { endpointSlices } from '../api/discovery/endpoint-slice.ts'
 import { createInformers } from '../client/index.ts'
 import { testWorld, type TestWorld } from '../client/testing/world.ts'
+import type { Metrics } from '../platform/metrics.ts'
+import { createNodeMetrics } from '../platform/node/metrics.ts'
 import type { Address } from '../platform/network.ts'
 import type { SimProcess } from '../platform/sim/index.ts'
 import { TaskGroup } from '../platform/tasks.ts'
@@ -22,6 +24,7 @@ const stateFile = '/node/names.json'
 
 interface Setup {
   readonly world: TestWorld
+  readonly metrics: Metrics
   readonly primary: { readonly process: SimProcess; readonly dns: Dns }
   readonly query: (name: string, more?: Partial<Question>) => ReturnType<typeof lookUp>
   /** Another process of the same node. */
@@ -36,19 +39,23 @@ async function setup(seed: bigint, upstreams: readonly Address[] = []): Promise<
   const { process: host } = world.client('n1')
   host.platform.files.makeDirectory('/node')
   const { process: pod } = world.client('pod')
+  const metrics = createNodeMetrics()
   const start: Setup['start'] = (name, withInformers) => {
     const process = world.world.startProcess({ name, machine: host.machine })
     const { client } = world.client(`${name}-client`)
     const tasks = new TaskGroup((error) => process.platform.fatal(error))
     const informers = withInformers ? createInformers(process.platform, client, tasks) : undefined
-    const dns = startDns(process.platform, {
-      address,
-      domain: 'cluster.local',
-      upstreams,
-      stateFile,
-      informers,
-      aliases,
-    })
+    const dns = startDns(
+      { ...process.platform, metrics },
+      {
+        address,
+        domain: 'cluster.local',
+        upstreams,
+        stateFile,
+        informers,
+        aliases,
+      },
+    )
     informers?.start()
     return { process, dns }
   }
@@ -57,7 +64,7 @@ async function setup(seed: bigint, upstreams: readonly Address[] = []): Promise<
     world.settle(lookUp(pod.platform.network, { server: address, name, ...more }))
   world.cluster.set(services, serviceOf('web', { clusterIP: '10.96.3.4' }))
   await world.until(() => primary.dns.isServing(), 'the primary')
-  return { world, primary, query, start }
+  return { world, metrics, primary, query, start }
 }
 
 void t.test('records follow the API, and a negative answer has an SOA record', async (t) => {
@@ -121,7 +128,7 @@ const outsideRecords: Readonly<Record<string, readonly Answer[]>> = {
 
 void t.test('external names are forwarded once, including negative answers', async (t) => {
   const outsideAddress = { host: 'outside', port: 53 }
-  const { world, query } = await setup(5n, [{ host: 'silent', port: 53 }, outsideAddress])
+  const { world, query, metrics } = await setup(5n, [{ host: 'silent', port: 53 }, outsideAddress])
   const { process } = world.client('outside')
   const outside = await startUpstream(process.platform.network, outsideAddress, outsideRecords)
   t.same((await query('example.org')).records, ['A 192.0.2.1'])
@@ -136,6 +143,14 @@ void t.test('external names are forwarded once, including negative answers', asy
     outside.queries.some((name) => name.endsWith('cluster.local')),
     'cluster names are never forwarded',
   )
+  const cache = (await metrics.expose()).match(/^coredns_cache_.*/gm) ?? []
+  t.same(cache.map((line) => line.replaceAll(/server="[^"]*",|,?zones="."/g, '')).sort(), [
+    'coredns_cache_entries{type="denial"} 1',
+    'coredns_cache_entries{type="success"} 1',
+    'coredns_cache_hits_total{type="success"} 1',
+    'coredns_cache_misses_total{} 3',
+    'coredns_cache_requests_total{} 4',
+  ])
   const big = await query('big.example.org')
   t.equal(big.isTruncated, true)
   t.equal((await query('big.example.org', { transport: 'tcp' })).records.length, 60)

@@ -10,7 +10,7 @@ import type { Component, Platform } from '../platform/platform.ts'
 import { uuid } from '../platform/random.ts'
 import { TaskGroup } from '../platform/tasks.ts'
 import type { HostAlias } from './host-aliases.ts'
-import { createQueryMetrics } from './metrics.ts'
+import { createCacheMetrics, createQueryMetrics } from './metrics.ts'
 import { LastKnownNames, type WatchedNames, watchNames } from './name-sources.ts'
 import { NameServer } from './name-server.ts'
 import type { Names } from './names.ts'
@@ -52,6 +52,7 @@ export function startDns(platform: DnsPlatform, config: DnsConfig): Dns {
   const names = (): Names | undefined => (watched?.hasSynced() ? watched.table() : written?.read())
   const server = new NameServer(platform, {
     onAnswered: createQueryMetrics(platform.metrics),
+    cacheMetrics: createCacheMetrics(platform.metrics),
     zone: { domain: config.domain.toLowerCase(), serverAddress: config.address.host },
     identity,
     aliases: config.aliases,

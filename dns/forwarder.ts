@@ -11,12 +11,14 @@ import { type Clock, sleep } from '../platform/clock.ts'
 import { type Address, type ByteConnection, formatAddress, type Network } from '../platform/network.ts'
 import type { Random } from '../platform/random.ts'
 import { isReplyTo, isTruncated, type Query, questionKey, readdressed, writeQuery } from './message.ts'
+import type { CacheMetrics, CacheType } from './metrics.ts'
 import { framed, readFrames } from './stream.ts'
 import { withReducedTtls, lifetimeSeconds, viewOf } from './wire.ts'
 
 export interface ForwarderOptions {
   /** The current servers, in order of preference. */
   readonly upstreams: () => readonly Address[]
+  readonly cacheMetrics?: CacheMetrics
 }
 
 export type ForwarderPlatform = {
@@ -59,6 +61,7 @@ export class Forwarder {
   async forward(query: Query): Promise<Uint8Array | undefined> {
     const key = questionKey(query)
     const known = this.#lookUp(key)
+    this.#options.cacheMetrics?.onLookup(known && typeOf(known))
     if (known !== undefined) return readdressed(known, query)
     let pending = this.#inFlight.get(key)
     if (pending === undefined) {
@@ -82,8 +85,14 @@ export class Forwarder {
     if (found === undefined) return undefined
     const ageMs = this.#platform.clock.monotonicMs() - found.atMs
     if (ageMs < found.lifetimeMs) return withReducedTtls(found.reply, Math.floor(ageMs / 1000))
-    this.#cached.delete(key)
+    this.#evict(key)
     return undefined
+  }
+
+  #evict(key: string): void {
+    const entry = this.#cached.get(key)
+    if (entry !== undefined) this.#options.cacheMetrics?.onEntries(typeOf(entry.reply), -1)
+    this.#cached.delete(key)
   }
 
   #store(key: string, reply: Uint8Array): void {
@@ -91,8 +100,9 @@ export class Forwarder {
     const lifetimeMs = Math.min(lifetimeMaxSeconds, lifetimeSeconds(reply)) * 1000
     if (lifetimeMs === 0 || this.#cached.has(key)) return
     const [oldest] = this.#cached.keys()
-    if (this.#cached.size >= cacheEntriesMax && oldest !== undefined) this.#cached.delete(oldest)
+    if (this.#cached.size >= cacheEntriesMax && oldest !== undefined) this.#evict(oldest)
     this.#cached.set(key, { reply, atMs: this.#platform.clock.monotonicMs(), lifetimeMs })
+    this.#options.cacheMetrics?.onEntries(typeOf(reply), 1)
   }
 
   async #queryAll(query: Query): Promise<Uint8Array | undefined> {
@@ -169,6 +179,11 @@ export class Forwarder {
       connection.cancel()
     }
   }
+}
+
+function typeOf(reply: Uint8Array): CacheType {
+  const answerCount = viewOf(reply).getUint16(6)
+  return answerCount > 0 ? 'success' : 'denial'
 }
 
 /** @throws WireError if the records are malformed */

@@ -1,4 +1,4 @@
-/** Counts queries under the names of CoreDNS's `prometheus` plugin, which dashboards expect. */
+/** Counts queries under the names of CoreDNS's `prometheus` and `cache` plugins, which dashboards expect. */
 import type { Metrics } from '../platform/metrics.ts'
 
 export interface AnsweredQuery {
@@ -44,5 +44,36 @@ export function createQueryMetrics(metrics: Metrics): (query: AnsweredQuery) => 
     seconds.observe(durationMs / 1000, common)
     received.observe(request.length, { ...common, proto })
     sent.observe(reply.length, { ...common, proto })
+  }
+}
+
+/** A denial is a response without answers: the name or the record type does not exist. */
+export type CacheType = 'success' | 'denial'
+
+export interface CacheMetrics {
+  /** `hit` is undefined for a miss. */
+  onLookup(hit: CacheType | undefined): void
+  onEntries(type: CacheType, change: 1 | -1): void
+}
+
+export function createCacheMetrics(metrics: Metrics): CacheMetrics {
+  const labels = { server: common.server, zones: '.' }
+  const named = (name: string, help: string, ...more: readonly string[]) => ({
+    name: `coredns_cache_${name}`,
+    help,
+    labels: [...Object.keys(labels), ...more],
+  })
+  const requests = metrics.counter(named('requests_total', 'Lookups in the cache of external names.'))
+  const hits = metrics.counter(named('hits_total', 'Lookups that the cache answered.', 'type'))
+  const misses = metrics.counter(named('misses_total', 'Lookups that the cache did not answer.'))
+  const entries = metrics.gauge(named('entries', 'Responses in the cache.', 'type'))
+  const counts = { success: 0, denial: 0 }
+  return {
+    onLookup: (type) => {
+      requests.add(1, labels)
+      if (type === undefined) misses.add(1, labels)
+      else hits.add(1, { ...labels, type })
+    },
+    onEntries: (type, change) => entries.set((counts[type] += change), { ...labels, type }),
   }
 }

@@ -85,7 +85,7 @@ function optOf(udpPayloadSize: number): Answer {
   }
 }
 
-/** Serves `answers` and counts queries. Other names are NXDOMAIN. */
+/** Serves `answers` and counts queries. Other names are NXDOMAIN, for 5 s. */
 export async function startUpstream(
   network: Network,
   address: Address,
@@ -104,6 +104,9 @@ export async function startUpstream(
       flags,
       questions: query.questions,
       answers: found?.slice(),
+      authorities: found
+        ? []
+        : [{ type: 'SOA', name: '.', ttl: 5, data: { mname: 'a', rname: 'b', minimum: 5 } }],
     })
   }
   const port = await network.openDatagrams({
