@@ -1,6 +1,7 @@
 import t from 'tap'
 import { nodes } from '../api/core/node.ts'
 import { pods } from '../api/core/pod.ts'
+import { findCondition } from '../api/meta/conditions.ts'
 import { evictionMs } from './taint-eviction.ts'
 import { ClusterWorld } from './testing/cluster-world.ts'
 import { epochMs, nodeOf, podOf } from './testing/objects.ts'
@@ -62,3 +63,18 @@ for (const timeAdded of [undefined, '2026-01-01T00:00:00Z'])
     await world.base.world.run(5000)
     t.equal(world.activePods().length, 0)
   })
+
+t.test('a new leader does not evict a terminating pod again', async (t) => {
+  const world = await ClusterWorld.start(1n, { controllers: ['taint-eviction-controller'] })
+  world.deadNodes.add('n3')
+  const pod = podOf({ name: 'p', nodeName: 'n3' })
+  const conditions = [{ type: 'DisruptionTarget', status: 'True', reason: 'DeletionByTaintManager' }]
+  const metadata = {
+    ...pod.metadata,
+    deletionTimestamp: '2026-01-01T00:00:30Z',
+  }
+  world.cluster.set(pods, { ...pod, metadata, status: { conditions } })
+  world.cluster.set(nodes, { ...nodeOf('n3'), spec: { taints: [taint] } })
+  await world.base.world.run(1000)
+  t.same(findCondition(world.cluster.all(pods)[0]?.status?.conditions, 'DisruptionTarget'), conditions[0])
+})

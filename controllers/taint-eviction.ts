@@ -149,13 +149,17 @@ export async function evictPod(
   { manager, component, label }: Readonly<Record<'manager' | 'component' | 'label', string>>,
   signal: AbortSignal,
 ): Promise<void> {
-  const { name, namespace, uid } = pod.metadata
+  const { name, namespace, uid, deletionTimestamp } = pod.metadata
+  const reason = `DeletionBy${manager}`
+  // An earlier leader has evicted it.
+  if (deletionTimestamp && findCondition(pod.status?.conditions, 'DisruptionTarget')?.reason === reason)
+    return
   const resource = context.client.resource(podResource, namespace)
   const message = `Marking for deletion Pod ${namespace}/${name}`
   context.recorder(component).event(pod, 'Normal', `${manager}Eviction`, message)
   const marked = withDisruptionTarget(context, pod, {
     status: 'True',
-    reason: `DeletionBy${manager}`,
+    reason,
     message: `${label}: deleting due to NoExecute taint`,
   })
   if (!(await ignoreNotFound(resource.updateStatus(marked, { signal })))) return
