@@ -4,6 +4,7 @@ import t from 'tap'
 import { skip } from '../../../platform/testing/skip.ts'
 import { exampleCommand, runInExample } from '../example.fixture.ts'
 import { operatorCommand, operatorManifests, operatorSteps, runTestController } from './project.fixture.ts'
+import { render } from './render.ts'
 
 const timeout = 1_200_000
 t.setTimeout(timeout)
@@ -63,6 +64,18 @@ t.test('a chart is rendered with its values, and what it lacks is named', { time
   t.match(await run(), { status: 64, output: /no name[^]*--values/ })
   t.match(await run('--values', 'wrong.yaml'), { status: 2, output: /configmap "settings" not found/ })
   t.match(await run('--values', 'right.yaml'), { status: 0 })
+})
+
+t.test("a chart is rendered for the cluster's Kubernetes version", { timeout }, async (t) => {
+  if (spawnSync('helm', ['version']).error) return skip(t, 'needs helm')
+  const chart = t.testdir({
+    'Chart.yaml': '{ apiVersion: v2, name: boats, version: 1.0.0, kubeVersion: "<1.35.0" }',
+    templates: {
+      'a.yaml': 'apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: v{{ .Capabilities.KubeVersion.Minor }}',
+    },
+  })
+  t.match(await render([chart], { kubernetesVersion: '1.33' }), { objects: [{ metadata: { name: 'v33' } }] })
+  await t.rejects(render([chart], {}), /requires kubeVersion: <1.35.0/)
 })
 
 t.test('a finding in a generated scenario replays from its saved steps', { timeout }, async (t) => {
