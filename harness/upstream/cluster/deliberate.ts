@@ -8,8 +8,8 @@ export interface Deliberate {
   readonly skedia: string
   /** Kubernetes' result varies, so the recorded transcripts may mask it. */
   readonly isRace?: boolean
-  /** `history` holds the scenario's steps up to the difference. */
-  readonly explains: (difference: Difference, history: string) => boolean
+  /** `history` holds the scenario's steps up to the difference. For `missed`, see `missedStep`. */
+  readonly explains: (difference: Difference, history: string, missed: string) => boolean
 }
 
 export const deliberate: readonly Deliberate[] = [
@@ -57,7 +57,14 @@ export const deliberate: readonly Deliberate[] = [
       /^DaemonSet\S+ status\./.test(key) &&
       /NoSchedule\}\](\n(apply Node|hold|release|refuse).*)*($|daemonsets\/status)/.test(history),
   },
-
+  {
+    when: 'A pod stops matching a PodDisruptionBudget, or its workload is scaled and no pod changes',
+    kubernetes: "The budget's status is stale until one of its pods changes",
+    skedia:
+      'It updates the status at once, because stale counts can allow an eviction that the budget forbids',
+    explains: ({ key }, _, missed) =>
+      key.startsWith('PodDisruptionBudget/') && /^apply (Pod\S+ labels\.|\S+ spec\.replicas)/.test(missed),
+  },
   {
     when: "The deletion of a Job's pod is refused",
     kubernetes: 'It stops counting the pod as ready, and does not report that the Job is failing',
@@ -118,6 +125,15 @@ export function unexplained(
 ): readonly Difference[] {
   return differencesOf(upstream, skedia).filter((difference) => {
     const history = upstream.steps.slice(0, difference.step + 1).join('\n')
-    return !rules.some(({ explains }) => explains(difference, history))
+    const missed = missedStep(upstream, skedia, difference)
+    return !rules.some(({ explains }) => explains(difference, history, missed))
   })
+}
+
+/** The step at which Skedia changed a value that Kubernetes has kept ever since. Empty if there is none. */
+function missedStep(upstream: Transcript, skedia: Transcript, { step, key }: Difference): string {
+  const valueAt = ({ snapshots }: Transcript, at: number): string | undefined => snapshots[at]?.get(key)
+  for (let at = step; at > 0 && valueAt(upstream, at - 1) === valueAt(upstream, step); at -= 1)
+    if (valueAt(skedia, at - 1) === valueAt(upstream, step)) return upstream.steps[at] ?? ''
+  return ''
 }

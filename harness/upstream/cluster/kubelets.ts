@@ -29,11 +29,15 @@ export class Kubelets {
     await Promise.all(work)
   }
 
-  /** `state` is ready, unready, unpullable, crashing, or exit-CODE. A pod that has ended stays as it is. */
+  /**
+   * `state` is ready, unready, unpullable, crashing, or exit-CODE. A pod that has ended stays as it is, and so
+   * does one without a node, which no kubelet knows.
+   */
   async report(pod: Stored, state: string): Promise<void> {
     const { client, platform } = this.#plane
     const { uid, name, namespace } = pod.metadata
-    if (/Succeeded|Failed/.test(asKind('Pod', pod).status?.phase ?? '')) return
+    const { spec, status: before } = asKind('Pod', pod)
+    if (!spec?.nodeName || /Succeeded|Failed/.test(before?.phase ?? '')) return
     const podIP = this.#addresses.get(uid) ?? `10.244.0.${this.#addresses.size + 1}`
     this.#addresses.set(uid, podIP)
     const status = { ...statusOf(state, formatTime(platform.clock.wallMs())), podIP, podIPs: [{ ip: podIP }] }
