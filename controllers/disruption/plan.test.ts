@@ -68,3 +68,11 @@ t.test('an unknown scale allows no disruptions and is reported', (t) => {
   t.match(status.conditions, [{ type: 'DisruptionAllowed', status: 'False', reason: 'SyncFailed' }])
   t.end()
 })
+
+t.test('the status of a budget whose pods have lost their owner does not depend on their order', (t) => {
+  const budget = budgetOf({ maxUnavailable: 1 })
+  const statusOf = (listed: typeof pods) =>
+    planBudget({ budget, pods: listed, scaleOf: () => undefined, nowMs: epochMs }).status
+  t.same(statusOf(pods.toReversed()), statusOf(pods))
+  t.end()
+})

@@ -85,8 +85,12 @@ const unmanaged = {
 /** Keeps the last counts and the generation that they belong to. */
 function planUnknown({ budget, pods, scaleOf, nowMs }: ObservedBudget): BudgetPlan {
   const { conditions, observedGeneration } = budget.status ?? {}
-  const pod = pods.find((each) => controllerOf(each) && !scaleOf(each))
-  const message = `found no controllers for pod "${pod?.metadata.name}"`
+  // The order of a cache differs between leaders, and the message must not.
+  const [name] = pods
+    .filter((pod) => controllerOf(pod) && !scaleOf(pod))
+    .map(({ metadata }) => metadata.name)
+    .sort()
+  const message = `found no controllers for pod "${name}"`
   const failed: Condition = {
     type: 'DisruptionAllowed',
     status: 'False',
