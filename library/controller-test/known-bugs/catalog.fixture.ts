@@ -51,8 +51,8 @@ const intermediateStates: readonly KnownBug[] = [
     fault: 'crash:2:delete:statefulsets:1',
     watches: [statefulSets, claims],
     reconcile: async (pass, hasBug) => {
-      if (!pass.isResizing) return pass.ensureSet()
       if (!hasBug) await pass.resizeClaims()
+      if (!pass.isResizing) return pass.ensureSet()
       await pass.remove(statefulSets, pass.get(statefulSets))
       if (hasBug) await pass.resizeClaims()
     },
@@ -72,9 +72,9 @@ const intermediateStates: readonly KnownBug[] = [
       if (hasBug && decommission === 'Ongoing' && !pass.get(pods, `db-${replicas}`)) return
       await pass.ensureSet()
       if (decommission === 'Ongoing') await pass.setStatus({ decommission: 'Finalizing' })
-      if (decommission !== 'Finalizing') return
-      await pass.removeUnusedClaims()
-      if (pass.claimsBeyond(replicas).length === 0) await pass.setStatus({ decommission: 'Done' })
+      if (decommission === 'Finalizing' || decommission === 'Done') await pass.removeUnusedClaims()
+      if (decommission === 'Finalizing' && pass.claimsBeyond(replicas).length === 0)
+        await pass.setStatus({ decommission: 'Done' })
     },
   },
   {
@@ -122,7 +122,8 @@ const staleStates: readonly KnownBug[] = [
     fault: 'stale:3:2',
     watches: [statefulSets, claims],
     reconcile: async (pass, isByName) => {
-      const cleanUp = () => pass.remove(claims, pass.get(claims, 'data-db-0'), { isByName })
+      // A finalizer runs once, so it must not overlook a claim that is not cached yet.
+      const cleanUp = async () => pass.remove(claims, await pass.read(claims, 'data-db-0'), { isByName })
       if (!(await pass.finalize(cleanUp))) await pass.ensureSet()
     },
   },
@@ -155,8 +156,8 @@ const staleStates: readonly KnownBug[] = [
     fault: 'stale:2:2:statefulsets:1',
     watches: [statefulSets, claims],
     reconcile: async (pass, isByName) => {
-      if (!pass.isResizing) return pass.ensureSet()
       await pass.resizeClaims()
+      if (!pass.isResizing) return pass.ensureSet()
       return pass.remove(statefulSets, pass.get(statefulSets), { isByName })
     },
   },
@@ -341,9 +342,9 @@ async function scaleByStatus(pass: Pass, deletion?: { isByName: boolean }): Prom
 }
 
 async function removeClaimsOfTerminatingPods(pass: Pass, deletion?: { isByName: boolean }): Promise<void> {
-  for (const { metadata } of pass.list(pods))
-    if (metadata.deletionTimestamp)
-      await pass.remove(claims, pass.get(claims, `data-${metadata.name}`), deletion)
+  for (const claim of pass.claimsBeyond(pass.spec.replicas))
+    if (pass.get(pods, claim.metadata.name?.replace('data-', ''))?.metadata.deletionTimestamp)
+      await pass.remove(claims, claim, deletion)
 }
 
 async function ensureService(pass: Pass, field: 'labels' | 'annotations', wanted: object): Promise<void> {

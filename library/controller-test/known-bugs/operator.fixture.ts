@@ -72,6 +72,11 @@ export class Pass {
     return this.list(kind).find(({ metadata }) => metadata.name === name)
   }
 
+  /** Reads from the server instead of the cache. */
+  read(kind: Kind, name: string): Promise<ApiObject | undefined> {
+    return this.#api(kind).get(name).catch(ignoring(404))
+  }
+
   /** Creates the object unless it is cached, or the Database has changed in the meantime. */
   async ensure(kind: Kind, name: string, fields: object = {}, metadata: object = {}): Promise<void> {
     if (this.get(kind, name) || !(await this.#isCurrent())) return
@@ -174,7 +179,7 @@ export class Pass {
   }
 }
 
-function ignoring(code: number): (error: unknown) => void {
+function ignoring(code: number): (error: unknown) => undefined {
   return (error) => {
     if (!(error instanceof ApiError && error.code === code)) throw error
   }
