@@ -313,7 +313,10 @@ export class SchedulerCore {
   }
 
   #park(queued: QueuedPod, failure: Failure): void {
+    const { api, platform } = this.#options
     const info = this.#stillWaiting(queued.info)
+    const message = truncated(failure.message)
+    api.event(info ?? queued.info, { type: 'Warning', reason: 'FailedScheduling', message })
     if (info === undefined) {
       this.queue.nominator.remove(queued.info.uid)
       this.queue.done(queued.info.uid)
@@ -322,10 +325,7 @@ export class SchedulerCore {
     if (failure.nominatedNodeName !== undefined)
       this.queue.nominator.nominate(info, failure.nominatedNodeName)
     this.queue.requeue(queued, info, failure)
-    this.#metrics.failed(failure.reason, queued, this.#options.platform.clock.monotonicMs())
-    const { api, platform } = this.#options
-    const message = truncated(failure.message)
-    api.event(info, { type: 'Warning', reason: 'FailedScheduling', message })
+    this.#metrics.failed(failure.reason, queued, platform.clock.monotonicMs())
     platform.log.debug(`pod ${info.key} was not scheduled`, { reason: failure.reason, message })
     this.#writeStatus(info, failure)
   }

@@ -164,7 +164,7 @@ function isUsable(volume: PersistentVolume, claim: PersistentVolumeClaim): boole
   // Protection keeps a Bound volume until its claim is gone, so a binding that has come so far must finish.
   const isHalfBound = volume.status?.phase === 'Bound' && isReservedFor(volume, claim)
   return (
-    (volume.metadata.deletionTimestamp === undefined || isHalfBound) &&
+    (isHalfBound || (volume.metadata.deletionTimestamp === undefined && areModesContained(claim, volume))) &&
     !isVolumeModeDifferent(claim, volume) &&
     compareQuantities(storageOf(volume.spec?.capacity), requestedStorage(claim)) >= 0
   )

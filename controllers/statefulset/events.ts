@@ -1,4 +1,5 @@
 /** The Events that report a StatefulSet's writes, in the words of Kubernetes. */
+import { pods } from '../../api/core/pod.ts'
 import { isAlreadyExists, isConflict, isNotFound } from '../../api/meta/status.ts'
 import type { StatefulSet } from '../../api/persisted.ts'
 import { messageOf } from '../../platform/assert.ts'
@@ -32,6 +33,9 @@ export async function reported(
     )
   } catch (error) {
     sometimes('statefulset: a stale cache repeats a creation', isAlreadyExists(error))
+    // A pod that the set does not own has the name, which holds up the higher ordinals too.
+    if (isAlreadyExists(error) && !claim && context.informer(pods).get(set.metadata.namespace, pod))
+      throw error
     if (verb === 'Create' ? isAlreadyExists(error) : isNotFound(error)) return
     const message = `${action} ${claim ? 'for ' : ''}${target} failed error: ${messageOf(error)}`
     if (!isConflict(error)) recorder.event(set, 'Warning', `Failed${verb}`, message)
