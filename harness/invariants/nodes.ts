@@ -36,8 +36,8 @@ const nodeOf = ({ spec }: Pod): string => spec?.nodeName ?? ''
 const isReady = ({ status }: Node): boolean => isConditionTrue(status?.conditions, 'Ready')
 const hasKubelet = (objects: ObjectLog, name: string): boolean =>
   objects.history(leases, `kube-node-lease/${name}`).length > 0
-const cpuOf = ({ spec }: Pod): number =>
-  toMilli(parseQuantity(spec?.containers[0]?.resources?.requests?.['cpu'] ?? 0))
+const requestOf = ({ spec }: Pod, resource: string): number =>
+  toMilli(parseQuantity(spec?.containers[0]?.resources?.requests?.[resource] ?? 0))
 const hasHostPort = ({ spec }: Pod): boolean =>
   Boolean(spec?.containers[0]?.ports?.some(({ hostPort }) => hostPort))
 const isExclusive = ({ spec }: Pod): boolean => spec?.affinity?.podAntiAffinity !== undefined
@@ -54,12 +54,13 @@ function accepts(node: Node | undefined, pod: Pod): boolean {
 
 /** `together` are the pods on the node. Workloads use one host port and one anti-affinity term. */
 function crowdingProblem(node: Node | undefined, together: readonly Pod[]): Problem {
-  const cpu = together.reduce((total, pod) => total + cpuOf(pod), 0)
+  const exceeded = ['cpu', 'memory', 'ephemeral-storage'].find(
+    (resource) =>
+      together.reduce((total, pod) => total + requestOf(pod, resource), 0) >
+      toMilli(parseQuantity(node?.status?.allocatable?.[resource] ?? 0)),
+  )
   return (
-    unless(
-      cpu <= toMilli(parseQuantity(node?.status?.allocatable?.['cpu'] ?? 0)),
-      `brings the requests on its node to ${cpu}m CPU`,
-    ) ??
+    unless(exceeded === undefined, `makes the requests on its node exceed the allocatable ${exceeded}`) ??
     unless(together.filter(hasHostPort).length <= 1, 'shares a host port') ??
     unless(together.filter(isExclusive).length <= 1, 'violates its anti-affinity')
   )

@@ -40,12 +40,18 @@ export const schedulingWorkload: Workload = {
         count: [1, 3],
         cpu: ['3', '2', '1'],
         isHigh: flag,
-        needs: ['', '', 'port', 'apart', 'n2', 'gate', 'pinned'],
+        needs: ['', '', 'port', 'apart', 'n2', 'gate', 'pinned', 'memory', 'ephemeral-storage'],
       },
       (user, { name, count, cpu, isHigh, needs }) => {
         const ports = needs === 'port' ? [{ containerPort: 80, hostPort: 8080 }] : undefined
+        // These fill a node as the CPUs would.
+        const scale = new Map([
+          ['memory', 2],
+          ['ephemeral-storage', 25],
+        ]).get(needs)
+        const requests = scale ? { [needs]: `${Number(cpu) * scale}Gi` } : { cpu }
         const pod = templateOf(needs === 'apart' ? needs : 'any', 1, {
-          containers: [{ name: 'c', image: imageOf(1), resources: { requests: { cpu } }, ports }],
+          containers: [{ name: 'c', image: imageOf(1), resources: { requests }, ports }],
           priorityClassName: isHigh ? 'high' : undefined,
           affinity: needs === 'apart' ? antiAffinity : undefined,
           nodeSelector: needs === 'n2' ? { 'kubernetes.io/hostname': needs } : undefined,

@@ -7,7 +7,7 @@ import type { Pod } from '../../../api/types.ts'
 import type { ObjectChange, ObjectLog, Stored } from '../../../client/model/object-log.ts'
 import { podCidrOf } from '../../../cluster/simulated/components.ts'
 import { createFakeNodeHost, type FakeNodeHost } from '../../../kubelet/index.ts'
-import type { ContainerRecord } from '../../../kubelet/runtime/oci-runtime.ts'
+import type { ContainerOwner, ContainerRecord } from '../../../kubelet/runtime/oci-runtime.ts'
 import { unless } from '../../invariants/invariant.ts'
 import { planeNames } from '../scenario.ts'
 import type { Problem, Simulation } from '../simulation.ts'
@@ -37,6 +37,7 @@ export class Containers {
       const create = host.runtime.create.bind(host.runtime)
       host.runtime.create = (spec) => {
         simulation.fire('creating-container', name)
+        this.#check(sandboxProblem(host, spec.owner))
         return create(spec)
       }
       host.runtime.subscribe((podUid) => this.#check(this.#checkStarts(name, host, podUid)))
@@ -130,6 +131,14 @@ export class Containers {
       `pod ${key} was ${after ? 'reported as finished' : 'removed'} while its container ${running.containerName} runs`
     )
   }
+}
+
+async function sandboxProblem(host: FakeNodeHost, { podUid, podName }: ContainerOwner): Promise<Problem> {
+  const sandboxes = await host.network.list()
+  return unless(
+    sandboxes.some((sandbox) => sandbox.podUid === podUid && sandbox.isReady),
+    `a container of pod ${podName} was created without a live sandbox`,
+  )
 }
 
 /** `others` are the containers that the pod has had before. */
