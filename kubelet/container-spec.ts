@@ -80,6 +80,7 @@ export function containerSpecOf(input: ContainerSpecInput): ContainerSpec {
       imageName: input.isSimulated ? (container.image ?? '') : tagNameOf(image, container.image ?? ''),
       imageRef: digestNameOf(image, container.image ?? ''),
       resources: resourceTextsOf(container),
+      ...(pod.spec?.resources && { podLimits: pod.spec.resources.limits ?? {} }),
     },
     layers: image.layers,
     arguments: argumentsOf(container, image, input.environment),

@@ -178,6 +178,29 @@ t.test('node affinity is checked against fresh node labels', async (t) => {
   await node.stop()
 })
 
+t.test(
+  'a pod-level resize restarts the containers that inherit the limit and ask for a restart',
+  async (t) => {
+    const node = await nodeWith()
+    const resizePolicy = [{ resourceName: 'cpu', restartPolicy: 'RestartContainer' }]
+    const containers = [
+      containerOf('inherits', { resizePolicy }),
+      containerOf('in-place'),
+      containerOf('own', { resizePolicy, resources: { limits: { cpu: '100m' } } }),
+    ]
+    await node.create('web', { containers, resources: { limits: { cpu: '500m' } } })
+    await node.run(1000)
+    const resources = { limits: { cpu: '600m' } }
+    node.api.change(pods, 'default', 'web', (pod) => ({
+      ...pod,
+      spec: { containers, ...pod.spec, resources },
+    }))
+    await node.run(15_000)
+    t.same((await node.running()).toSorted(), ['web/in-place/0', 'web/inherits/1', 'web/own/0'])
+    await node.stop()
+  },
+)
+
 t.test('a resize is applied if it fits, and otherwise reported as pending', async (t) => {
   const node = await nodeWith()
   const requesting = (cpu: string) => ({

@@ -294,7 +294,7 @@ class Planning {
   }
 
   #resize(container: Container, record: ContainerRecord, graceMs: number): void {
-    const resize = record.kind === 'ephemeral' ? 'none' : resizeOf(container, record.resources)
+    const resize = record.kind === 'ephemeral' ? 'none' : resizeOf(this.#pod, container, record)
     if (resize === 'restart') this.#kill(record, this.#nowMs + graceMs, 'Resized')
     if (resize === 'in-place' && !this.#mustWaitFor(this.#observed.work.get(container.name)?.failure))
       this.#actions.push({ kind: 'resize-container', container, record })

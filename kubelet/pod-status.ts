@@ -213,7 +213,7 @@ function restartOf({ pod, observed, previous }: WithPhase): readonly PodConditio
 function resizeOfPod({ pod, observed, resizePending }: WithPhase): readonly PodCondition[] {
   const inFlight = [...initContainersOf(pod), ...mainContainersOf(pod)].filter((container) => {
     const record = reportedRecord(observed, container.name)
-    return record?.state === 'running' && resizeOf(container, record.resources) !== 'none'
+    return record?.state === 'running' && resizeOf(pod, container, record) !== 'none'
   })
   const failure = inFlight.map(({ name }) => observed.work.get(name)?.failure?.waiting).find(Boolean)
   return [

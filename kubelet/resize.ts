@@ -13,7 +13,7 @@ import { compareQuantities, parseQuantity, zeroQuantity } from '../api/meta/quan
 import type { Container } from '../api/types.ts'
 import { type AdmissionInput, type Rejection, checkResources } from './admission.ts'
 import type { Pod } from './pod.ts'
-import type { ResourceTexts } from './runtime/oci-runtime.ts'
+import type { ContainerOwner } from './runtime/oci-runtime.ts'
 
 export interface ResizePending {
   readonly reason: 'Deferred' | 'Infeasible'
@@ -75,21 +75,30 @@ const resizable = ['cpu', 'memory'] as const
 
 /** Whether a running container needs no resize, an in-place resize, or a restart. */
 export function resizeOf(
+  pod: Pod,
   container: Container,
-  has: ResourceTexts | undefined,
+  { resources: has, podLimits }: Pick<ContainerOwner, 'resources' | 'podLimits'>,
 ): 'none' | 'in-place' | 'restart' {
   if (has === undefined) return 'none'
+  const { limits, requests } = container.resources ?? {}
   const changed = resizable.filter(
     (name) =>
-      !isSameAmount(has.limits?.[name], container.resources?.limits?.[name]) ||
-      !isSameAmount(has.requests?.[name], container.resources?.requests?.[name]),
+      !isSameAmount(has.limits?.[name], limits?.[name]) ||
+      !isSameAmount(has.requests?.[name], requests?.[name]),
   )
-  if (changed.length === 0) return 'none'
+  // The pod's worker changes an inherited limit in place, so here it matters only for a restart.
+  const inherited = resizable.filter(
+    (name) =>
+      podLimits !== undefined &&
+      limits?.[name] === undefined &&
+      !isSameAmount(podLimits[name], pod.spec?.resources?.limits?.[name]),
+  )
   const policies = container.resizePolicy ?? []
-  const mustRestart = changed.some((name) =>
+  const mustRestart = [...changed, ...inherited].some((name) =>
     policies.some((policy) => policy.resourceName === name && policy.restartPolicy === 'RestartContainer'),
   )
-  return mustRestart ? 'restart' : 'in-place'
+  if (mustRestart) return 'restart'
+  return changed.length === 0 ? 'none' : 'in-place'
 }
 
 function isSameAmount(a: string | number | undefined, b: string | number | undefined): boolean {

@@ -39,6 +39,8 @@ export interface ContainerOwner {
   readonly imageName?: string
   /** The requests and limits in effect. Changed by `update`. */
   readonly resources?: ResourceTexts
+  /** The pod-level limits when the container was created. Earlier releases did not store them. */
+  readonly podLimits?: ResourceTexts['limits']
 }
 
 export interface ResourceTexts {
