@@ -59,11 +59,11 @@ export async function createOnce(
   const { validated, withoutDefaults } = await prepareCreate(parts, scope, given)
   const prepared = await runCreateHook(parts, scope, validated)
   const written = withHook(prepared, async (object) => {
-    if (!scope.dryRun && /^0*[1-9]\d*$/.test(given.metadata.resourceVersion ?? ''))
-      throw badRequest('resourceVersion should not be set on objects to be created')
     // kube-apiserver adds the defaults of a status only when it reads the object back.
     const shown = withFields(object, { status: withoutDefaults(object.status) })
     await admitting(scope, () => parts.admission.validate(createAttributes(scope, shown)))
+    if (!scope.dryRun && /^0*[1-9]\d*$/.test(given.metadata.resourceVersion ?? ''))
+      throw badRequest('resourceVersion should not be set on objects to be created')
     const stored = scope.dryRun ? undefined : await writeNew(parts, scope, object)
     return { stored, isWritten: stored !== undefined }
   })

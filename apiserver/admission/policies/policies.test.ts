@@ -43,12 +43,13 @@ async function deploy(
   name: string,
   replicas: number,
   labels: object = {},
+  resourceVersion?: string,
 ): Promise<Reply> {
   const template = { metadata: { labels: { a: 'b' } }, spec: { containers: [{ name: 'c', image: 'x' }] } }
   return await world.call('POST', deployments, {
     apiVersion: 'apps/v1',
     kind: 'Deployment',
-    metadata: { name, labels },
+    metadata: { name, labels, resourceVersion },
     spec: { replicas, selector: { matchLabels: { a: 'b' } }, template },
   })
 }
@@ -143,6 +144,14 @@ void t.test('custom resources can be validated and used as parameters', async (t
   })
   t.equal((await widget('ok', 4)).status, 201)
   t.equal((await widget('large', 6)).status, 422)
+  await world.close()
+})
+
+void t.test("a policy's denial comes before the refusal of a new object's resourceVersion", async (t) => {
+  const world = await started()
+  await policy(world, 'none', { validations: [{ expression: 'false', message: 'denied' }] })
+  const { json } = await deploy(world, 'a', 1, {}, '7')
+  t.match(json['message'], /denied request: denied$/)
   await world.close()
 })
 
