@@ -15,7 +15,14 @@ import { ProcessError, type Processes } from '../../platform/processes.ts'
 import { allocateHostId, createUserNamespace } from '../runtime/oci/user-namespace.ts'
 import { checkHealth, type HealthRequest } from './grpc-health.ts'
 import { httpGet } from './http-get.ts'
-import type { PodConnection, PodHttpRequest, PodNetwork, Sandbox, SandboxRequest } from './pod-network.ts'
+import type {
+  PodConnection,
+  PodHttpRequest,
+  PodHttpResponse,
+  PodNetwork,
+  Sandbox,
+  SandboxRequest,
+} from './pod-network.ts'
 
 export interface CniNetworkOptions {
   readonly clock: Clock
@@ -119,7 +126,7 @@ class CniNetwork implements PodNetwork {
     return this.#readAll().map((stored) => this.#sandboxOf(stored, this.#isIntact(stored, mounts)))
   }
 
-  async get(request: PodHttpRequest): Promise<{ readonly status: number }> {
+  async get(request: PodHttpRequest): Promise<PodHttpResponse> {
     return await httpGet(this.#options, request)
   }
 

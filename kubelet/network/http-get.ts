@@ -1,18 +1,21 @@
 /**
  * The HTTP GET of probes and hooks. It follows same-host redirects and does not verify certificates. The
- * status alone decides, so it does not wait for the body.
+ * status alone decides, so it reads a body only for the warning about a redirect to another host.
  */
+import { messageOf } from '../../platform/assert.ts'
 import { type Clock, withDeadline } from '../../platform/clock.ts'
 import type { HttpClient, Network } from '../../platform/network.ts'
-import type { PodHttpRequest } from './pod-network.ts'
+import { readAllText } from '../../platform/read-all.ts'
+import type { PodHttpRequest, PodHttpResponse } from './pod-network.ts'
 
 const redirectsMax = 10
+const bodyBytesMax = 10 * 1024
 
 /** @throws NetworkError, DeadlineExceeded */
 export async function httpGet(
   platform: { readonly clock: Clock; readonly network: Network },
   request: PodHttpRequest,
-): Promise<{ readonly status: number }> {
+): Promise<PodHttpResponse> {
   const { url, timeoutMs, signal } = request
   const client = platform.network.httpClient({
     tls: { isUnverified: true },
@@ -34,11 +37,16 @@ async function follow(client: HttpClient, request: PodHttpRequest, signal: Abort
   for (let step = 0; step <= redirectsMax; step += 1) {
     const response = await client.request({ method: 'GET', url, headers: headersFor(url, request), signal })
     const { status, headers } = response
-    response.body.cancel()
     const next =
       status >= 300 && status < 400 && headers.location ? new URL(headers.location, url) : undefined
     // A redirect to another host is not followed; its own status is the result.
-    if (next?.hostname !== new URL(url).hostname) return { status }
+    if (next && next.hostname !== new URL(url).hostname)
+      return {
+        status,
+        body: await readAllText(response.body, { sizeBytesMax: bodyBytesMax, signal }).catch(messageOf),
+      }
+    response.body.cancel()
+    if (!next) return { status }
     url = next.toString()
   }
   return { status: 310 }

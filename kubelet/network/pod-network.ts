@@ -59,7 +59,7 @@ export interface PodNetwork {
   /** Whether the sandbox's pause process has exited, if it has one. */
   hasEnded?(sandboxId: string): boolean
   /** Sends a probe's or hook's HTTP GET. @throws NetworkError, DeadlineExceeded */
-  get(request: PodHttpRequest): Promise<{ readonly status: number }>
+  get(request: PodHttpRequest): Promise<PodHttpResponse>
   /** Runs a gRPC health check. @throws Error with a message for the probe's event */
   checkHealth(request: HealthRequest): Promise<void>
   /**
@@ -80,6 +80,12 @@ export interface PodHttpRequest {
   readonly headers: Readonly<Record<string, string | readonly string[]>>
   readonly timeoutMs: number
   readonly signal: AbortSignal
+}
+
+export interface PodHttpResponse {
+  readonly status: number
+  /** Only of a redirect that was not followed. */
+  readonly body?: string
 }
 
 /** A byte pipe to a pod's port. */

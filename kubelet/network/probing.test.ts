@@ -52,6 +52,22 @@ t.test('an HTTP probe takes the status of a server that breaks the rules', async
   }
 })
 
+t.test('a redirect to another host is not followed, and its body is kept for the warning', async (t) => {
+  const text = 'HTTP/1.1 302 Found\r\nLocation: http://127.0.0.2:1/\r\nContent-Length: 5\r\n\r\nFound'
+  const listener = await network.listenBytes({
+    address,
+    onConnection: (connection) => void connection.write(new TextEncoder().encode(text)),
+  })
+  t.teardown(() => listener.close())
+  const request = {
+    url: `http://127.0.0.1:${listener.address.port}/`,
+    headers: {},
+    timeoutMs: 30_000,
+    signal,
+  }
+  t.same(await httpGet({ clock, network }, request), { status: 302, body: 'Found' })
+})
+
 t.test('a gRPC probe distinguishes serving, not serving and unimplemented', async (t) => {
   const calls: string[] = []
   const listener = await network.listenClients({

@@ -58,12 +58,12 @@ async function attempt(target: ProbeTarget, probe: Probe): Promise<ProbeResult> 
     return { isSuccess: exitCode === 0, message: output.trim() }
   }
   if (httpGet !== undefined) {
-    const { status } = await network.get({ ...httpRequestOf(httpGet, target), timeoutMs, signal })
+    const { status, body = '' } = await network.get({ ...httpRequestOf(httpGet, target), timeoutMs, signal })
     if (status >= 300 && status < 400)
       return {
         isSuccess: true,
         isWarning: true,
-        message: `Probe terminated redirects with statuscode: ${status}`,
+        message: `Probe terminated redirects, Response body: ${body}`,
       }
     return {
       isSuccess: status >= 200 && status < 300,
