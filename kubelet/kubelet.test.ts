@@ -217,6 +217,7 @@ t.test('a resize is applied if it fits, and otherwise reported as pending', asyn
     return { has: status?.containerStatuses?.[0]?.resources?.requests?.cpu, reason: pending?.reason }
   }
   t.same(await resizeTo('800m'), { has: '800m', reason: undefined })
+  t.same((await node.pod('web'))?.status?.allocatedResources, { cpu: '800m' })
   t.same(await resizeTo('1500m'), { has: '800m', reason: 'Deferred' })
   t.same(await resizeTo('64'), { has: '800m', reason: 'Infeasible' })
   await resizeTo('1500m')

@@ -42,7 +42,7 @@ import {
 import { isPodDone, graceSecondsOf, type PodAction, type PodPlan, planPod } from './pod-plan.ts'
 import { podStatusOf } from './pod-status.ts'
 import type { Pod } from './pod.ts'
-import type { ResizePending } from './resize.ts'
+import { type ResizePending, withPodResources } from './resize.ts'
 import { runtimeHandlerOf } from './runtime-handler.ts'
 import type { ContainerRecord } from './runtime/oci-runtime.ts'
 import { PodVolumes } from './volumes/pod-volumes.ts'
@@ -489,9 +489,8 @@ export class PodWorker {
       isFinished: this.#isFinished,
       hasRecursiveReadOnly: this.#context.hasRecursiveReadOnly,
     })
-    const resources = gates.InPlacePodLevelResourcesVerticalScaling ? this.#podResources : undefined
-    const sized = resources
-      ? { ...base, resources, allocatedResources: this.#pod.spec?.resources?.requests }
+    const sized = gates.InPlacePodLevelResourcesVerticalScaling
+      ? withPodResources(base, this.#pod, this.#podResources)
       : base
     const status = withDeviceHealth(this.#context, this.#pod, sized)
     for (const { container, type, message } of newBackoffs(this.#pod, this.#status, status))

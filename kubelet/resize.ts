@@ -8,9 +8,10 @@
  * Source: KEP-1287; kubelet `allocation/allocation_manager.go`, `kuberuntime_manager.go`
  * (computePodResizeAction).
  */
+import { podRequests } from '../api/core/pod-resources.ts'
 import { deepEqual } from '../api/meta/json.ts'
-import { compareQuantities, parseQuantity, zeroQuantity } from '../api/meta/quantity.ts'
-import type { Container } from '../api/types.ts'
+import { compareQuantities, formatQuantity, parseQuantity, zeroQuantity } from '../api/meta/quantity.ts'
+import type { Container, PodStatus } from '../api/types.ts'
 import { type AdmissionInput, type Rejection, checkResources } from './admission.ts'
 import type { Pod } from './pod.ts'
 import type { ContainerOwner } from './runtime/oci-runtime.ts'
@@ -105,4 +106,14 @@ function isSameAmount(a: string | number | undefined, b: string | number | undef
   const amount = (text: string | number | undefined) =>
     text === undefined ? zeroQuantity : parseQuantity(text)
   return compareQuantities(amount(a), amount(b)) === 0
+}
+
+/** Adds the pod-level resources that are in effect, and the pod's total requests. */
+export function withPodResources(status: PodStatus, pod: Pod, resources: PodStatus['resources']): PodStatus {
+  const requests = [...podRequests(pod)].map(([name, amount]) => [name, formatQuantity(amount)] as const)
+  return {
+    ...status,
+    ...(resources && { resources }),
+    ...(requests.length > 0 && { allocatedResources: Object.fromEntries(requests) }),
+  }
 }
