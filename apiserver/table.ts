@@ -35,7 +35,7 @@ export function tableOf(
     kind: 'Table',
     apiVersion: `meta.k8s.io/${options.version}`,
     metadata: listMeta,
-    columnDefinitions: options.withDefinitions ? definitionsOf(kind) : [],
+    columnDefinitions: options.withDefinitions ? definitionsOf(kind) : null,
     rows: objects.map((object) => rowOf(kind, object, options)),
   }
 }

@@ -24,6 +24,7 @@ async function list(
   mediaType: MediaType,
   objects: readonly StoredObject[],
   as: Representation['as'] = 'none',
+  omitsItemTypes = false,
 ) {
   let [nowMs, pauses] = [0, 0]
   const clock = {
@@ -37,7 +38,7 @@ async function list(
     },
   }
   const representation = { mediaType, as, asVersion: 'v1' }
-  const context = { kind, representation, query: new URLSearchParams(), nowMs: 0 }
+  const context = { kind, representation, query: new URLSearchParams(), nowMs: 0, omitsItemTypes }
   const { body } = await listResponse(clock, context, {
     objects,
     resourceVersion: '9',
@@ -53,6 +54,23 @@ async function list(
     chunkBytesMax: Math.max(...chunks.map(({ length }) => length)),
   }
 }
+
+void t.test(
+  'items can be listed without their type, whatever the order of their stored fields',
+  async (t) => {
+    const kind = defined(
+      listed.find((each) => each.kind === 'Secret'),
+      'Secret',
+    )
+    const foreign = Buffer.from('{"kind":"Secret","apiVersion":"v1","metadata":{"name":"b"}}')
+    const objects = [...objectsOf(kind, 1), new StoredObject('/b', 2, foreign)]
+    const { body } = await list(kind, jsonMediaType, objects, 'none', true)
+    t.strictSame(JSON.parse(body.toString()).items, [
+      { metadata: { name: 'ä0', resourceVersion: '1' } },
+      { metadata: { name: 'b', resourceVersion: '2' } },
+    ])
+  },
+)
 
 void t.test('a protobuf list joined from its items equals the JSON list encoded as a whole', async (t) => {
   for (const kind of listed) {

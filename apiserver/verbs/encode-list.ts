@@ -58,6 +58,7 @@ const chunkBytes = 256 * 1024
 const encoder = new TextEncoder()
 const decoder = new TextDecoder()
 const comma = encoder.encode(',')
+const brace = encoder.encode('{')
 
 export async function listResponse(
   clock: Clock,
@@ -190,8 +191,10 @@ function jsonFormat(context: EncodeContext, head: ListHead, first: StoredObject 
   const table = representation.as === 'Table' ? tableOptions(context) : undefined
   const field = table ? 'rows' : 'items'
   const envelope = JSON.stringify({ ...listValue(context, head, []), [field]: undefined })
+  const typeHead = Buffer.from(`{"apiVersion":"${head.apiVersion}","kind":"${kind.kind}",`)
   const bytesOf = (stored: StoredObject): readonly Uint8Array[] => {
-    if (representation.as === 'none') return jsonFromStorage(kind, stored)
+    if (representation.as === 'none')
+      return context.omitsItemTypes ? withoutType(kind, stored, typeHead) : jsonFromStorage(kind, stored)
     const object = fromStorage(kind, stored)
     const item = table ? rowOf(kind, object, table) : partialMetadata(object, representation.asVersion)
     return [Buffer.from(escapeJson(stringifyJson(item)))]
@@ -202,6 +205,15 @@ function jsonFormat(context: EncodeContext, head: ListHead, first: StoredObject 
     item: (stored) => (stored === first ? bytesOf(stored) : [comma, ...bytesOf(stored)]),
     end: encoder.encode(']}\n'),
   }
+}
+
+/** The stored bytes are shared if they start with `typeHead`, as those that Skedia has written do. */
+function withoutType(kind: Kind, stored: StoredObject, typeHead: Buffer): readonly Uint8Array[] {
+  const [first, ...rest] = jsonFromStorage(kind, stored)
+  if (first && typeHead.equals(first.subarray(0, typeHead.length)))
+    return [brace, first.subarray(typeHead.length), ...rest]
+  const { apiVersion: _apiVersion, kind: _kind, ...fields } = fromStorage(kind, stored)
+  return [Buffer.from(escapeJson(stringifyJson(fields)))]
 }
 
 function tableOptions({ representation, query, nowMs }: EncodeContext): TableOptions {

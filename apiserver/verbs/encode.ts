@@ -18,6 +18,8 @@ export interface EncodeContext {
   readonly representation: Representation
   readonly query: URLSearchParams
   readonly nowMs: number
+  /** kube-apiserver gives the items of a built-in list no `apiVersion` and `kind`. Skedia 0.3.0 did. */
+  readonly omitsItemTypes?: boolean
 }
 
 /** Encodes a stored object. */

@@ -151,3 +151,13 @@ void t.test('a pod is seen terminating before it is removed, even without a grac
   }
   await world.close()
 })
+
+void t.test('a watch of a Table has column definitions in its first event, and null after it', async (t) => {
+  const world = await twoServers()
+  for (const name of ['a', 'b']) await act(world, { name, color: 'red', remove: false, server: 'a1' })
+  const headers = { accept: 'application/json;as=Table;v=v1;g=meta.k8s.io' }
+  const events = await readEvents(world, await world.open('GET', `${path}?watch=true`, { headers }), 2)
+  t.equal(events[0]?.['object']?.['columnDefinitions']?.['0']?.['name'], 'Name')
+  t.equal(events[1]?.['object']?.['columnDefinitions'], null)
+  await world.close()
+})

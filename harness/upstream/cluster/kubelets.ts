@@ -30,8 +30,8 @@ export class Kubelets {
   }
 
   /**
-   * `state` is ready, unready, unpullable, crashing, or exit-CODE. A pod that has ended stays as it is, and so
-   * does one without a node, which no kubelet knows.
+   * `state` is ready, unready, unpullable, crashing, or exit-CODE. A pod that has ended stays as it is,
+   * and so does one without a node, which no kubelet knows.
    */
   async report(pod: Stored, state: string): Promise<void> {
     const { client, platform } = this.#plane
