@@ -364,15 +364,26 @@ function imagesOf(pod: Pod, container: Container): readonly Container[] {
 /** @throws Error if the new memory limit would have the container killed */
 export async function updateResources(
   runtime: WorkerContext['host']['runtime'],
-  { id, containerName }: ContainerRecord,
+  record: ContainerRecord,
   resources: ContainerResources,
   texts: ResourceTexts,
 ): Promise<void> {
-  const limitBytes = resources.memoryLimitBytes
-  const usedBytes = limitBytes === undefined ? 0 : ((await runtime.usage(id))?.workingSetBytes ?? 0)
-  if (limitBytes !== undefined && usedBytes > limitBytes)
+  await checkMemoryLimit(runtime, [record], `container "${record.containerName}"`, resources.memoryLimitBytes)
+  await runtime.update(record.id, resources, texts)
+}
+
+/** @throws Error if the containers together use more than `limitBytes` */
+export async function checkMemoryLimit(
+  runtime: WorkerContext['host']['runtime'],
+  records: readonly ContainerRecord[],
+  subject: string,
+  limitBytes: number | undefined,
+): Promise<void> {
+  if (limitBytes === undefined) return
+  let usedBytes = 0
+  for (const { id } of records) usedBytes += (await runtime.usage(id))?.workingSetBytes ?? 0
+  if (usedBytes > limitBytes)
     throw new Error(
-      `attempting to set container "${containerName}" memory limit (${limitBytes}) below current usage (${usedBytes})`,
+      `attempting to set ${subject} memory limit (${limitBytes}) below current usage (${usedBytes})`,
     )
-  await runtime.update(id, resources, texts)
 }

@@ -201,6 +201,28 @@ t.test(
   },
 )
 
+t.test("a pod's memory limit is not lowered below its usage, and a condition says so", async (t) => {
+  const node = await nodeWith()
+  const containers = [containerOf('a'), containerOf('b')]
+  await node.create('web', { containers, resources: { limits: { memory: '1000' } } })
+  await node.run(1000)
+  Object.assign(node.host.runtime, { usage: async () => ({ workingSetBytes: 300 }) })
+  const limitTo = async (memory: string) => {
+    const resources = { limits: { memory } }
+    node.api.change(pods, 'default', 'web', (pod) => ({
+      ...pod,
+      spec: { containers, ...pod.spec, resources },
+    }))
+    await node.run(1000)
+    const status = (await node.pod('web'))?.status
+    const progress = status?.conditions?.find(({ type }) => type === 'PodResizeInProgress')
+    return [status?.resources?.limits?.memory, progress?.message]
+  }
+  t.same(await limitTo('500'), ['1k', 'attempting to set pod memory limit (500) below current usage (600)'])
+  t.same(await limitTo('700'), ['700', undefined])
+  await node.stop()
+})
+
 t.test('a resize is applied if it fits, and otherwise reported as pending', async (t) => {
   const node = await nodeWith()
   const requesting = (cpu: string) => ({

@@ -39,6 +39,8 @@ export interface PodStatusInput {
   readonly previous: PodStatus | undefined
   /** Why a requested resize has not been allocated. */
   readonly resizePending?: ResizePending | undefined
+  /** Why the pod-level resources could not be applied. */
+  readonly podResizeError?: string | undefined
   /** The generation that the kubelet has seen, if the cluster tracks it. */
   readonly observedGeneration?: number | undefined
   /** Everything has stopped and the sandbox is gone. */
@@ -210,21 +212,22 @@ function restartOf({ pod, observed, previous }: WithPhase): readonly PodConditio
 }
 
 /** PodResizePending and PodResizeInProgress, which are present only while true. */
-function resizeOfPod({ pod, observed, resizePending }: WithPhase): readonly PodCondition[] {
+function resizeOfPod({ pod, observed, resizePending, podResizeError }: WithPhase): readonly PodCondition[] {
   const inFlight = [...initContainersOf(pod), ...mainContainersOf(pod)].filter((container) => {
     const record = reportedRecord(observed, container.name)
     return record?.state === 'running' && resizeOf(pod, container, record) !== 'none'
   })
   const failure = inFlight.map(({ name }) => observed.work.get(name)?.failure?.waiting).find(Boolean)
+  const message = podResizeError ?? failure?.message
   return [
     ...(resizePending === undefined ? [] : [{ type: 'PodResizePending', status: 'True', ...resizePending }]),
-    ...(inFlight.length === 0
+    ...(inFlight.length === 0 && podResizeError === undefined
       ? []
       : [
           {
             type: 'PodResizeInProgress',
             status: 'True',
-            ...(failure === undefined ? {} : { reason: 'Error', message: failure.message }),
+            ...(message === undefined ? {} : { reason: 'Error', message }),
           },
         ]),
   ]

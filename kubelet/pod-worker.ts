@@ -24,6 +24,7 @@ import {
   type PodWorkerHandle,
   type ProbeCount,
   quickBackoff,
+  checkMemoryLimit,
   updateResources,
 } from './container-worker.ts'
 import { ClaimError } from './devices/claimed-devices.ts'
@@ -91,6 +92,7 @@ export class PodWorker {
   #status: PodStatus | undefined
   #termination: Termination | undefined
   #resizePending: ResizePending | undefined
+  #podResizeError: string | undefined
   #volumesReady: Promise<void> | undefined
   #refreshAtMs: number
   #timer: Timer | undefined
@@ -295,13 +297,16 @@ export class PodWorker {
   async #resizePod(records: readonly ContainerRecord[]): Promise<void> {
     const pod = this.#pod
     const wanted = pod.spec?.resources
+    this.#podResizeError = undefined
     if (!this.#sandbox?.isReady || this.#termination || deepEqual(wanted, this.#podResources)) return
     const { host, config, nodeMemoryBytes, events } = this.#context
     const { path, resources } = podGroup(pod, config.podPidsLimit, config.cpuPeriodUs)
+    const running = records.filter(({ state }) => state === 'running')
     try {
+      await checkMemoryLimit(host.runtime, running, 'pod', resources.memoryLimitBytes)
       // The pod's cgroup must grow before its containers do, and shrink after them.
       await host.runtime.setGroup(path, resources).catch(() => undefined)
-      for (const record of records.filter(({ state }) => state === 'running')) {
+      for (const record of running) {
         const actual = { name: record.containerName, resources: record.resources }
         await updateResources(
           host.runtime,
@@ -313,7 +318,8 @@ export class PodWorker {
       await host.runtime.setGroup(path, resources)
       this.#podResources = wanted
     } catch (error) {
-      events.eventFor(referenceTo(pod), 'Warning', 'ResizeError', messageOf(error))
+      this.#podResizeError = messageOf(error)
+      events.eventFor(referenceTo(pod), 'Warning', 'ResizeError', this.#podResizeError)
     }
   }
 
@@ -485,6 +491,7 @@ export class PodWorker {
       qosClass: qosClass(this.#pod),
       previous: this.#status,
       resizePending: this.#resizePending,
+      podResizeError: this.#podResizeError,
       observedGeneration: gates.PodObservedGenerationTracking ? this.#pod.metadata.generation : undefined,
       isFinished: this.#isFinished,
       hasRecursiveReadOnly: this.#context.hasRecursiveReadOnly,
