@@ -39,7 +39,8 @@ export const outagesWorkload: Workload = {
         const pod = templateOf('stranded', 1, { nodeName, tolerations })
         const { metadata } = await user.create(pods, '', { ...pod })
         const status = { phase: 'Running', conditions: [{ type: 'Ready', status: 'True' }] }
-        await user.patch(pods, metadata.name, { status }, 'status')
+        // Like a kubelet, it keeps the conditions of other writers.
+        await user.of(pods).patch(metadata.name, { status }, { type: 'strategic', subresource: 'status' })
       },
     ),
     'shut-down': verb({ node: names }, async (user, { node }) => {
