@@ -30,6 +30,7 @@ ${table(
 )}
 
 The names of a Deployment's ReplicaSets and of a DaemonSet's revisions contain other hashes than in Kubernetes.
+[Generated scenarios](../harness/upstream/cluster/README.md#generated-scenarios) measure how often anything else differs, and list those cases.
 
 The [comparison of the kubelet](nodes.md#comparison-with-kubernetes) with that of Kubernetes on containerd allows these differences:
 
@@ -44,7 +45,8 @@ Unlike kube-apiserver, Skedia's apiserver:
 
 ${Object.keys(deliberateResponses)
   .map((text) => `- ${text}`)
-  .join('\n')}`
+  .join('\n')}
+- gives the items of a built-in list their \`apiVersion\` and \`kind\`, unless the cluster [names a release](versions.md#naming-a-release)`
 
 function conformanceSection(): string {
   const lists = readPublished({
