@@ -18,7 +18,7 @@ export interface EncodeContext {
   readonly representation: Representation
   readonly query: URLSearchParams
   readonly nowMs: number
-  /** kube-apiserver gives the items of a built-in list no `apiVersion` and `kind`. Skedia 0.3.0 did. */
+  /** As in kube-apiserver, the items of a list have no `apiVersion` and `kind`. */
   readonly omitsItemTypes?: boolean
 }
 

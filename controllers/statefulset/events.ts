@@ -33,7 +33,7 @@ export async function reported(
     )
   } catch (error) {
     sometimes('statefulset: a stale cache repeats a creation', isAlreadyExists(error))
-    // A pod that the set does not own has the name, which holds up the higher ordinals too.
+    // A cached pod with that name is usually not the set's, and holds up the higher ordinals too.
     if (isAlreadyExists(error) && !claim && context.informer(pods).get(set.metadata.namespace, pod))
       throw error
     if (verb === 'Create' ? isAlreadyExists(error) : isNotFound(error)) return
