@@ -66,7 +66,7 @@ function conformanceSection(): string {
     "The conformance tests, built from OpenShift's patched copy of Kubernetes, on two runc nodes that act as the suite's release:",
     table(['suite', 'commit', 'images', 'run', ...verdicts], rows.toReversed()),
     `\`passed-alone\` tests failed at first, and passed when run again with no other test on the cluster. Each row is one run, not a
-certification. See [how they were made](../harness/conformance/README.md).`,
+certification. See [how they were made](../harness/conformance/README.md), and the results of [other e2e tests](../harness/conformance/README.md#tests-outside-conformance).`,
   ]
   return paragraphs.join('\n\n')
 }
