@@ -146,7 +146,8 @@ async function listVerb(parts: Parts, request: ResourceExchange): Promise<HttpRe
   const options = parseListOptions(info.query, false)
   const selection = parseSelection(kind, info.namespace, info.query)
   const list = await listObjects(parts, { kind, selection, options, signal })
-  return await listResponse(parts.platform.clock, context, list, request.toYaml)
+  const omitsItemTypes = !parts.features.isLenient && request.kind.schema === undefined
+  return await listResponse(parts.platform.clock, { ...context, omitsItemTypes }, list, request.toYaml)
 }
 
 async function watchVerb(parts: Parts, request: ResourceExchange): Promise<HttpResponse> {

@@ -61,9 +61,11 @@ export async function createOnce(
   const written = withHook(prepared, async (object) => {
     // kube-apiserver adds the defaults of a status only when it reads the object back.
     const shown = withFields(object, { status: withoutDefaults(object.status) })
-    await admitting(scope, () => parts.admission.validate(createAttributes(scope, shown)))
-    if (!scope.dryRun && /^0*[1-9]\d*$/.test(given.metadata.resourceVersion ?? ''))
-      throw badRequest('resourceVersion should not be set on objects to be created')
+    // A resourceVersion is refused after admission, as in kube-apiserver, but must not be charged to a quota.
+    const isRefused = !scope.dryRun && /^0*[1-9]\d*$/.test(given.metadata.resourceVersion ?? '')
+    const judged = isRefused ? { ...scope, dryRun: true } : scope
+    await admitting(scope, () => parts.admission.validate(createAttributes(judged, shown)))
+    if (isRefused) throw badRequest('resourceVersion should not be set on objects to be created')
     const stored = scope.dryRun ? undefined : await writeNew(parts, scope, object)
     return { stored, isWritten: stored !== undefined }
   })

@@ -18,7 +18,7 @@ export function bodyKind({ group, version, kind, schema }: Kind): ExpectedKind {
 
 /** Negotiates the response encoding. @throws ApiError 406 */
 export function encodeContext(
-  parts: Pick<Parts, 'platform' | 'features'>,
+  parts: Pick<Parts, 'platform'>,
   { kind, http, info }: ResourceExchange,
 ): EncodeContext {
   const hasProtobuf = findDefinition(kind.definition) !== undefined
@@ -27,6 +27,5 @@ export function encodeContext(
     representation: negotiate(http.headers['accept'], { transforms: true, hasProtobuf }),
     query: info.query,
     nowMs: parts.platform.clock.wallMs(),
-    omitsItemTypes: !parts.features.isLenient && kind.schema === undefined,
   }
 }
