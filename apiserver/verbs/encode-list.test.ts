@@ -1,10 +1,13 @@
 import t from 'tap'
 import { catalog } from '../../api/catalog.ts'
+import { resolveFeatures } from '../../api/features.ts'
 import type { Kind } from '../../api/kind.ts'
 import { encode, jsonMediaType, protobufMediaType } from '../../api/meta/codec.ts'
 import { apiVersionOf } from '../../api/meta/owner.ts'
 import { defined } from '../../platform/assert.ts'
+import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
 import type { MediaType, Representation } from '../pipeline/negotiation.ts'
+import { ServerWorld } from '../server.fixture.ts'
 import { encodeForStore, StoredObject } from '../storage/stored-object.ts'
 import { listResponse } from './encode-list.ts'
 
@@ -71,6 +74,19 @@ void t.test(
     ])
   },
 )
+
+void t.test("a built-in list's items have a type unless the cluster names a release", async (t) => {
+  for (const [version, kind] of [
+    [undefined, 'Namespace'],
+    ['1.36', undefined],
+  ] as const) {
+    const world = new ServerWorld({ world: new SimWorld(1n), identity: simIdentity, tokenKey: simTokenKey })
+    await world.start('a1', { features: resolveFeatures({ version }) })
+    const item = (await world.call('GET', '/api/v1/namespaces')).json['items']?.['0']
+    t.strictSame([item?.['metadata']?.['name'], item?.['kind']], ['default', kind])
+    await world.close()
+  }
+})
 
 void t.test('a protobuf list joined from its items equals the JSON list encoded as a whole', async (t) => {
   for (const kind of listed) {
