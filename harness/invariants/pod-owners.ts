@@ -248,6 +248,15 @@ function unreadyProblem(view: View, set: StatefulSet, count: number, except?: nu
   return unless(unready === undefined, `did not wait for ${name}-${unready} to be ready`)
 }
 
+/** As in Kubernetes, a revision that is created again after a collision has a new hash, and rolls out. */
+function hasLostRevision({ metadata }: Pod, { status }: StatefulSet | DaemonSet, view: View): boolean {
+  const hash = metadata.labels?.['controller-revision-hash'] ?? ''
+  const isLost = view.objects
+    .changesOf(controllerRevisions)
+    .some(({ key, after }) => !after && key.endsWith(hash))
+  return isLost && Boolean(status?.collisionCount)
+}
+
 export const statefulSetInvariant: Invariant = {
   safety: [
     ...ownershipRules(statefulSets),
@@ -265,7 +274,9 @@ export const statefulSetInvariant: Invariant = {
         return 'was deleted without a grace period'
       if (sets.some((each) => ordinal >= replicasOf(each))) return undefined
       const isOutdated = sets.some(
-        (each) => wantedImage(each) !== imageOf(pod) && ordinal >= partitionOf(each),
+        (each) =>
+          (wantedImage(each) !== imageOf(pod) || hasLostRevision(pod, each, view)) &&
+          ordinal >= partitionOf(each),
       )
       if (!isOutdated) return 'was deleted, although it is wanted and up to date'
       return isOrdered(set)
@@ -352,6 +363,7 @@ export const daemonSetInvariant: Invariant = {
           sets.some(
             (set) =>
               wantedImage(set) !== imageOf(pod) ||
+              hasLostRevision(pod, set, view) ||
               !deepEqual(set.spec?.template.spec?.nodeSelector, pod.spec?.nodeSelector),
           ),
           'was deleted, although it is wanted and up to date',

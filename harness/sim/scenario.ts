@@ -8,6 +8,7 @@ import type { Action } from '../workloads/actions.ts'
 /** The last fault of a run; see `store/endings.ts`. */
 export const endings = {
   'dead leader': { kind: 'power-cut', target: 'leader' },
+  'killed leader': { kind: 'kill', target: 'leader' },
   'paused leader': { kind: 'pause', target: 'leader' },
   'deaf leader': { kind: 'isolate', direction: 'inbound', target: 'leader' },
   'mute leader': { kind: 'isolate', direction: 'outbound', target: 'leader' },

@@ -1,4 +1,5 @@
 /** Workloads for the controllers that own pods. */
+import { controllerRevisions } from '../../api/apps/controller-revision.ts'
 import { daemonSets } from '../../api/apps/daemon-set.ts'
 import { deployments } from '../../api/apps/deployment.ts'
 import { replicaSets } from '../../api/apps/replica-set.ts'
@@ -55,6 +56,16 @@ export const relabel: Verb = verb({ index: indexes, app: ['none', 'a', 'b'] }, (
   user.withOne(pods, index, ({ metadata }) =>
     user.patch(pods, metadata.name, { metadata: { labels: { app } } }),
   ),
+)
+
+/** Puts a foreign object in the place of a revision, so that its controller meets a hash collision. */
+const takeRevisionName: Verb = verb({ index: indexes }, (user, { index }) =>
+  user.withOne(controllerRevisions, index, async ({ metadata: { name } }) => {
+    await Promise.all([
+      user.delete(controllerRevisions, name),
+      user.sleep(1).then(() => user.create(controllerRevisions, name, { revision: 1, data: {} })),
+    ])
+  }),
 )
 
 export const replicaSetsWorkload: Workload = {
@@ -202,6 +213,7 @@ export const statefulSetsWorkload: Workload = {
       },
     ),
     delete: remove(statefulSets),
+    'take-revision-name': takeRevisionName,
     'delete-pod': deletePod,
     'kill-container': killContainer,
   },
@@ -225,6 +237,7 @@ export const daemonSetsWorkload: Workload = {
       user.patch(nodes, node, { metadata: { labels: { daemon } } }),
     ),
     delete: remove(daemonSets),
+    'take-revision-name': takeRevisionName,
     'delete-pod': deletePod,
   },
 }

@@ -25,6 +25,13 @@ export function modelStoreClient(
   link: ModelLink,
   options: ModelStoreOptions,
 ): StoreClient {
+  /** A leader change loses responses and then refuses requests, so the two faults often come together. */
+  let hasLost = false
+  const isRefused = (): boolean => {
+    const followsLoss = hasLost && link.faults.isActive('refuse') && link.faults.random.int(2) === 0
+    hasLost = false
+    return followsLoss || link.faults.occurs('refuse')
+  }
   const call = <T>(
     lostAs: StoreErrorCode,
     { signal, timeoutMs = timeoutMsDefault }: CallOptions,
@@ -32,12 +39,15 @@ export function modelStoreClient(
   ): Promise<T> =>
     link.call({
       serve: () => {
-        if (link.faults.occurs('refuse')) throw new StoreError('no-leader', 'there is no leader')
+        if (isRefused()) throw new StoreError('no-leader', 'there is no leader')
         return serve()
       },
       timeoutMs,
       signal,
-      lost: () => new StoreError(lostAs, 'the response was lost'),
+      lost: () => {
+        hasLost = true
+        return new StoreError(lostAs, 'the response was lost')
+      },
     })
   return {
     range: (request, given = {}) => call('timeout', given, () => store.range(request)),

@@ -71,11 +71,15 @@ export class RequestFaults {
     this.#options = options
   }
 
-  /** Decides whether the fault affects the next request. */
-  occurs(name: Name): boolean {
+  isActive(name: Name): boolean {
     const { rates, startMs, endMs } = this.#options
     const { nowMs } = this.#simulation.world
-    return rates[name] > 0 && nowMs >= startMs && nowMs < endMs && this.random.int(100) < rates[name]
+    return rates[name] > 0 && nowMs >= startMs && nowMs < endMs
+  }
+
+  /** Decides whether the fault affects the next request. */
+  occurs(name: Name): boolean {
+    return this.isActive(name) && this.random.int(100) < this.#options.rates[name]
   }
 
   /**

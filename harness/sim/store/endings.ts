@@ -4,7 +4,7 @@
  * fault stays active until the store has served requests.
  */
 import { messageOf } from '../../../platform/assert.ts'
-import { defaultTuning } from '../../../raft/index.ts'
+import { defaultTuning, type MemberId } from '../../../raft/index.ts'
 import type { StoreClient, TxnRequest } from '../../../store/client/index.ts'
 import type { Nemesis } from '../faults/nemesis.ts'
 import { type Ending, endings } from '../scenario.ts'
@@ -33,13 +33,14 @@ export async function playEnding(
   await releasesLog(simulation, store)
   // Fewer than three members tolerate no failure.
   const played = store.names.length < 3 ? 'blackout' : ending
-  const term = store.leader?.status?.term
+  const { id, term } = store.leader?.status ?? {}
   const end = nemesis.begin({
     ...endings[played],
     atMs: Math.round(simulation.world.nowMs),
     durationMs: serveWithinMs,
   })
   if (played === 'blackout') end()
+  if (played === 'killed leader' && id) await abandonsLeader(simulation, store, id)
   if (played === 'deaf follower' || played === 'bridge') await simulation.sleep(campaignMs)
   await serve(simulation, store.nativeClient(simulation.outside), `despite a ${played}`)
   end()
@@ -52,6 +53,15 @@ export async function playEnding(
       'stable leader',
       `a follower that could not receive from the leader disrupted term ${term}`,
     )
+}
+
+/** The port of a killed process refuses connections, so nobody needs to wait for an election timeout. */
+async function abandonsLeader(simulation: Simulation, store: StoreCluster, id: MemberId): Promise<void> {
+  const { electionTimeoutMs, heartbeatMs } = { ...defaultTuning, ...store.tuning }
+  await simulation.sleep(electionTimeoutMs - 2 * heartbeatMs)
+  const name = store.names.find((each) => store.members.get(each)?.status?.leaderId === id)
+  if (name)
+    simulation.violate('liveness', `${name} waits for an election timeout after its leader was killed`)
 }
 
 async function serve(simulation: Simulation, client: StoreClient, how: string): Promise<void> {
