@@ -71,6 +71,19 @@ t.test('a partitioned link holds messages and delivers them after healing', asyn
   t.same(received, ['5100 x'])
 })
 
+t.test('a request that was served may have been delivered, although no reply arrived', async (t) => {
+  const { world, server, client } = await echoWorld(1n)
+  let served = 0
+  const request = async () => ({ status: 200, headers: {}, body: String((served += 1)) })
+  await server.platform.network.listenHttp({ address: { host: 'a', port: 2 }, tls, handler: { request } })
+  world.network.links.cut('a', 'b')
+  const http = client.platform.network.httpClient({ tls, connectTimeoutMs: 1000 })
+  const failure = http.request({ method: 'POST', url: 'https://a:2/' }).catch((error: unknown) => error)
+  await world.run(2000)
+  t.equal(served, 1)
+  t.match(await failure, { maybeDelivered: true })
+})
+
 t.test('a killed process closes its connections, but a power loss notifies no peer', async (t) => {
   const killed = await echoWorld(1n)
   killed.world.kill(killed.server)

@@ -224,7 +224,7 @@ export function callHttp(options: {
   call: SimHttpCall
   isUpgrade: boolean
   address: Address
-  isConnected: () => boolean
+  isAccepted: () => boolean
 }): Promise<SimHttpResponse> {
   const { end, call } = options
   const url = new URL(call.url)
@@ -264,7 +264,7 @@ export function callHttp(options: {
         const error = new NetworkError({
           code: reason === 'refused' ? 'ECONNREFUSED' : 'ECONNRESET',
           message: `${call.method} ${formatAddress(options.address)}: ${reason}`,
-          maybeDelivered: options.isConnected(),
+          maybeDelivered: options.isAccepted(),
         })
         body.finish(error)
         reject(error)

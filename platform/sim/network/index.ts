@@ -159,6 +159,8 @@ export class SimNetwork {
   }
 
   readonly #others = new WeakMap<SimEnd, SimEnd>()
+  /** The dialling ends whose listener has accepted them. */
+  readonly #accepted = new WeakSet<SimEnd>()
 
   #pipe(end: SimEnd, remote: Address): ByteConnection {
     const pipe = pipeOver(end, remote)
@@ -254,6 +256,7 @@ export class SimNetwork {
           far.close(isTls ? 'the server does not use TLS' : 'the server requires TLS')
           return
         }
+        this.#accepted.add(near)
         far.send('accepted', new TextEncoder().encode(listener.tls?.certificate ?? ''))
         listener.accept(far, peer, { host, port: 0 }, protocol)
       },
@@ -342,7 +345,9 @@ export class SimNetwork {
         },
       })
       try {
-        const reply = callHttp({ end, call: request, isUpgrade, address, isConnected: () => isConnected })
+        // The request follows the first packet at once, so it can arrive although no reply ever does.
+        const isAccepted = (): boolean => this.#accepted.has(end)
+        const reply = callHttp({ end, call: request, isUpgrade, address, isAccepted })
         const { onMessage, onClose } = end.handlers
         end.handlers = {
           onMessage: (tag, bytes) => {
