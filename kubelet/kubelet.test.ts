@@ -344,6 +344,26 @@ t.test('a pod that its deadline has ended stays Failed after a restart', async (
   await node.stop()
 })
 
+t.test('a pod that failed without any container keeps its status after a restart', async (t) => {
+  const node = await nodeWith()
+  const containers = [containerOf('c', { image: 'skedia.local/missing' })]
+  await node.create('web', { activeDeadlineSeconds: 2, containers })
+  await node.run(8000)
+  await node.stop()
+  const before = defined(await node.pod('web'), 'the pod')
+  t.equal(before.status?.phase, 'Failed')
+  for (const saved of await node.host.checkpoints.load())
+    await node.host.checkpoints.save({
+      ...saved,
+      metadata: { ...saved.metadata, resourceVersion: '1' },
+      status: { phase: 'Pending' },
+    })
+  await node.start()
+  await node.run(2000)
+  t.same((await node.pod('web'))?.status, before.status)
+  await node.stop()
+})
+
 t.test('a completed pod keeps its records for its logs until it is deleted', async (t) => {
   const node = await nodeWith()
   await node.create('job', {

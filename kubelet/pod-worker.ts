@@ -472,13 +472,12 @@ export class PodWorker {
 
   #report(observed: PodObservation, nowMs: number): void {
     const known = this.#status
-    // Keep the stored status of a terminal pod whose records are gone, as after a change of --root-dir.
-    if (
-      known?.phase !== undefined &&
-      isPodTerminal({ ...this.#pod, status: known }) &&
-      observed.containers.length === 0
-    ) {
-      this.#publish(known)
+    // A terminal status cannot be derived without records, as after a change of --root-dir, or after a
+    // restart if no container ever ran. The worker may have begun with a checkpoint that predates it.
+    const final = [known, this.#pod.status].find((status) => isPodTerminal({ ...this.#pod, status }))
+    if (final && observed.containers.length === 0) {
+      this.#status = final
+      this.#publish(final)
       return
     }
     const { gates } = this.#context.features
