@@ -4,11 +4,19 @@
  * stopped Skedia cluster, so that the fake nodes run with the same command line on both.
  */
 import type { ChildProcess } from 'node:child_process'
+import { writeFileSync } from 'node:fs'
 import { mallocEnvironment } from '../../../cluster/definition/memory-settings.ts'
 import { end, pidOf, start, untilListening } from '../../processes/children.ts'
 import { EtcdCluster } from '../store/etcd-cluster.ts'
 
 export const upstreamPrograms = ['kube-apiserver', 'kube-controller-manager', 'kube-scheduler'] as const
+
+/** Skedia's apiserver lets the fake nodes' certificate impersonate them. Kubernetes needs a policy for it. */
+const fakeNodesPolicy = {
+  apiVersion: 'abac.authorization.kubernetes.io/v1beta1',
+  kind: 'Policy',
+  spec: { group: 'system:simulated-nodes', apiGroup: '*', resource: '*', namespace: '*' },
+}
 
 interface UpstreamOptions {
   /** The directory of `upstreamPrograms`. */
@@ -43,6 +51,7 @@ export class UpstreamPlane {
 
   async start(): Promise<void> {
     await this.#etcd.open()
+    writeFileSync(`${this.#options.dir}/policy.jsonl`, JSON.stringify(fakeNodesPolicy))
     await Promise.all(this.servers.map((server, index) => this.#startReplica(server, index + 1)))
     this.#spawn('fake', this.#options.fakeNodesCommand)
   }
@@ -70,7 +79,8 @@ export class UpstreamPlane {
       `--service-account-signing-key-file=${pki}/sa.key`,
       '--service-account-issuer=https://kubernetes.default.svc.cluster.local',
       '--service-cluster-ip-range=10.96.0.0/16',
-      '--authorization-mode=Node,RBAC',
+      '--authorization-mode=Node,RBAC,ABAC',
+      `--authorization-policy-file=${dir}/policy.jsonl`,
       '--enable-admission-plugins=NodeRestriction',
     ])
     await untilListening(apiserver, port)
