@@ -12,6 +12,7 @@ import { transform } from 'esbuild'
 import { bundle } from './bundle.mjs'
 import { writeDeclarations } from './declarations.mjs'
 import { writeDescriptions } from './descriptions.mjs'
+import { readRewritten } from './object-spread.mjs'
 
 /** A change to one of these can change any output. */
 const settings = /^(tsconfig\.json|package(-lock)?\.json|tools\/[^/]*\.mjs)$/
@@ -69,7 +70,7 @@ async function compile(root, path, { compilerOptions }) {
   }
   mkdirSync(dirname(target), { recursive: true })
   if (!path.endsWith('.ts')) return cpSync(source, target)
-  const { code, map } = await transform(readFileSync(source, 'utf8'), {
+  const { code, map } = await transform(readRewritten(source), {
     loader: 'ts',
     target: 'node20',
     tsconfigRaw: { compilerOptions },

@@ -8,6 +8,7 @@ import { decode, encode } from '@jridgewell/sourcemap-codec'
 import { build } from 'esbuild'
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
+import { objectSpreadPlugin } from './object-spread.mjs'
 
 /** Not bundled, because they load native code. They are the `dependencies` in package.json. */
 const external = ['level', 'classic-level', 'msgpackr', 'ws']
@@ -40,6 +41,7 @@ export async function bundle(root) {
     platform: 'node',
     target: 'node20',
     external,
+    plugins: [objectSpreadPlugin],
     banner: { js: banner },
     legalComments: 'none',
     logLevel: 'warning',
