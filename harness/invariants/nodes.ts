@@ -183,6 +183,17 @@ function statusProblem(before: Pod, after: Pod): Problem {
   )
 }
 
+/** A kubelet reads its Node again before it rejects a pod, so a stale cache is no excuse. */
+function rejectionProblem(before: Pod, after: Persisted<Pod>, { objects }: View): Problem {
+  if (after.status?.reason !== 'NodeAffinity' || before.status?.reason === 'NodeAffinity') return undefined
+  const binding = objects.history(pods, keyOf(after)).findLast((change) => !change.before?.spec?.nodeName)
+  const states = objects.states(nodes, nodeOf(after), binding?.revision ?? 0)
+  return unless(
+    states.some((node) => !node || !matchesRequiredNodeAffinity(after, node)),
+    'was rejected, although its node has had the right labels since the binding',
+  )
+}
+
 /** Whether the pod ends by itself. */
 function isFinite({ spec }: Pod): boolean {
   const isTask = spec?.restartPolicy !== 'Always' && !spec?.containers[0]?.command?.includes('serve')
@@ -191,6 +202,7 @@ function isFinite({ spec }: Pod): boolean {
 
 export const kubeletInvariant: Invariant = {
   safety: [
+    onUpdate(pods, rejectionProblem),
     on(pods, ({ before, after, causes }) => {
       if (!before) return undefined
       return (

@@ -14,8 +14,13 @@ export const endings = {
   'mute leader': { kind: 'isolate', direction: 'outbound', target: 'leader' },
   bridge: { kind: 'bridge', target: 'follower' },
   'deaf follower': { kind: 'cut', target: 'leader', to: 'follower' },
+  'killed follower': { kind: 'kill', target: 'follower' },
   blackout: { kind: 'power-cut', target: 'members' },
 } as const satisfies Record<string, FaultEffect & { target: Target }>
+
+/** After these, the leader must stay. */
+export const isHarmless = (ending: string): boolean =>
+  ending === 'deaf follower' || ending === 'killed follower'
 
 export const extraClientKinds = [
   'features',

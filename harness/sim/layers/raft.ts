@@ -13,6 +13,7 @@ import {
   raftScenarioOf,
   simplerRaftScenarios,
 } from '../raft/scenario.ts'
+import { isHarmless } from '../scenario.ts'
 import { Simulation } from '../simulation.ts'
 
 export const raftLayer: Layer<RaftScenario> = {
@@ -100,8 +101,7 @@ async function playEnding(ending: RaftScenario['settings']['ending'], parts: Par
     durationMs: recoverWithinMs,
   })
   if (played === 'blackout') end()
-  if (played === 'deaf follower' || played === 'bridge' || played === 'transfer')
-    await simulation.sleep(idleMs)
+  if (isHarmless(played) || played === 'bridge' || played === 'transfer') await simulation.sleep(idleMs)
   const { safety } = cluster.observer
   const index = safety.commitIndex + 2
   await simulation.eventually(`commits despite a ${played}`, recoverWithinMs, () => {
@@ -111,11 +111,8 @@ async function playEnding(ending: RaftScenario['settings']['ending'], parts: Par
   })
   end()
   const after = cluster.leader?.status
-  if (played === 'deaf follower' && after?.term !== before?.term)
-    simulation.violate(
-      'stable leader',
-      `a follower that could not receive from the leader disrupted term ${before?.term}`,
-    )
+  if (isHarmless(played) && after?.term !== before?.term)
+    simulation.violate('stable leader', `a ${played} disrupted term ${before?.term}`)
   if (played === 'transfer' && after?.id === before?.id)
     simulation.violate('liveness', `${before?.id} did not transfer its leadership in a healthy cluster`)
 }

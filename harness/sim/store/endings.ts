@@ -7,7 +7,7 @@ import { messageOf } from '../../../platform/assert.ts'
 import { defaultTuning, type MemberId } from '../../../raft/index.ts'
 import type { StoreClient, TxnRequest } from '../../../store/client/index.ts'
 import type { Nemesis } from '../faults/nemesis.ts'
-import { type Ending, endings } from '../scenario.ts'
+import { type Ending, endings, isHarmless } from '../scenario.ts'
 import type { Simulation } from '../simulation.ts'
 import type { StoreCluster } from './cluster.ts'
 
@@ -41,18 +41,15 @@ export async function playEnding(
   })
   if (played === 'blackout') end()
   if (played === 'killed leader' && id) await abandonsLeader(simulation, store, id)
-  if (played === 'deaf follower' || played === 'bridge') await simulation.sleep(campaignMs)
+  if (isHarmless(played) || played === 'bridge') await simulation.sleep(campaignMs)
   await serve(simulation, store.nativeClient(simulation.outside), `despite a ${played}`)
   end()
   const { commitIndex } = store
   await simulation.eventually(`all members after a ${played}`, serveWithinMs, () =>
     store.findLag(commitIndex),
   )
-  if (played === 'deaf follower' && store.leader?.status?.term !== term)
-    simulation.violate(
-      'stable leader',
-      `a follower that could not receive from the leader disrupted term ${term}`,
-    )
+  if (isHarmless(played) && store.leader?.status?.term !== term)
+    simulation.violate('stable leader', `a ${played} disrupted term ${term}`)
 }
 
 /** The port of a killed process refuses connections, so nobody needs to wait for an election timeout. */
