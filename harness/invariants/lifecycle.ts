@@ -271,9 +271,14 @@ export const disruptionInvariant: Invariant = {
         .lasting(pods, namespace, isLive)
         .find(({ metadata: { name } }) => isPending(name) && !disruptedPods[name])
       const { minAvailable } = after.spec ?? {}
+      // As in Kubernetes, a budget that cannot be computed allows nothing, and keeps its last counts.
+      const isFailSafe =
+        after.status?.conditions?.some(({ reason }) => reason === 'SyncFailed') &&
+        disruptionsAllowed === 0 &&
+        currentHealthy === (before.status?.currentHealthy ?? 0)
       return (
         unless(
-          currentHealthy <= countUids(healthy),
+          isFailSafe || currentHealthy <= countUids(healthy),
           `counts ${currentHealthy} healthy pods, which it never had`,
         ) ??
         unless(
