@@ -15,6 +15,15 @@ async function nodeWith(): Promise<SimulatedNode> {
   return node
 }
 
+async function outdateCheckpoints(node: SimulatedNode): Promise<void> {
+  for (const saved of await node.host.checkpoints.load())
+    await node.host.checkpoints.save({
+      ...saved,
+      metadata: { ...saved.metadata, resourceVersion: '1' },
+      status: { phase: 'Pending' },
+    })
+}
+
 t.test('the node registers, reports its capacity, and renews its lease every 10 s', async (t) => {
   const node = await nodeWith()
   const found = await node.get(nodes, 'n1')
@@ -308,12 +317,7 @@ t.test('a pod keeps its start time and its deadline if its checkpoint predates t
   await node.run(6000)
   await node.stop()
   const pod = defined(await node.pod('web'), 'the pod')
-  for (const saved of await node.host.checkpoints.load())
-    await node.host.checkpoints.save({
-      ...saved,
-      metadata: { ...saved.metadata, resourceVersion: '1' },
-      status: { phase: 'Pending' },
-    })
+  await outdateCheckpoints(node)
   await node.start()
   await node.run(6000)
   t.match((await node.pod('web'))?.status, { reason: 'DeadlineExceeded', startTime: pod.status?.startTime })
@@ -352,12 +356,7 @@ t.test('a pod that failed without any container keeps its status after a restart
   await node.stop()
   const before = defined(await node.pod('web'), 'the pod')
   t.equal(before.status?.phase, 'Failed')
-  for (const saved of await node.host.checkpoints.load())
-    await node.host.checkpoints.save({
-      ...saved,
-      metadata: { ...saved.metadata, resourceVersion: '1' },
-      status: { phase: 'Pending' },
-    })
+  await outdateCheckpoints(node)
   await node.start()
   await node.run(2000)
   t.same((await node.pod('web'))?.status, before.status)
