@@ -5,11 +5,12 @@ import { ProgressProbe } from '../../cluster/faults/progress-probe.ts'
 import { describeGap, progressKinds } from '../../cluster/faults/progress-record.ts'
 import { clusterIdentity } from '../../cluster/pki/identities.ts'
 import { defined } from '../../platform/assert.ts'
-import { E2eCluster } from '../e2e/cluster.ts'
+import type { E2eCluster } from '../e2e/cluster.ts'
 import { type Cell, FailureMatrix, titleOf } from '../e2e/failures/matrix.ts'
 import { Lan, type Machine } from '../e2e/machines.ts'
 import { progressBoundMs, type ProgressVerdict, watchProgress } from '../jepsen/progress-oracle.ts'
 import { end, start, until } from '../processes/children.ts'
+import { withCleanup, withCluster } from './driver.ts'
 import { median } from './statistics.ts'
 
 export interface FailureBenchOptions {
@@ -42,26 +43,23 @@ export async function benchFailures(options: FailureBenchOptions): Promise<void>
   const { upstream, port } = options
   const missing = upstream && leaders.find((kind) => !existsSync(`${upstream}/kube-${kind}`))
   if (missing) throw new Error(`${upstream} does not contain kube-${missing}`)
-  const cluster = new E2eCluster(`bench-${port}`, port + 20)
-  // The cluster is detached, so it would outlive an interrupted benchmark.
-  let cleanUp = () => cluster.purge()
-  for (const signal of ['SIGINT', 'SIGTERM'])
-    process.on(signal, () => void cleanUp().finally(() => process.exit(1)))
   print(`median of ${options.rounds}, in seconds`, ['longest', ...progressKinds, 'worst'])
-  await benchProcesses(cluster, options).finally(cleanUp)
+  await withCluster(port + 20, (cluster) => benchProcesses(cluster, options))
   if (!machineTitle.match(options.only)) return
   if (process.getuid?.() !== 0) return print(machineTitle, ['needs root'])
   const lan = new Lan()
-  cleanUp = () => lan.close()
+  await withCleanup(
+    () => benchMachines(lan, options),
+    () => lan.close(),
+  )
+}
+
+async function benchMachines(lan: Lan, options: FailureBenchOptions): Promise<void> {
   const machines = [await lan.addMachine(), await lan.addMachine(), await lan.addMachine()] as const
   const [first, ...others] = machines
-  try {
-    await first.up('--advertise-address', first.address)
-    for (const machine of others) await machine.join(first, 'control-plane')
-    await measure(machineTitle, options, () => loseMachine(machines))
-  } finally {
-    await cleanUp()
-  }
+  await first.up('--advertise-address', first.address)
+  for (const machine of others) await machine.join(first, 'control-plane')
+  await measure(machineTitle, options, () => loseMachine(machines))
 }
 
 async function benchProcesses(cluster: E2eCluster, options: FailureBenchOptions): Promise<void> {

@@ -1,5 +1,4 @@
 /** `npm run bench -- <benchmark> [flags]`: benchmarks that run real processes. */
-import { fileURLToPath } from 'node:url'
 import { Command, InvalidArgumentError, Option } from 'commander'
 import { withPorts } from '../processes/children.ts'
 import { type ApiserverBenchOptions, benchApiserver, benchFormats } from './apiserver/apiserver.ts'
@@ -7,12 +6,10 @@ import { benchCluster, type ClusterBenchOptions } from './cluster/cluster.ts'
 import { benchFailures, type FailureBenchOptions } from './failures.ts'
 import { benchLifecycle, type LifecycleBenchOptions } from './lifecycle/lifecycle.ts'
 import { benchNode, type NodeBenchOptions } from './node/node.ts'
-import { profile, profileScenarios, profileTools } from './profile/profile.ts'
-import { benchScheduler, type SchedulerBenchOptions, schedulerBenchParts } from './scheduler/scheduler.ts'
-import { benchStore, defaultScenarios, scenarioNames } from './store/store.ts'
+import { profile, type ProfileOptions, profileScenarios, profileTools } from './profile/profile.ts'
+import { benchScheduler, schedulerBenchParts } from './scheduler/scheduler.ts'
+import { benchStore, defaultScenarios, scenarioNames, type StoreBenchOptions } from './store/store.ts'
 import { benchUp } from './up.ts'
-
-const bin = fileURLToPath(new URL('../../../bin/skedia.js', import.meta.url))
 
 function parseNumber(text: string): number {
   if (/^\d+(\.\d+)?$/.test(text)) return Number(text)
@@ -44,9 +41,7 @@ program
   .option('--runs <n>', 'number of runs', parseNumber, 5)
   .option('--minutes <m>', 'minutes of load before memory is measured', parseNumber, 0)
   .option('--out <file>', 'also write the results to this JSON file')
-  .action(async ({ runs, minutes, out }: { runs: number; minutes: number; out?: string }) => {
-    await benchUp({ runs, minutes, outFile: out })
-  })
+  .action(benchUp)
 
 program
   .command('lifecycle')
@@ -55,9 +50,7 @@ program
   .option('--rounds <n>', 'measurements per row', parseNumber, 3)
   .option('--idle-seconds <s>', 'how long to measure idle CPU', parseNumber, 20)
   .option('--port <p>', 'first of 140 ports', parseNumber, 22_200)
-  .action((flags: Omit<LifecycleBenchOptions, 'bin'>) =>
-    withPorts(flags.port, 140, () => benchLifecycle({ ...flags, bin })),
-  )
+  .action((flags: LifecycleBenchOptions) => withPorts(flags.port, 140, () => benchLifecycle(flags)))
 
 program
   .command('cluster')
@@ -91,22 +84,6 @@ program
   .option('--port <p>', 'first of 140 ports', parseNumber, 22_200)
   .action((flags: NodeBenchOptions) => withPorts(flags.port, 140, () => benchNode(flags)))
 
-interface StoreFlags {
-  readonly only: (typeof scenarioNames)[number][]
-  readonly subjects?: string
-  readonly seconds?: number
-  readonly rounds?: number
-  readonly clients: readonly number[]
-  readonly restartKeys?: number
-  readonly minutes: number
-  readonly quick?: true
-  readonly tls?: true
-  readonly grpc: boolean
-  readonly markdown?: true
-  readonly port: number
-  readonly out?: string
-}
-
 program
   .command('store')
   .description('store performance, compared with etcd if it is installed')
@@ -115,41 +92,23 @@ program
       .argParser(parseSomeOf(scenarioNames))
       .default(defaultScenarios, 'all but soak'),
   )
-  .option('--subjects <list>', 'label substrings, such as native,skedia gRPC,etcd (default: all)')
-  .option('--seconds <s>', 'duration of each measurement (default: 5)', parseNumber)
-  .option('--rounds <n>', 'measurements per row (default: 3)', parseNumber)
-  .option('--clients <list>', 'concurrent writers', parseNumbers, [1, 10, 100, 1000])
-  .option(
-    '--restart-keys <n>',
-    'keys to write before the restart; 0 skips it (default: 1000000)',
-    parseNumber,
+  .option('--subjects <list>', 'label substrings, such as native,skedia gRPC,etcd (default: all)', (text) =>
+    text.split(','),
   )
+  .option('--seconds <s>', 'duration of each measurement', parseNumber, 5)
+  .option('--rounds <n>', 'measurements per row', parseNumber, 3)
+  .option('--clients <list>', 'concurrent writers', parseNumbers, [1, 10, 100, 1000])
+  .option('--restart-keys <n>', 'keys to write before the restart; 0 skips it', parseNumber, 1_000_000)
   .option('--minutes <m>', 'duration of the soak test', parseNumber, 10)
-  .option('--quick', '2 s, one round, no restart')
-  .option('--tls', 'use mutual TLS for Skedia (not for etcd)')
+  .addOption(
+    new Option('--quick', '2 s, one round, no restart').implies({ seconds: 2, rounds: 1, restartKeys: 0 }),
+  )
+  .option('--tls', 'use mutual TLS for Skedia (not for etcd)', false)
   .option('--no-grpc', "skip Skedia's gRPC API")
   .option('--markdown', 'print the table as Markdown')
   .option('--port <p>', 'first of 300 ports', parseNumber, 26_000)
   .option('--out <file>', 'the JSON (default: bench-results/store-<time>.json)')
-  .action(async (flags: StoreFlags) => {
-    const { only, subjects, quick, clients } = flags
-    const options = {
-      only,
-      subjects: subjects?.split(',') ?? [],
-      seconds: flags.seconds ?? (quick ? 2 : 5),
-      rounds: flags.rounds ?? (quick ? 1 : 3),
-      clients,
-      restartKeys: flags.restartKeys ?? (quick ? 0 : 1_000_000),
-      soakMinutes: flags.minutes,
-      isTls: flags.tls ?? false,
-      hasGrpc: flags.grpc,
-      isMarkdown: flags.markdown ?? false,
-      basePort: flags.port,
-      bin,
-      outFile: flags.out,
-    }
-    await withPorts(flags.port, 300, () => benchStore(options))
-  })
+  .action((flags: StoreBenchOptions) => withPorts(flags.port, 300, () => benchStore(flags)))
 
 program
   .command('scheduler')
@@ -164,7 +123,7 @@ program
   )
   .option('--kube-scheduler <file>', 'also measure this kube-scheduler binary')
   .option('--port <p>', 'first of 120 ports', parseNumber, 13_800)
-  .action((flags: Omit<SchedulerBenchOptions, 'bin'>) => benchScheduler({ ...flags, bin }))
+  .action(benchScheduler)
 
 program
   .command('apiserver')
@@ -176,21 +135,7 @@ program
   .option('--pods <n>', 'stored pods to read and list', parseNumber, 10_000)
   .option('--watches <n>', 'watches that receive each event', parseNumber, 300)
   .option('--port <p>', 'first of 20 ports', parseNumber, 11_800)
-  .action((flags: Omit<ApiserverBenchOptions, 'bin'>) =>
-    withPorts(flags.port, 20, () => benchApiserver({ ...flags, bin })),
-  )
-
-interface ProfileFlags {
-  readonly scenario: (typeof profileScenarios)[number]
-  readonly clients: number
-  readonly seconds: number
-  readonly top: number
-  readonly tool: (typeof profileTools)[number]
-  readonly grpc?: true
-  readonly tls?: true
-  readonly dir?: string
-  readonly port: number
-}
+  .action((flags: ApiserverBenchOptions) => withPorts(flags.port, 20, () => benchApiserver(flags)))
 
 program
   .command('profile')
@@ -201,23 +146,9 @@ program
   .option('--top <n>', 'number of functions to list', parseNumber, 25)
   .addOption(new Option('--tool <t>').choices(profileTools).default('cpu-prof'))
   .option('--grpc', "use etcd's gRPC API")
-  .option('--tls', 'mutual TLS')
-  .option('--dir <d>', 'where profiles are written (default: .clinic/<time>)')
+  .option('--tls', 'mutual TLS', false)
+  .option('--dir <d>', 'where profiles are written', `.clinic/${Math.round(performance.timeOrigin)}`)
   .option('--port <p>', 'first of 30 ports', parseNumber, 26_400)
-  .action(async ({ scenario, clients, seconds, top, tool, grpc, tls, dir, port }: ProfileFlags) => {
-    const options = {
-      scenario,
-      clients,
-      seconds,
-      tool,
-      isGrpc: grpc ?? false,
-      isTls: tls ?? false,
-      top,
-      basePort: port,
-      bin,
-      directory: dir ?? `.clinic/${Math.round(performance.timeOrigin)}`,
-    }
-    await withPorts(port, 30, () => profile(options))
-  })
+  .action((flags: ProfileOptions) => withPorts(flags.port, 30, () => profile(flags)))
 
 await program.parseAsync()

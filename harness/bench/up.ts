@@ -6,15 +6,16 @@ import { writeFileSync } from 'node:fs'
 import { configMaps } from '../../api/core/config-map.ts'
 import { pods } from '../../api/core/pod.ts'
 import { sleep } from '../../platform/clock.ts'
-import { E2eCluster, parsed } from '../e2e/cluster.ts'
-import { User } from '../e2e/user.ts'
+import { type E2eCluster, parsed } from '../e2e/cluster.ts'
+import type { User } from '../e2e/user.ts'
+import { withCluster } from './driver.ts'
 import { memoryOf } from './memory.ts'
 import { spread } from './statistics.ts'
 
 export interface BenchUpOptions {
   readonly runs: number
   readonly minutes: number
-  readonly outFile: string | undefined
+  readonly out?: string
 }
 
 type Fault = 'kill' | 'pause' | 'cut'
@@ -34,31 +35,26 @@ const loadEveryMs = 20
 
 /** Runs everything and prints the report. */
 export async function benchUp(options: BenchUpOptions): Promise<void> {
-  const cluster = new E2eCluster('bench', 22000)
-  const user = new User(cluster)
   const samples: Samples = {
     readyMs: [],
     runningMs: [],
     failoverMs: { kill: [], pause: [], cut: [] },
     apiFailoverMs: { kill: [], pause: [], cut: [] },
   }
-  try {
+  await withCluster(22_000, async (cluster, user) => {
     const cold = await cluster.create()
-    print(`first start, including certificates: Ready after ${cold.readyMs} ms`)
+    console.log(`first start, including certificates: Ready after ${cold.readyMs} ms`)
     for (let run = 1; run <= options.runs; run += 1) {
       await cluster.mustSkedia('down')
       samples.readyMs.push((await cluster.up()).readyMs)
       samples.runningMs.push(await deployToRunning(cluster, user, run))
       for (const fault of faults) await breakLeader(cluster, fault, samples)
-      print(`run ${run} of ${options.runs}: ${JSON.stringify(latest(samples))}`)
+      console.log(`run ${run} of ${options.runs}: ${JSON.stringify(latest(samples))}`)
     }
     const load = await loadFor(cluster, user, options.minutes)
     const memory = await memoryOfEach(cluster)
     report(options, { samples, memory, load, coldReadyMs: cold.readyMs, runtime: cluster.file.runtime.kind })
-  } finally {
-    user.close()
-    await cluster.purge()
-  }
+  })
 }
 
 /** The time from creating a Deployment until a watch reports its pod as Running. */
@@ -189,26 +185,21 @@ function report(options: BenchUpOptions, found: Report): void {
   }
   const row = (what: string, value: { min: number; median: number; max: number }) =>
     `${what.padEnd(44)}${`${value.median}`.padStart(8)}${`${value.min}–${value.max}`.padStart(14)}`
-  print('')
-  print(`${'ms'.padEnd(44)}${'median'.padStart(8)}${'spread'.padStart(14)}`)
-  print(row('up to Ready, warm', result.readyMs))
-  print(row('kubectl create deployment to Running', result.deployToRunningMs))
-  for (const fault of faults) print(row(`${fault} leader to the next write`, result.failoverMs[fault]))
+  console.log('')
+  console.log(`${'ms'.padEnd(44)}${'median'.padStart(8)}${'spread'.padStart(14)}`)
+  console.log(row('up to Ready, warm', result.readyMs))
+  console.log(row('kubectl create deployment to Running', result.deployToRunningMs))
+  for (const fault of faults) console.log(row(`${fault} leader to the next write`, result.failoverMs[fault]))
   for (const fault of faults)
-    print(row(`${fault} leader, through the load balancer`, result.apiFailoverMs[fault]))
-  print('')
-  print(
+    console.log(row(`${fault} leader, through the load balancer`, result.apiFailoverMs[fault]))
+  console.log('')
+  console.log(
     `load: ${load.writes} writes in ${load.minutes} minutes, ${load.failed} failed, ${load.elections} elections`,
   )
-  print(`control plane: ${controlPlanePssMb} MB of proportional set size`)
+  console.log(`control plane: ${controlPlanePssMb} MB of proportional set size`)
   for (const { name, pssMb, rssMb } of result.memory)
-    print(`  ${name.padEnd(6)}${`${pssMb}`.padStart(6)} MB PSS${`${rssMb}`.padStart(6)} MB RSS`)
-  print('')
-  print(JSON.stringify(result))
-  if (options.outFile !== undefined)
-    writeFileSync(options.outFile, `${JSON.stringify(result, undefined, 2)}\n`)
-}
-
-function print(line: string): void {
-  process.stdout.write(`${line}\n`)
+    console.log(`  ${name.padEnd(6)}${`${pssMb}`.padStart(6)} MB PSS${`${rssMb}`.padStart(6)} MB RSS`)
+  console.log('')
+  console.log(JSON.stringify(result))
+  if (options.out !== undefined) writeFileSync(options.out, `${JSON.stringify(result, undefined, 2)}\n`)
 }

@@ -5,13 +5,13 @@
 import { once } from 'node:events'
 import { setTimeout as delay } from 'node:timers/promises'
 import { jsonMediaType, protobufMediaType } from '../../../api/meta/codec.ts'
+import { bin, printHeading, printRow } from '../driver.ts'
 import { memoryOf } from '../memory.ts'
 import { closedLoop, quantile } from '../store/closed-loop.ts'
 import { type Contender, contender } from './contender.ts'
 import { PodClient } from './pod-client.ts'
 
 export interface ApiserverBenchOptions {
-  readonly bin: string
   readonly kubeApiserver?: string
   readonly seconds: number
   readonly clients: readonly number[]
@@ -36,7 +36,7 @@ const samples = 10
 const streamsMax = 100
 
 export async function benchApiserver(options: ApiserverBenchOptions): Promise<void> {
-  const { bin, kubeApiserver, port, pods, watches } = options
+  const { kubeApiserver, port, pods, watches } = options
   const all = [
     contender('skedia', bin, port + 1, 3),
     ...(kubeApiserver ? [contender('etcd', kubeApiserver, port + 11, 3)] : []),
@@ -44,7 +44,7 @@ export async function benchApiserver(options: ApiserverBenchOptions): Promise<vo
   const row = async (label: string, measure: (one: Contender) => Promise<string> | string): Promise<void> => {
     const cells = [label]
     for (const one of all) cells.push(await measure(one))
-    process.stdout.write(`| ${cells.join(' | ')} |\n`)
+    printRow(cells)
   }
   const works: Readonly<Record<string, Work>> = {
     get: (client, n) => client.read(`/p${n % pods}`),
@@ -54,8 +54,7 @@ export async function benchApiserver(options: ApiserverBenchOptions): Promise<vo
   }
   try {
     await Promise.all(all.map((one) => startFilled(one, pods)))
-    await row('', ({ name }) => name)
-    await row('---', () => '---')
+    printHeading(['', ...all.map(({ name }) => name)])
     await row(`memory with ${pods} pods`, memory)
     for (const format of options.formats) {
       const mediaType = mediaTypes[format]

@@ -4,8 +4,9 @@
  */
 import { existsSync, readFileSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
-import { E2eCluster, parsed } from '../../e2e/cluster.ts'
+import { type E2eCluster, parsed } from '../../e2e/cluster.ts'
 import { cpuMicroseconds, until } from '../../processes/children.ts'
+import { withCluster } from '../driver.ts'
 import { memoryOf } from '../memory.ts'
 import { etcdVersion } from '../store/etcd-cluster.ts'
 import { UpstreamPlane, upstreamPrograms } from './upstream-plane.ts'
@@ -37,12 +38,8 @@ const groups = {
 export async function benchCluster(options: ClusterBenchOptions): Promise<void> {
   checkOptions(options)
   const { nodes, upstream } = options
-  const cluster = new E2eCluster(`bench-${options.port}`, options.port + 20, 2 * startSecondsMax * 1000)
   const shape = nodes === 0 ? [] : ['--runtime=fake', '--nodes=0', `--fake-nodes=${nodes}`]
-  // The cluster is detached, so it would outlive an interrupted benchmark.
-  for (const signal of ['SIGINT', 'SIGTERM'])
-    process.on(signal, () => void cluster.purge().finally(() => process.exit(1)))
-  try {
+  await withCluster(options.port + 20, async (cluster) => {
     const { readyMs } = await cluster.create(...shape, `--timeout=${startSecondsMax}`)
     process.stdout.write('Skedia\n')
     report('start to Ready', `${(readyMs / 1000).toFixed(1)} s`)
@@ -61,9 +58,7 @@ export async function benchCluster(options: ClusterBenchOptions): Promise<void> 
       etcdPort: options.port + 1,
     })
     await measureUpstream(cluster, plane, options).finally(() => plane.close())
-  } finally {
-    await cluster.purge()
-  }
+  })
 }
 
 function checkOptions({ upstream, nodes }: ClusterBenchOptions): void {

@@ -1,21 +1,16 @@
 /** The workload of `bench cluster` and of the overload tests. It uses only the Kubernetes API. */
-import { readFileSync } from 'node:fs'
 import { deployments } from '../../../api/apps/deployment.ts'
 import { leases } from '../../../api/coordination/lease.ts'
 import { nodes } from '../../../api/core/node.ts'
 import { type ApiClient, createApiClient } from '../../../client/index.ts'
+import { clusterIdentity } from '../../../cluster/pki/identities.ts'
 import type { E2eCluster } from '../../e2e/cluster.ts'
 
 const replicasMax = 100
 
 /** A client with the administrator's certificate. */
 export function adminClient(cluster: E2eCluster, server: string, userAgent: string): ApiClient {
-  const read = (name: string): string => readFileSync(`${cluster.dir}/pki/${name}`, 'utf8')
-  const tls = {
-    certificateAuthority: read('ca.crt'),
-    certificate: read('admin.crt'),
-    privateKey: read('admin.key'),
-  }
+  const tls = clusterIdentity(cluster.platform.files, cluster.dir, 'admin')
   return createApiClient(cluster.platform, { servers: [server], tls, userAgent })
 }
 

@@ -8,15 +8,15 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { jsonMediaType } from '../../../api/meta/codec.ts'
-import { E2eCluster, parsed } from '../../e2e/cluster.ts'
+import { parsed } from '../../e2e/cluster.ts'
 import { cpuMicroseconds } from '../../processes/children.ts'
 import { type Contender, contender } from '../apiserver/contender.ts'
 import { PodClient } from '../apiserver/pod-client.ts'
+import { bin, printHeading, printRow, withCluster } from '../driver.ts'
 import { median } from '../statistics.ts'
 import { closedLoop } from '../store/closed-loop.ts'
 
 export interface LifecycleBenchOptions {
-  readonly bin: string
   readonly kubeApiserver?: string
   readonly rounds: number
   readonly idleSeconds: number
@@ -49,25 +49,23 @@ export async function benchLifecycle(options: LifecycleBenchOptions): Promise<vo
     const values = rounds.flatMap((round) => new Map(Object.entries(round)).get(row) ?? [])
     return values.length === 0 ? Number.NaN : median(values)
   }
-  const lines = Object.entries(rows).map(([row, label]) => {
+  printHeading(['', 'Skedia', 'Upstream', 'Ratio'])
+  for (const [row, label] of Object.entries(rows)) {
     const [ours, theirs] = [medianOf(own, row), medianOf(upstream, row)]
     const cells = [ours, theirs, ours / theirs].map((value) =>
       Number.isNaN(value) ? '' : Number(value.toPrecision(3)),
     )
-    return `| ${[label, ...cells].join(' | ')} |\n`
-  })
-  process.stdout.write(`| | Skedia | Upstream | Ratio |\n| --- | ---: | ---: | ---: |\n${lines.join('')}`)
+    printRow([label, ...cells])
+  }
 }
 
 async function measureSkedia(options: LifecycleBenchOptions): Promise<Round> {
-  const cluster = new E2eCluster(`bench-${options.port}`, options.port + 20)
   const timed = async (start: () => Promise<unknown>): Promise<number> => {
     const startMs = performance.now()
     await start()
     return performance.now() - startMs
   }
-  let managed: Round
-  try {
+  const managed = await withCluster(options.port + 20, async (cluster) => {
     await cluster.purge()
     const flags = ['--runtime=fake', `--base-port=${options.port + 20}`]
     const up = await timed(() => cluster.up(...flags))
@@ -75,13 +73,11 @@ async function measureSkedia(options: LifecycleBenchOptions): Promise<Round> {
     await cluster.mustSkedia('down')
     const restart = await timed(() => cluster.up())
     await cluster.purge()
-    managed = { up, idle, restart, minimal: await timed(() => cluster.up(...flags, '--minimal')) }
-  } finally {
-    await cluster.purge()
-  }
+    return { up, idle, restart, minimal: await timed(() => cluster.up(...flags, '--minimal')) }
+  })
   const script = fileURLToPath(new URL('library-user.js', import.meta.url))
   const { stdout } = await promisify(execFile)(process.execPath, [script], { cwd: tmpdir() })
-  const creates = await whileRunning(contender('skedia', options.bin, options.port + 1, 3), firstCreates)
+  const creates = await whileRunning(contender('skedia', bin, options.port + 1, 3), firstCreates)
   return { ...managed, ...parsed<Round>(stdout), creates }
 }
 

@@ -5,10 +5,10 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { pods } from '../../../api/core/pod.ts'
 import { assert } from '../../../platform/assert.ts'
-import { E2eCluster } from '../../e2e/cluster.ts'
-import { User } from '../../e2e/user.ts'
+import type { User } from '../../e2e/user.ts'
 import { until } from '../../processes/children.ts'
 import { UpstreamNode } from '../../upstream/node/upstream-node.ts'
+import { withCluster } from '../driver.ts'
 import { memoryOf } from '../memory.ts'
 
 export interface NodeBenchOptions {
@@ -21,9 +21,7 @@ const shimName = 'skedia-shim '
 const limits = { timeoutMs: 900_000, everyMs: 500 }
 
 export async function benchNode(options: NodeBenchOptions): Promise<void> {
-  const cluster = new E2eCluster(`bench-${options.port}`, options.port + 20, limits.timeoutMs)
-  const user = new User(cluster)
-  try {
+  await withCluster(options.port + 20, async (cluster, user) => {
     await cluster.create('--minimal', '--runtime=runc')
     await measure('Skedia', user, { ...options, directory: `${cluster.dir}/nodes/n1` })
     if (options.kubelet === undefined) return
@@ -36,10 +34,7 @@ export async function benchNode(options: NodeBenchOptions): Promise<void> {
     } finally {
       await node.close()
     }
-  } finally {
-    user.close()
-    await cluster.purge()
-  }
+  })
 }
 
 /** The node's processes are those that name `directory` in their arguments, and new shims of Skedia's. */

@@ -41,32 +41,32 @@ export interface ProfileOptions {
   readonly clients: number
   readonly seconds: number
   readonly tool: ProfileTool
-  readonly isGrpc: boolean
-  readonly isTls: boolean
+  readonly grpc?: true
+  readonly tls: boolean
   readonly top: number
-  readonly basePort: number
-  readonly bin: string
+  readonly port: number
   /** Output directory. */
-  readonly directory: string
+  readonly dir: string
 }
 
 /** Runs the workload and prints the results. */
 export async function profile(options: ProfileOptions): Promise<void> {
-  const { directory, tool, scenario, clients, seconds } = options
+  const { dir, tool, scenario, clients, seconds } = options
   if (tool !== 'cpu-prof') await installClinic(tool, console.error)
   console.error(`starting three members, then running ${scenario} for ${seconds} s`)
-  mkdirSync(directory, { recursive: true })
-  process.env['SKEDIA_PROBE_DIR'] = directory
+  mkdirSync(dir, { recursive: true })
+  process.env['SKEDIA_PROBE_DIR'] = dir
   const cluster = new SkediaCluster({
-    ...options,
+    basePort: options.port,
+    isTls: options.tls,
     directory: `${tmpdir()}/skedia-profile-${process.pid}`,
     ...(tool === 'cpu-prof'
-      ? { nodeFlags: (name) => [probe, '--cpu-prof', `--cpu-prof-dir=${directory}/${name}`] }
+      ? { nodeFlags: (name) => [probe, '--cpu-prof', `--cpu-prof-dir=${dir}/${name}`] }
       : {}),
   })
   try {
     await cluster.open()
-    const subject = options.isGrpc ? cluster.grpc() : cluster.native()
+    const subject = options.grpc ? cluster.grpc() : cluster.native()
     if (scenario.includes('list') || scenario.includes('get')) await fill(subject, listedKey, listedKeys)
     const leader = await cluster.leader()
     const fsyncsBefore = await fsyncs(cluster, leader)
@@ -78,10 +78,10 @@ export async function profile(options: ProfileOptions): Promise<void> {
     // Members write their profiles at exit.
     await cluster.stop()
     print(options, { result, client, fsyncCount, leader, members: cluster.members })
-    if (recording === undefined) console.log(`\nprofiles, for Chrome DevTools: ${directory}`)
+    if (recording === undefined) console.log(`\nprofiles, for Chrome DevTools: ${dir}`)
     else
       console.log(
-        `\npage: ${pathToFileURL(await writeClinicReport(recording, `${directory}/${leader.name}`)).href}`,
+        `\npage: ${pathToFileURL(await writeClinicReport(recording, `${dir}/${leader.name}`)).href}`,
       )
   } finally {
     await cluster.close()
@@ -124,13 +124,11 @@ interface Found {
 }
 
 function print(options: ProfileOptions, found: Found): void {
-  const { directory, top, tool } = options
+  const { dir, top, tool } = options
   process.stdout.write(`${figuresOf(options, found)}\n`)
   if (tool === 'cpu-prof') {
     const members = found.members.flatMap(({ name }) => {
-      const profile = existsSync(`${directory}/${name}`)
-        ? readNewestProfile(`${directory}/${name}`)
-        : undefined
+      const profile = existsSync(`${dir}/${name}`) ? readNewestProfile(`${dir}/${name}`) : undefined
       return profile
         ? { title: `${name === found.leader.name ? 'leader' : 'follower'} ${name}`, profile }
         : []
@@ -144,7 +142,7 @@ function figuresOf(options: ProfileOptions, found: Found): string {
   const lines: string[] = []
   const say = (line: string) => lines.push(line)
   const { result, client, fsyncCount, leader, members } = found
-  const { scenario, clients, seconds, directory, tool } = options
+  const { scenario, clients, seconds, dir, tool } = options
   const requests = result.perSecond * seconds
   say(`${scenario}, ${clients} clients: ${Math.round(result.perSecond)} per second while profiled`)
   say(
@@ -158,7 +156,7 @@ function figuresOf(options: ProfileOptions, found: Found): string {
   for (const { name, pid } of members) {
     if (tool !== 'cpu-prof') continue
     const role = name === leader.name ? 'leader' : 'follower'
-    const { p50Ms, p99Ms, maxMs, stalls } = readDelays(directory, { name, pid })
+    const { p50Ms, p99Ms, maxMs, stalls } = readDelays(dir, { name, pid })
     const numbers = [p50Ms, p99Ms, maxMs].map((ms) => ms.toFixed(1))
     say(`${role} ${name}: event-loop delay p50 ${numbers[0]} ms, p99 ${numbers[1]} ms, max ${numbers[2]} ms`)
     for (const stall of describeLongest(stalls.filter(isLong), 3)) say(`  stalled for ${stall}`)

@@ -11,9 +11,9 @@ import { serviceAccounts } from '../../../api/core/service-account.ts'
 import { type ApiClient, createInformers } from '../../../client/index.ts'
 import type { Platform } from '../../../platform/platform.ts'
 import { TaskGroup } from '../../../platform/tasks.ts'
-import { E2eCluster } from '../../e2e/cluster.ts'
-import { User } from '../../e2e/user.ts'
+import type { E2eCluster } from '../../e2e/cluster.ts'
 import { type Command, cpuMicroseconds, end, pidOf, start, until } from '../../processes/children.ts'
+import { bin, printHeading, printRow, withCluster } from '../driver.ts'
 import { benchNode, benchPod } from './workloads.ts'
 
 export interface BindingOptions {
@@ -21,8 +21,6 @@ export interface BindingOptions {
   readonly pods: number
   readonly kubeScheduler?: string
   readonly port: number
-  /** The `skedia` command. */
-  readonly bin: string
 }
 
 interface Rate {
@@ -35,14 +33,11 @@ const timeoutMs = 300_000
 /** Without a kubelet, a node keeps the taint that it is created with. */
 const tolerations = [{ key: 'node.kubernetes.io/not-ready', operator: 'Exists' }]
 
-/** A row for each size and scheduler. */
-export async function* measureBindings(
-  options: BindingOptions,
-): AsyncGenerator<Rate & { nodes: number; scheduler: string }> {
+/** Prints a row for each size and scheduler. */
+export async function benchBindings(options: BindingOptions): Promise<void> {
   if (options.pods < 2) throw new Error('a rate needs --pods of 2 or more')
-  const cluster = new E2eCluster('bench-scheduler', options.port)
-  const user = new User(cluster)
-  try {
+  printHeading(['nodes', 'scheduler', 'bindings per second', 'scheduler CPU ms per pod'])
+  await withCluster(options.port, async (cluster, user) => {
     await cluster.create('--members=1', '--apiservers=1', '--nodes=0', '--runtime=fake')
     const { client } = user
     await cluster.waitFor('the default account', 60_000, () =>
@@ -53,23 +48,18 @@ export async function* measureBindings(
     for (const size of options.nodes.toSorted((a, b) => a - b)) {
       await forEachIndex(size - present, (index) => client.resource(nodes).create(benchNode(present + index)))
       present = size
-      for (const command of schedulerCommands(cluster, options))
-        yield {
-          nodes: size,
-          scheduler: command.name,
-          ...(await measure(cluster.platform, client, command, options.pods)),
-        }
+      for (const command of schedulerCommands(cluster, options)) {
+        const rate = await measure(cluster.platform, client, command, options.pods)
+        printRow([size, command.name, rate.podsPerSecond.toFixed(0), rate.cpuMsPerPod.toFixed(2)])
+      }
     }
-  } finally {
-    user.close()
-    await cluster.purge()
-  }
+  })
 }
 
 /** Both read one configuration, which lifts kube-scheduler's limit of 50 requests a second. */
 function schedulerCommands(
   { dir, kubeconfig }: E2eCluster,
-  { bin, kubeScheduler }: BindingOptions,
+  { kubeScheduler }: BindingOptions,
 ): readonly Command[] {
   const path = `${dir}/bench-scheduler.json`
   const configuration = {

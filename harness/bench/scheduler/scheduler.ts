@@ -1,7 +1,8 @@
 /**
  * `npm run bench -- scheduler`: prints two tables, one row at a time. See docs/performance.md.
  */
-import { type BindingOptions, measureBindings } from './bindings.ts'
+import { printHeading, printRow } from '../driver.ts'
+import { benchBindings, type BindingOptions } from './bindings.ts'
 import { decisionMicroseconds } from './decisions.ts'
 import { workloads } from './workloads.ts'
 
@@ -22,20 +23,7 @@ export async function benchScheduler(options: SchedulerBenchOptions): Promise<vo
       for (const count of nodes) costs.push(await decisionMicroseconds(workload, { nodes: count, pods }))
       printRow([workload.name, ...costs.map((cost) => (cost / 1000).toFixed(2))])
     }
+    console.log()
   }
-  if (only.includes('bindings')) {
-    printHeading(['nodes', 'scheduler', 'bindings per second', 'scheduler CPU ms per pod'])
-    for await (const row of measureBindings(options))
-      printRow([`${row.nodes}`, row.scheduler, row.podsPerSecond.toFixed(0), row.cpuMsPerPod.toFixed(2)])
-  }
-}
-
-function printHeading(cells: readonly string[]): void {
-  console.log()
-  printRow(cells)
-  printRow(cells.map(() => '---'))
-}
-
-function printRow(cells: readonly string[]): void {
-  console.log(`| ${cells.join(' | ')} |`)
+  if (only.includes('bindings')) await benchBindings(options)
 }

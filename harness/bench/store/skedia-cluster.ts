@@ -8,6 +8,7 @@ import type { ClinicTool, Recording } from '../../../platform/node/profiling/rec
 import type { Platform } from '../../../platform/platform.ts'
 import { createStoreClient, type StoreClient } from '../../../store/client/index.ts'
 import type { MemberStart } from '../../processes/store-cluster.ts'
+import { bin } from '../driver.ts'
 import { BenchCluster } from './bench-cluster.ts'
 import { NativeDriver } from './native-driver.ts'
 import type { MemberProcess, Subject } from './subject.ts'
@@ -16,8 +17,6 @@ export interface SkediaClusterOptions {
   readonly directory: string
   readonly basePort: number
   readonly isTls: boolean
-  /** The checkout's `bin/skedia.js`. */
-  readonly bin: string
   /** Node flags for a member, such as `--cpu-prof`. */
   readonly nodeFlags?: (name: string) => readonly string[]
   /** Additional flags for each member. */
@@ -64,7 +63,7 @@ export class SkediaCluster extends BenchCluster {
   }
 
   protected override startOf(member: MemberProcess): MemberStart {
-    const { bin, nodeFlags } = this.#options
+    const { nodeFlags } = this.#options
     // Without a profiler the command is run as a user runs it, so that it sets its own Node flags.
     const command = nodeFlags ? [process.execPath, ...nodeFlags(member.name), bin] : [bin]
     return { command, flags: [`--healthz-bind-address=${new URL(healthUrlOf(member)).host}`] }

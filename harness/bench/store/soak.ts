@@ -28,12 +28,11 @@ interface Interval {
 
 export interface SoakOptions extends SkediaClusterOptions {
   readonly minutes: number
-  readonly print: (line: string) => void
 }
 
 /** Runs the load on a dedicated cluster. */
 export async function soak(options: SoakOptions): Promise<readonly Row[]> {
-  const { directory, minutes, print } = options
+  const { directory, minutes } = options
   const env = { NODE_OPTIONS: `--import=${probe}`, SKEDIA_PROBE_DIR: directory }
   const cluster = new SkediaCluster({ ...options, flags: ['--auto-compaction-retention=1m'], env })
   try {
@@ -50,9 +49,11 @@ export async function soak(options: SoakOptions): Promise<readonly Row[]> {
     for (let n = 1; n <= count; n += 1) {
       const load = await loadSubject(cluster.native(), 'put', { clients, seconds: (minutes * 60) / count })
       intervals.push({ load, residentMb: residentMb(cluster) })
-      print(`soak ${n} of ${count}: ${Math.round(load.perSecond)} puts per second, ${load.failed} failed`)
+      console.log(
+        `soak ${n} of ${count}: ${Math.round(load.perSecond)} puts per second, ${load.failed} failed`,
+      )
       for (const change of await newChanges()) {
-        print(`  ${change}`)
+        console.log(`  ${change}`)
         if (change.includes(' leader: ')) elections += 1
       }
     }
@@ -70,7 +71,7 @@ export async function soak(options: SoakOptions): Promise<readonly Row[]> {
       row('elections after the first', 'skedia', 'times', [elections]),
       row('stalls over 50 ms', 'idle event loop', 'times', [machine.filter(isLong).length]),
       row('longest stall', 'idle event loop', 'ms', [longest(machine)]),
-      ...cluster.members.flatMap(({ name, pid }) => stallRows(name, stallsOf(name, pid), machine, print)),
+      ...cluster.members.flatMap(({ name, pid }) => stallRows(name, stallsOf(name, pid), machine)),
     ]
   } finally {
     await cluster.close()
@@ -95,17 +96,12 @@ function intervalRows(which: string, interval: Interval | undefined, minutes: nu
 /**
  * Summarizes a member's stalls. The worst are printed, with their overlap with stalls of the whole machine.
  */
-function stallRows(
-  name: string,
-  stalls: readonly Stall[],
-  machine: readonly Stall[],
-  print: SoakOptions['print'],
-): readonly Row[] {
+function stallRows(name: string, stalls: readonly Stall[], machine: readonly Stall[]): readonly Row[] {
   const long = stalls.filter(isLong)
   const worst = [...long].sort((one, other) => other.ms - one.ms).slice(0, 10)
   for (const stall of worst) {
     const shared = Math.round(sharedMs(stall, machine))
-    print(`${name} stalled for ${describeStall(stall)}; delay of the idle event loop: ${shared}`)
+    console.log(`${name} stalled for ${describeStall(stall)}; delay of the idle event loop: ${shared}`)
   }
   const own = stalls.map(ownMs)
   return [

@@ -41,20 +41,19 @@ export type ScenarioName = (typeof scenarioNames)[number]
 
 export interface StoreBenchOptions {
   readonly only: readonly ScenarioName[]
-  /** Label substrings that select subjects. Empty selects all. */
-  readonly subjects: readonly string[]
+  /** Label substrings that select subjects. */
+  readonly subjects?: readonly string[]
   readonly seconds: number
   readonly rounds: number
   readonly clients: readonly number[]
   readonly restartKeys: number
-  readonly soakMinutes: number
-  readonly isTls: boolean
-  readonly hasGrpc: boolean
-  readonly isMarkdown: boolean
-  readonly basePort: number
-  /** The checkout's `bin/skedia.js`. */
-  readonly bin: string
-  readonly outFile: string | undefined
+  /** The duration of the soak test. */
+  readonly minutes: number
+  readonly tls: boolean
+  readonly grpc: boolean
+  readonly markdown?: true
+  readonly port: number
+  readonly out?: string
 }
 
 interface Bench {
@@ -70,12 +69,16 @@ export async function benchStore(options: StoreBenchOptions): Promise<void> {
   // The soak test starts its own cluster, with no others running.
   const isSoakAlone = options.only.every((name) => name === 'soak')
   const wants = (label: string) =>
-    !isSoakAlone && (options.subjects.length === 0 || options.subjects.some((each) => label.includes(each)))
-  const skedia = new SkediaCluster({ directory: `${root}/skedia`, ...options })
-  const etcd = new EtcdCluster({ directory: `${root}/etcd`, basePort: options.basePort + 100 })
+    !isSoakAlone && (options.subjects?.some((each) => label.includes(each)) ?? true)
+  const skedia = new SkediaCluster({
+    directory: `${root}/skedia`,
+    basePort: options.port,
+    isTls: options.tls,
+  })
+  const etcd = new EtcdCluster({ directory: `${root}/etcd`, basePort: options.port + 100 })
   const subjects = [
     ...(wants('skedia native') ? [skedia.native()] : []),
-    ...(options.hasGrpc && wants('skedia gRPC') ? [skedia.grpc()] : []),
+    ...(options.grpc && wants('skedia gRPC') ? [skedia.grpc()] : []),
     ...(version !== undefined && wants('etcd gRPC') ? [etcd.grpc()] : []),
   ]
   const clusters = [...new Set<Cluster>(subjects.map(({ cluster }) => cluster))]
@@ -87,7 +90,7 @@ export async function benchStore(options: StoreBenchOptions): Promise<void> {
     report(options, {
       machine: thisMachine(),
       etcd: version,
-      connections: options.isTls ? 'TLS' : 'plaintext',
+      connections: options.tls ? 'TLS' : 'plaintext',
       seconds: options.seconds,
       rows: bench.rows,
     })
@@ -132,7 +135,9 @@ async function ensureListed(bench: Bench): Promise<void> {
     const startMs = performance.now()
     await fill(subject, listedKey, listedKeys)
     filled.add(subject.cluster)
-    print(`${subject.label}: ${listedKeys} keys written in ${Math.round(performance.now() - startMs)} ms`)
+    console.log(
+      `${subject.label}: ${listedKeys} keys written in ${Math.round(performance.now() - startMs)} ms`,
+    )
   }
 }
 
@@ -240,7 +245,9 @@ async function benchRestart(bench: Bench): Promise<void> {
   for (const subject of perCluster(bench)) {
     const startMs = performance.now()
     await fill(subject, (n) => `/bench/restart/${`${n}`.padStart(9, '0')}`, restartKeys)
-    print(`${subject.label}: ${restartKeys} keys written in ${Math.round(performance.now() - startMs)} ms`)
+    console.log(
+      `${subject.label}: ${restartKeys} keys written in ${Math.round(performance.now() - startMs)} ms`,
+    )
     const what = `restart with ${restartKeys.toLocaleString('en')} keys`
     add(bench, {
       what,
@@ -252,9 +259,9 @@ async function benchRestart(bench: Bench): Promise<void> {
 }
 
 async function benchSoak(bench: Bench): Promise<void> {
-  const { isTls, bin, basePort, soakMinutes: minutes } = bench.options
+  const { tls, port, minutes } = bench.options
   const directory = `${tmpdir()}/skedia-soak-${process.pid}`
-  const rows = await soak({ directory, basePort: basePort + 250, isTls, bin, minutes, print })
+  const rows = await soak({ directory, basePort: port + 250, isTls: tls, minutes })
   for (const row of rows) add(bench, row)
 }
 
@@ -263,20 +270,16 @@ function add(bench: Bench, row: Row): void {
   bench.rows.push(row)
   const values = row.rounds.map((each) => Math.round(each * 100) / 100).join(' ')
   const cpu = Object.entries(row.cpuUs ?? {}).map(([name, us]) => `${name} ${us.toFixed(1)}`)
-  print(
+  console.log(
     `${row.what}: ${row.subject}: ${values} ${row.unit}${cpu.length > 0 ? `; µs CPU: ${cpu.join(', ')}` : ''}`,
   )
 }
 
 function report(options: StoreBenchOptions, found: Report): void {
-  print(`\n${options.isMarkdown ? toMarkdown(found) : toText(found)}`)
+  console.log(`\n${options.markdown ? toMarkdown(found) : toText(found)}`)
   const stamp = new Date().toISOString().slice(0, 19).replaceAll(':', '')
-  const path = options.outFile ?? `bench-results/store-${stamp}.json`
+  const path = options.out ?? `bench-results/store-${stamp}.json`
   mkdirSync('bench-results', { recursive: true })
   writeFileSync(path, `${JSON.stringify({ v: 1, ...found }, undefined, 2)}\n`)
-  print(`written to ${path}`)
-}
-
-function print(line: string): void {
-  process.stdout.write(`${line}\n`)
+  console.log(`written to ${path}`)
 }
