@@ -2,51 +2,13 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { catalog } from '../api/catalog.ts'
 import { isOnByDefault, kubernetesVersions, latestVersion } from '../api/features.ts'
-import { gaps } from '../api/gaps.ts'
-import { ignoredGates, implementedGates, missingGates, switchableGates } from '../api/gates.ts'
+import { implementedGates, switchableGates } from '../api/gates.ts'
 import type { Kind } from '../api/kind.ts'
 import { subresourcesOf } from '../api/meta/kind-definition.ts'
 import { controllerCatalog } from '../controllers/index.ts'
 import { readPublished, verdicts } from '../harness/conformance/results.ts'
-import { deliberate } from '../harness/upstream/cluster/deliberate.ts'
-import { deliberate as deliberateOnNodes } from '../harness/upstream/node/deliberate.ts'
-import { deliberate as deliberateResponses } from '../harness/upstream/sequences/deliberate.ts'
 import { access, admissionPlugins, type Feature } from './features.ts'
-
-/** The part of the page that is not derived from the code. */
-const notes = `## Missing features
-
-| | what happens |
-| --- | --- |
-| an Ingress controller | none comes with the cluster, as upstream |
-
-## Deliberate differences
-
-The controllers and the scheduler differ in these cases:
-
-${table(
-  ['', 'Kubernetes', 'Skedia'],
-  deliberate.map(({ when, kubernetes, skedia }) => [when, kubernetes, skedia]),
-)}
-
-The names of a Deployment's ReplicaSets and of a DaemonSet's revisions contain other hashes than in Kubernetes.
-[Generated scenarios](../harness/upstream/cluster/README.md#generated-scenarios) measure how often anything else differs, and list those cases.
-
-The [comparison of the kubelet](nodes.md#comparison-with-kubernetes) with that of Kubernetes on containerd allows these differences:
-
-${table(
-  ['', 'Kubernetes', 'Skedia'],
-  deliberateOnNodes.map(({ when, kubernetes, skedia }) => [when, kubernetes, skedia]),
-)}
-
-[Nodes](nodes.md#differences-from-kubernetes) lists the features that a node lacks, and how exec and port-forward sessions end.
-
-Unlike kube-apiserver, Skedia's apiserver:
-
-${Object.keys(deliberateResponses)
-  .map((text) => `- ${text}`)
-  .join('\n')}
-- gives the items of a built-in list their \`apiVersion\` and \`kind\`, unless the cluster [names a release](versions.md#naming-a-release)`
+import { table } from './markdown-table.ts'
 
 function conformanceSection(): string {
   const lists = readPublished({
@@ -69,11 +31,6 @@ function conformanceSection(): string {
 certification. See [how they were made](../harness/conformance/README.md), and the results of [other e2e tests](../harness/conformance/README.md#tests-outside-conformance).`,
   ]
   return paragraphs.join('\n\n')
-}
-
-function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
-  const line = (cells: readonly string[]) => `| ${cells.join(' | ')} |`
-  return [line(head), line(head.map(() => '---')), ...rows.map(line)].join('\n')
 }
 
 function resourceRow(kind: Kind): readonly string[] {
@@ -105,7 +62,8 @@ function featureRow({ name, test, missing }: Feature): readonly string[] {
 export function compatibilityPage(): string {
   return `# Compatibility with Kubernetes
 
-This page describes Kubernetes ${latestVersion}. See [versions](versions.md) for earlier releases and feature gates.
+This page lists what Skedia implements of Kubernetes ${latestVersion}. [Differences from Kubernetes](differences.md) lists what is
+missing or behaves otherwise, and [Kubernetes versions](versions.md) covers earlier releases.
 \`npm run generate:docs\` generates the tables of resources, plugins and
 controllers from the code. Each entry that works names its test.
 
@@ -122,18 +80,7 @@ ${table(['gate', ...kubernetesVersions], switchableGates.map(gateRow))}
 
 These features are implemented, and cannot be turned off: ${implementedGates.join(', ')}.
 
-Skedia lacks these features, although some release has them on: ${missingGates.join(', ')}.
-
-It does not implement these either, but accepts their gates. Most concern only the internals of Kubernetes' programs: ${ignoredGates.join(', ')}.
-
-## Accepted without effect
-
-A request that uses one of these receives a \`Warning\` header.
-
-${table(
-  ['what', 'what happens instead'],
-  gaps.map(({ what, instead }) => [what, instead]),
-)}
+Skedia [lacks the other features](differences.md#feature-gates).
 
 ## Admission
 
@@ -151,8 +98,6 @@ ${controllerCatalog
   .map(({ name }) => `- ${name}`)
   .sort()
   .join('\n')}
-
-${notes}
 
 ${conformanceSection()}
 `

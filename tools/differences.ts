@@ -1,0 +1,40 @@
+/** Fills in the marked parts of `docs/differences.md`. The rest of that page is edited directly. */
+import { readFileSync } from 'node:fs'
+import { gaps } from '../api/gaps.ts'
+import { ignoredGates, missingGates } from '../api/gates.ts'
+import { deliberate as ofControllers } from '../harness/upstream/cluster/deliberate.ts'
+import { deliberate as ofKubelet } from '../harness/upstream/node/deliberate.ts'
+import { deliberate as ofApiserver } from '../harness/upstream/sequences/deliberate.ts'
+import { assert } from '../platform/assert.ts'
+import { table } from './markdown-table.ts'
+
+export function differencesPage(): string {
+  const parts = {
+    'missing gates': `${missingGates.join(', ')}.`,
+    'ignored gates': `${ignoredGates.join(', ')}.`,
+    fields: table(
+      ['Field', 'What happens instead'],
+      gaps.map(({ what, instead }) => [what, instead]),
+    ),
+    apiserver: Object.keys(ofApiserver)
+      .map((text) => `- ${text}`)
+      .join('\n'),
+    controllers: comparison(ofControllers),
+    kubelet: comparison(ofKubelet),
+  }
+  return Object.entries(parts).reduce(
+    (page, [name, text]) => {
+      const part = new RegExp(`(?<=<!-- generated: ${name} -->).*?(?=<!-- end -->)`, 's')
+      assert(part.test(page), `docs/differences.md has no part named "${name}"`)
+      return page.replace(part, () => `\n\n${text}\n\n`)
+    },
+    readFileSync('docs/differences.md', 'utf8'),
+  )
+}
+
+function comparison(cases: readonly Record<'when' | 'kubernetes' | 'skedia', string>[]): string {
+  return table(
+    ['Case', 'Kubernetes', 'Skedia'],
+    cases.map(({ when, kubernetes, skedia }) => [when, kubernetes, skedia]),
+  )
+}
