@@ -23,7 +23,16 @@ await step('the quick start', async (t) => {
   const follow = (heading: string) => reader.follow('docs/quick-start.md', heading)
   await follow('Start a cluster')
   t.match(await follow('Deploy an application'), /successfully rolled out/)
-  t.match(await follow('Kill the leader'), /0 lost.*scaled/s)
+  t.match(await follow('Send it a request'), /web version 1 on pod/)
+  t.match(await follow('Look at the control plane'), /3 of 3 members up/)
+})
+
+await step('the failover tutorial', async (t) => {
+  const follow = (heading: string) => reader.follow('docs/failover.md', heading, { failing: /timeout=/ })
+  t.match(await follow("Kill the store's leader"), / 0 lost.*scaled.*2 of 3 members up/s)
+  t.match(await follow('Freeze it, or cut it off'), /paused.* 0 lost.*partitioned.* 0 lost/s)
+  t.match(await follow('Kill the scheduler'), /pod scheduling resumed/)
+  t.match(await follow('Lose the quorum'), /web +\d\/5/)
 })
 
 await step('diagnosis', async (t) => {
