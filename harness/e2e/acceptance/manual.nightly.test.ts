@@ -10,7 +10,8 @@ t.test('checks, profiles and changes of members', { timeout: 3 * testTimeoutMs }
   const reader = new Reader()
   t.teardown(() => reader.close())
   await reader.open(t)
-  await reader.follow('docs/installation.md', 'Installation', { skipped: /^npm / })
+  // installation.nightly.test.ts runs the commands of the package managers.
+  await reader.follow('docs/installation.md', 'Installation', { skipped: /^(npm|pnpm|yarn) / })
   await reader.follow('docs/checking.md', 'Checking a cluster')
   t.match(await reader.follow('docs/profiling.md', 'Targets and load'), /\.html/)
   await reader.follow('docs/operations.md', 'Members and nodes')
