@@ -71,8 +71,8 @@ t.test('on close, a slow reader receives all data, and a client that does not re
     transport.end()
   })
   const { port } = await listen(server, { host: '127.0.0.1', port: 0 })
-  const [slow, noopHandler] = [await open(port), await open(port)]
-  noopHandler.pause()
+  const [slow, stalled] = [await open(port), await open(port)]
+  stalled.pause()
   let bytes = 0
   slow.on('data', (chunk) => {
     bytes += chunk.length
@@ -83,7 +83,7 @@ t.test('on close, a slow reader receives all data, and a client that does not re
   await once(slow, 'close')
   t.equal(bytes, pieces * piece.length)
   await new Promise((resolve) => server.close(resolve))
-  noopHandler.destroy()
+  stalled.destroy()
 })
 
 t.test('an h2c upgrade is ignored, and the connection continues with HTTP/1.1', async (t) => {

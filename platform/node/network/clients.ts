@@ -3,7 +3,6 @@
  * detected by its connection preface.
  */
 import { readFileSync } from 'node:fs'
-import { createServer as createHttpServer } from 'node:http'
 import { createServer as createTcpServer, type Server, type Socket } from 'node:net'
 import { createServer as createTlsServer, TLSSocket } from 'node:tls'
 import type { Http2Connection } from '../../http2/connection.ts'
@@ -11,7 +10,7 @@ import { preface } from '../../http2/protocol.ts'
 import type { ClientListenOptions, Listener } from '../../network.ts'
 import { closeServer, listen, trackSockets } from './bytes.ts'
 import { createFrameUpgrader } from './frames.ts'
-import { attachHandler } from './http-server.ts'
+import { createHttp1Server } from './http-server.ts'
 import { followIdentity, serverOptions } from './live-identity.ts'
 import { serveHttp2Socket } from './serve-http2.ts'
 
@@ -35,8 +34,7 @@ type Options = ClientListenOptions & { readonly onError: (error: unknown) => voi
 export async function listenClients(options: Options): Promise<Listener> {
   const connections = new Set<Http2Connection>()
   let onIdle = (): void => {}
-  const http1 = createHttpServer({ noDelay: true })
-  attachHandler(http1, {
+  const http1 = createHttp1Server({
     handler: options.http,
     onError: options.onError,
     onWebSocket: createFrameUpgrader({

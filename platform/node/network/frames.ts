@@ -79,7 +79,7 @@ export function createFrameUpgrader(options: {
   })
   return (message, socket, head) => {
     webSockets.handleUpgrade(message, socket, head, (webSocket) =>
-      options.onConnection(new WebSocketFrames(webSocket, socket)),
+      options.onConnection(new WebSocketFrames(webSocket, message.socket)),
     )
   }
 }

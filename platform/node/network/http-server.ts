@@ -163,8 +163,8 @@ async function respond(
 }
 
 /**
- * Ignores an Upgrade header (RFC 9110, 7.8). Node detaches such a request from its HTTP parser, so it is fed
- * back without the header.
+ * Ignores an Upgrade header (RFC 9110, 7.8). A Node without `shouldUpgradeCallback` detaches every such
+ * request from its HTTP parser, so it is fed back without the header.
  */
 function decline(server: Server, message: IncomingMessage, socket: Socket, head: Uint8Array): void {
   const { method, url, httpVersion, rawHeaders } = message
@@ -207,16 +207,31 @@ async function upgrade(
   socket.end(body)
 }
 
-/** Routes the server's requests to `handler`, and WebSocket upgrades to `onWebSocket` if given. */
-export function attachHandler(
-  server: Server,
-  options: {
-    readonly handler: HttpHandler
-    readonly onError: (error: unknown) => void
-    readonly onWebSocket?: (message: IncomingMessage, socket: Socket, head: Buffer) => void
-  },
-): void {
+/** Routes requests to `handler`, and WebSocket upgrades to `onWebSocket` if given. */
+export function createHttp1Server(options: {
+  readonly handler: HttpHandler
+  readonly onError: (error: unknown) => void
+  readonly onWebSocket?: (message: IncomingMessage, socket: Socket, head: Buffer) => void
+  readonly headerBytesMax?: number
+}): Server {
   const { handler, onError, onWebSocket } = options
+  const upgraderOf = ({ headers }: IncomingMessage): typeof onWebSocket => {
+    const protocol = headers.upgrade?.toLowerCase()
+    if (onWebSocket !== undefined && protocol === 'websocket') return onWebSocket
+    if (protocol === 'h2c' || !canUpgrade(handler)) return undefined
+    return (message, socket, head) =>
+      void upgrade(handler, message, socket, head).catch((error: unknown) => {
+        onError(error)
+        socket.destroy()
+      })
+  }
+  const settings = {
+    noDelay: true,
+    maxHeaderSize: options.headerBytesMax,
+    // Node 26 consumes the body before it emits `upgrade`, so the request cannot be declined by then.
+    shouldUpgradeCallback: (message: IncomingMessage) => upgraderOf(message) !== undefined,
+  }
+  const server = createPlainServer(settings)
   server.keepAliveTimeout = keepAliveMs
   server.requestTimeout = 0 // watches and exec sessions live as long as their client
   server.on('request', (message, response) => {
@@ -227,20 +242,11 @@ export function attachHandler(
     })
   })
   server.on('upgrade', (message, socket: Socket, head) => {
-    const protocol = message.headers.upgrade?.toLowerCase()
-    if (onWebSocket !== undefined && protocol === 'websocket') {
-      onWebSocket(message, socket, head)
-      return
-    }
-    if (protocol === 'h2c' || !canUpgrade(handler)) {
-      decline(server, message, socket, head)
-      return
-    }
-    upgrade(handler, message, socket, head).catch((error: unknown) => {
-      onError(error)
-      socket.destroy()
-    })
+    const upgrader = upgraderOf(message)
+    if (upgrader === undefined) decline(server, message, socket, head)
+    else upgrader(message, socket, head)
   })
+  return server
 }
 
 /** Serves HTTP/1.1 and, over TLS, HTTP/2 as negotiated by ALPN. */
@@ -255,8 +261,7 @@ export async function listenHttp(options: {
   const { tls, gzipAboveBytes, onError } = options
   const handler =
     gzipAboveBytes === undefined ? options.handler : compressing(options.handler, gzipAboveBytes)
-  const http1 = createPlainServer({ noDelay: true, maxHeaderSize: limits.headerBytesMax })
-  attachHandler(http1, { handler, onError })
+  const http1 = createHttp1Server({ handler, onError, headerBytesMax: limits.headerBytesMax })
   const server = tls === undefined ? http1 : createSecureServer(tls, { http1, handler, onError })
   if (options.onConnection) server.on('connection', options.onConnection)
   const sockets = trackSockets(server)
