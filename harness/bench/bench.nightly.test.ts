@@ -22,7 +22,7 @@ const reports = {
   'up --runs 1': /cut leader to the next write +\d/,
   'lifecycle --rounds 1 --idle-seconds 1': /to Ready, ms \| \d.*10 clients \| \d/s,
   'failures --rounds 1 --only scheduler:.kill': /scheduler: kill +\d/,
-  'scheduler --nodes 10 --pods 200': /\| 10 \| skedia \| \d/,
+  'scheduler --nodes 50 --pods 100': /\| 50 \| skedia \| \d/,
   'apiserver --seconds 0.5 --clients 2 --formats json --pods 20 --watches 2': /at the end \| \d+ MB/,
 }
 for (const [command, expected] of Object.entries(reports))
