@@ -136,7 +136,6 @@ for (const [query, accept] of [
 ] as const)
   disturbsNobody(`GET secrets${query} as ${accept}`, () => list(query, accept))
 
-const revision = "$(etcdctl get x -w fields | awk '/Revision/ {print $3}')"
 for (const command of [
   'etcdctl get / --prefix --keys-only',
   'etcdctl get /k/ --prefix -w protobuf',
@@ -145,10 +144,19 @@ for (const command of [
   'etcdctl endpoint hashkv',
   `etcdctl snapshot save ${dir}/snapshot.db`,
   'etcdctl del /k/ --prefix --prev-kv -w protobuf',
-  `etcdctl compact ${revision}`,
-  'etcdctl defrag',
 ])
   disturbsNobody(command, () => onLeader(command))
+
+disturbsNobody('a compaction, which does not stretch any timeout', async () => {
+  await cluster.waitFor('the usual timeouts', testTimeoutMs, async () => store.slowdown() === 1)
+  const revision = "$(etcdctl get x -w fields | awk '/Revision/ {print $3}')"
+  await onLeader(`etcdctl compact ${revision}`)
+  const hasFinished = (name: string) => readFileSync(`${dir}/logs/${name}.log`, 'utf8').includes('reclaimed')
+  await cluster.waitFor('its end', testTimeoutMs, async () => ['m1', 'm2', 'm3'].every(hasFinished))
+  return 'all members have reclaimed the space'
+})
+
+disturbsNobody('etcdctl defrag', () => onLeader('etcdctl defrag'))
 
 disturbsNobody('deleting the namespace of the Secrets', async () => {
   await api.call('DELETE', `/api/v1/namespaces/${namespace}`)

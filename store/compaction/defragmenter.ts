@@ -27,15 +27,17 @@ export interface DefragmentOptions {
   readonly clock: Clock
   readonly log: Log
   readonly machine: Pick<StoreMachine, 'state' | 'backend' | 'isClosed'>
-  readonly onStep: (bytes: number) => void
+  /** Called before each step of `defragment`, but not of `tidy`. */
+  readonly onRequestedStep: (bytes: number) => void
 }
 
 type Done = (result: Defragmented | StoreError) => void
 
-/** An inclusive range of revisions. */
-interface RevisionSpan {
+/** Covers an inclusive range of revisions. */
+interface Rewrite {
   readonly low: number
   readonly high: number
+  readonly onStep?: (bytes: number) => void
 }
 
 export class Defragmenter {
@@ -56,11 +58,11 @@ export class Defragmenter {
   }
 
   #all(): void {
-    const { machine } = this.#options
+    const { machine, onRequestedStep: onStep } = this.#options
     const responders = this.#waiting
     this.#waiting = []
     const sizeBytesBefore = machine.backend.status().sizeBytes
-    this.#run({ low: 1, high: machine.state.mvcc.revision }, sizeBytesBefore, (error) => {
+    this.#run({ low: 1, high: machine.state.mvcc.revision, onStep }, sizeBytesBefore, (error) => {
       const sizeBytesAfter = machine.backend.status().sizeBytes
       const result = error
         ? new StoreError('unavailable', `cannot defragment: ${error.message}`, { cause: error })
@@ -88,7 +90,7 @@ export class Defragmenter {
 
   /** Runs the steps in sequence, pausing between them. */
   #run(
-    { low, high }: RevisionSpan,
+    { low, high, onStep }: Rewrite,
     sizeBytes: number,
     done: (error: BackendError | undefined) => void,
   ): void {
@@ -110,7 +112,7 @@ export class Defragmenter {
         end(undefined)
         return
       }
-      this.#options.onStep(sizeBytes / steps)
+      onStep?.(sizeBytes / steps)
       const revisionAt = (share: number) => low + Math.floor(((high + 1 - low) * share) / steps)
       const start = backendKeyOf({ main: revisionAt(at), sub: 0 })
       backend.compactRange({ start, end: backendKeyOf({ main: revisionAt(at + 1), sub: 0 }) }, (error) => {

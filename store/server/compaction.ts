@@ -1,7 +1,6 @@
 /** The compact and defragment operations, and the timer that runs the garbage collector. */
 import type { Timer } from '../../platform/clock.ts'
 import type { Platform } from '../../platform/platform.ts'
-import { itemBytes } from '../../platform/slices.ts'
 import { StoreError } from '../client/store-client.ts'
 import { type AutoCompaction, AutoCompactor } from '../compaction/auto-compaction.ts'
 import { type CollectorState, GarbageCollector } from '../compaction/collector.ts'
@@ -54,14 +53,12 @@ export class CompactionOperations {
       clock,
       log,
       machine,
-      onStep: (bytes) => replica.raft.bulkWork.add(bytes),
+      // Compactions do not count as bulk work, because that would slow down failover every few minutes.
+      onRequestedStep: (bytes) => replica.raft.bulkWork.add(bytes),
     })
     this.#collector = new GarbageCollector(platform, {
       machine,
-      onRemoved: (revision) => {
-        replica.raft.bulkWork.add(itemBytes)
-        this.#defragmenter.noteRemoved(revision)
-      },
+      onRemoved: (revision) => this.#defragmenter.noteRemoved(revision),
     })
     this.#autoCompactor = autoCompaction && new AutoCompactor(autoCompaction, clock.monotonicMs())
   }

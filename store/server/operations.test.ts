@@ -279,3 +279,21 @@ void t.test(
     t.match(await invoke(cluster, (respond) => leader.kv.range({ key: bytes('a') }, respond)), { count: 1 })
   },
 )
+
+void t.test('a routine compaction does not delay the replacement of a frozen leader', async (t) => {
+  const { cluster, leader, follower } = await started({}, 41n)
+  // What an apiserver compacts after five minutes of 80 writes a second.
+  const success = Array.from({ length: 100 }, (_, key) => putOf(`${key}`, '').success).flat()
+  for (let count = 0; count < 240; count += 1)
+    await invoke(cluster, (respond) => leader.kv.txn({ compare: [], success, failure: [] }, respond))
+  const { revision } = leader.status()
+  t.match(
+    await invoke(cluster, (respond) => leader.compaction.compact({ revision, isPhysical: true }, respond)),
+    { revision },
+  )
+  await cluster.world.run(1_000)
+  const { term } = follower.status()
+  cluster.world.pause(defined(cluster.leader(), 'leader').process)
+  t.ok(await cluster.world.runUntil(() => follower.status().term > term, 1_500))
+  t.equal(leader.replica.raft.slowdown, 1, 'which is what its clients stretch their timeouts by')
+})
