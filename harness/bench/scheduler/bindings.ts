@@ -46,7 +46,9 @@ export async function benchBindings(options: BindingOptions): Promise<void> {
     for (const name of ['c1', 'c2', 's1', 's2']) await cluster.mustSkedia('kill', name, '--no-measure')
     let present = 0
     for (const size of options.nodes.toSorted((a, b) => a - b)) {
-      await forEachIndex(size - present, (index) => client.resource(nodes).create(benchNode(present + index)))
+      await forEachIndex(size - present, (index) =>
+        client.resource(nodes).create(unsaved(benchNode(present + index))),
+      )
       present = size
       for (const command of schedulerCommands(cluster, options)) {
         const rate = await measure(cluster.platform, client, command, options.pods)
@@ -94,7 +96,7 @@ async function measure(
   count: number,
 ): Promise<Rate> {
   const resource = client.resource(pods, 'default')
-  await forEachIndex(count, (index) => resource.create(benchPod(index, {}, { tolerations })))
+  await forEachIndex(count, (index) => resource.create(unsaved(benchPod(index, {}, { tolerations }))))
   const rate = await timeBindings(platform, client, command, count)
   await forEachIndex(count, (index) => resource.delete(`pod-${index}`, { gracePeriodSeconds: 0 }))
   return rate
@@ -135,6 +137,11 @@ async function timeBindings(
     await end(child)
     await tasks.close()
   }
+}
+
+/** The workloads' objects look stored, and the apiserver creates none that has a resourceVersion. */
+function unsaved<T extends { readonly metadata: object }>(object: T): T {
+  return { ...object, metadata: { ...object.metadata, resourceVersion: '' } }
 }
 
 async function forEachIndex(count: number, write: (index: number) => Promise<unknown>): Promise<void> {
