@@ -164,14 +164,18 @@ function isAvailable({ set, nowMs }: ObservedDaemonSet, pod: Pod): boolean {
 }
 
 /**
- * Resolves maxSurge and maxUnavailable for `desired` nodes, rounding up. If both are 0, maxUnavailable is 1.
+ * Resolves maxSurge and maxUnavailable for `desired` nodes, rounding up. If both are 0, maxUnavailable is 1,
+ * unless no node could run a replacement.
  */
 function limitsOf({ set }: ObservedDaemonSet, desired: number): { maxSurge: number; maxUnavailable: number } {
   const { type, rollingUpdate: limits } = set.spec?.updateStrategy ?? {}
   const { maxSurge = 0, maxUnavailable = 1 } = (type === 'OnDelete' ? undefined : limits) ?? {}
   const surge = resolveIntOrPercent(maxSurge, desired, true)
   const unavailable = resolveIntOrPercent(maxUnavailable, desired, true)
-  return { maxSurge: surge, maxUnavailable: surge === 0 && unavailable === 0 ? 1 : unavailable }
+  return {
+    maxSurge: surge,
+    maxUnavailable: surge === 0 && unavailable === 0 ? Math.min(desired, 1) : unavailable,
+  }
 }
 
 function rollingUpdate(observed: ObservedDaemonSet, views: readonly NodeView[]): NodePlan {

@@ -78,12 +78,15 @@ function indexFailureOf({ spec }: Job, { failedIndexes, succeededIndexes }: JobF
   return isOver ? failed('FailedIndexes', 'Job has failed indexes') : undefined
 }
 
-function successOf(job: Job, { succeeded, active, succeededIndexes }: JobFacts): Outcome | undefined {
+function successOf(job: Job, facts: JobFacts): Outcome | undefined {
   const target = 'SuccessCriteriaMet'
-  const criterion = isIndexed(job) ? metCriterion(job, succeededIndexes) : undefined
+  const criterion = isIndexed(job) ? metCriterion(job, facts.succeededIndexes) : undefined
   if (criterion !== undefined) return { target, reason: 'SuccessPolicy', message: criterion }
-  const completions = job.spec?.completions ?? undefined
-  const isReached = completions === undefined ? succeeded > 0 : succeeded >= completions
-  if (!isReached || active.length > 0) return undefined
+  if (!hasEnoughSuccesses(job, facts) || facts.active.length > 0) return undefined
   return { target, reason: 'CompletionsReached', message: 'Reached expected number of succeeded pods' }
+}
+
+/** A Job without `completions` is a work queue, which needs one success. */
+export function hasEnoughSuccesses({ spec }: Job, { succeeded }: JobFacts): boolean {
+  return succeeded >= (spec?.completions ?? 1)
 }

@@ -32,7 +32,7 @@ import {
   isTracked,
   replacesOnlyFailed,
 } from './job-pods.ts'
-import { deadlineOf, type Outcome, outcomeOf } from './outcome.ts'
+import { deadlineOf, hasEnoughSuccesses, type Outcome, outcomeOf } from './outcome.ts'
 
 /** A pod to create. Only an Indexed Job's pods have an index. */
 export interface WantedPod {
@@ -205,6 +205,8 @@ function manage(observed: ObservedJob, facts: JobFacts, counted: Counted): JobPl
   if (!mayAct) return { ...base, status: counted.status }
   const wasSuspended = isConditionTrue(job.status?.conditions, 'Suspended')
   if (job.spec?.suspend) {
+    // Without its active pods, this Job is complete rather than suspended.
+    if (hasEnoughSuccesses(job, facts)) return { ...base, status: counted.status, discard: facts.active }
     const condition = { type: 'Suspended', status: 'True', reason: 'JobSuspended', message: 'Job suspended' }
     return {
       ...base,

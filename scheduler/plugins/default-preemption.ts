@@ -85,14 +85,18 @@ function whyNotEligible(handle: Handle, pod: PodInfo, diagnosis: Diagnosis): str
   const nominated = handle.nominator.nodeOf(pod.uid)
   if (nominated === undefined) return undefined
   if (diagnosis.rejections.get(nominated)?.code === 'unresolvable') return undefined
-  const isTerminating = (other: PodInfo) =>
-    other.priority < pod.priority &&
-    other.pod.metadata.deletionTimestamp !== undefined &&
-    (other.pod.status?.conditions ?? []).some(
-      ({ type, reason }) => type === 'DisruptionTarget' && reason === disruptionReason,
-    )
+  const isTerminating = (other: PodInfo) => other.priority < pod.priority && isPreempted(other)
   if (!handle.snapshot().get(nominated)?.pods.some(isTerminating)) return undefined
   return 'not eligible due to a terminating pod on the nominated node.'
+}
+
+function isPreempted({ pod }: PodInfo): boolean {
+  return (
+    pod.metadata.deletionTimestamp !== undefined &&
+    (pod.status?.conditions ?? []).some(
+      ({ type, reason }) => type === 'DisruptionTarget' && reason === disruptionReason,
+    )
+  )
 }
 
 function findCandidates(
@@ -150,7 +154,8 @@ async function evict(
   }
   for (const victim of candidate.victims) {
     const isRequested = await quietly(handle, 'preempt', victim, async () => {
-      await handle.api.patchStatus(victim, { condition: disruptionCondition(handle, pod, victim) }, signal)
+      if (!isPreempted(victim))
+        await handle.api.patchStatus(victim, { condition: disruptionCondition(handle, pod, victim) }, signal)
       await handle.api.remove(victim, signal)
       handle.api.event(victim, {
         type: 'Normal',
