@@ -1,6 +1,7 @@
 /** Reports the result of `skedia check` and `skedia replay`. */
 
 import { exitCodes } from '../../cluster/messages/cli-error.ts'
+import { quoted } from '../../cluster/messages/hints.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { countOutcomes, type Run, verdictText } from '../../harness/report/index.ts'
 import { FilesError } from '../../platform/files.ts'
@@ -37,7 +38,7 @@ export function concludeRun(
     shell.stdout.write(verdictText(run))
     if (directory !== undefined)
       shell.stdout.write(
-        `   report  file://${encodeURI(directory)}/report.html\n   replay  skedia replay ${directory}\n`,
+        `   report  file://${encodeURI(directory)}/report.html\n   replay  skedia replay ${quoted(directory)}\n`,
       )
   }
   return { held: exitCodes.ok, violated: exitCodes.failed, unknown: exitCodes.unknown }[verdict.result]

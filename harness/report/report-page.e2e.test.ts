@@ -9,7 +9,7 @@ import { markupValue, staleRun } from './stale-run.fixture.ts'
 requireChromium()
 
 t.test('a browser opens the report from disk and shows what went wrong', async (t) => {
-  const runs = mkdtempSync(`${tmpdir()}/skedia-runs-`)
+  const runs = mkdtempSync(`${tmpdir()}/skedia runs-`)
   const browser = await openPage()
   t.teardown(async () => {
     await browser.close()
@@ -22,7 +22,7 @@ t.test('a browser opens the report from disk and shows what went wrong', async (
   await page.goto(`file://${runs}/latest/report.html`)
   const texts = (selector: string) => page.locator(selector).allTextContents()
   t.same(await texts('h1'), ['✗ violated'])
-  t.match(await texts('#commands'), [`skedia replay ${directory}`])
+  t.match(await texts('#commands'), [`skedia replay '${directory}'`])
   t.same(await texts('#overview [data-lane=m2] .bar text'), ['t1 follower', 't2 leader'])
   t.same(await texts('#overview .fault text'), ['partition m1'])
   t.match(await texts('#operations svg .conflict title'), [markupValue, 'c4@m1 get r/1 → ok [r/1=v49@51]'])

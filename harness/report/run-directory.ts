@@ -7,6 +7,7 @@
  *     history.edn        the operations in Jepsen's format
  *     report.html
  */
+import { quoted } from '../../cluster/messages/hints.ts'
 import { messageOf } from '../../platform/assert.ts'
 import type { Files } from '../../platform/files.ts'
 import type { Run } from '../history/run.ts'
@@ -36,7 +37,7 @@ export function writeRun(files: Files, runsDir: string, name: string, run: Run):
     `${directory}/run.json`,
     `${JSON.stringify({ format, counts, ...run, history }, undefined, 1)}\n`,
   )
-  files.write(`${directory}/report.html`, reportPage(run, `skedia replay ${directory}`))
+  files.write(`${directory}/report.html`, reportPage(run, `skedia replay ${quoted(directory)}`))
   files.symlink(name, `${runsDir}/latest`)
   return directory
 }

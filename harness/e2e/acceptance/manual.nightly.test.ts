@@ -12,7 +12,14 @@ t.test('checks, profiles and changes of members', { timeout: 3 * testTimeoutMs }
   await reader.open(t)
   // installation.nightly.test.ts runs the commands of the package managers.
   await reader.follow('docs/installation.md', 'Installation', { skipped: /^(npm|pnpm|yarn) / })
-  await reader.follow('docs/checking.md', 'Checking a cluster', { failing: /serializable|replay/ })
+  const checks = await reader.follow('docs/checking.md', 'Checking a cluster', {
+    failing: /serializable|replay/,
+  })
+  t.match(
+    await reader.run(/skedia replay .*/.exec(checks)?.[0] ?? 'false'),
+    /held/,
+    'the printed command works',
+  )
   t.match(await reader.follow('docs/profiling.md', 'Targets and load'), /\.html/)
   await reader.follow('docs/operations.md', 'Members and nodes')
   await reader.follow('docs/troubleshooting.md', 'Pods are simulated')

@@ -49,7 +49,7 @@ export class Reader {
       else
         outputs.push(
           await this.run(
-            earlier + (failing?.test(line) ? `code=0; ${line} || code=$?; [ $code = 1 ]` : line),
+            earlier + (failing?.test(line) ? `code=0; (${line}\n) || code=$?; [ $code = 1 ]` : line),
           ),
         )
     }
