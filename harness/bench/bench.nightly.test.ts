@@ -11,11 +11,12 @@ import { findKubeApiserver } from '../e2e/kube-apiserver.ts'
 import { isListening } from '../processes/children.ts'
 
 const main = 'dist/harness/bench/main.js'
-const limits = { timeout: testTimeoutMs }
+const timeout = testTimeoutMs
 t.setTimeout(6 * testTimeoutMs)
 
 async function bench(command: string, ...args: readonly string[]): Promise<string> {
-  return (await promisify(execFile)(process.execPath, [main, ...command.split(' '), ...args], limits)).stdout
+  return (await promisify(execFile)(process.execPath, [main, ...command.split(' '), ...args], { timeout }))
+    .stdout
 }
 
 const reports = {
@@ -26,21 +27,21 @@ const reports = {
   'apiserver --seconds 0.5 --clients 2 --formats json --pods 20 --watches 2': /at the end \| \d+ MB/,
 }
 for (const [command, expected] of Object.entries(reports))
-  t.test(`${command} prints its figures`, limits, async (t) => t.match(await bench(command), expected))
+  t.test(`${command} prints its figures`, { timeout }, async (t) => t.match(await bench(command), expected))
 
-t.test('store takes its defaults from --quick, unless a flag overrides one', limits, async (t) => {
+t.test('store takes its defaults from --quick, unless a flag overrides one', { timeout }, async (t) => {
   const command = 'store --quick --seconds 1 --only failover,restart --subjects native --out'
   const output = await bench(command, `${t.testdir()}/store.json`)
   t.match(output, /kill -9 of the leader: skedia native: [\d.]+ ms.* 1 s per measurement/s)
   t.notMatch(output, 'restart with')
 })
 
-t.test('node runs real pods', limits, async (t) => {
+t.test('node runs real pods', { timeout }, async (t) => {
   if (process.getuid?.() !== 0) return skip(t, 'needs root')
   t.match(await bench('node --pods 2'), /Skedia: 2 pods ran after \d/)
 })
 
-t.test('cluster runs the same fake nodes on Skedia and on Kubernetes', limits, async (t) => {
+t.test('cluster runs the same fake nodes on Skedia and on Kubernetes', { timeout }, async (t) => {
   const binary = findKubeApiserver()
   if (binary === undefined) return skip(t, 'needs kube-apiserver')
   t.match(
@@ -49,7 +50,7 @@ t.test('cluster runs the same fake nodes on Skedia and on Kubernetes', limits, a
   )
 })
 
-t.test('an interrupted benchmark removes its cluster', limits, async (t) => {
+t.test('an interrupted benchmark removes its cluster', { timeout }, async (t) => {
   const cluster = new E2eCluster('bench-22220', 22_220)
   t.teardown(() => cluster.purge())
   const child = spawn(process.execPath, [main, 'cluster', '--nodes=1', '--idle-seconds=60'])
