@@ -148,7 +148,7 @@ for (const command of [
   disturbsNobody(command, () => onLeader(command))
 
 disturbsNobody('a compaction, which does not stretch any timeout', async () => {
-  await cluster.waitFor('the usual timeouts', testTimeoutMs, async () => store.slowdown() === 1)
+  await cluster.waitFor('the usual timeouts', testTimeoutMs, async () => store.slowdown?.() === 1)
   const revision = "$(etcdctl get x -w fields | awk '/Revision/ {print $3}')"
   await onLeader(`etcdctl compact ${revision}`)
   const hasFinished = (name: string) => readFileSync(`${dir}/logs/${name}.log`, 'utf8').includes('reclaimed')
