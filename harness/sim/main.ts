@@ -2,6 +2,7 @@
  * `npm run sim`: distributes seeds over worker processes. With `--seeds`, every twentieth is repeated in
  * another process to check determinism. Exit codes: 0 passed, 1 violation, 2 inconclusive, 64 usage.
  */
+import { quoted } from '../../cluster/messages/hints.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import { Progress } from '../report/progress.ts'
@@ -50,7 +51,7 @@ function show(outcome: Outcome, options: Options, isListed: boolean): void {
   if (!run || (result === 'held' && !options.keepsRuns)) return
   const directory = writeRun(files, `${process.cwd()}/runs`, `sim-${layer}-${seed}`, run)
   print(
-    `  report  ${directory}/report.html\n  replay  npm run sim -- --scenario ${directory}/run.json --log\n`,
+    `  report  ${directory}/report.html\n  replay  npm run sim -- --scenario ${quoted(directory)}/run.json --log\n`,
   )
 }
 
