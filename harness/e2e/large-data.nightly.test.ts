@@ -147,7 +147,7 @@ for (const command of [
 ])
   disturbsNobody(command, () => onLeader(command))
 
-disturbsNobody('a compaction, which does not stretch any timeout', async () => {
+disturbsNobody('a compaction that begins with the usual timeouts', async () => {
   await cluster.waitFor('the usual timeouts', testTimeoutMs, async () => store.slowdown?.() === 1)
   const revision = "$(etcdctl get x -w fields | awk '/Revision/ {print $3}')"
   await onLeader(`etcdctl compact ${revision}`)
