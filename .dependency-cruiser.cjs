@@ -1,5 +1,5 @@
 /** The module dependencies in ARCHITECTURE.md, as rules. Each comment says how to fix a violation. */
-const modules = ['platform', 'raft', 'store', 'api', 'client', 'apiserver', 'controllers', 'scheduler', 'kubelet', 'proxy', 'dns', 'cloud', 'cluster', 'cli', 'dashboard', 'harness', 'library']
+const modules = ['platform', 'raft', 'store', 'api', 'client', 'apiserver', 'controllers', 'scheduler', 'kubelet', 'proxy', 'dns', 'cloud', 'faults', 'cluster', 'cli', 'dashboard', 'harness', 'library']
 
 /** A module may import itself, npm packages and the allowed modules. */
 function only(name, allowed, comment, options = {}) {
@@ -32,6 +32,7 @@ module.exports = {
     ...['controllers', 'scheduler', 'kubelet', 'proxy', 'dns', 'cloud'].map((name) =>
       only(name, ['platform', 'api', 'client'], 'Components communicate only through the API. Use client/.', { exceptFrom: test }),
     ),
+    only('faults', ['platform', 'api'], 'faults/ runs in virtual and in real time. Code that knows a kind of cluster belongs in its adapter of Target.', { exceptFrom: test }),
     { name: 'cluster-below-its-users', severity: 'error', comment: 'cluster/ is used by the CLI, the harness and the library. Pass in what it needs from them.', from: { path: '^cluster/', pathNot: test }, to: { path: '^(cli|harness|library)/' } },
     { name: 'nothing-imports-cli', severity: 'error', comment: 'cli/ only parses and prints. Move shared code into cluster/.', from: { pathNot: `^(cli|tools)/|${test}` }, to: { path: '^cli/' } },
     { name: 'component-entry-points', severity: 'error', comment: 'Import a component through its entry point, index.ts.', from: { path: '^(cli|cluster)/', pathNot: test }, to: { path: '^(raft|store|apiserver|controllers|scheduler|kubelet|proxy|dns|cloud)/', pathNot: '^(store/index\\.ts|store/client/index\\.ts|raft/index\\.ts|(apiserver|controllers|scheduler|kubelet|proxy|dns|cloud)/index\\.ts|kubelet/images/index\\.ts)$' } },

@@ -18,8 +18,8 @@ import { parseRegisterHistory, type RegisterOperation } from './history/register
 import type { Run } from './history/run.ts'
 import { writeRun } from './report/run-directory.ts'
 import { findingsText } from './report/run-text.ts'
-import { schedules } from './schedule/arbitraries.ts'
-import type { FaultKind, Schedule } from './schedule/fault.ts'
+import { schedules } from '../faults/arbitraries.ts'
+import type { FaultKind, Schedule } from '../faults/fault.ts'
 import { parseScenario, runScenario, scenarioOf } from './sim/index.ts'
 import { storeKinds, storeTriggers } from './sim/profiles.ts'
 import { memberNames } from './sim/scenario.ts'
@@ -29,7 +29,7 @@ export type { SearchLimits } from './checkers/user-model/check.ts'
 export type { Model, ModelOperation } from './checkers/user-model/model.ts'
 export type { RegisterOperation } from './history/register-history.ts'
 export type { Run } from './history/run.ts'
-export type { Fault, FaultKind, Schedule } from './schedule/fault.ts'
+export type { Fault, FaultKind, Schedule } from '../faults/fault.ts'
 
 export interface FaultsOptions {
   /** Default: all store faults. */

@@ -17,7 +17,7 @@ import { createNodePlatform, installFatalHandlers } from '../../platform/node/pl
 import type { Component, Platform } from '../../platform/platform.ts'
 import type { ComponentFlags } from './component-flags.ts'
 import { readFlagFile } from '../../cluster/definition/flag-file.ts'
-import { createLinkPort } from '../../cluster/faults/link-port.ts'
+import { createLinkPort } from '../../faults/impairments/link-port.ts'
 import { untilAbandoned } from '../../cluster/supervisor/adoption.ts'
 import { descriptorProblems } from '../../cluster/health/descriptors.ts'
 

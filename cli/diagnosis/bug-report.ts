@@ -7,7 +7,7 @@
 import { type ClusterFile, clusterPaths, type MachineRecord } from '../../cluster/definition/cluster-file.ts'
 import { endpointOf } from '../../cluster/definition/configuration.ts'
 import { healthUrl } from '../../cluster/health/health-client.ts'
-import { fetchText } from '../../cluster/health/http-text.ts'
+import { fetchText } from '../../platform/http-text.ts'
 import type { FoundCluster } from '../../cluster/directory/location.ts'
 import { clusterIdentity } from '../../cluster/pki/identities.ts'
 import { withNodeAccess } from '../../cluster/rootless/node-tunnel.ts'

@@ -5,7 +5,7 @@ import { isWorker, processNamed } from '../../cluster/definition/cluster-file.ts
 import { nodeNameOf } from '../../cluster/definition/node-identity.ts'
 import { isRole, resolveTarget } from '../../cluster/faults/fault-target.ts'
 import type { WorkMeasurement } from '../../cluster/faults/measured-work.ts'
-import { type ProgressKind, progressKinds } from '../../cluster/faults/progress-record.ts'
+import { type ProgressKind, progressKinds } from '../../faults/progress/progress-record.ts'
 import { nameFlag } from '../../cluster/messages/hints.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'

@@ -1,7 +1,7 @@
 /** The timeline that `kill`, `pause` and `cut` print. Pure. */
 import type { FaultReport } from '../../cluster/faults/measured-fault.ts'
 import type { Resumed } from '../../cluster/faults/measured-work.ts'
-import { progressKinds, progressNames } from '../../cluster/faults/progress-record.ts'
+import { progressKinds, progressNames } from '../../faults/progress/progress-record.ts'
 import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
 import type { Acted } from '../../cluster/supervisor/supervisor.ts'
 

@@ -9,8 +9,8 @@ import { CliError } from '../messages/cli-error.ts'
 import type { FoundCluster } from '../directory/location.ts'
 import type { Acted } from '../supervisor/supervisor.ts'
 import { apiTarget, type ProbeTarget, storeTarget } from './probe-targets.ts'
-import { type ProbeLimits, waitForWrites, WriteProbe } from './write-probe.ts'
-import { compareWithStored, type FaultFigures, failoverStatsOf } from './write-record.ts'
+import { type ProbeLimits, waitForWrites, WriteProbe } from '../../faults/progress/write-probe.ts'
+import { compareWithStored, type FaultFigures, failoverStatsOf } from '../../faults/progress/write-record.ts'
 
 /** The measurements in `kill leader --json`. */
 export interface FaultReport {

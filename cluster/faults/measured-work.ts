@@ -11,8 +11,9 @@ import type { FoundCluster } from '../directory/location.ts'
 import { withApi } from '../operations/admin-clients.ts'
 import type { Acted } from '../supervisor/supervisor.ts'
 import { recoveryTimeoutMs } from './measured-fault.ts'
-import { ProgressProbe, progressTargetOf } from './progress-probe.ts'
-import { describeGap, type ProgressKind } from './progress-record.ts'
+import { ProgressProbe } from '../../faults/progress/progress-probe.ts'
+import { progressTargetOf } from './probe-targets.ts'
+import { describeGap, type ProgressKind } from '../../faults/progress/progress-record.ts'
 
 /**
  * The time from the fault until each kind of work resumed, or null if it did not. `move` is a node's pods.

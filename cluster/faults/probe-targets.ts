@@ -1,18 +1,15 @@
-/**
- * The targets of a write probe: the store over its native protocol, and the API through the load balancer.
- */
+/** What the probes of `faults/progress/` send their work to in a cluster of real processes. */
+import type { ProgressTarget } from '../../faults/progress/progress-probe.ts'
+import { writeTimeoutMs } from '../../faults/progress/write-probe.ts'
 import type { Platform } from '../../platform/platform.ts'
-import { createStoreClient, prefixEnd, type StoreClient } from '../../store/client/index.ts'
+import { prefixEnd } from '../../store/client/index.ts'
+import { processesOfKind } from '../definition/cluster-file.ts'
 import { endpointOf } from '../definition/configuration.ts'
-import { openEtcdEngine } from '../store/etcd-engine.ts'
-import { fetchText } from '../health/http-text.ts'
+import { fetchText } from '../../platform/http-text.ts'
 import type { FoundCluster } from '../directory/location.ts'
-import { clusterIdentity, renewingIdentity } from '../pki/identities.ts'
-import { membersOf } from '../store/store-members.ts'
-import type { StoredWrite } from './write-record.ts'
-
-/** How long one write may take before it counts as failed. */
-export const writeTimeoutMs = 15_000
+import { clusterIdentity } from '../pki/identities.ts'
+import { openStoreOf } from '../store/open-store.ts'
+import type { StoredWrite } from '../../faults/progress/write-record.ts'
 
 /** After this, the probe's few keys are left behind. */
 const cleanUpTimeoutMs = 3_000
@@ -55,16 +52,6 @@ export function storeTarget(platform: Platform, found: FoundCluster, run: string
       }
     },
   }
-}
-
-/** The cluster's own store, or the etcd that it uses. */
-export function openStoreOf(platform: Platform, found: FoundCluster): StoreClient {
-  const { cluster, dir } = found
-  if (cluster.etcd) return openEtcdEngine(platform, cluster.etcd)
-  return createStoreClient(platform, {
-    endpoints: membersOf(cluster).map(({ client }) => client),
-    tls: renewingIdentity(platform, dir, 'admin-store', 'store-ca'),
-  })
 }
 
 /** Each write creates a ConfigMap in kube-system. */
@@ -121,4 +108,13 @@ function namesIn(list: unknown): readonly string[] {
     if (typeof metadata !== 'object' || metadata === null || !('name' in metadata)) return []
     return typeof metadata.name === 'string' ? [metadata.name] : []
   })
+}
+
+/** Through the load balancer, with enough connections to have one to each apiserver. */
+export function progressTargetOf(
+  { files }: Pick<Platform, 'files'>,
+  { cluster, dir }: FoundCluster,
+): ProgressTarget {
+  const connections = processesOfKind(cluster, 'apiserver').length + 1
+  return { url: endpointOf(cluster), tls: clusterIdentity(files, dir, 'admin'), connections }
 }

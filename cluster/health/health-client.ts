@@ -4,7 +4,7 @@ import { formatAddress, type HttpClient } from '../../platform/network.ts'
 import { stretched } from '../../platform/slowdown.ts'
 import { type ProcessSpec, portOf } from '../definition/cluster-file.ts'
 import type { HealthStatus } from './health-server.ts'
-import { fetchText } from './http-text.ts'
+import { fetchText } from '../../platform/http-text.ts'
 
 /** On a busy machine, a healthy process can take half a second. */
 export const healthTimeoutMs = 2_000

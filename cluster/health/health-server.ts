@@ -9,7 +9,7 @@ import type { Address, HttpRequest, HttpResponse, Listener, Network } from '../.
 import { machineMs } from '../../platform/node/clock.ts'
 import type { Timeline, TimelineEvents } from '../../platform/timeline.ts'
 import type { Problem } from '../messages/problem.ts'
-import { readText } from './http-text.ts'
+import { readText } from '../../platform/http-text.ts'
 
 /** Takes the parsed request body and may return a JSON response. Throws to refuse the request. */
 export type HealthAction = (request: unknown) => unknown

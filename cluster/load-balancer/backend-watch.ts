@@ -12,7 +12,7 @@ import type { HttpClient } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { untilAborted } from '../../platform/signals.ts'
 import { stretched, stretchMs } from '../../platform/slowdown.ts'
-import { fetchText } from '../health/http-text.ts'
+import { fetchText } from '../../platform/http-text.ts'
 import type { AdaptiveTimeout } from './adaptive-timeout.ts'
 import type { Backend, BackendPool } from './backend-pool.ts'
 

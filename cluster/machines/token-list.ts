@@ -11,7 +11,7 @@ import {
   toClusterFile,
 } from '../definition/cluster-file.ts'
 import type { FoundCluster } from '../directory/location.ts'
-import { openStoreOf } from '../faults/probe-targets.ts'
+import { openStoreOf } from '../store/open-store.ts'
 import { CliError } from '../messages/cli-error.ts'
 import { createJoinToken, joinCommand, recordOf, withTokens } from './join-token.ts'
 import { removedError, updateRegistry } from './machine-list.ts'

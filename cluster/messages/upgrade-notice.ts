@@ -8,7 +8,7 @@ import type { TlsIdentity } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
 import type { ClusterFile } from '../definition/cluster-file.ts'
 import { endpointOf } from '../definition/configuration.ts'
-import { fetchText } from '../health/http-text.ts'
+import { fetchText } from '../../platform/http-text.ts'
 import { deadlinesMs } from '../../platform/liveness.ts'
 
 /** The release that stored these kinds without effect. */

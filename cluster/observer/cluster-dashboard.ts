@@ -13,7 +13,7 @@ import {
   type ProcessSpec,
 } from '../definition/cluster-file.ts'
 import { openEtcdEngine } from '../store/etcd-engine.ts'
-import { openStoreOf } from '../faults/probe-targets.ts'
+import { openStoreOf } from '../store/open-store.ts'
 import type { FoundCluster } from '../directory/location.ts'
 import { clusterIdentity } from '../pki/identities.ts'
 import { membersOf } from '../store/store-members.ts'

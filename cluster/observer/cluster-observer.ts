@@ -13,7 +13,7 @@ import {
 import { sleep, withDeadline } from '../../platform/clock.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
-import { writeEveryMs } from '../faults/write-probe.ts'
+import { writeEveryMs } from '../../faults/progress/write-probe.ts'
 import type { Supervisor } from '../supervisor/supervisor.ts'
 import { CacheProbe } from './cache-probe.ts'
 import type { ConsistencyCheck, StoreClients } from './consistency-check.ts'

@@ -1,7 +1,7 @@
 /** Maps the dashboard's commands to supervisor actions and impairments. */
 import type { FaultCommand } from '../../dashboard/index.ts'
-import type { MemberLink } from '../faults/impairment.ts'
-import type { ImpairmentBoard } from '../faults/impairment-board.ts'
+import type { Link } from '../../faults/links.ts'
+import type { ImpairmentBoard } from '../../faults/impairments/impairment-board.ts'
 import type { Supervisor } from '../supervisor/supervisor.ts'
 
 /** Clearly visible in write latency once a majority has it. */
@@ -44,7 +44,7 @@ export async function executeCommand(supervisor: Supervisor, command: FaultComma
 }
 
 /** The other links of a partition stay cut. */
-async function healLink(impairments: ImpairmentBoard, ends: MemberLink): Promise<void> {
+async function healLink(impairments: ImpairmentBoard, ends: Link): Promise<void> {
   for (const cut of impairments.list()) {
     if (cut.kind !== 'cut') continue
     const links = cut.links.filter((link) => !link.every((name) => ends.includes(name)))

@@ -8,7 +8,7 @@
  */
 import type { Failover } from '../../dashboard/index.ts'
 import type { Clock } from '../../platform/clock.ts'
-import { failoverStatsOf, slowMs, type WriteRecord } from '../faults/write-record.ts'
+import { failoverStatsOf, slowMs, type WriteRecord } from '../../faults/progress/write-record.ts'
 import type { WriteTraffic } from './write-traffic.ts'
 
 interface Leadership {

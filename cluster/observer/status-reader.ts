@@ -1,6 +1,6 @@
 /** Converts the supervisor's status into dashboard frames, and caches each process's last response. */
 import type { Fault, Frame, Member, MessageKind, Messages } from '../../dashboard/index.ts'
-import { actorsOf, type Impairment } from '../faults/impairment.ts'
+import { actorsOf, type Impairment } from '../../faults/impairments/impairment.ts'
 import type { ClusterStatus, MemberRow } from '../supervisor/cluster-status.ts'
 import { type MemberDetail, memberStatusOf, type Observation } from '../supervisor/observation.ts'
 

@@ -5,7 +5,7 @@
 import type { TrafficReport, Write } from '../../dashboard/index.ts'
 import type { Clock } from '../../platform/clock.ts'
 import type { StoreClient } from '../../store/client/index.ts'
-import { compareWithStored, type WriteRecord } from '../faults/write-record.ts'
+import { compareWithStored, type WriteRecord } from '../../faults/progress/write-record.ts'
 import { encodeKey, numberMax, ScratchKeys, unlessUnavailable } from './scratch-keys.ts'
 
 const writeTimeoutMs = 10_000

@@ -5,7 +5,7 @@ import type { Platform } from '../../platform/platform.ts'
 import { type ProcessSpec, portOf } from '../definition/cluster-file.ts'
 import { endpointOf } from '../definition/configuration.ts'
 import type { FoundCluster } from '../directory/location.ts'
-import { fetchText, readWatch } from '../health/http-text.ts'
+import { fetchText, readWatch } from '../../platform/http-text.ts'
 import { clusterIdentity } from '../pki/identities.ts'
 
 export interface LoadApi {

@@ -3,7 +3,7 @@ import { deadlinesMs } from '../../platform/liveness.ts'
 import type { ClinicTool, Recording } from '../../platform/node/profiling/recorder.ts'
 import type { Platform } from '../../platform/platform.ts'
 import type { TimelineEvents } from '../../platform/timeline.ts'
-import { fetchText } from '../health/http-text.ts'
+import { fetchText } from '../../platform/http-text.ts'
 
 interface ProfileRequest {
   readonly healthUrl: string

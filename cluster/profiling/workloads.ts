@@ -6,8 +6,8 @@ import type { Platform } from '../../platform/platform.ts'
 import { prefixEnd } from '../../store/client/index.ts'
 import type { ProcessKind, ProcessSpec } from '../definition/cluster-file.ts'
 import type { FoundCluster } from '../directory/location.ts'
-import { openStoreOf } from '../faults/probe-targets.ts'
-import { inertPodSpec } from '../faults/progress-probe.ts'
+import { openStoreOf } from '../store/open-store.ts'
+import { inertPodSpec } from '../../faults/progress/progress-probe.ts'
 import { type LoadApi, loadTimeoutMs as timeoutMs, newLoadName, openLoadApi } from './load-api.ts'
 
 export interface Workload {

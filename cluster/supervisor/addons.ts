@@ -6,7 +6,7 @@ import type { Platform } from '../../platform/platform.ts'
 import { type ClusterFile, isWorker } from '../definition/cluster-file.ts'
 import { endpointOf } from '../definition/configuration.ts'
 import type { FoundCluster } from '../directory/location.ts'
-import { fetchText } from '../health/http-text.ts'
+import { fetchText } from '../../platform/http-text.ts'
 import { clusterIdentity } from '../pki/identities.ts'
 
 interface Addon {

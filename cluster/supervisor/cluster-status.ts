@@ -5,7 +5,7 @@
 import type { MemberStatus } from '../../store/client/index.ts'
 import type { ClusterFile } from '../definition/cluster-file.ts'
 import type { EtcdEndpointView } from '../store/etcd-engine.ts'
-import type { ActiveImpairment } from '../faults/impairment.ts'
+import type { ActiveImpairment } from '../../faults/impairments/impairment.ts'
 import { machineOf } from '../machines/machine-list.ts'
 import { nameFlag, withClusterFlag } from '../messages/hints.ts'
 import type { Problem } from '../messages/problem.ts'

@@ -13,12 +13,13 @@
  * All other routes are the dashboard's (`dashboard/server.ts`).
  */
 import type { Dashboard } from '../../dashboard/index.ts'
+import { InvalidImpairment } from '../../faults/impairments/impairment.ts'
 import { messageOf } from '../../platform/assert.ts'
 import type { Crypto } from '../../platform/crypto.ts'
 import type { HttpRequest, HttpResponse, Listener, Network } from '../../platform/network.ts'
 import { portBlockSize } from '../definition/cluster-plan.ts'
 import { CliError, errorObject, exitCodes } from '../messages/cli-error.ts'
-import { readText } from '../health/http-text.ts'
+import { readText } from '../../platform/http-text.ts'
 import { ManagedCluster } from '../operations/managed-cluster.ts'
 import { refusalOf } from './control-guard.ts'
 import { type Action, actions, type Supervisor } from './supervisor.ts'
@@ -57,6 +58,7 @@ async function guarded(options: ControlOptions, request: HttpRequest): Promise<H
     return await route(options, request)
   } catch (error) {
     if (error instanceof CliError) return json(409, errorObject(error))
+    if (error instanceof InvalidImpairment) return json(409, errorObject(new CliError(error)))
     return json(500, {
       v: 1,
       type: 'error',

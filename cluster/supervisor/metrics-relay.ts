@@ -13,7 +13,7 @@ import type { Component, Platform } from '../../platform/platform.ts'
 import type { ClusterFile, ProcessSpec } from '../definition/cluster-file.ts'
 import { metricsRelayPortOf, portBlockSize } from '../definition/cluster-plan.ts'
 import { healthTimeoutMs, healthUrl } from '../health/health-client.ts'
-import { fetchText } from '../health/http-text.ts'
+import { fetchText } from '../../platform/http-text.ts'
 import { holderOf, portInUse } from '../host/ports.ts'
 
 export interface RelaySource {

@@ -1,14 +1,18 @@
 /** The cost of each single failure: the longest gap in any of the four kinds of progress. */
 import { existsSync, readFileSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
-import { ProgressProbe } from '../../cluster/faults/progress-probe.ts'
-import { describeGap, progressKinds } from '../../cluster/faults/progress-record.ts'
+import { ProgressProbe } from '../../faults/progress/progress-probe.ts'
+import { describeGap, progressKinds } from '../../faults/progress/progress-record.ts'
 import { clusterIdentity } from '../../cluster/pki/identities.ts'
 import { defined } from '../../platform/assert.ts'
 import type { E2eCluster } from '../e2e/cluster.ts'
 import { type Cell, FailureMatrix, titleOf } from '../e2e/failures/matrix.ts'
 import { Lan, type Machine } from '../e2e/machines.ts'
-import { progressBoundMs, type ProgressVerdict, watchProgress } from '../jepsen/progress-oracle.ts'
+import {
+  progressBoundMs,
+  type ProgressVerdict,
+  watchProgress,
+} from '../../faults/progress/progress-oracle.ts'
 import { end, start, until } from '../processes/children.ts'
 import { withCleanup, withCluster } from './driver.ts'
 import { median } from './statistics.ts'

@@ -1,7 +1,7 @@
 /** Machines that are created from one configuration file serve outside traffic while one of them is lost. */
 import { writeFileSync } from 'node:fs'
 import t from 'tap'
-import { fetchText } from '../../cluster/health/http-text.ts'
+import { fetchText } from '../../platform/http-text.ts'
 import { skipFile } from '../../platform/testing/skip.ts'
 import { testTimeoutMs } from './cluster.ts'
 import { Lan, type Machine } from './machines.ts'

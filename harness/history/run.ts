@@ -1,7 +1,7 @@
 /** The record of one simulated or real run, as saved in a run directory and shown in a report. */
 import type { CheckOptions } from '../checkers/check-history.ts'
 import type { Verdict } from '../checkers/verdict.ts'
-import type { Fault } from '../schedule/fault.ts'
+import type { Fault } from '../../faults/fault.ts'
 import type { History } from './history.ts'
 
 /** A member's state from `atMs` until its next sample. */

@@ -2,16 +2,16 @@
  * Injects faults into the control plane of a running cluster, one at a time, and requires progress during
  * each.
  */
-import type { ProgressProbe } from '../../cluster/faults/progress-probe.ts'
-import { describeGap } from '../../cluster/faults/progress-record.ts'
+import type { ProgressProbe } from '../../faults/progress/progress-probe.ts'
+import { describeGap } from '../../faults/progress/progress-record.ts'
 import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
 import type { ControlClient } from '../../cluster/supervisor/control-client.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { type Clock, sleep } from '../../platform/clock.ts'
 import { pick, type Random } from '../../platform/random.ts'
 import type { Injection } from '../history/run.ts'
-import type { FaultEffect } from '../schedule/fault.ts'
-import { progressBoundMs, watchProgress } from './progress-oracle.ts'
+import type { FaultEffect } from '../../faults/fault.ts'
+import { progressBoundMs, watchProgress } from '../../faults/progress/progress-oracle.ts'
 
 /** `slow-disk` holds every sync of a store member until the fault ends. */
 export const apiFamilies = ['kill', 'pause', 'partition', 'slow-disk'] as const

@@ -5,7 +5,7 @@
  *     host .254 ── bridge ──┬── m1 .1        in 198.18.x.0/24, part of RFC 2544's benchmarking range
  *                           └── m2 .2
  */
-import type { MemberLink } from '../../cluster/faults/impairment.ts'
+import type { Link } from '../../faults/links.ts'
 import type { Platform } from '../../platform/platform.ts'
 import type { Undo } from './subject.ts'
 
@@ -78,7 +78,7 @@ export class Namespaces {
   }
 
   /** Drops all packets on these links at the receiver. Each cut has its own table, so cuts may overlap. */
-  async cut(links: readonly MemberLink[]): Promise<Undo> {
+  async cut(links: readonly Link[]): Promise<Undo> {
     this.#cuts += 1
     const table = `ip cut${this.#cuts}`
     const receivers = [...new Set(links.map(([, to]) => to))]

@@ -4,7 +4,7 @@
  * fault port otherwise.
  */
 
-import { ImpairmentBoard } from '../../cluster/faults/impairment-board.ts'
+import { ImpairmentBoard } from '../../faults/impairments/impairment-board.ts'
 import { actOn } from '../../cluster/health/health-client.ts'
 import { v8Flags } from '../../cluster/definition/memory-settings.ts'
 import type { Shell } from '../../cluster/host/shell.ts'

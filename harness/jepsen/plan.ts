@@ -4,8 +4,8 @@
  * may overlap.
  */
 import fc from 'fast-check'
-import { singleFaults } from '../schedule/arbitraries.ts'
-import type { FaultKind, Schedule } from '../schedule/fault.ts'
+import { singleFaults } from '../../faults/arbitraries.ts'
+import type { FaultKind, Schedule } from '../../faults/fault.ts'
 
 /** The values of `--faults`. */
 export const faultFamilies = [

@@ -1,5 +1,5 @@
 /** The interface of the store under test. */
-import type { ActiveImpairment, Impairment } from '../../cluster/faults/impairment.ts'
+import type { ActiveImpairment, Impairment } from '../../faults/impairments/impairment.ts'
 import type { StoreClient } from '../../store/client/index.ts'
 
 export type MemberImpairment = Impairment | { readonly kind: 'full-disk'; readonly member: string }

@@ -3,7 +3,7 @@
  * layers only through this interface and `layers/catalog.ts`.
  */
 import type { Run } from '../history/run.ts'
-import type { Schedule } from '../schedule/fault.ts'
+import type { Schedule } from '../../faults/fault.ts'
 
 /** What the scenarios of all layers have in common. A scenario is plain JSON and determines a run. */
 export interface BaseScenario {

@@ -5,8 +5,8 @@
  */
 import { defined } from '../../platform/assert.ts'
 import type { RaftTuning } from '../../raft/index.ts'
-import type { ScheduleOptions } from '../schedule/arbitraries.ts'
-import type { FaultKind, Schedule, Trigger } from '../schedule/fault.ts'
+import type { ScheduleOptions } from '../../faults/arbitraries.ts'
+import type { FaultKind, Schedule, Trigger } from '../../faults/fault.ts'
 import { planeNames, type Scope, type Settings } from './scenario.ts'
 
 interface Profile {

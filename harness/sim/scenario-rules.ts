@@ -1,5 +1,5 @@
 /** Rules from which a layer builds the validation of its saved scenarios. */
-import { type FaultKind, triggers } from '../schedule/fault.ts'
+import { type FaultKind, triggers } from '../../faults/fault.ts'
 
 /** @throws RangeError that names `path` */
 export type Rule = (value: unknown, path: string) => void

@@ -2,7 +2,7 @@
 import type { RaftTuning } from '../../raft/index.ts'
 import type { ReadMode } from '../history/history.ts'
 import type { TrafficKind } from '../history/traffic.ts'
-import type { FaultEffect, Schedule, Target } from '../schedule/fault.ts'
+import type { FaultEffect, Schedule, Target } from '../../faults/fault.ts'
 import type { Action } from '../workloads/actions.ts'
 
 /** The last fault of a run; see `store/endings.ts`. */

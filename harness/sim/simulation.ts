@@ -7,7 +7,7 @@ import { SimWorld } from '../../platform/sim/index.ts'
 import { overrideTunables } from '../../platform/tunable.ts'
 import { verdictOf, type Violation } from '../checkers/verdict.ts'
 import type { Run } from '../history/run.ts'
-import type { Target, Trigger } from '../schedule/fault.ts'
+import type { Target, Trigger } from '../../faults/fault.ts'
 import type { BaseScenario, LayerRunOptions, SimResult } from './layer.ts'
 import type { Slot } from './slot.ts'
 

@@ -4,8 +4,8 @@
  */
 import fc from 'fast-check'
 import { pick, seededRandom } from '../../platform/random.ts'
-import { type ScheduleOptions, schedules } from '../schedule/arbitraries.ts'
-import type { Schedule } from '../schedule/fault.ts'
+import { type ScheduleOptions, schedules } from '../../faults/arbitraries.ts'
+import type { Schedule } from '../../faults/fault.ts'
 import { profileOf } from './profiles.ts'
 import {
   type Ending,

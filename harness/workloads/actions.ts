@@ -1,7 +1,7 @@
 /** User actions as plain data, which fast-check generates and shrinks. */
 import fc from 'fast-check'
 import { defined } from '../../platform/assert.ts'
-import { shorterLists } from '../schedule/arbitraries.ts'
+import { shorterLists } from '../../faults/arbitraries.ts'
 import { between, listOf, oneOf, type Rule, record, time } from '../sim/scenario-rules.ts'
 import { workloads } from './catalog.ts'
 import type { Parameter, Verb, Workload } from './workload.ts'

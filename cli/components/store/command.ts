@@ -2,7 +2,7 @@
 
 import type { Command } from 'commander'
 import { CliError } from '../../../cluster/messages/cli-error.ts'
-import { FaultPort } from '../../../cluster/faults/fault-port.ts'
+import { FaultPort } from '../../../faults/impairments/fault-port.ts'
 import type { Shell } from '../../../cluster/host/shell.ts'
 import {
   asServerTls,

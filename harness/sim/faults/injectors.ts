@@ -1,7 +1,7 @@
 /** Implements each kind of fault for a simulated process, its machine or its links. */
 import { unreachable } from '../../../platform/assert.ts'
-import type { FaultEffect, Injector } from '../../schedule/fault.ts'
-import { type Link, linksOf } from '../../schedule/links.ts'
+import type { FaultEffect, Injector } from '../../../faults/fault.ts'
+import { type Link, linksOf } from '../../../faults/links.ts'
 import type { Simulation } from '../simulation.ts'
 import type { Slot } from '../slot.ts'
 import type { FrameFaults } from '../store/peer-tap.ts'

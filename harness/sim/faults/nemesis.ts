@@ -3,7 +3,7 @@
  * injects it and removes it.
  */
 import type { Injection } from '../../history/run.ts'
-import type { Fault, Schedule, Target } from '../../schedule/fault.ts'
+import type { Fault, Schedule, Target } from '../../../faults/fault.ts'
 import { injectorOf, type FaultTargets } from './injectors.ts'
 import { Overrides } from './overrides.ts'
 

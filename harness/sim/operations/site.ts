@@ -1,6 +1,6 @@
 /** The machines of one run as the operator reaches them, and the oracles on what they advise and do. */
 import { type ClusterFile, isWorker, readClusterFile } from '../../../cluster/definition/cluster-file.ts'
-import { openStoreOf } from '../../../cluster/faults/probe-targets.ts'
+import { openStoreOf } from '../../../cluster/store/open-store.ts'
 import { defaultBasePort } from '../../../cluster/host/ports.ts'
 import { withStoreMember } from '../../../cluster/operations/admin-clients.ts'
 import { Journal } from '../../../cluster/operations/journal.ts'

@@ -14,7 +14,7 @@ import {
 import { defined } from '../../../platform/assert.ts'
 import type { Component } from '../../../platform/platform.ts'
 import { seededRandom } from '../../../platform/random.ts'
-import type { Schedule } from '../../schedule/fault.ts'
+import type { Schedule } from '../../../faults/fault.ts'
 import { addApiservers } from '../api/apiservers.ts'
 import { Nemesis } from '../faults/nemesis.ts'
 import type { BaseScenario, Layer, LayerRunOptions, SimResult } from '../layer.ts'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { describeFault } from '../../schedule/fault.ts'
+import { describeFault } from '../../../faults/fault.ts'
 import { progressLayer } from './layer.ts'
 import { failures } from './matrix.ts'
 

@@ -1,5 +1,5 @@
 /** Every single failure that leaves a quorum and one connected replica of each component. */
-import type { FaultEffect, Target } from '../../schedule/fault.ts'
+import type { FaultEffect, Target } from '../../../faults/fault.ts'
 import { planeNames } from '../scenario.ts'
 
 /** The faults that together make one failure. */

@@ -1,7 +1,7 @@
 /** The scenarios of the Raft layer. They use the store's fault profiles, without the faults of real disks. */
 import { pick, seededRandom } from '../../../platform/random.ts'
 import type { CoreOptions } from '../../../raft/state.ts'
-import type { FaultEffect, FaultKind, Target } from '../../schedule/fault.ts'
+import type { FaultEffect, FaultKind, Target } from '../../../faults/fault.ts'
 import type { BaseScenario } from '../layer.ts'
 import { profileOf } from '../profiles.ts'
 import { between, checkScenario, oneOf, optional, record, time } from '../scenario-rules.ts'

@@ -1,7 +1,7 @@
 /** HTTP requests with a deadline and a buffered text response. */
-import { type Clock, withDeadline } from '../../platform/clock.ts'
-import type { ByteSource, HttpClient } from '../../platform/network.ts'
-import { readAllText } from '../../platform/read-all.ts'
+import { type Clock, withDeadline } from './clock.ts'
+import type { ByteSource, HttpClient } from './network.ts'
+import { readAllText } from './read-all.ts'
 
 /** A longer response is an error. */
 const bodyBytesMax = 64 * 1024 * 1024

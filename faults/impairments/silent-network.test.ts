@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { FrameConnection, Network } from '../../platform/network.ts'
-import { FakeClock, settle } from '../testing/fakes.ts'
+import { FakeClock, settle } from '../../cluster/testing/fakes.ts'
 import { createSilentNetwork } from './silent-network.ts'
 
 /** A connection whose remote end the test controls. */

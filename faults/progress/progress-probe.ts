@@ -13,13 +13,9 @@ import type { Platform } from '../../platform/platform.ts'
 import { stretched } from '../../platform/slowdown.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
 import type { ConfigMap, Deployment, Pod } from '../../api/types.ts'
-import { processesOfKind } from '../definition/cluster-file.ts'
-import { endpointOf } from '../definition/configuration.ts'
-import type { FoundCluster } from '../directory/location.ts'
-import { fetchText, readWatch } from '../health/http-text.ts'
-import { clusterIdentity } from '../pki/identities.ts'
-import { writeTimeoutMs } from './probe-targets.ts'
+import { fetchText, readWatch } from '../../platform/http-text.ts'
 import { type Gap, type ProgressKind, progressKinds, ProgressRecord } from './progress-record.ts'
+import { writeTimeoutMs } from './write-probe.ts'
 
 export interface ProgressTarget {
   readonly url: string
@@ -33,15 +29,6 @@ type ProbePlatform = Pick<Platform, 'clock' | 'network' | 'random'>
 
 /** The pause between two attempts, and therefore the resolution of a gap. */
 const stepMs = 50
-
-/** Through the load balancer, with enough connections to have one to each apiserver. */
-export function progressTargetOf(
-  { files }: Pick<Platform, 'files'>,
-  { cluster, dir }: FoundCluster,
-): ProgressTarget {
-  const connections = processesOfKind(cluster, 'apiserver').length + 1
-  return { url: endpointOf(cluster), tls: clusterIdentity(files, dir, 'admin'), connections }
-}
 
 export class ProgressProbe {
   readonly namespace: string

@@ -4,9 +4,8 @@
  * a restart loses it, and until it is acknowledged, because the member may be paused.
  */
 import type { Clock, Timer } from '../../platform/clock.ts'
-import { CliError } from '../messages/cli-error.ts'
 import type { FaultPortRequest } from './fault-port.ts'
-import { type ActiveImpairment, actorsOf, parseImpairment, shareOf } from './impairment.ts'
+import { type ActiveImpairment, actorsOf, InvalidImpairment, parseImpairment, shareOf } from './impairment.ts'
 
 interface BoardOptions {
   readonly clock: Clock
@@ -49,16 +48,15 @@ export class ImpairmentBoard {
 
   /**
    * Takes an `Impairment` or a `Partition`. Resolves when it is active on all reachable members.
-   * @throws CliError
+   * @throws InvalidImpairment
    */
   async impair(given: unknown): Promise<ActiveImpairment> {
     const parsed = parseImpairment(given, Object.keys(this.#options.peers), this.#options.others?.())
     if (this.#posted.size >= impairmentsMax)
-      throw new CliError({
-        code: 'E_USAGE',
-        message: 'cannot impair the store',
-        found: `${impairmentsMax} impairments are active; remove some first`,
-      })
+      throw new InvalidImpairment(
+        'cannot impair the store',
+        `${impairmentsMax} impairments are active; remove some first`,
+      )
     this.#lastId += 1
     const impairment = { ...parsed, id: this.#lastId }
     const { id, forMs } = impairment

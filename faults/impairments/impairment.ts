@@ -1,12 +1,9 @@
 /** Faults that a process injects into itself. They need no root and end with the process. */
-import { CliError } from '../messages/cli-error.ts'
-
-/** One direction between two members. A cut can also be between a process and one of its servers. */
-export type MemberLink = readonly [from: string, to: string]
+import type { Link } from '../links.ts'
 
 export type Impairment = (
-  | { readonly kind: 'cut'; readonly links: readonly MemberLink[] }
-  | { readonly kind: 'delay'; readonly links: readonly MemberLink[]; readonly delayMs: number }
+  | { readonly kind: 'cut'; readonly links: readonly Link[] }
+  | { readonly kind: 'delay'; readonly links: readonly Link[]; readonly delayMs: number }
   /** Delays each fdatasync of the WAL. */
   | { readonly kind: 'slow-disk'; readonly member: string; readonly delayMs: number }
   /** No fdatasync of the WAL returns. */
@@ -29,9 +26,19 @@ export interface Partition {
 
 export type ActiveImpairment = Impairment & { readonly id: number }
 
+export class InvalidImpairment extends Error {
+  readonly code = 'E_USAGE'
+  readonly found: string
+
+  constructor(message: string, found: string) {
+    super(message)
+    this.found = found
+  }
+}
+
 const dayMs = 86_400_000
 
-/** Takes an `Impairment` or a `Partition` of `members`. @throws CliError E_USAGE */
+/** Takes an `Impairment` or a `Partition` of `members`. @throws InvalidImpairment */
 export function parseImpairment(
   value: unknown,
   members: readonly string[],
@@ -80,7 +87,7 @@ function tierOf(name: string): number {
 }
 
 /** A link is impaired by the side that dials, which between two members is the sender. */
-function actorOf([from, to]: MemberLink): string {
+function actorOf([from, to]: Link): string {
   return tierOf(to) > tierOf(from) ? to : from
 }
 
@@ -107,29 +114,25 @@ function listOf(name: string, value: unknown): readonly unknown[] {
     : refuse(`${name} must be lists of members' names`, value)
 }
 
-function linkOf(names: readonly string[]): MemberLink {
+function linkOf(names: readonly string[]): Link {
   const [from, to] = names
   if (names.length !== 2 || !from || !to || from === to) refuse('a link is two different members', names)
   const isUsed = Math.abs(tierOf(from) - tierOf(to)) === 1 || tierOf(from) + tierOf(to) === 0
   return isUsed ? [from, to] : refuse('these processes have no link', names)
 }
 
-function linksBetween(
-  groups: readonly (readonly string[])[],
-  members: readonly string[],
-): readonly MemberLink[] {
+function linksBetween(groups: readonly (readonly string[])[], members: readonly string[]): readonly Link[] {
   if (new Set(groups.flat()).size < groups.flat().length) refuse('a member can be in one group only', groups)
   const groupOf = (member: string): number => groups.findIndex((group) => group.includes(member))
   const links = members.flatMap((from) =>
-    members.filter((to) => groupOf(from) !== groupOf(to)).map((to): MemberLink => [from, to]),
+    members.filter((to) => groupOf(from) !== groupOf(to)).map((to): Link => [from, to]),
   )
   return links.length > 0 ? links : refuse('a partition needs members on two sides', groups)
 }
 
 function refuse(rule: string, found: unknown): never {
-  throw new CliError({
-    code: 'E_USAGE',
-    message: `cannot impair the store: ${rule}`,
-    found: `got ${JSON.stringify(found)?.slice(0, 200) ?? 'nothing'}`,
-  })
+  throw new InvalidImpairment(
+    `cannot impair the store: ${rule}`,
+    `got ${JSON.stringify(found)?.slice(0, 200) ?? 'nothing'}`,
+  )
 }

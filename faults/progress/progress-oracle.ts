@@ -2,9 +2,8 @@
  * Two oracles for a real cluster during a fault that leaves a quorum and one replica of each component: its
  * work goes on, and `skedia status` does not print ✓ while it does not.
  */
-import type { ProgressProbe } from '../../cluster/faults/progress-probe.ts'
-import { describeGap, type Gap } from '../../cluster/faults/progress-record.ts'
-import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
+import type { ProgressProbe } from './progress-probe.ts'
+import { describeGap, type Gap } from './progress-record.ts'
 import { type Clock, sleep } from '../../platform/clock.ts'
 import { deadlinesMs, silencesMs } from '../../platform/liveness.ts'
 import { stretchMs } from '../../platform/slowdown.ts'
@@ -15,7 +14,7 @@ export const progressBoundMs = 3 * deadlinesMs.request
 export interface ProgressWatch {
   readonly clock: Clock
   readonly probe: Pick<ProgressProbe, 'gaps'>
-  readonly status: () => Promise<Pick<ClusterStatus, 'quorum' | 'problems'>>
+  readonly status: () => Promise<{ readonly quorum: boolean; readonly problems: readonly unknown[] }>
   /** When the fault began. */
   readonly sinceMs: number
   /** How long it lasts at least. */

@@ -9,13 +9,12 @@
 import { trusted } from '../../api/meta/json.ts'
 import type { Network } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
-import type { HealthAction } from '../health/health-server.ts'
-import type { FaultPortRequest } from './fault-port.ts'
+import type { FaultPortRequest, PortAction } from './fault-port.ts'
 import { stalledNetwork, Stalls } from './stalled-network.ts'
 
 export interface LinkPort {
   readonly network: Network
-  readonly actions: ReadonlyMap<string, HealthAction>
+  readonly actions: ReadonlyMap<string, PortAction>
 }
 
 export function createLinkPort({ network, clock }: Pick<Platform, 'network' | 'clock'>): LinkPort {
@@ -42,7 +41,7 @@ export function createLinkPort({ network, clock }: Pick<Platform, 'network' | 'c
   }
   return {
     network: stalledNetwork(network, clock, stalls),
-    actions: new Map<string, HealthAction>([
+    actions: new Map<string, PortAction>([
       ['cut', (request) => change({ cut: trusted<State['cut']>(request) ?? {} })],
       ['heal', () => change({ cut: undefined })],
       ['impair', (request) => impair(trusted<FaultPortRequest>(request))],

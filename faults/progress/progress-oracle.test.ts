@@ -1,5 +1,5 @@
 import t from 'tap'
-import { ProgressRecord } from '../../cluster/faults/progress-record.ts'
+import { ProgressRecord } from './progress-record.ts'
 import { SimWorld } from '../../platform/sim/index.ts'
 import { watchProgress } from './progress-oracle.ts'
 

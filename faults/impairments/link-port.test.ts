@@ -1,7 +1,7 @@
 import t from 'tap'
 import { SimWorld } from '../../platform/sim/index.ts'
-import { fetchText } from '../health/http-text.ts'
-import type { MemberLink } from './impairment.ts'
+import { fetchText } from '../../platform/http-text.ts'
+import type { Link } from '../links.ts'
 import { createLinkPort } from './link-port.ts'
 
 async function connected() {
@@ -24,7 +24,7 @@ async function connected() {
         () => seen.push('response'),
         () => seen.push('timeout'),
       ),
-    cut: (...links: readonly MemberLink[]) =>
+    cut: (...links: readonly Link[]) =>
       client.actions.get('impair')?.({ peers: { a1: 'a1:1' }, impairments: [{ kind: 'cut', links }] }),
     after: (timeMs: number) => world.run(timeMs).then(() => seen.splice(0)),
   }

@@ -12,7 +12,6 @@ import type { Clock } from '../../platform/clock.ts'
 import type { Disk } from '../../platform/disk.ts'
 import { type FrameConnection, formatAddress, type Network } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
-import type { HealthAction } from '../health/health-server.ts'
 import { DelayLine } from './delay-line.ts'
 import { type ActiveImpairment, actorsOf, parseImpairment } from './impairment.ts'
 import { createSilentNetwork, type SilentNetwork } from './silent-network.ts'
@@ -26,12 +25,15 @@ export interface FaultPortRequest {
 /** By impairment id: the number of frames, syncs or clock readings that it affected before this request. */
 type Hits = Readonly<Record<number, number>>
 
+/** The handler of one `POST /<action>`. */
+export type PortAction = (request: unknown) => unknown
+
 type Counted = ActiveImpairment & { hits: number }
 
 export class FaultPort {
   /** The wrapped platform that the member runs on. */
   readonly platform: Platform
-  readonly actions: ReadonlyMap<string, HealthAction>
+  readonly actions: ReadonlyMap<string, PortAction>
   readonly #name: string
   readonly #clock: Clock
   /** By the address that was dialled. */
@@ -56,7 +58,7 @@ export class FaultPort {
       disk: this.#slowed(platform.disk),
       clock: this.#skewed(platform.clock),
     }
-    this.actions = new Map<string, HealthAction>([
+    this.actions = new Map<string, PortAction>([
       ['cut', () => all.cut()],
       ['heal', () => all.heal()],
       ['time', () => this.platform.clock.wallMs()],

@@ -6,6 +6,8 @@ import { TaskGroup } from '../../platform/tasks.ts'
 import { hasResumed, type WriteRecord } from './write-record.ts'
 
 export const writeEveryMs = 20
+/** How long one write may take before it counts as failed. */
+export const writeTimeoutMs = 15_000
 const backoffMsMax = 500
 /** Writes are steady after this many acknowledgements in a row. */
 const requiredWrites = 15
