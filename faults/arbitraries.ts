@@ -3,7 +3,17 @@
  * that no kind dominates (swarm testing: Groce et al., ISSTA 2012).
  */
 import fc from 'fast-check'
-import type { Fault, FaultEffect, FaultKind, Schedule, Target, Trigger } from './fault.ts'
+import { trusted } from '../api/meta/json.ts'
+import {
+  type Fault,
+  type FaultEffect,
+  type FaultKind,
+  faultKinds,
+  type Parameter,
+  type ProcessOrRole,
+  type Schedule,
+  type Trigger,
+} from './fault.ts'
 
 export interface ScheduleOptions {
   /** The faults that the cluster supports. A kind that is listed twice is twice as likely. */
@@ -12,7 +22,7 @@ export interface ScheduleOptions {
   readonly members: readonly string[]
   readonly apiservers?: readonly string[]
   /** Further processes, by name or role. */
-  readonly others?: readonly Target[]
+  readonly others?: readonly ProcessOrRole[]
   /** Default none: all faults are timed. */
   readonly triggers?: readonly Trigger[]
   /** Faults begin in [startMs, endMs), and timed ones are over by `endMs`. */
@@ -90,7 +100,7 @@ export function singleFaults(options: ScheduleOptions): fc.Arbitrary<Fault> {
 function targetsOf(
   kind: FaultKind,
   { members, apiservers = [], others = [] }: ScheduleOptions,
-): fc.Arbitrary<Target> {
+): fc.Arbitrary<ProcessOrRole> {
   if (kind === 'stale-apiserver') return fc.constantFrom(...apiservers)
   const everyMember = [
     'power-cut',
@@ -112,32 +122,15 @@ function effectsOf(
   kind: FaultKind,
   { members, apiservers = [] }: ScheduleOptions,
 ): fc.Arbitrary<FaultEffect> {
-  switch (kind) {
-    case 'isolate':
-      return fc.constantFrom('both', 'both', 'inbound', 'outbound').map((direction) => ({ kind, direction }))
-    case 'partition':
-      return fc
-        .integer({ min: 1, max: Math.max(1, Math.floor(members.length / 2)) })
-        .map((size) => ({ kind, size }))
-    case 'cut':
-    case 'clog':
-      return fc.constantFrom('leader', ...members, ...apiservers).map((to) => ({ kind, to }))
-    case 'drop':
-    case 'duplicate':
-    case 'reorder':
-      return fc.constantFrom(5, 30, 60).map((percent) => ({ kind, percent }))
-    case 'delay':
-    case 'slow-disk':
-      return fc.constantFrom(10, 40, 150, 600).map((delayMs) => ({ kind, delayMs }))
-    case 'late-timers':
-      return fc.constantFrom(1, 5, 30).map((delayMs) => ({ kind, delayMs }))
-    case 'clock-jump':
-      return fc.constantFrom(2000, -2000, 3_600_000, -3_600_000).map((offsetMs) => ({ kind, offsetMs }))
-    case 'clock-drift':
-      return fc.constantFrom(10, 50, 95, 105, 200).map((ratePercent) => ({ kind, ratePercent }))
-    default:
-      return fc.constant({ kind })
+  const valuesOf = (name: string, { samples }: Parameter<unknown>): fc.Arbitrary<unknown> => {
+    // These two depend on the cluster.
+    if (name === 'size') return fc.integer({ min: 1, max: Math.max(1, Math.floor(members.length / 2)) })
+    return fc.constantFrom(...samples, ...(name === 'to' ? [...members, ...apiservers] : []))
   }
+  const fields = Object.entries<Parameter<unknown>>(faultKinds[kind]).map(([name, parameter]) =>
+    valuesOf(name, parameter).map((value) => [name, value]),
+  )
+  return fc.tuple(...fields).map((entries) => trusted<FaultEffect>({ kind, ...Object.fromEntries(entries) }))
 }
 
 /**

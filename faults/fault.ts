@@ -3,12 +3,24 @@
  * JSON, and it runs both in the simulation and on real processes.
  */
 
-/**
- * A process name (`m2`, `a1`), or a role that is resolved when the fault starts: the store's `leader`, a
- * `follower`, all `members`, the `lease-holders` among controller-managers and schedulers, or the process
- * that fired the `trigger`.
- */
-export type Target = string
+/** A process name (`m2`, `a1`), or one of `roles`, which is resolved when the fault begins. */
+export type ProcessOrRole = string
+
+export const roles: readonly ProcessOrRole[] = [
+  // Members of the store.
+  'leader',
+  'follower',
+  'other-follower',
+  'members',
+  // The replicas that hold the Leases, and those that wait for them.
+  'lease-holders',
+  'controller-manager',
+  'scheduler',
+  'standby-controller-manager',
+  'standby-scheduler',
+  // The process that fired the fault's trigger.
+  'trigger',
+]
 
 /** States that are too brief for a timed fault to hit, with their descriptions. */
 export const triggers = {
@@ -28,50 +40,114 @@ export const triggers = {
 
 export type Trigger = keyof typeof triggers
 
-/** What a fault does to its target. Network faults act on the links to the other processes of the cluster. */
-export type FaultEffect =
-  /** SIGKILL, SIGTERM, loss of unsynced data, or SIGSTOP. The process runs again afterwards. */
-  | { readonly kind: 'kill' | 'stop' | 'power-cut' | 'pause' }
-  | { readonly kind: 'isolate'; readonly direction: 'both' | 'inbound' | 'outbound' }
-  /** The target and the next `size - 1` members are cut off from the other members. */
-  | { readonly kind: 'partition'; readonly size: number }
-  /**
-   * `bridge`: two halves reach each other only through the target. `ring`: each member sees another majority.
-   */
-  | { readonly kind: 'bridge' | 'ring' }
-  /** One direction of one link. `cut` drops Raft messages; `clog` delays them until the fault ends. */
-  | { readonly kind: 'cut' | 'clog'; readonly to: Target }
-  | { readonly kind: 'drop' | 'duplicate' | 'reorder'; readonly percent: number }
-  | { readonly kind: 'delay' | 'slow-disk'; readonly delayMs: number }
-  /** Timers fire up to `delayMs` late, so that other events come between two steps of the process. */
-  | { readonly kind: 'late-timers'; readonly delayMs: number }
-  /** Resets all of the target's connections, including client connections. */
-  | { readonly kind: 'reset' }
-  /** ENOSPC, EIO from fdatasync, or a restart with a flipped bit in the middle of the WAL. */
-  | { readonly kind: 'full-disk' | 'disk-error' | 'bit-flip' }
-  /** No sync returns until the fault ends. */
-  | { readonly kind: 'hung-disk' }
-  /** The wall clock jumps, and jumps back at the end. */
-  | { readonly kind: 'clock-jump'; readonly offsetMs: number }
-  /** Clocks and timers run at this rate; 100 is true time. */
-  | { readonly kind: 'clock-drift'; readonly ratePercent: number }
-  /** Administrative operations, which are not undone. */
-  | {
-      readonly kind:
-        | 'transfer-leadership'
-        | 'defragment'
-        | 'add-member'
-        | 'remove-member'
-        | 'replace-member'
-        | 'move-member'
-    }
-  /** An apiserver's store watches stall, while its reads and writes continue. */
-  | { readonly kind: 'stale-apiserver' }
+/** A field of a fault. `samples` are the values that generated schedules use. */
+export interface Parameter<T> {
+  readonly samples: readonly T[]
+  /** Completes "must be …". */
+  readonly expected: string
+  readonly accepts: (value: unknown) => boolean
+}
 
-export type FaultKind = FaultEffect['kind']
+function oneOf<const T>(samples: readonly T[]): Parameter<T> {
+  const expected = `one of ${[...new Set(samples)].join(', ')}`
+  return { samples, expected, accepts: (value) => samples.some((sample) => sample === value) }
+}
+
+function between(min: number, max: number, samples: readonly number[]): Parameter<number> {
+  const accepts = (value: unknown) => Number.isInteger(value) && Number(value) >= min && Number(value) <= max
+  return { samples, expected: `a whole number from ${min} to ${max}`, accepts }
+}
+
+export const processOrRole: Parameter<ProcessOrRole> = {
+  samples: ['leader'],
+  expected: `a process such as m1, or one of ${roles.join(', ')}`,
+  accepts: (value) => typeof value === 'string' && (/^[macsn]\d+$/.test(value) || roles.includes(value)),
+}
+
+const hourMs = 3_600_000
+const percent = between(0, 100, [5, 30, 60])
+const delayMs = between(0, hourMs, [10, 40, 150, 600])
+
+/**
+ * Every kind of fault, with its fields. The `Fault` type, the validation of saved schedules and the
+ * generation of new ones all follow from this table.
+ */
+export const faultKinds = {
+  /** SIGKILL. The process starts again when the fault ends. */
+  kill: {},
+  /** SIGTERM. */
+  stop: {},
+  /** A kill that also loses the data that was not synced. */
+  'power-cut': {},
+  /** SIGSTOP. */
+  pause: {},
+  /** The process can open no file or socket. */
+  'no-descriptors': {},
+
+  /** Cuts the links between the target and all other processes. */
+  isolate: { direction: oneOf(['both', 'both', 'inbound', 'outbound']) },
+  /** The target and the next `size - 1` members are cut off from the other members. */
+  partition: { size: between(1, 6, [1]) },
+  /** Two halves of the members reach each other only through the target. */
+  bridge: {},
+  /** Each member reaches a different majority. */
+  ring: {},
+  /** Cuts one direction of one link. Raft messages are lost. */
+  cut: { to: processOrRole },
+  /** Like `cut`, but Raft messages arrive when the fault ends. */
+  clog: { to: processOrRole },
+  drop: { percent },
+  duplicate: { percent },
+  reorder: { percent },
+  delay: { delayMs },
+  /** Resets all of the target's connections, including client connections. */
+  reset: {},
+  /** An apiserver's store watches stall, while its reads and writes continue. */
+  'stale-apiserver': {},
+
+  /** Each sync takes `delayMs` longer. */
+  'slow-disk': { delayMs },
+  /** No sync returns until the fault ends. The process keeps running. */
+  'hung-disk': {},
+  /** Each write to a file, including a log, blocks its thread until the fault ends. */
+  'hung-writes': {},
+  /** Writes fail with ENOSPC. */
+  'full-disk': {},
+  /** Syncs fail with EIO. */
+  'disk-error': {},
+  /** The member restarts with a flipped bit in the middle of its WAL. */
+  'bit-flip': {},
+
+  /** The wall clock jumps, and jumps back at the end. */
+  'clock-jump': { offsetMs: between(-1e12, 1e12, [2000, -2000, hourMs, -hourMs]) },
+  /** Clocks and timers run at this rate; 100 is true time. */
+  'clock-drift': { ratePercent: between(1, 1000, [10, 50, 95, 105, 200]) },
+  /** Timers fire up to `delayMs` late, so that other events come between two steps of the process. */
+  'late-timers': { delayMs: between(0, hourMs, [1, 5, 30]) },
+
+  // Administrative operations, which are not undone.
+  'transfer-leadership': {},
+  defragment: {},
+  'add-member': {},
+  'remove-member': {},
+  'replace-member': {},
+  'move-member': {},
+} satisfies Record<string, Record<string, Parameter<unknown>>>
+
+export type FaultKind = keyof typeof faultKinds
+
+type FieldsOf<Row> = { readonly [Name in keyof Row]: Row[Name] extends Parameter<infer T> ? T : never }
+
+/** What a fault does, such as `{ kind: 'delay', delayMs: 40 }`. */
+export type FaultEffect<K extends FaultKind = FaultKind> = {
+  [Kind in K]: { readonly kind: Kind } & FieldsOf<(typeof faultKinds)[Kind]>
+}[K]
+
+/** A fault that lasts until its caller ends it. If it has a duration, a target may end it some time later. */
+export type UntimedFault = FaultEffect & { readonly target: ProcessOrRole; readonly durationMs?: number }
 
 export type Fault = FaultEffect & {
-  readonly target: Target
+  readonly target: ProcessOrRole
   /** From the start of the run. */
   readonly atMs: number
   /** Delays the fault until this trigger first fires after `atMs`. */
@@ -82,10 +158,15 @@ export type Fault = FaultEffect & {
 /** In order of `atMs`. Faults may overlap. */
 export type Schedule = readonly Fault[]
 
-/** A fault that is ready to be injected. */
-export interface Injector {
-  /** Returns a function that removes only this fault, or undefined if the fault had no target. */
-  begin(): (() => void) | undefined
+/** A fault as it was injected. */
+export interface Injection {
+  readonly fault: Fault
+  /** The processes that it hit, with roles resolved. */
+  readonly targets: readonly string[]
+  readonly startMs: number
+  readonly endMs: number
+  /** Evidence that it took effect, such as `41 frames lost`, if there is any. */
+  readonly evidence?: string | undefined
 }
 
 /** For example `at 1.250 s: isolate leader (direction both) for 400 ms`. */

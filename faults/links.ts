@@ -1,20 +1,17 @@
 /** The directed links that each network fault affects. The partition topologies are those of Jepsen. */
-import type { FaultEffect } from './fault.ts'
+import type { UntimedFault } from './fault.ts'
 
 export type Link = readonly [from: string, to: string]
 
-/** Process names, with roles already resolved. */
 export interface LinkScope {
-  readonly target: string
-  /** The far end of a `cut` or `clog`. */
-  readonly to?: string | undefined
   readonly members: readonly string[]
-  /** Every process of the cluster, members included. */
+  /** Every process that the target has a link with. It may include the target. */
   readonly hosts: readonly string[]
 }
 
-/** A fault without a topology affects all links of its target. */
-export function linksOf(fault: FaultEffect, { target, to, members, hosts }: LinkScope): readonly Link[] {
+/** The fault must name processes, not roles. One without a topology affects all links of its target. */
+export function linksOf(fault: UntimedFault, { members, hosts }: LinkScope): readonly Link[] {
+  const { target } = fault
   const others = hosts.filter((host) => host !== target)
   const first = Math.max(0, members.indexOf(target))
   const circle = [...members.slice(first), ...members.slice(0, first)]
@@ -36,7 +33,7 @@ export function linksOf(fault: FaultEffect, { target, to, members, hosts }: Link
     }
     case 'cut':
     case 'clog':
-      return to === undefined || to === target ? [] : [[target, to]]
+      return fault.to === target ? [] : [[target, fault.to]]
     default:
       return between([target], others)
   }

@@ -33,7 +33,7 @@ t.test('a failing schedule shrinks to the faults that matter', (t) => {
 
 t.test('each partition topology cuts the expected links', (t) => {
   const unreachable = (fault: FaultEffect) => {
-    const links = linksOf(fault, { target: 'm2', members, hosts: members })
+    const links = linksOf({ ...fault, target: 'm2' }, { members, hosts: members })
     return members.map((member) =>
       links
         .filter(([from]) => from === member)

@@ -15,7 +15,8 @@ import type { FoundCluster } from '../directory/location.ts'
 import { type OperationRequest, operationTimeoutMs, type RecoveryPlan } from '../operations/protocol.ts'
 import type { ClusterStatus } from './cluster-status.ts'
 import { type ControlFile, readControlFile } from './control-file.ts'
-import type { Acted, Action } from './supervisor.ts'
+import type { Acted } from './supervisor.ts'
+import type { Action } from '../../faults/actions.ts'
 
 type ControlPlatform = Pick<Platform, 'clock' | 'files' | 'processes' | 'network'>
 

@@ -22,7 +22,8 @@ import { CliError, errorObject, exitCodes } from '../messages/cli-error.ts'
 import { readText } from '../../platform/http-text.ts'
 import { ManagedCluster } from '../operations/managed-cluster.ts'
 import { refusalOf } from './control-guard.ts'
-import { type Action, actions, type Supervisor } from './supervisor.ts'
+import type { Supervisor } from './supervisor.ts'
+import { type Action, actions } from '../../faults/actions.ts'
 
 const requestBytesMax = 64 * 1024
 

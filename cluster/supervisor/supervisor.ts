@@ -2,6 +2,7 @@
  * Keeps a cluster's processes running and injects faults into them. It runs inside `skedia up`; other
  * commands reach it through `control-server.ts`.
  */
+import type { Action } from '../../faults/actions.ts'
 import type { HttpClient } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
 import type { ChildProcess } from '../../platform/processes.ts'
@@ -43,11 +44,6 @@ import { recordChildren, type RecordedChild } from './orphans.ts'
 import type { RemoteMachines } from './remote-machines.ts'
 import { cpuProblem } from './status-problems.ts'
 import { type CommandLine, type ProcessView, SupervisedProcess } from './supervised-process.ts'
-
-/** What can be done to a process. */
-export type Action = 'kill' | 'start' | 'pause' | 'resume' | 'cut' | 'heal' | 'power-off'
-
-export const actions: readonly Action[] = ['kill', 'start', 'pause', 'resume', 'cut', 'heal', 'power-off']
 
 /** The result of an action. */
 export interface Acted {

@@ -4,8 +4,16 @@
  * a restart loses it, and until it is acknowledged, because the member may be paused.
  */
 import type { Clock, Timer } from '../../platform/clock.ts'
+import type { Undo } from '../target.ts'
 import type { FaultPortRequest } from './fault-port.ts'
-import { type ActiveImpairment, actorsOf, InvalidImpairment, parseImpairment, shareOf } from './impairment.ts'
+import {
+  type ActiveImpairment,
+  actorsOf,
+  type Impairment,
+  InvalidImpairment,
+  parseImpairment,
+  shareOf,
+} from './impairment.ts'
 
 interface BoardOptions {
   readonly clock: Clock
@@ -112,5 +120,30 @@ export class ImpairmentBoard {
         member,
         clock.setTimer(repeatMs, () => void this.#enqueue(member)),
       )
+  }
+}
+
+const hitNouns: Readonly<Record<Impairment['kind'], string>> = {
+  cut: 'frames lost',
+  delay: 'frames delayed',
+  'slow-disk': 'syncs delayed',
+  'hung-disk': 'syncs held',
+  'clock-jump': 'clock reads',
+  'clock-drift': 'clock reads',
+}
+
+/** Injects an impairment through a board, which may be that of another process. */
+export async function impairThrough(
+  board: {
+    impair(impairment: Impairment): Promise<ActiveImpairment>
+    clear(ids: readonly number[]): Promise<number>
+  },
+  impairment: Impairment,
+): Promise<Undo | undefined> {
+  if ('links' in impairment && impairment.links.length === 0) return undefined
+  const { id } = await board.impair(impairment)
+  return async () => {
+    const hits = await board.clear([id])
+    return hits > 0 ? `${hits} ${hitNouns[impairment.kind]}` : undefined
   }
 }

@@ -1,5 +1,9 @@
-/** Faults that a process injects into itself. They need no root and end with the process. */
-import type { Link } from '../links.ts'
+/**
+ * An impairment is the form in which a fault is sent to the processes that apply it to themselves. It needs
+ * no root, and ends with the process. Its fields are part of the control port's protocol and of `status`.
+ */
+import type { UntimedFault } from '../fault.ts'
+import { type Link, type LinkScope, linksOf } from '../links.ts'
 
 export type Impairment = (
   | { readonly kind: 'cut'; readonly links: readonly Link[] }
@@ -37,6 +41,37 @@ export class InvalidImpairment extends Error {
 }
 
 const dayMs = 86_400_000
+/** An impairment expires this long after its fault should have ended, in case its caller was killed. */
+const graceMs = 10_000
+
+/** The impairment that has a fault's effect, if there is one. Its list of links may be empty. */
+export function impairmentOf(fault: UntimedFault, scope: LinkScope): Impairment | undefined {
+  const { target: member, durationMs } = fault
+  const links = linksOf(fault, scope).filter(isUsed)
+  const forMs = durationMs === undefined ? undefined : durationMs + graceMs
+  if (['isolate', 'partition', 'bridge', 'ring', 'cut'].includes(fault.kind))
+    return { kind: 'cut', links, forMs }
+  if (!scope.members.includes(member)) return undefined
+  switch (fault.kind) {
+    case 'delay':
+      return {
+        kind: fault.kind,
+        links: links.filter((link) => link.every((name) => tierOf(name) === 0)),
+        delayMs: fault.delayMs,
+        forMs,
+      }
+    case 'slow-disk':
+      return { kind: fault.kind, member, delayMs: fault.delayMs, forMs }
+    case 'hung-disk':
+      return { kind: fault.kind, member, forMs }
+    case 'clock-jump':
+      return { kind: fault.kind, member, offsetMs: fault.offsetMs, forMs }
+    case 'clock-drift':
+      return { kind: fault.kind, member, ratePercent: fault.ratePercent, forMs }
+    default:
+      return undefined
+  }
+}
 
 /** Takes an `Impairment` or a `Partition` of `members`. @throws InvalidImpairment */
 export function parseImpairment(
@@ -86,6 +121,10 @@ function tierOf(name: string): number {
   return /^([csnpf]\d+|fake|supervisor)$/.test(name) ? 2 : Number(/^a\d+$/.test(name))
 }
 
+function isUsed([from, to]: Link): boolean {
+  return Math.abs(tierOf(from) - tierOf(to)) === 1 || tierOf(from) + tierOf(to) === 0
+}
+
 /** A link is impaired by the side that dials, which between two members is the sender. */
 function actorOf([from, to]: Link): string {
   return tierOf(to) > tierOf(from) ? to : from
@@ -117,8 +156,7 @@ function listOf(name: string, value: unknown): readonly unknown[] {
 function linkOf(names: readonly string[]): Link {
   const [from, to] = names
   if (names.length !== 2 || !from || !to || from === to) refuse('a link is two different members', names)
-  const isUsed = Math.abs(tierOf(from) - tierOf(to)) === 1 || tierOf(from) + tierOf(to) === 0
-  return isUsed ? [from, to] : refuse('these processes have no link', names)
+  return isUsed([from, to]) ? [from, to] : refuse('these processes have no link', names)
 }
 
 function linksBetween(groups: readonly (readonly string[])[], members: readonly string[]): readonly Link[] {

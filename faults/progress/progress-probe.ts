@@ -14,7 +14,7 @@ import { stretched } from '../../platform/slowdown.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
 import type { ConfigMap, Deployment, Pod } from '../../api/types.ts'
 import { fetchText, readWatch } from '../../platform/http-text.ts'
-import { type Gap, type ProgressKind, progressKinds, ProgressRecord } from './progress-record.ts'
+import { describeGap, type Gap, type ProgressKind, progressKinds, ProgressRecord } from './progress-record.ts'
 import { writeTimeoutMs } from './write-probe.ts'
 
 export interface ProgressTarget {
@@ -80,6 +80,14 @@ export class ProgressProbe {
       },
     )
     return stalled()
+  }
+
+  /** For a cluster that has no fault. @throws Error if some work does not go on */
+  async requireProgress(timeoutMs: number, signal?: AbortSignal): Promise<void> {
+    const stalled = await this.awaitProgress(this.#clock.monotonicMs(), timeoutMs, signal)
+    signal?.throwIfAborted()
+    if (stalled.length > 0)
+      throw new Error(`without a fault, there was ${stalled.map(describeGap).join(', ')}`)
   }
 
   /** After a failover all connections go to the survivors. This spreads them again. */

@@ -1,6 +1,5 @@
 /** Checks that the injected faults took effect. Otherwise the run is inconclusive. */
-import type { Injection } from '../history/run.ts'
-import type { FaultKind } from '../../faults/fault.ts'
+import type { FaultKind, Injection } from '../../faults/fault.ts'
 import { type Verdict, verdictOf } from './verdict.ts'
 
 /** `unknown` unless each of `kinds` was seen to take effect at least once. */

@@ -1,7 +1,7 @@
 /** The record of one simulated or real run, as saved in a run directory and shown in a report. */
 import type { CheckOptions } from '../checkers/check-history.ts'
 import type { Verdict } from '../checkers/verdict.ts'
-import type { Fault } from '../../faults/fault.ts'
+import type { Injection } from '../../faults/fault.ts'
 import type { History } from './history.ts'
 
 /** A member's state from `atMs` until its next sample. */
@@ -21,17 +21,6 @@ export interface SentMessage {
   readonly from: string
   readonly to: string
   readonly text: string
-}
-
-/** A scheduled fault as it was injected. */
-export interface Injection {
-  readonly fault: Fault
-  /** The processes that it hit, with roles resolved. */
-  readonly targets: readonly string[]
-  readonly startMs: number
-  readonly endMs: number
-  /** Evidence that it took effect, such as `41 frames lost`, if there is any. */
-  readonly evidence?: string | undefined
 }
 
 /** The outcomes of a run's requests, and the number of its watches. */

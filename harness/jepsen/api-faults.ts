@@ -2,22 +2,20 @@
  * Injects faults into the control plane of a running cluster, one at a time, and requires progress during
  * each.
  */
+import { supervisorTarget } from '../../cluster/faults/supervisor-target.ts'
+import { Nemesis } from '../../faults/nemesis.ts'
 import type { ProgressProbe } from '../../faults/progress/progress-probe.ts'
 import { describeGap } from '../../faults/progress/progress-record.ts'
 import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
 import type { ControlClient } from '../../cluster/supervisor/control-client.ts'
-import { messageOf } from '../../platform/assert.ts'
+import { defined, messageOf } from '../../platform/assert.ts'
 import { type Clock, sleep } from '../../platform/clock.ts'
 import { pick, type Random } from '../../platform/random.ts'
-import type { Injection } from '../history/run.ts'
-import type { FaultEffect } from '../../faults/fault.ts'
+import type { Injection } from '../../faults/fault.ts'
 import { progressBoundMs, watchProgress } from '../../faults/progress/progress-oracle.ts'
+import { type ApiFamily, apiEffects } from './plan.ts'
 
-/** `slow-disk` holds every sync of a store member until the fault ends. */
-export const apiFamilies = ['kill', 'pause', 'partition', 'slow-disk'] as const
 export const faultedKinds: readonly string[] = ['apiserver', 'controller-manager', 'scheduler']
-
-type Family = (typeof apiFamilies)[number]
 
 export interface ApiFaultOptions {
   readonly clock: Clock
@@ -26,7 +24,7 @@ export interface ApiFaultOptions {
   readonly probe: ProgressProbe
   /** The longest duration of a leader's Lease. */
   readonly leaseMs: number
-  readonly families: readonly Family[]
+  readonly families: readonly ApiFamily[]
   readonly endMs: number
   /** Ends the active fault and skips the rest. */
   readonly signal: AbortSignal
@@ -46,7 +44,7 @@ const pollMs = 100
 export async function injectApiFaults(options: ApiFaultOptions): Promise<readonly string[]> {
   const { clock, random, families, endMs, signal } = options
   const round = families.flatMap((family) =>
-    (family === 'slow-disk' ? ['store'] : faultedKinds).map((kind) => ({ family, kind })),
+    (apiEffects[family].kind === 'hung-disk' ? ['store'] : faultedKinds).map((kind) => ({ family, kind })),
   )
   const briefMs = Math.min(durationMsMax, Math.round((endMs - clock.monotonicMs()) / (2 * round.length)))
   const doubts: string[] = []
@@ -75,7 +73,7 @@ function replicasOf({ members, processes }: ClusterStatus, kind: string) {
 
 async function inject(
   options: ApiFaultOptions,
-  { family, kind, briefMs, holdMs }: { family: Family; kind: string; briefMs: number; holdMs: number },
+  { family, kind, briefMs, holdMs }: { family: ApiFamily; kind: string; briefMs: number; holdMs: number },
 ): Promise<Injection> {
   const { clock, control, random, probe, signal } = options
   const rows = await untilWhole(options, kind)
@@ -84,50 +82,28 @@ async function inject(
     rows.filter(({ leading }) => leading !== false),
   )
   const boundMs = Math.max(progressBoundMs, 2 * options.leaseMs)
-  const startMs = clock.monotonicMs()
-  const undo = await begin(control, family, name)
-  const evidence: string[] = []
-  try {
+  const nemesis = new Nemesis({ clock, target: supervisorTarget(control) })
+  const status = () => control.status()
+  const sinceMs = clock.monotonicMs()
+  const seen = await nemesis.during([{ ...apiEffects[family], target: name }], async () => {
     // Nothing can take over from an only replica.
-    if (rows.length === 1) await sleep(clock, briefMs)
-    else {
-      const status = () => control.status()
-      const { gaps, violations } = await watchProgress({
-        clock,
-        probe,
-        status,
-        sinceMs: startMs,
-        holdMs,
-        boundMs,
-        signal,
-      })
-      for (const { checker, message } of violations)
-        options.onViolation(checker, `${family} of ${name}: ${message}`)
-      evidence.push(
-        ...gaps
-          .toSorted((one, other) => other.gapMs - one.gapMs)
-          .slice(0, 1)
-          .map(describeGap),
-      )
-    }
-    const during = replicasOf(await control.status(), kind)
+    const { gaps, violations } =
+      rows.length === 1
+        ? await sleep(clock, briefMs).then(() => ({ gaps: [], violations: [] }))
+        : await watchProgress({ clock, probe, status, sinceMs, holdMs, boundMs, signal })
+    for (const { checker, message } of violations)
+      options.onViolation(checker, `${family} of ${name}: ${message}`)
+    const longest = gaps
+      .toSorted((one, other) => other.gapMs - one.gapMs)
+      .slice(0, 1)
+      .map(describeGap)
+    const during = replicasOf(await status(), kind)
     const successor = during.find((row) => row.leading && row.name !== name)
-    if (successor) evidence.unshift(`${successor.name} took over`)
-    else if (during.some((row) => row.name === name && !row.ready)) evidence.unshift('it was unavailable')
-    else evidence.length = 0
-  } finally {
-    const heldSyncs = await undo()
-    if (heldSyncs > 0) evidence.unshift('its syncs hung')
-  }
-  const durationMs = Math.round(clock.monotonicMs() - startMs)
-  const fault = { ...effectOf(family), target: name, atMs: Math.round(startMs), durationMs }
-  return {
-    fault,
-    targets: [name],
-    startMs,
-    endMs: startMs + durationMs,
-    evidence: evidence.join(', ') || undefined,
-  }
+    if (successor) return [`${successor.name} took over`, ...longest]
+    return during.some((row) => row.name === name && !row.ready) ? ['it was unavailable', ...longest] : []
+  })
+  const injection = defined(nemesis.injections[0], 'the injected fault')
+  return { ...injection, evidence: [injection.evidence ?? [], seen].flat().join(', ') || undefined }
 }
 
 /** Waits until the cluster has recovered from the previous fault, and returns the replicas of `kind`. */
@@ -144,32 +120,7 @@ async function untilWhole({ clock, control, probe, signal }: ApiFaultOptions, ki
     if (missing.length > 0 && clock.monotonicMs() > endMs) throw new Error(`not ready: ${missing.join(', ')}`)
     if (missing.length > 0) continue
     probe.reconnect()
-    const stalled = await probe.awaitProgress(clock.monotonicMs(), readyWaitMs, signal)
-    signal.throwIfAborted()
-    if (stalled.length > 0)
-      throw new Error(`even before it, there was ${stalled.map(describeGap).join(', ')}`)
+    await probe.requireProgress(readyWaitMs, signal)
     return replicasOf(status, kind)
   }
-}
-
-/** Returns a function that ends the fault, and returns the number of syncs that it has held. */
-async function begin(
-  control: ApiFaultOptions['control'],
-  family: Family,
-  name: string,
-): Promise<() => Promise<number>> {
-  if (family === 'slow-disk') {
-    const { id } = await control.impair({ kind: 'hung-disk', member: name })
-    return () => control.clear([id])
-  }
-  const [action, undo] = (
-    { kill: ['kill', 'start'], pause: ['pause', 'resume'], partition: ['cut', 'heal'] } as const
-  )[family]
-  await control.act(action, name)
-  return () => control.act(undo, name).then(() => 0)
-}
-
-function effectOf(family: Family): FaultEffect {
-  if (family === 'partition') return { kind: 'isolate', direction: 'both' }
-  return { kind: family === 'slow-disk' ? 'hung-disk' : family }
 }

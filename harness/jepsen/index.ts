@@ -1,7 +1,6 @@
 /** The entry point for `skedia check`. */
-export { apiFamilies } from './api-faults.ts'
 export { portsPerMember, startOwnMembers } from './own-members.ts'
-export { type FaultFamily, faultFamilies, timeMsMin } from './plan.ts'
+export { apiFamilies, type FaultFamily, faultFamilies, timeMsMin } from './plan.ts'
 export { type CheckPlan, runCheck } from './run-check.ts'
 export { openRunningCluster } from './running-cluster.ts'
 export type { Subject } from './subject.ts'

@@ -7,7 +7,7 @@
  */
 import type { Link } from '../../faults/links.ts'
 import type { Platform } from '../../platform/platform.ts'
-import type { Undo } from './subject.ts'
+import type { Undo } from '../../faults/target.ts'
 
 const timeoutMs = 30_000
 

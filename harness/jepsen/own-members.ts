@@ -4,12 +4,14 @@
  * fault port otherwise.
  */
 
-import { ImpairmentBoard } from '../../faults/impairments/impairment-board.ts'
+import type { Action } from '../../faults/actions.ts'
+import { ImpairmentBoard, impairThrough } from '../../faults/impairments/impairment-board.ts'
 import { actOn } from '../../cluster/health/health-client.ts'
 import { v8Flags } from '../../cluster/definition/memory-settings.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { SupervisedProcess } from '../../cluster/supervisor/supervised-process.ts'
-import { defined } from '../../platform/assert.ts'
+import type { Impairment } from '../../faults/impairments/impairment.ts'
+import { assert, defined } from '../../platform/assert.ts'
 import { toHex } from '../../platform/hex.ts'
 import { type Address, formatAddress, type HttpClient } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
@@ -19,7 +21,8 @@ import { FakeTime, findFakeTime } from './fake-time.ts'
 import { Namespaces } from './namespaces.ts'
 import type { FaultFamily } from './plan.ts'
 import { mountSmallDisk, type SmallDisk } from './small-disk.ts'
-import { type MemberImpairment, impairThrough, type Subject, type Undo } from './subject.ts'
+import type { Subject } from './subject.ts'
+import type { Undo } from '../../faults/target.ts'
 
 interface OwnMembersOptions {
   readonly shell: Pick<Shell, 'env' | 'nodePath' | 'entry'>
@@ -123,13 +126,14 @@ class OwnMembers implements Subject {
     return (isNative ? createStoreClient : createEtcdClient)(this.#platform, { endpoints, tls: undefined })
   }
 
-  async act(action: Parameters<Subject['act']>[0], member: string): Promise<void> {
+  async act(action: Action, member: string): Promise<void> {
+    assert(action !== 'cut' && action !== 'heal' && action !== 'power-off', `a bare member has no ${action}`)
     await this.#member(member).process[action]()
   }
 
-  async inject(impairment: MemberImpairment): Promise<Undo> {
-    if (impairment.kind === 'full-disk') return this.#fillDisk(impairment.member)
-    if (impairment.kind === 'cut' && this.#namespaces) return this.#namespaces.cut(impairment.links)
+  async impair(impairment: Impairment): Promise<Undo | undefined> {
+    if (impairment.kind === 'cut' && impairment.links.length > 0 && this.#namespaces)
+      return this.#namespaces.cut(impairment.links)
     if (impairment.kind === 'clock-jump' && this.#member(impairment.member).time)
       return this.#shiftTime(impairment.member, impairment.offsetMs)
     return impairThrough(defined(this.#board, 'board'), impairment)
@@ -153,7 +157,7 @@ class OwnMembers implements Subject {
     this.#platform.files.remove(this.#dir)
   }
 
-  async #fillDisk(name: string): Promise<Undo> {
+  async fillDisk(name: string): Promise<Undo> {
     const before = this.#countDiskFullLines(name)
     const free = await defined(this.#member(name).disk, 'small disk').fill()
     return async () => {

@@ -5,7 +5,7 @@
  */
 import fc from 'fast-check'
 import { singleFaults } from '../../faults/arbitraries.ts'
-import type { FaultKind, Schedule } from '../../faults/fault.ts'
+import type { FaultEffect, FaultKind, Schedule } from '../../faults/fault.ts'
 
 /** The values of `--faults`. */
 export const faultFamilies = [
@@ -29,6 +29,20 @@ export const kindsOf: Readonly<Record<FaultFamily, readonly [FaultKind, ...Fault
   'slow-disk': ['slow-disk'],
   'full-disk': ['full-disk'],
 }
+
+/**
+ * The faults of `--target api`. There, `slow-disk` hangs the disk, because a mere delay would need no
+ * failover.
+ */
+export const apiEffects = {
+  kill: { kind: 'kill' },
+  pause: { kind: 'pause' },
+  partition: { kind: 'isolate', direction: 'both' },
+  'slow-disk': { kind: 'hung-disk' },
+} as const satisfies Partial<Record<FaultFamily, FaultEffect>>
+
+export type ApiFamily = keyof typeof apiEffects
+export const apiFamilies = Object.keys(apiEffects) as readonly ApiFamily[] // unsafe: the keys of a literal
 
 /** With fewer members, these partitions cut no link. */
 const membersMin: Partial<Record<FaultKind, number>> = { bridge: 3, ring: 4 }

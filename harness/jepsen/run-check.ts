@@ -3,6 +3,10 @@
  */
 import { CliError } from '../../cluster/messages/cli-error.ts'
 import { lastLines } from '../../cluster/supervisor/log-files.ts'
+import { describeFault, type Fault, type Injection } from '../../faults/fault.ts'
+import { Nemesis } from '../../faults/nemesis.ts'
+import type { Target } from '../../faults/target.ts'
+import { messageOf } from '../../platform/assert.ts'
 import { type Clock, sleep } from '../../platform/clock.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { seededRandom, uuid } from '../../platform/random.ts'
@@ -11,11 +15,11 @@ import { checkHistory } from '../checkers/check-history.ts'
 import { checkFaultEffects } from '../checkers/fault-effects.ts'
 import { mergeVerdicts, verdictOf } from '../checkers/verdict.ts'
 import { hasWritten, type History, isOk, type ReadMode, steps } from '../history/history.ts'
-import type { Run, Injection } from '../history/run.ts'
+import type { Run } from '../history/run.ts'
 import { StoreSession } from '../history/store-session.ts'
 import { allKeys } from '../history/traffic.ts'
 import { Workload } from '../history/workload.ts'
-import { Nemesis } from './nemesis.ts'
+import { membersTarget } from './members-target.ts'
 import { type FaultFamily, kindsOf, planFaults } from './plan.ts'
 import { Sampler } from './sampler.ts'
 import type { Subject } from './subject.ts'
@@ -37,7 +41,17 @@ export interface CheckPlan {
 
 type CheckPlatform = Pick<Platform, 'clock' | 'random' | 'files'>
 
+interface Recorded {
+  readonly history: History
+  /** Includes the faults that hit no member. */
+  readonly strikes: readonly Injection[]
+  /** The faults that could not be injected or removed. */
+  readonly problems: readonly string[]
+}
+
 const waitMsMax = 60_000
+/** How long a fault waits for a successful write and for its target to be available. */
+const recoveryMsMax = 10_000
 const pollMs = 100
 /** The history is kept in memory, so clients are slowed down to stay below this. */
 const turnsMax = 150_000
@@ -49,14 +63,13 @@ export async function runCheck(platform: CheckPlatform, subject: Subject, plan: 
   const clock: Clock = { ...platform.clock, monotonicMs: () => platform.clock.monotonicMs() - zeroMs }
   const { members } = subject
   const sampler = new Sampler(clock, subject)
-  const nemesis = new Nemesis({ clock, subject, sampler, signal: plan.signal, onInjection: plan.onInjection })
   const done = new AbortController()
   const sampling = sampler.run(done.signal)
   const logs = (): readonly string[] =>
     members.flatMap((member) =>
       lastLines(platform.files, subject.logFileOf(member), logLinesMax).map((line) => `${member} ${line}`),
     )
-  let history: History
+  let recorded: Recorded
   try {
     while (
       !plan.signal.aborted &&
@@ -66,12 +79,12 @@ export async function runCheck(platform: CheckPlatform, subject: Subject, plan: 
       if (crash !== undefined || clock.monotonicMs() > waitMsMax) throw notReady(crash, logs())
       await sleep(clock, pollMs)
     }
-    history = await record({ ...platform, clock }, subject, nemesis, plan)
+    recorded = await record({ ...platform, clock }, subject, membersTarget(subject, sampler), plan)
   } finally {
     done.abort()
     await sampling
   }
-  const { strikes, problems } = nemesis
+  const { history, strikes, problems } = recorded
   const rates = strikes.map(({ fault }) => (fault.kind === 'clock-drift' ? fault.ratePercent / 100 : 1))
   const checkOptions = { clockRateMax: Math.max(1, ...rates), reads: plan.reads }
   const atMs = clock.monotonicMs()
@@ -108,9 +121,9 @@ export async function runCheck(platform: CheckPlatform, subject: Subject, plan: 
 async function record(
   { clock, random }: CheckPlatform,
   subject: Subject,
-  nemesis: Nemesis,
+  target: Target,
   plan: CheckPlan,
-): Promise<History> {
+): Promise<Recorded> {
   const { members, isShared } = subject
   const { clients, timeMs, signal } = plan
   const prefix = `/skedia/check/${uuid(random).slice(0, 8)}/`
@@ -133,10 +146,30 @@ async function record(
   const startMs = clock.monotonicMs()
   workload.start()
   const { operations } = workload.history()
-  const striking = nemesis.run(schedule, operations)
+  const strikes: Injection[] = []
+  const problems: string[] = []
+  const nemesis = new Nemesis({
+    clock,
+    target,
+    signal,
+    onChange: (change, injection) => {
+      if (change === 'begins') return
+      strikes.push(injection)
+      plan.onInjection(injection)
+    },
+    onError: (error, fault) =>
+      problems.push(`fault injection failed (${describeFault(fault)}): ${messageOf(error)}`),
+  })
+  const untilRecovered = async (next: Fault): Promise<void> => {
+    const [from, endMs] = [operations.length, clock.monotonicMs() + recoveryMsMax]
+    const isWriting = (): boolean => operations.slice(from).filter(isOk).some(hasWritten)
+    for (; !signal.aborted && clock.monotonicMs() < endMs; await sleep(clock, pollMs / 5))
+      if (isWriting() && (await target.resolve(next.target)).length > 0) return
+  }
+  const striking = nemesis.run(schedule, { untilRecovered })
   while (!signal.aborted) {
     // The schedule may have stretched, so cap progress at the end of the next fault.
-    const next = schedule[nemesis.strikes.length]
+    const next = schedule[strikes.length]
     const doneMs = Math.min(clock.monotonicMs() - startMs, next ? next.atMs + next.durationMs : timeMs)
     if (doneMs >= timeMs) break
     plan.onProgress({ fraction: doneMs / timeMs, count: operations.length })
@@ -145,7 +178,7 @@ async function record(
   await striking
   const history = await workload.finish({ timeoutMs: waitMsMax })
   if (isShared) await removeKeys(subject, prefix, plan.onWarning)
-  return history
+  return { history, strikes: strikes.sort((one, other) => one.startMs - other.startMs), problems }
 }
 
 async function removeKeys(

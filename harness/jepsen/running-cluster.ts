@@ -5,10 +5,10 @@ import { nameFlag } from '../../cluster/messages/hints.ts'
 import type { FoundCluster } from '../../cluster/directory/location.ts'
 import { clusterIdentity } from '../../cluster/pki/identities.ts'
 import { requireControl } from '../../cluster/supervisor/control-client.ts'
-import { assert } from '../../platform/assert.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { createEtcdClient, createStoreClient } from '../../store/client/index.ts'
-import { impairThrough, type Subject } from './subject.ts'
+import type { Subject } from './subject.ts'
+import { impairThrough } from '../../faults/impairments/impairment-board.ts'
 
 /** @throws CliError if the cluster is not running, or a member is already killed, paused or isolated */
 export async function openRunningCluster(platform: Platform, found: FoundCluster): Promise<Subject> {
@@ -41,10 +41,7 @@ export async function openRunningCluster(platform: Platform, found: FoundCluster
       return (member === undefined ? createStoreClient : createEtcdClient)(platform, { endpoints, tls })
     },
     act: (action, member) => control.act(action, member),
-    inject: (impairment) => {
-      assert(impairment.kind !== 'full-disk', "a running cluster's disk is never filled")
-      return impairThrough(control, impairment)
-    },
+    impair: (impairment) => impairThrough(control, impairment),
     crashes: async () => {
       const after = control.isAlive() ? (await control.status()).members : []
       return after

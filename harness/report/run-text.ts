@@ -2,7 +2,8 @@
 import type { Verdict } from '../checkers/verdict.ts'
 import { describeOperation } from '../history/describe.ts'
 import type { History, Outcome } from '../history/history.ts'
-import type { MemberSample, Run, Injection } from '../history/run.ts'
+import type { MemberSample, Run } from '../history/run.ts'
+import type { Injection } from '../../faults/fault.ts'
 
 const headlines: Readonly<Record<Verdict['result'], string>> = {
   held: '✓ held: linearizable, and all watch and lease guarantees were met',

@@ -1,7 +1,8 @@
 /** The two SVG charts of a report: the whole run, and individual operations. Details appear on hover. */
 import { describeOperation, summarizeOperation } from '../history/describe.ts'
 import { mayWrite, type Operation } from '../history/history.ts'
-import type { Run, Injection } from '../history/run.ts'
+import type { Run } from '../history/run.ts'
+import type { Injection } from '../../faults/fault.ts'
 import { type Content, html, type Markup } from '../../platform/markup.ts'
 import { describeSample, describeInjection, roleChanges, seconds } from './run-text.ts'
 

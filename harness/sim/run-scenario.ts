@@ -5,13 +5,13 @@
  *                                   └ faultsEndMs                 convergence (plane)  │
  *     the oracles check every event, and the first violation ends the run ─────────────┘
  */
+import type { Nemesis } from '../../faults/nemesis.ts'
 import { unreachable } from '../../platform/assert.ts'
 import type { Clock } from '../../platform/clock.ts'
 import type { StoreClient } from '../../store/client/index.ts'
 import { checkHistory } from '../checkers/check-history.ts'
 import { mergeVerdicts, verdictOf } from '../checkers/verdict.ts'
 import { Workload } from '../history/workload.ts'
-import { Nemesis } from './faults/nemesis.ts'
 import type { LayerRunOptions, SimResult } from './layer.ts'
 import type { Plane } from './plane/plane.ts'
 import type { Scenario } from './scenario.ts'
@@ -27,6 +27,7 @@ import { contendForLock } from './store/lock-client.ts'
 import { Operator } from './store/operator.ts'
 import { checkRetention } from './store/retention-client.ts'
 import { TokenClient } from './store/token-client.ts'
+import { createNemesis } from './faults/sim-target.ts'
 
 const firstCheckMs = 750
 const recoverWithinMs = 30_000
@@ -78,9 +79,9 @@ async function assemble(scenario: Scenario, { task, trace }: RunOptions): Promis
   // Loaded on demand, because loading takes as long as dozens of store runs.
   const plane =
     scope === 'plane'
-      ? new (await import('./plane/plane.ts')).Plane(simulation, store, scenario, () => nemesis.strikes)
+      ? new (await import('./plane/plane.ts')).Plane(simulation, store, scenario, () => nemesis.injections)
       : undefined
-  const nemesis: Nemesis = new Nemesis({ simulation, store, operator, watchGates: plane?.watchGates })
+  const nemesis: Nemesis = createNemesis({ simulation, store, operator, watchGates: plane?.watchGates })
   const workload = new Workload({
     ...settings,
     ...(settings.extraClients === 'retention' && { compactEveryMs: undefined }),
@@ -108,7 +109,7 @@ async function play(scenario: Scenario, parts: Parts, { task }: RunOptions): Pro
   simulation.background('leases', keepLease(simulation, store, clockRateMaxOf(scenario)))
   await Promise.all([
     ...startExtraClients(scenario, parts),
-    nemesis.run(scenario.schedule, faultsEndMs),
+    nemesis.run(scenario.schedule, { endMs: faultsEndMs }),
     task?.({ store: store.nativeClient(simulation.outside), clock: simulation.outside.clock }),
   ])
   await simulation.eventually("the responses to the operator's requests", recoverWithinMs, () =>
@@ -159,7 +160,7 @@ function evaluate(scenario: Scenario, { store, nemesis, workload }: Parts): Obse
     clockRateMax: clockRateMaxOf(scenario),
     ...(reads && { reads }),
   }
-  const { strikes } = nemesis
+  const strikes = nemesis.injections
   const doubts = strikes.length === 0 ? ['no fault had a target'] : []
   return {
     subject:

@@ -1,5 +1,5 @@
 /** Rules from which a layer builds the validation of its saved scenarios. */
-import { type FaultKind, triggers } from '../../faults/fault.ts'
+import { faultKinds, type Parameter, processOrRole, triggers } from '../../faults/fault.ts'
 
 /** @throws RangeError that names `path` */
 export type Rule = (value: unknown, path: string) => void
@@ -40,53 +40,18 @@ export function record(rules: Readonly<Record<string, Rule>>): Rule {
 
 export const hourMs = 3_600_000
 export const time = between(0, hourMs)
-const percent = between(0, 100)
-const target = matching(
-  'a process such as m1, or leader, follower, members, lease-holders or trigger',
-  /^([macsn]\d+|leader|follower|members|lease-holders|trigger)$/,
-)
-
-const effects: Readonly<Record<FaultKind, Readonly<Record<string, Rule>>>> = {
-  'add-member': {},
-  'bit-flip': {},
-  bridge: {},
-  'clock-drift': { ratePercent: between(1, 1000) },
-  'clock-jump': { offsetMs: between(-1e12, 1e12) },
-  clog: { to: target },
-  cut: { to: target },
-  defragment: {},
-  delay: { delayMs: time },
-  'disk-error': {},
-  drop: { percent },
-  duplicate: { percent },
-  'full-disk': {},
-  'hung-disk': {},
-  isolate: { direction: oneOf(['both', 'inbound', 'outbound']) },
-  kill: {},
-  'late-timers': { delayMs: time },
-  partition: { size: between(1, 6) },
-  pause: {},
-  'power-cut': {},
-  'remove-member': {},
-  reorder: { percent },
-  'replace-member': {},
-  'move-member': {},
-  reset: {},
-  ring: {},
-  'slow-disk': { delayMs: time },
-  'stale-apiserver': {},
-  stop: {},
-  'transfer-leadership': {},
-}
 
 function checkFault(value: unknown, path: string): void {
   const kind = fieldsOf(value, path).get('kind')
-  const [, own] = Object.entries(effects).find(([name]) => name === kind) ?? []
-  const when = optional(oneOf(Object.keys(triggers)))
-  record({ kind: oneOf(Object.keys(effects)), target, atMs: time, durationMs: time, when, ...own })(
-    value,
-    path,
-  )
+  const [, own] = Object.entries(faultKinds).find(([name]) => name === kind) ?? []
+  const fields = Object.entries<Parameter<unknown>>({ target: processOrRole, ...own })
+  record({
+    kind: oneOf(Object.keys(faultKinds)),
+    ...Object.fromEntries(fields.map(([name, { expected, accepts }]) => [name, rule(expected, accepts)])),
+    atMs: time,
+    durationMs: time,
+    when: optional(oneOf(Object.keys(triggers))),
+  })(value, path)
 }
 
 export function listOf(item: Rule): Rule {

@@ -2,7 +2,7 @@
 import type { RaftTuning } from '../../raft/index.ts'
 import type { ReadMode } from '../history/history.ts'
 import type { TrafficKind } from '../history/traffic.ts'
-import type { FaultEffect, Schedule, Target } from '../../faults/fault.ts'
+import type { Schedule, UntimedFault } from '../../faults/fault.ts'
 import type { Action } from '../workloads/actions.ts'
 
 /** The last fault of a run; see `store/endings.ts`. */
@@ -16,7 +16,7 @@ export const endings = {
   'deaf follower': { kind: 'cut', target: 'leader', to: 'follower' },
   'killed follower': { kind: 'kill', target: 'follower' },
   blackout: { kind: 'power-cut', target: 'members' },
-} as const satisfies Record<string, FaultEffect & { target: Target }>
+} as const satisfies Record<string, UntimedFault>
 
 /** After these, the leader must stay. */
 export const isHarmless = (ending: string): boolean =>

@@ -7,7 +7,7 @@ import { SimWorld } from '../../platform/sim/index.ts'
 import { overrideTunables } from '../../platform/tunable.ts'
 import { verdictOf, type Violation } from '../checkers/verdict.ts'
 import type { Run } from '../history/run.ts'
-import type { Target, Trigger } from '../../faults/fault.ts'
+import type { ProcessOrRole, Trigger } from '../../faults/fault.ts'
 import type { BaseScenario, LayerRunOptions, SimResult } from './layer.ts'
 import type { Slot } from './slot.ts'
 
@@ -33,7 +33,7 @@ export class Simulation {
   readonly outside: Platform
   readonly slots = new Map<string, Slot>()
   /** For each role that a fault can name, the processes that have it now. */
-  readonly roles = new Map<Target, () => readonly string[]>()
+  readonly roles = new Map<ProcessOrRole, () => readonly string[]>()
   /** Called at the end of a run with a violation, to log what would be too costly to log in every run. */
   readonly onViolation: (() => void)[] = []
   /** Receives the steps of every member's Raft. */
@@ -98,7 +98,10 @@ export class Simulation {
     if (world.violations.length > 0) for (const listener of this.onViolation) listener()
   }
 
-  resultOf<S extends BaseScenario>(scenario: S, { subject, verdict, ...seen }: Observations): SimResult<S> {
+  resultOf<S extends BaseScenario>(
+    scenario: S,
+    { subject, verdict, strikes = [], ...seen }: Observations,
+  ): SimResult<S> {
     const { world } = this
     const violations = [...this.violations, ...(verdict?.violations ?? [])]
     return {
@@ -108,7 +111,7 @@ export class Simulation {
         scenario,
         history: { operations: [], watches: [], startRevision: 0, isShared: true, stalls: [] },
         checkOptions: { isTimeVirtual: true },
-        strikes: [],
+        strikes: strikes.map((one) => ({ ...one, evidence: `injected into ${one.targets.join(', ')}` })),
         samples: [],
         ...seen,
         // Doubts explain why a run proves nothing, so they do not apply to one that found a violation.

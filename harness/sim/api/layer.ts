@@ -5,6 +5,7 @@
 import { services } from '../../../api/core/service.ts'
 import type { ApiClient } from '../../../client/index.ts'
 import { ObjectLog } from '../../../client/model/object-log.ts'
+import type { Nemesis } from '../../../faults/nemesis.ts'
 import { messageOf } from '../../../platform/assert.ts'
 import { pick, seededRandom } from '../../../platform/random.ts'
 import { ModelStore } from '../../../store/client/model-store.ts'
@@ -18,13 +19,13 @@ import {
   drawSettings,
   sampleSchedule,
 } from '../action-scenario.ts'
-import { Nemesis } from '../faults/nemesis.ts'
 import {
   drawRates,
   noRequestFaults,
   type RequestFaultRates,
   RequestFaults,
 } from '../faults/request-faults.ts'
+import { createNemesis } from '../faults/sim-target.ts'
 import type { Layer, LayerRunOptions, SimResult } from '../layer.ts'
 import { ModelLink } from '../model-link.ts'
 import { namespacePrefix, Playback } from '../playback.ts'
@@ -118,7 +119,7 @@ async function run(scenario: ApiScenario, options: LayerRunOptions): Promise<Sim
   const play = async (): Promise<void> => {
     for (const slot of simulation.slots.values()) slot.start()
     playback.start(faultsEndMs)
-    await nemesis.run(scenario.schedule, faultsEndMs)
+    await nemesis.run(scenario.schedule, { endMs: faultsEndMs })
     await playback.converge()
     const [client] = clients
     if (client && settings.bookmarkMs < 1000) await awaitBookmark(simulation, client, settings.bookmarkMs)
@@ -128,7 +129,7 @@ async function run(scenario: ApiScenario, options: LayerRunOptions): Promise<Sim
   await simulation.run(play(), options)
   return simulation.resultOf(scenario, {
     subject: 'two apiservers on a model store',
-    strikes: nemesis.strikes,
+    strikes: nemesis.injections,
   })
 }
 
@@ -154,7 +155,7 @@ export function assemble(
     endMs,
     usualLagMs: 100,
     recoveryMs: 1000,
-    strikes: () => nemesis.strikes,
+    strikes: () => nemesis.injections,
   })
   const limits = apiserverLimits({ ...defaultSettings(limitChoices), ...options })
   const watchGates: ReadonlyMap<string, Gate> = addApiservers(simulation, (process, gate) => ({
@@ -171,7 +172,7 @@ export function assemble(
     storeName,
     new Slot(simulation.world, { name: storeName, start, isExpected: () => false }),
   )
-  const nemesis: Nemesis = new Nemesis({ simulation, watchGates })
+  const nemesis: Nemesis = createNemesis({ simulation, watchGates })
   return { store, faults, nemesis }
 }
 

@@ -15,8 +15,8 @@ import { sampleActions } from '../../workloads/actions.ts'
 import { modelWorkloads } from '../../workloads/catalog.ts'
 import { type ActionScenario, actionLayer, drawSettings, sampleSchedule } from '../action-scenario.ts'
 import { limitChoices, withClientLimits } from '../api/limits.ts'
-import { Nemesis } from '../faults/nemesis.ts'
 import { drawRates, noRequestFaults, RequestFaults } from '../faults/request-faults.ts'
+import { createNemesis } from '../faults/sim-target.ts'
 import type { Layer, LayerRunOptions, SimResult } from '../layer.ts'
 import { ModelLink } from '../model-link.ts'
 import { planeNames } from '../scenario.ts'
@@ -146,13 +146,13 @@ async function run(
   const objects = new ObjectLog(() => world.nowMs)
   const api = new ModelApi({ clock: outside.clock, random: world.random.fork('api') }, objects)
   const gate = { isClosed: false }
-  const nemesis = new Nemesis({ simulation, watchGates: new Map([[serverName, gate]]) })
+  const nemesis = createNemesis({ simulation, watchGates: new Map([[serverName, gate]]) })
   const timing = {
     startMs,
     endMs: Math.min(faultsEndMs, 12_000),
     usualLagMs: 100,
     recoveryMs: 16_000,
-    strikes: () => nemesis.strikes,
+    strikes: () => nemesis.injections,
   }
   const faults = new RequestFaults(simulation, { ...timing, rates })
   const backendOf = (process: SimProcess, given: RequestFaults): ApiBackend =>
@@ -193,12 +193,12 @@ async function run(
   simulation.slots.set(serverName, new Slot(world, { name: serverName, start, isExpected: () => false }))
   const play = async (): Promise<void> => {
     cluster.start(faultsEndMs)
-    await nemesis.run(scenario.schedule, faultsEndMs)
+    await nemesis.run(scenario.schedule, { endMs: faultsEndMs })
     await cluster.settle()
   }
   await simulation.run(play(), options)
   return simulation.resultOf(scenario, {
     subject: 'controllers, schedulers and kubelets on a model API',
-    strikes: nemesis.strikes,
+    strikes: nemesis.injections,
   })
 }

@@ -3,7 +3,7 @@
  * the schedule, whose faults affect whole processes and links.
  */
 import { pick, type Random } from '../../../platform/random.ts'
-import type { Injection } from '../../history/run.ts'
+import type { Injection } from '../../../faults/fault.ts'
 import { between, type Rule, record } from '../scenario-rules.ts'
 import type { Simulation } from '../simulation.ts'
 

@@ -3,7 +3,8 @@
  *
  *     requests and faults ── recovery ── idle period ── final fault ── recovery
  */
-import { Nemesis } from '../faults/nemesis.ts'
+import type { Nemesis } from '../../../faults/nemesis.ts'
+import { createNemesis } from '../faults/sim-target.ts'
 import type { Layer, LayerRunOptions, SimResult } from '../layer.ts'
 import { CoreCluster } from '../raft/cluster.ts'
 import {
@@ -48,11 +49,11 @@ async function run(scenario: RaftScenario, options: LayerRunOptions): Promise<Si
   const simulation = new Simulation(BigInt(scenario.seed), settings.faultsEndMs)
   simulation.drawLimits()
   const cluster = new CoreCluster(simulation, settings)
-  const nemesis = new Nemesis({ simulation, store: cluster, operator: cluster })
+  const nemesis = createNemesis({ simulation, store: cluster, operator: cluster })
   await simulation.run(play(scenario, { simulation, cluster, nemesis }), options)
   return simulation.resultOf(scenario, {
     subject: `${settings.members} Raft cores`,
-    strikes: nemesis.strikes,
+    strikes: nemesis.injections,
     samples: cluster.observer.samples,
   })
 }
@@ -62,7 +63,7 @@ async function play({ seed, settings, schedule }: RaftScenario, parts: Parts): P
   const recover = (): Promise<void> =>
     simulation.eventually('the recovery', recoverWithinMs, () => cluster.findLag())
   cluster.start()
-  await nemesis.run(schedule, settings.faultsEndMs)
+  await nemesis.run(schedule, { endMs: settings.faultsEndMs })
   await recover()
   // The rest costs as much as the faults did, and varies much less.
   if (BigInt(seed) % 3n !== 1n) return
@@ -95,21 +96,18 @@ async function playEnding(ending: RaftScenario['settings']['ending'], parts: Par
     voters.length >= 3 && votersOutgoing.length === 0 && voters.length === cluster.names.length
   const played = isTolerant ? ending : 'blackout'
   const before = cluster.leader?.status
-  const end = nemesis.begin({
-    ...raftEndings[played],
-    atMs: Math.round(simulation.world.nowMs),
-    durationMs: recoverWithinMs,
-  })
-  if (played === 'blackout') end()
-  if (isHarmless(played) || played === 'bridge' || played === 'transfer') await simulation.sleep(idleMs)
-  const { safety } = cluster.observer
-  const index = safety.commitIndex + 2
-  await simulation.eventually(`commits despite a ${played}`, recoverWithinMs, () => {
-    cluster.serve()
-    const appliedIndex = cluster.leader?.status?.appliedIndex ?? 0
-    return appliedIndex >= index ? undefined : `the leader has applied ${appliedIndex} of ${index} entries`
-  })
-  end()
+  const requireCommits = async (): Promise<void> => {
+    if (isHarmless(played) || played === 'bridge' || played === 'transfer') await simulation.sleep(idleMs)
+    const { safety } = cluster.observer
+    const index = safety.commitIndex + 2
+    await simulation.eventually(`commits despite a ${played}`, recoverWithinMs, () => {
+      cluster.serve()
+      const appliedIndex = cluster.leader?.status?.appliedIndex ?? 0
+      return appliedIndex >= index ? undefined : `the leader has applied ${appliedIndex} of ${index} entries`
+    })
+  }
+  await nemesis.during([raftEndings[played]], async () => played === 'blackout' || requireCommits())
+  if (played === 'blackout') await requireCommits()
   const after = cluster.leader?.status
   if (isHarmless(played) && after?.term !== before?.term)
     simulation.violate('stable leader', `a ${played} disrupted term ${before?.term}`)

@@ -5,7 +5,7 @@
 import type { ApiBackend } from '../../../client/model/api-backend.ts'
 import { ObjectLog } from '../../../client/model/object-log.ts'
 import { pick, seededRandom } from '../../../platform/random.ts'
-import type { Injection } from '../../history/run.ts'
+import type { Injection } from '../../../faults/fault.ts'
 import { type Action, sampleActions } from '../../workloads/actions.ts'
 import { clusterWorkloads } from '../../workloads/catalog.ts'
 import { objectsWorkload } from '../../workloads/requests.ts'

@@ -16,7 +16,7 @@ import type { Component } from '../../../platform/platform.ts'
 import { seededRandom } from '../../../platform/random.ts'
 import type { Schedule } from '../../../faults/fault.ts'
 import { addApiservers } from '../api/apiservers.ts'
-import { Nemesis } from '../faults/nemesis.ts'
+import { createNemesis } from '../faults/sim-target.ts'
 import type { BaseScenario, Layer, LayerRunOptions, SimResult } from '../layer.ts'
 import { planeNames } from '../scenario.ts'
 import { checkScenario } from '../scenario-rules.ts'
@@ -62,7 +62,7 @@ async function run(scenario: BaseScenario, options: LayerRunOptions): Promise<Si
   const { schedule } = scenario
   const endMs = Math.max(probesStartMs, ...transitionsOf(schedule))
   const simulation = new Simulation(BigInt(scenario.seed), endMs)
-  const nemesis = new Nemesis({ simulation, store: startCluster(simulation) })
+  const nemesis = createNemesis({ simulation, store: startCluster(simulation) })
   const measure = async (): Promise<void> => {
     await simulation.sleep(probesStartMs)
     const { apiservers } = planeNames
@@ -75,8 +75,11 @@ async function run(scenario: BaseScenario, options: LayerRunOptions): Promise<Si
     const probes = await createProbes(simulation, client)
     await Promise.all([...probes].map(([name, probe]) => repeat(simulation, schedule, name, probe)))
   }
-  await simulation.run(Promise.all([nemesis.run(schedule, endMs), measure()]), options)
-  return simulation.resultOf(scenario, { subject: 'the simulated control plane', strikes: nemesis.strikes })
+  await simulation.run(Promise.all([nemesis.run(schedule, { endMs }), measure()]), options)
+  return simulation.resultOf(scenario, {
+    subject: 'the simulated control plane',
+    strikes: nemesis.injections,
+  })
 }
 
 function transitionsOf(schedule: Schedule): readonly number[] {

@@ -1,9 +1,9 @@
 /** Every single failure that leaves a quorum and one connected replica of each component. */
-import type { FaultEffect, Target } from '../../../faults/fault.ts'
+import type { FaultEffect, ProcessOrRole } from '../../../faults/fault.ts'
 import { planeNames } from '../scenario.ts'
 
 /** The faults that together make one failure. */
-export type Failure = readonly (FaultEffect & { readonly target: Target })[]
+export type Failure = readonly (FaultEffect & { readonly target: ProcessOrRole })[]
 
 const members = ['leader', 'follower']
 const { apiservers } = planeNames
@@ -22,12 +22,12 @@ const diskFaults: readonly FaultEffect[] = [
   { kind: 'disk-error' },
 ]
 
-function each(targets: readonly Target[], effects: readonly FaultEffect[]): readonly Failure[] {
+function each(targets: readonly ProcessOrRole[], effects: readonly FaultEffect[]): readonly Failure[] {
   return targets.flatMap((target) => effects.map((effect) => [{ ...effect, target }]))
 }
 
 /** The loss of the links from `one` to `others`, of the links back, and of both. */
-function linkFailures(one: Target, others: readonly Target[]): readonly Failure[] {
+function linkFailures(one: ProcessOrRole, others: readonly ProcessOrRole[]): readonly Failure[] {
   const out: Failure = others.map((to) => ({ kind: 'cut', target: one, to }))
   const back: Failure = others.map((target) => ({ kind: 'cut', target, to: one }))
   return [out, back, [...out, ...back]]

@@ -1,7 +1,7 @@
 /** The scenarios of the Raft layer. They use the store's fault profiles, without the faults of real disks. */
 import { pick, seededRandom } from '../../../platform/random.ts'
 import type { CoreOptions } from '../../../raft/state.ts'
-import type { FaultEffect, FaultKind, Target } from '../../../faults/fault.ts'
+import type { FaultKind, UntimedFault } from '../../../faults/fault.ts'
 import type { BaseScenario } from '../layer.ts'
 import { profileOf } from '../profiles.ts'
 import { between, checkScenario, oneOf, optional, record, time } from '../scenario-rules.ts'
@@ -13,7 +13,7 @@ export const raftEndings = {
   ...endings,
   'stalled leader': { kind: 'slow-disk', delayMs: 60_000, target: 'leader' },
   transfer: { kind: 'transfer-leadership', target: 'leader' },
-} as const satisfies Record<string, FaultEffect & { target: Target }>
+} as const satisfies Record<string, UntimedFault>
 
 export interface RaftSettings {
   readonly members: number

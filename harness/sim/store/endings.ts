@@ -3,10 +3,10 @@
  * progress would hide a cluster that works only when fully healthy (TigerBeetle's liveness mode), so this
  * fault stays active until the store has served requests.
  */
+import type { Nemesis } from '../../../faults/nemesis.ts'
 import { messageOf } from '../../../platform/assert.ts'
 import { defaultTuning, type MemberId } from '../../../raft/index.ts'
 import type { StoreClient, TxnRequest } from '../../../store/client/index.ts'
-import type { Nemesis } from '../faults/nemesis.ts'
 import { type Ending, endings, isHarmless } from '../scenario.ts'
 import type { Simulation } from '../simulation.ts'
 import type { StoreCluster } from './cluster.ts'
@@ -34,16 +34,13 @@ export async function playEnding(
   // Fewer than three members tolerate no failure.
   const played = store.names.length < 3 ? 'blackout' : ending
   const { id, term } = store.leader?.status ?? {}
-  const end = nemesis.begin({
-    ...endings[played],
-    atMs: Math.round(simulation.world.nowMs),
-    durationMs: serveWithinMs,
-  })
-  if (played === 'blackout') end()
-  if (played === 'killed leader' && id) await abandonsLeader(simulation, store, id)
-  if (isHarmless(played) || played === 'bridge') await simulation.sleep(campaignMs)
-  await serve(simulation, store.nativeClient(simulation.outside), `despite a ${played}`)
-  end()
+  const requireService = async (): Promise<void> => {
+    if (played === 'killed leader' && id) await abandonsLeader(simulation, store, id)
+    if (isHarmless(played) || played === 'bridge') await simulation.sleep(campaignMs)
+    await serve(simulation, store.nativeClient(simulation.outside), `despite a ${played}`)
+  }
+  await nemesis.during([endings[played]], async () => played === 'blackout' || requireService())
+  if (played === 'blackout') await requireService()
   const { commitIndex } = store
   await simulation.eventually(`all members after a ${played}`, serveWithinMs, () =>
     store.findLag(commitIndex),

@@ -8,7 +8,7 @@ import {
   MemberUpdateRequest,
 } from '../../../store/etcd-protocol/cluster.ts'
 import { replaceMember } from '../../../store/index.ts'
-import type { Administration } from '../faults/injectors.ts'
+import type { Administration } from '../faults/sim-target.ts'
 import type { Simulation } from '../simulation.ts'
 import { peerAddress, type StoreCluster } from './cluster.ts'
 

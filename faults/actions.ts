@@ -1,0 +1,30 @@
+/**
+ * The commands, the dashboard and the library begin and end a fault in separate requests, so they cannot keep
+ * an `Undo`. They send these actions, whose names are part of the control port's protocol.
+ */
+import type { UntimedFault } from './fault.ts'
+import type { Undo } from './target.ts'
+
+/** Each action that begins a fault, with the action that ends it. */
+export const undoActions = { kill: 'start', pause: 'resume', cut: 'heal', 'power-off': 'start' } as const
+
+export type FaultAction = keyof typeof undoActions
+export type Action = FaultAction | (typeof undoActions)[FaultAction]
+
+export const actions = [...new Set(Object.entries(undoActions).flat())] as readonly Action[] // unsafe: a literal
+
+export interface Actor {
+  act(action: Action, process: string): Promise<unknown>
+}
+
+/** Undefined if no action has the fault's effect. */
+export function injectByAction(actor: Actor, fault: UntimedFault): Promise<Undo> | undefined {
+  const action = actionOf(fault)
+  const undo = (begun: FaultAction) => async () => void (await actor.act(undoActions[begun], fault.target))
+  return action && actor.act(action, fault.target).then(() => undo(action))
+}
+
+function actionOf(fault: UntimedFault): FaultAction | undefined {
+  if (fault.kind === 'kill' || fault.kind === 'pause') return fault.kind
+  return fault.kind === 'isolate' && fault.direction === 'both' ? 'cut' : undefined
+}
