@@ -42,6 +42,12 @@ export function withTermRecord<L extends Lease>(lease: L, record: TermRecord): L
   return { ...lease, metadata: { ...lease.metadata, annotations } }
 }
 
+export function withoutTermRecord<L extends Lease>(lease: L): L {
+  const { [termAnnotation]: _record, ...others } = lease.metadata.annotations ?? {}
+  const annotations = Object.keys(others).length > 0 ? others : undefined
+  return { ...lease, metadata: { ...lease.metadata, annotations } }
+}
+
 /** Other programs keep annotations that they do not know, so a record counts only for its own renewal. */
 export function termRecordOf(lease: Lease | undefined): TermRecord | undefined {
   const record = parse(lease?.metadata.annotations?.[termAnnotation])

@@ -12,20 +12,20 @@
  * A holder that promises to fence its writes may be replaced at any time; `suspicion.ts` decides when. Two
  * processes can then believe that they lead, but only the writes of one are applied.
  */
-import { withTermRecord } from '../../api/coordination/leader-term.ts'
+import { termRecordOf, withoutTermRecord, withTermRecord } from '../../api/coordination/leader-term.ts'
 import { leases } from '../../api/coordination/lease.ts'
 import { isAlreadyExists, isConflict, isNotFound } from '../../api/meta/status.ts'
 import type { Lease } from '../../api/types.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { formatMicroTime, sleep, type Timer } from '../../platform/clock.ts'
 import { sometimes } from '../../platform/coverage.ts'
-import { backoffMs, backoffs, StallRecord } from '../../platform/liveness.ts'
+import { Backoff, backoffMs, backoffs, StallRecord } from '../../platform/liveness.ts'
 import type { Component } from '../../platform/platform.ts'
 import { type Random, uuid } from '../../platform/random.ts'
 import { withAnySignal } from '../../platform/signals.ts'
 import { stretchMs } from '../../platform/slowdown.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
-import type { ApiClient, ClientPlatform, Fence } from '../api-client.ts'
+import type { ApiClient, CallOptions, ClientPlatform, Fence } from '../api-client.ts'
 import { acquireJitterFactor, type LeaderElectionTimings, LeaseTiming, toSeconds } from './lease-timing.ts'
 import { LeaseView } from './lease-view.ts'
 import { awaitSuspicion } from './suspicion.ts'
@@ -69,6 +69,13 @@ interface Tenure {
   hasStarted: boolean
   /** Set when the standbys should learn of a change before the next regular renewal. */
   isRenewalDue: boolean
+  /** Between renewals. It follows the renew deadline, whatever duration the Lease shows. */
+  periodMs: number
+  /** The last Lease that it has sent, and the last one that is known to be stored, as admission left it. */
+  sent?: Lease
+  stored?: Lease
+  /** Whether admission has dropped, changed or refused the record in the last write. */
+  isUnrecorded?: boolean
 }
 
 /** The retry period until the API first responds. */
@@ -118,6 +125,8 @@ class Elector {
   #heldUntilMs = 0
   /** Set while it leads. */
   #onHeldUntilChange: (() => void) | undefined
+  #lastTenure: Tenure | undefined
+  #isAltered = false
   /** An apiserver that cannot fence was met, which the others may not know of before then. */
   #unsupportedUntilMs = 0
 
@@ -137,13 +146,18 @@ class Elector {
 
   async run(signal: AbortSignal): Promise<void> {
     const { clock, log } = this.#platform
+    const backoff = new Backoff(backoffs.costly)
     while (!signal.aborted) {
       const tenure = await this.#following(undefined, () => this.#acquire(signal))
       if (tenure === undefined || signal.aborted) return
+      const startMs = clock.monotonicMs()
       await this.#following(tenure.fence, async () => {
         await this.#lead(tenure, signal)
         if (signal.aborted || this.resignation) await this.release()
       })
+      // Each term fills its caches, so terms that keep ending at once would overload the apiservers.
+      if (clock.monotonicMs() - startMs >= this.#timing.configured.leaseDurationMs) backoff.reset()
+      else await sleep(clock, backoff.nextMs(), signal).catch(() => {})
       if (this.resignation === undefined) continue
       log.warn('gave up the Lease', { lease: this.#options.leaseName, reason: this.resignation })
       // Long enough for a candidate that polls.
@@ -158,8 +172,9 @@ class Elector {
    */
   async release(): Promise<void> {
     const { lease, record } = this.view
-    if (!lease || !record?.id.startsWith(this.#processId) || record.isOverlapping || this.#heldUntilMs === 0)
-      return
+    const tenure = this.#lastTenure
+    if (!lease || !tenure || !this.#holds(tenure) || this.#heldUntilMs === 0) return
+    if (record?.isOverlapping || this.#platform.clock.monotonicMs() < tenure.exclusiveFromMs) return
     this.#heldUntilMs = 0
     const now = formatMicroTime(this.#platform.clock.wallMs())
     const spec = {
@@ -207,7 +222,7 @@ class Elector {
       suspected = undefined
       // Retry quickly until the API first responds, so that a starting cluster gets a leader soon.
       const periodMs = Math.min(
-        this.#timing.retryPeriodMs(lease),
+        this.#timing.retryPeriodMs(this.#timing.durationMs(lease)),
         lease ? Infinity : stretchMs(firstContactMs, clock.slowdown()),
       )
       await view.wait(
@@ -247,8 +262,21 @@ class Elector {
       exclusiveFromMs: isEarly || record?.isOverlapping ? runsOutMs : 0,
       hasStarted: false,
       isRenewalDue: false,
+      periodMs: this.#timing.configured.retryPeriodMs,
     }
     return tenure
+  }
+
+  /** Whether the Lease belongs to the term. Without a record, it must be the term's last write. */
+  #holds({ fence, sent, stored }: Tenure): boolean {
+    const { lease, record } = this.view
+    if (record) return record.id === fence.id.id
+    return [sent, stored].some(
+      (own) =>
+        own !== undefined &&
+        own.spec?.holderIdentity === lease?.spec?.holderIdentity &&
+        own.spec?.renewTime === lease?.spec?.renewTime,
+    )
   }
 
   #canFence(): boolean {
@@ -305,9 +333,9 @@ class Elector {
   async #renew(tenure: Tenure, signal: AbortSignal): Promise<void> {
     const { clock } = this.#platform
     const { view } = this
-    const isOver = (): boolean => signal.aborted || view.record?.id !== tenure.fence.id.id
+    const isOver = (): boolean => signal.aborted || !this.#holds(tenure)
     for (let blockedRenewals = 0; ; ) {
-      const periodMs = this.#timing.retryPeriodMs(view.lease)
+      const { periodMs } = tenure
       let dueMs = clock.monotonicMs() + periodMs
       await view.wait(
         periodMs,
@@ -360,13 +388,14 @@ class Elector {
         const canFence = this.#canFence()
         // A write that shortens the Lease may succeed even if its response is lost.
         this.#holdUntil(Math.min(this.#heldUntilMs, startMs + heldMs))
-        await this.view.write(this.#nextLease(tenure, slowdown, canFence), options)
-        this.#holdUntil(startMs + heldMs)
+        const isShortened = await this.#write(tenure, this.#nextLease(tenure, slowdown, canFence), options)
+        this.#holdUntil(startMs + (isShortened ? this.#timing.configured.renewDeadlineMs : heldMs))
+        const { leaseDurationMs } = this.#timing.configured
+        tenure.periodMs = this.#timing.retryPeriodMs(stretchMs(leaseDurationMs, isShortened ? 1 : slowdown))
         this.#timing.recordWrite(clock.monotonicMs() - startMs)
         // Fencing stops only now that the promise is known to be withdrawn.
-        tenure.fence.fencedSinceMs = canFence
-          ? (tenure.fence.fencedSinceMs ?? clock.monotonicMs())
-          : undefined
+        tenure.fence.fencedSinceMs =
+          canFence && !tenure.isUnrecorded ? (tenure.fence.fencedSinceMs ?? clock.monotonicMs()) : undefined
       }
       this.attempts.succeeded()
       return tenure
@@ -383,6 +412,35 @@ class Elector {
       }
       return undefined
     }
+  }
+
+  /**
+   * Policies and webhooks are written for client-go's Leases, which have no record and a constant duration.
+   * The holder therefore acts on what was stored, and falls back on such a Lease if its own is refused.
+   * @returns whether the stored duration is shorter than the intended one
+   */
+  async #write(tenure: Tenure, next: Lease, options: CallOptions): Promise<boolean> {
+    const { clock, log } = this.#platform
+    const { leaseDurationMs } = this.#timing.configured
+    const leaseDurationSeconds = toSeconds(
+      Math.max(leaseDurationMs, tenure.exclusiveFromMs - clock.monotonicMs()),
+    )
+    const metadata = this.view.lease?.metadata ?? next.metadata
+    const plain = { ...next, metadata, spec: { ...next.spec, leaseDurationSeconds } }
+    tenure.sent = next
+    const stored = await this.view.write(next, options, [withoutTermRecord(plain), plain])
+    if (stored.metadata.resourceVersion === metadata.resourceVersion)
+      throw new Error('admission has undone the whole renewal')
+    const isUnrecorded = termRecordOf(stored)?.id !== tenure.fence.id.id
+    const isLengthened = this.#timing.durationMs(stored) > this.#timing.durationMs(next)
+    if ((isUnrecorded || isLengthened) && !this.#isAltered)
+      log.warn('an admission policy or webhook changes or refuses the Lease, which can delay a failover', {
+        lease: this.#options.leaseName,
+      })
+    this.#isAltered = isUnrecorded || isLengthened
+    Object.assign(tenure, { stored, isUnrecorded })
+    this.#lastTenure = tenure
+    return this.#timing.durationMs(stored) < this.#timing.durationMs(next)
   }
 
   #nextLease({ fence, exclusiveFromMs, hasStarted }: Tenure, slowdown: number, canFence: boolean): Lease {

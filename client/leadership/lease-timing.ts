@@ -75,17 +75,15 @@ export class LeaseTiming {
   }
 
   /** Grows with the Lease, so that a slow machine has fewer requests to serve. */
-  retryPeriodMs(lease: Lease | undefined): number {
+  retryPeriodMs(durationMs: number): number {
     const { retryPeriodMs, leaseDurationMs } = this.configured
-    return (
-      retryPeriodMs * Math.max(1, Math.floor(this.durationMs(lease) / (toSeconds(leaseDurationMs) * 1000)))
-    )
+    return retryPeriodMs * Math.max(1, Math.floor(durationMs / (toSeconds(leaseDurationMs) * 1000)))
   }
 
   /** How long the renewal after `lease` can take to appear, judging by the recent ones. */
   renewsWithinMs(lease: Lease): number {
     const marginMs = 2 * this.#latenessMs + (this.slowdown() - 1) * deadlinesMs.stall
-    return Math.min(Math.ceil(this.retryPeriodMs(lease) + marginMs), this.durationMs(lease))
+    return Math.min(Math.ceil(this.retryPeriodMs(this.durationMs(lease)) + marginMs), this.durationMs(lease))
   }
 }
 

@@ -1,6 +1,6 @@
 /** What one candidate knows of its Lease, from its reads, its writes and a watch. */
 import { fencingHeader, type TermRecord, termRecordOf } from '../../api/coordination/leader-term.ts'
-import { isNotFound } from '../../api/meta/status.ts'
+import { ApiError, isNotFound } from '../../api/meta/status.ts'
 import type { Lease } from '../../api/types.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { sleep } from '../../platform/clock.ts'
@@ -8,6 +8,8 @@ import { Backoff, backoffs, deadlinesMs } from '../../platform/liveness.ts'
 import type { CallOptions, ClientPlatform, Fence, ResourceClient } from '../api-client.ts'
 
 const watchSeconds = 3600
+/** The status codes with which admission refuses a write. */
+const refusalCodes = [400, 403, 422]
 
 type ViewPlatform = Pick<ClientPlatform, 'clock' | 'log'>
 
@@ -34,7 +36,7 @@ export class LeaseView {
   }
 
   /** A consistent read. @throws ApiError, NetworkError */
-  read(options: CallOptions): Promise<void> {
+  read(options: CallOptions): Promise<Lease | undefined> {
     return this.#request(options, (all) =>
       this.#leases.get(this.#name, all).catch((error: unknown) => {
         if (isNotFound(error)) return undefined
@@ -43,11 +45,22 @@ export class LeaseView {
     )
   }
 
-  /** Conditional on the resourceVersion of `next`. @throws ApiError, NetworkError */
-  write(next: Lease, options: CallOptions): Promise<void> {
-    return this.#request(options, (all) =>
-      next.metadata.resourceVersion ? this.#leases.update(next, all) : this.#leases.create(next, all),
-    )
+  /**
+   * Writes `next` on the condition of its resourceVersion. While admission refuses the write, the `fallbacks`
+   * are tried in turn.
+   * @returns the Lease as it was stored, which admission may have changed
+   * @throws ApiError, NetworkError
+   */
+  async write(next: Lease, options: CallOptions, fallbacks: readonly Lease[] = []): Promise<Lease> {
+    try {
+      return await this.#request(options, (all) =>
+        next.metadata.resourceVersion ? this.#leases.update(next, all) : this.#leases.create(next, all),
+      )
+    } catch (error) {
+      const [fallback, ...rest] = fallbacks
+      if (!fallback || !(error instanceof ApiError && refusalCodes.includes(error.code))) throw error
+      return await this.write(fallback, options, rest)
+    }
   }
 
   /** Resolves once `isDone`, after `delayMs`, or when `signal` aborts. `wake` and each change check again. */
@@ -105,10 +118,10 @@ export class LeaseView {
         this.#set(event.type === 'DELETED' ? undefined : event.object)
   }
 
-  async #request(
+  async #request<T extends Lease | undefined>(
     options: CallOptions,
-    send: (options: CallOptions) => Promise<Lease | undefined>,
-  ): Promise<void> {
+    send: (options: CallOptions) => Promise<T>,
+  ): Promise<T> {
     const before = this.lease
     const onHeaders: CallOptions['onHeaders'] = (headers) => {
       this.canAllFence = headers[fencingHeader] === 'all'
@@ -116,6 +129,7 @@ export class LeaseView {
     const found = await send({ ...options, onHeaders })
     // The watch can overtake a response. Otherwise even an older version counts: the store was restored.
     if (this.lease === before || (found && this.#isNewer(found))) this.#set(found)
+    return found
   }
 
   #isNewer({ metadata }: Lease): boolean {

@@ -223,3 +223,80 @@ t.test('a term grants no permission', async (t) => {
   const guest = c1.term().fenced(connect('guest', 'a1', userIdentity('guest')).client)
   await t.rejects(servers.settle(guest.resource(configMaps, 'default').create(mapOf('a'))), { code: 403 })
 })
+
+const setting = (path: string, value: string) => ({
+  mutations: [
+    {
+      patchType: 'JSONPatch',
+      jsonPatch: { expression: `[JSONPatch{op: "add", path: "${path}", value: ${value}}]` },
+    },
+  ],
+  reinvocationPolicy: 'Never',
+})
+const requiring = (expression: string) => ({ validations: [{ expression }] })
+const leasePolicies = {
+  'replaces the annotations': setting('/metadata/annotations', '{"owner": "platform"}'),
+  'keeps the old annotations': setting('/metadata/annotations', 'oldObject.metadata.annotations'),
+  'sets the time of renewal': setting('/spec/renewTime', '"2026-01-01T00:00:00.000000Z"'),
+  'changes the holder': setting('/spec/holderIdentity', '"team-" + object.spec.holderIdentity'),
+  'lengthens the duration': setting('/spec/leaseDurationSeconds', '100'),
+  'refuses annotations': requiring('!has(object.metadata.annotations)'),
+  'refuses changes of annotations': requiring(
+    'object.metadata.annotations == oldObject.metadata.annotations',
+  ),
+}
+
+/** Returns a function that removes the policy's binding. */
+async function bindPolicy({ servers }: Awaited<ReturnType<typeof setUp>>, rules: object) {
+  const [group, isMutating] = ['admissionregistration.k8s.io/v1', 'mutations' in rules]
+  const kind = isMutating ? 'MutatingAdmissionPolicy' : 'ValidatingAdmissionPolicy'
+  const path = `/apis/${group}/${kind.toLowerCase().slice(0, -1)}`
+  const common = { apiVersion: group, metadata: { name: 'test' } }
+  const rule = { apiGroups: ['*'], apiVersions: ['*'], operations: ['UPDATE'], resources: ['leases'] }
+  const matchConstraints = { resourceRules: [{ ...rule, resourceNames: ['test'] }] }
+  const binding = { policyName: 'test', ...(isMutating ? {} : { validationActions: ['Deny'] }) }
+  for (const { status, text } of [
+    await servers.call('POST', `${path}ies`, { ...common, kind, spec: { matchConstraints, ...rules } }),
+    await servers.call('POST', `${path}ybindings`, { ...common, kind: `${kind}Binding`, spec: binding }),
+  ])
+    if (status !== 201) throw new Error(text)
+  return () => servers.call('DELETE', `${path}ybindings/test`)
+}
+
+for (const [name, rules] of Object.entries(leasePolicies))
+  t.test(`one leader keeps working under a policy that ${name} of its Lease`, async (t) => {
+    const cluster = await setUp()
+    const { world, servers, c1, c2, record } = cluster
+    const unbind = await bindPolicy(cluster, rules)
+    await world.run(60_000)
+    t.same([c1.terms.length, c2.terms.length, c1.election.isLeading()], [1, 0, true])
+    t.ok(await servers.settle(c1.maps().create(mapOf('under-the-policy'))))
+    t.equal(world.logLines.filter((line) => / c1 warn .*admission/.test(line)).length, 1)
+    world.kill(c1.process)
+    t.ok(await world.runUntil(() => c2.election.isLeading(), 120_000))
+    t.ok(await servers.settle(c2.maps().create(mapOf('after-a-failover'))))
+    await unbind()
+    await world.run(25_000)
+    t.ok((await record())?.renewsWithinMs, 'it promises to fence again')
+    t.equal(c2.terms.length, 1)
+  })
+
+t.test('a slow leader whose Lease is shortened by admission stops before a standby leads', async (t) => {
+  const cluster = await setUp({ settings: { takesOverEarly: false } })
+  const { world, c1, c2, untilLeads } = cluster
+  await bindPolicy(cluster, setting('/spec/leaseDurationSeconds', '15'))
+  c1.process.platform.clock.slowdown = () => 30
+  await world.run(60_000)
+  t.same([c1.terms.length, c2.terms.length], [1, 0])
+  world.network.links.cut('c1', 'a1')
+  await untilLeads(c2)
+  t.notOk(c1.election.isLeading())
+})
+
+t.test('a candidate whose terms keep ending waits longer before each new one', async (t) => {
+  const { world, servers, c1, c2, allLeases } = await setUp()
+  world.kill(c2.process)
+  for (const endMs = world.nowMs + 10_000; world.nowMs < endMs; await world.run(50))
+    await servers.settle(allLeases.delete('test').catch(() => {}))
+  t.ok(c1.terms.length < 12, `${c1.terms.length} terms`)
+})
