@@ -30,7 +30,8 @@ export async function ensureSampleImages(
 ): Promise<string | undefined> {
   const { images } = clusterPaths(dir)
   const marker = sampleMarkerOf(dir)
-  if (platform.files.exists(marker)) return undefined
+  // A power cut can leave the marker empty, and with releases before 0.6.0 the images too.
+  if (platform.files.stat(marker)?.sizeBytes) return undefined
   const busyboxPath = findStaticBusybox(shell, platform.files)
   if (busyboxPath === undefined)
     return 'cannot build skedia.local/web:1 without a static busybox · skedia doctor'

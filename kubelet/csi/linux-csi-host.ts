@@ -1,7 +1,7 @@
 /** The standard CSI directories under the kubelet's root: `plugins_registry`, `plugins` and `pods`. */
-import { trusted } from '../../api/meta/json.ts'
 import type { Files } from '../../platform/files.ts'
 import type { Processes } from '../../platform/processes.ts'
+import { readState, writeDurableState } from '../state-files.ts'
 import type { CsiHost, Publication } from './csi-host.ts'
 
 export class LinuxCsiHost implements CsiHost {
@@ -47,11 +47,11 @@ export class LinuxCsiHost implements CsiHost {
     return this.#files
       .list(this.#records)
       .filter((name) => name.endsWith('.json'))
-      .map((name) => trusted<Publication>(JSON.parse(this.#files.readText(`${this.#records}/${name}`))))
+      .flatMap((name) => readState<Publication>(this.#files, `${this.#records}/${name}`) ?? [])
   }
 
   save(publication: Publication): void {
-    this.#files.write(this.#recordOf(publication), JSON.stringify(publication), { mode: 0o600 })
+    writeDurableState(this.#files, this.#recordOf(publication), publication)
   }
 
   forget(publication: Publication): void {

@@ -6,11 +6,11 @@ import { claimNameOf } from '../../api/resource/pod-claims.ts'
 import { resourceClaims } from '../../api/resource/resource-claim.ts'
 import type { Container } from '../../api/types.ts'
 import type { ApiClient } from '../../client/index.ts'
-import { trusted } from '../../api/meta/json.ts'
 import { messageOf } from '../../platform/assert.ts'
 import type { Files } from '../../platform/files.ts'
 import { Semaphore } from '../../platform/semaphore.ts'
 import type { Pod } from '../pod.ts'
+import { readState, writeDurableState } from '../state-files.ts'
 import type { DeviceGrant, PreparedDevice } from './messages.ts'
 
 export interface ClaimReference {
@@ -71,8 +71,12 @@ export class ClaimedDevices {
   constructor(options: ClaimedDevicesOptions) {
     this.#options = options
     const { checkpoint } = options
-    if (checkpoint?.files.exists(checkpoint.path))
-      this.#uses = trusted(JSON.parse(checkpoint.files.readText(checkpoint.path)))
+    if (checkpoint) this.#uses = readState<readonly Use[]>(checkpoint.files, checkpoint.path) ?? []
+  }
+
+  /** The pods that have not released their claims. */
+  listPods(): readonly string[] {
+    return this.#uses.map(({ podUid }) => podUid)
   }
 
   /**
@@ -158,7 +162,7 @@ export class ClaimedDevices {
 
   #save(uses: readonly Use[]): void {
     const { checkpoint } = this.#options
-    checkpoint?.files.write(checkpoint.path, JSON.stringify(uses), { mode: 0o600 })
+    if (checkpoint) writeDurableState(checkpoint.files, checkpoint.path, uses)
     this.#uses = uses
   }
 }

@@ -2,7 +2,6 @@
  * Allocates devices to containers. A device stays allocated until its pod finishes, across container and
  * kubelet restarts: each allocation is checkpointed before the container is created.
  */
-import { trusted } from '../../api/meta/json.ts'
 import { parseQuantity, toWhole } from '../../api/meta/quantity.ts'
 import type { Container } from '../../api/types.ts'
 import { messageOf } from '../../platform/assert.ts'
@@ -11,6 +10,7 @@ import { ContainerConfigError } from '../environment.ts'
 import type { DeviceCounts } from '../node/node-object.ts'
 import { initContainersOf, isSidecar } from '../pod-model.ts'
 import type { KubeletPlatform } from '../platform.ts'
+import { readState, writeDurableState } from '../state-files.ts'
 import type { Pod } from '../pod.ts'
 import { type DevicePlugin, DevicePlugins } from './device-plugins.ts'
 import { type DeviceGrant, deviceMethods } from './messages.ts'
@@ -67,16 +67,8 @@ export class DeviceManager {
 
   /** Loads the checkpoint and starts accepting plugin registrations. */
   async start(): Promise<void> {
-    const { files, log } = this.#options.platform
-    try {
-      if (files.exists(this.#checkpoint))
-        this.#assignments = new Map(
-          trusted<[string, Assignment[]][]>(JSON.parse(files.readText(this.#checkpoint))),
-        )
-    } catch (error) {
-      // Only a power failure can corrupt the checkpoint, and then no container is running.
-      log.error('discarding a corrupt device checkpoint', { path: this.#checkpoint, error: messageOf(error) })
-    }
+    const { files } = this.#options.platform
+    this.#assignments = new Map(readState<[string, Assignment[]][]>(files, this.#checkpoint))
     await this.#plugins.start()
   }
 
@@ -181,7 +173,7 @@ export class DeviceManager {
 
   #save(resource: string, assignments: readonly Assignment[]): void {
     const next = new Map(this.#assignments).set(resource, assignments)
-    this.#options.platform.files.write(this.#checkpoint, JSON.stringify([...next]), { mode: 0o600 })
+    writeDurableState(this.#options.platform.files, this.#checkpoint, [...next])
     this.#assignments = next
   }
 }

@@ -5,12 +5,15 @@
  *
  *     images/layers/<16 hex>    an unpacked layer, named by its archive's digest
  *            implied/<16 hex>   parent directories that have no entry in the layer's archive
+ *            synced/<16 hex>    an empty file that shows that the layer survives a power cut
  *            images/<64 hex>    image metadata, named by the config digest
  *            names/<name>       the config digest that a name refers to
  *            tmp/<pid>-<64 hex> a layer download, from which a failed pull resumes
  *            tmp/….claim        see `download-claim.ts`
  *
- * Content is verified before it is used, and an entry in images/ always has all of its layers.
+ * Content is verified before it is used, and an entry in images/ always has all of its layers. An image is
+ * on the disk when `add` returns. Releases before 0.6.0 synced nothing, so their layers can be damaged: loading
+ * an image again replaces them.
  */
 import { assert, messageOf } from '../../platform/assert.ts'
 import type { Clock } from '../../platform/clock.ts'
@@ -19,6 +22,7 @@ import type { Files } from '../../platform/files.ts'
 import type { Log } from '../../platform/log.ts'
 import type { Processes } from '../../platform/processes.ts'
 import { Semaphore } from '../../platform/semaphore.ts'
+import { readState, writeDurableState } from '../state-files.ts'
 import { digestOf, type LayerArchive } from './blob.ts'
 import { withClaim } from './download-claim.ts'
 import { type Image, ImageError, type ImageService, type RegistryCredentials } from './image-service.ts'
@@ -32,6 +36,7 @@ import type { Registry } from './registry.ts'
 const archiveKeptMs = 3_600_000
 /** For each registry, so that one that hangs does not block the others. */
 const layersAtOnce = 3
+const syncTimeoutMs = 600_000
 
 export interface ImageStoreOptions {
   readonly clock: Clock
@@ -68,7 +73,7 @@ export class ImageStore implements ImageService {
   constructor(options: ImageStoreOptions) {
     this.#options = options
     this.#files = options.files
-    for (const name of ['layers', 'implied', 'images', 'names', 'tmp'])
+    for (const name of ['layers', 'implied', 'synced', 'images', 'names', 'tmp'])
       this.#files.makeDirectory(`${options.directory}/${name}`, { mode: 0o711 })
     this.#clearTemporaries()
   }
@@ -174,7 +179,7 @@ export class ImageStore implements ImageService {
     } finally {
       for (const layer of options.layers) if (layer.path !== '') this.#files.remove(layer.path)
     }
-    const top = this.#addCorrectionLayer(id, layers)
+    const top = await this.#addCorrectionLayer(id, layers)
     if (top !== undefined) layers.push(top)
     const stored: StoredImage = {
       version: 1,
@@ -184,8 +189,8 @@ export class ImageStore implements ImageService {
       architecture,
       layers: layers.map((path) => path.slice(path.lastIndexOf('/') + 1)),
     }
-    this.#files.write(this.#imagePath(id), JSON.stringify(stored))
-    for (const name of options.names) this.#files.write(this.#namePath(name), `${id}\n`)
+    writeDurableState(this.#files, this.#imagePath(id), stored, 0o644)
+    for (const name of options.names) this.#files.write(this.#namePath(name), `${id}\n`, { isDurable: true })
     const image = this.#image(id)
     if (image === undefined)
       throw new ImageError(
@@ -229,8 +234,10 @@ export class ImageStore implements ImageService {
     }: { readonly digest: string; readonly registry: string; readonly signal: AbortSignal },
     download: (path: string) => Promise<void>,
   ): Promise<void> {
-    const isStored = (): boolean => this.#files.exists(this.#layerPath(digest))
-    if (isStored()) return
+    const layer = this.#layerPath(digest)
+    const isStored = (): boolean => this.#isSynced(layer)
+    // A layer of an earlier release is trusted if the record that was written after it is intact.
+    if (isStored() || (await this.list()).some((image) => image.layers.includes(layer))) return
     const [directory, hex] = [`${this.#options.directory}/tmp`, digest.slice('sha256:'.length)]
     const path = `${directory}/${this.#options.processes.pid}-${hex}`
     const store = async (): Promise<void> => {
@@ -293,7 +300,7 @@ export class ImageStore implements ImageService {
   /** Returns the layer's directory, unpacking the layer if necessary. */
   async #unpack(layer: LayerArchive, signal: AbortSignal | undefined): Promise<string> {
     const target = this.#layerPath(layer.digest)
-    if (this.#files.exists(target)) return target
+    if (this.#isSynced(target) || (layer.path === '' && this.#files.exists(target))) return target
     if (layer.path === '')
       throw new ImageError('ErrImagePull', `layer ${layer.digest} was removed during the pull`)
     await this.#verify(layer)
@@ -301,8 +308,8 @@ export class ImageStore implements ImageService {
     this.#files.makeDirectory(directory)
     try {
       const implied = await unpackLayer(this.#options, { archive: layer.path, directory, signal })
-      if (implied.length > 0) this.#files.write(this.#impliedPath(target), implied.join('\n'))
-      if (!this.#files.exists(target)) this.#files.rename(directory, target)
+      if (implied.length > 0) this.#files.write(this.#notePath('implied', target), implied.join('\n'))
+      await this.#publish(directory, target)
     } finally {
       this.#files.remove(directory)
       this.#files.remove(`${directory}.names`)
@@ -310,22 +317,38 @@ export class ImageStore implements ImageService {
     return target
   }
 
+  /** Syncs an unpacked layer and moves it into place, unless another kubelet has, or a container uses it. */
+  async #publish(directory: string, target: string): Promise<void> {
+    // One syncfs(2) costs far less than an fsync for each file.
+    await this.#options.processes.run({ command: 'sync', args: ['-f', directory], timeoutMs: syncTimeoutMs })
+    if (this.#isSynced(target) || (this.#files.exists(target) && this.#isMounted(target))) return
+    const damaged = this.temporaryPath()
+    if (this.#files.exists(target)) this.#files.rename(target, damaged)
+    this.#files.rename(directory, target)
+    this.#files.write(this.#notePath('synced', target), '', { isDurable: true })
+    this.#files.remove(damaged)
+  }
+
+  #isSynced(layer: string): boolean {
+    return this.#files.exists(this.#notePath('synced', layer)) && this.#files.exists(layer)
+  }
+
   /** Creates the layer that restores the attributes of implied directories, if the image needs one. */
-  #addCorrectionLayer(id: string, layers: readonly string[]): string | undefined {
+  async #addCorrectionLayer(id: string, layers: readonly string[]): Promise<string | undefined> {
     const wanted = corrections(
       this.#files,
       layers.map((directory) => {
-        const path = this.#impliedPath(directory)
+        const path = this.#notePath('implied', directory)
         const implied = this.#files.exists(path) ? this.#files.readText(path).split('\n') : []
         return { directory, implied: new Set(implied) }
       }),
     )
     if (wanted.size === 0) return undefined
     const target = `${this.#options.directory}/layers/${id.slice('sha256:'.length, 'sha256:'.length + 16)}-top`
-    if (this.#files.exists(target)) return target
+    if (this.#isSynced(target)) return target
     const directory = this.temporaryPath()
     writeDirectories(this.#files, directory, wanted)
-    this.#files.rename(directory, target)
+    await this.#publish(directory, target).finally(() => this.#files.remove(directory))
     return target
   }
 
@@ -335,11 +358,11 @@ export class ImageStore implements ImageService {
     const aside = this.temporaryPath()
     this.#files.rename(layer, aside)
     this.#files.remove(aside)
-    this.#files.remove(this.#impliedPath(layer))
+    for (const kind of ['implied', 'synced'] as const) this.#files.remove(this.#notePath(kind, layer))
   }
 
-  #impliedPath(layer: string): string {
-    return `${this.#options.directory}/implied/${layer.slice(layer.lastIndexOf('/') + 1)}`
+  #notePath(kind: 'implied' | 'synced', layer: string): string {
+    return `${this.#options.directory}/${kind}/${layer.slice(layer.lastIndexOf('/') + 1)}`
   }
 
   async #verify(layer: LayerArchive): Promise<void> {
@@ -359,8 +382,9 @@ export class ImageStore implements ImageService {
 
   #image(id: string, all = this.#names()): Image | undefined {
     const path = this.#imagePath(id)
-    if (!this.#files.exists(path)) return undefined
-    const stored = JSON.parse(this.#files.readText(path)) as StoredImage // unsafe: only `add` writes the file
+    // A name that a power cut has damaged yields no id.
+    const stored = /^sha256:[0-9a-f]{64}$/.test(id) ? readState<StoredImage>(this.#files, path) : undefined
+    if (stored === undefined) return undefined
     const layers = stored.layers.map((name) => `${this.#options.directory}/layers/${name}`)
     if (!layers.every((layer) => this.#files.exists(layer))) return undefined
     const names = all.get(id) ?? []
