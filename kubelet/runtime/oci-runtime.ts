@@ -313,6 +313,8 @@ interface ContainerRuntime {
   closePidNamespace(podUid: string): Promise<void>
   /** Deletes the pod's cgroup and log directory. Idempotent. */
   releasePod(podUid: string): Promise<void>
+  /** The pods that have logs on the node, which can outlast their records in a power cut. */
+  listPods?(): readonly string[]
   /**
    * Runs a command in a container and waits for it. The command is killed on timeout or abort.
    * @throws RuntimeError

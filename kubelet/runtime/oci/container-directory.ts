@@ -9,8 +9,11 @@
  *                     started       start time in Unix milliseconds
  *                     ended.json    exit code and termination message
  *     exits/<id>                    written by the shim when the container exits
+ *
+ * None of them is synced. After a power cut, the pod's status stands in for them; see `lost-records.ts`.
  */
 import type { Files } from '../../../platform/files.ts'
+import { readState } from '../../state-files.ts'
 import type { ContainerOwner, ContainerRecord, ResolvedUser } from '../oci-runtime.ts'
 
 export interface StoredRecord {
@@ -19,9 +22,12 @@ export interface StoredRecord {
   readonly owner: ContainerOwner
   readonly createdAtMs: number
   readonly cgroupsPath: string
+  /** Where the log was when the container was created. The node's directory may have moved since. */
   readonly logPath: string
   readonly fallsBackToLogs: boolean
   readonly hasTty?: boolean
+  /** Absent before 0.6.0, when the kubelet rotated the log. */
+  readonly shimRotatesLog?: true
   /** The RuntimeClass handler; absent for the default runtime. */
   readonly handler?: string
   /** This and `stopSignal` allow stopping the container without a kubelet. Absent in 0.1.0 records. */
@@ -58,29 +64,18 @@ export interface StoredContainer {
 
 /** Returns undefined if the record is missing or corrupt, as after a crash during creation. */
 export function readContainer(files: Files, directory: string): StoredContainer | undefined {
-  const record = readJson<StoredRecord>(files, `${directory}/record.json`)
+  const record = readState<StoredRecord>(files, `${directory}/record.json`)
   if (record?.version !== 1) return undefined
-  const started = `${directory}/started`
   return {
     record,
-    process: readJson<StoredProcess>(files, `${directory}/process.json`),
-    startedAtMs: files.exists(started) ? Number(files.readText(started)) : undefined,
-    end: readJson<StoredEnd>(files, `${directory}/ended.json`),
+    process: readState<StoredProcess>(files, `${directory}/process.json`),
+    startedAtMs: readState<number>(files, `${directory}/started`),
+    end: readState<StoredEnd>(files, `${directory}/ended.json`),
   }
 }
 
 export function writeJson(files: Files, path: string, value: unknown): void {
   files.write(path, `${JSON.stringify(value)}\n`)
-}
-
-/** Reads a file that Skedia wrote, without validating its shape. A corrupt file counts as missing. */
-export function readJson<T>(files: Files, path: string): T | undefined {
-  if (!files.exists(path)) return undefined
-  try {
-    return JSON.parse(files.readText(path)) as T // unsafe: only this code writes the file
-  } catch {
-    return undefined
-  }
 }
 
 export function toContainerRecord(stored: StoredContainer): ContainerRecord {

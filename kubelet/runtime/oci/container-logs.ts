@@ -1,6 +1,6 @@
 /**
- * Container logs in the CRI format: one directory per pod and one file per attempt. The shims write them.
- * This module reads, rotates and deletes them, and creates the symlinks that log collectors expect.
+ * Container logs in the CRI format: one directory per pod and one file per attempt. The shims write and
+ * rotate them. This module reads and deletes them, and creates the symlinks that log collectors expect.
  *
  *     <rootDir>/logs/<namespace>_<pod>_<uid>/<container>/<attempt>.log
  *     <rootDir>/log-names/<pod>_<namespace>_<container>-<id>.log   → /var/log/pods/…
@@ -21,7 +21,7 @@ import type { StoredRecord } from './container-directory.ts'
 type LoggedContainer = Pick<StoredRecord, 'id' | 'owner' | 'logPath'>
 type LoggedPod = Pick<ContainerOwner, 'podNamespace' | 'podName' | 'podUid'>
 
-const logBytesMax = 10 * 1024 * 1024
+export const logBytesMax = 10 * 1024 * 1024
 
 export interface ContainerLogsOptions {
   readonly files: Files
@@ -102,7 +102,7 @@ export class ContainerLogs {
     return this.#files.stat(path)?.sizeBytes ?? 0
   }
 
-  /** Rotates an oversized log, keeping one old file. Returns true if the writer must reopen it. */
+  /** For a writer that does not rotate its log. Keeps one old file. Returns true if the writer must reopen it. */
   rotate(path: string): boolean {
     if (this.length(path) < logBytesMax) return false
     this.#files.rename(path, `${path}.1`)
@@ -118,12 +118,33 @@ export class ContainerLogs {
     if (this.#published !== undefined) this.#files.remove(`${this.#published}/containers/${name}`)
   }
 
+  listPods(): readonly string[] {
+    const links = this.#linksIn(this.#published && `${this.#published}/pods`, `${this.#directory}/`)
+    return [...this.#files.list(this.#directory), ...links].map((name) => name.replace(/^.*_/, ''))
+  }
+
+  /** Also removes the links of containers whose records are lost. */
   removePod(podUid: string): void {
-    for (const name of this.#files.list(this.#directory)) {
-      if (!name.endsWith(`_${podUid}`)) continue
-      this.#files.remove(`${this.#directory}/${name}`)
-      if (this.#published !== undefined) this.#files.remove(`${this.#published}/pods/${name}`)
-    }
+    const files = this.#files
+    const isOwn = (path: string): boolean => path.endsWith(`_${podUid}`)
+    const published = this.#published === undefined ? [] : [this.#published]
+    for (const directory of [this.#names, ...published.map((root) => `${root}/containers`)])
+      for (const link of this.#linksIn(directory, `_${podUid}/`)) files.remove(link)
+    for (const directory of [...published.map((root) => `${root}/pods`), this.#directory])
+      for (const name of files.list(directory).filter(isOwn)) files.remove(`${directory}/${name}`)
+  }
+
+  /** The symbolic links in `directory` whose target contains `text`. Other nodes may remove theirs meanwhile. */
+  #linksIn(directory: string | undefined, text: string): readonly string[] {
+    if (directory === undefined) return []
+    const paths = this.#files.list(directory).map((name) => `${directory}/${name}`)
+    return paths.filter((path) => {
+      try {
+        return this.#files.readLink(path).includes(text)
+      } catch {
+        return false
+      }
+    })
   }
 }
 

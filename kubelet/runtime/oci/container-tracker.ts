@@ -3,7 +3,8 @@
  * `container-directory.ts`), so a restarted kubelet sees the same containers.
  *
  * Each exit is processed once: the status is recorded, runc's state and the cgroup are deleted, and the root
- * filesystem is unmounted. The record and the log remain until the container is removed.
+ * filesystem is unmounted. The record and the log remain until the container is removed. An exit is reported
+ * even if the disk refuses all of that, which is then tried again.
  */
 import { messageOf } from '../../../platform/assert.ts'
 import { unmountUnder } from '../../../platform/mounts.ts'
@@ -37,6 +38,8 @@ export class ContainerTracker {
   readonly #logs: ContainerLogs
   readonly #containers = new Map<string, StoredContainer>()
   readonly #exitsInFlight = new Map<string, Promise<void>>()
+  /** The exited containers whose exit is not on disk yet, or whose resources are not freed yet. */
+  readonly #unreleased = new Set<string>()
   readonly #listeners = new Set<(podUid: string) => void>()
   #watch: { close(): void } | undefined
   #relist: { cancel(): void } | undefined
@@ -54,8 +57,14 @@ export class ContainerTracker {
     for (const id of files.list(`${rootDir}/containers`)) {
       const stored = readContainer(files, this.directory(id))
       if (stored === undefined) await this.discard(id)
-      else this.#containers.set(id, stored)
+      else {
+        const record = { ...stored.record, logPath: this.#logs.pathOf(stored.record.owner) }
+        this.#containers.set(id, { ...stored, record })
+        if (stored.end && files.exists(`${this.directory(id)}/upper`)) this.#unreleased.add(id)
+      }
     }
+    for (const name of files.list(exits))
+      if (!this.#containers.has(name.replace(/\.new$/, ''))) files.remove(`${exits}/${name}`)
     this.#watch = files.watch(exits, () => {
       // The watch also fires when the node's directory is deleted.
       for (const id of files.exists(exits) ? files.list(exits) : []) this.#refreshInBackground(id)
@@ -140,16 +149,16 @@ export class ContainerTracker {
     const { files, processes } = this.#options
     const inFlight = this.#exitsInFlight.get(id)
     const stored = this.find(id)
-    if (inFlight !== undefined || stored?.process === undefined || stored.end !== undefined) return inFlight
-    const { process } = stored
-    if (!files.exists(this.exitFile(id))) {
+    if (inFlight !== undefined || stored === undefined || stored.end !== undefined) return inFlight
+    const { process, startedAtMs } = stored
+    // A container that has started, but has no pid, lost it in a power cut.
+    if (process === undefined && startedAtMs === undefined) return
+    if (process !== undefined && !files.exists(this.exitFile(id))) {
       if (processes.find(process.pid)?.startTicks === process.pidStartTicks) return
       // The shim has yet to report the exit. One started by an earlier release can miss SIGCHLD.
       if (isShimAlive(processes, process)) return signalShim(processes, process, 'SIGCHLD')
     }
-    const exit = this.#processExit(stored).finally(() => this.#exitsInFlight.delete(id))
-    this.#exitsInFlight.set(id, exit)
-    await exit
+    await this.#processExit(stored)
   }
 
   /** Deletes a container in any state, except for its log. */
@@ -158,27 +167,35 @@ export class ContainerTracker {
     const stored = this.find(id)
     if (stored?.process === undefined) await killShim(this.#options, this.directory(id))
     // The record is written first. Without one, a runc container with this name is somebody else's.
-    if (stored !== undefined && stored.end === undefined)
+    if (stored !== undefined && (stored.end === undefined || this.#unreleased.has(id)))
       await runc(this.#options, stored.record.handler, ['delete', '--force', id])
     await this.#exitsInFlight.get(id)
     await unmountUnder(this.#options, this.directory(id))
     if (stored !== undefined) cgroups.remove(stored.record.cgroupsPath)
+    for (const path of [this.exitFile(id), `${this.exitFile(id)}.new`, this.directory(id)]) files.remove(path)
     this.#containers.delete(id)
-    files.remove(this.directory(id))
-    files.remove(this.exitFile(id))
+    this.#unreleased.delete(id)
   }
 
   #scheduleRelist(): void {
     this.#relist = this.#options.clock.setTimer(relistMs, () => {
-      for (const { record, process, end } of this.#containers.values()) {
-        if (end !== undefined || process === undefined) continue
-        this.#refreshInBackground(record.id)
-        const isRunning = !this.#exitsInFlight.has(record.id)
-        if (isRunning && this.#logs.rotate(record.logPath))
-          signalShim(this.#options.processes, process, 'SIGHUP')
-      }
       this.#scheduleRelist()
+      for (const { record, process, end } of this.#containers.values()) {
+        this.#refreshInBackground(record.id)
+        if (this.#unreleased.has(record.id)) void this.#release(record.id)
+        if (end === undefined && process !== undefined && !record.shimRotatesLog)
+          this.#rotate(record, process)
+      }
     })
+  }
+
+  /** For a shim of release 0.5.0 or earlier. */
+  #rotate({ id, logPath }: StoredContainer['record'], process: StoredProcess): void {
+    try {
+      if (this.#logs.rotate(logPath)) signalShim(this.#options.processes, process, 'SIGHUP')
+    } catch (error) {
+      this.#options.log.warn("failed to rotate a container's log", { id, error: messageOf(error) })
+    }
   }
 
   #refreshInBackground(id: string): void {
@@ -206,16 +223,45 @@ export class ContainerTracker {
     await this.#finalize({ ...stored, startedAtMs: stored.startedAtMs ?? createdAtMs, end })
   }
 
-  /** Records the exit status and frees everything except the record and the log. */
   async #finalize(stored: StoredContainer): Promise<void> {
-    const { files } = this.#options
-    const { id, handler, owner } = stored.record
-    const directory = this.directory(id)
-    writeJson(files, `${directory}/ended.json`, stored.end)
+    const { id, owner } = stored.record
     this.#containers.set(id, stored)
+    this.#unreleased.add(id)
+    const released = this.#release(id)
     for (const listener of [...this.#listeners]) listener(owner.podUid)
-    await runc(this.#options, handler, ['delete', '--force', id])
-    await unmountUnder(this.#options, directory)
-    for (const name of ['upper', 'work', 'volumes']) files.remove(`${directory}/${name}`)
+    await released
+  }
+
+  /** Frees everything except the record and the log, and records the exit status. Never rejects. */
+  #release(id: string): Promise<void> {
+    const { files, log } = this.#options
+    const { record, end } = this.get(id)
+    const directory = this.directory(id)
+    const recordExit = (): void => writeJson(files, `${directory}/ended.json`, end)
+    const free = async (): Promise<void> => {
+      await runc(this.#options, record.handler, ['delete', '--force', id])
+      await unmountUnder(this.#options, directory)
+      // `open` takes `upper` as the sign of an unfinished release, so it goes last.
+      for (const name of ['work', 'volumes', 'upper']) files.remove(`${directory}/${name}`)
+    }
+    const release = async (): Promise<void> => {
+      try {
+        recordExit()
+      } catch {
+        // On a full disk, freeing the writable layer may make room.
+        return free().then(recordExit)
+      }
+      await free()
+    }
+    const inFlight =
+      this.#exitsInFlight.get(id) ??
+      release()
+        .then(() => void this.#unreleased.delete(id))
+        .catch((error: unknown) =>
+          log.warn('failed to clean up after a container; retrying', { id, error: messageOf(error) }),
+        )
+        .finally(() => this.#exitsInFlight.delete(id))
+    this.#exitsInFlight.set(id, inFlight)
+    return inFlight
   }
 }

@@ -68,7 +68,11 @@ class LinuxRuntime implements OciRuntime {
 
   async open(): Promise<void> {
     await this.#containers.open()
-    this.#options.files.write(this.#shimPath, shimProgram(this.#options.architecture), { mode: 0o755 })
+    const { files, architecture } = this.#options
+    const program = shimProgram(architecture)
+    // The kubelet must start on a full disk, or nothing would free it.
+    if (!files.exists(this.#shimPath) || files.readText(this.#shimPath) !== program)
+      files.write(this.#shimPath, program, { mode: 0o755 })
   }
 
   async info(): Promise<RuntimeInfo> {
@@ -107,6 +111,7 @@ class LinuxRuntime implements OciRuntime {
       cgroupsPath: `${this.#options.cgroupRoot}/${spec.cgroupParent}/${spec.id}`,
       logPath: this.#logs.pathOf(owner),
       hasTty: spec.hasTty,
+      shimRotatesLog: true,
       handler: spec.namespaces.runtimeHandler,
       runtime: programOf(this.#options.runtimes, spec.namespaces.runtimeHandler),
       stopSignal: spec.stopSignal,
@@ -184,8 +189,8 @@ class LinuxRuntime implements OciRuntime {
     await this.#containers.refresh(id)
     const stored = this.#containers.find(id)
     if (stored === undefined) return
-    await this.#containers.discard(id)
     this.#logs.remove(stored.record)
+    await this.#containers.discard(id)
   }
 
   async setGroup(path: string, resources: GroupResources): Promise<void> {
@@ -201,6 +206,10 @@ class LinuxRuntime implements OciRuntime {
     const { cgroupRoot, cgroups } = this.#options
     for (const path of possibleGroupPaths(podUid)) cgroups.remove(`${cgroupRoot}/${path}`)
     this.#logs.removePod(podUid)
+  }
+
+  listPods(): readonly string[] {
+    return this.#logs.listPods()
   }
 
   async exec(

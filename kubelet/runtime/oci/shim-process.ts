@@ -2,7 +2,8 @@
 import { sleep } from '../../../platform/clock.ts'
 import type { Platform } from '../../../platform/platform.ts'
 import type { Processes } from '../../../platform/processes.ts'
-import { readJson, type StoredProcess } from './container-directory.ts'
+import { readState } from '../../state-files.ts'
+import type { StoredProcess } from './container-directory.ts'
 import { runtimeTimeoutMs } from './runc.ts'
 import { createFailure, type ShimOptions, shimArguments } from './shim.ts'
 
@@ -39,7 +40,7 @@ export function runningShimOf(
   { files, processes }: Pick<Platform, 'files' | 'processes'>,
   bundle: string,
 ): number | undefined {
-  const shim = readJson<ShimIdentity>(files, `${bundle}/shim.json`)
+  const shim = readState<ShimIdentity>(files, `${bundle}/shim.json`)
   return shim && isShimAlive(processes, shim) ? shim.shimPid : undefined
 }
 
@@ -56,8 +57,8 @@ export async function killShim(
   bundle: string,
 ): Promise<void> {
   const shim =
-    readJson<ShimIdentity>(files, `${bundle}/process.json`) ??
-    readJson<ShimIdentity>(files, `${bundle}/shim.json`)
+    readState<ShimIdentity>(files, `${bundle}/process.json`) ??
+    readState<ShimIdentity>(files, `${bundle}/shim.json`)
   if (shim === undefined) return
   const deadlineMs = clock.monotonicMs() + exitTimeoutMs
   while (isShimAlive(processes, shim)) {

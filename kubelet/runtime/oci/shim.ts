@@ -1,7 +1,7 @@
 /**
  * The shim is a small per-container process that outlives the kubelet. As a subreaper, it becomes the
- * container's parent when `runc create` exits. It writes the container's output in the CRI log format, and
- * the exit code to a file that the kubelet watches for.
+ * container's parent when `runc create` exits. It writes the container's output in the CRI log format,
+ * which it rotates, and the exit code to a file that the kubelet watches for.
  *
  * It is written in core Perl, which Debian always installs and which, unlike a shell, can make raw system
  * calls. It also needs far less memory than Node; see docs/decisions/container-shim.md.
@@ -10,6 +10,7 @@
  * running or its shim was killed.
  */
 import { defined } from '../../../platform/assert.ts'
+import { logBytesMax } from './container-logs.ts'
 
 /** System calls that Perl has no built-in for, by architecture. */
 const systemCalls: Readonly<Record<string, readonly number[]>> = {
@@ -85,9 +86,7 @@ syscall($nr_prctl, 36, 1, 0, 0, 0);
 if (open(my $oom, '>', '/proc/self/oom_score_adj')) { print $oom "-998"; close $oom; }
 $0 = "skedia-shim $id";
 chdir $bundle;
-$SIG{PIPE} = $SIG{INT} = $SIG{TERM} = 'IGNORE';
-my $reopen = 0;
-$SIG{HUP} = sub { $reopen = 1; };
+$SIG{PIPE} = $SIG{INT} = $SIG{TERM} = $SIG{HUP} = 'IGNORE';
 pipe(my $wake, my $woken);
 $SIG{CHLD} = sub { syswrite($woken, 'c'); };
 my $closing = 0;
@@ -119,6 +118,10 @@ if ($tty) {
   @terminal = ('--console-socket', 'console.sock');
 }
 open(my $lines, '>>', $log) or fail("cannot open $log: $!");
+my $logged = -s $lines || 0;
+# The exit code is written over these blanks, so that a full disk cannot lose it.
+open(my $file, '>', "$exit.new") or fail("cannot write $exit.new: $!");
+syswrite($file, ' ' x 32) or fail("cannot write $exit.new: $!");
 my $creator = fork();
 if (!$creator) {
   $SIG{$_} = 'DEFAULT' for qw(PIPE INT TERM HUP CHLD USR1);
@@ -184,10 +187,15 @@ sub stamp {
 }
 sub put {
   my ($text) = @_;
-  if ($reopen) { $reopen = 0; close $lines; open($lines, '>>', $log); }
+  if ($logged >= ${logBytesMax}) {
+    # If no new file can be made, the output goes on into the old one, and the next write tries again.
+    rename($log, "$log.1");
+    if (open(my $next, '>>', $log)) { $lines = $next; $logged = -s $lines || 0; }
+  }
   while (length $text) {
     my $n = syswrite($lines, $text);
     last unless defined $n;
+    $logged += $n;
     substr($text, 0, $n) = '';
   }
 }
@@ -255,8 +263,8 @@ for (my $rounds = 0; $rounds < 4096 && %from; $rounds++) {
 }
 for my $key (qw(out err)) { put(stamp() . " $name{$key} P $rest{$key}\n") if length $rest{$key}; }
 my $code = ($status & 127) ? 128 + ($status & 127) : ($status >> 8);
-open(my $file, '>', "$exit.new");
-print $file "$code " . sprintf('%d%09d', @done) . "\n";
+sysseek($file, 0, 0);
+syswrite($file, "$code " . sprintf('%d%09d', @done) . "\n");
 close $file;
 rename("$exit.new", $exit);
 `

@@ -12,7 +12,8 @@ import { signalText } from '../../container-kill.ts'
 import { allContainersOf, initContainersOf } from '../../pod-model.ts'
 import { graceSecondsOf } from '../../pod-plan.ts'
 import type { Pod } from '../../pod.ts'
-import { readContainer, readJson, type StoredContainer } from './container-directory.ts'
+import { readState } from '../../state-files.ts'
+import { readContainer, type StoredContainer } from './container-directory.ts'
 
 type ShutdownPlatform = Pick<Platform, 'clock' | 'files' | 'log' | 'processes'>
 
@@ -28,7 +29,7 @@ export async function stopContainersGracefully(platform: ShutdownPlatform, rootD
   const directory = `${rootDir}/containers`
   const all = files.list(directory).flatMap((id) => readContainer(files, `${directory}/${id}`) ?? [])
   const stopPod = async (uid: string): Promise<void> => {
-    const pod = readJson<Pod>(files, `${rootDir}/checkpoints/${uid}.json`)
+    const pod = readState<Pod>(files, `${rootDir}/checkpoints/${uid}.json`)
     if (pod === undefined) return
     const deadlineMs = clock.monotonicMs() + Math.min(graceSecondsOf(pod), graceSecondsMax) * 1000
     const own = all.filter(({ record }) => record.owner.podUid === uid)
