@@ -50,18 +50,24 @@ export class LinuxVolumeHost implements VolumeHost {
 
   async prepareDirectory(options: Parameters<VolumeHost['prepareDirectory']>[0]): Promise<string> {
     const path = this.#volume(options.podUid, options.volume)
-    if (this.#files.exists(path) && (options.medium === 'disk' || isMountPoint(this.#files, path)))
-      return path
-    this.#files.makeDirectory(path)
-    const { medium } = options
-    if (medium !== 'disk') {
+    const { medium, fsGroup } = options
+    if (this.#files.exists(path) && (medium === 'disk' || isMountPoint(this.#files, path))) return path
+    // The volume appears with its mode, or a crash in between would leave one that the pod cannot write to.
+    if (medium === 'disk') {
+      const unfinished = this.#volume(options.podUid, `.${options.volume}.new`)
+      this.#files.makeDirectory(unfinished)
+      this.#setDirectoryMode(unfinished, 0o777, fsGroup)
+      this.#files.rename(unfinished, path)
+    } else {
+      this.#files.makeDirectory(path)
+      const mode = (medium === 'memory' ? 0o1777 : 0o777) | (fsGroup === undefined ? 0 : 0o2000)
+      const owner = [`mode=${mode.toString(8)}`, ...(fsGroup === undefined ? [] : [`gid=${fsGroup}`])]
       const size = options.sizeLimitBytes === undefined ? [] : [`size=${options.sizeLimitBytes}`]
       const type = medium === 'memory' ? 'tmpfs' : 'hugetlbfs'
       const pages = medium === 'memory' ? [] : [`pagesize=${medium.hugePageBytes}`]
-      const args = ['-t', type, '-o', ['mode=0777', ...pages, ...size].join(','), type, path]
+      const args = ['-t', type, '-o', [...owner, ...pages, ...size].join(','), type, path]
       await this.#processes.run({ command: 'mount', args, timeoutMs: mountTimeoutMs })
     }
-    this.#setDirectoryMode(path, medium === 'memory' ? 0o1777 : 0o777, options.fsGroup)
     return path
   }
 
@@ -77,7 +83,26 @@ export class LinuxVolumeHost implements VolumeHost {
     const current = this.#files.exists(`${directory}/..data`)
       ? this.#files.readLink(`${directory}/..data`)
       : undefined
-    if (current !== undefined && this.#isSame(`${directory}/${current}`, options.files)) return directory
+    const isSame = current !== undefined && this.#isSame(`${directory}/${current}`, options.files)
+    const next = isSame ? current : this.#writeVersion(options, current)
+    // Also if nothing has changed, because a crash may have come between the version and its links.
+    const visible = new Set(options.files.map((file) => file.path.split('/')[0] ?? ''))
+    for (const name of visible) {
+      if (!this.#files.exists(`${directory}/${name}`))
+        this.#files.symlink(`..data/${name}`, `${directory}/${name}`)
+    }
+    for (const name of this.#files.list(directory)) {
+      const path = `${directory}/${name}`
+      // Other names are the mount points of volumes that a container mounts inside this one.
+      const isOwn = name.startsWith('..') || this.#files.stat(path)?.type === 'symlink'
+      if (isOwn && !visible.has(name) && name !== '..data' && name !== next) this.#files.remove(path)
+    }
+    return directory
+  }
+
+  /** Writes the files to a new directory, points `..data` at it, and returns its name. */
+  #writeVersion(options: Parameters<VolumeHost['writeFiles']>[0], current: string | undefined): string {
+    const directory = this.#volume(options.podUid, options.volume)
     // Programs that watch a volume skip the names of this form.
     const time = formatTime(this.#clock.wallMs()).slice(0, -1).replace(/\D/g, '_')
     const next = `..${time}.${(Number(current?.split('.').at(-1)) || 0) + 1}`
@@ -87,17 +112,7 @@ export class LinuxVolumeHost implements VolumeHost {
     this.#files.remove(`${directory}/${next}`)
     this.#writeTree(`${directory}/${next}`, options.files, options.fsGroup)
     this.#files.symlink(next, `${directory}/..data`)
-    const visible = new Set(options.files.map((file) => file.path.split('/')[0] ?? ''))
-    for (const name of visible) {
-      if (!this.#files.exists(`${directory}/${name}`))
-        this.#files.symlink(`..data/${name}`, `${directory}/${name}`)
-    }
-    for (const name of this.#files.list(directory)) {
-      if (!name.startsWith('..') && !visible.has(name)) this.#files.remove(`${directory}/${name}`)
-      if (name.startsWith('..') && name !== '..data' && name !== next)
-        this.#files.remove(`${directory}/${name}`)
-    }
-    return directory
+    return next
   }
 
   async measure(paths: readonly string[]): Promise<readonly number[]> {
@@ -224,8 +239,11 @@ export class LinuxVolumeHost implements VolumeHost {
   async writePodFile(podUid: string, name: string, content: string, isOnce = false): Promise<string> {
     const path = `${this.#root}/${podUid}/${name}`
     this.#files.makeDirectory(`${this.#root}/${podUid}`, { mode: 0o711 })
-    if (!this.#files.exists(path) || (!isOnce && this.#files.readText(path) !== content))
-      this.#files.write(path, content, { mode: 0o644 })
+    if (this.#files.exists(path) && (isOnce || this.#files.readText(path) === content)) return path
+    const stem = name.slice(0, name.lastIndexOf('.') + 1)
+    for (const other of isOnce && stem ? this.#files.list(`${this.#root}/${podUid}`) : [])
+      if (other.startsWith(stem)) this.#files.remove(`${this.#root}/${podUid}/${other}`)
+    this.#files.write(path, content, { mode: 0o644 })
     return path
   }
 

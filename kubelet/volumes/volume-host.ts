@@ -72,7 +72,10 @@ export interface VolumeHost {
   mountImage(podUid: string, volume: string, image: Pick<Image, 'id' | 'layers'>): Promise<string>
   /** The ids of the images that are mounted as volumes. */
   mountedImages(): readonly string[]
-  /** Writes a per-pod file, such as /etc/hosts, and returns its host path. `isOnce` keeps an existing one. */
+  /**
+   * Writes a per-pod file, such as /etc/hosts, and returns its host path. With `isOnce`, the name ends in a dot
+   * and a sandbox's id: an existing file is kept, and those of other sandboxes are removed.
+   */
   writePodFile(podUid: string, name: string, content: string, isOnce?: boolean): Promise<string>
   /** Unmounts and removes all of a pod's volumes. Idempotent. */
   removePod(podUid: string): Promise<void>
