@@ -2,17 +2,20 @@
  * Pod networking with CNI plugins. A sandbox is a set of namespaces pinned by bind mounts, so it needs no
  * pause process. `unshare` creates them, and the plugins add an interface.
  *
- * The plugins run in the kubelet's network namespace, which is the node's.
+ * The plugins run in the kubelet's network namespace, which is the node's. A sandbox's record is written first
+ * and removed last. Neither it nor the plugins' files are synced, so `collect` repairs what a power cut leaves.
+ *
  * Source: CNI spec 1.0.0; plugins `bridge`, `host-local`, `portmap`.
  */
 import { messageOf } from '../../platform/assert.ts'
 import { canonicalPath } from '../../platform/canonical-path.ts'
 import type { Clock } from '../../platform/clock.ts'
 import type { Files } from '../../platform/files.ts'
-import { mountPointsUnder } from '../../platform/mounts.ts'
+import { isMountPoint, mountPointsUnder, unmountUnder } from '../../platform/mounts.ts'
 import { type Network, NetworkError } from '../../platform/network.ts'
 import { ProcessError, type Processes } from '../../platform/processes.ts'
 import { allocateHostId, createUserNamespace } from '../runtime/oci/user-namespace.ts'
+import { readState } from '../state-files.ts'
 import { checkHealth, type HealthRequest } from './grpc-health.ts'
 import { httpGet } from './http-get.ts'
 import type {
@@ -57,6 +60,7 @@ interface CniResult {
 
 const laterFields = { runtimeHandler: '' } as const
 
+const networkName = 'skedia'
 const pluginTimeoutMs = 60_000
 
 export function createCniNetwork(options: CniNetworkOptions): PodNetwork {
@@ -70,6 +74,7 @@ function isRefused(error: unknown): boolean {
 class CniNetwork implements PodNetwork {
   readonly #options: CniNetworkOptions
   readonly #files: Files
+  #setUps = 0
 
   constructor(options: CniNetworkOptions) {
     this.#options = options
@@ -90,6 +95,7 @@ class CniNetwork implements PodNetwork {
     const hostId = request.hasUserNamespace === true ? this.#freeHostId(request.id) : undefined
     const pending: StoredSandbox = { version: 1, request, ip: '', createdAtMs, hostId }
     this.#store(pending)
+    this.#setUps += 1
     try {
       await this.#makeNamespaces(pending)
       const [ip = '', otherIp] = request.usesHostNetwork ? [] : await this.#attach(request)
@@ -97,28 +103,37 @@ class CniNetwork implements PodNetwork {
       this.#store(stored)
       return this.#sandboxOf(stored, true)
     } catch (error) {
-      await this.tearDown(request.id)
       throw new Error(`failed to set up the sandbox's network: ${messageOf(error)}`, { cause: error })
+    } finally {
+      this.#setUps -= 1
     }
   }
 
   async tearDown(sandboxId: string): Promise<void> {
     const stored = this.#read(sandboxId)
-    if (stored === undefined) return
-    if (!stored.request.usesHostNetwork) await this.#detach(stored.request)
-    const paths = [this.#networkPath(sandboxId), this.#ipcPath(sandboxId), this.#userPath(sandboxId)].filter(
-      (path) => this.#files.exists(path),
-    )
-    if (paths.length > 0) {
-      await this.#options.processes.run({
-        command: 'umount',
-        args: ['-l', ...paths],
-        timeoutMs: pluginTimeoutMs,
-        allowFailure: true,
-      })
+    if (stored?.request.usesHostNetwork === false) await this.#detach(stored.request)
+    for (const path of [this.#networkPath(sandboxId), this.#ipcPath(sandboxId), this.#userPath(sandboxId)]) {
+      if (!this.#files.exists(path)) continue
+      await unmountUnder(this.#options, path)
+      this.#files.remove(path)
     }
-    for (const path of paths) this.#files.remove(path)
     this.#files.remove(`${this.#directory}/${sandboxId}.json`)
+  }
+
+  async collect(): Promise<void> {
+    const files = this.#files
+    const idOf = (name: string): string => name.replace(/\..*/, '')
+    for (const name of files.list(this.#directory))
+      if (name.endsWith('.new')) files.remove(`${this.#directory}/${name}`)
+      else if (this.#read(idOf(name)) === undefined) await this.tearDown(idOf(name))
+    // The plugin `host-local` reserves an address with a file of that name, whose first line is the sandbox's id.
+    const reservations = `${this.#options.rootDir}/ipam/${networkName}`
+    for (const address of files.exists(reservations) ? files.list(reservations) : []) {
+      if (!/^[\da-f]*[.:][\da-f.:]*$/.test(address)) continue
+      const [id = ''] = /^\w+/.exec(files.readText(`${reservations}/${address}`)) ?? []
+      if (id === '' && this.#setUps > 0) throw new Error(`${address} may be being reserved`)
+      if (this.#read(id) === undefined) files.remove(`${reservations}/${address}`)
+    }
   }
 
   async list(): Promise<readonly Sandbox[]> {
@@ -191,15 +206,9 @@ class CniNetwork implements PodNetwork {
   }
 
   #read(id: string): StoredSandbox | undefined {
-    const path = `${this.#directory}/${id}.json`
-    if (!this.#files.exists(path)) return undefined
-    try {
-      const stored = JSON.parse(this.#files.readText(path)) as StoredSandbox // unsafe: only this class writes the file
-      // Sandboxes stored by earlier releases lack some fields.
-      return { ...stored, request: { ...laterFields, ...stored.request } }
-    } catch {
-      return undefined
-    }
+    const stored = readState<StoredSandbox>(this.#files, `${this.#directory}/${id}.json`)
+    // Sandboxes stored by earlier releases lack some fields.
+    return stored && { ...stored, request: { ...laterFields, ...stored.request } }
   }
 
   #isIntact({ request, ip }: StoredSandbox, mounts: ReadonlySet<string>): boolean {
@@ -259,10 +268,8 @@ class CniNetwork implements PodNetwork {
   }
 
   async #detach(request: SandboxRequest): Promise<void> {
-    for (const plugin of request.hostPorts.length > 0 ? ['portmap', 'bridge'] : ['bridge']) {
-      // Best effort: the interface disappears with the namespace, and a repeated DEL releases the address.
-      await this.#call('DEL', plugin, request, undefined).catch(() => undefined)
-    }
+    for (const plugin of request.hostPorts.length > 0 ? ['portmap', 'bridge'] : ['bridge'])
+      await this.#call('DEL', plugin, request, undefined)
   }
 
   async #call(
@@ -276,6 +283,7 @@ class CniNetwork implements PodNetwork {
       throw new Error(
         `CNI plugin ${plugin} is not in ${this.#options.pluginDirs.join(', ')}: install containernetworking-plugins`,
       )
+    const networkPath = this.#networkPath(request.id)
     try {
       const { stdout } = await this.#options.processes.run({
         command: path,
@@ -283,7 +291,8 @@ class CniNetwork implements PodNetwork {
         env: {
           CNI_COMMAND: command,
           CNI_CONTAINERID: request.id,
-          CNI_NETNS: this.#networkPath(request.id),
+          // After a reboot the path is an ordinary file, on which DEL would fail before it releases the address.
+          CNI_NETNS: isMountPoint(this.#files, networkPath) ? networkPath : '',
           CNI_IFNAME: 'eth0',
           CNI_PATH: this.#options.pluginDirs.join(':'),
           CNI_ARGS: `IgnoreUnknown=1;K8S_POD_NAMESPACE=${request.podNamespace};K8S_POD_NAME=${request.podName}`,
@@ -304,7 +313,7 @@ class CniNetwork implements PodNetwork {
     const common = {
       // Ubuntu 22.04 has plugins 0.9, which predate version 1.0.0. Newer plugins accept both.
       cniVersion: '0.4.0',
-      name: 'skedia',
+      name: networkName,
       type: plugin,
       ...(previous === undefined ? {} : { prevResult: previous }),
     }

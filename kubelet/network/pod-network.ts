@@ -51,11 +51,13 @@ export interface SandboxRequest {
 export interface PodNetwork {
   /** Why the network is not ready, for the node's Ready condition; undefined if it is ready. */
   problem(): string | undefined
-  /** @throws Error naming the failed plugin, after cleaning up */
+  /** @throws Error naming the failed plugin. The sandbox may then be listed, and must be torn down. */
   setUp(request: SandboxRequest): Promise<Sandbox>
   /** Releases the IPs and namespaces. Idempotent. */
   tearDown(sandboxId: string): Promise<void>
   list(): Promise<readonly Sandbox[]>
+  /** Releases the addresses and namespaces that belong to no sandbox. @throws Error; try again later */
+  collect?(): Promise<void>
   /** Whether the sandbox's pause process has exited, if it has one. */
   hasEnded?(sandboxId: string): boolean
   /** Sends a probe's or hook's HTTP GET. @throws NetworkError, DeadlineExceeded */
