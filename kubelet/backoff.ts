@@ -1,6 +1,6 @@
 /**
  * Exponential backoff: 10 s, doubling up to 300 s, and reset after ten minutes without a failure. The first
- * retry is immediate. Pure; times are Unix milliseconds.
+ * retry is immediate. Pure; times are on the monotonic clock.
  *
  * Source: client-go `util/flowcontrol/backoff.go`, kubelet's `MaxContainerBackOff`.
  */

@@ -14,7 +14,7 @@ t.test('every spelling of STOPSIGNAL is normalized', async (t) => {
 t.test('a grace period can be shortened, but not below its minimum', async (t) => {
   const world = new SimWorld(1n)
   const { clock } = world.startProcess({ name: 'n1', machine: world.machine('n1') }).platform
-  const nowMs = clock.wallMs()
+  const nowMs = clock.monotonicMs()
   const grace = new GracePeriod(clock, nowMs + 30_000)
   grace.shorten(nowMs + 10_000)
   grace.shorten(nowMs + 20_000)

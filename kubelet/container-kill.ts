@@ -24,14 +24,14 @@ export class GracePeriod {
   #deadlineMs: number
   #floorMs = 0
 
-  /** `deadlineMs` is wall clock time. */
+  /** `deadlineMs` is on the monotonic clock. */
   constructor(clock: Clock, deadlineMs: number) {
     this.#clock = clock
     this.#deadlineMs = deadlineMs
   }
 
   get remainingMs(): number {
-    return Math.max(0, Math.max(this.#deadlineMs, this.#floorMs) - this.#clock.wallMs())
+    return Math.max(0, Math.max(this.#deadlineMs, this.#floorMs) - this.#clock.monotonicMs())
   }
 
   shorten(deadlineMs: number): void {
@@ -88,7 +88,7 @@ export async function killContainer(context: WorkerContext, request: KillRequest
   if (grace.remainingMs > 0) await runPreStop(context, request)
   const stopSignal = await stopSignalOf(context, record, container)
   await context.metrics.runtime('stop_container', () => runtime.kill(record.id, stopSignal))
-  grace.holdUntil(context.platform.clock.wallMs() + graceMinMs)
+  grace.holdUntil(context.platform.clock.monotonicMs() + graceMinMs)
   while (grace.remainingMs > 0 && !(await hasEnded(context, record.id))) {
     if (signal.aborted) throw signal.reason
     await grace.wait(grace.remainingMs, signal)

@@ -110,7 +110,7 @@ async function specFor(context: WorkerContext, request: StartRequest, id: string
     throw new ContainerConfigError(
       `image "${container.image}" was removed from this node after it was pulled`,
     )
-  const objects = await volumes.fetchObjects('environment', signal)
+  const objects = await volumes.fetchEnvironmentObjects(signal)
   const podIP = sandbox.ip === '' ? config.address : sandbox.ip
   const facts = context.facts(sandbox)
   const warn = (message: string): void =>

@@ -34,7 +34,7 @@ const podMessageBytesMax = 12 * 1024
 export interface ContainerStatusInput {
   readonly pod: Pod
   readonly observed: PodObservation
-  readonly nowMs: number
+  readonly monotonicMs: number
   readonly phase: string
   readonly hasRecursiveReadOnly?: boolean | undefined
 }
@@ -135,15 +135,15 @@ function restartWaiting(
   container: Container,
   record: ContainerRecord,
 ): { readonly reason: string; readonly message?: string } | undefined {
-  const { observed, nowMs, pod } = input
+  const { observed, monotonicMs, pod } = input
   const failure = failureOf(input, container)
   if (failure !== undefined) return failure
   const work = observed.work.get(container.name)
-  const endedAtMs = record.finishedAtMs ?? nowMs
+  const endedAtMs = work?.exitedAtMs ?? monotonicMs
   const restartAtMs = retryAtMs(work?.crashBackoff, endedAtMs)
   // CrashLoopBackOff is reported until the next attempt is running, so that the status does not flap.
   const isRestarting = work?.operation === 'pulling' || work?.operation === 'starting'
-  if (work?.crashBackoff !== undefined && restartAtMs > (isRestarting ? endedAtMs : nowMs)) {
+  if (work?.crashBackoff !== undefined && restartAtMs > (isRestarting ? endedAtMs : monotonicMs)) {
     const where = `pod=${pod.metadata?.name}_${pod.metadata?.namespace}(${pod.metadata?.uid})`
     const delay = formatDelay(work.crashBackoff.delayMs)
     const message = `back-off ${delay} restarting failed container=${container.name} ${where}`
@@ -159,11 +159,11 @@ function formatDelay(delayMs: number): string {
   return seconds < 60 ? `${seconds}s` : `${Math.floor(seconds / 60)}m${seconds % 60}s`
 }
 
-function failureOf({ observed, nowMs }: ContainerStatusInput, container: Container) {
+function failureOf({ observed, monotonicMs }: ContainerStatusInput, container: Container) {
   const failure = observed.work.get(container.name)?.failure
   if (failure === undefined) return undefined
   const { atMs, waiting } = failure
-  if (waiting.reason !== 'ErrImagePull' || nowMs - atMs < pullErrorShownMs) return waiting
+  if (waiting.reason !== 'ErrImagePull' || monotonicMs - atMs < pullErrorShownMs) return waiting
   return {
     reason: 'ImagePullBackOff',
     message: `Back-off pulling image "${container.image}": ${waiting.message}`,

@@ -5,7 +5,7 @@
 import { deepEqual } from '../api/meta/json.ts'
 import type { Container, PodStatus } from '../api/types.ts'
 import { messageOf } from '../platform/assert.ts'
-import { sleep } from '../platform/clock.ts'
+import { monotonicTimeOf, sleep } from '../platform/clock.ts'
 import { withAnySignal } from '../platform/signals.ts'
 import type { TaskGroup } from '../platform/tasks.ts'
 import {
@@ -77,6 +77,7 @@ export class ContainerWorker implements ContainerWork {
   #hookFailure: string | undefined
   #imageReadyFor: number | undefined
   #crashBackoff: Backoff | undefined
+  #exit: { readonly containerId: string; readonly atMs: number } | undefined
   /** The image and resources that the backoffs apply to. */
   #backoffKey: Pick<ContainerRecord, 'image' | 'resources'> | undefined
   #failure: Failure | undefined
@@ -107,6 +108,10 @@ export class ContainerWorker implements ContainerWork {
     return this.#crashBackoff
   }
 
+  get exitedAtMs(): number | undefined {
+    return this.#exit?.atMs
+  }
+
   get failure(): Failure | undefined {
     return this.#failure
   }
@@ -121,8 +126,10 @@ export class ContainerWorker implements ContainerWork {
 
   /** Restores the crash backoff from a container that an earlier kubelet created. */
   adopt({ attempt, createdAtMs, image, resources = {} }: ContainerRecord): void {
-    const backoff = backoffAfterRestarts(attempt, createdAtMs, this.#crashLimits)
-    if (backoff === undefined || createdAtMs < (this.#crashBackoff?.sinceMs ?? 0)) return
+    const sinceMs = monotonicTimeOf(this.#parent.context.platform.clock, createdAtMs)
+    const backoff = backoffAfterRestarts(attempt, sinceMs, this.#crashLimits)
+    if (backoff === undefined || backoff.delayMs < (this.#crashBackoff?.delayMs ?? 0)) return
+    if (backoff.delayMs === this.#crashBackoff?.delayMs && sinceMs < this.#crashBackoff.sinceMs) return
     this.#crashBackoff = backoff
     this.#backoffKey = { image, resources }
   }
@@ -130,13 +137,18 @@ export class ContainerWorker implements ContainerWork {
   /**
    * Updates backoffs and probes for the current spec and container. Probes start after the postStart hook.
    */
-  sync(container: Container | undefined, running: ContainerRecord | undefined): void {
-    if (container !== undefined && this.#operation === undefined) this.#resetBackoffOnChange(container)
+  sync(container: Container, latest: ContainerRecord | undefined): void {
+    if (this.#operation === undefined) this.#resetBackoffOnChange(container)
+    if (latest?.finishedAtMs !== undefined && latest.id !== this.#exit?.containerId) {
+      const atMs = monotonicTimeOf(this.#parent.context.platform.clock, latest.finishedAtMs)
+      this.#exit = { containerId: latest.id, atMs }
+    }
+    const running = latest?.state === 'running' ? latest : undefined
     if (running === undefined) this.#hookFailure = undefined
     if (running?.id === this.#probes?.containerId) return
     this.#probes?.running.stop()
     this.#probes = undefined
-    if (running === undefined || container === undefined || this.#operation === 'starting') return
+    if (running === undefined || this.#operation === 'starting') return
     this.#probes = { containerId: running.id, running: this.#openProbes(container, running) }
   }
 
@@ -247,7 +259,11 @@ export class ContainerWorker implements ContainerWork {
     this.#replaced = undefined
     this.#hookFailure = result.hookFailure
     if (attempt > 0)
-      this.#crashBackoff = nextBackoff(this.#crashBackoff, context.platform.clock.wallMs(), this.#crashLimits)
+      this.#crashBackoff = nextBackoff(
+        this.#crashBackoff,
+        context.platform.clock.monotonicMs(),
+        this.#crashLimits,
+      )
   }
 
   async #resize(container: Container, record: ContainerRecord): Promise<void> {
@@ -309,7 +325,7 @@ export class ContainerWorker implements ContainerWork {
   }
 
   #fail(waiting: Waiting, limits: BackoffLimits): void {
-    const nowMs = this.#parent.context.platform.clock.wallMs()
+    const nowMs = this.#parent.context.platform.clock.monotonicMs()
     this.#replaced = undefined
     this.#failure = { atMs: nowMs, backoff: nextBackoff(this.#failure?.backoff, nowMs, limits), waiting }
   }

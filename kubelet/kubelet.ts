@@ -23,6 +23,7 @@ import { sleep } from '../platform/clock.ts'
 import { type Listener, NetworkError } from '../platform/network.ts'
 import type { Component } from '../platform/platform.ts'
 import { TaskGroup } from '../platform/tasks.ts'
+import { Cleanups } from './cleanups.ts'
 import { CsiRegistry } from './csi/csi-registry.ts'
 import { CsiVolumes } from './csi/csi-volumes.ts'
 import { ClaimedDevices } from './devices/claimed-devices.ts'
@@ -36,6 +37,7 @@ import { runImageGc } from './images/image-gc.ts'
 import { NodeAgent } from './node/node-agent.ts'
 import { allocatableOf, capacityOf } from './node/node-object.ts'
 import type { MachineFacts, NodeHost } from './node-host.ts'
+import { type NodeProblem, nodeProblems } from './node/node-problems.ts'
 import { PodManager } from './pod-manager.ts'
 import type { Pod } from './pod.ts'
 import { KubeletMetrics } from './stats/kubelet-metrics.ts'
@@ -62,6 +64,8 @@ export interface Kubelet extends Component {
   readonly port: number | undefined
   /** Whether the Node's status has been written since startup. */
   isRegistered(): boolean
+  /** What keeps this node from running a new pod, or from cleaning up after one. */
+  problems(): readonly NodeProblem[]
 }
 
 /** @throws NetworkError if the port is in use; Error if the runtime is unreachable */
@@ -179,6 +183,10 @@ class RunningKubelet implements Kubelet {
     return this.#isRegistered
   }
 
+  problems(): readonly NodeProblem[] {
+    return nodeProblems(this.#context)
+  }
+
   async start(): Promise<void> {
     const { platform, config, host } = this.#parts
     const { port, hostProcessesFile } = config
@@ -199,7 +207,6 @@ class RunningKubelet implements Kubelet {
     await this.#context.devices?.start()
     if (!this.#context.isSimulated) this.#podResources = await servePodResources(this.#context, this.#manager)
     await this.#manager.adopt()
-    this.#csiVolumes?.releaseOrphans((podUid) => this.#manager.has(podUid))
     this.#subscription = host.runtime.subscribe((podUid) => this.#manager.notify(podUid))
     this.#followFiles(hostProcesses)
     const set = (pod: Pod) => (isMirrorPod(pod) ? this.#mirrors.onMirror(pod) : this.#manager.set(pod))
@@ -327,6 +334,7 @@ class RunningKubelet implements Kubelet {
           ? { files: platform.files, path: `${config.rootDir}/claims.json` }
           : undefined,
       }),
+      cleanups: new Cleanups(platform, this.#tasks),
       metrics: new KubeletMetrics(platform),
       events: this.#events,
       isSimulated: !runtime.isReal,

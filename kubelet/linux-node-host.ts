@@ -1,5 +1,5 @@
 /** A node host that uses the built-in runtime: runc, overlayfs, CNI plugins and volumes on disk. */
-import { parseJsonText, stringifyJson } from '../api/meta/json-text.ts'
+import { stringifyJson } from '../api/meta/json-text.ts'
 import type { Files } from '../platform/files.ts'
 import type { Platform } from '../platform/platform.ts'
 import { resolverText } from '../platform/resolver-file.ts'
@@ -18,6 +18,7 @@ import { openLinuxRuntime } from './runtime/oci/linux-runtime.ts'
 import { isOnOverlayfs, machineFacts, machineUsage } from './runtime/oci/machine.ts'
 import type { OciRuntime } from './runtime/oci-runtime.ts'
 import type { RuntimePrograms } from './runtime/oci/runc.ts'
+import { readState } from './state-files.ts'
 import { LinuxStorageHost } from './volumes/linux-storage-host.ts'
 import { LinuxVolumeHost } from './volumes/linux-volume-host.ts'
 
@@ -180,30 +181,24 @@ function checkPrograms(files: Files, runtime: string): void {
 export function createFileCheckpoints(files: Files, directory: string): PodCheckpoints {
   files.makeDirectory(directory, { mode: 0o700 })
   const saved = new Map<string, string>()
+  const uids = (): readonly string[] => [
+    ...new Set(files.list(directory).map((name) => name.replace(/\.json.*/, ''))),
+  ]
   return {
-    load: async () => {
-      const pods: Pod[] = []
-      for (const name of files.list(directory)) {
-        if (!name.endsWith('.json')) continue
-        const text = files.readText(`${directory}/${name}`)
-        try {
-          pods.push(parseJsonText(text) as Pod) // unsafe: only `save` writes the file, by rename
-        } catch {
-          files.remove(`${directory}/${name}`)
-        }
-      }
-      return pods
-    },
+    list: async () => uids(),
+    load: async () => uids().flatMap((uid) => readState<Pod>(files, `${directory}/${uid}.json`) ?? []),
     save: async (pod) => {
       const uid = pod.metadata.uid
       const text = stringifyJson(pod)
       if (saved.get(uid) === text) return
-      saved.set(uid, text)
       files.write(`${directory}/${uid}.json`, text, { mode: 0o600 })
+      saved.set(uid, text)
     },
     remove: async (podUid) => {
       saved.delete(podUid)
-      files.remove(`${directory}/${podUid}.json`)
+      // A crash can leave a temporary file beside the checkpoint.
+      for (const name of files.list(directory))
+        if (name === podUid || name.startsWith(`${podUid}.json`)) files.remove(`${directory}/${name}`)
     },
   }
 }

@@ -15,8 +15,13 @@ import type { HugePagePool } from './huge-pages.ts'
 import type { PullRecords } from './images/pull-records.ts'
 import type { Pressure } from './stats/pressure.ts'
 
-/** The last known pod specs, used when the kubelet starts while the apiserver is unreachable. */
+/**
+ * The last known pod specs, used when the kubelet starts while the apiserver is unreachable. They are not
+ * synced: after a power cut no container runs, and the first pod list replaces them.
+ */
 export interface PodCheckpoints {
+  /** The uids of all checkpoints, including damaged ones. */
+  list(): Promise<readonly string[]>
   load(): Promise<readonly Pod[]>
   save(pod: Pod): Promise<void>
   remove(podUid: string): Promise<void>

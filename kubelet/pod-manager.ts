@@ -3,18 +3,19 @@
  *
  * At startup it adopts the pods in the checkpoints, so running containers are supervised even while the
  * apiserver is unreachable. Until the first consistent list arrives, it neither starts containers nor kills
- * unknown pods, because a checkpointed pod may have been replaced on another node (kubernetes#59848).
+ * unknown pods, because a checkpointed pod may have been replaced on another node (kubernetes#59848). Only
+ * that list shows what is an orphan: a pod whose checkpoint was lost is adopted when the list names it.
  */
 import { isPodTerminal } from '../api/core/pod-conditions.ts'
 import { qosClass } from '../api/core/pod-resources.ts'
 import { withoutDisabledFields } from '../api/gated-fields.ts'
 import { parseQuantity, toMilli } from '../api/meta/quantity.ts'
 import type { Node, PodStatus } from '../api/types.ts'
-import { messageOf } from '../platform/assert.ts'
 import { formatTime } from '../platform/clock.ts'
 import { sometimes } from '../platform/coverage.ts'
 import type { TaskGroup } from '../platform/tasks.ts'
 import { type AdmissionInput, admitPod, type Rejection } from './admission.ts'
+import { podsOnNode, removePod, removeSandboxLater } from './cleanups.ts'
 import { qosCgroups } from './control-groups.ts'
 import type { Pressure } from './eviction/thresholds.ts'
 import type { Sandbox } from './network/pod-network.ts'
@@ -52,8 +53,8 @@ export class PodManager {
   readonly #rejected = new Map<string, PodStatus>()
   /** Pods whose admission is waiting for a fresh copy of the Node. */
   readonly #awaitingNode = new Set<string>()
-  /** Pods whose final cleanup is in progress. */
-  readonly #disposing = new Set<string>()
+  /** The sandboxes of an earlier kubelet that no worker has taken over yet. */
+  #unclaimed: readonly Sandbox[] = []
 
   constructor(options: PodManagerOptions) {
     this.#options = options
@@ -70,7 +71,7 @@ export class PodManager {
 
   /** Whether the pod has a worker or is still being cleaned up. */
   has(uid: string): boolean {
-    return this.#entries.has(uid) || this.#disposing.has(uid)
+    return this.#entries.has(uid) || this.#isBeingRemoved(uid)
   }
 
   find(namespace: string, name: string): PodWorker | undefined {
@@ -80,32 +81,13 @@ export class PodManager {
     return undefined
   }
 
-  /** Adopts checkpointed pods and removes orphaned resources. Must be called before `set`. */
+  /** Adopts checkpointed pods. Must be called before `set`. */
   async adopt(): Promise<void> {
-    const { host, platform, storage } = this.#options.context
-    const [records, sandboxes, checkpoints] = await Promise.all([
-      host.runtime.list(),
-      host.network.list(),
-      host.checkpoints.load(),
-    ])
-    const known = new Set(checkpoints.map((pod) => pod.metadata.uid))
-    for (const record of records) if (!known.has(record.podUid)) await host.runtime.remove(record.id)
-    for (const sandbox of sandboxes) {
-      if (known.has(sandbox.podUid)) continue
-      await host.runtime.closePidNamespace(sandbox.podUid)
-      await host.network.tearDown(sandbox.id)
-    }
-    for (const uid of await host.volumes.listPods()) {
-      if (known.has(uid)) continue
-      // The CSI driver may not have registered yet. The next kubelet start retries.
-      await storage.removePod(uid).catch((error: unknown) => {
-        platform.log.warn('failed to clean up the volumes of an orphaned pod', {
-          podUid: uid,
-          error: messageOf(error),
-        })
-      })
-    }
-    for (const pod of checkpoints) this.#start(pod, await this.#newest(sandboxes, pod))
+    const { host, platform, cleanups } = this.#options.context
+    cleanups.run('the pod network', async () => host.network.collect?.())
+    this.#unclaimed = await host.network.list()
+    const checkpoints = await host.checkpoints.load()
+    for (const pod of checkpoints) this.#start(pod)
     sometimes('kubelet: pods are adopted after a restart', checkpoints.length > 0)
     if (checkpoints.length > 0) platform.log.info('adopted existing pods', { pods: checkpoints.length })
   }
@@ -153,13 +135,13 @@ export class PodManager {
   #accept(pod: Pod): void {
     const { context } = this.#options
     if (!isPodTerminal(pod)) this.#checkpoint(pod)
-    this.#start(pod, undefined)
+    this.#start(pod)
     context.platform.log.debug('pod admitted', { pod: pod.metadata.name, namespace: pod.metadata.namespace })
   }
 
   /** True for a pod that no longer exists, but whose worker has not ended yet. It has no status to write. */
   isGone(uid: string): boolean {
-    return this.#entries.get(uid)?.isGone === true || this.#disposing.has(uid)
+    return this.#entries.get(uid)?.isGone === true || this.#isBeingRemoved(uid)
   }
 
   /** Handles the removal of a pod from the apiserver or the manifest directory. */
@@ -178,13 +160,18 @@ export class PodManager {
   }
 
   /**
-   * Called after the first list. Terminates the pods that are not in it, and lets the others start
-   * containers.
+   * Called after the first list. Terminates the pods that are not in it, removes what is left of others, and
+   * lets the listed ones start containers.
    */
   synced(known: ReadonlySet<string>): void {
     this.notify(undefined)
     for (const [uid, { worker }] of [...this.#entries])
       if (!known.has(uid) && !isStaticPod(worker.pod)) this.delete(worker.pod)
+    const { context } = this.#options
+    this.#unclaimed = []
+    context.cleanups.run('orphaned pods', async () => {
+      for (const uid of await podsOnNode(context)) if (!this.#entries.has(uid)) this.#remove(uid)
+    })
   }
 
   /** Requests a sync of one pod, or of all pods. */
@@ -197,12 +184,12 @@ export class PodManager {
     await Promise.all(Array.from(this.#entries.values(), ({ worker }) => worker.close()))
   }
 
-  #start(pod: Pod, sandbox: Sandbox | undefined): void {
+  #start(pod: Pod): void {
     const uid = pod.metadata.uid
     const worker = new PodWorker({
       context: this.#options.context,
       pod,
-      sandbox,
+      sandbox: this.#claimSandbox(uid),
       onFinished: () => {
         this.#updateQosCgroups()
         this.#retryResizes()
@@ -228,13 +215,14 @@ export class PodManager {
     })
   }
 
-  /** A crash can leave a pod with several sandboxes. Keeps the newest and removes the others. */
-  async #newest(sandboxes: readonly Sandbox[], pod: Pod): Promise<Sandbox | undefined> {
-    const own = sandboxes
-      .filter((sandbox) => sandbox.podUid === pod.metadata.uid)
-      .sort((a, b) => b.createdAtMs - a.createdAtMs)
-    for (const old of own.slice(1)) await this.#options.context.host.network.tearDown(old.id)
-    return own[0]
+  /** A crash can leave a pod with several sandboxes. Keeps the best one and removes the others. */
+  #claimSandbox(uid: string): Sandbox | undefined {
+    const [best, ...others] = this.#unclaimed
+      .filter(({ podUid }) => podUid === uid)
+      .sort((a, b) => Number(b.isReady) - Number(a.isReady) || b.createdAtMs - a.createdAtMs)
+    this.#unclaimed = this.#unclaimed.filter(({ podUid }) => podUid !== uid)
+    for (const { id } of others) removeSandboxLater(this.#options.context, id)
+    return best
   }
 
   #admit(pod: Pod): boolean {
@@ -311,27 +299,23 @@ export class PodManager {
     tasks.run('checkpoint a pod', () => context.host.checkpoints.save(pod))
   }
 
-  /** Removes a pod's containers, logs, cgroups, volumes and checkpoint. */
   #dispose(uid: string, entry: Entry): void {
-    const { tasks, context } = this.#options
     if (this.#entries.get(uid) !== entry) return
     this.#entries.delete(uid)
-    this.#disposing.add(uid)
-    tasks.run('dispose of a pod', async () => {
-      const { host, platform } = context
-      await entry.worker.close()
-      try {
-        for (const record of await host.runtime.list(uid)) await host.runtime.remove(record.id)
-        await host.runtime.releasePod(uid)
-        await context.storage.removePod(uid)
-        await host.checkpoints.remove(uid)
-      } catch (error) {
-        platform.log.error('pod cleanup failed; it is retried at the next kubelet start', {
-          pod: entry.worker.pod.metadata.name,
-          error: messageOf(error),
-        })
-      }
-      this.#disposing.delete(uid)
+    this.#remove(uid, entry.worker)
+  }
+
+  #remove(uid: string, worker?: PodWorker): void {
+    const { context } = this.#options
+    // A pod can return with its uid, when the store is reset to a backup.
+    const isWanted = (): boolean => this.#entries.has(uid)
+    context.cleanups.run(`pod ${uid}`, async (signal) => {
+      await worker?.close()
+      await removePod(context, uid, { isWanted, signal })
     })
+  }
+
+  #isBeingRemoved(uid: string): boolean {
+    return !this.#entries.has(uid) && this.#options.context.cleanups.isPending(`pod ${uid}`)
   }
 }

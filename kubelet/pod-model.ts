@@ -1,6 +1,7 @@
 /**
  * A pod worker's observed state as plain data: the input of `pod-plan.ts` and `pod-status.ts`. Each container
- * name has at most one live record, and keeps the previous, exited one.
+ * name has at most one live record, and keeps the previous, exited one. The times in records are on the wall
+ * clock, and all others on the monotonic clock.
  */
 import { restartActionOf, restartsAfter } from '../api/core/restart-rules.ts'
 import type { Container, EphemeralContainer } from '../api/types.ts'
@@ -63,6 +64,8 @@ export interface ContainerWork {
   /** The attempt for which the image has been pulled. */
   readonly imageReadyFor?: number | undefined
   readonly crashBackoff?: Backoff | undefined
+  /** When the container last exited. */
+  readonly exitedAtMs?: number | undefined
   /** The last pull, start or resize failure. Cleared on success. */
   readonly failure?: Failure | undefined
   /** Set until the new container has started, or failed to. It is started whatever the restartPolicy. */

@@ -124,7 +124,7 @@ t.test('restartPolicy decides which containers restart', async (t) => {
 t.test('a crash backoff delays the restart and sets the wake time', async (t) => {
   const observed = observationOf({
     containers: [endedOf('c', 1, { attempt: 1 })],
-    ...work({ c: { crashBackoff: { delayMs: 10_000, sinceMs: nowMs - 1000 } } }),
+    ...work({ c: { exitedAtMs: nowMs, crashBackoff: { delayMs: 10_000, sinceMs: nowMs - 1000 } } }),
   })
   const waiting = planPod({ pod: podOf(), observed, nowMs })
   t.same(waiting.actions, [])
@@ -207,7 +207,7 @@ t.test('sidecars are killed together once the grace period has expired', async (
 
 t.test('only the last two attempts are kept, and the oldest is removed first', async (t) => {
   const containers = [0, 1, 2, 3].map((attempt) => endedOf('c', 1, { attempt }))
-  const waiting = work({ c: { crashBackoff: { delayMs: 10_000, sinceMs: nowMs } } })
+  const waiting = work({ c: { exitedAtMs: nowMs, crashBackoff: { delayMs: 10_000, sinceMs: nowMs } } })
   t.same(plan(podOf(), { containers, ...waiting }), ['remove c-0'])
   t.same(plan(podOf(), { containers: containers.slice(1), ...waiting }), ['remove c-1'])
   t.same(plan(podOf(), { containers: containers.slice(2), ...waiting }), [])

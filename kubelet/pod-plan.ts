@@ -57,7 +57,7 @@ export type PodAction =
       readonly kind: 'kill-container'
       readonly record: ContainerRecord
       readonly container: Container | undefined
-      /** When to send SIGKILL, in Unix milliseconds. */
+      /** When to send SIGKILL, on the monotonic clock. */
       readonly deadlineMs: number
       readonly reason: string
     }
@@ -66,7 +66,7 @@ export type PodAction =
 
 export interface PodPlan {
   readonly actions: readonly PodAction[]
-  /** When to plan again if nothing else triggers a sync, in Unix milliseconds. */
+  /** When to plan again if nothing else triggers a sync, on the monotonic clock. */
   readonly wakeAtMs: number | undefined
   /** All containers have terminated permanently, and the sandbox has been removed. */
   readonly isFinished: boolean
@@ -276,7 +276,7 @@ class Planning {
     const work = this.#observed.work.get(container.name)
     const mustRestart = isAgain || work?.replaced !== undefined
     if (!mustRestart && !shouldRestart(this.#pod, container, type, record.exitCode)) return
-    const restartAtMs = retryAtMs(work?.crashBackoff, record.finishedAtMs ?? this.#nowMs)
+    const restartAtMs = retryAtMs(work?.crashBackoff, work?.exitedAtMs ?? this.#nowMs)
     if ((!isOfOldSandbox || isSuperseded(record)) && restartAtMs > this.#nowMs) {
       this.#wakeAt(restartAtMs)
       return

@@ -15,6 +15,7 @@ function statusOf(
     pod,
     observed: observationOf(observed),
     nowMs: more.atMs ?? nowMs,
+    monotonicMs: more.atMs ?? nowMs,
     hostIP: '192.168.0.1',
     qosClass: 'BestEffort',
     previous: more.previous,
@@ -81,7 +82,7 @@ t.test('in a pod with init containers, unstarted containers wait with PodInitial
 t.test('a crash loop shows its back-off and how the last run ended', async (t) => {
   const status = statusOf(podOf(), {
     containers: [endedOf('c', 1, { attempt: 3 })],
-    work: new Map([['c', { crashBackoff: { delayMs: 80_000, sinceMs: nowMs } }]]),
+    work: new Map([['c', { exitedAtMs: nowMs, crashBackoff: { delayMs: 80_000, sinceMs: nowMs } }]]),
   })
   const [container] = status.containerStatuses ?? []
   t.equal(container?.state?.waiting?.reason, 'CrashLoopBackOff')
@@ -93,7 +94,7 @@ t.test('a crash loop shows its back-off and how the last run ended', async (t) =
 t.test('restartCount rises when the container runs again, and not before', async (t) => {
   const containers = [endedOf('c', 1, { attempt: 1 }), recordOf('c', { attempt: 2 })]
   const crashBackoff = { delayMs: 10_000, sinceMs: nowMs }
-  const work = new Map([['c', { crashBackoff, operation: 'starting' as const }]])
+  const work = new Map([['c', { crashBackoff, exitedAtMs: nowMs, operation: 'starting' as const }]])
   const atMs = nowMs + 11_000
   const [starting] = statusOf(podOf(), { containers, work }, { atMs }).containerStatuses ?? []
   t.equal(starting?.restartCount, 1)

@@ -30,7 +30,9 @@ import { type ResizePending, resizeOf } from './resize.ts'
 export interface PodStatusInput {
   readonly pod: Pod
   readonly observed: PodObservation
+  /** The wall clock, for timestamps. */
   readonly nowMs: number
+  readonly monotonicMs: number
   readonly hostIP: string
   /** The secondary IP of a dual-stack node. */
   readonly otherHostIP?: string | undefined
@@ -43,8 +45,8 @@ export interface PodStatusInput {
   readonly podResizeError?: string | undefined
   /** The generation that the kubelet has seen, if the cluster tracks it. */
   readonly observedGeneration?: number | undefined
-  /** Everything has stopped and the sandbox is gone. */
   readonly hasRecursiveReadOnly?: boolean | undefined
+  /** Everything has stopped and the sandbox is gone. */
   readonly isFinished: boolean
 }
 

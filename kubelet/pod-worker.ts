@@ -6,6 +6,9 @@
  *     spec change ─┐                      ┌─ operations ─┐
  *     exit, probe ─┼─► pass: observe → plan              ├─► next pass
  *     timer ───────┘                      └─ status ─────┘
+ *
+ * Backoffs and grace periods are on the monotonic clock. `activeDeadlineSeconds` and tokens are on the wall
+ * clock, which can step, so they are judged again by a pass in every sync period.
  */
 import { toHex } from '../platform/hex.ts'
 import { isPodTerminal } from '../api/core/pod-conditions.ts'
@@ -16,6 +19,7 @@ import { messageOf, unreachable } from '../platform/assert.ts'
 import { parseTime, sleep, type Timer } from '../platform/clock.ts'
 import { TaskGroup } from '../platform/tasks.ts'
 import { nextBackoff, retryAtMs } from './backoff.ts'
+import { removeSandboxLater } from './cleanups.ts'
 import { containerResources } from './container-spec.ts'
 import { pullErrorShownMs } from './container-status.ts'
 import { podGroup } from './control-groups.ts'
@@ -29,12 +33,14 @@ import {
 } from './container-worker.ts'
 import { ClaimError } from './devices/claimed-devices.ts'
 import { withDeviceHealth } from './devices/device-health.ts'
+import { withLostRecords } from './lost-records.ts'
 import type { Sandbox } from './network/pod-network.ts'
 import { newBackoffs, referenceTo, resizeEvents } from './pod-events.ts'
 import {
   type Failure,
   allContainersOf,
   isIdle,
+  latestRecord,
   type PodObservation,
   type SandboxOperation,
   superseded,
@@ -47,13 +53,10 @@ import { type ResizePending, withPodResources } from './resize.ts'
 import { runtimeHandlerOf } from './runtime-handler.ts'
 import type { ContainerRecord } from './runtime/oci-runtime.ts'
 import { PodVolumes } from './volumes/pod-volumes.ts'
+import { syncPeriodMsDefault, VolumeUpkeep } from './volumes/volume-upkeep.ts'
 import type { WorkerContext } from './worker-context.ts'
 import { isStaticPod } from './static/local-pod.ts'
 import { sandboxRequestOf } from './sandbox-request.ts'
-
-const syncPeriodMsDefault = 60_000
-/** Caps timer delays, which limits the effect of the wall clock jumping backwards. */
-const wakeMaxMs = 300_000
 
 /** Actions that must wait for the first pod list. */
 const startActions: ReadonlySet<PodAction['kind']> = new Set([
@@ -75,7 +78,7 @@ export interface PodWorkerOptions {
 export class PodWorker {
   readonly #context: WorkerContext
   readonly #tasks: TaskGroup
-  readonly #volumes: PodVolumes
+  readonly #upkeep: VolumeUpkeep
   readonly #firstSeenAtMs: number
   readonly #onFinished: () => void
   readonly #handle: PodWorkerHandle
@@ -93,11 +96,10 @@ export class PodWorker {
   #termination: Termination | undefined
   #resizePending: ResizePending | undefined
   #podResizeError: string | undefined
-  #volumesReady: Promise<void> | undefined
-  #refreshAtMs: number
   #timer: Timer | undefined
   #isSyncing = false
   #hasSynced = false
+  #hasReported = false
   #isDirty = false
   #isFinished = false
 
@@ -110,7 +112,6 @@ export class PodWorker {
     this.#status = pod.status
     this.#firstSeenAtMs = clock.monotonicMs()
     this.#onFinished = options.onFinished
-    this.#refreshAtMs = clock.wallMs() + (context.config.syncPeriodMs ?? syncPeriodMsDefault)
     this.#tasks = new TaskGroup((error, name) => {
       log.error('a pod operation failed', {
         pod: this.#pod.metadata.name,
@@ -119,7 +120,7 @@ export class PodWorker {
       })
       this.#wakeAfter(1000)
     })
-    this.#volumes = new PodVolumes({
+    const volumes = new PodVolumes({
       clock,
       client: context.client,
       readConfigMap: context.readConfigMap,
@@ -129,14 +130,25 @@ export class PodWorker {
       skipsTokens: context.config.skipsTokens ?? false,
       pod: () => this.#pod,
     })
+    this.#upkeep = new VolumeUpkeep({
+      context,
+      tasks: this.#tasks,
+      volumes,
+      notify: () => this.notify(),
+      onFailure: (message) => {
+        // What a terminating pod mounts is often deleted with it.
+        if (this.#termination === undefined)
+          context.events.eventFor(referenceTo(this.#pod), 'Warning', 'FailedMount', message)
+      },
+    })
     this.#handle = {
       context,
       tasks: this.#tasks,
-      volumes: this.#volumes,
+      volumes,
       pod: () => this.#pod,
       sandbox: () => this.#sandbox,
       status: () => this.#status,
-      loadVolumes: () => this.#loadVolumes(),
+      loadVolumes: () => this.#upkeep.ready(),
       notify: () => this.notify(),
     }
   }
@@ -168,13 +180,10 @@ export class PodWorker {
     this.#resizePending = resizePending
     const { labels, annotations } = this.#pod.metadata
     const isSame = deepEqual([labels, annotations], [pod.metadata.labels, pod.metadata.annotations])
-    if (!isSame) this.#refreshAtMs = 0
-    // A new container may be the first to mount a volume.
-    if (allContainersOf(pod).length > allContainersOf(this.#pod).length) this.#volumesReady = undefined
+    if (!isSame) this.#upkeep.invalidate()
     this.#pod = pod
-    // The checkpoint that the worker began with can predate the start time, from which deadlines count.
-    const startTime = pod.status?.startTime
-    if (startTime && startTime !== this.#status?.startTime) this.#status = { ...this.#status, startTime }
+    // The worker may have begun with a checkpoint, which can be older than the status in the API.
+    if (!this.#hasReported) this.#status = pod.status ?? this.#status
     const { deletionTimestamp, deletionGracePeriodSeconds } = pod.metadata
     if (deletionTimestamp !== undefined)
       this.terminate({ graceSeconds: deletionGracePeriodSeconds ?? graceSecondsOf(pod) })
@@ -184,7 +193,7 @@ export class PodWorker {
 
   /** Starts termination. A later call can shorten the grace period, but not extend it. */
   terminate(options: { readonly graceSeconds: number; readonly failure?: Termination['failure'] }): void {
-    const nowMs = this.#context.platform.clock.wallMs()
+    const nowMs = this.#context.platform.clock.monotonicMs()
     const { graceSeconds, failure } = options
     const deadlineMs = nowMs + graceSeconds * 1000
     const current = this.#termination
@@ -224,37 +233,42 @@ export class PodWorker {
 
   async #pass(): Promise<void> {
     const { clock } = this.#context.platform
-    const uid = this.#pod.metadata.uid
     this.#context.host.runtime.observePod?.(this.#pod)
-    const containers = (await this.#context.host.runtime.list(uid)).map((record) =>
-      this.#superseded.has(record.id) ? superseded(record) : record,
-    )
+    const containers = await this.#containers()
     await this.#resizePod(containers)
     if (this.#sandbox?.isReady && this.#context.host.network.hasEnded?.(this.#sandbox.id))
       this.#sandbox = { ...this.#sandbox, isReady: false }
     this.#watchDeadline(containers)
     this.#sync(containers)
-    const nowMs = clock.wallMs()
+    const nowMs = clock.monotonicMs()
     const plan = planPod({ pod: this.#pod, observed: this.#observe(containers), nowMs })
-    const mayStart = this.#context.mayStart() || isStaticPod(this.#pod)
+    // Before the first list, the pod may be an old checkpoint. The list causes another pass.
+    const isCurrent = this.#context.mayStart() || isStaticPod(this.#pod)
     for (const action of plan.actions)
-      if (mayStart || !startActions.has(action.kind)) this.#begin(action, containers)
+      if (isCurrent || !startActions.has(action.kind)) this.#begin(action, containers)
     if (plan.isFinished && isIdle(this.#observe(containers))) await this.#finish()
-    this.#report(this.#observe(containers), nowMs)
-    this.#refreshVolumes(nowMs)
-    this.#schedule(plan, nowMs)
+    if (isCurrent) this.#report(this.#observe(containers))
+    const refreshInMs = isCurrent && this.#sandbox?.isReady ? this.#upkeep.sync() : undefined
+    this.#schedule(plan, refreshInMs)
+  }
+
+  async #containers(): Promise<readonly ContainerRecord[]> {
+    const { host, isSimulated, platform } = this.#context
+    const pod = this.#pod
+    const found = await host.runtime.list(pod.metadata.uid)
+    // Simulated containers end with their kubelet's process, and then start again as if nothing had happened.
+    const statuses = isSimulated ? [] : [this.#status, pod.status]
+    return withLostRecords(found, { pod, statuses, wallMs: platform.clock.wallMs() }).map((record) =>
+      this.#superseded.has(record.id) ? superseded(record) : record,
+    )
   }
 
   /** Creates the container workers and updates their probes. */
   #sync(containers: readonly ContainerRecord[]): void {
     if (!this.#hasSynced) for (const record of containers) this.#workerOf(record.containerName).adopt(record)
     this.#hasSynced = true
-    for (const container of allContainersOf(this.#pod)) {
-      const running = containers.find(
-        (record) => record.containerName === container.name && record.state === 'running',
-      )
-      this.#workerOf(container.name).sync(container, running)
-    }
+    for (const container of allContainersOf(this.#pod))
+      this.#workerOf(container.name).sync(container, latestRecord({ containers }, container.name))
   }
 
   #workerOf(name: string): ContainerWorker {
@@ -369,7 +383,7 @@ export class PodWorker {
     let hasVolumes = false
     const group = podGroup(this.#pod, this.#context.config.podPidsLimit, this.#context.config.cpuPeriodUs)
     try {
-      await this.#loadVolumes()
+      await this.#upkeep.ready()
       hasVolumes = true
       await this.#context.claims.prepare(this.#pod, this.#tasks.signal)
       this.#checkSandboxUser()
@@ -396,7 +410,9 @@ export class PodWorker {
           : ['FailedCreatePodSandBox', 'Failed to create pod sandbox']
       if (!this.#tasks.isClosed)
         events.eventFor(referenceTo(this.#pod), 'Warning', reason, `${summary}: ${message}`)
-      const atMs = platform.clock.wallMs()
+      // A sandbox that failed half-way may hold an address.
+      if (hasVolumes) removeSandboxLater(this.#context, id)
+      const atMs = platform.clock.monotonicMs()
       this.#sandboxFailure = {
         atMs,
         backoff: nextBackoff(this.#sandboxFailure?.backoff, atMs, quickBackoff),
@@ -423,68 +439,46 @@ export class PodWorker {
   async #removeSandbox(): Promise<void> {
     const { network, runtime } = this.#context.host
     await runtime.closePidNamespace(this.#pod.metadata.uid)
-    if (this.#sandbox !== undefined) await network.tearDown(this.#sandbox.id)
+    const id = this.#sandbox?.id
+    if (id !== undefined) await network.tearDown(id).catch(() => removeSandboxLater(this.#context, id))
     this.#sandbox = undefined
   }
 
-  /** Sets the volumes up once. A failure is not cached, so the next container start retries. */
-  #loadVolumes(): Promise<void> {
-    if (this.#volumesReady === undefined) {
-      const facts = this.#context.facts(this.#sandbox)
-      const loading = this.#context.metrics.storage('volume_mount', () =>
-        this.#volumes.refresh(facts, this.#tasks.signal),
-      )
-      this.#volumesReady = loading
-      loading.catch(() => {
-        this.#volumesReady = undefined
-      })
-    }
-    return this.#volumesReady
-  }
-
-  #refreshVolumes(nowMs: number): void {
-    const dueMs = Math.min(this.#refreshAtMs, this.#volumes.renewAtMs ?? Number.POSITIVE_INFINITY)
-    if (nowMs < dueMs || this.#volumesReady === undefined || this.#termination !== undefined) return
-    this.#refreshAtMs = nowMs + (this.#context.config.syncPeriodMs ?? syncPeriodMsDefault)
-    const facts = this.#context.facts(this.#sandbox)
-    // A refresh must not repeat the requests of a setup that is still waiting for an overloaded apiserver.
-    const setup = this.#volumesReady.catch(() => {})
-    this.#tasks.run('refresh volumes', async (signal) => {
-      await setup
-      await this.#volumes.refresh(facts, signal).catch((error: unknown) => {
-        signal.throwIfAborted()
-        const message = `MountVolume.SetUp failed: ${messageOf(error)}`
-        this.#context.events.eventFor(referenceTo(this.#pod), 'Warning', 'FailedMount', message)
-        this.#wakeAfter(1000)
-      })
-    })
-  }
-
+  /** A failure does not keep the pod's status from being reported. */
   async #finish(): Promise<void> {
-    if (this.#isFinished) return
-    await this.#context.metrics.storage('volume_unmount', () =>
-      this.#context.storage.removePod(this.#pod.metadata.uid),
+    const { metrics, storage, claims, cleanups } = this.#context
+    const { uid } = this.#pod.metadata
+    const subject = `the volumes and devices of pod ${uid}`
+    if (this.#isFinished || cleanups.isPending(subject)) return
+    const release = async (signal: AbortSignal): Promise<void> => {
+      await this.#upkeep.end()
+      await metrics.storage('volume_unmount', () => storage.removePod(uid))
+      await claims.release(uid, signal)
+      this.#isFinished = true
+      this.#onFinished()
+    }
+    await release(this.#tasks.signal).catch(() =>
+      cleanups.run(subject, (signal) => release(signal).then(() => this.notify())),
     )
-    await this.#context.claims.release(this.#pod.metadata.uid, this.#tasks.signal)
-    this.#isFinished = true
-    this.#onFinished()
   }
 
-  #report(observed: PodObservation, nowMs: number): void {
+  #report(observed: PodObservation): void {
+    const { metrics, platform } = this.#context
     const known = this.#status
-    // A terminal status cannot be derived without records, as after a change of --root-dir, or after a
-    // restart if no container ever ran. The worker may have begun with a checkpoint that predates it.
+    this.#hasReported = true
+    // A terminal status cannot be derived without records, as after a restart if no container ever ran.
     const final = [known, this.#pod.status].find((status) => isPodTerminal({ ...this.#pod, status }))
     if (final && observed.containers.length === 0) {
       this.#status = final
-      this.#publish(final)
+      this.#context.report(this.#pod, final, this.#isFinished)
       return
     }
     const { gates } = this.#context.features
     const base = podStatusOf({
       pod: this.#pod,
       observed,
-      nowMs,
+      nowMs: platform.clock.wallMs(),
+      monotonicMs: platform.clock.monotonicMs(),
       hostIP: this.#context.config.address,
       otherHostIP: this.#context.config.otherAddress,
       qosClass: qosClass(this.#pod),
@@ -503,40 +497,36 @@ export class PodWorker {
       this.#context.events.eventFor(referenceTo(this.#pod, container), type, 'BackOff', message)
     for (const event of resizeEvents(this.#context.features.minor, this.#pod, this.#status, status))
       this.#context.events.eventFor(referenceTo(this.#pod), ...event)
-    const { metrics, platform } = this.#context
     if (status.phase === 'Running' && known?.phase !== 'Running')
       metrics.podStartSeconds.observe((platform.clock.monotonicMs() - this.#firstSeenAtMs) / 1000)
     metrics.countTerminations(this.#status, status)
     this.#status = status
-    this.#publish(status)
+    this.#context.report(this.#pod, status, this.#isFinished)
   }
 
-  /** Before the first list, the pod may be an old checkpoint. The list causes another pass. */
-  #publish(status: PodStatus): void {
-    if (this.#context.mayStart() || isStaticPod(this.#pod))
-      this.#context.report(this.#pod, status, this.#isFinished)
-  }
-
-  #schedule(plan: PodPlan, nowMs: number): void {
-    const times = [plan.wakeAtMs ?? Number.POSITIVE_INFINITY]
+  #schedule(plan: PodPlan, refreshInMs = Number.POSITIVE_INFINITY): void {
+    const { platform, config } = this.#context
+    const nowMs = platform.clock.monotonicMs()
+    const delays = [refreshInMs]
     const failures = [this.#sandboxFailure, ...Array.from(this.#workers.values(), ({ failure }) => failure)]
     for (const failure of failures) {
       if (failure === undefined) continue
-      if (nowMs < failure.atMs + pullErrorShownMs) times.push(failure.atMs + pullErrorShownMs)
-      else times.push(retryAtMs(failure.backoff, failure.atMs))
+      const shownUntilMs = failure.atMs + pullErrorShownMs
+      delays.push((nowMs < shownUntilMs ? shownUntilMs : retryAtMs(failure.backoff, failure.atMs)) - nowMs)
     }
     const seconds = this.#pod.spec?.activeDeadlineSeconds
     const startMs = parseTime(this.#status?.startTime ?? '')
     if (seconds !== undefined && startMs !== undefined && this.#termination === undefined)
-      times.push(startMs + seconds * 1000)
-    if (!this.#isFinished) times.push(this.#refreshAtMs, this.#volumes.renewAtMs ?? Number.POSITIVE_INFINITY)
-    const nextMs = Math.min(...times.filter((time) => time > nowMs))
-    if (Number.isFinite(nextMs)) this.#wakeAfter(nextMs - nowMs)
+      delays.push(Math.max(1, startMs + seconds * 1000 - platform.clock.wallMs()))
+    if (plan.wakeAtMs !== undefined) delays.push(Math.max(1, plan.wakeAtMs - nowMs))
+    if (!this.#isFinished) delays.push(config.syncPeriodMs ?? syncPeriodMsDefault)
+    const delayMs = Math.min(...delays.filter((delay) => delay > 0))
+    if (Number.isFinite(delayMs)) this.#wakeAfter(delayMs)
   }
 
   #wakeAfter(delayMs: number): void {
     this.#timer?.cancel()
     if (this.#tasks.isClosed) return
-    this.#timer = this.#context.platform.clock.setTimer(Math.min(delayMs, wakeMaxMs), () => this.notify())
+    this.#timer = this.#context.platform.clock.setTimer(delayMs, () => this.notify())
   }
 }

@@ -3,6 +3,7 @@ import type { Features } from '../api/features.ts'
 import type { Service } from '../api/persisted.ts'
 import type { PodStatus } from '../api/types.ts'
 import type { ApiClient, EventRecorder } from '../client/index.ts'
+import type { Cleanups } from './cleanups.ts'
 import type { ClaimedDevices } from './devices/claimed-devices.ts'
 import type { PodFacts } from './environment.ts'
 import type { KubeletConfig } from './kubelet-config.ts'
@@ -28,6 +29,7 @@ export interface WorkerContext {
   /** Undefined where containers are simulated. */
   readonly devices: DeviceManager | undefined
   readonly claims: ClaimedDevices
+  readonly cleanups: Cleanups
   readonly metrics: KubeletMetrics
   readonly events: EventRecorder
   /** If true, the Started event says that the container is simulated. */

@@ -21,6 +21,11 @@ export interface Clock {
   slowdown(): number
 }
 
+/** The monotonic time of a past event that has a timestamp. One from the future counts as now. */
+export function monotonicTimeOf(clock: Clock, wallMs: number): number {
+  return clock.monotonicMs() - Math.max(0, clock.wallMs() - wallMs)
+}
+
 /** RFC 3339 with second precision (`metav1.Time`). */
 export function formatTime(wallMs: number): string {
   return `${new Date(wallMs).toISOString().slice(0, 19)}Z`

@@ -78,6 +78,7 @@ async function startOne(platform: Platform, flags: KubeletFlags, shell: Shell): 
   const standby = await standbyDns(platform, flags)
   return {
     stall: () => client.pool.outage,
+    problems: () => running.problems(),
     close: async () => {
       await standby?.close()
       await running.close()

@@ -79,6 +79,11 @@ export class CsiVolumes {
     return [...new Set(attached.map(uniqueVolumeName))].sort()
   }
 
+  /** The pods that have a volume published, or not yet unstaged. */
+  listPods(): readonly string[] {
+    return this.#options.host.publications().map(({ podUid }) => podUid)
+  }
+
   /** Returns the host path. Idempotent. @throws VolumeError, RpcError, ApiError, NetworkError */
   mount(mount: CsiMount, signal: AbortSignal): Promise<string> {
     return this.#serialized(mount.csi, () => this.#mount(mount, signal))
@@ -238,12 +243,6 @@ export class CsiVolumes {
         this.#unstageLater(publication, again),
       )
     })
-  }
-
-  /** Finishes the unmounts that an earlier kubelet left, of pods that it had already forgotten. */
-  releaseOrphans(isKnown: (podUid: string) => boolean): void {
-    for (const publication of this.#options.host.publications())
-      if (!isKnown(publication.podUid)) this.#unstageLater(publication, new Error('its pod is gone'))
   }
 
   async #unstage(publication: Publication): Promise<void> {

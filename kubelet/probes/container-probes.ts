@@ -79,7 +79,7 @@ export class ContainerProbes {
   #begin(name: ProbeName, probe: Probe): void {
     const tally: Tally = { probe, successes: 0, failures: 0, timer: undefined }
     this.#tallies.set(name, tally)
-    const ageMs = this.#options.context.platform.clock.wallMs() - this.#options.startedAtMs
+    const ageMs = Math.max(0, this.#options.context.platform.clock.wallMs() - this.#options.startedAtMs)
     this.#schedule(name, tally, Math.max(0, (probe.initialDelaySeconds ?? 0) * 1000 - ageMs))
   }
 

@@ -130,6 +130,7 @@ export class PodSimulation {
       pod: this.#pod,
       observed,
       nowMs: this.#nowMs,
+      monotonicMs: this.#nowMs,
       hostIP: '10.0.0.1',
       qosClass: 'BestEffort',
       previous: this.#status,
@@ -261,7 +262,7 @@ export class PodSimulation {
   }
 
   #end(record: ContainerRecord, exitCode: number): void {
-    this.#change(record.containerName, { probeState: undefined })
+    this.#change(record.containerName, { probeState: undefined, exitedAtMs: this.#nowMs })
     this.#records = this.#records.map((one) =>
       one.id === record.id && one.state !== 'exited'
         ? { ...one, state: 'exited', exitCode, finishedAtMs: this.#nowMs }

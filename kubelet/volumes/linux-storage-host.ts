@@ -1,6 +1,9 @@
 /**
  * Local-path volumes, stored in `<rootDir>/volumes/<name>`. They survive restarts of pods, the kubelet and
  * the machine, and are deleted only with their PersistentVolume or the node's directory.
+ *
+ * A PersistentVolume has the path at which it was created. Only the end of that path counts, because the
+ * cluster's directory may have been moved or restored elsewhere since.
  */
 import { canonicalPath, kindAt } from '../../platform/canonical-path.ts'
 import type { Files } from '../../platform/files.ts'
@@ -20,6 +23,9 @@ export class LinuxStorageHost implements StorageHost {
   readonly #processes: Processes
   readonly #volumesDir: string
   readonly #pods: string
+  readonly #rootDir: string
+  /** Has a file for each volume that an earlier release made, until `locateVolume` has accepted it. */
+  readonly #unchecked: string
   /** Two pods can start on the same blank device. */
   readonly #formatting = new Semaphore(1)
 
@@ -28,20 +34,56 @@ export class LinuxStorageHost implements StorageHost {
     this.#processes = options.processes
     this.#volumesDir = `${options.rootDir}/volumes`
     this.#pods = `${options.rootDir}/pods`
+    this.#rootDir = options.rootDir
+    this.#unchecked = `${options.rootDir}/unchecked-volumes`
+    if (this.#files.exists(this.#unchecked)) return
+    const isUpgrade =
+      this.#files.exists(`${options.rootDir}/checkpoints`) && this.#files.exists(this.#volumesDir)
+    const unfinished = `${this.#unchecked}.new`
+    this.#files.makeDirectory(unfinished)
+    for (const name of isUpgrade ? this.#files.list(this.#volumesDir) : [])
+      this.#files.write(`${unfinished}/${name}`, '')
+    this.#files.rename(unfinished, this.#unchecked)
   }
 
   async createVolumeDirectory(name: string): Promise<string> {
-    const path = this.#checkVolumePath(`${this.#volumesDir}/${name}`)
-    if (this.#files.exists(path)) return path
+    const path = `${this.#volumesDir}/${placeOf(`${this.#volumesDir}/${name}`).name}`
     this.#files.makeDirectory(this.#volumesDir, { mode: 0o711 })
     this.#files.makeDirectory(path)
-    // Unlike mkdir, chmod is not affected by the umask.
-    this.#files.chmod(path, 0o777)
+    // Unlike mkdir, chmod is not affected by the umask. A volume with content has the mode that its pod chose.
+    if (this.#files.list(path).length === 0) this.#files.chmod(path, 0o777)
+    await this.#run('sync', ['--', path, this.#volumesDir, this.#rootDir])
+    return path
+  }
+
+  async locateVolume(createdAt: string): Promise<string> {
+    const { node, name } = placeOf(createdAt)
+    // The nodes of a machine can share a volume. Their directories are siblings.
+    const sibling = `${this.#rootDir.slice(0, this.#rootDir.lastIndexOf('/'))}/${node}`
+    const root = [this.#rootDir, sibling].find((one) => this.#files.exists(`${one}/volumes/${name}`))
+    const path = `${root ?? this.#rootDir}/volumes/${name}`
+    const hasOtherCopy =
+      this.#files.exists(createdAt) &&
+      canonicalPath(this.#files, createdAt) !== canonicalPath(this.#files, path)
+    if (root === undefined)
+      throw new Error(
+        `${path} does not exist${hasOtherCopy ? `; copy it from ${createdAt}, where it was created` : ''}`,
+      )
+    // Releases before 0.6.0 kept using the old place after a move, so the copy here may be out of date.
+    const flag = `${root}/unchecked-volumes/${name}`
+    if (!this.#files.exists(flag)) return path
+    if (hasOtherCopy && (await this.#run('find', [createdAt, '-newercc', path, '-print', '-quit'])).stdout)
+      throw new Error(
+        `${createdAt} has changed since it was copied to ${path}; stop the pod, and either move it there or rename it to keep the copy`,
+      )
+    this.#files.remove(flag)
     return path
   }
 
   async removeVolumeDirectory(path: string): Promise<void> {
-    const directory = this.#checkVolumePath(path)
+    const { name } = placeOf(path)
+    const directory = `${this.#volumesDir}/${name}`
+    this.#files.remove(`${this.#unchecked}/${name}`)
     if (!this.#files.exists(directory)) return
     const [mountPoint] = mountPointsUnder(this.#files, directory)
     if (mountPoint !== undefined)
@@ -94,22 +136,21 @@ export class LinuxStorageHost implements StorageHost {
 
   remember(podUid: string, volume: string, path: string): void {
     const directory = `${this.#pods}/${podUid}/volumes`
+    const link = `${directory}/${volume}`
+    if (this.#files.stat(link)?.type === 'symlink' && this.#files.readLink(link) === path) return
     this.#files.makeDirectory(directory)
-    this.#files.symlink(path, `${directory}/${volume}`)
+    this.#files.symlink(path, link)
   }
 
   #run(command: string, args: readonly string[], allowFailure = false) {
     return this.#processes.run({ command, args, allowFailure, timeoutMs: treeTimeoutMs })
   }
+}
 
-  /** @throws Error unless the path is a direct child of the volumes directory */
-  #checkVolumePath(path: string): string {
-    const name = path.slice(path.lastIndexOf('/') + 1)
-    // A PersistentVolume may spell the parent directory differently, for example through a symbolic link.
-    const parent = canonicalPath(this.#files, path.slice(0, path.lastIndexOf('/')))
-    const isVolumeDirectory =
-      path.startsWith('/') && parent === canonicalPath(this.#files, this.#volumesDir) && !/^\.*$/.test(name)
-    if (!isVolumeDirectory) throw new Error(`${path} is not a volume directory under ${this.#volumesDir}`)
-    return path
-  }
+/** @throws Error unless the path ends in `<node>/volumes/<name>` */
+function placeOf(path: string): { readonly node: string; readonly name: string } {
+  const [, node, name] = /\/([^/]+)\/volumes\/([^/.][^/]*)$/.exec(path) ?? []
+  if (node === undefined || name === undefined || node === '..')
+    throw new Error(`${path} is not a volume directory`)
+  return { node, name }
 }

@@ -1,8 +1,9 @@
+import { statSync } from 'node:fs'
 import t from 'tap'
 import { nodes } from '../../api/core/node.ts'
 import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.ts'
 import { persistentVolumes } from '../../api/core/persistent-volume.ts'
-import { claimBoundTo, volumeBoundTo } from '../../api/core/volume-binding.ts'
+import { claimBoundTo, provisionedByAnnotation, volumeBoundTo } from '../../api/core/volume-binding.ts'
 import type { Named } from '../../api/persisted.ts'
 import type {
   PersistentVolume,
@@ -39,8 +40,7 @@ interface Node {
   mount(spec: PersistentVolumeSpec, security?: PodSecurityContext): Promise<string>
 }
 
-async function nodeIn(t: { testdir(): string }): Promise<Node> {
-  const root = t.testdir()
+async function nodeIn(t: { testdir(): string }, root = t.testdir()): Promise<Node> {
   const api = new TestApi(clock)
   const { client } = api
   const volumes = new LinuxVolumeHost({ clock, files, processes, rootDir: root })
@@ -65,7 +65,12 @@ async function nodeIn(t: { testdir(): string }): Promise<Node> {
       const volume: Named<PersistentVolume> = {
         apiVersion: 'v1',
         kind: 'PersistentVolume',
-        metadata: { name: 'pv' },
+        metadata: {
+          name: 'pv',
+          annotations: spec.local?.path.includes('/pvc-')
+            ? { [provisionedByAnnotation]: localPath.driver }
+            : {},
+        },
         spec,
       }
       api.set(persistentVolumes, volumeBoundTo(volume, claim))
@@ -102,6 +107,38 @@ t.test(
     await node.storage.call(remove, signal)
   },
 )
+
+/** A volume of the node `n1` in `old`, and a copy of that cluster directory in `moved`. */
+async function copiedVolume(t: { testdir(): string }, isOfEarlierRelease = false) {
+  const base = t.testdir()
+  const [old, moved] = [`${base}/old/n1/volumes/pvc-1`, `${base}/moved/n1/volumes/pvc-1`]
+  files.makeDirectory(old)
+  files.write(`${old}/rows`, 'before')
+  if (isOfEarlierRelease) files.makeDirectory(`${base}/old/n1/checkpoints`)
+  await processes.run({ command: 'cp', args: ['-a', `${base}/old`, `${base}/moved`], timeoutMs: 60_000 })
+  return { base, old, moved }
+}
+
+t.test('a volume is found, and deleted, in the present directory of its node', async (t) => {
+  const { base, old, moved } = await copiedVolume(t, true)
+  const [node, sibling] = [await nodeIn(t, `${base}/moved/n1`), await nodeIn(t, `${base}/moved/n2`)]
+  t.equal(await node.mount({ local: { path: old } }), moved)
+  t.equal(await sibling.mount({ local: { path: old } }), moved)
+  await node.storage.call({ ...localPath, method: 'DeleteVolume', request: { volumeId: old } }, signal)
+  t.same([files.exists(old), files.exists(moved)], [true, false])
+  await t.rejects(node.mount({ local: { path: old } }), /does not exist; copy it from .*old/)
+})
+
+t.test('a copy is refused if an earlier release has kept writing to the old place', async (t) => {
+  const { base, old, moved } = await copiedVolume(t, true)
+  const changedNs = (path: string) => statSync(path, { bigint: true }).ctimeNs
+  while (changedNs(`${old}/rows`) <= changedNs(moved)) files.write(`${old}/rows`, 'after')
+  const node = await nodeIn(t, `${base}/moved/n1`)
+  await t.rejects(node.mount({ local: { path: old } }), /has changed since it was copied/)
+  files.remove(moved)
+  files.rename(old, moved)
+  t.equal(files.readText(`${await node.mount({ local: { path: old } })}/rows`), 'after')
+})
 
 t.test('only volume directories can be deleted', async (t) => {
   const node = await nodeIn(t)

@@ -9,7 +9,12 @@ import { nodes } from '../../api/core/node.ts'
 import { expansionStatus, waitsForNode } from '../../api/core/claim-expansion.ts'
 import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.ts'
 import { persistentVolumes, sourcesOf } from '../../api/core/persistent-volume.ts'
-import { isClaimBound, isVolumeReachable, requestedStorage } from '../../api/core/volume-binding.ts'
+import {
+  isClaimBound,
+  isVolumeReachable,
+  provisionedByAnnotation,
+  requestedStorage,
+} from '../../api/core/volume-binding.ts'
 import { claimNameOf, foreignClaimProblem } from '../../api/core/volume-claims.ts'
 import type { PersistentVolume } from '../../api/persisted.ts'
 import type { CSIVolumeSource, PersistentVolumeClaim, Volume } from '../../api/types.ts'
@@ -75,6 +80,12 @@ export class NodeStorage {
     return this.#options.csi?.inUse() ?? []
   }
 
+  /** The pods that have volumes on this node. */
+  async listPods(): Promise<readonly string[]> {
+    const { csi, volumes } = this.#options
+    return [...(csi?.listPods() ?? []), ...(await volumes.listPods())]
+  }
+
   /** Unmounts and removes all of a pod's volumes. Idempotent. @throws VolumeError, RpcError, Error */
   async removePod(podUid: string): Promise<void> {
     await this.#options.csi?.release(podUid)
@@ -119,9 +130,8 @@ export class NodeStorage {
       return 0
     }
     await this.#expand(claim, grow, signal)
-    if (isMounted) return path
     // fsGroup does not apply to hostPath or block volumes.
-    if (spec.hostPath === undefined && !isBlock) await this.#applyFsGroup(pod, path)
+    if (!isMounted && spec.hostPath === undefined && !isBlock) await this.#applyFsGroup(pod, path)
     if (onDevice === undefined) host.remember(podUid, volume.name, path)
     return path
   }
@@ -202,7 +212,7 @@ export class NodeStorage {
   }
 
   async #pathOf({ metadata, spec = {} }: PersistentVolume): Promise<string> {
-    const { volumes } = this.#options
+    const { volumes, host } = this.#options
     const device = spec.volumeMode === 'Block' ? 'BlockDevice' : undefined
     if ((spec.hostPath ?? spec.local) !== undefined && (spec.mountOptions ?? []).length > 0)
       throw new VolumeError(`volume "${metadata.name}": Mount options are not supported for this volume type`)
@@ -212,6 +222,8 @@ export class NodeStorage {
     }
     if (spec.local !== undefined) {
       try {
+        if (metadata.annotations?.[provisionedByAnnotation] === localPathDriver)
+          return await host.locateVolume(spec.local.path)
         await volumes.checkHostPath(spec.local.path, device ?? 'Directory')
       } catch (error) {
         throw new VolumeError(`local volume "${metadata.name}": ${messageOf(error)}`)

@@ -26,8 +26,15 @@ import { hugePageVolumeOf } from '../huge-pages.ts'
 
 interface Token {
   readonly text: string
+  /** Both on the wall clock, by which the apiserver judges a token. */
+  readonly issuedAtMs: number
   readonly renewAtMs: number
 }
+
+/** Kubernetes renews every token at least once a day. */
+const tokenAgeMaxMs = 86_400_000
+/** A clock that is set back by less leaves a token valid, because the apiserver allows for skew. */
+const clockSkewMs = 5000
 
 /** The ConfigMaps and Secrets that a pod refers to. */
 export interface PodObjects {
@@ -52,7 +59,8 @@ export class PodVolumes {
   readonly #tokens = new Map<string, Token>()
   readonly #lastConfigMaps = new Map<string, ConfigMap>()
   readonly #lastSecrets = new Map<string, Secret>()
-  #paths: ReadonlyMap<string, string> = new Map()
+  /** The host path of each volume that this process has set up. */
+  readonly #paths = new Map<string, string>()
 
   constructor(options: {
     readonly clock: Clock
@@ -79,15 +87,25 @@ export class PodVolumes {
     return this.#currentPod()
   }
 
-  /** The earliest time at which a token must be renewed. */
-  get renewAtMs(): number | undefined {
-    const times = Array.from(this.#tokens.values(), (token) => token.renewAtMs)
-    return times.length === 0 ? undefined : Math.min(...times)
+  get isEmpty(): boolean {
+    return refreshedVolumesOf(this.#pod).length === 0
   }
 
-  /** Fetches the ConfigMaps and Secrets that the pod's volumes or environment variables refer to. */
-  async fetchObjects(scope: 'volumes' | 'environment', signal: AbortSignal): Promise<PodObjects> {
-    const names = scope === 'volumes' ? volumeReferences(this.#pod) : environmentReferences(this.#pod)
+  get isSetUp(): boolean {
+    return refreshedVolumesOf(this.#pod).every(({ name }) => this.#paths.has(name))
+  }
+
+  /** The time until a token must be renewed. */
+  get renewInMs(): number {
+    return Math.min(...Array.from(this.#tokens.values(), (token) => this.#leftMs(token)))
+  }
+
+  /** Fetches the ConfigMaps and Secrets that the pod's environment variables refer to. */
+  fetchEnvironmentObjects(signal: AbortSignal): Promise<PodObjects> {
+    return this.#fetchObjects(environmentReferences(this.#pod), signal)
+  }
+
+  async #fetchObjects(names: References, signal: AbortSignal): Promise<PodObjects> {
     const namespace = this.#pod.metadata.namespace
     const [found, foundSecrets] = await Promise.all([
       this.#fetch(names.configMaps, this.#lastConfigMaps, (name) =>
@@ -123,44 +141,19 @@ export class PodVolumes {
   }
 
   /**
-   * Creates or updates every volume. While the apiserver is unreachable, existing volumes are used unchanged.
-   * @throws VolumeError, ApiError, NetworkError
+   * Creates or updates every volume. One that fails keeps its content, and does not delay the others.
+   * @throws the first failure: VolumeError, ApiError, NetworkError
    */
   async refresh(facts: PodFacts, signal: AbortSignal): Promise<void> {
-    const volumes = usedVolumesOf(this.#pod).filter(({ image }) => image === undefined)
-    if (volumes.length === 0) return
-    try {
-      await this.#makeAll(volumes, facts, signal)
-    } catch (error) {
-      const found =
-        error instanceof NetworkError && !signal.aborted ? await this.#findAll(volumes) : undefined
-      if (found === undefined) throw error
-      this.#paths = found
-    }
-  }
-
-  async #findAll(volumes: readonly Volume[]): Promise<ReadonlyMap<string, string> | undefined> {
-    const paths = new Map<string, string>()
-    for (const volume of volumes) {
-      const hostPath = volume.hostPath && this.#storage.hostPath(volume.hostPath.path)
-      const path = hostPath ?? (await this.#host.find(this.#pod.metadata.uid, volume.name))
-      if (path === undefined) return undefined
-      paths.set(volume.name, path)
-    }
-    return paths
-  }
-
-  async #makeAll(volumes: readonly Volume[], facts: PodFacts, signal: AbortSignal): Promise<void> {
-    const objects = await this.fetchObjects('volumes', signal)
-    if (!this.#skipsTokens) await this.#fetchTokens(volumes, signal)
-    const paths = new Map<string, string>()
-    for (const volume of volumes) {
-      const path = this.#storage.isResponsibleFor(volume)
-        ? await this.#storage.mount(this.#pod, volume, signal)
-        : await this.#make(volume, facts, objects)
-      paths.set(volume.name, path)
-    }
-    this.#paths = paths
+    const results = await Promise.allSettled(
+      refreshedVolumesOf(this.#pod).map(async (volume) => {
+        const path = this.#storage.isResponsibleFor(volume)
+          ? await this.#storage.mount(this.#pod, volume, signal)
+          : await this.#make(volume, facts, signal)
+        this.#paths.set(volume.name, path)
+      }),
+    )
+    for (const result of results) if (result.status === 'rejected') throw result.reason
   }
 
   /** Resolves a container's mounts. Call `refresh` first. @throws ContainerConfigError */
@@ -262,7 +255,7 @@ export class PodVolumes {
     )
   }
 
-  async #make(volume: Volume, facts: PodFacts, objects: PodObjects): Promise<string> {
+  async #make(volume: Volume, facts: PodFacts, signal: AbortSignal): Promise<string> {
     const podUid = this.#pod.metadata.uid
     const fsGroup = this.#pod.spec?.securityContext?.fsGroup
     if (volume.emptyDir !== undefined) {
@@ -291,6 +284,8 @@ export class PodVolumes {
       await this.#host.checkHostPath(path, volume.hostPath.type ?? '')
       return path
     }
+    const objects = await this.#fetchObjects(volumeReferences(volume), signal)
+    if (!this.#skipsTokens) await this.#fetchTokens(volume, signal)
     const files = volumeContent(volume, {
       pod: this.#pod,
       facts,
@@ -312,39 +307,46 @@ export class PodVolumes {
     )
   }
 
-  async #fetchTokens(volumes: readonly Volume[], signal: AbortSignal): Promise<void> {
-    const wanted = volumes.flatMap((volume) =>
-      (volume.projected?.sources ?? []).flatMap((source) => source.serviceAccountToken ?? []),
-    )
-    for (const { audience, expirationSeconds } of wanted) {
-      const seconds = expirationSeconds ?? 3600
-      const key = tokenKey(audience, seconds)
-      const nowMs = this.#clock.wallMs()
-      if ((this.#tokens.get(key)?.renewAtMs ?? 0) > nowMs) continue
-      this.#tokens.set(key, await this.#requestToken(audience, seconds, nowMs, signal))
+  async #fetchTokens({ projected }: Volume, signal: AbortSignal): Promise<void> {
+    for (const source of projected?.sources ?? []) {
+      if (source.serviceAccountToken === undefined) continue
+      const { audience, expirationSeconds = 3600 } = source.serviceAccountToken
+      const key = tokenKey(audience, expirationSeconds)
+      const known = this.#tokens.get(key)
+      if (known !== undefined && this.#leftMs(known) > 0) continue
+      const issuedAtMs = this.#clock.wallMs()
+      const wanted = { audience, expirationSeconds }
+      const { token, expirationTimestamp } = await requestPodToken(this.#client, this.#pod, wanted, signal)
+      // The apiserver may shorten the lifetime. Its clock may also differ from this one.
+      const grantedMs = (parseTime(expirationTimestamp) ?? 0) - issuedAtMs
+      const lifetimeMs = Math.min(
+        expirationSeconds * 1000,
+        grantedMs > 0 ? grantedMs : Number.POSITIVE_INFINITY,
+      )
+      const renewAtMs = issuedAtMs + Math.min(lifetimeMs * 0.8, tokenAgeMaxMs)
+      this.#tokens.set(key, { text: token, issuedAtMs, renewAtMs })
     }
   }
 
-  async #requestToken(
-    audience: string | undefined,
-    expirationSeconds: number,
-    nowMs: number,
-    signal: AbortSignal,
-  ): Promise<Token> {
-    const wanted = { audience, expirationSeconds }
-    const { token, expirationTimestamp } = await requestPodToken(this.#client, this.#pod, wanted, signal)
-    const endMs = parseTime(expirationTimestamp) ?? nowMs + expirationSeconds * 1000
-    return { text: token, renewAtMs: nowMs + (endMs - nowMs) * 0.8 }
+  /** A token from the future, after the clock was set back, is not valid yet. */
+  #leftMs({ issuedAtMs, renewAtMs }: Token): number {
+    const nowMs = this.#clock.wallMs()
+    return nowMs < issuedAtMs - clockSkewMs ? 0 : renewAtMs - nowMs
   }
 }
 
-/** A volume that no container refers to is not set up, so its source need not exist. */
-function usedVolumesOf(pod: Pod): readonly Volume[] {
+/**
+ * A volume that no container refers to is not set up, so its source need not exist. An image volume is mounted
+ * with its container.
+ */
+function refreshedVolumesOf(pod: Pod): readonly Volume[] {
   const used = allContainersOf(pod).flatMap(({ volumeMounts = [], volumeDevices = [] }) => [
     ...volumeMounts,
     ...volumeDevices,
   ])
-  return (pod.spec?.volumes ?? []).filter((volume) => used.some(({ name }) => name === volume.name))
+  return (pod.spec?.volumes ?? []).filter(
+    (volume) => !volume.image && used.some(({ name }) => name === volume.name),
+  )
 }
 
 /** The expanded subPath, or '' for the whole volume. @throws ContainerConfigError */
@@ -369,17 +371,12 @@ interface References {
   readonly secrets: Set<string>
 }
 
-function volumeReferences(pod: Pod): References {
-  const references: References = { configMaps: new Set(), secrets: new Set() }
-  for (const { configMap, secret, projected } of usedVolumesOf(pod)) {
-    if (configMap?.name) references.configMaps.add(configMap.name)
-    if (secret?.secretName) references.secrets.add(secret.secretName)
-    for (const source of projected?.sources ?? []) {
-      if (source.configMap?.name) references.configMaps.add(source.configMap.name)
-      if (source.secret?.name) references.secrets.add(source.secret.name)
-    }
+function volumeReferences({ configMap, secret, projected }: Volume): References {
+  const sources = [{ configMap, secret: { name: secret?.secretName } }, ...(projected?.sources ?? [])]
+  return {
+    configMaps: new Set(sources.flatMap((source) => source.configMap?.name || [])),
+    secrets: new Set(sources.flatMap((source) => source.secret?.name || [])),
   }
-  return references
 }
 
 function environmentReferences(pod: Pod): References {

@@ -9,6 +9,8 @@ export interface DeviceMount {
 export interface StorageHost {
   /** Creates a world-writable volume directory if it does not exist, and returns its host path. */
   createVolumeDirectory(name: string): Promise<string>
+  /** Where a volume directory is now, given its path when it was created. @throws Error if it is missing */
+  locateVolume(createdAt: string): Promise<string>
   /** Deletes a volume directory recursively. Idempotent. @throws Error for any other path */
   removeVolumeDirectory(path: string): Promise<void>
   /**

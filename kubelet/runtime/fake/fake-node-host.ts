@@ -242,6 +242,7 @@ function createFakeVolumes(): VolumeHost {
 
 const fakeStorage: StorageHost = {
   createVolumeDirectory: async (name) => `/simulated/volumes/${name}`,
+  locateVolume: async (path) => path,
   removeVolumeDirectory: async () => {},
   applyFsGroup: async () => {},
   hasFsGroup: () => true,
@@ -252,6 +253,7 @@ const fakeStorage: StorageHost = {
 function createMemoryCheckpoints(): PodCheckpoints {
   const pods = new Map<string, Pod>()
   return {
+    list: async () => [...pods.keys()],
     load: async () => [...pods.values()],
     save: async (pod) => void pods.set(pod.metadata.uid, pod),
     remove: async (podUid) => void pods.delete(podUid),

@@ -1,0 +1,96 @@
+/**
+ * Decides when a pod's volumes are set up and refreshed. It does not know whether this kubelet started the pod
+ * or adopted it: volumes that this process has not set up yet are simply due.
+ */
+import { messageOf } from '../../platform/assert.ts'
+import { backoffMs } from '../../platform/liveness.ts'
+import { withAnySignal } from '../../platform/signals.ts'
+import type { TaskGroup } from '../../platform/tasks.ts'
+import type { WorkerContext } from '../worker-context.ts'
+import type { PodVolumes } from './pod-volumes.ts'
+
+export interface VolumeUpkeepOptions {
+  readonly context: WorkerContext
+  readonly tasks: TaskGroup
+  readonly volumes: PodVolumes
+  /** Receives the failures of refreshes that no container waits for. */
+  readonly onFailure: (message: string) => void
+  /** Called when the time of the next refresh may have changed. */
+  readonly notify: () => void
+}
+
+export const syncPeriodMsDefault = 60_000
+const retryBaseMs = 1000
+
+export class VolumeUpkeep {
+  readonly #options: VolumeUpkeepOptions
+  readonly #ended = new AbortController()
+  #inFlight: Promise<void> | undefined
+  /** On the monotonic clock. */
+  #dueAtMs = 0
+  #failures = 0
+
+  constructor(options: VolumeUpkeepOptions) {
+    this.#options = options
+  }
+
+  /** Resolves when every volume has been set up. @throws the first error; the next call tries again */
+  async ready(): Promise<void> {
+    const { context, volumes } = this.#options
+    if (!volumes.isSetUp) await this.#inFlight?.catch(() => {})
+    if (!volumes.isSetUp)
+      await context.metrics.storage('volume_mount', () => this.#inFlight ?? this.#refresh())
+  }
+
+  /** Makes a refresh due, because the pod's labels or annotations have changed. */
+  invalidate(): void {
+    this.#dueAtMs = 0
+  }
+
+  /** Starts a refresh if one is due. Otherwise returns the time until the next one. */
+  sync(): number | undefined {
+    const { context, volumes, tasks, onFailure, notify } = this.#options
+    if (this.#inFlight !== undefined || volumes.isEmpty) return undefined
+    // After a failure a token stays overdue, so only the backoff counts.
+    const renewInMs = this.#failures > 0 ? Number.POSITIVE_INFINITY : volumes.renewInMs
+    const dueInMs = Math.min(this.#dueAtMs - context.platform.clock.monotonicMs(), renewInMs)
+    if (dueInMs > 0) return dueInMs
+    const refresh = this.#refresh()
+    tasks.run('refresh volumes', async (signal) => {
+      await refresh.catch((error: unknown) => {
+        signal.throwIfAborted()
+        if (!this.#ended.signal.aborted) onFailure(`MountVolume.SetUp failed: ${messageOf(error)}`)
+      })
+      notify()
+    })
+    return undefined
+  }
+
+  /** Cancels a refresh and waits for it, so that it cannot create a volume that has been removed. */
+  async end(): Promise<void> {
+    this.#ended.abort(new Error('the pod has terminated'))
+    await this.#inFlight?.catch(() => {})
+  }
+
+  #refresh(): Promise<void> {
+    const { context, volumes, tasks } = this.#options
+    const { clock } = context.platform
+    const periodMs = context.config.syncPeriodMs ?? syncPeriodMsDefault
+    this.#dueAtMs = clock.monotonicMs() + periodMs
+    const refresh = async (signal: AbortSignal): Promise<void> => {
+      try {
+        await volumes.refresh(context.facts(undefined), signal)
+        this.#failures = 0
+      } catch (error) {
+        const delayMs = backoffMs({ baseMs: retryBaseMs, maxMs: periodMs }, this.#failures)
+        this.#dueAtMs = clock.monotonicMs() + delayMs
+        this.#failures += 1
+        throw error
+      }
+    }
+    this.#inFlight = withAnySignal([tasks.signal, this.#ended.signal], refresh).finally(() => {
+      this.#inFlight = undefined
+    })
+    return this.#inFlight
+  }
+}
