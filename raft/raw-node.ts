@@ -95,6 +95,8 @@ export interface Ready {
    * Send each peer a snapshot. Call `snapshotStarted` with its index, then `snapshotSent` with the outcome.
    */
   readonly snapshotsToSend: readonly MemberId[]
+  /** To be logged. They are sent the entries again. */
+  readonly peersThatLostEntries: readonly MemberId[]
   /** Switch the state machine to this snapshot, then call `snapshotInstalled` or `snapshotRefused`. */
   readonly install: SnapshotMeta | undefined
 }
@@ -401,6 +403,7 @@ export class RawNode {
       committed,
       readStates: outbox.readStates,
       snapshotsToSend: outbox.snapshotsToSend,
+      peersThatLostEntries: outbox.peersThatLostEntries,
       install: outbox.install,
     }
   }

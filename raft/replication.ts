@@ -98,6 +98,9 @@ export function stepAppendRejected(state: RaftState, leader: LeaderRole, message
   // hint's. Skip both.
   const guess = state.log.lastNotAfter({ index: message.hintIndex, term: message.hintTerm })
   progress.rejected(message.prevIndex, guess.index)
+  if (!progress.hasLostEntries) return
+  progress.forgetMatch(guess.index)
+  state.outbox.peersThatLostEntries.push(message.from)
 }
 
 /** Sends again what the peer may have missed: a probe, entries, the commit index or a transfer. */

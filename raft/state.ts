@@ -100,6 +100,7 @@ export interface Outbox {
   messagesAfterSync: Message[]
   readStates: { readonly contexts: readonly number[]; readonly index: LogIndex }[]
   snapshotsToSend: MemberId[]
+  peersThatLostEntries: MemberId[]
   install: SnapshotMeta | undefined
   changes: LeadershipChange[]
 }
@@ -138,6 +139,7 @@ export function emptyOutbox(): Outbox {
     messagesAfterSync: [],
     readStates: [],
     snapshotsToSend: [],
+    peersThatLostEntries: [],
     install: undefined,
     changes: [],
   }

@@ -147,6 +147,24 @@ export class SimDisk {
     this.#journal = []
   }
 
+  /** Copies the files, as of a stopped machine. Returns a function that puts the copy back. */
+  saveCopy(): () => void {
+    const contents = Array.from(this.#names, ([path, { current, sizeBytes }]) => ({
+      path,
+      bytes: current.slice(0, sizeBytes),
+    }))
+    return () => {
+      this.wipe()
+      this.#durableVersion += 1
+      for (const { path, bytes } of contents) {
+        const inode = new Inode()
+        inode.write(bytes, 0)
+        inode.settle(1)
+        for (const names of [this.#names, this.#durableNames]) names.set(path, inode)
+      }
+    }
+  }
+
   /** Flips one bit in a file's durable and current contents. Returns a function that flips it back. */
   flipBit(path: string, position: number): () => void {
     const inode = this.#inode(path, 'flip a bit of')

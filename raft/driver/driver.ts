@@ -439,6 +439,11 @@ export class Driver implements RaftNode {
     this.#send(this.#messagesAfterSync.hold(ready.syncSequence, ready.messagesAfterSync))
     for (const { contexts, index } of ready.readStates) this.#reads.confirm(contexts, index)
     for (const to of ready.snapshotsToSend) this.#snapshots.send(to)
+    for (const peer of ready.peersThatLostEntries)
+      this.#parts.platform.log.warn(
+        'a member has lost entries that it had acknowledged; sending them again',
+        { peer },
+      )
     if (ready.install) this.#snapshots.install(ready.install)
   }
 

@@ -236,6 +236,32 @@ void t.test('etcd 10166, 13509, 20269, 21178: peers reject a member whose disk w
   t.equal(cluster.leader(), leader, 'it does not disrupt the cluster')
 })
 
+for (const meanwhileMs of [50, 3000])
+  void t.test(`etcd 13509: a member that is put back by ${meanwhileMs} ms catches up`, async (t) => {
+    const cluster = new SimCluster({ seed: 11n, size: 3 })
+    const leader = await cluster.awaitLeader()
+    const [reverted, other] = cluster.members.filter((member) => member !== leader)
+    if (!reverted || !other) throw new Error('no followers')
+    await cluster.load(300, 5)
+    reverted.kill()
+    const [putBack, { durable }] = [reverted.machine.disk.saveCopy(), reverted.stateDisk]
+    reverted.start()
+    await cluster.world.run(1000)
+    await cluster.load(meanwhileMs, 5)
+    await cluster.world.run(1000)
+    reverted.kill()
+    putBack()
+    reverted.stateDisk.durable = durable
+    reverted.start()
+    await cluster.world.run(3000)
+    t.equal(reverted.node?.status().lastIndex, leader.node?.status().lastIndex)
+    t.ok(cluster.world.logLines.some((line) => line.includes('has lost entries')))
+    other.kill()
+    const acknowledged = cluster.acknowledged.length
+    await cluster.load(300, 5)
+    t.ok(cluster.acknowledged.length > acknowledged, 'it makes a quorum with the leader')
+  })
+
 void t.test('connections stay open with a long heartbeat interval', async (t) => {
   const cluster = new SimCluster({
     seed: 1n,

@@ -17,7 +17,8 @@
  *
  * Invariants:
  * - matchIndex < nextIndex.
- * - matchIndex never decreases within a term, because acknowledged entries are durable.
+ * - matchIndex never decreases within a term, because acknowledged entries are durable. The exception is a peer
+ *   whose disk was put back from an older copy; see `hasLostEntries`.
  * - In `replicate`, exactly the entries matchIndex + 1 .. nextIndex - 1 are in flight.
  *
  * Source: Raft paper 5.3; the states are etcd-io/raft's (tracker/progress.go).
@@ -32,6 +33,9 @@ import { Inflights } from './inflights.ts'
 
 export type ProgressState = 'probe' | 'replicate' | 'snapshot'
 
+/** One rejection of an acknowledged entry can be a message that was overtaken. */
+const contradictionsMax = 3
+
 export class Progress {
   readonly inflights: Inflights
   readonly timing = new PeerTiming()
@@ -41,6 +45,8 @@ export class Progress {
   #isProbeSent = false
   #isAppendForced = false
   #snapshotIndex = toLogIndex(0)
+  /** Rejections of entries that the peer had acknowledged, since it last accepted an append. */
+  #contradictions = 0
   /** The highest commit index sent so far, used to avoid redundant appends. */
   sentCommitIndex = toLogIndex(0)
   /** The commit index last reported by the peer. */
@@ -115,6 +121,7 @@ export class Progress {
    */
   accepted(matchIndex: LogIndex, firstIndex: LogIndex): boolean {
     const hasAdvanced = matchIndex > this.#matchIndex
+    this.#contradictions = 0
     if (hasAdvanced) this.#matchIndex = matchIndex
     this.#nextIndex = toLogIndex(Math.max(this.#nextIndex, matchIndex + 1))
     if (this.#state === 'probe') {
@@ -134,6 +141,7 @@ export class Progress {
    */
   rejected(prevIndex: LogIndex, hintIndex: LogIndex): boolean {
     if (this.#state === 'snapshot') return false
+    if (prevIndex <= this.#matchIndex) this.#contradictions += 1
     if (this.#state === 'replicate') {
       if (prevIndex <= this.#matchIndex) return false
       this.becomeProbe()
@@ -144,6 +152,22 @@ export class Progress {
     this.#isProbeSent = false
     this.#check()
     return true
+  }
+
+  /** Whether the peer keeps rejecting what it has acknowledged, as after its VM was reverted to a snapshot. */
+  get hasLostEntries(): boolean {
+    return this.#contradictions >= contradictionsMax
+  }
+
+  /**
+   * Probes from `hintIndex`, as if the peer had acknowledged nothing. That is always safe: it takes back no
+   * commit, and can only delay one.
+   */
+  forgetMatch(hintIndex: LogIndex): void {
+    this.#reset('probe')
+    this.#contradictions = 0
+    this.#matchIndex = this.sentCommitIndex = this.knownCommitIndex = toLogIndex(0)
+    this.#nextIndex = toLogIndex(hintIndex + 1)
   }
 
   /** Switches to probing, starting after the last known match. */
