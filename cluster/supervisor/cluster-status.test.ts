@@ -25,6 +25,7 @@ interface Seen {
   readonly applied?: number
   readonly commit?: number
   readonly voterCount?: number
+  readonly behind?: readonly string[]
   readonly isPaused?: boolean
   readonly isCut?: boolean
 }
@@ -59,6 +60,7 @@ function member(name: string, seen: Seen): Observation {
               commitIndex: seen.commit ?? 10,
               appliedIndex: seen.applied ?? 10,
               voterCount: seen.voterCount,
+              behind: seen.behind,
               fsyncP99Ms: 0.4,
               lastChange: 'won',
             },
@@ -253,4 +255,13 @@ void t.test('a process that answers but cannot work is named, and does not count
   t.match(text, '✗ the leading scheduler s1 is not ready, so new pods stay Pending')
   t.match(text, '! m3: its disk hangs')
   t.notMatch(text, '✓')
+})
+
+t.test('a member that cannot take new entries does not count towards the tolerance', async (t) => {
+  const status = statusOf([
+    member('m1', { role: 'leader', leaderId: 'm1', commit: 70, behind: ['m3'] }),
+    member('m2', { role: 'follower', leaderId: 'm1', commit: 70 }),
+    member('m3', { role: 'follower', leaderId: 'm1' }),
+  ])
+  t.match(status, { quorum: true, toleratesLosing: 0, problems: [{ message: /^m3 has not caught up/ }] })
 })

@@ -9,7 +9,7 @@ import type { ActiveImpairment } from '../../faults/impairments/impairment.ts'
 import { machineOf } from '../machines/machine-list.ts'
 import { nameFlag, withClusterFlag } from '../messages/hints.ts'
 import type { Problem } from '../messages/problem.ts'
-import { isStalled, isWorking, memberStatusOf, type Observation } from './observation.ts'
+import { isStalled, isWorking, type MemberDetail, memberStatusOf, type Observation } from './observation.ts'
 import { lossOf, votersAmong } from './quorum-diagnosis.ts'
 import type { MachineRow } from './remote-machines.ts'
 import { findProblems } from './status-problems.ts'
@@ -210,12 +210,15 @@ function leaderAmong(members: readonly Observation[]): Observation | undefined {
   return best
 }
 
-function follows(one: Observation, leader: MemberStatus | undefined): boolean {
+/** A member that is still catching up could not stand in for one that fails. */
+function follows(one: Observation, leader: MemberDetail | undefined): boolean {
   const status = memberStatusOf(one)
-  return status !== undefined && leader !== undefined && isWorking(one) && status.leaderId === leader.id
+  if (status === undefined || leader === undefined || !isWorking(one)) return false
+  const isBehind = leader.behind?.includes(status.id) && status.commitIndex < leader.commitIndex
+  return status.leaderId === leader.id && !isBehind
 }
 
-function memberRow(one: Observation, leader: MemberStatus | undefined, nowMs: number): MemberRow {
+function memberRow(one: Observation, leader: MemberDetail | undefined, nowMs: number): MemberRow {
   const status = memberStatusOf(one)
   return {
     name: one.view.name,
