@@ -53,7 +53,7 @@ import { createHandler } from './pipeline/handler.ts'
 import { withIsolationCheck } from './pipeline/isolation.ts'
 import { withOffloading } from './side-route.ts'
 import { createHooks } from './registry/hook-catalog.ts'
-import { runCompactor } from './storage/compactor.ts'
+import { reclaimingSpace, runCompactor } from './storage/compactor.ts'
 import { EventLeases } from './storage/event-leases.ts'
 import { kindPrefix } from './storage/keys.ts'
 import type { Kms } from './storage/kms.ts'
@@ -191,7 +191,7 @@ function flowControlOf({ platform, config, cachers, kinds, pacer }: Parts): Flow
 export function buildParts(platform: Platform, config: ApiserverConfig, tasks: TaskGroup): Parts {
   const { clock, metrics } = platform
   const { features = defaultFeatures } = config
-  const store = measuredStore(config.store, clock, metrics)
+  const store = measuredStore(config.store, clock, metrics, reclaimingSpace(platform, config.store, tasks))
   const transformer = config.encryption && createTransformer(platform, config.encryption)
   const storage = new ObjectStorage(clock, store, `${config.name}@${addressText(config)}`, transformer)
   const revisions = new RevisionReader(store)

@@ -10,7 +10,8 @@
  */
 import { sleep, type Clock } from '../../platform/clock.ts'
 import type { Log } from '../../platform/log.ts'
-import type { StoreClient } from '../../store/client/store-client.ts'
+import type { TaskGroup } from '../../platform/tasks.ts'
+import { type StoreClient, StoreError } from '../../store/client/store-client.ts'
 import { keyBytes } from './keys.ts'
 
 /** The same key as kube-apiserver's, so both can share a store. */
@@ -54,5 +55,40 @@ export async function runCompactor(
     } catch (error) {
       platform.log.warn('compaction failed, retrying in the next round', { error: String(error) })
     }
+  }
+}
+
+const reclaimPauseMs = 2000
+
+/**
+ * Returns a function to call with each error of the store. If the store is out of space, it compacts all
+ * history at once: deleted objects free nothing before that, and the store refuses the put with which a regular
+ * round begins. Watchers that are behind must then list again.
+ */
+export function reclaimingSpace(
+  { clock, log }: { readonly clock: Clock; readonly log: Log },
+  store: StoreClient,
+  tasks: TaskGroup,
+): (error: unknown) => void {
+  let isReclaiming = false
+  let compactedRevision = 0
+  const reclaim = async (): Promise<void> => {
+    const { revision } = await store.range({ key: keyBytes(compactRevKey) })
+    if (revision === compactedRevision) return
+    await store.compact(revision).catch((error: unknown) => {
+      // Another apiserver was faster.
+      if (!(error instanceof StoreError && error.code === 'compacted')) throw error
+    })
+    compactedRevision = revision
+    log.warn('the store is out of space, so its history has been compacted', { revision })
+  }
+  return (error) => {
+    if (isReclaiming || !(error instanceof StoreError) || error.code !== 'no-space') return
+    isReclaiming = true
+    tasks.run('reclaim space', async (signal) => {
+      await reclaim().catch((cause: unknown) => log.warn('compaction failed', { error: String(cause) }))
+      await sleep(clock, reclaimPauseMs, signal)
+      isReclaiming = false
+    })
   }
 }

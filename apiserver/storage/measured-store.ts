@@ -8,7 +8,12 @@ const buckets = [
   0.005, 0.025, 0.05, 0.1, 0.2, 0.4, 0.6, 0.8, 1, 1.25, 1.5, 2, 3, 4, 5, 6, 8, 10, 15, 20, 30, 45, 60,
 ]
 
-export function measuredStore(store: StoreClient, clock: Clock, metrics: Metrics): StoreClient {
+export function measuredStore(
+  store: StoreClient,
+  clock: Clock,
+  metrics: Metrics,
+  onError: (error: unknown) => void = () => {},
+): StoreClient {
   const labels = ['operation', 'type']
   const seconds = metrics.histogram({
     name: 'etcd_request_duration_seconds',
@@ -30,6 +35,7 @@ export function measuredStore(store: StoreClient, clock: Clock, metrics: Metrics
       return await call()
     } catch (error) {
       errors.add(1, of)
+      onError(error)
       throw error
     } finally {
       seconds.observe((clock.monotonicMs() - startMs) / 1000, of)
