@@ -388,7 +388,7 @@ export function clusterFileText(cluster: ClusterFile): string {
 }
 
 /** As a shell word. Backups are named after their time. */
-function newestBackup(files: Files, dir: string): string {
+export function newestBackup(files: Files, dir: string): string {
   const { backups } = clusterPaths(dir)
   const timeOf = (name: string) => /(\d{8}T\d{6}Z)\.tar$/.exec(name)?.[1] ?? ''
   const names = files.exists(backups) ? files.list(backups).filter(timeOf) : []

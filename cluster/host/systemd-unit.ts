@@ -27,13 +27,15 @@ export function systemdUnit(shell: Shell, { cluster, dir }: FoundCluster): strin
     ['SKEDIA_SERVICE', unitNameOf(cluster)],
     ...Object.entries(shell.env).filter(([name]) => inherited.test(name)),
   ]
+  const { data, nodes, images, backups } = clusterPaths(dir)
   // SELinux does not let systemd read a file in a home directory. %t is /run, or the user's own.
   const pidFile = `%t/skedia-${cluster.id}.pid`
   return `# Written by skedia service install for the cluster with id ${cluster.id}.
 [Unit]
 Description=Skedia cluster ${cluster.name}
-Wants=network-online.target
-After=network-online.target
+Wants=network-online.target time-sync.target
+After=network-online.target time-sync.target
+RequiresMountsFor=${[data, nodes, images, cluster.backups?.directory ?? backups].map(word).join(' ')}
 ConditionPathExists=${escapeSpecifiers(clusterPaths(dir).clusterFile)}
 StartLimitIntervalSec=0
 

@@ -4,20 +4,23 @@ import {
   type ClusterFile,
   type ClusterSettings,
   clusterPaths,
+  newestBackup,
+  processesOfKind,
   readClusterFile,
   toClusterFile,
 } from '../definition/cluster-file.ts'
-import { replan } from '../definition/cluster-plan.ts'
 import { resolveCluster, type UpOptions } from '../definition/up-options.ts'
-import { allClusters, rememberCluster } from '../directory/location.ts'
+import { allClusters, type FoundCluster, rememberCluster } from '../directory/location.ts'
 import type { ClusterPlatform } from '../host/cluster-platform.ts'
 import { chooseRuntime } from '../host/prerequisites.ts'
 import type { Shell } from '../host/shell.ts'
 import { defineAddress } from '../machines/address-change.ts'
 import { removedError } from '../machines/machine-list.ts'
 import { CliError } from '../messages/cli-error.ts'
+import { clusterFlag, quoted, withClusterFlag } from '../messages/hints.ts'
 import { removeNodes } from '../network/node-cleanup.ts'
 import { Journal } from '../operations/journal.ts'
+import { hasMemberData } from '../store/member-data.ts'
 import { killOrphans } from './orphans.ts'
 import { pendingNodeCommands } from '../definition/node-identity.ts'
 
@@ -90,7 +93,7 @@ export async function defineCluster(
 
 /** The definition to go on from, after what happened while no supervisor ran. */
 function continued(
-  { platform, dir, onNote }: PreflightOptions,
+  { platform, dir }: PreflightOptions,
   existing: ClusterFile,
   journal: Journal,
 ): ClusterFile {
@@ -98,10 +101,35 @@ function continued(
     .entries()
     .flatMap(({ intent, isCommitted }) => (intent.kind === 'upgrade' && isCommitted ? intent.settings : []))
   const cluster = toClusterFile({ ...existing, ...settings })
-  if (!cluster.membership || cluster.machine || platform.files.list(clusterPaths(dir).data).length > 0)
-    return cluster
-  onNote('the data directory is empty, so the cluster starts with an empty store')
-  return replan(cluster, { membership: undefined })
+  requireStore(platform, { cluster, dir })
+  return cluster
+}
+
+/**
+ * A disk that is not mounted looks like a deleted store. An empty one would make the kubelets remove every
+ * pod, and its backups would displace the good ones. A member on one of several machines cannot found one.
+ * @throws CliError E_DATA
+ */
+function requireStore(platform: ClusterPlatform, { cluster, dir }: FoundCluster): void {
+  // Release 0.1.0 recorded no membership.
+  const hasHadStore = cluster.membership !== undefined || (cluster.skediaVersion === '0.1.0' && !cluster.etcd)
+  const hasData = processesOfKind(cluster, 'store').some(({ name }) => hasMemberData(platform, dir, name))
+  if (!hasHadStore || hasData || cluster.machine) return
+  const { data } = clusterPaths(dir)
+  const fixes = [
+    { command: `mount ${quoted(data)}`, why: 'if it is a disk of its own; then start the cluster again' },
+    { command: `skedia up --restore ${newestBackup(platform.files, dir)}`, why: 'or return to a backup' },
+    {
+      command: 'skedia down --purge',
+      why: 'or delete the cluster with its volumes and backups, and start afresh',
+    },
+  ]
+  throw new CliError({
+    code: 'E_DATA',
+    message: `the store of cluster ${cluster.name} is missing`,
+    found: `${data} has the data of no member; nothing has changed`,
+    fixes: withClusterFlag(fixes, clusterFlag({ name: cluster.name, dir })),
+  })
 }
 
 /**

@@ -103,7 +103,10 @@ function quorumProblems(evidence: Evidence): readonly Problem[] {
       return problem(
         'and none has data',
         { command: 'skedia down' },
-        { command: 'skedia up --restore FILE', why: 'with your newest backup' },
+        {
+          command: 'skedia up --restore FILE',
+          why: 'with your newest backup, unless their disk is just not mounted',
+        },
       )
   }
 }
@@ -133,7 +136,12 @@ function alarmProblems(one: Observation): readonly Problem[] {
       code: 'store-full',
       severity: 'error',
       message: `${name} is out of disk space or over its quota, so writes are refused`,
-      fixes: [{ command: 'kubectl delete …', why: 'or free disk space; the alarm clears automatically' }],
+      fixes: [
+        {
+          command: 'kubectl delete …',
+          why: 'large Secrets, ConfigMaps or Events, or free disk space; writes resume within seconds',
+        },
+      ],
     },
   ]
 }
@@ -197,7 +205,10 @@ function memberProblem(
   if (loss || (quorum && /another data directory|cannot join|join an existing/.test(cause)))
     return lost('member-refused', 'is refused by the cluster: its data is missing, or it was removed')
   if (!one.health?.ready || one.isCut) return warning('member-unavailable', text, fix)
-  return quorum ? warning('member-unavailable', 'is not following the leader', fix) : undefined
+  const state = memberStatusOf(one)?.leaderId
+    ? 'has not caught up with the leader'
+    : 'is not following the leader'
+  return quorum ? warning('member-unavailable', state, fix) : undefined
 }
 
 function replaceFix(name: string): Fix {
