@@ -11,6 +11,7 @@ import { createPrivateFile } from '../cluster/store/member-data.ts'
 import { formatTime } from '../platform/clock.ts'
 import { createNodePlatform } from '../platform/node/platform.ts'
 import { version } from '../platform/version.ts'
+import { complete } from '../platform/slices.ts'
 import { type KeyValues, readSnapshotKeys, snapshotOfKeys } from '../store/index.ts'
 
 /** The options that the objects depend on. */
@@ -33,7 +34,7 @@ export async function writeSnapshotFile(path: string, { objects, origin }: Conte
   const file = createPrivateFile(platform, `${path}.${random.int(2 ** 31)}.part`)
   try {
     const [cluster, snapshot] = [definitionOf(origin, createdAt), snapshotOfKeys(crypto, restoredOf(objects))]
-    await writeBackup(crypto, file, { createdAt, cluster, files: new Map(), snapshot })
+    await writeBackup(platform, file, { createdAt, cluster, files: new Map(), snapshot })
     disk.rename(file.path, path)
     disk.syncDirectory(dirname(path))
   } finally {
@@ -51,7 +52,7 @@ export async function readSnapshotFile(path: string): Promise<Contents> {
   const { kubernetesVersion: saved, isVersionNamed, featureGates = {}, shape } = cluster
   const kubernetesVersion = isVersionNamed || saved !== latestVersion ? saved : undefined
   return {
-    objects: readSnapshotKeys(snapshot),
+    objects: complete(readSnapshotKeys(snapshot)),
     origin: { kubernetesVersion, featureGates, nodes: shape.nodes },
   }
 }

@@ -3,7 +3,7 @@
  * slices. Slices are measured in data and not in time, so they are the same in a simulation. Work that fits
  * into one slice ends synchronously.
  */
-import type { Clock } from './clock.ts'
+import { type Clock, sleep } from './clock.ts'
 import { tunable } from './tunable.ts'
 
 export type Sliced<T = void> = Generator<void, T, void>
@@ -42,6 +42,15 @@ export function runSliced<T>(
   const next = work.next()
   if (next.done) done(next.value)
   else clock.setTimer(0, () => runSliced(clock, work, done))
+}
+
+/** Runs one slice in each turn of the event loop. */
+export async function completeInTurns<T>(clock: Clock, work: Sliced<T>): Promise<T> {
+  for (;;) {
+    const next = work.next()
+    if (next.done) return next.value
+    await sleep(clock, 0)
+  }
 }
 
 /** A stable merge sort. */

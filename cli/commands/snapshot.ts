@@ -8,6 +8,7 @@ import type { DiskFile } from '../../platform/disk.ts'
 import { GrpcError } from '../../platform/grpc.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import type { Platform } from '../../platform/platform.ts'
+import { complete } from '../../platform/slices.ts'
 import {
   type ByteSource,
   DataDirectoryError,
@@ -161,7 +162,7 @@ async function runStatus(shell: Shell, flags: StatusFlags, file: string): Promis
   try {
     const { source, close } = openSource(platform, path)
     try {
-      shell.stdout.write(statusText(readSnapshotStatus(platform.crypto, source), flags.writeOut))
+      shell.stdout.write(statusText(complete(readSnapshotStatus(platform.crypto, source)), flags.writeOut))
     } finally {
       close()
     }

@@ -6,15 +6,18 @@
  *     store.db        the store, as an etcd snapshot
  *     volumes/n1.tar  optional: the data of a node's local claims
  *     SHA256SUMS      of all entries above, in the format of sha256sum
+ *
+ * Files are read a megabyte at a time, because a supervisor's event loop also carries the API's traffic.
  */
 import { extract, pack } from 'tar-stream'
 import { valueAt } from '../../api/meta/json.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { canonicalPath } from '../../platform/canonical-path.ts'
-import type { Crypto } from '../../platform/crypto.ts'
+import { type Clock, sleep } from '../../platform/clock.ts'
 import type { DiskFile } from '../../platform/disk.ts'
 import { toHex } from '../../platform/hex.ts'
 import type { Platform } from '../../platform/platform.ts'
+import { completeInTurns } from '../../platform/slices.ts'
 import { type ByteSource, readSnapshotStatus } from '../../store/index.ts'
 import { CliError } from '../messages/cli-error.ts'
 import { type ClusterFile, parseClusterFile } from '../definition/cluster-file.ts'
@@ -29,6 +32,8 @@ export interface Backup {
   readonly volumes?: ReadonlyMap<string, ByteSource> | undefined
 }
 
+type Hashing = Pick<Platform, 'clock' | 'crypto'>
+
 const format = 1
 const chunkBytes = 1024 * 1024
 const tarBlockBytes = 512
@@ -36,7 +41,7 @@ const tarBlockBytes = 512
 const restorablePath = /^(pki|manifests\/n\d+)\/[^./][^/]*$/
 
 /** Writes and syncs `target`. The snapshot is streamed. */
-export async function writeBackup(crypto: Crypto, target: DiskFile, backup: Backup): Promise<void> {
+export async function writeBackup(platform: Hashing, target: DiskFile, backup: Backup): Promise<void> {
   const entries = [
     bytesEntry('backup.json', JSON.stringify({ format, createdAt: backup.createdAt })),
     bytesEntry('cluster.json', JSON.stringify(backup.cluster, undefined, 2)),
@@ -46,8 +51,9 @@ export async function writeBackup(crypto: Crypto, target: DiskFile, backup: Back
   ]
   const tar = pack()
   const fill = async () => {
-    for (const entry of [...entries, bytesEntry('SHA256SUMS', checksumsOf(crypto, entries))])
+    for (const entry of [...entries, bytesEntry('SHA256SUMS', await checksumsOf(platform, entries))])
       await copyStream(
+        platform.clock,
         entry,
         tar
           .entry({ name: entry.path, size: entry.sizeBytes, mode: 0o600 })
@@ -63,19 +69,17 @@ export async function writeBackup(crypto: Crypto, target: DiskFile, backup: Back
 }
 
 /** Verifies the whole backup. @throws CliError E_BACKUP */
-export async function readBackup(
-  { files, crypto }: Pick<Platform, 'files' | 'crypto'>,
-  path: string,
-): Promise<Backup> {
+export async function readBackup(platform: Hashing & Pick<Platform, 'files'>, path: string): Promise<Backup> {
+  const { files, clock } = platform
   try {
     const stat = files.stat(canonicalPath(files, path))
     if (stat?.type !== 'file') throw new Error('there is no such file')
-    const entries = await entriesOf({
+    const entries = await entriesOf(clock, {
       path,
       sizeBytes: stat.sizeBytes,
       read: (position, length) => files.readBytes(path, { position, length }),
     })
-    return parseBackup(crypto, entries)
+    return await parseBackup(platform, entries)
   } catch (cause) {
     throw new CliError({
       code: 'E_BACKUP',
@@ -87,19 +91,19 @@ export async function readBackup(
   }
 }
 
-function parseBackup(crypto: Crypto, entries: readonly ByteSource[]): Backup {
+async function parseBackup(platform: Hashing, entries: readonly ByteSource[]): Promise<Backup> {
   const named = (name: string): ByteSource => {
     const entry = entries.find(({ path }) => path === name)
     if (entry === undefined) throw new Error(`it does not contain ${name}`)
     return entry
   }
   const text = (name: string) => new TextDecoder().decode(bytesOf(named(name)))
-  if (text('SHA256SUMS') !== checksumsOf(crypto, entries.slice(0, -1)))
+  if (text('SHA256SUMS') !== (await checksumsOf(platform, entries.slice(0, -1))))
     throw new Error('it is corrupt: the checksums do not match')
   const header: { format: number; createdAt: string } = JSON.parse(text('backup.json'))
   if (header.format !== format)
     throw new Error(`it has format ${header.format}, which needs a newer release of Skedia`)
-  readSnapshotStatus(crypto, named('store.db'))
+  await completeInTurns(platform.clock, readSnapshotStatus(platform.crypto, named('store.db')))
   return {
     createdAt: header.createdAt,
     cluster: parseClusterFile(text('cluster.json')),
@@ -116,7 +120,7 @@ function parseBackup(crypto: Crypto, entries: readonly ByteSource[]): Backup {
   }
 }
 
-async function entriesOf(archive: ByteSource): Promise<readonly ByteSource[]> {
+async function entriesOf(clock: Clock, archive: ByteSource): Promise<readonly ByteSource[]> {
   const tar = extract()
   const entries: ByteSource[] = []
   let endOffset = 0
@@ -134,7 +138,7 @@ async function entriesOf(archive: ByteSource): Promise<readonly ByteSource[]> {
       entry.on('error', () => {}).resume()
     }
   }
-  const isWellFormed = await Promise.all([copyStream(archive, tar), list()]).then(
+  const isWellFormed = await Promise.all([copyStream(clock, archive, tar), list()]).then(
     () => true,
     () => false,
   )
@@ -144,25 +148,31 @@ async function entriesOf(archive: ByteSource): Promise<readonly ByteSource[]> {
   return entries
 }
 
-async function copyStream(source: ByteSource, sink: NodeJS.WritableStream): Promise<void> {
-  for (const chunk of chunksOf(source))
+async function copyStream(clock: Clock, source: ByteSource, sink: NodeJS.WritableStream): Promise<void> {
+  for await (const chunk of chunksOf(clock, source))
     if (!sink.write(chunk)) await new Promise((resolve) => sink.once('drain', resolve))
   sink.end()
 }
 
-export function* chunksOf(source: ByteSource): Generator<Uint8Array> {
-  for (let at = 0; at < source.sizeBytes; at += chunkBytes)
+export async function* chunksOf(clock: Clock, source: ByteSource): AsyncGenerator<Uint8Array> {
+  for (let at = 0; at < source.sizeBytes; at += chunkBytes) {
+    if (at > 0) await sleep(clock, 0)
     yield Buffer.from(source.read(at, Math.min(chunkBytes, source.sizeBytes - at)))
+  }
 }
 
-function checksumsOf(crypto: Crypto, entries: readonly ByteSource[]): string {
-  return entries.map((entry) => `${digestOf(crypto, entry)}  ${entry.path}\n`).join('')
-}
-
-export function digestOf(crypto: Crypto, source: ByteSource): string {
-  const hasher = crypto.hasher()
-  for (const chunk of chunksOf(source)) hasher.update(chunk)
-  return toHex(hasher.digest())
+/** In the format of sha256sum. */
+export async function checksumsOf(
+  { clock, crypto }: Hashing,
+  entries: readonly ByteSource[],
+): Promise<string> {
+  let lines = ''
+  for (const entry of entries) {
+    const hasher = crypto.hasher()
+    for await (const chunk of chunksOf(clock, entry)) hasher.update(chunk)
+    lines += `${toHex(hasher.digest())}  ${entry.path}\n`
+  }
+  return lines
 }
 
 function bytesEntry(path: string, content: Uint8Array | string): ByteSource {

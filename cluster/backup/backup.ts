@@ -35,7 +35,7 @@ export async function takeBackup(
   path: string,
   { isRunning, hasVolumes, mayBeTorn = false }: BackupOptions,
 ): Promise<string | undefined> {
-  const { disk, files, crypto, clock } = platform
+  const { disk, files, clock } = platform
   const [part, directory] = [
     `${path}.${platform.processes.pid}.part`,
     path.slice(0, path.lastIndexOf('/')) || '/',
@@ -57,7 +57,7 @@ export async function takeBackup(
             fetchSnapshot(channel, { user: undefined, write }),
           ))
         : await snapshotStopped(platform, found, { scratch: `${part}.copy`, write })
-    await writeBackup(crypto, archive, {
+    await writeBackup(platform, archive, {
       createdAt,
       cluster: found.cluster,
       files: filesToBackUp(files, found),

@@ -9,7 +9,7 @@ import type { ClusterPlatform } from '../host/cluster-platform.ts'
 import type { Command } from '../network/network-tools.ts'
 import { runInUserNamespace } from '../rootless/user-namespace.ts'
 import { fileSource } from '../store/member-data.ts'
-import { digestOf } from './backup-file.ts'
+import { checksumsOf } from './backup-file.ts'
 
 const copiesMax = 5
 const timeoutMs = 30 * 60_000
@@ -46,7 +46,7 @@ export async function archiveVolumes(
       isQuiet &&= code === 0
       archives.set(node, fileSource(platform, path))
     }
-    const digests = Array.from(archives.values(), (source) => digestOf(platform.crypto, source)).join()
+    const digests = await checksumsOf(platform, [...archives.values()])
     if (isQuiet && digests === last) return archives
     last = isQuiet ? digests : undefined
   }

@@ -172,7 +172,7 @@ function noResponse(
           { command: 'skedia status', why: 'try again' },
           { command: 'skedia down', why: 'or stop it' },
         ]
-      : notRunning(found).fixes,
+      : [{ command: 'skedia status', why: 'its watchdog may have replaced it' }, ...notRunning(found).fixes],
     cause,
   })
 }

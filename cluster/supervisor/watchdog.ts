@@ -32,6 +32,9 @@ interface WatchdogOptions {
   readonly onNote: (note: string) => void
 }
 
+/** How long a supervisor may compute, or wait for its disk, without a heartbeat. */
+const busyMaxMs = 30_000
+
 /** The supervisor's side. Close it before the cluster stops. */
 export async function keepWatchdog(
   { platform, shell, dir, onNote }: WatchdogOptions,
@@ -100,24 +103,26 @@ export async function awaitSupervisorExit(options: WatchdogOptions): Promise<Pre
 }
 
 /**
- * A supervisor that is not stopped may only be busy, so it gets longer, and an operation may block it for as
- * long as a backup takes. Silence is counted in checks, because the whole machine may have been suspended.
+ * A supervisor that is not stopped gets longer, and longer still if it is busy. A recovery, which rewrites the
+ * whole store, may keep it busy for any time. Silence is counted in checks, because the whole machine may have been suspended.
  * @returns a function that cancels it
  */
 function killWhenFrozen(
   { platform, dir, onNote }: WatchdogOptions,
   controlOf: () => ControlFile | undefined,
 ): () => void {
-  const { processes, files } = platform
+  const { processes } = platform
   const clock = stretched(platform.clock)
+  const isRecovering = () =>
+    new Journal(platform, dir).entries().some(({ intent }) => intent.kind === 'rebuild')
   const check = (silentMs: number, wasStopped: boolean): void => {
     const { pid = 0, startTicks } = controlOf() ?? {}
     const found = processes.find(pid)
     if (found === undefined || found.startTicks !== startTicks) return
     const isStopped = found.state === 'T'
-    if (
-      isStopped ? wasStopped : silentMs >= deadlinesMs.request && !files.exists(clusterPaths(dir).journal)
-    ) {
+    const isBusy = found.state === 'R' || found.state === 'D'
+    const isLate = silentMs >= (isBusy ? busyMaxMs : deadlinesMs.request)
+    if (isStopped ? wasStopped : isLate && !(isBusy && isRecovering())) {
       processes.kill(pid, 'SIGKILL')
       onNote(`killed the supervisor (pid ${pid}), which ${isStopped ? 'was frozen' : 'had stopped working'}`)
     } else timer = clock.setTimer(silencesMs.requests, () => check(silentMs + silencesMs.requests, isStopped))

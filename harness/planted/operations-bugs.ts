@@ -11,8 +11,8 @@ export const operationsBugs: readonly Patch[] = [
   {
     name: 'a-restore-adds-a-constant-to-the-revision',
     file: 'cluster/operations/rebuild/rebuild.ts',
-    find: 'Math.max(formerRevision, readSnapshotStatus(platform.crypto, source).revision), )',
-    replace: '0) * 0 + readSnapshotStatus(platform.crypto, source).revision + defaultBumpRevision',
+    find: 'Math.max(formerRevision, complete(readSnapshotStatus(platform.crypto, source)).revision), )',
+    replace: '0) * 0 + complete(readSnapshotStatus(platform.crypto, source)).revision + defaultBumpRevision',
   },
   {
     name: 'status-advises-a-recovery-whenever-the-quorum-is-missing',

@@ -8,6 +8,7 @@ import { gunzipSync } from 'node:zlib'
 import t from 'tap'
 import { defined } from '../../platform/assert.ts'
 import { createNodeCrypto } from '../../platform/node/crypto.ts'
+import { complete } from '../../platform/slices.ts'
 import { toKeyValue } from '../mvcc/record.ts'
 import { text } from '../cluster.fixture.ts'
 import { BoltReader, type ByteSource } from './bolt-reader.ts'
@@ -24,7 +25,7 @@ const source: ByteSource = {
 }
 
 void t.test("the status of etcd's snapshot matches etcdctl's output", (t) => {
-  const status = readSnapshotStatus(createNodeCrypto(), source)
+  const status = complete(readSnapshotStatus(createNodeCrypto(), source))
   t.match(status, { revision: 6, totalKeys: 15, totalBytes: 20_480, hasDigest: true })
   t.equal(status.hash.toString(16), 'a09fdb26')
   t.end()

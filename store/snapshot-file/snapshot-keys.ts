@@ -1,5 +1,6 @@
 /** Converts between an etcd snapshot file and the current values of its keys, without a member. */
 import type { Crypto } from '../../platform/crypto.ts'
+import { Slice, type Sliced } from '../../platform/slices.ts'
 import { toKeyText } from '../mvcc/key.ts'
 import { encodeRecord, isTombstone, toKeyValue } from '../mvcc/record.ts'
 import { BoltReader, type ByteSource } from './bolt-reader.ts'
@@ -12,13 +13,15 @@ import { writeSteps } from './snapshot-writer.ts'
 export type KeyValues = ReadonlyMap<string, Uint8Array>
 
 /** Omits keys with a lease. The digest is not verified. @throws SnapshotFileError */
-export function readSnapshotKeys(source: ByteSource): KeyValues {
+export function* readSnapshotKeys(source: ByteSource): Sliced<KeyValues> {
+  const slice = new Slice()
   const records = new SnapshotRecords(new BoltReader(withoutDigest(source)), source.path)
   const values = new Map<string, Uint8Array>()
   for (let next = records.next(); next; next = records.next()) {
     const { key, value, lease } = toKeyValue(next.record)
     if (isTombstone(next.record) || lease !== undefined) values.delete(Buffer.from(key).toString())
     else values.set(Buffer.from(key).toString(), value)
+    if (slice.isSpent(value.length)) yield
   }
   return values
 }

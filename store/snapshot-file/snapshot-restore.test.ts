@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto'
 import t from 'tap'
 import { defined } from '../../platform/assert.ts'
 import { CrashPoints } from '../../platform/sim/index.ts'
+import { complete } from '../../platform/slices.ts'
 import { permit } from '../auth/auth.fixture.ts'
 import { bytes, ClusterFixture, deleteOf, putOf, text } from '../cluster.fixture.ts'
 import { crashingHost } from '../crash-backend.fixture.ts'
@@ -205,7 +206,7 @@ void t.test('status reports revision, keys and size, and rejects a corrupt file'
   const { platform } = defined(new ClusterFixture({ seed: 7n }).members[0], 'member').process
   const real = someStore()
   const source = fileOf(real)
-  t.match(readSnapshotStatus(platform.crypto, source), {
+  t.match(complete(readSnapshotStatus(platform.crypto, source)), {
     revision: real.state.mvcc.revision,
     // 304 records, 1 lease, 2 auth keys, 2 users, 1 role, the cluster version and 5 meta keys.
     totalKeys: 304 + 1 + 2 + 2 + 1 + 1 + 5,
@@ -216,7 +217,11 @@ void t.test('status reports revision, keys and size, and rejects a corrupt file'
     const damaged = fileOf(real, (bytes) => {
       bytes[at] = (bytes[at] ?? 0) ^ 1
     })
-    t.throws(() => readSnapshotStatus(platform.crypto, damaged), { name: 'SnapshotFileError' }, `byte ${at}`)
+    t.throws(
+      () => complete(readSnapshotStatus(platform.crypto, damaged)),
+      { name: 'SnapshotFileError' },
+      `byte ${at}`,
+    )
   }
   t.end()
 })

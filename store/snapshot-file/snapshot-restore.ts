@@ -12,6 +12,7 @@
  * The `identity` file is written last, so a member cannot start from an interrupted restore.
  */
 import type { Platform } from '../../platform/platform.ts'
+import { complete } from '../../platform/slices.ts'
 import { initialConfState } from '../../raft/conf-change.ts'
 import { beginWal } from '../../raft/index.ts'
 import { toLogIndex, toTerm } from '../../raft/types.ts'
@@ -76,7 +77,7 @@ export async function restoreSnapshot(platform: RestorePlatform, options: Restor
   const { directory, name, clusterToken } = options
   const source = options.skipHashCheck
     ? withoutDigest(options.source)
-    : checkDigest(platform.crypto, options.source)
+    : complete(checkDigest(platform.crypto, options.source))
   const reader = new BoltReader(source)
   checkEmpty(platform, directory)
   const lock = lockDirectory(platform.disk, directory)

@@ -4,6 +4,7 @@
  */
 import { crc32c } from '../../platform/crc32c.ts'
 import type { Crypto } from '../../platform/crypto.ts'
+import { Slice, type Sliced } from '../../platform/slices.ts'
 import { BoltReader, type ByteSource, SnapshotFileError } from './bolt-reader.ts'
 import { parseRevisionKey } from './etcd-schema.ts'
 import { trailerBytes } from './snapshot-writer.ts'
@@ -30,7 +31,7 @@ export function hasDigest(source: ByteSource): boolean {
 }
 
 /** Verifies the digest and returns the file without it. @throws SnapshotFileError */
-export function checkDigest(crypto: Crypto, source: ByteSource): ByteSource {
+export function* checkDigest(crypto: Crypto, source: ByteSource): Sliced<ByteSource> {
   const sizeBytes = source.sizeBytes - trailerBytes
   if (!hasDigest(source)) {
     throw new SnapshotFileError({
@@ -43,6 +44,7 @@ export function checkDigest(crypto: Crypto, source: ByteSource): ByteSource {
   const hasher = crypto.hasher()
   for (let at = 0; at < sizeBytes; at += chunkBytes) {
     hasher.update(source.read(at, Math.min(chunkBytes, sizeBytes - at)))
+    yield
   }
   const hex = (bytes: Uint8Array) => Buffer.from(bytes).toString('hex')
   const [found, wanted] = [hex(hasher.digest()), hex(source.read(sizeBytes, trailerBytes))]
@@ -66,9 +68,10 @@ function withSize(source: ByteSource, sizeBytes: number): ByteSource {
 }
 
 /** Reads the whole file. @throws SnapshotFileError */
-export function readSnapshotStatus(crypto: Crypto, source: ByteSource): SnapshotStatus {
+export function* readSnapshotStatus(crypto: Crypto, source: ByteSource): Sliced<SnapshotStatus> {
+  const slice = new Slice()
   const isDigested = hasDigest(source)
-  const reader = new BoltReader(isDigested ? checkDigest(crypto, source) : source)
+  const reader = new BoltReader(isDigested ? yield* checkDigest(crypto, source) : source)
   let hash = 0
   let totalKeys = 0
   let revision = 0
@@ -78,6 +81,7 @@ export function readSnapshotStatus(crypto: Crypto, source: ByteSource): Snapshot
       hash = crc32c(value, crc32c(key, hash))
       totalKeys += 1
       if (bucket === 'key') revision = parseRevisionKey(key)?.recordId.main ?? revision
+      if (slice.isSpent(value.length)) yield
     }
   }
   const { pages, pageBytes } = reader.meta

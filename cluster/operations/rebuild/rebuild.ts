@@ -8,6 +8,7 @@
 import { defined, unreachable } from '../../../platform/assert.ts'
 import { sometimes } from '../../../platform/coverage.ts'
 import { stretchMs } from '../../../platform/slowdown.ts'
+import { complete } from '../../../platform/slices.ts'
 import {
   type ByteSource,
   defaultBumpRevision,
@@ -211,7 +212,7 @@ class Rebuilder {
       from && 'snapshot' in from ? from.snapshot : fileSource(platform, `${this.#staging}/snapshot.db`)
     this.#firstRevision ??= firstRevisionAt(
       platform.clock.wallMs(),
-      Math.max(formerRevision, readSnapshotStatus(platform.crypto, source).revision),
+      Math.max(formerRevision, complete(readSnapshotStatus(platform.crypto, source)).revision),
     )
     const directory = `${this.#staging}/members/${name}`
     platform.disk.remove(directory)

@@ -8,6 +8,7 @@
  */
 import { unreachable } from '../../../platform/assert.ts'
 import { uuid } from '../../../platform/random.ts'
+import { completeInTurns } from '../../../platform/slices.ts'
 import { type ByteSource, readSnapshotKeys } from '../../../store/index.ts'
 import { chunksOf, readBackup } from '../../backup/backup-file.ts'
 import { takeBackup } from '../../backup/backup.ts'
@@ -128,7 +129,7 @@ async function replace(managed: ManagedCluster): Promise<void> {
       disk.rename(`${directory}.next`, directory)
       disk.syncDirectory(directory.slice(0, directory.lastIndexOf('/')))
     }
-    await rewind(store, readSnapshotKeys(snapshot), () => uuid(random))
+    await rewind(store, await completeInTurns(platform.clock, readSnapshotKeys(snapshot)), () => uuid(random))
   } finally {
     await store.close()
   }
@@ -144,7 +145,7 @@ async function cleanUp(managed: ManagedCluster): Promise<void> {
 async function copy({ platform }: ManagedCluster, source: ByteSource, path: string): Promise<void> {
   const file = createPrivateFile(platform, path)
   try {
-    for (const chunk of chunksOf(source)) file.write(chunk, file.sizeBytes())
+    for await (const chunk of chunksOf(platform.clock, source)) file.write(chunk, file.sizeBytes())
     await new Promise<void>((resolve, reject) => file.sync((error) => (error ? reject(error) : resolve())))
     platform.disk.syncDirectory(path.slice(0, path.lastIndexOf('/')))
   } finally {

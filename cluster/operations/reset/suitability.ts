@@ -1,5 +1,6 @@
 /** Decides whether the objects of a backup can work in a running cluster, whose keys and settings stay. */
 import { TaskGroup } from '../../../platform/tasks.ts'
+import { completeInTurns } from '../../../platform/slices.ts'
 import { readSnapshotKeys } from '../../../store/index.ts'
 import type { Backup } from '../../backup/backup-file.ts'
 import { restoredOf } from '../../backup/rewind-plan.ts'
@@ -52,7 +53,9 @@ async function findUnreadable(
   { platform, cluster }: ManagedCluster,
   { snapshot }: Backup,
 ): Promise<string | undefined> {
-  const encrypted = [...restoredOf(readSnapshotKeys(snapshot))].filter(([, value]) => isEncrypted(value))
+  const encrypted = [...restoredOf(await completeInTurns(platform.clock, readSnapshotKeys(snapshot)))].filter(
+    ([, value]) => isEncrypted(value),
+  )
   const [file] = (cluster.extraArgs?.apiserver ?? []).flatMap((arg) =>
     typeof arg !== 'string' && arg.flag === '--encryption-provider-config' ? arg.file : [],
   )
