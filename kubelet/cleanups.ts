@@ -1,6 +1,6 @@
 /**
- * Removes what a pod leaves on the node. A cleanup that fails is repeated until it succeeds, and is reported
- * meanwhile. Nothing about it is stored: the next kubelet finds the leftovers themselves (`podsOnNode`).
+ * A cleanup that fails is repeated until it succeeds, and is reported
+ * meanwhile. Nothing about it is stored: the next kubelet finds the leftovers themselves (`pod-removal.ts`).
  */
 import { messageOf } from '../platform/assert.ts'
 import { sleep } from '../platform/clock.ts'
@@ -8,7 +8,6 @@ import { sometimes } from '../platform/coverage.ts'
 import { backoffMs } from '../platform/liveness.ts'
 import type { TaskGroup } from '../platform/tasks.ts'
 import type { KubeletPlatform } from './platform.ts'
-import type { WorkerContext } from './worker-context.ts'
 
 const retries = { baseMs: 500, maxMs: 30_000 } as const
 /** A CSI driver takes a few seconds to register again after a restart, so early failures are normal. */
@@ -58,42 +57,4 @@ export class Cleanups {
       }
     })
   }
-}
-
-/** For a sandbox that no pod uses, if it exists. */
-export function removeSandboxLater({ cleanups, host: { network } }: WorkerContext, id: string): void {
-  cleanups.run(`sandbox ${id}`, async () => {
-    if ((await network.list()).some((sandbox) => sandbox.id === id)) await network.tearDown(id)
-  })
-}
-
-/** The uids of all pods that have anything on the node. */
-export async function podsOnNode({ host, storage, claims }: WorkerContext): Promise<ReadonlySet<string>> {
-  const owned = [...(await host.runtime.list()), ...(await host.network.list())]
-  return new Set([
-    ...owned.map(({ podUid }) => podUid),
-    ...(host.runtime.listPods?.() ?? []),
-    ...(await storage.listPods()),
-    ...claims.listPods(),
-    ...(await host.checkpoints.list()),
-  ])
-}
-
-/** Kills the pod's containers and removes everything of it, unless `isWanted` becomes true in between. */
-export async function removePod(
-  { host, storage, claims }: WorkerContext,
-  uid: string,
-  { isWanted, signal }: { readonly isWanted: () => boolean; readonly signal: AbortSignal },
-): Promise<void> {
-  const { runtime, network, checkpoints } = host
-  const sandboxes = (await network.list()).filter(({ podUid }) => podUid === uid)
-  const steps = [
-    ...(await runtime.list(uid)).map((record) => () => runtime.remove(record.id)),
-    ...sandboxes.map((sandbox) => () => network.tearDown(sandbox.id)),
-    () => runtime.releasePod(uid),
-    () => storage.removePod(uid),
-    () => claims.release(uid, signal),
-    () => checkpoints.remove(uid),
-  ]
-  for (const step of steps) if (!isWanted()) await step()
 }

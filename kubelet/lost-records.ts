@@ -1,7 +1,7 @@
 /**
  * A node can lose the records of its containers: in a power cut, or when its directory is put back from an
- * older copy. The pod's status then stands in for them, so that `restartCount` never decreases and a container
- * that has completed does not run again. Pure.
+ * older copy. The pod's status then stands in for them, so that `restartCount` never decreases and a
+ * container that has completed does not run again. Pure.
  *
  * Source: kubelet `kubelet_pods.go` (convertToAPIContainerStatuses), for the status of a vanished container.
  */

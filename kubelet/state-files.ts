@@ -1,6 +1,7 @@
 /**
  * The node's own records on disk. A power cut can leave any file that was not synced empty or torn, and so
- * can every earlier release. A damaged record therefore counts as missing, and its reader must cope with that.
+ * can every earlier release. A damaged record therefore counts as missing, and its reader must cope with
+ * that.
  */
 import { parseJsonText, stringifyJson } from '../api/meta/json-text.ts'
 import { trusted } from '../api/meta/json.ts'

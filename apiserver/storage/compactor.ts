@@ -62,8 +62,8 @@ const reclaimPauseMs = 2000
 
 /**
  * Returns a function to call with each error of the store. If the store is out of space, it compacts all
- * history at once: deleted objects free nothing before that, and the store refuses the put with which a regular
- * round begins. Watchers that are behind must then list again.
+ * history at once: deleted objects free nothing before that, and the store refuses the put with which a
+ * regular round begins. Watchers that are behind must then list again.
  */
 export function reclaimingSpace(
   { clock, log }: { readonly clock: Clock; readonly log: Log },

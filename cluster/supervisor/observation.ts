@@ -28,7 +28,9 @@ export type MemberDetail = MemberStatus & {
   readonly voterCount?: number
   /** Undefined while a voter has not published its name, and before release 0.4.0. */
   readonly voters?: readonly string[] | undefined
-  /** Of a leader: the ids of the members that cannot take its newest entries. Undefined before release 0.6.0. */
+  /**
+   * Of a leader: the ids of the members that cannot take its newest entries. Undefined before release 0.6.0.
+   */
   readonly behind?: readonly string[] | undefined
 }
 

@@ -103,8 +103,9 @@ export async function awaitSupervisorExit(options: WatchdogOptions): Promise<Pre
 }
 
 /**
- * A supervisor that is not stopped gets longer, and longer still if it is busy. A recovery, which rewrites the
- * whole store, may keep it busy for any time. Silence is counted in checks, because the whole machine may have been suspended.
+ * A supervisor that is not stopped gets longer, and longer still if it is busy. A recovery, which rewrites
+ * the whole store, may keep it busy for any time. Silence is counted in checks, because the whole machine may
+ * have been suspended.
  * @returns a function that cancels it
  */
 function killWhenFrozen(

@@ -12,8 +12,8 @@
  *            tmp/….claim        see `download-claim.ts`
  *
  * Content is verified before it is used, and an entry in images/ always has all of its layers. An image is
- * on the disk when `add` returns. Releases before 0.6.0 synced nothing, so their layers can be damaged: loading
- * an image again replaces them.
+ * on the disk when `add` returns. Releases before 0.6.0 synced nothing, so their layers can be damaged:
+ * loading an image again replaces them.
  */
 import { assert, messageOf } from '../../platform/assert.ts'
 import type { Clock } from '../../platform/clock.ts'

@@ -50,7 +50,8 @@ export class LinuxStorageHost implements StorageHost {
     const path = `${this.#volumesDir}/${placeOf(`${this.#volumesDir}/${name}`).name}`
     this.#files.makeDirectory(this.#volumesDir, { mode: 0o711 })
     this.#files.makeDirectory(path)
-    // Unlike mkdir, chmod is not affected by the umask. A volume with content has the mode that its pod chose.
+    // Unlike mkdir, chmod is not affected by the umask. A volume with content has the mode that its pod
+    // chose.
     if (this.#files.list(path).length === 0) this.#files.chmod(path, 0o777)
     await this.#run('sync', ['--', path, this.#volumesDir, this.#rootDir])
     return path

@@ -336,8 +336,8 @@ export class PodVolumes {
 }
 
 /**
- * A volume that no container refers to is not set up, so its source need not exist. An image volume is mounted
- * with its container.
+ * A volume that no container refers to is not set up, so its source need not exist. An image volume is
+ * mounted with its container.
  */
 function refreshedVolumesOf(pod: Pod): readonly Volume[] {
   const used = allContainersOf(pod).flatMap(({ volumeMounts = [], volumeDevices = [] }) => [

@@ -73,8 +73,8 @@ export interface VolumeHost {
   /** The ids of the images that are mounted as volumes. */
   mountedImages(): readonly string[]
   /**
-   * Writes a per-pod file, such as /etc/hosts, and returns its host path. With `isOnce`, the name ends in a dot
-   * and a sandbox's id: an existing file is kept, and those of other sandboxes are removed.
+   * Writes a per-pod file, such as /etc/hosts, and returns its host path. With `isOnce`, the name ends in a
+   * dot and a sandbox's id: an existing file is kept, and those of other sandboxes are removed.
    */
   writePodFile(podUid: string, name: string, content: string, isOnce?: boolean): Promise<string>
   /** Unmounts and removes all of a pod's volumes. Idempotent. */

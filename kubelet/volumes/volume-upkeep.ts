@@ -1,6 +1,6 @@
 /**
- * Decides when a pod's volumes are set up and refreshed. It does not know whether this kubelet started the pod
- * or adopted it: volumes that this process has not set up yet are simply due.
+ * Decides when a pod's volumes are set up and refreshed. It does not know whether this kubelet started the
+ * pod or adopted it: volumes that this process has not set up yet are simply due.
  */
 import { messageOf } from '../../platform/assert.ts'
 import { backoffMs } from '../../platform/liveness.ts'

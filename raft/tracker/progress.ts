@@ -17,7 +17,8 @@
  *
  * Invariants:
  * - matchIndex < nextIndex.
- * - matchIndex never decreases within a term, because acknowledged entries are durable. The exception is a peer
+ * - matchIndex never decreases within a term, because acknowledged entries are durable. The exception is a
+ * peer
  *   whose disk was put back from an older copy; see `hasLostEntries`.
  * - In `replicate`, exactly the entries matchIndex + 1 .. nextIndex - 1 are in flight.
  *
@@ -154,7 +155,9 @@ export class Progress {
     return true
   }
 
-  /** Whether the peer keeps rejecting what it has acknowledged, as after its VM was reverted to a snapshot. */
+  /**
+   * Whether the peer keeps rejecting what it has acknowledged, as after its VM was reverted to a snapshot.
+   */
   get hasLostEntries(): boolean {
     return this.#contradictions >= contradictionsMax
   }

@@ -102,7 +102,9 @@ export class ContainerLogs {
     return this.#files.stat(path)?.sizeBytes ?? 0
   }
 
-  /** For a writer that does not rotate its log. Keeps one old file. Returns true if the writer must reopen it. */
+  /**
+   * For a writer that does not rotate its log. Keeps one old file. Returns true if the writer must reopen it.
+   */
   rotate(path: string): boolean {
     if (this.length(path) < logBytesMax) return false
     this.#files.rename(path, `${path}.1`)
@@ -134,7 +136,9 @@ export class ContainerLogs {
       for (const name of files.list(directory).filter(isOwn)) files.remove(`${directory}/${name}`)
   }
 
-  /** The symbolic links in `directory` whose target contains `text`. Other nodes may remove theirs meanwhile. */
+  /**
+   * The symbolic links in `directory` whose target contains `text`. Other nodes may remove theirs meanwhile.
+   */
   #linksIn(directory: string | undefined, text: string): readonly string[] {
     if (directory === undefined) return []
     const paths = this.#files.list(directory).map((name) => `${directory}/${name}`)
