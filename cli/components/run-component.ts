@@ -17,7 +17,7 @@ import { createNodePlatform, installFatalHandlers } from '../../platform/node/pl
 import type { Component, Platform } from '../../platform/platform.ts'
 import type { ComponentFlags } from './component-flags.ts'
 import { readFlagFile } from '../../cluster/definition/flag-file.ts'
-import { createLinkPort } from '../../faults/impairments/link-port.ts'
+import { FaultPort } from '../../faults/impairments/fault-port.ts'
 import { untilAbandoned } from '../../cluster/supervisor/adoption.ts'
 import { descriptorProblems } from '../../cluster/health/descriptors.ts'
 
@@ -56,8 +56,8 @@ const closeTimeoutMs = 8_000
 export async function runComponent<C extends RunningComponent>(run: ComponentRun<C>): Promise<number> {
   const base = await platformOf(run.name, run.flags)
   installFatalHandlers(base.fatal)
-  const links = run.flags.faultTokenFile && !run.actions ? createLinkPort(base) : undefined
-  const platform = run.wrap?.(base) ?? { ...base, network: (links ?? base).network }
+  const links = run.flags.faultTokenFile && !run.actions ? new FaultPort(base) : undefined
+  const platform = run.wrap?.(base) ?? { ...base, network: (links?.platform ?? base).network }
   const stopped = stopRequest(run.shell, base)
   let component: C | undefined
   const health = await openHealth({ actions: () => links?.actions, ...run }, base, () => component)

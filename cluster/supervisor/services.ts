@@ -33,7 +33,7 @@ export async function openServices(
   let control: ControlPort
   try {
     const endpoint = await openApiEndpoint(
-      { ...platform, network: supervisor.links.network },
+      { ...platform, network: supervisor.links.platform.network },
       managed,
       (name) => supervisor.views().find((view) => view.name === name)?.pid,
     )

@@ -21,7 +21,7 @@ import {
 import { endpointOf } from '../definition/configuration.ts'
 import { type EtcdEndpointView, openEtcdEngine } from '../store/etcd-engine.ts'
 import { isRole, resolveTarget } from '../faults/fault-target.ts'
-import { createLinkPort, type LinkPort } from '../../faults/impairments/link-port.ts'
+import { FaultPort } from '../../faults/impairments/fault-port.ts'
 import { type Impairment, touches } from '../../faults/impairments/impairment.ts'
 import { ImpairmentBoard } from '../../faults/impairments/impairment-board.ts'
 import { actOn, fetchHealth, healthTimeoutMs, healthUrl } from '../health/health-client.ts'
@@ -102,7 +102,7 @@ export class Supervisor {
   /** Injected link, disk and clock faults. */
   readonly impairments: ImpairmentBoard
   /** The load balancer's links to the apiservers. */
-  readonly links: LinkPort
+  readonly links: FaultPort
   /** The token of the metrics relay. */
   readonly metricsToken: string
   /** True while another supervisor owns the files in `run/`, during an upgrade. */
@@ -135,7 +135,7 @@ export class Supervisor {
     const { etcd } = options.cluster
     this.#etcd = etcd && openEtcdEngine(options.platform, etcd)
     for (const spec of options.cluster.processes) this.#processes.set(spec.name, this.#supervise(spec))
-    this.links = createLinkPort(options.platform)
+    this.links = new FaultPort(options.platform)
     // Impairments apply only to the processes on this machine.
     const members = () => membersOf(this.#cluster).filter(({ name }) => this.#processes.has(name))
     this.impairments = new ImpairmentBoard({

@@ -1,23 +1,26 @@
 /**
- * Fault injection inside a store member: a platform that misbehaves on request, and the health endpoint
- * actions that control it. Enabled by `--fault-token-file`.
+ * Fault injection inside a process: a platform that misbehaves on request, and the actions of the health
+ * endpoint that control it. Enabled by `--fault-token-file`.
  *
- *     POST /cut, /heal                     all connections, including clients'
+ *     POST /cut      {only?: addresses}    its clients, and these servers (default: all)
+ *     POST /heal
  *     POST /impair   FaultPortRequest      replaces all impairments → Hits
- *     POST /time                           → the member's wall clock
+ *     POST /time                           → the process's wall clock
  *
- * Raft sends only on connections that it dialed, so impairing those affects exactly one direction.
+ * A single link is impaired by the process that dials. A store member loses the frames on a link that is cut.
+ * Other processes hold them back, as TCP does, so that old requests arrive late.
  */
+import { trusted } from '../../api/meta/json.ts'
 import type { Clock } from '../../platform/clock.ts'
 import type { Disk } from '../../platform/disk.ts'
-import { type FrameConnection, formatAddress, type Network } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { DelayLine } from './delay-line.ts'
-import { type ActiveImpairment, actorsOf, parseImpairment } from './impairment.ts'
-import { createSilentNetwork, type SilentNetwork } from './silent-network.ts'
+import { impairedNetwork } from './impaired-network.ts'
+import { type ActiveImpairment, actorsOf, type Impairment, parseImpairment } from './impairment.ts'
+import { type Direction, LinkGate } from './link-gate.ts'
 
 export interface FaultPortRequest {
-  /** Each member's `host:port` for peers, by its name. */
+  /** By name, the `host:port` of each process that the receiver dials. */
   readonly peers: Readonly<Record<string, string>>
   readonly impairments: readonly ActiveImpairment[]
 }
@@ -25,19 +28,21 @@ export interface FaultPortRequest {
 /** By impairment id: the number of frames, syncs or clock readings that it affected before this request. */
 type Hits = Readonly<Record<number, number>>
 
-/** The handler of one `POST /<action>`. */
-export type PortAction = (request: unknown) => unknown
+interface Isolation {
+  readonly only?: readonly string[]
+}
 
 type Counted = ActiveImpairment & { hits: number }
 
 export class FaultPort {
-  /** The wrapped platform that the member runs on. */
+  /** The wrapped platform. Processes other than members use only its network. */
   readonly platform: Platform
-  readonly actions: ReadonlyMap<string, PortAction>
-  readonly #name: string
+  readonly actions: ReadonlyMap<string, (request: unknown) => unknown>
+  readonly #member: string | undefined
   readonly #clock: Clock
-  /** By the address that was dialled. */
-  readonly #links = new Map<string, SilentNetwork>()
+  readonly #gate: LinkGate
+  /** Set between `POST /cut` and `POST /heal`. */
+  #isolation: Isolation | undefined
   /** The syncs that wait for a hung disk. */
   readonly #hung: (() => void)[] = []
   #peers: ReadonlyMap<string, unknown> = new Map()
@@ -45,22 +50,22 @@ export class FaultPort {
   /** The member's monotonic clock read `shownMs` at `trueMs`, and has run at `rate` since. */
   #drift = { trueMs: 0, shownMs: 0, rate: 1 }
 
-  constructor(name: string, platform: Platform) {
-    this.#name = name
+  /** `member` is the name of a store member, and undefined for any other process. */
+  constructor(platform: Platform, member?: string) {
+    this.#member = member
     this.#clock = platform.clock
-    const all = createSilentNetwork(
-      { ...platform.network, dialFrames: (options) => this.#dial(platform.network, options) },
-      platform.clock,
-    )
+    this.#gate = new LinkGate({ isLossy: member !== undefined })
+    const delayMsOf = (remote: string): number =>
+      this.#applyHits((each) => this.#isOn(each, remote, 'out') && (each.kind === 'delay' ? each.delayMs : 0))
     this.platform = {
       ...platform,
-      network: all.network,
+      network: impairedNetwork(platform, this.#gate, delayMsOf),
       disk: this.#slowed(platform.disk),
       clock: this.#skewed(platform.clock),
     }
-    this.actions = new Map<string, PortAction>([
-      ['cut', () => all.cut()],
-      ['heal', () => all.heal()],
+    this.actions = new Map<string, (request: unknown) => unknown>([
+      ['cut', (request) => this.#switchLinks(trusted<Isolation | undefined>(request) ?? {})],
+      ['heal', () => this.#switchLinks(undefined)],
       ['time', () => this.platform.clock.wallMs()],
       ['impair', (request) => this.#replace(request)],
     ])
@@ -72,20 +77,18 @@ export class FaultPort {
     const given = fields.get('impairments')
     if (!Array.isArray(given)) throw new Error('an impair request needs {peers, impairments}')
     const hits: Hits = Object.fromEntries(this.#impairments.map(({ id, hits }) => [id, hits]))
+    const member = this.#member
+    // Only a member's port is documented for callers other than the supervisor.
+    const parse = (each: unknown) =>
+      member ? parseImpairment(each, [...peers.keys()]) : trusted<ActiveImpairment>(each)
     this.#impairments = given
-      .map(
-        (each): Counted => ({
-          ...parseImpairment(each, [...peers.keys()]),
-          id: Number(each.id),
-          hits: hits[each.id] ?? 0,
-        }),
-      )
-      .filter((impairment) => actorsOf(impairment).includes(this.#name))
+      .map((each): Counted => ({ ...parse(each), id: Number(each.id), hits: hits[each.id] ?? 0 }))
+      .filter((impairment) => !member || actorsOf(impairment).includes(member))
     this.#peers = peers
     const trueMs = this.#clock.monotonicMs()
     const drift = this.#impairments.findLast((each) => each.kind === 'clock-drift')
     this.#drift = { trueMs, shownMs: this.#shownAt(trueMs), rate: (drift?.ratePercent ?? 100) / 100 }
-    for (const [address, link] of this.#links) this.#switch(address, link)
+    this.#switchLinks(this.#isolation)
     if (!this.#impairments.some(({ kind }) => kind === 'hung-disk'))
       for (const finish of this.#hung.splice(0)) finish()
     return hits
@@ -103,29 +106,24 @@ export class FaultPort {
     return sum
   }
 
-  #isOn(impairment: Counted, address: string): boolean {
-    return (
-      'links' in impairment &&
-      impairment.links.some(([from, to]) => from === this.#name && this.#peers.get(to) === address)
+  #isOn(impairment: Impairment, remote: string, direction: Direction): boolean {
+    if (!('links' in impairment)) return false
+    const isRemote = (name: string): boolean => this.#peers.get(name) === remote
+    // Raft sends only on connections that it dialled, so both directions of those belong to one link.
+    return impairment.links.some(([from, to]) =>
+      this.#member ? from === this.#member && isRemote(to) : isRemote(direction === 'in' ? from : to),
     )
   }
 
-  #switch(address: string, link: SilentNetwork): void {
-    if (this.#impairments.some((each) => each.kind === 'cut' && this.#isOn(each, address))) link.cut()
-    else link.heal()
-  }
-
-  async #dial(network: Network, options: Parameters<Network['dialFrames']>[0]): Promise<FrameConnection> {
-    const address = formatAddress(options.address)
-    const link = this.#links.get(address) ?? createSilentNetwork(network, this.#clock)
-    this.#links.set(address, link)
-    this.#switch(address, link)
-    const delayOf = (each: Counted): number | false =>
-      this.#isOn(each, address) && (each.kind === 'delay' ? each.delayMs : 0)
-    if (link.isCut()) this.#applyHits(delayOf)
-    return delayed(await link.network.dialFrames(options), new DelayLine(this.#clock), () =>
-      this.#applyHits(delayOf),
-    )
+  #switchLinks(isolation: Isolation | undefined): object {
+    const cuts = this.#impairments.filter(({ kind }) => kind === 'cut')
+    this.#isolation = isolation
+    this.#gate.set((remote, direction) => {
+      if (remote === undefined) return isolation !== undefined
+      if (isolation && (isolation.only?.includes(remote) ?? true)) return true
+      return cuts.some((cut) => this.#isOn(cut, remote, direction))
+    })
+    return {}
   }
 
   #slowed(disk: Disk): Disk {
@@ -173,27 +171,4 @@ export class FaultPort {
   #shownAt(trueMs: number): number {
     return this.#drift.shownMs + (trueMs - this.#drift.trueMs) * this.#drift.rate
   }
-}
-
-/** Delayed frames count as buffered, so the sender's backpressure bounds them. */
-function delayed(inner: FrameConnection, line: DelayLine, delayMs: () => number): FrameConnection {
-  let waitingBytes = 0
-  const outer: FrameConnection = {
-    peer: inner.peer,
-    remote: inner.remote,
-    onFrame: () => {},
-    onClose: () => {},
-    send: (frame) => {
-      waitingBytes += frame.length
-      line.run(delayMs(), () => {
-        waitingBytes -= frame.length
-        inner.send(frame)
-      })
-    },
-    bufferedBytes: () => waitingBytes + inner.bufferedBytes(),
-    close: () => inner.close(),
-  }
-  inner.onFrame = (frame) => outer.onFrame(frame)
-  inner.onClose = (reason) => outer.onClose(reason)
-  return outer
 }

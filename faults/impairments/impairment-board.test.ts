@@ -13,7 +13,7 @@ async function impairable() {
   const cluster = new ClusterFixture({
     seed: 1n,
     platform: (platform, name) =>
-      defined(ports.set(name, new FaultPort(name, platform)).get(name), 'port').platform,
+      defined(ports.set(name, new FaultPort(platform, name)).get(name), 'port').platform,
   })
   const { world } = cluster
   const { clock } = world.startProcess({ name: 'board', machine: world.machine('board') }).platform

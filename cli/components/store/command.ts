@@ -53,7 +53,7 @@ async function runStore(shell: Shell, command: Command): Promise<number> {
         platform.files.write(`${path}`, `${JSON.stringify(event)}\n`, { append: true })
       const own = { ...platform, network, trace: path ? append : undefined }
       if (flags.faultTokenFile === undefined) return own
-      faultPort = new FaultPort(flags.name, own)
+      faultPort = new FaultPort(own, flags.name)
       return faultPort.platform
     },
     start: async (platform) => {

@@ -1,7 +1,8 @@
 import t from 'tap'
 import type { FrameConnection, Network } from '../../platform/network.ts'
 import { FakeClock, settle } from '../../cluster/testing/fakes.ts'
-import { createSilentNetwork } from './silent-network.ts'
+import { impairedNetwork } from './impaired-network.ts'
+import { LinkGate } from './link-gate.ts'
 
 /** A connection whose remote end the test controls. */
 class FakeConnection implements FrameConnection {
@@ -44,9 +45,11 @@ async function linked() {
     dialBytes: refuse,
     openDatagrams: refuse,
   }
-  const links = createSilentNetwork(base, clock)
+  const gate = new LinkGate({ isLossy: true })
+  const network = impairedNetwork({ network: base, clock }, gate, () => 0)
+  const links = { cut: () => gate.set(() => true), heal: () => gate.set(() => false) }
   const dial = () =>
-    links.network.dialFrames({ address: { host: 'm2', port: 1 }, tls, frameBytesMax: 100, timeoutMs: 500 })
+    network.dialFrames({ address: { host: 'm2', port: 1 }, tls, frameBytesMax: 100, timeoutMs: 500 })
   const connection = await dial()
   const seen: string[] = []
   connection.onFrame = (frame) => seen.push(new TextDecoder().decode(frame))

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { SimWorld } from '../../platform/sim/index.ts'
-import { createSilentNetwork } from './silent-network.ts'
+import { FaultPort } from './fault-port.ts'
 
 const bytes = (text: string) => new TextEncoder().encode(text)
 const text = (message: Uint8Array) => new TextDecoder().decode(message)
@@ -9,8 +9,8 @@ async function served() {
   const world = new SimWorld(7n)
   const server = world.startProcess({ name: 'm1', machine: world.machine('m1') }).platform
   const client = world.startProcess({ name: 'client', machine: world.machine('client') }).platform
-  const links = createSilentNetwork(server.network, server.clock)
-  const listener = await links.network.listenClients({
+  const port = new FaultPort(server, 'm1')
+  const listener = await port.platform.network.listenClients({
     address: { host: 'm1', port: 2379 },
     tls: undefined,
     frameBytesMax: 1000,
@@ -34,21 +34,21 @@ async function served() {
     const request = http.request({ method: 'GET', url: 'http://m1:2379/health' })
     void request.then((response) => outcomes.push(`http ${response.status}`))
   }
-  return { world, links, outcomes, ask }
+  return { world, port, outcomes, ask }
 }
 
-void t.test('calls and requests hang during a partition and fail when it heals', async (t) => {
-  const { world, links, outcomes, ask } = await served()
+void t.test('calls and requests hang during a cut, and the calls fail when it heals', async (t) => {
+  const { world, port, outcomes, ask } = await served()
   ask()
   await world.runUntil(() => outcomes.length === 2, 1000)
   t.same(outcomes.sort(), ['grpc hello', 'http 200'])
-  links.cut()
+  port.actions.get('cut')?.(undefined)
   ask()
   await world.runUntil(() => outcomes.length > 2, 3000)
   t.equal(outcomes.length, 2)
-  links.heal()
+  port.actions.get('heal')?.(undefined)
   await world.runUntil(() => outcomes.length === 4, 1000)
-  t.same(outcomes.slice(2).sort(), ['grpc the links were cut while the call was open', 'http 503'])
+  t.same(outcomes.slice(2).sort(), ['grpc the links were cut while the call was open', 'http 200'])
   ask()
   await world.runUntil(() => outcomes.length === 6, 1000)
   t.same(outcomes.slice(4).sort(), ['grpc hello', 'http 200'])

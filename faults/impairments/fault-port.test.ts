@@ -2,13 +2,14 @@ import t from 'tap'
 import { SimWorld } from '../../platform/sim/index.ts'
 import { fetchText } from '../../platform/http-text.ts'
 import type { Link } from '../links.ts'
-import { createLinkPort } from './link-port.ts'
+import { FaultPort } from './fault-port.ts'
 
 async function connected() {
   const world = new SimWorld(1n)
   const start = (name: string) => {
     const { platform } = world.startProcess({ name, machine: world.machine(name) })
-    return { ...platform, ...createLinkPort(platform) }
+    const port = new FaultPort(platform)
+    return { ...port.platform, actions: port.actions }
   }
   const [server, client] = [start('a1'), start('s1')]
   const seen: string[] = []

@@ -1,0 +1,68 @@
+/** Decides what happens to the events of a process's connections while some of its links are cut. */
+import { untilAborted } from '../../platform/signals.ts'
+
+export type Direction = 'in' | 'out'
+
+/** The `host:port` that was dialled, or undefined for a connection that was accepted. */
+export type Remote = string | undefined
+
+/** Runs one event of a stream, now or when its link heals. Returns false if the event is lost. */
+export type Pass = (direction: Direction, event: () => void) => boolean
+
+export class LinkGate {
+  /** Whether a cut loses the frames and messages of a stream. Otherwise they arrive when the link heals. */
+  readonly isLossy: boolean
+  readonly #held = new Set<{ remote: Remote; direction: Direction; event: () => void }>()
+  #isCut: (remote: Remote, direction: Direction) => boolean = () => false
+
+  constructor({ isLossy }: { readonly isLossy: boolean }) {
+    this.isLossy = isLossy
+  }
+
+  /** Releases the held events of the links that are no longer cut, in order. */
+  set(isCut: (remote: Remote, direction: Direction) => boolean): void {
+    // The old state applies until the end, so that what a released event causes cannot overtake a held one.
+    for (const held of this.#held) {
+      if (isCut(held.remote, held.direction)) continue
+      this.#held.delete(held)
+      held.event()
+    }
+    this.#isCut = isCut
+  }
+
+  isCut(remote: Remote, direction: Direction): boolean {
+    return this.#isCut(remote, direction)
+  }
+
+  /** Runs `event` now, or when the link heals. */
+  run(remote: Remote, direction: Direction, event: () => void): void {
+    if (this.#isCut(remote, direction)) this.#held.add({ remote, direction, event })
+    else event()
+  }
+
+  /** Undefined if there is nothing to wait for. @throws the signal's reason */
+  wait(remote: Remote, direction: Direction, signal?: AbortSignal): Promise<void> | undefined {
+    if (!this.#isCut(remote, direction)) return undefined
+    const held = { remote, direction, event: (): void => {} }
+    this.#held.add(held)
+    const released = new Promise<void>((resolve) => {
+      held.event = resolve
+    })
+    return untilAborted(released, signal).finally(() => this.#held.delete(held))
+  }
+
+  /**
+   * An ordered stream must not continue after a gap. Once it has lost an event it loses all later ones, and
+   * `reset` is called when the link heals.
+   */
+  stream(remote: Remote, reset: () => void): Pass {
+    let hasGap = false
+    return (direction, event) => {
+      if (hasGap) return false
+      const isLost = this.isLossy && this.#isCut(remote, direction)
+      hasGap = isLost
+      this.run(remote, direction, isLost ? reset : event)
+      return !isLost
+    }
+  }
+}
