@@ -171,9 +171,14 @@ export interface Injection {
 
 /** For example `at 1.250 s: isolate leader (direction both) for 400 ms`. */
 export function describeFault(fault: Fault): string {
-  const { kind, target, atMs, when, durationMs, ...rest } = fault
+  const { atMs, when, durationMs, ...untimed } = fault
   const time = `${(atMs / 1000).toFixed(3)} s`
   const start = when === undefined ? `at ${time}` : `from ${time}, when ${triggers[when]}`
+  return `${start}: ${describeUntimed(untimed)} for ${durationMs} ms`
+}
+
+/** For example `isolate leader (direction both)`. */
+export function describeUntimed({ kind, target, ...rest }: UntimedFault): string {
   const details = Object.entries(rest).map(([name, value]) => ` (${name} ${String(value)})`)
-  return `${start}: ${kind} ${target === 'trigger' ? 'it' : target}${details.join('')} for ${durationMs} ms`
+  return `${kind} ${target === 'trigger' ? 'it' : target}${details.join('')}`
 }

@@ -29,10 +29,10 @@ export interface WorkMeasurement<T> {
 
 type Measured<T> = T & { readonly resumedMs?: Resumed }
 
-/** A leader that is not fenced keeps its Lease for most of the first half. */
+/** A standby waits up to 15 s for the Lease of a leader that is not fenced, before it can recover. */
 const workTimeoutMs = 2 * recoveryTimeoutMs
 
-/** If the work does not go on even before the fault, that is injected without a measurement. */
+/** If the work is already stalled, the fault is injected without a measurement. */
 export async function measureWork<T extends { readonly acted: Acted }>(
   platform: Platform,
   found: FoundCluster,
@@ -99,7 +99,7 @@ export async function measureMove<T extends { readonly acted: Acted }>(
     const owners = new Set(own.map(ownerOf))
     const wanted = before.filter((pod) => owners.has(ownerOf(pod))).length
     const elapsedMs = () => clock.wallMs() - result.acted.atMs
-    // The default grace period of a node comes first.
+    // By default a node becomes NotReady only after 50 s, and its pods' tolerations begin then.
     for (; !signal.aborted && elapsedMs() < 2 * workTimeoutMs; await sleep(clock, backoffs.urgent.maxMs)) {
       const elsewhere = (await listReady()).filter(
         (pod) => owners.has(ownerOf(pod)) && pod.spec?.nodeName !== node,

@@ -1,4 +1,5 @@
 /** What the probes of `faults/progress/` send their work to in a cluster of real processes. */
+import { httpProbeClient } from '../../faults/progress/probe-client.ts'
 import type { ProgressTarget } from '../../faults/progress/progress-probe.ts'
 import { writeTimeoutMs } from '../../faults/progress/write-probe.ts'
 import type { Platform } from '../../platform/platform.ts'
@@ -112,9 +113,10 @@ function namesIn(list: unknown): readonly string[] {
 
 /** Through the load balancer, with enough connections to have one to each apiserver. */
 export function progressTargetOf(
-  { files }: Pick<Platform, 'files'>,
+  { files, network }: Pick<Platform, 'files' | 'network'>,
   { cluster, dir }: FoundCluster,
 ): ProgressTarget {
   const connections = processesOfKind(cluster, 'apiserver').length + 1
-  return { url: endpointOf(cluster), tls: clusterIdentity(files, dir, 'admin'), connections }
+  const tls = clusterIdentity(files, dir, 'admin')
+  return { connect: () => httpProbeClient(network, endpointOf(cluster), tls), connections }
 }

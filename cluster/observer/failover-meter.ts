@@ -8,7 +8,7 @@
  */
 import type { Failover } from '../../dashboard/index.ts'
 import type { Clock } from '../../platform/clock.ts'
-import { failoverStatsOf, slowMs, type WriteRecord } from '../../faults/progress/write-record.ts'
+import { failoverStatsOf, gapInWrites, slowMs, type WriteRecord } from '../../faults/progress/write-record.ts'
 import type { WriteTraffic } from './write-traffic.ts'
 
 interface Leadership {
@@ -70,7 +70,7 @@ export class FailoverMeter {
     const records = all.slice(0, proof + 1).filter(({ sentMs }) => sentMs >= sinceMs - slowMs)
     if (proof < 0 || records.some(({ ackedMs, error }) => ackedMs === undefined && error === undefined))
       return
-    const faultMs = change.faultMs ?? startOfLongestSilence(records, sinceMs)
+    const faultMs = change.faultMs ?? gapInWrites(records, sinceMs).fromMs
     const { failoverMs = 0, delayed } = failoverStatsOf(records, faultMs)
     this.#change = undefined
     this.#last = {
@@ -88,10 +88,4 @@ export class FailoverMeter {
 function servedUntil(records: readonly WriteRecord[], lastSeenMs: number): number {
   const lastServed = records.findLastIndex(({ ackedMs = Infinity }) => ackedMs <= lastSeenMs)
   return Math.min(lastSeenMs, records[lastServed + 1]?.sentMs ?? Infinity)
-}
-
-function startOfLongestSilence(records: readonly WriteRecord[], sinceMs: number): number {
-  const silenceEndsMs = failoverStatsOf(records, sinceMs).failoverMs ?? 0
-  const acks = records.flatMap(({ ackedMs }) => ackedMs ?? [])
-  return Math.max(sinceMs, ...acks.filter((ackedMs) => ackedMs - sinceMs < silenceEndsMs))
 }

@@ -3,12 +3,12 @@
  * work goes on, and `skedia status` does not print ✓ while it does not.
  */
 import type { ProgressProbe } from './progress-probe.ts'
-import { describeGap, type Gap } from './progress-record.ts'
+import { describeGap, type WorkGap } from './progress-record.ts'
 import { type Clock, sleep } from '../../platform/clock.ts'
 import { deadlinesMs, silencesMs } from '../../platform/liveness.ts'
 import { stretchMs } from '../../platform/slowdown.ts'
 
-/** The longest gap that is no violation on any machine. It leaves room for a Lease to expire. */
+/** A bound on gaps that suits even a slow machine, and leaves enough time for a Lease to expire. */
 export const progressBoundMs = 3 * deadlinesMs.request
 
 export interface ProgressWatch {
@@ -17,14 +17,15 @@ export interface ProgressWatch {
   readonly status: () => Promise<{ readonly quorum: boolean; readonly problems: readonly unknown[] }>
   /** When the fault began. */
   readonly sinceMs: number
-  /** How long it lasts at least. */
+  /** The minimum time for which the work is watched. */
   readonly holdMs: number
+  /** A longer gap is a violation. It is stretched on a slow machine. */
   readonly boundMs: number
   readonly signal?: AbortSignal
 }
 
 export interface ProgressVerdict {
-  readonly gaps: readonly Gap[]
+  readonly gaps: readonly WorkGap[]
   readonly violations: readonly { readonly checker: 'progress' | 'status'; readonly message: string }[]
 }
 
@@ -46,17 +47,18 @@ export async function watchProgress({
     if (late.length > 0) {
       const message = late.map(describeGap).join(', ')
       const askedMs = clock.monotonicMs()
-      // A status that fails prints no ✓.
-      const isTicked = await status().then(
+      // If the status cannot be read, `skedia status` fails, and so does not claim that all is well.
+      const isShownHealthy = await status().then(
         ({ quorum, problems }) => quorum && problems.length === 0,
         () => false,
       )
       const isUnreported =
-        isTicked && probe.gaps(askedMs - boundMs).some(({ resumedMs }) => resumedMs === undefined)
+        isShownHealthy && probe.gaps(askedMs - boundMs).some(({ resumedMs }) => resumedMs === undefined)
       const unreported = { checker: 'status', message: `skedia status printed ✓ despite ${message}` } as const
       return { gaps, violations: [{ checker: 'progress', message }, ...(isUnreported ? [unreported] : [])] }
     }
-    // A stall can begin at any time, so work must still succeed at the end.
+    // A stall can begin just before `holdMs` is over. Each kind of work must therefore succeed once more
+    // after that time.
     if (clock.monotonicMs() >= sinceMs + holdMs) confirmFromMs = Math.min(confirmFromMs, clock.monotonicMs())
     if (signal?.aborted || probe.gaps(confirmFromMs).every(({ resumedMs }) => resumedMs !== undefined))
       return { gaps, violations: [] }

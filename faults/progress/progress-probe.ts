@@ -1,31 +1,39 @@
 /**
  * Measures whether a cluster does its work: a write, its watch event, the scaling of a Deployment, and the
  * binding of a pod. It works in a namespace of its own, and starts no container.
- *
- * Like client-go, it keeps each HTTP/2 connection until the other side closes it. Skedia's own client would
- * leave a failed apiserver sooner, and so hide what other clients suffer.
  */
 import { type Clock, sleep, withDeadline } from '../../platform/clock.ts'
 import { messageOf } from '../../platform/assert.ts'
+import { deferred } from '../../platform/deferred.ts'
 import { toHex } from '../../platform/hex.ts'
-import type { HttpClient, TlsIdentity } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
+import { untilAborted } from '../../platform/signals.ts'
 import { stretched } from '../../platform/slowdown.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
 import type { ConfigMap, Deployment, Pod } from '../../api/types.ts'
-import { fetchText, readWatch } from '../../platform/http-text.ts'
-import { describeGap, type Gap, type ProgressKind, progressKinds, ProgressRecord } from './progress-record.ts'
+import {
+  describeGap,
+  type WorkGap,
+  type ProgressKind,
+  progressKinds,
+  ProgressRecord,
+} from './progress-record.ts'
 import { writeTimeoutMs } from './write-probe.ts'
+import type { ProbeClient } from './probe-client.ts'
 
 export interface ProgressTarget {
-  readonly url: string
-  readonly tls: Partial<TlsIdentity>
-  /** Each has its own writes and watch, and the worst one counts. */
+  readonly connect: () => ProbeClient
+  /** The number of clients. Each has its own writes and its own watch, and the slowest client counts. */
   readonly connections: number
   readonly kinds?: readonly ProgressKind[]
+  /**
+   * The probe works only while `awaitProgress` waits for it, which saves CPU time in a long simulation. The
+   * idle time in between then counts as a gap.
+   */
+  readonly isOnDemand?: boolean
 }
 
-type ProbePlatform = Pick<Platform, 'clock' | 'network' | 'random'>
+type ProbePlatform = Pick<Platform, 'clock' | 'random'>
 
 /** The pause between two attempts, and therefore the resolution of a gap. */
 const stepMs = 50
@@ -37,8 +45,10 @@ export class ProgressProbe {
   readonly #target: ProgressTarget
   readonly #record = new ProgressRecord()
   readonly #tasks = new TaskGroup(() => {})
-  readonly #clients = new Map<number, HttpClient>()
+  readonly #clients = new Map<number, ProbeClient>()
   readonly #core: string
+  /** The `sinceMs` of the latest `awaitProgress`, and a promise that the next call resolves. */
+  #demand = { sinceMs: 0, next: deferred() }
   #hasBound = false
   #lostWrites = 0
 
@@ -60,18 +70,21 @@ export class ProgressProbe {
     const { kinds = progressKinds, connections } = this.#target
     await this.#call(0, 'POST /api/v1/namespaces', { metadata: { name: this.namespace } })
     await this.#call(0, `POST ${this.#core}/serviceaccounts`, { metadata: { name: 'probe' } })
-    for (let lane = 0; kinds.includes('write') && lane < connections; lane += 1) await this.#startWrites(lane)
+    for (let client = 0; kinds.includes('write') && client < connections; client += 1)
+      await this.#startWrites(client)
     if (kinds.includes('scale')) await this.#startScaling()
     if (kinds.includes('bind')) this.#repeat('bind', () => this.#bind(connections - 1))
   }
 
   /** For each kind, the longest time without progress since `sinceMs`, on the monotonic clock. */
-  gaps(sinceMs: number): readonly Gap[] {
+  gaps(sinceMs: number): readonly WorkGap[] {
     return this.#record.gaps(sinceMs, this.#clock.monotonicMs())
   }
 
   /** Waits until each kind has finished work that began after `sinceMs`. Returns those that have not. */
-  async awaitProgress(sinceMs: number, timeoutMs: number, parent?: AbortSignal): Promise<readonly Gap[]> {
+  async awaitProgress(sinceMs: number, timeoutMs: number, parent?: AbortSignal): Promise<readonly WorkGap[]> {
+    this.#demand.next.resolve()
+    this.#demand = { sinceMs, next: deferred() }
     const stalled = () => this.gaps(sinceMs).filter(({ resumedMs }) => resumedMs === undefined)
     await withDeadline(
       { clock: this.#clock, timeoutMs, parent, attempted: 'wait for progress' },
@@ -90,13 +103,13 @@ export class ProgressProbe {
       throw new Error(`without a fault, there was ${stalled.map(describeGap).join(', ')}`)
   }
 
-  /** After a failover all connections go to the survivors. This spreads them again. */
+  /** After a failover, all clients are connected to the surviving apiservers. This spreads them again. */
   reconnect(): void {
     for (const client of this.#clients.values()) client.close()
     this.#clients.clear()
   }
 
-  /** Ends the loops, and leaves the namespace. */
+  /** Ends the loops without deleting the namespace. */
   async stop(): Promise<void> {
     const closing = this.#tasks.close()
     this.reconnect()
@@ -117,12 +130,18 @@ export class ProgressProbe {
     }).finally(() => this.reconnect())
   }
 
-  /** `attempt` may report progress itself, with the time at which that work began. */
+  /**
+   * Repeats `attempt`, which counts as a success when it resolves. A watch never resolves, so it reports each
+   * event through `done`, with the time at which the event's write was sent.
+   */
   #repeat(kind: ProgressKind, attempt: (done: (startMs: number) => void) => Promise<void>): void {
     const track = this.#record.add(kind)
     const succeed = (startMs: number) => track.succeed(startMs, this.#clock.monotonicMs())
+    const isIdle = () =>
+      this.#target.isOnDemand && (track.successes.at(-1)?.startMs ?? -1) >= this.#demand.sinceMs
     this.#tasks.run(kind, async (signal) => {
       for (; ; await sleep(this.#clock, stepMs, signal)) {
+        while (isIdle()) await untilAborted(this.#demand.next.promise, signal)
         const startMs = this.#clock.monotonicMs()
         await attempt(succeed).then(
           () => succeed(startMs),
@@ -132,39 +151,31 @@ export class ProgressProbe {
     })
   }
 
-  async #startWrites(lane: number): Promise<void> {
-    const [maps, name] = [`${this.#core}/configmaps`, `written-${lane}`]
-    let { metadata } = await this.#call<ConfigMap>(lane, `POST ${maps}`, { metadata: { name } })
-    // Each write adds a key. The next response must contain it, and the write after that removes it.
+  async #startWrites(client: number): Promise<void> {
+    const [maps, name] = [`${this.#core}/configmaps`, `written-${client}`]
+    const created = await this.#call<ConfigMap>(client, `POST ${maps}`, { metadata: { name } })
+    let resourceVersion = created.metadata?.resourceVersion
+    // To detect a lost write, each write adds a key that the response to the next write must still contain.
+    // The write after that removes the key again.
     let acknowledged: readonly string[] = []
     this.#repeat('write', async () => {
       const sentMs = `${this.#clock.monotonicMs()}`
       const [last, checked = 'none'] = acknowledged
-      const { data } = await this.#call<ConfigMap>(lane, `PATCH ${maps}/${name}`, {
+      const { data } = await this.#call<ConfigMap>(client, `PATCH ${maps}/${name}`, {
         data: { sentMs, [sentMs]: '', [checked]: null },
       })
       if (last !== undefined && data?.[last] === undefined) this.#lostWrites += 1
       acknowledged = [sentMs, ...acknowledged.slice(0, 1)]
     })
     this.#repeat('watch', async (done) => {
-      const query = `watch=1&fieldSelector=metadata.name%3D${name}&resourceVersion=${metadata?.resourceVersion ?? ''}`
-      const url = `${this.#target.url}${maps}?${query}`
-      const { status, body } = await this.#client(lane).request({
-        method: 'GET',
-        url,
-        signal: this.#tasks.signal,
-      })
-      try {
-        if (status === 200)
-          await readWatch<ConfigMap>(body, (object) => {
-            // An error has no resource version, so the next watch starts from the present.
-            metadata = object.metadata
-            if (object.data) done(Number(object.data['sentMs']))
-          })
-      } finally {
-        body.cancel()
+      const from = { namespace: this.namespace, name, resourceVersion }
+      const onObject = ({ metadata, data }: ConfigMap): void => {
+        // An error event has no resource version, so the next watch starts from the present.
+        resourceVersion = metadata?.resourceVersion
+        if (data) done(Number(data['sentMs']))
       }
-      throw new Error(`the watch ended with status ${status}`)
+      await this.#client(client).watch(from, onObject, this.#tasks.signal)
+      throw new Error('the watch ended')
     })
   }
 
@@ -187,48 +198,51 @@ export class ProgressProbe {
     })
   }
 
-  async #bind(lane: number): Promise<void> {
+  async #bind(client: number): Promise<void> {
     const pods = `${this.#core}/pods`
-    await this.#call(lane, `DELETE ${pods}?labelSelector=app%3Dbound`)
-    const { metadata } = await this.#call<Pod>(lane, `POST ${pods}`, {
+    await this.#call(client, `DELETE ${pods}?labelSelector=app%3Dbound`)
+    const { metadata } = await this.#call<Pod>(client, `POST ${pods}`, {
       metadata: { generateName: 'bound-', labels: { app: 'bound' } },
       spec: inertPodSpec,
     })
-    await this.#poll<Pod>(lane, `${pods}/${metadata?.name}`, ({ spec, status }) => {
+    await this.#poll<Pod>(client, `${pods}/${metadata?.name}`, ({ spec, status }) => {
       this.#hasBound ||= Boolean(spec?.nodeName)
-      // Where no node has ever had room, a refusal is all that a scheduler can achieve.
+      // If no node has room for the pod, the scheduler shows that it works by marking the pod unschedulable.
+      // That counts only until the first pod has been bound.
       return this.#hasBound ? Boolean(spec?.nodeName) : status?.conditions?.[0]?.reason === 'Unschedulable'
     })
   }
 
-  async #poll<T>(lane: number, path: string, isDone: (object: T) => boolean): Promise<void> {
+  async #poll<T>(client: number, path: string, isDone: (object: T) => boolean): Promise<void> {
     do await sleep(this.#clock, stepMs, this.#tasks.signal)
-    while (!isDone(await this.#call<T>(lane, `GET ${path}`)))
+    while (!isDone(await this.#call<T>(client, `GET ${path}`)))
   }
 
-  async #call<T>(lane: number, request: string, body?: object): Promise<T> {
-    const { status, text } = await this.#send(lane, request, body, this.#tasks.signal)
+  async #call<T>(client: number, request: string, body?: object): Promise<T> {
+    const { status, text } = await this.#send(client, request, body, this.#tasks.signal)
     if (status >= 300) throw new Error(`${request}: ${status} ${text.slice(0, 300)}`)
     return JSON.parse(text)
   }
 
   /** `request` is a method and a path. */
-  #send(lane: number, request: string, body: object | undefined, signal: AbortSignal) {
-    const [method = '', path] = request.split(' ')
-    return fetchText({ clock: this.#clock }, this.#client(lane), {
-      method,
-      url: `${this.#target.url}${path}`,
-      headers: { 'content-type': method === 'PATCH' ? 'application/merge-patch+json' : 'application/json' },
-      ...(body && { body: JSON.stringify(body) }),
-      timeoutMs: writeTimeoutMs,
-      signal,
-    })
+  #send(client: number, request: string, body: object | undefined, signal: AbortSignal) {
+    const [method = '', path = ''] = request.split(' ')
+    const contentType = method === 'PATCH' ? 'application/merge-patch+json' : 'application/json'
+    const deadline = { clock: this.#clock, timeoutMs: writeTimeoutMs, attempted: request, parent: signal }
+    return withDeadline(deadline, (signal) =>
+      this.#client(client).send({
+        method,
+        path,
+        contentType,
+        signal,
+        ...(body && { body: JSON.stringify(body) }),
+      }),
+    )
   }
 
-  #client(lane: number): HttpClient {
-    const options = { tls: this.#target.tls, connectTimeoutMs: writeTimeoutMs, prefersHttp2: true }
-    const client = this.#clients.get(lane) ?? this.#platform.network.httpClient(options)
-    this.#clients.set(lane, client)
+  #client(index: number): ProbeClient {
+    const client = this.#clients.get(index) ?? this.#target.connect()
+    this.#clients.set(index, client)
     return client
   }
 }

@@ -16,5 +16,7 @@ void t.test('a working connection does not hide a stalled one', async (t) => {
   const record = new ProgressRecord()
   record.add('write').succeed(400, 500)
   record.add('write').fail('reset')
-  t.same(record.gaps(0, 600), [{ kind: 'write', gapMs: 600, resumedMs: undefined, lastError: 'reset' }])
+  t.same(record.gaps(0, 600), [
+    { kind: 'write', gapMs: 600, fromMs: 0, resumedMs: undefined, lastError: 'reset' },
+  ])
 })

@@ -1,4 +1,11 @@
-/** The successes of a progress probe, and the gaps between them. Times are on the monotonic clock. */
+/**
+ * The one measure of progress: the gaps between the successes of some work. Every failover time that Skedia
+ * reports comes from `gapOf`. Pure. Times are on the monotonic clock.
+ *
+ *     successes   | | | |     fault ✗  |                      | | | |
+ *                                      └ was in flight        └ resumedMs
+ *                                      ◀──────── gapMs ───────▶
+ */
 import { silencesMs } from '../../platform/liveness.ts'
 
 export const progressKinds = ['write', 'watch', 'scale', 'bind'] as const
@@ -11,52 +18,64 @@ export const progressNames: Readonly<Record<ProgressKind, string>> = {
   bind: 'pod scheduling',
 }
 
-/** The longest time without a success. It may still be open. */
+export interface Success {
+  readonly startMs: number
+  readonly endMs: number
+}
+
 export interface Gap {
-  readonly kind: ProgressKind
+  /** The longest time without a success. It may still be open. */
   readonly gapMs: number
+  /** When that gap began. */
+  readonly fromMs: number
   /**
-   * The end of the gap at the start of the period. Undefined until work that began within the period has
-   * succeeded.
+   * When the work resumed after a fault at the start of the period. It is undefined until work that began
+   * after the fault has succeeded.
    */
   readonly resumedMs: number | undefined
+}
+
+export interface WorkGap extends Gap {
+  readonly kind: ProgressKind
   readonly lastError: string | undefined
 }
 
-/** One loop of the probe. */
+/** The gap in the period from `sinceMs` to `nowMs`. The successes must be in order of their ends. */
+export function gapOf(successes: readonly Success[], sinceMs: number, nowMs: number): Gap {
+  const recent = successes.slice(successes.findLastIndex(({ endMs }) => endMs < sinceMs) + 1)
+  let [gapMs, fromMs, resumedMs, previousMs] = [0, sinceMs, sinceMs, sinceMs]
+  for (const { endMs } of recent) {
+    if (endMs - previousMs > gapMs) {
+      gapMs = endMs - previousMs
+      fromMs = previousMs
+      // Work that was in flight can succeed just after the fault, so the fault's gap may begin a little
+      // later. A gap that begins much later has another cause.
+      if (fromMs - sinceMs < silencesMs.requests) resumedMs = endMs
+    }
+    previousMs = endMs
+  }
+  const longest =
+    nowMs - previousMs > gapMs ? { gapMs: nowMs - previousMs, fromMs: previousMs } : { gapMs, fromMs }
+  return { ...longest, resumedMs: recent.some(({ startMs }) => startMs >= sinceMs) ? resumedMs : undefined }
+}
+
+/** The results of one loop of a probe. */
 class Track {
   readonly kind: ProgressKind
-  readonly #successes: { readonly startMs: number; readonly endMs: number }[] = []
-  #lastError: string | undefined
+  readonly successes: Success[] = []
+  lastError: string | undefined
 
   constructor(kind: ProgressKind) {
     this.kind = kind
   }
 
   succeed(startMs: number, endMs: number): void {
-    this.#successes.push({ startMs, endMs })
-    this.#lastError = undefined
+    this.successes.push({ startMs, endMs })
+    this.lastError = undefined
   }
 
   fail(error: string): void {
-    this.#lastError = error
-  }
-
-  gap(sinceMs: number, nowMs: number): Gap {
-    const recent = this.#successes.slice(this.#successes.findLastIndex(({ endMs }) => endMs < sinceMs) + 1)
-    let [gapMs, resumedMs, previousMs] = [0, sinceMs, sinceMs]
-    for (const { endMs } of recent) {
-      // Work that was in flight may still succeed. A gap that begins later than that has another cause.
-      if (endMs - previousMs > gapMs && previousMs - sinceMs < silencesMs.requests) resumedMs = endMs
-      gapMs = Math.max(gapMs, endMs - previousMs)
-      previousMs = endMs
-    }
-    return {
-      kind: this.kind,
-      gapMs: Math.max(gapMs, nowMs - previousMs),
-      resumedMs: recent.some(({ startMs }) => startMs >= sinceMs) ? resumedMs : undefined,
-      lastError: this.#lastError,
-    }
+    this.lastError = error
   }
 }
 
@@ -69,10 +88,10 @@ export class ProgressRecord {
     return track
   }
 
-  /** Of the worst track of each kind. */
-  gaps(sinceMs: number, nowMs: number): readonly Gap[] {
+  /** One gap for each kind of work. If several loops do that work, the worst one counts. */
+  gaps(sinceMs: number, nowMs: number): readonly WorkGap[] {
     const all = this.#tracks
-      .map((track) => track.gap(sinceMs, nowMs))
+      .map(({ kind, successes, lastError }) => ({ kind, ...gapOf(successes, sinceMs, nowMs), lastError }))
       .sort((one, other) => other.gapMs - one.gapMs)
     return progressKinds.flatMap((kind) => {
       const own = all.filter((gap) => gap.kind === kind)
@@ -83,6 +102,6 @@ export class ProgressRecord {
 }
 
 /** `no pod scheduling for 12.3 s` */
-export function describeGap({ kind, gapMs, lastError }: Gap): string {
+export function describeGap({ kind, gapMs, lastError }: WorkGap): string {
   return `no ${progressNames[kind]} for ${(gapMs / 1000).toFixed(1)} s${lastError ? ` (${lastError})` : ''}`
 }

@@ -30,11 +30,13 @@ void t.test('an acknowledgement in flight at the fault does not end the failover
 })
 
 void t.test('without a fault, the failover time is the latency of one write', async (t) => {
-  const figures = failoverStatsOf(
-    writes(20, (sentMs) => sentMs + 2),
-    381,
+  t.equal(
+    failoverStatsOf(
+      writes(20, (sentMs) => sentMs + 2),
+      380,
+    ).failoverMs,
+    2,
   )
-  t.equal(figures.failoverMs, 1)
 })
 
 void t.test('writes have resumed only after several consecutive acknowledgements', async (t) => {

@@ -1,6 +1,7 @@
 /**
  * Computes failover statistics from a probe's write records. Pure. Times are on the client's monotonic clock.
  */
+import { type Gap, gapOf } from './progress-record.ts'
 
 /** The times at which one write was sent and, if it succeeded, acknowledged. */
 export interface WriteRecord {
@@ -20,9 +21,7 @@ export interface StoredWrite {
 
 /** The measurements in `skedia kill leader --json`. */
 export interface FaultFigures {
-  /**
-   * The time from the fault to the end of the longest gap in acknowledgements. Undefined if none followed.
-   */
+  /** The time from the fault until writes resumed. Undefined if they did not. */
   readonly failoverMs: number | undefined
   /** Writes that took longer than `slowMs` or were not acknowledged at all. */
   readonly delayed: number
@@ -34,33 +33,21 @@ export interface FaultFigures {
 export const slowMs = 100
 
 export function failoverStatsOf(records: readonly WriteRecord[], faultMs: number): FaultFigures {
+  const { resumedMs } = gapInWrites(records, faultMs)
   return {
-    failoverMs: failoverMs(records, faultMs),
+    failoverMs: resumedMs === undefined ? undefined : resumedMs - faultMs,
     delayed: records.filter((one) => one.ackedMs === undefined || one.ackedMs - one.sentMs > slowMs).length,
     acknowledged: records.filter((one) => one.ackedMs !== undefined).length,
     failed: records.filter((one) => one.error !== undefined).length,
   }
 }
 
-/**
- * The time from the fault to the end of the longest gap between acknowledgements. One that was in flight at
- * the fault does not end the failover.
- *
- *     acks   | | | |        fault ✗  |                      | | | |
- *                                    └ in flight            └ writes resume
- *                                 ◀────── failoverMs ──────▶
- */
-function failoverMs(records: readonly WriteRecord[], faultMs: number): number | undefined {
-  const acks = records.flatMap((one) => one.ackedMs ?? []).sort((one, other) => one - other)
-  let longest: { readonly gapMs: number; readonly endMs: number } | undefined
-  let previousMs = faultMs
-  for (const ackMs of acks) {
-    if (ackMs < faultMs) continue
-    const gapMs = ackMs - previousMs
-    if (longest === undefined || gapMs > longest.gapMs) longest = { gapMs, endMs: ackMs }
-    previousMs = ackMs
-  }
-  return longest === undefined ? undefined : longest.endMs - faultMs
+/** The gap in the acknowledgements between `sinceMs` and the last one. */
+export function gapInWrites(records: readonly WriteRecord[], sinceMs: number): Gap {
+  const successes = records
+    .flatMap(({ sentMs, ackedMs }) => (ackedMs === undefined ? [] : { startMs: sentMs, endMs: ackedMs }))
+    .sort((one, other) => one.endMs - other.endMs)
+  return gapOf(successes, sinceMs, successes.at(-1)?.endMs ?? sinceMs)
 }
 
 /** Whether `count` consecutive writes sent after the fault were acknowledged, however slowly. */

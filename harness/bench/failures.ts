@@ -1,12 +1,14 @@
 /** The cost of each single failure: the longest gap in any of the four kinds of progress. */
 import { existsSync, readFileSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
+import type { FaultEffect } from '../../faults/fault.ts'
+import { httpProbeClient } from '../../faults/progress/probe-client.ts'
 import { ProgressProbe } from '../../faults/progress/progress-probe.ts'
-import { describeGap, progressKinds } from '../../faults/progress/progress-record.ts'
+import { progressKinds } from '../../faults/progress/progress-record.ts'
 import { clusterIdentity } from '../../cluster/pki/identities.ts'
 import { defined } from '../../platform/assert.ts'
 import type { E2eCluster } from '../e2e/cluster.ts'
-import { type Cell, FailureMatrix, titleOf } from '../e2e/failures/matrix.ts'
+import { FailureTrials } from '../e2e/failures/trials.ts'
 import { Lan, type Machine } from '../e2e/machines.ts'
 import {
   progressBoundMs,
@@ -30,17 +32,20 @@ const leaders = ['scheduler', 'controller-manager'] as const
 const limits = { holdMs: 2000, boundMs: 2 * progressBoundMs }
 const machineTitle = 'machine with all three leaders: lost'
 
-/** Clients leave a process that has failed, so the rounds alternate between the replicas. */
-const rows: readonly (Cell & { readonly replicas?: readonly string[] })[] = [
-  ...(['kill', 'freeze', 'cut'] as const).flatMap((fault) => [
-    { target: 'store leader', replicas: ['leader'], fault },
-    { target: 'apiserver', replicas: ['a1', 'a2'], fault },
-    ...leaders.map((target) => ({ target, fault })),
-  ]),
-  { target: 'store leader', replicas: ['leader'], fault: 'hung syncs' },
-  { target: 'store follower', replicas: ['follower', 'other follower'], fault: 'hung syncs' },
-  { target: 'supervisor', fault: 'kill' },
-  { target: 'supervisor', fault: 'freeze' },
+const effects: readonly FaultEffect[] = [
+  { kind: 'kill' },
+  { kind: 'pause' },
+  { kind: 'isolate', direction: 'both' },
+]
+const hungDisk: FaultEffect = { kind: 'hung-disk' }
+
+/** Clients leave a process that has failed, so the rounds alternate between the `targets`. */
+const rows = [
+  { title: 'store leader', targets: ['leader'], effects: [...effects, hungDisk] },
+  { title: 'store follower', targets: ['follower', 'other-follower'], effects: [hungDisk] },
+  { title: 'apiserver', targets: ['a1', 'a2'], effects },
+  ...leaders.map((title) => ({ title, targets: [title], effects })),
+  { title: 'supervisor', targets: ['supervisor'], effects: effects.slice(0, 2) },
 ]
 
 export async function benchFailures(options: FailureBenchOptions): Promise<void> {
@@ -68,32 +73,33 @@ async function benchMachines(lan: Lan, options: FailureBenchOptions): Promise<vo
 
 async function benchProcesses(cluster: E2eCluster, options: FailureBenchOptions): Promise<void> {
   await cluster.create('--runtime=fake')
-  const matrix = new FailureMatrix(cluster)
+  const trials = new FailureTrials(cluster)
   try {
-    await matrix.probe.start()
-    await matrix.untilWhole()
-    await measure('no fault', options, () => observe(cluster, matrix.probe))
-    for (const { replicas = [], ...cell } of rows)
-      await measure(titleOf(cell), options, (round) =>
-        matrix.run({ ...cell, target: replicas[round % replicas.length] ?? cell.target }, limits),
-      )
-    for (const kind of options.upstream ? leaders : []) await benchUpstream(cluster, matrix, kind, options)
+    await trials.probe.start()
+    await trials.untilWhole()
+    await measure('no fault', options, () => observe(cluster, trials.probe))
+    for (const { title, targets, effects } of rows)
+      for (const effect of effects)
+        await measure(`${title}: ${effect.kind}`, options, (round) =>
+          trials.run([{ ...effect, target: `${targets[round % targets.length]}` }], limits),
+        )
+    for (const kind of options.upstream ? leaders : []) await benchUpstream(cluster, trials, kind, options)
   } finally {
-    await matrix.close()
+    await trials.close()
   }
 }
 
 /** Two replicas of Kubernetes' own program, with its default timings, take the place of Skedia's. */
 async function benchUpstream(
   cluster: E2eCluster,
-  matrix: FailureMatrix,
+  trials: FailureTrials,
   kind: string,
   options: FailureBenchOptions,
 ): Promise<void> {
   const faults = (
     [
       [`kube-${kind}: kill`, 'SIGKILL'],
-      [`kube-${kind}: freeze`, 'SIGSTOP'],
+      [`kube-${kind}: pause`, 'SIGSTOP'],
     ] as const
   ).filter(([title]) => title.match(options.only))
   if (faults.length === 0) return
@@ -114,20 +120,20 @@ async function benchUpstream(
     )
     return child
   }
-  for (const name of own) await matrix.control.act('kill', name)
+  for (const name of own) await trials.control.act('kill', name)
   let leader = await startReplica()
   for (const [title, signal] of faults)
     await measure(title, options, async () => {
-      await matrix.untilWorking()
+      await trials.untilWorking()
       const standby = await startReplica()
       leader.kill(signal)
-      const verdict = await observe(cluster, matrix.probe)
+      const verdict = await observe(cluster, trials.probe)
       await end(leader)
       leader = standby
       return verdict
     })
   await end(leader)
-  for (const name of own) await matrix.control.act('start', name)
+  for (const name of own) await trials.control.act('start', name)
 }
 
 /** Moves the other two leaders to the machine of the store's, and disconnects it. */
@@ -161,15 +167,14 @@ async function loseMachine(machines: readonly [Machine, ...Machine[]]): Promise<
     'another machine',
   )
   const { platform, endpoint: url, dir } = survivor
+  const tls = clusterIdentity(platform.files, dir, 'admin')
   const probe = new ProgressProbe(platform, {
-    url,
-    tls: clusterIdentity(platform.files, dir, 'admin'),
+    connect: () => httpProbeClient(platform.network, url, tls),
     connections: 1,
   })
   try {
     await probe.start()
-    const stalled = await probe.awaitProgress(platform.clock.monotonicMs(), limits.boundMs)
-    if (stalled.length > 0) throw new Error(`without a fault: ${stalled.map(describeGap).join(', ')}`)
+    await probe.requireProgress(limits.boundMs)
     await settle()
     if (!(await leadsAll())) throw new Error('a leader has moved without a fault')
     lost.setConnected(false)

@@ -16,8 +16,8 @@ static int has(const char *fault) {
 static int fails(int fd, int is_write) {
   struct stat found;
   if (fstat(fd, &found) != 0 || !S_ISREG(found.st_mode)) return 0;
-  while (has("hung disk")) usleep(20000);
-  if (!is_write || !has("full disk")) return 0;
+  while (has("hung-writes")) usleep(20000);
+  if (!is_write || !has("full-disk")) return 0;
   errno = ENOSPC;
   return 1;
 }

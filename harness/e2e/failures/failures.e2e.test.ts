@@ -5,10 +5,11 @@
 import t from 'tap'
 import { namespaces } from '../../../api/core/namespace.ts'
 import { portOf, processNamed, readClusterFile } from '../../../cluster/definition/cluster-file.ts'
+import { describeUntimed, type UntimedFault } from '../../../faults/fault.ts'
 import { defined } from '../../../platform/assert.ts'
 import { E2eCluster, parsed, testTimeoutMs } from '../cluster.ts'
 import { User } from '../user.ts'
-import { type Cell, FailureMatrix, titleOf } from './matrix.ts'
+import { FailureTrials } from './trials.ts'
 
 const cluster = new E2eCluster('failures', 16_000)
 const user = new User(cluster)
@@ -36,16 +37,17 @@ async function metricsOf(name: string): Promise<string> {
 
 void t.test('the work goes on during a failure', options, async (t) => {
   await cluster.create('--runtime=fake', '--nodes=2', `--config=${directory}/quick.yaml`)
-  const matrix = new FailureMatrix(cluster)
-  t.teardown(() => matrix.close())
-  await matrix.probe.start()
-  const cells: readonly Cell[] = [
-    { target: 'a1', fault: 'freeze' },
-    { target: 'supervisor', fault: 'no link from', peer: 'a2' },
-    { target: 'controller-manager', fault: 'kill' },
-    { target: 'supervisor', fault: 'kill' },
+  const trials = new FailureTrials(cluster)
+  t.teardown(() => trials.close())
+  await trials.probe.start()
+  const faults: readonly UntimedFault[] = [
+    { kind: 'pause', target: 'a1' },
+    { kind: 'cut', target: 'a2', to: 'supervisor' },
+    { kind: 'kill', target: 'controller-manager' },
+    { kind: 'kill', target: 'supervisor' },
   ]
-  for (const cell of cells) t.same((await matrix.run(cell, limits)).violations, [], titleOf(cell))
+  for (const fault of faults)
+    t.same((await trials.run([fault], limits)).violations, [], describeUntimed(fault))
   const during = (name: string) =>
     cluster.waitFor(`status and the metrics to name ${name}`, limits.boundMs, async () => {
       const { problems, toleratesLosing } = await cluster.status()
@@ -53,11 +55,11 @@ void t.test('the work goes on during a failure', options, async (t) => {
       return isNamed && (await metricsOf(name)).includes(`skedia_process_ready{process="${name}"} 0`)
     })
   t.same(
-    (await matrix.run({ target: 'follower', fault: 'hung syncs' }, { ...limits, during })).violations,
+    (await trials.run([{ kind: 'hung-disk', target: 'follower' }], { ...limits, during })).violations,
     [],
   )
-  await matrix.untilWhole()
-  t.equal(matrix.probe.lostWrites, 0)
+  await trials.untilWhole()
+  t.equal(trials.probe.lostWrites, 0)
 })
 
 void t.test(

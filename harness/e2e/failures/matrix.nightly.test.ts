@@ -1,61 +1,37 @@
 /** Every process against every single failure, while kubectl keeps scaling a Deployment. */
 import { spawnSync } from 'node:child_process'
 import t from 'tap'
+import { describeUntimed } from '../../../faults/fault.ts'
+import { type Failure, singleFailures } from '../../../faults/matrix.ts'
 import { skipFile } from '../../../platform/testing/skip.ts'
 import { E2eCluster, testTimeoutMs } from '../cluster.ts'
 import { hasKubectl } from '../user.ts'
-import { buildDiskFaults, type Cell, FailureMatrix, titleOf } from './matrix.ts'
+import { FailureTrials } from './trials.ts'
+import { buildDiskFaults } from './outside-target.ts'
 
 if (!hasKubectl()) skipFile(t, 'needs kubectl')
 for (const program of ['cc', 'prlimit'])
   if (spawnSync(program, ['--version']).error) skipFile(t, `needs ${program}`)
 
-const members = ['leader', 'follower', 'other follower']
-const apiservers = ['a1', 'a2']
-const leaders = ['scheduler', 'controller-manager']
-const components = [
-  ...members,
-  ...apiservers,
-  ...leaders,
-  ...leaders.map((kind) => `standby ${kind}`),
-  'n1',
-  'p1',
-  'f1',
-]
-const pairs = (targets: readonly string[], peers: readonly string[]) =>
-  targets.flatMap((target) => peers.map((peer) => ({ target, peer })))
-const links = [
-  ...pairs(['follower'], ['leader', 'other follower']),
-  ...pairs(['a1'], members),
-  ...pairs([...leaders, 'n1', 'supervisor'], apiservers),
-]
-const cells: readonly Cell[] = [
-  ...(['kill', 'freeze', 'hung disk', 'full disk', 'no descriptors'] as const).flatMap((fault) =>
-    [...components, 'supervisor', 'watchdog'].map((target) => ({ target, fault })),
-  ),
-  ...members.map((target): Cell => ({ target, fault: 'hung syncs' })),
-  ...components.map((target): Cell => ({ target, fault: 'cut' })),
-  ...(['no link to', 'no link from', 'no link with'] as const).flatMap((fault) =>
-    links.map((link) => ({ ...link, fault })),
-  ),
-]
+/** Only the simulation can make a sync fail. */
+const failures = singleFailures.filter((failure) => failure.every(({ kind }) => kind !== 'disk-error'))
 /** These outlast every Lease and the grace period of a node. */
-const longCells: readonly Cell[] = [
-  { target: 'follower', fault: 'hung syncs' },
-  { target: 'a1', fault: 'freeze' },
+const longFailures: readonly Failure[] = [
+  [{ kind: 'hung-disk', target: 'follower' }],
+  [{ kind: 'pause', target: 'a1' }],
 ]
 /** Less than a Lease. `npm run bench -- failures` measures the actual gaps. */
 const boundMs = 10_000
 
 const cluster = new E2eCluster('matrix', 15_800)
-t.setTimeout(12 * testTimeoutMs)
+t.setTimeout(20 * testTimeoutMs)
 t.teardown(() => cluster.purge())
 process.env['LD_PRELOAD'] = buildDiskFaults(cluster, t.testdir())
 await cluster.create('--nodes=2')
 delete process.env['LD_PRELOAD']
-const matrix = new FailureMatrix(cluster)
-t.teardown(() => matrix.close())
-await matrix.probe.start()
+const trials = new FailureTrials(cluster)
+t.teardown(() => trials.close())
+await trials.probe.start()
 
 async function kubectl(command: string): Promise<string> {
   const { code, stdout, stderr } = await cluster.run('kubectl', [
@@ -82,19 +58,19 @@ async function scale(): Promise<void> {
   )
 }
 
-for (const cell of [...cells, ...longCells]) {
-  const isLong = longCells.includes(cell)
+for (const failure of [...failures, ...longFailures]) {
+  const isLong = longFailures.includes(failure)
   void t.test(
-    `${titleOf(cell)}${isLong ? ' for two minutes' : ''}`,
+    `${failure.map(describeUntimed).join(', ')}${isLong ? ' for two minutes' : ''}`,
     { timeout: testTimeoutMs },
     async (t) => {
-      const { gaps, violations } = await matrix.run(cell, {
+      const { gaps, violations } = await trials.run(failure, {
         holdMs: isLong ? 120_000 : 3000,
         boundMs,
         during: scale,
       })
       t.same(violations, [], gaps.map(({ kind, gapMs }) => `${kind} ${Math.round(gapMs)} ms`).join(', '))
-      t.equal(matrix.probe.lostWrites, 0, 'no acknowledged write is lost')
+      t.equal(trials.probe.lostWrites, 0, 'no acknowledged write is lost')
     },
   )
 }
@@ -104,7 +80,7 @@ void t.test(
   { timeout: testTimeoutMs },
   async (t) => {
     const find = async () =>
-      (await matrix.control.status()).problems.find(({ code }) => code === 'descriptors-exhausted')
+      (await trials.control.status()).problems.find(({ code }) => code === 'descriptors-exhausted')
     const during = async () => {
       const problem = await find()
       t.match(problem, { message: /^a1 / })
@@ -113,7 +89,7 @@ void t.test(
       t.equal(await find(), undefined)
     }
     t.same(
-      (await matrix.run({ target: 'a1', fault: 'no descriptors' }, { holdMs: 0, boundMs, during }))
+      (await trials.run([{ kind: 'no-descriptors', target: 'a1' }], { holdMs: 0, boundMs, during }))
         .violations,
       [],
     )

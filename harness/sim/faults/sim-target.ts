@@ -1,5 +1,5 @@
 /** The `Target` of the simulation: applies each kind of fault to a process, its machine or its links. */
-import type { FaultEffect, FaultKind, UntimedFault } from '../../../faults/fault.ts'
+import type { FaultEffect, FaultKind } from '../../../faults/fault.ts'
 import { type Link, linksOf } from '../../../faults/links.ts'
 import { Nemesis } from '../../../faults/nemesis.ts'
 import { type Target, UnsupportedFault } from '../../../faults/target.ts'
@@ -74,7 +74,7 @@ function simTarget(parts: SimParts): Target {
     resolve: async (name) => simulation.roles.get(name)?.() ?? [name],
     untilTrigger: (trigger) => new Promise((resolve) => simulation.once(trigger, resolve)),
     inject: async (fault) => {
-      requireSimulated(fault)
+      if (!isSimulated(fault)) throw new UnsupportedFault('the simulation', fault)
       const slot = simulation.slots.get(fault.target)
       const remove = slot && apply(fault.kind, fault, { ...parts, overrides, slot })
       return remove && (async () => remove())
@@ -82,9 +82,8 @@ function simTarget(parts: SimParts): Target {
   }
 }
 
-/** @throws UnsupportedFault */
-export function requireSimulated(fault: UntimedFault): void {
-  if (!injectors[fault.kind]) throw new UnsupportedFault('the simulation', fault)
+export function isSimulated({ kind }: FaultEffect): boolean {
+  return kind in injectors
 }
 
 function apply<K extends FaultKind>(kind: K, fault: FaultEffect<K>, aim: Aim): Removal {

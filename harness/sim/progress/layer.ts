@@ -1,16 +1,16 @@
 /**
- * The control plane with its default timing, during one failure of `matrix.ts` that lasts two minutes. Every
- * round of every probe must finish within a bound: before, during and after the failure.
+ * The control plane with its default timing, during one failure of `matrix.ts` that lasts two minutes. Each
+ * kind of work of the progress probe must succeed within a bound: before, during and after the failure.
  */
 import {
-  adminIdentity,
   createSimNodeHost,
   type Placement,
-  simApiClient,
   startSimControllers,
   startSimKubelet,
   startSimScheduler,
 } from '../../../cluster/simulated/components.ts'
+import { ProgressProbe } from '../../../faults/progress/progress-probe.ts'
+import { describeGap } from '../../../faults/progress/progress-record.ts'
 import { defined } from '../../../platform/assert.ts'
 import type { Component } from '../../../platform/platform.ts'
 import { seededRandom } from '../../../platform/random.ts'
@@ -24,13 +24,16 @@ import { Simulation } from '../simulation.ts'
 import { Slot } from '../slot.ts'
 import { StoreCluster } from '../store/cluster.ts'
 import { failures, firstLeaders } from './matrix.ts'
-import { createProbes, type Probe } from './probes.ts'
+import { simProbeClient } from './probe-client.ts'
 
 const boundMs = 5000
 const standbysStartMs = 3000
 const probesStartMs = 5000
 const failureMs = 120_000
-/** Rounds follow each other closely for this long after the failure begins or ends, and rarely otherwise. */
+/**
+ * The probe works about once a second for this long after the failure begins or ends. At other times it works
+ * every ten seconds, which saves CPU time.
+ */
 const transitionMs = 3000
 const controllers = [
   'deployment-controller',
@@ -42,7 +45,8 @@ const controllers = [
 
 export const progressLayer: Layer = {
   scenarioOf: (seed) => {
-    // A prime stride: a few consecutive seeds differ widely, and `failures.length` of them cover everything.
+    // Multiplying by a prime makes consecutive seeds choose unrelated failures. Any `failures.length`
+    // consecutive seeds still choose each failure once.
     const failure = defined(failures.at(Number((seed * 1009n) % BigInt(failures.length))), 'failure')
     const atMs = probesStartMs + 1000 + seededRandom(seed).int(2000)
     const schedule = failure.map((fault) => ({ ...fault, atMs, durationMs: failureMs }))
@@ -63,19 +67,10 @@ async function run(scenario: BaseScenario, options: LayerRunOptions): Promise<Si
   const endMs = Math.max(probesStartMs, ...transitionsOf(schedule))
   const simulation = new Simulation(BigInt(scenario.seed), endMs)
   const nemesis = createNemesis({ simulation, store: startCluster(simulation) })
-  const measure = async (): Promise<void> => {
-    await simulation.sleep(probesStartMs)
-    const { apiservers } = planeNames
-    // An eager client stands for client-go behind the load balancer, which closes its connections.
-    const client = simApiClient(
-      { platform: simulation.outside, apiservers, isEager: true },
-      adminIdentity,
-      'user',
-    )
-    const probes = await createProbes(simulation, client)
-    await Promise.all([...probes].map(([name, probe]) => repeat(simulation, schedule, name, probe)))
-  }
-  await simulation.run(Promise.all([nemesis.run(schedule, { endMs }), measure()]), options)
+  await simulation.run(
+    Promise.all([nemesis.run(schedule, { endMs }), requireProgress(simulation, schedule)]),
+    options,
+  )
   return simulation.resultOf(scenario, {
     subject: 'the simulated control plane',
     strikes: nemesis.injections,
@@ -86,24 +81,29 @@ function transitionsOf(schedule: Schedule): readonly number[] {
   return schedule.flatMap(({ atMs, durationMs }) => [atMs, atMs + durationMs])
 }
 
-async function repeat(simulation: Simulation, schedule: Schedule, name: string, probe: Probe): Promise<void> {
+async function requireProgress(simulation: Simulation, schedule: Schedule): Promise<void> {
   const { world, outside } = simulation
-  const random = world.random.fork(name)
+  const random = world.random.fork('progress')
   const transitionsMs = transitionsOf(schedule)
+  const probe = new ProgressProbe(outside, {
+    connect: () => simProbeClient(outside),
+    connections: 1,
+    isOnDemand: true,
+  })
+  await simulation.sleep(probesStartMs)
+  await probe.start()
   let longestMs = 0
-  for (let round = 0; ; round += 1) {
+  for (;;) {
     const startMs = world.nowMs
-    const deadline = outside.clock.setTimer(boundMs, () =>
-      simulation.violate('progress', `${name} took more than ${boundMs / 1000} s`),
-    )
-    await probe(round)
-    deadline.cancel()
+    const stalled = await probe.awaitProgress(startMs, boundMs)
+    if (stalled.length > 0) return simulation.violate('progress', stalled.map(describeGap).join(', '))
+    if (probe.lostWrites > 0) return simulation.violate('progress', 'an acknowledged write was lost')
     longestMs = Math.max(longestMs, world.nowMs - startMs)
     const aheadMs = transitionsMs.map((atMs) => atMs - world.nowMs).filter((ms) => ms > -transitionMs)
     if (aheadMs.length === 0) break
     await simulation.sleep(random.int(1200) + Math.max(0, Math.min(2 * boundMs, Math.min(...aheadMs) - 500)))
   }
-  world.log('outside', 'info', `${name} took at most ${Math.round(longestMs)} ms`)
+  world.log('outside', 'info', `all work took at most ${Math.round(longestMs)} ms`)
 }
 
 function startCluster(simulation: Simulation): StoreCluster {

@@ -1,0 +1,89 @@
+/** Injects single failures into a default cluster, one at a time, under the progress oracles. */
+import { readClusterFile } from '../../../cluster/definition/cluster-file.ts'
+import { progressTargetOf } from '../../../cluster/faults/probe-targets.ts'
+import { supervisorTarget } from '../../../cluster/faults/supervisor-target.ts'
+import { type ControlClient, requireControl } from '../../../cluster/supervisor/control-client.ts'
+import type { Failure } from '../../../faults/matrix.ts'
+import { Nemesis } from '../../../faults/nemesis.ts'
+import { type ProgressVerdict, watchProgress } from '../../../faults/progress/progress-oracle.ts'
+import { ProgressProbe } from '../../../faults/progress/progress-probe.ts'
+import { assert, defined } from '../../../platform/assert.ts'
+import { type E2eCluster, testTimeoutMs } from '../cluster.ts'
+import { outsideTarget } from './outside-target.ts'
+
+export interface Limits {
+  readonly holdMs: number
+  readonly boundMs: number
+  /** Runs while the fault still lasts, with the name of its process. */
+  readonly during?: (name: string) => Promise<unknown>
+}
+
+export class FailureTrials {
+  readonly probe: ProgressProbe
+  readonly control: ControlClient
+  readonly #cluster: E2eCluster
+
+  /** The cluster must be running. Start `probe` before the first failure. */
+  constructor(cluster: E2eCluster) {
+    const { platform, dir } = cluster
+    const found = { dir, cluster: defined(readClusterFile(platform.files, dir), 'cluster.json') }
+    this.#cluster = cluster
+    this.control = requireControl(platform, found)
+    this.probe = new ProgressProbe(platform, progressTargetOf(platform, found))
+  }
+
+  async run(failure: Failure, limits: Limits): Promise<ProgressVerdict> {
+    const { probe, control } = this
+    const { clock } = this.#cluster.platform
+    const nemesis = new Nemesis({ clock, target: outsideTarget(this.#cluster, supervisorTarget(control)) })
+    await this.untilWhole()
+    return nemesis.during(failure, async (processes) => {
+      assert(processes.length === failure.length, `only ${processes} were hit by ${JSON.stringify(failure)}`)
+      const sinceMs = defined(nemesis.injections[0], 'a fault').startMs
+      const verdict = await watchProgress({
+        ...limits,
+        clock,
+        sinceMs,
+        probe,
+        status: () => control.status(),
+      })
+      if (verdict.violations.length === 0) await limits.during?.(`${processes[0]}`)
+      return verdict
+    })
+  }
+
+  /** Waits until every process is ready and all work goes on. */
+  async untilWhole(): Promise<void> {
+    const cluster = this.#cluster
+    const whole = () =>
+      cluster.waitFor('the cluster to recover', testTimeoutMs / 3, async () => {
+        const status = await this.control.status()
+        const leaders = status.processes.filter(({ leading }) => leading)
+        const pids = [...cluster.pids().values()]
+        const isWatched = cluster.pids().has('watchdog') && new Set(pids).size === pids.length
+        // The machine that runs the test may itself be short of disk space or CPU.
+        return (
+          status.problems.every(({ code }) => code === 'disk-low' || code === 'cpu-shortage') &&
+          status.processes.every(({ ready }) => ready) &&
+          status.members.every(({ healthy }) => healthy) &&
+          leaders.length === 2 &&
+          isWatched
+        )
+      })
+    await whole()
+    await this.untilWorking()
+    // By now the load balancer has checked the apiservers again.
+    this.probe.reconnect()
+    await this.untilWorking()
+    await whole()
+  }
+
+  untilWorking(): Promise<void> {
+    return this.probe.requireProgress(testTimeoutMs / 3)
+  }
+
+  async close(): Promise<void> {
+    this.control.close()
+    await this.probe.stop()
+  }
+}
