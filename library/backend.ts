@@ -1,11 +1,12 @@
 /** What each isolation implements. `cluster.ts` builds the public API on top of it. */
 import type { ApiClient, ClientPlatform } from '../client/index.ts'
+import type { Action } from '../faults/actions.ts'
 import type { Clock } from '../platform/clock.ts'
 import type { ByteConnection, HttpClient, HttpClientResponse } from '../platform/network.ts'
 import type { StoreClient } from '../store/client/store-client.ts'
 import type { ProcessState } from './types.ts'
 
-export type ProcessAction = 'kill' | 'start' | 'pause' | 'resume' | 'cut' | 'power-off'
+export type ProcessAction = Exclude<Action, 'heal'>
 
 /** `url` is a path and query. Without `isAdmin`, the request is authenticated by its own headers. */
 export type ApiCall = Parameters<HttpClient['request']>[0] & { readonly isAdmin: boolean }

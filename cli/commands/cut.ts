@@ -4,5 +4,4 @@ import { faultCommand } from '../faults/fault-command.ts'
 export const cut = faultCommand({
   action: 'cut',
   done: 'partitioned: all its traffic is dropped',
-  undo: 'heal',
 })

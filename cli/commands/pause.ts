@@ -4,5 +4,4 @@ import { faultCommand } from '../faults/fault-command.ts'
 export const pause = faultCommand({
   action: 'pause',
   done: 'paused with SIGSTOP: its sockets stay open',
-  undo: 'resume',
 })

@@ -11,7 +11,7 @@ import type { Shell } from '../../cluster/host/shell.ts'
 import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
 import { type ControlClient, requireControl } from '../../cluster/supervisor/control-client.ts'
 import type { Acted } from '../../cluster/supervisor/supervisor.ts'
-import type { Action } from '../../faults/actions.ts'
+import { type FaultAction, undoActions } from '../../faults/actions.ts'
 import { type Clock, sleep } from '../../platform/clock.ts'
 import { addClusterFlags, type ClusterFlags, openCluster } from '../commands/cluster-flags.ts'
 import type { Subcommand } from '../subcommand.ts'
@@ -26,12 +26,7 @@ interface FaultFlags extends ClusterFlags {
   readonly powerOff?: boolean
 }
 
-/** `undo` names the command that reverses `action`. */
-export function faultCommand(options: {
-  readonly action: Action
-  readonly done: string
-  readonly undo: Action
-}): Subcommand {
+export function faultCommand(options: { readonly action: FaultAction; readonly done: string }): Subcommand {
   return {
     define: (command: Command, choose) => {
       addClusterFlags(command)
@@ -52,9 +47,8 @@ export function faultCommand(options: {
 }
 
 interface FaultRun {
-  readonly action: Action
+  readonly action: FaultAction
   readonly done: string
-  readonly undo: Action
   readonly target: string
   readonly flags: FaultFlags
 }
@@ -78,7 +72,7 @@ async function runFault(shell: Shell, run: FaultRun): Promise<number> {
         : await inject()
     const { acted, ...figures } = outcome
     const failoverMs = failoverMsOf(outcome)
-    const undo = `bring it back:  skedia ${run.undo} ${acted.name}${nameFlag(found)}\n`
+    const undo = `bring it back:  skedia ${undoActions[run.action]} ${acted.name}${nameFlag(found)}\n`
     const print = (fields: object, text: string) =>
       shell.stdout.write(
         run.flags.json ? `${JSON.stringify({ v: 1, ...actedFields(acted), ...fields })}\n` : text,

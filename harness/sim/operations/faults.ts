@@ -2,19 +2,26 @@
  * One fault, which hits a machine at a chosen step of an operation, or between two of that step's disk
  * changes.
  */
+import { describeUntimed, type FaultKind, type UntimedFault } from '../../../faults/fault.ts'
 import { sometimes } from '../../../platform/coverage.ts'
 import { pick, type Random } from '../../../platform/random.ts'
 import type { SimWorld } from '../../../platform/sim/index.ts'
 import type { Host, HostProcess } from './host.ts'
 
-const kinds = ['kill', 'power cut', 'power cut everywhere', 'full disk', 'partition', 'stall'] as const
-
-export type FaultKind = (typeof kinds)[number]
+/** `trigger` is the machine whose step has begun, and `members` stands for all machines. */
+const faults = [
+  { kind: 'kill', target: 'trigger' },
+  { kind: 'power-cut', target: 'trigger' },
+  { kind: 'power-cut', target: 'members' },
+  { kind: 'full-disk', target: 'trigger' },
+  { kind: 'isolate', direction: 'both', target: 'trigger' },
+  { kind: 'pause', target: 'trigger' },
+] as const satisfies readonly UntimedFault[]
 
 export class StepFault {
   readonly #world: SimWorld
   readonly #hosts: () => readonly Host[]
-  readonly #kind: FaultKind
+  readonly #fault: (typeof faults)[number]
   #stepsLeft: number
   #changesLeft: number
   /** The process whose step has begun. */
@@ -33,7 +40,7 @@ export class StepFault {
   ) {
     this.#world = world
     this.#hosts = hosts
-    this.#kind = kind ?? pick(random, kinds)
+    this.#fault = faults.find((fault) => fault.kind === kind) ?? pick(random, faults)
     this.#stepsLeft = 1 + random.int(steps)
     this.#changesLeft = pick(random, [0, 1, 1, 2, 3, 1 + random.int(12)])
   }
@@ -52,7 +59,7 @@ export class StepFault {
     if (this.#victim === process && --this.#changesLeft === 0) this.#inject(process, host)
   }
 
-  /** Ends partitions and stalls. A disk stays full until the operator is advised to look at it. */
+  /** Ends isolations and pauses. A disk stays full until the operator is advised to look at it. */
   end(): void {
     this.#state = 'ended'
     this.#world.network.links.healAll()
@@ -62,24 +69,22 @@ export class StepFault {
   #inject(process: HostProcess, host: Host): void {
     if (this.#state !== 'armed') return
     this.#state = 'active'
-    this.#world.log('world', 'fault', `${this.#kind} at ${host.address}`)
+    this.#world.log('world', 'fault', `${describeUntimed(this.#fault)} at ${host.address}`)
     sometimes(
       'operations: a fault occurs inside a step',
       this.#victim !== undefined && this.#changesLeft === 0,
     )
-    switch (this.#kind) {
+    switch (this.#fault.kind) {
       case 'kill':
         return void host.signal(process.pid, 'SIGKILL')
-      case 'power cut':
-        return host.cutPower()
-      case 'power cut everywhere':
-        return this.#hosts().forEach((each) => each.cutPower())
-      case 'full disk':
+      case 'power-cut':
+        return (this.#fault.target === 'members' ? this.#hosts() : [host]).forEach((each) => each.cutPower())
+      case 'full-disk':
         host.machine.disk.faults.freeBytes = 0
         return
-      case 'partition':
+      case 'isolate':
         return isolate(this.#world, host, this.#hosts())
-      case 'stall':
+      case 'pause':
         // Every wait of the operation then times out.
         for (const { name, pid } of host.processes()) if (/^[ma]\d/.test(name)) host.signal(pid, 'SIGSTOP')
     }

@@ -10,7 +10,8 @@ import { follow, type Outcome, tendOnce } from '../../operator/advice.ts'
 import { type ActionScenario, actionLayer, type Player } from '../actions.ts'
 import type { Layer } from '../layer.ts'
 import type { Simulation } from '../simulation.ts'
-import { type FaultKind, isolate, StepFault } from './faults.ts'
+import { isolate, StepFault } from './faults.ts'
+import type { FaultKind } from '../../../faults/fault.ts'
 import { clusterDirectory, type Host } from './host.ts'
 import { SimSite } from './site.ts'
 
@@ -56,7 +57,7 @@ const stepCounts: Partial<Record<Kind, number>> = {
 /** Combinations that chance would reach less than once in fifty seeds. */
 const faultKinds: Partial<Record<Kind, FaultKind>> = {
   'kill upgrade': 'kill',
-  'isolate upgrade': 'partition',
+  'isolate upgrade': 'isolate',
 }
 const machinesMax = 4
 const dayMs = 86_400_000
