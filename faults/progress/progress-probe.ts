@@ -169,8 +169,9 @@ export class ProgressProbe {
     })
     this.#repeat('watch', async (done) => {
       const from = { namespace: this.namespace, name, resourceVersion }
+      // If this watch ends without an event, its version may have expired. The next starts from the present.
+      resourceVersion = undefined
       const onObject = ({ metadata, data }: ConfigMap): void => {
-        // An error event has no resource version, so the next watch starts from the present.
         resourceVersion = metadata?.resourceVersion
         if (data) done(Number(data['sentMs']))
       }

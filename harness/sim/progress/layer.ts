@@ -10,7 +10,7 @@ import {
   startSimScheduler,
 } from '../../../cluster/simulated/components.ts'
 import { ProgressProbe } from '../../../faults/progress/progress-probe.ts'
-import { describeGap } from '../../../faults/progress/progress-record.ts'
+import { describeGap, type ProgressKind } from '../../../faults/progress/progress-record.ts'
 import { defined } from '../../../platform/assert.ts'
 import type { Component } from '../../../platform/platform.ts'
 import { seededRandom } from '../../../platform/random.ts'
@@ -35,6 +35,8 @@ const failureMs = 120_000
  * every ten seconds, which saves CPU time.
  */
 const transitionMs = 3000
+/** Each list has its own probe, so that the others keep causing traffic while one is stalled. */
+const probed: readonly (readonly ProgressKind[])[] = [['write'], ['write', 'watch'], ['scale'], ['bind']]
 const controllers = [
   'deployment-controller',
   'replicaset-controller',
@@ -68,7 +70,10 @@ async function run(scenario: BaseScenario, options: LayerRunOptions): Promise<Si
   const simulation = new Simulation(BigInt(scenario.seed), endMs)
   const nemesis = createNemesis({ simulation, store: startCluster(simulation) })
   await simulation.run(
-    Promise.all([nemesis.run(schedule, { endMs }), requireProgress(simulation, schedule)]),
+    Promise.all([
+      nemesis.run(schedule, { endMs }),
+      ...probed.map((kinds) => requireProgress(simulation, schedule, kinds)),
+    ]),
     options,
   )
   return simulation.resultOf(scenario, {
@@ -81,13 +86,18 @@ function transitionsOf(schedule: Schedule): readonly number[] {
   return schedule.flatMap(({ atMs, durationMs }) => [atMs, atMs + durationMs])
 }
 
-async function requireProgress(simulation: Simulation, schedule: Schedule): Promise<void> {
+async function requireProgress(
+  simulation: Simulation,
+  schedule: Schedule,
+  kinds: readonly ProgressKind[],
+): Promise<void> {
   const { world, outside } = simulation
-  const random = world.random.fork('progress')
+  const random = world.random.fork(`progress ${kinds}`)
   const transitionsMs = transitionsOf(schedule)
   const probe = new ProgressProbe(outside, {
     connect: () => simProbeClient(outside),
     connections: 1,
+    kinds,
     isOnDemand: true,
   })
   await simulation.sleep(probesStartMs)
@@ -103,7 +113,7 @@ async function requireProgress(simulation: Simulation, schedule: Schedule): Prom
     if (aheadMs.length === 0) break
     await simulation.sleep(random.int(1200) + Math.max(0, Math.min(2 * boundMs, Math.min(...aheadMs) - 500)))
   }
-  world.log('outside', 'info', `all work took at most ${Math.round(longestMs)} ms`)
+  world.log('outside', 'info', `${kinds} took at most ${Math.round(longestMs)} ms`)
 }
 
 function startCluster(simulation: Simulation): StoreCluster {
