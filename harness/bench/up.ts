@@ -5,6 +5,7 @@
 import { writeFileSync } from 'node:fs'
 import { configMaps } from '../../api/core/config-map.ts'
 import { pods } from '../../api/core/pod.ts'
+import { undoActions } from '../../faults/actions.ts'
 import { sleep } from '../../platform/clock.ts'
 import { type E2eCluster, parsed } from '../e2e/cluster.ts'
 import type { User } from '../e2e/user.ts'
@@ -27,7 +28,6 @@ interface Samples {
   readonly apiFailoverMs: Record<Fault, number[]>
 }
 
-const recoveryCommands: Readonly<Record<Fault, string>> = { kill: 'start', pause: 'resume', cut: 'heal' }
 const faults: readonly Fault[] = ['kill', 'pause', 'cut']
 /** The control plane's processes: m*, a*, c*, s*. */
 const controlPlane = /^[macs]\d+$/
@@ -90,7 +90,7 @@ async function breakLeader(cluster: E2eCluster, fault: Fault, samples: Samples):
   if (measured.lost + measured.duplicated > 0) throw new Error(`${fault}: ${JSON.stringify(measured)}`)
   samples.failoverMs[fault].push(measured.failoverMs)
   samples.apiFailoverMs[fault].push(measured.apiFailoverMs)
-  await cluster.mustSkedia(recoveryCommands[fault], measured.name)
+  await cluster.mustSkedia(undoActions[fault], measured.name)
 }
 
 function latest(samples: Samples) {
