@@ -66,7 +66,12 @@ export function schedules(options: ScheduleOptions): fc.Arbitrary<Schedule> {
   const lists = mixes.chain((mix) =>
     fc.array(singleFaults({ ...options, ...mix }), { minLength: countMin, maxLength: countMax, size: 'max' }),
   )
-  return new ScheduleArbitrary(lists.map((faults) => faults.toSorted((a, b) => a.atMs - b.atMs)))
+  return shrinkable(lists.map((faults) => faults.toSorted((a, b) => a.atMs - b.atMs)))
+}
+
+/** The same schedules, which shrink as those of `schedules` do. */
+export function shrinkable(source: fc.Arbitrary<Schedule>): fc.Arbitrary<Schedule> {
+  return new ScheduleArbitrary(source)
 }
 
 /** Single faults, each kind as likely as any other. */

@@ -59,5 +59,9 @@ t.test('invalid arguments are named', async (t) => {
     simulate([{ kind: 'kill', target: 'boss', atMs: 0, durationMs: 1 }]),
     /schedule\[0\].target/,
   )
+  await t.rejects(
+    simulate([{ kind: 'no-descriptors', target: 'm1', atMs: 0, durationMs: 1 }]),
+    /the simulation cannot apply the fault no-descriptors/,
+  )
   await t.rejects(simulate([], { members: 9 }), /members must be/)
 })

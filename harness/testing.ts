@@ -5,6 +5,7 @@
  */
 import fc from 'fast-check'
 import { trusted } from '../api/meta/json.ts'
+import { UnsupportedFault } from '../faults/target.ts'
 import { sleep } from '../platform/clock.ts'
 import { createNodeClock } from '../platform/node/clock.ts'
 import { createNodeFiles } from '../platform/node/files.ts'
@@ -16,13 +17,14 @@ import { mergeVerdicts, type Verdict, verdictOf } from './checkers/verdict.ts'
 import type { Operation, ReadMode } from './history/history.ts'
 import { parseRegisterHistory, type RegisterOperation } from './history/register-history.ts'
 import type { Run } from './history/run.ts'
-import { writeRun } from './report/run-directory.ts'
+import { readRun, writeRun } from './report/run-directory.ts'
 import { findingsText } from './report/run-text.ts'
-import { schedules } from '../faults/arbitraries.ts'
+import { schedules, shrinkable } from '../faults/arbitraries.ts'
 import type { FaultKind, Schedule } from '../faults/fault.ts'
 import { parseScenario, runScenario, scenarioOf } from './sim/index.ts'
 import { storeKinds, storeTriggers } from './sim/profiles.ts'
 import { memberNames } from './sim/scenario.ts'
+import { isSimulated } from './sim/faults/sim-target.ts'
 
 export { type StoreClient, StoreError } from '../store/client/store-client.ts'
 export type { SearchLimits } from './checkers/user-model/check.ts'
@@ -40,6 +42,8 @@ export interface FaultsOptions {
   readonly timeMs?: number
   /** Default 12. */
   readonly countMax?: number
+  /** Always gives this schedule, which then shrinks. The other options do not apply. */
+  readonly from?: Schedule
 }
 
 /** Schedules of faults. A failing one shrinks to the faults that matter. @throws RangeError */
@@ -48,7 +52,9 @@ export function faults({
   members = 3,
   timeMs = 3_000,
   countMax,
+  from,
 }: FaultsOptions = {}): fc.Arbitrary<Schedule> {
+  if (from) return shrinkable(fc.constant(from))
   const unknown = kinds.find((kind) => !storeKinds.includes(kind))
   if (unknown !== undefined)
     throw new RangeError(
@@ -72,6 +78,8 @@ export interface TaskContext {
 }
 
 export interface SimulateOptions {
+  /** `plane` runs the whole control plane on the store, which is much slower. Default `store`. */
+  readonly scope?: 'store' | 'plane'
   /** 1 to 7. Default 3. */
   readonly members?: number
   /** Determines everything except the schedule: limits, latencies and requests. Default 1. */
@@ -97,23 +105,25 @@ const staleReadLoad = {
  */
 export async function simulate(
   schedule: Schedule,
-  { members = 3, seed = 1, reads, task }: SimulateOptions = {},
+  { scope = 'store', members = 3, seed = 1, reads, task }: SimulateOptions = {},
 ): Promise<Run> {
-  const blank = scenarioOf('store', BigInt(seed), { members, reads, schedule: [] })
-  const scenario = scenarioOf('store', BigInt(seed), {
+  const blank = scenarioOf(scope, BigInt(seed), { members, reads, schedule: [] })
+  const scenario = scenarioOf(scope, BigInt(seed), {
     members,
     // Tunable limits are global, and the caller's process may run other clusters.
     hasSmallLimits: false,
     ...(reads === 'serializable' && { reads, ...staleReadLoad }),
     schedule: parseScenario({ ...blank, schedule }).schedule,
   })
+  const refused = schedule.find((fault) => !isSimulated(fault))
+  if (refused) throw new UnsupportedFault('the simulation', refused)
   const { run } = await runScenario(scenario, {
     task:
       task &&
       (({ store, clock }) =>
         task({ store, sleep: (ms) => sleep(clock, ms), nowMs: () => clock.monotonicMs() })),
   })
-  const command = `simulate(${JSON.stringify(schedule)}, { members: ${members}, seed: ${seed}${reads ? `, reads: '${reads}'` : ''}${task ? ', task' : ''} })`
+  const command = `simulate(${JSON.stringify(schedule)}, { ${scope === 'plane' ? "scope: 'plane', " : ''}members: ${members}, seed: ${seed}${reads ? `, reads: '${reads}'` : ''}${task ? ', task' : ''} })`
   // A task cannot be saved, and without it the scenario would produce a different run.
   return { ...run, command, scenario: task ? undefined : scenario }
 }
@@ -168,4 +178,35 @@ function evaluate(operations: readonly Operation[]): {
 /** Saves a run and its report in `runs/<name>`, for `skedia replay`. @returns the directory */
 export function keep(run: Run, name: string, runsDir: string = 'runs'): string {
   return writeRun(createNodeFiles(), runsDir, name, run)
+}
+
+/** The simulated control plane needs this long to start. */
+const firstFaultMs = 1500
+
+/**
+ * Reads the faults of a run that `skedia check` has saved, and the options with which `simulate` runs the
+ * same kind of cluster. Each fault keeps its role, such as `leader`, and gets the times that it really had.
+ * @throws Error if the directory holds no saved run
+ */
+export function loadCheck(directory: string = 'runs/latest'): {
+  readonly schedule: Schedule
+  readonly options: SimulateOptions
+} {
+  const { strikes, samples, requests, checkOptions } = readRun(createNodeFiles(), directory)
+  const hits = strikes.filter(({ targets }) => targets.length > 0)
+  const shiftMs = firstFaultMs - (hits[0]?.startMs ?? 0)
+  // After a replacement, the members of a real cluster have other numbers than simulated ones.
+  const members = [...new Set(samples.map(({ member }) => member))].sort()
+  const rename = (name: string): string => (members.includes(name) ? `m${members.indexOf(name) + 1}` : name)
+  const schedule = hits.map(({ fault, startMs, endMs }) => ({
+    ...fault,
+    ...('to' in fault && { to: rename(fault.to) }),
+    target: rename(fault.target),
+    atMs: Math.round(startMs + shiftMs),
+    durationMs: Math.round(endMs - startMs),
+  }))
+  return {
+    schedule,
+    options: requests ? { scope: 'plane' } : { members: members.length, reads: checkOptions.reads },
+  }
 }
