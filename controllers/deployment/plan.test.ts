@@ -56,6 +56,15 @@ t.test('a revision above 2^53 is incremented exactly', (t) => {
   t.end()
 })
 
+t.test('a finished rollout whose pods become unready has no deadline to check', (t) => {
+  const model = new DeploymentModel(deploymentOf('web'))
+  model.settle()
+  model.makeUnready(1)
+  model.planOnce()
+  t.equal(model.lastPlan?.requeueAfterMs, undefined)
+  t.end()
+})
+
 t.test('a stalled rollout is reported after its progress deadline', (t) => {
   const model = new DeploymentModel(deploymentOf('web', { progressDeadlineSeconds: 60 }))
   model.settle()

@@ -184,7 +184,7 @@ export function progressCheckAfterMs(draft: Draft, status: DeploymentStatus): nu
   const condition = findCondition(status.conditions, 'Progressing')
   if (!hasProgressDeadline(deployment) || !condition) return undefined
   if (isComplete(deployment, status) || condition.reason === timedOut) return undefined
-  if (deployment.spec?.paused) return undefined
+  if (deployment.spec?.paused || condition.reason === newSetAvailable) return undefined
   const deadlineMs = deadlineOf(deployment, condition)
   return deadlineMs === undefined ? undefined : Math.max(deadlineMs - observed.nowMs, 0) + 1000
 }
