@@ -3,6 +3,13 @@
  * can run in virtual time and be replayed from a seed.
  *
  * Use `monotonicMs` for durations and timeouts. Use `wallMs` only for timestamps, because it can jump.
+ *
+ * A timer has one of three purposes. A real machine treats them alike, but a platform on which all processes
+ * can be idle together need only wake for the first (docs/decisions/skipping-time.md).
+ *
+ *   clock                 Something is due at that time. This is always correct.
+ *   pollingClock(clock)   The work has nothing to do unless something has changed recently.
+ *   livenessClock(clock)  A heartbeat, or the timeout that waits for one.
  */
 
 /** A pending timer. `cancel` is idempotent and may be called after the timer has fired. */
@@ -19,6 +26,36 @@ export interface Clock {
   setTimer(delayMs: number, callback: () => void): Timer
   /** How much longer than usual to wait, because this process is short of CPU; see `slowdown.ts`. */
   slowdown(): number
+  /** This clock for each purpose, if the platform tells them apart. */
+  readonly purposes?: Readonly<Record<TimerPurpose, Clock>> | undefined
+}
+
+export type TimerPurpose = 'exact' | 'polling' | 'liveness'
+
+/**
+ * For heartbeats and the timeouts that wait for them. Its monotonic time may stand still, for all processes
+ * at once, so it must not be compared with that of another clock.
+ */
+export function livenessClock(clock: Clock): Clock {
+  return clock.purposes?.liveness ?? clock
+}
+
+/**
+ * For a loop that reacts to changes of API objects or to faults, and is done with one after a minute and two
+ * of its periods. Later rounds may be left out until the next change.
+ */
+export function pollingClock(clock: Clock): Clock {
+  return clock.purposes?.polling ?? clock
+}
+
+/** The clock from which `livenessClock` or `pollingClock` has derived `clock`. */
+export function exactClock(clock: Clock): Clock {
+  return clock.purposes?.exact ?? clock
+}
+
+/** For a part whose timers all serve liveness. */
+export function withLivenessClock<P extends { readonly clock: Clock }>(platform: P): P {
+  return { ...platform, clock: livenessClock(platform.clock) }
 }
 
 /** The monotonic time of a past event that has a timestamp. One from the future counts as now. */

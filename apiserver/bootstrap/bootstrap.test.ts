@@ -1,9 +1,10 @@
 import t from 'tap'
+import { trusted } from '../../api/meta/json.ts'
 import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
 import { uncovered } from '../authz/cover.ts'
 import { ServerWorld } from '../server.fixture.ts'
 import { withDefaults } from './bootstrap.ts'
-import { liveAddresses, sliceObjects } from './identity.ts'
+import { addressesOf, Renewals, sliceObjects } from './identity.ts'
 import { defaultRulesOf as rules } from './rbac-objects.ts'
 
 function worldOf(): ServerWorld {
@@ -73,15 +74,14 @@ void t.test('replicas on one host get a slice per port', (t) => {
     metadata: { name: address, annotations: { 'apiserver.skedia.dev/advertise-address': address } },
     spec: { renewTime },
   })
-  const now = Date.parse('2026-01-01T00:01:00Z')
-  const alive = liveAddresses(
-    [
-      lease('10.0.0.1:6444', '2026-01-01T00:00:55.000000Z'),
-      lease('10.0.0.1:6443', '2026-01-01T00:00:50.000000Z'),
-      lease('10.0.0.9:6443', '2026-01-01T00:00:10.000000Z'),
-    ],
-    now,
-  )
+  const time = { wallMs: Date.parse('2026-01-01T00:01:00Z'), monotonicMs: 0 }
+  const renewals = new Renewals(trusted({ wallMs: () => time.wallMs, monotonicMs: () => time.monotonicMs }))
+  const leases = [
+    lease('10.0.0.1:6444', '2026-01-01T00:00:55.000000Z'),
+    lease('10.0.0.1:6443', '2026-01-01T00:00:50.000000Z'),
+    lease('10.0.0.9:6443', '2026-01-01T00:00:10.000000Z'),
+  ]
+  const alive = addressesOf(renewals.liveAmong(leases))
   t.same(alive, [
     { host: '10.0.0.1', port: 6443 },
     { host: '10.0.0.1', port: 6444 },
@@ -90,6 +90,10 @@ void t.test('replicas on one host get a slice per port', (t) => {
     sliceObjects(alive).map((slice) => slice.metadata.name),
     ['kubernetes', 'kubernetes-6444'],
   )
+  time.wallMs += 3_600_000
+  t.equal(renewals.liveAmong(leases).length, 2, 'a step of the wall clock expires no Lease')
+  time.monotonicMs += 21_000
+  t.equal(renewals.liveAmong(leases).length, 1)
   t.end()
 })
 

@@ -14,7 +14,14 @@ import { anyKind } from '../../api/meta/kind-definition.ts'
 import { fieldOf } from '../../api/meta/json.ts'
 import type { KubeObject } from '../../api/kind.ts'
 import { messageOf } from '../../platform/assert.ts'
-import { formatMicroTime, parseTime, sleep, withDeadline } from '../../platform/clock.ts'
+import {
+  type Clock,
+  formatMicroTime,
+  livenessClock,
+  parseTime,
+  sleep,
+  withDeadline,
+} from '../../platform/clock.ts'
 import type { Address } from '../../platform/network.ts'
 import { cacheWarmer } from '../cacher/warm-up.ts'
 import type { Parts } from '../parts.ts'
@@ -35,10 +42,11 @@ const livenessMs = 30_000
 /** Renews the Lease and reconciles the endpoints until the signal aborts. */
 export async function runIdentity(parts: Parts, signal: AbortSignal): Promise<void> {
   const warmCaches = cacheWarmer(parts)
+  const renewals = new Renewals(parts.platform.clock)
   while (!signal.aborted) {
     try {
       await renew(parts)
-      const { addresses, revision, canAllFence } = await liveReplicas(parts)
+      const { addresses, revision, canAllFence } = await liveReplicas(parts, renewals)
       parts.peers.canAllFence = canAllFence
       warmCaches({ revision, replicaCount: addresses.length })
       await reconcileEndpoints(parts, addresses)
@@ -48,7 +56,7 @@ export async function runIdentity(parts: Parts, signal: AbortSignal): Promise<vo
         error: messageOf(error),
       })
     }
-    await sleep(parts.platform.clock, renewMs, signal)
+    await sleep(livenessClock(parts.platform.clock), renewMs, signal)
   }
 }
 
@@ -57,7 +65,7 @@ export async function removeOwnLease(parts: Parts): Promise<void> {
   if (!parts.readiness.isBootstrapped) return
   const leave = async () => {
     await deleteIfPresent(parts, anyKind(leases), namespace, leaseName(parts))
-    await reconcileEndpoints(parts, (await liveReplicas(parts)).addresses)
+    await reconcileEndpoints(parts, (await liveReplicas(parts, new Renewals(parts.platform.clock))).addresses)
   }
   try {
     await withDeadline(
@@ -110,23 +118,52 @@ async function renew(parts: Parts): Promise<void> {
   }))
 }
 
-async function liveReplicas(parts: Parts): Promise<{
+async function liveReplicas(
+  parts: Parts,
+  renewals: Renewals,
+): Promise<{
   readonly addresses: readonly Address[]
   readonly revision: number
   readonly canAllFence: boolean
 }> {
   const { objects, revision } = await parts.storage.list({ prefix: collectionPrefix(leases, namespace) })
-  const found = objects.map((stored) => stored.object())
-  const nowMs = parts.platform.clock.wallMs()
-  const canAllFence = found
-    .filter((lease) => lease.metadata.labels?.[identityLabel] === 'kube-apiserver' && isLive(lease, nowMs))
+  const live = renewals.liveAmong(objects.map((stored) => stored.object()))
+  const canAllFence = live
+    .filter((lease) => lease.metadata.labels?.[identityLabel] === 'kube-apiserver')
     .every(({ metadata }) => metadata.annotations?.[fencingAnnotation] === 'true')
-  return { addresses: liveAddresses(found, nowMs), revision, canAllFence }
+  return { addresses: addressesOf(live), revision, canAllFence }
 }
 
-function isLive(lease: KubeObject, nowMs: number): boolean {
-  const renewedMs = parseTime(String(fieldOf(lease['spec'], 'renewTime') ?? ''))
-  return renewedMs !== undefined && nowMs - renewedMs <= livenessMs
+/**
+ * When each Lease was last renewed, by this replica's monotonic clock. The wall clock dates a renewal only
+ * when it is first seen, and never to before the previous look. A step of the wall clock thus expires
+ * nothing.
+ */
+export class Renewals {
+  readonly #clock: Clock
+  #lookedMs = Number.NEGATIVE_INFINITY
+  #seen = new Map<string | undefined, { readonly renewTime: string; readonly atMs: number }>()
+
+  constructor(clock: Clock) {
+    this.#clock = livenessClock(clock)
+  }
+
+  liveAmong(leaseObjects: readonly KubeObject[]): readonly KubeObject[] {
+    const [nowMs, previous] = [this.#clock.monotonicMs(), this.#seen]
+    this.#seen = new Map()
+    const live = leaseObjects.filter(({ metadata: { name }, spec }) => {
+      const renewTime = String(fieldOf(spec, 'renewTime') ?? '')
+      const renewedMs = parseTime(renewTime)
+      if (renewedMs === undefined) return false
+      const known = previous.get(name)
+      const ageMs = Math.max(0, this.#clock.wallMs() - renewedMs)
+      const atMs = known?.renewTime === renewTime ? known.atMs : Math.max(nowMs - ageMs, this.#lookedMs)
+      this.#seen.set(name, { renewTime, atMs })
+      return nowMs - atMs <= livenessMs
+    })
+    this.#lookedMs = nowMs
+    return live
+  }
 }
 
 async function reconcileEndpoints(parts: Parts, addresses: readonly Address[]): Promise<void> {
@@ -141,11 +178,11 @@ async function reconcileEndpoints(parts: Parts, addresses: readonly Address[]): 
   }))
 }
 
-/** Returns the addresses of replicas with an unexpired Lease, sorted by host and port. */
-export function liveAddresses(leaseObjects: readonly KubeObject[], nowMs: number): readonly Address[] {
+/** Returns the addresses in the Leases of replicas, sorted by host and port. */
+export function addressesOf(leaseObjects: readonly KubeObject[]): readonly Address[] {
   const found = leaseObjects.flatMap((lease) => {
     const text = lease.metadata.annotations?.[addressAnnotation]
-    if (text === undefined || !isLive(lease, nowMs)) return []
+    if (text === undefined) return []
     const colon = text.lastIndexOf(':')
     return [{ host: text.slice(0, colon), port: Number(text.slice(colon + 1)) }]
   })
