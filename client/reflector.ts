@@ -14,7 +14,7 @@
  */
 import { ApiError, isGone } from '../api/meta/status.ts'
 import { messageOf } from '../platform/assert.ts'
-import { sleep } from '../platform/clock.ts'
+import { pollingClock, sleep } from '../platform/clock.ts'
 import { sometimes } from '../platform/coverage.ts'
 import { Backoff, backoffs, StallRecord } from '../platform/liveness.ts'
 import type { ClientPlatform, ResourceClient, CollectionOptions, WatchEvent } from './api-client.ts'
@@ -53,6 +53,7 @@ export async function runReflector<T>(
   const random = platform.random.fork(`reflector/${options.name}`)
   const backoff = new Backoff(backoffs.costly, random)
   const { progress = new StallRecord(platform.clock) } = options
+  const polling = pollingClock(platform.clock)
   let resourceVersion: string | undefined
   const watchOnce = async (from: string) => {
     const stream = await options.client.watch({
@@ -96,9 +97,7 @@ export async function runReflector<T>(
           error: messageOf(error),
         })
         options.target.replace([], '0')
-        await sleep(platform.clock, error.code === 404 ? unservedRetryMs : backoff.nextMs(), signal).catch(
-          () => {},
-        )
+        await sleep(polling, error.code === 404 ? unservedRetryMs : backoff.nextMs(), signal).catch(() => {})
         continue
       }
       sometimes('reflector: an expired watch causes a relist', isGone(error))
@@ -107,7 +106,9 @@ export async function runReflector<T>(
       const isRefused = error instanceof ApiError && !isGone(error) && error.code < 500
       const report = isRefused || progress.reason ? 'warn' : 'debug'
       platform.log[report]('watch interrupted', { resource: options.name, error: messageOf(error) })
-      await sleep(platform.clock, retryAfterMs(error) + backoff.nextMs(), signal).catch(() => {})
+      // A failure that has lasted will not end by itself.
+      const clock = progress.reason ? polling : platform.clock
+      await sleep(clock, retryAfterMs(error) + backoff.nextMs(), signal).catch(() => {})
     }
   }
 }

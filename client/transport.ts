@@ -21,7 +21,7 @@ import {
   statusToError,
   tooManyRequests,
 } from '../api/meta/status.ts'
-import { type Clock, sleep, withDeadline } from '../platform/clock.ts'
+import { type Clock, livenessClock, sleep, withDeadline } from '../platform/clock.ts'
 import { sometimes } from '../platform/coverage.ts'
 import { backoffMs, backoffs, deadlinesMs } from '../platform/liveness.ts'
 import {
@@ -109,7 +109,7 @@ export class Transport {
       new ServerPool({
         servers: config.servers,
         first: platform.random.fork('api-client/server').int(Math.max(config.servers.length, 1)),
-        clock: platform.clock,
+        clock: livenessClock(platform.clock),
         log: platform.log,
         isEager: config.isEager,
         silenceMs: config.probeAfterMs,

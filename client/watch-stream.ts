@@ -6,7 +6,7 @@
  */
 import { parseJsonText } from '../api/meta/json-text.ts'
 import { type ApiError, internalError, isStatus, statusToError } from '../api/meta/status.ts'
-import type { Clock } from '../platform/clock.ts'
+import { type Clock, livenessClock } from '../platform/clock.ts'
 import { NetworkError } from '../platform/network.ts'
 import { concatBytes } from '../platform/read-all.ts'
 import { untilAborted } from '../platform/signals.ts'
@@ -123,7 +123,7 @@ export function watchStream<T>(options: {
   const splitter = new LineSplitter(eventBytesMax)
   const lines: string[] = []
   let isCancelled = false
-  const timer = stretched(clock).setTimer(deadlineMs, () => {
+  const timer = stretched(livenessClock(clock)).setTimer(deadlineMs, () => {
     const message = `${attempted}: the server did not end the watch within ${deadlineMs} ms`
     controller.abort(new NetworkError({ code: 'ETIMEDOUT', message, maybeDelivered: true }))
   })

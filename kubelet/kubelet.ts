@@ -19,7 +19,7 @@ import {
   type Informers,
 } from '../client/index.ts'
 import { messageOf } from '../platform/assert.ts'
-import { sleep } from '../platform/clock.ts'
+import { pollingClock, sleep } from '../platform/clock.ts'
 import { type Listener, NetworkError } from '../platform/network.ts'
 import type { Component } from '../platform/platform.ts'
 import { TaskGroup } from '../platform/tasks.ts'
@@ -269,7 +269,8 @@ class RunningKubelet implements Kubelet {
     if (staticPods === undefined)
       for (const pod of this.#manager.pods.filter(isStaticPod)) this.#manager.delete(pod)
     const sources = [staticPods, hostProcesses].filter((source) => source !== undefined)
-    const { clock, log } = this.#parts.platform
+    const { log } = this.#parts.platform
+    const clock = sources.length > 0 ? this.#parts.platform.clock : pollingClock(this.#parts.platform.clock)
     const periodMs = sources.length > 0 ? filesPeriodMs : idlePeriodMs
     let hasSynced = false
     this.#tasks.run('pods from files', async (signal) => {

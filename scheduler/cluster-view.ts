@@ -5,7 +5,7 @@ import { defaultFeatures } from '../api/features.ts'
 import { isConflict } from '../api/meta/status.ts'
 import { type ApiClient, createInformers } from '../client/index.ts'
 import { messageOf } from '../platform/assert.ts'
-import { sleep } from '../platform/clock.ts'
+import { pollingClock, sleep } from '../platform/clock.ts'
 import type { TaskGroup } from '../platform/tasks.ts'
 import { feedCore } from './cluster-events.ts'
 import { ClaimWriter } from './devices/claim-writes.ts'
@@ -55,7 +55,7 @@ export function watchCluster(
   const keepFencing = async (writer: ClaimWriter, signal: AbortSignal): Promise<void> => {
     while (!signal.aborted) {
       try {
-        await sleep(platform.clock, fencePeriodMs, signal)
+        await sleep(pollingClock(platform.clock), fencePeriodMs, signal)
         await writer.fenceAbandoned(signal)
       } catch (error) {
         if (!signal.aborted && !isConflict(error))

@@ -13,7 +13,7 @@ import type { Pod } from '../api/persisted.ts'
 import type { PodCondition } from '../api/types.ts'
 import { type RateLimit, TokenBucket } from '../client/index.ts'
 import { assert, AssertionFailed, messageOf } from '../platform/assert.ts'
-import { formatTime, sleep } from '../platform/clock.ts'
+import { formatTime, pollingClock, sleep } from '../platform/clock.ts'
 import type { Platform } from '../platform/platform.ts'
 import type { Random } from '../platform/random.ts'
 import { TaskGroup } from '../platform/tasks.ts'
@@ -394,7 +394,7 @@ export class SchedulerCore {
 
   async #expireLoop(signal: AbortSignal): Promise<void> {
     for (;;) {
-      await sleep(this.#options.platform.clock, expiryCheckMs, signal)
+      await sleep(pollingClock(this.#options.platform.clock), expiryCheckMs, signal)
       for (const pod of this.cache.expireAssumed()) {
         this.#options.platform.log.warn(`assumed pod ${pod.key} expired before its binding was observed`)
         this.queue.move({ resource: 'assignedPod', action: 'delete', previous: pod.pod })

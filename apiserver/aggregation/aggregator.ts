@@ -13,7 +13,7 @@ import { isConflict, isNotFound, serviceUnavailable } from '../../api/meta/statu
 import { formatTime } from '../../api/meta/time.ts'
 import type { APIResourceList } from '../../api/types.ts'
 import { messageOf } from '../../platform/assert.ts'
-import { sleep, withDeadline } from '../../platform/clock.ts'
+import { pollingClock, sleep, withDeadline } from '../../platform/clock.ts'
 import { joinConnections } from '../../platform/join-connections.ts'
 import {
   type Address,
@@ -188,7 +188,7 @@ export class Aggregator {
   async run(signal: AbortSignal): Promise<void> {
     const { clock } = this.#parts.platform
     while (!signal.aborted) {
-      await sleep(clock, pollMs, signal)
+      await sleep(pollingClock(clock), pollMs, signal)
       this.#sync()
       const nowMs = clock.monotonicMs()
       const due = [...this.#known.values()].filter(

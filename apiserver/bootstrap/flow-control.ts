@@ -19,7 +19,7 @@ import { isNotFound } from '../../api/meta/status.ts'
 import type { Named, Persisted } from '../../api/persisted.ts'
 import type { FlowSchema, FlowSchemaCondition } from '../../api/types.ts'
 import { messageOf } from '../../platform/assert.ts'
-import { DeadlineExceeded, formatTime, sleep, withDeadline } from '../../platform/clock.ts'
+import { DeadlineExceeded, formatTime, livenessClock, sleep, withDeadline } from '../../platform/clock.ts'
 import { untilAborted } from '../../platform/signals.ts'
 import type { Parts } from '../parts.ts'
 import { levelKind, schemaKind } from '../pipeline/fairness/stored-flows.ts'
@@ -63,7 +63,12 @@ async function ensureUntilChange(parts: Parts, signal: AbortSignal): Promise<voi
   try {
     await ensureFlowObjects(parts)
     await withDeadline(
-      { clock: parts.platform.clock, timeoutMs: resyncMs, attempted: 'wait for a change', parent: signal },
+      {
+        clock: livenessClock(parts.platform.clock),
+        timeoutMs: resyncMs,
+        attempted: 'wait for a change',
+        parent: signal,
+      },
       (limited) => untilAborted(Promise.race(watchers.map((watcher) => watcher.read(1))), limited),
     )
   } catch (error) {

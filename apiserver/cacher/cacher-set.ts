@@ -5,7 +5,7 @@
  */
 import type { KubeObject } from '../../api/kind.ts'
 import type { Persisted } from '../../api/persisted.ts'
-import { type Clock, sleep } from '../../platform/clock.ts'
+import { type Clock, livenessClock, sleep } from '../../platform/clock.ts'
 import type { Log } from '../../platform/log.ts'
 import { withAnySignal } from '../../platform/signals.ts'
 import type { TaskGroup } from '../../platform/tasks.ts'
@@ -118,10 +118,11 @@ export class CacherSet {
   }
 
   async #sendBookmarks(signal: AbortSignal): Promise<void> {
+    const clock = livenessClock(this.#platform.clock)
     while (!signal.aborted) {
-      await sleep(this.#platform.clock, this.limits.bookmarkIntervalMs - progressSettleMs, signal)
+      await sleep(clock, this.limits.bookmarkIntervalMs - progressSettleMs, signal)
       for (const cacher of this.#cachers.values()) cacher.requestProgress()
-      await sleep(this.#platform.clock, progressSettleMs, signal)
+      await sleep(clock, progressSettleMs, signal)
       for (const cacher of this.#cachers.values()) cacher.sendBookmarks()
     }
   }

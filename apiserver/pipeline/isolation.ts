@@ -4,7 +4,7 @@
  * its connection. A Service or another load balancer can then choose a different apiserver.
  */
 import { serviceUnavailable } from '../../api/meta/status.ts'
-import { sleep } from '../../platform/clock.ts'
+import { livenessClock, sleep } from '../../platform/clock.ts'
 import { deadlinesMs, StallRecord } from '../../platform/liveness.ts'
 import type { Parts } from '../parts.ts'
 import { errorResponse } from './error-response.ts'
@@ -15,11 +15,12 @@ export function withIsolationCheck(
   { platform, store, cachers, tasks, readiness }: Parts,
   route: Route,
 ): Route {
-  const contact = new StallRecord(platform.clock)
+  const clock = livenessClock(platform.clock)
+  const contact = new StallRecord(clock)
   let isIsolated = false
   tasks.run('isolation', async (signal) => {
     while (!signal.aborted) {
-      await sleep(platform.clock, deadlinesMs.ping, signal)
+      await sleep(clock, deadlinesMs.ping, signal)
       if (readiness.isBootstrapped && store.isConnected?.() === false) contact.failed('no member responds')
       else contact.succeeded()
       if (contact.reason && !isIsolated) platform.log.warn('no store member responds; sending clients away')

@@ -8,7 +8,7 @@
  *
  * Source: k8s.io/apiserver/pkg/storage/etcd3/compact.go.
  */
-import { sleep, type Clock } from '../../platform/clock.ts'
+import { type Clock, pollingClock, sleep } from '../../platform/clock.ts'
 import type { Log } from '../../platform/log.ts'
 import type { TaskGroup } from '../../platform/tasks.ts'
 import { type StoreClient, StoreError } from '../../store/client/store-client.ts'
@@ -49,7 +49,7 @@ export async function runCompactor(
 ): Promise<void> {
   let state: CompactorState = { version: 0, revision: 0 }
   while (!signal.aborted) {
-    await sleep(platform.clock, options.intervalMs, signal)
+    await sleep(pollingClock(platform.clock), options.intervalMs, signal)
     try {
       state = await compactOnce(options.store, state)
     } catch (error) {

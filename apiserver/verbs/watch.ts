@@ -12,7 +12,7 @@
 import type { Kind, KubeObject } from '../../api/kind.ts'
 import { trusted } from '../../api/meta/json.ts'
 import { expired, internalError, timeout } from '../../api/meta/status.ts'
-import { type Clock, DeadlineExceeded } from '../../platform/clock.ts'
+import { type Clock, DeadlineExceeded, livenessClock } from '../../platform/clock.ts'
 import { sometimes } from '../../platform/coverage.ts'
 import type { ByteSource, HttpResponse } from '../../platform/network.ts'
 import type { Random } from '../../platform/random.ts'
@@ -60,7 +60,9 @@ export async function watchObjects(
     const present = await waitUntilFresh(sources, cacher, request, revision)
     const watcher = startWatcher(cacher, request, revision, present)
     const seconds = options.timeoutSeconds || minRequestTimeoutSeconds * (1 + platform.random.float())
-    const body = new WatchBody({ clock: platform.clock, cacher, watcher, request, timeoutMs: seconds * 1000 })
+    // A client that asks for bookmarks resumes its watch, so the timeout only sheds dead connections.
+    const clock = options.allowBookmarks ? livenessClock(platform.clock) : platform.clock
+    const body = new WatchBody({ clock, cacher, watcher, request, timeoutMs: seconds * 1000 })
     return { status: 200, headers, body }
   } catch (error) {
     if (!(error instanceof RevisionTooOld)) throw error

@@ -17,7 +17,7 @@ import { leases } from '../../api/coordination/lease.ts'
 import { isAlreadyExists, isConflict, isNotFound } from '../../api/meta/status.ts'
 import type { Lease } from '../../api/types.ts'
 import { messageOf } from '../../platform/assert.ts'
-import { formatMicroTime, sleep, type Timer } from '../../platform/clock.ts'
+import { exactClock, formatMicroTime, sleep, type Timer, withLivenessClock } from '../../platform/clock.ts'
 import { sometimes } from '../../platform/coverage.ts'
 import { Backoff, backoffMs, backoffs, StallRecord } from '../../platform/liveness.ts'
 import type { Component } from '../../platform/platform.ts'
@@ -93,7 +93,7 @@ export function runLeaderElection(
   options: LeaderElectionOptions,
 ): LeaderElection {
   const tasks = new TaskGroup((error) => platform.fatal(error))
-  const elector = new Elector(platform, options)
+  const elector = new Elector(withLivenessClock(platform), options)
   tasks.run(`leader election ${options.leaseName}`, (signal) => elector.run(signal))
   return {
     isLeading: () => elector.isLeading,
@@ -312,7 +312,7 @@ class Elector {
     const term: Term = {
       signal: work.signal,
       fenced: (client) => fencedClient(client, tenure.fence),
-      exclusiveFromMs: tenure.exclusiveFromMs,
+      exclusiveFromMs: tenure.exclusiveFromMs + (exactClock(clock).monotonicMs() - clock.monotonicMs()),
       started: () => {
         tenure.hasStarted = true
         if (this.view.record?.renewsWithinMs) this.#renewSoon(tenure)

@@ -11,7 +11,7 @@ import {
   WorkQueue,
 } from '../../client/index.ts'
 import { messageOf } from '../../platform/assert.ts'
-import { formatTime, sleep } from '../../platform/clock.ts'
+import { formatTime, pollingClock, sleep } from '../../platform/clock.ts'
 import { NetworkError } from '../../platform/network.ts'
 import type { TaskGroup } from '../../platform/tasks.ts'
 import { accountOf } from '../accounts.ts'
@@ -48,6 +48,9 @@ interface Setup extends Omit<Controller, 'start'> {
   readonly starters: (() => void)[]
   isRunning: boolean
 }
+
+/** A task with a longer period waits for objects to age, and not for them to change. */
+const pollPeriodMsMax = 60_000
 
 /** A context whose background work runs in `tasks`. */
 export function createContext(
@@ -151,7 +154,9 @@ function loopsOf(
             await task(signal).catch((error: unknown) => {
               if (!signal.aborted) report(platform, name, '', error)
             })
-            await sleep(clock, periodMs, signal).catch(() => {})
+            await sleep(periodMs < pollPeriodMsMax ? pollingClock(clock) : clock, periodMs, signal).catch(
+              () => {},
+            )
           }
         }),
       )

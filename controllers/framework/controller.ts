@@ -102,7 +102,10 @@ export interface ControllerContext {
    * backoff.
    */
   reconciler(name: string, reconciler: Reconciler): WorkQueue
-  /** Runs `task` once the caches have synced, and then every `periodMs`. Failures are logged. */
+  /**
+   * Runs `task` once the caches have synced, and then every `periodMs`. Failures are logged. A period below a
+   * minute is for polling; see `pollingClock`.
+   */
   every(name: string, periodMs: number, task: (signal: AbortSignal) => Promise<void>): void
   nowMs(): number
   /** `nowMs` as metav1.Time. */

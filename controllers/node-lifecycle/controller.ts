@@ -12,6 +12,7 @@ import { deepEqual } from '../../api/meta/json.ts'
 import { isConflict } from '../../api/meta/status.ts'
 import type { Node, Pod } from '../../api/persisted.ts'
 import { keyOf, TokenBucket } from '../../client/index.ts'
+import { livenessClock } from '../../platform/clock.ts'
 import { sometimes } from '../../platform/coverage.ts'
 import { byName } from '../framework/adoption.ts'
 import type { Controller, ControllerContext } from '../framework/controller.ts'
@@ -98,7 +99,7 @@ async function syncContext(monitor: Monitor, signal: AbortSignal): Promise<void>
 async function enqueueForNode(monitor: Monitor, node: Node, signal: AbortSignal): Promise<void> {
   const { context, health } = monitor
   const name = node.metadata.name
-  const monotonicMs = context.platform.clock.monotonicMs()
+  const monotonicMs = livenessClock(context.platform.clock).monotonicMs()
   const previous = health.get(name)
   const lease = context.informer(leases, { namespace: nodeLeaseNamespace }).get(nodeLeaseNamespace, name)
   const next = nextHealth(previous, { node, lease, monotonicMs })
@@ -171,7 +172,7 @@ function rateZones(monitor: Monitor, nodes: readonly Node[]): void {
   const wasAllDown = monitor.isAllDown
   monitor.isAllDown = states.length > 0 && states.every(({ state }) => state === 'FullDisruption')
   if (wasAllDown && !monitor.isAllDown) {
-    const seenMs = context.platform.clock.monotonicMs()
+    const seenMs = livenessClock(context.platform.clock).monotonicMs()
     for (const [name, known] of health) health.set(name, { ...known, seenMs })
   }
   for (const { zone, members, state } of states) {

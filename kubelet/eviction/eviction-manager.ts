@@ -4,7 +4,7 @@
  * Source: kubelet `eviction/eviction_manager.go`.
  */
 import { messageOf } from '../../platform/assert.ts'
-import { sleep } from '../../platform/clock.ts'
+import { pollingClock, sleep } from '../../platform/clock.ts'
 import { removeUnusedImages } from '../images/image-gc.ts'
 import type { PodManager } from '../pod-manager.ts'
 import type { PodWorker } from '../pod-worker.ts'
@@ -59,7 +59,7 @@ export class EvictionManager {
         if (signal.aborted) return
         log.warn('eviction check failed; retrying', { error: messageOf(error) })
       }
-      await sleep(clock, periodMs, signal)
+      await sleep(this.pressures().size > 0 ? clock : pollingClock(clock), periodMs, signal)
     }
   }
 

@@ -11,7 +11,7 @@ import type { Node } from '../../api/persisted.ts'
 import type { Lease } from '../../api/types.ts'
 import type { ApiClient } from '../../client/index.ts'
 import { messageOf } from '../../platform/assert.ts'
-import { formatMicroTime, sleep } from '../../platform/clock.ts'
+import { type Clock, formatMicroTime, livenessClock, pollingClock, sleep } from '../../platform/clock.ts'
 import { sometimes } from '../../platform/coverage.ts'
 import { Backoff, backoffs } from '../../platform/liveness.ts'
 import { jitter, type Random } from '../../platform/random.ts'
@@ -105,25 +105,26 @@ export class NodeAgent {
   start(): void {
     const { tasks, platform } = this.#options
     const { clock } = platform
+    const [polling, liveness] = [pollingClock(clock), livenessClock(clock)]
     tasks.run('node status', (signal) =>
-      this.#repeat('node status', signal, async () => {
+      this.#repeat('node status', polling, signal, async () => {
         this.#statusChanged = new AbortController()
         await this.#syncStatus(signal)
         await withAnySignal([signal, this.#statusChanged.signal], (either) =>
-          sleep(clock, statusMs, either),
+          sleep(this.#options.pressures().size > 0 ? clock : polling, statusMs, either),
         ).catch(() => signal.throwIfAborted())
       }),
     )
     tasks.run('node lease', (signal) =>
-      this.#repeat('node lease', signal, async () => {
+      this.#repeat('node lease', liveness, signal, async () => {
         await this.#renew(signal)
-        await sleep(clock, jitter(this.#random, renewMs, renewJitter), signal)
+        await sleep(liveness, jitter(this.#random, renewMs, renewJitter), signal)
       }),
     )
   }
 
-  async #repeat(what: string, signal: AbortSignal, work: () => Promise<void>): Promise<void> {
-    const { clock, log } = this.#options.platform
+  async #repeat(what: string, clock: Clock, signal: AbortSignal, work: () => Promise<void>): Promise<void> {
+    const { log } = this.#options.platform
     const backoff = new Backoff(backoffs.costly)
     let reported = ''
     while (!signal.aborted) {

@@ -1,7 +1,7 @@
 /** Samples resource usage every ten seconds, so that rates are available, and serves stats and metrics. */
 import { claimNameOf } from '../../api/core/volume-claims.ts'
 import { messageOf } from '../../platform/assert.ts'
-import { formatTime, sleep } from '../../platform/clock.ts'
+import { formatTime, pollingClock, sleep } from '../../platform/clock.ts'
 import type { HttpResponse } from '../../platform/network.ts'
 import type { PodManager } from '../pod-manager.ts'
 import type { Pod } from '../pod.ts'
@@ -70,7 +70,7 @@ export class Stats {
         // A container can exit while it is being sampled. The next round recovers.
         log.info('failed to collect resource usage', { error: messageOf(error) })
       }
-      await sleep(clock, readingMs, signal)
+      await sleep(pollingClock(clock), readingMs, signal)
     }
   }
 

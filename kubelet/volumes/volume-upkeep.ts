@@ -3,6 +3,7 @@
  * pod or adopted it: volumes that this process has not set up yet are simply due.
  */
 import { messageOf } from '../../platform/assert.ts'
+import { pollingClock, type Timer } from '../../platform/clock.ts'
 import { backoffMs } from '../../platform/liveness.ts'
 import { withAnySignal } from '../../platform/signals.ts'
 import type { TaskGroup } from '../../platform/tasks.ts'
@@ -15,7 +16,7 @@ export interface VolumeUpkeepOptions {
   readonly volumes: PodVolumes
   /** Receives the failures of refreshes that no container waits for. */
   readonly onFailure: (message: string) => void
-  /** Called when the time of the next refresh may have changed. */
+  /** Called when a refresh is due, or its time may have changed. */
   readonly notify: () => void
 }
 
@@ -29,9 +30,11 @@ export class VolumeUpkeep {
   /** On the monotonic clock. */
   #dueAtMs = 0
   #failures = 0
+  #timer: Timer | undefined
 
   constructor(options: VolumeUpkeepOptions) {
     this.#options = options
+    options.tasks.signal.addEventListener('abort', () => this.#timer?.cancel(), { once: true })
   }
 
   /** Resolves when every volume has been set up. @throws the first error; the next call tries again */
@@ -47,14 +50,18 @@ export class VolumeUpkeep {
     this.#dueAtMs = 0
   }
 
-  /** Starts a refresh if one is due. Otherwise returns the time until the next one. */
+  /** Starts a refresh if one is due. Otherwise returns the time until a token must be renewed. */
   sync(): number | undefined {
     const { context, volumes, tasks, onFailure, notify } = this.#options
-    if (this.#inFlight !== undefined || volumes.isEmpty) return undefined
+    if (this.#inFlight !== undefined || volumes.isEmpty || tasks.isClosed) return undefined
     // After a failure a token stays overdue, so only the backoff counts.
     const renewInMs = this.#failures > 0 ? Number.POSITIVE_INFINITY : volumes.renewInMs
-    const dueInMs = Math.min(this.#dueAtMs - context.platform.clock.monotonicMs(), renewInMs)
-    if (dueInMs > 0) return dueInMs
+    const dueInMs = this.#dueAtMs - context.platform.clock.monotonicMs()
+    this.#timer?.cancel()
+    if (dueInMs > 0 && renewInMs > 0) {
+      this.#timer = pollingClock(context.platform.clock).setTimer(dueInMs, notify)
+      return renewInMs
+    }
     const refresh = this.#refresh()
     tasks.run('refresh volumes', async (signal) => {
       await refresh.catch((error: unknown) => {

@@ -3,7 +3,7 @@
  * Members announce a new leader as soon as they learn of it, and waiting writes are sent immediately.
  */
 import { defined } from '../../platform/assert.ts'
-import type { Clock, Timer } from '../../platform/clock.ts'
+import { type Clock, type Timer, withLivenessClock } from '../../platform/clock.ts'
 import { deadlinesMs, type silencesMs } from '../../platform/liveness.ts'
 import { type Address, formatAddress, type Network, type TlsIdentity } from '../../platform/network.ts'
 import { stretchMs } from '../../platform/slowdown.ts'
@@ -55,7 +55,7 @@ type ClientPlatform = { readonly clock: Clock; readonly network: Network }
 
 /** Connects in the background; the first calls wait for a connection within their own deadlines. */
 export function createStoreClient(platform: ClientPlatform, options: StoreClientOptions): StoreClient {
-  return new NativeClient(platform, options)
+  return new NativeClient(withLivenessClock(platform), options)
 }
 
 class NativeClient implements StoreClient {

@@ -38,6 +38,11 @@ export class LeaseTable {
     return this.#leases.size
   }
 
+  /** No lease expires before this time. */
+  get noneBeforeMs(): number {
+    return this.#noneBeforeMs
+  }
+
   /** Advances the clock to an entry's timestamp. The clock never goes back. */
   advance(clockMs: number): void {
     this.#clockMs = Math.max(this.#clockMs, clockMs)

@@ -9,7 +9,7 @@
  *
  * Source: etcd etcdserver/v3_server.go, server/auth/store.go.
  */
-import type { Clock } from '../../platform/clock.ts'
+import { type Clock, exactClock } from '../../platform/clock.ts'
 import { type Crypto, PasswordError } from '../../platform/crypto.ts'
 import type { AuthAction, Caller, Permission } from '../auth/actions.ts'
 import { root } from '../auth/auth-state.ts'
@@ -79,7 +79,7 @@ export class AuthOperations {
     this.#bcryptCost = options.bcryptCost
     this.#passwords = new PasswordCheck(platform.crypto)
     this.#tokens = new SimpleTokens({
-      nowMs: () => platform.clock.monotonicMs(),
+      nowMs: () => exactClock(platform.clock).monotonicMs(),
       ...(options.tokenTtlMs === undefined ? {} : { ttlMs: options.tokenTtlMs }),
     })
   }

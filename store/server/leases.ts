@@ -2,6 +2,7 @@
  * Lease operations, available on any member. Renewals go through the log, so they are ordered with
  * revocations and can never succeed after a lease has ended. Source: etcd v3rpc/lease.go, lease/lessor.go.
  */
+import { type Clock, type Timer } from '../../platform/clock.ts'
 import { toHex } from '../../platform/hex.ts'
 import type { Random } from '../../platform/random.ts'
 import { tunable } from '../../platform/tunable.ts'
@@ -20,6 +21,8 @@ const leaseClockEveryMs = 1_000
 /** Each such entry costs every member a sync, so they are rarer while all leases have this long to live. */
 export const distantExpiryMs = 600_000
 const distantClockEveryMs = 5_000
+/** How soon an expiry that is overdue is looked at again. */
+const overdueRetryMs = 250
 const expiriesPerEntryMax = tunable('lease expiries per entry', 500, [1])
 
 export interface LeaseGranted {
@@ -40,16 +43,20 @@ export interface LeaseTimeToLive {
 }
 
 export interface LeaseOptions {
+  readonly clock: Clock
   readonly random: Random
   /** Shorter TTLs are raised to this value, because a lease must outlive an election. */
   readonly ttlSecondsMin: number
 }
 
 export class LeaseOperations {
+  /** Called on the leader when a lease may have expired, so that `tick` need not wait for its turn. */
+  onDue: () => void = () => {}
   readonly #replica: Replica
   readonly #options: LeaseOptions
   /** True if the last tick proposed expiries, which may still be in flight. */
   #isExpiring = false
+  #alarm: { readonly dueMs: number; readonly timer: Timer } | undefined
 
   constructor(replica: Replica, options: LeaseOptions) {
     this.#replica = replica
@@ -155,6 +162,28 @@ export class LeaseOperations {
     return isLeader && machine.state.leases.mayExpireBy(leaseClock.nowMs() + durationMs)
   }
 
+  /** Call after applying entries. Sets the timer for `onDue`. */
+  applied(): void {
+    const { machine, leaseClock, isClosed } = this.#replica
+    const { size, noneBeforeMs: dueMs } = machine.state.leases
+    if (size === 0 || !leaseClock.isRunning || isClosed) return this.close()
+    if (this.#alarm?.dueMs === dueMs) return
+    this.close()
+    const timer = this.#options.clock.setTimer(
+      Math.max(dueMs - leaseClock.nowMs() + 1, overdueRetryMs),
+      () => {
+        this.#alarm = undefined
+        this.onDue()
+      },
+    )
+    this.#alarm = { dueMs, timer }
+  }
+
+  close(): void {
+    this.#alarm?.timer.cancel()
+    this.#alarm = undefined
+  }
+
   /** On the leader, expires leases and replicates the lease clock. Call a few times a second. */
   tick(nowMs: number): void {
     const replica = this.#replica
@@ -167,5 +196,6 @@ export class LeaseOperations {
     if (this.#isExpiring)
       replica.confirmLeadership(() => replica.propose({ kind: 'lease-expire', ids }, () => {}))
     else if (nowMs - replica.lastProposalMs >= everyMs) replica.propose({ kind: 'tick' }, () => {})
+    this.applied()
   }
 }

@@ -3,6 +3,7 @@
  *
  *   lock → identity → roll back to the checkpoint → Raft replays its WAL → open client ports
  */
+import { withLivenessClock } from '../../platform/clock.ts'
 import { deferred } from '../../platform/deferred.ts'
 import type { GrpcHandler, GrpcObserver } from '../../platform/grpc.ts'
 import type { Address } from '../../platform/network.ts'
@@ -78,7 +79,9 @@ export class MemberRemoved extends Error {
  * Starts a member and resolves once it accepts clients, possibly before there is a leader.
  * @throws DataDirectoryError, BackendError, NetworkError or a Raft error, each with recovery advice
  */
-export async function startStoreMember(platform: Platform, config: StoreMemberConfig): Promise<StoreMember> {
+export async function startStoreMember(host: Platform, config: StoreMemberConfig): Promise<StoreMember> {
+  // Apart from leases and tokens, a member times only its peers, its clients and its own upkeep.
+  const platform = withLivenessClock(host)
   const undo: Undo = []
   try {
     const lock = lockDirectory(platform.disk, config.dataDir)

@@ -65,6 +65,7 @@ export function startPeriodicTasks(
     service.compaction.tick(nowMs)
   }
   let timer = clock.setTimer(0, tick)
+  service.leases.onDue = () => tickAfter(0)
   replica.onClusterChange(() => {
     // A change of leader is counted even if no scrape sees it.
     clock.setTimer(0, () => (isCancelled ? undefined : updateMetrics(factsOf(service))))

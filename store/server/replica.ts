@@ -4,6 +4,7 @@
  * delivered by callback. Requests beyond the proposal and read limits are rejected, not queued.
  */
 import { messageOf } from '../../platform/assert.ts'
+import { exactClock } from '../../platform/clock.ts'
 import { sometimes } from '../../platform/coverage.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { stretchMs } from '../../platform/slowdown.ts'
@@ -58,7 +59,7 @@ export class Replica {
     this.machine = machine
     this.raft = raft
     this.limits = parts.limits
-    this.leaseClock = new LeaseClock(clock, () => machine.state.leases.clockMs)
+    this.leaseClock = new LeaseClock(exactClock(clock), () => machine.state.leases.clockMs)
     this.#endpoints = this.endpoints()
     this.#reads = new Reads({
       clock,

@@ -2,6 +2,7 @@
  * A member's protocol-independent operations, grouped as in `service.kv.txn` and `service.leases.grant`. Each
  * group has a file in this directory and is built on `replica.ts`.
  */
+import { exactClock } from '../../platform/clock.ts'
 import type { Platform } from '../../platform/platform.ts'
 import type { RaftNode } from '../../raft/raft-node.ts'
 import type { Caller } from '../auth/actions.ts'
@@ -88,7 +89,11 @@ export function createService(
       progressEveryMs: config.progressEveryMs ?? 5_000,
       leaderlessMs: config.leaderlessMs ?? 2_000,
     }),
-    leases: new LeaseOperations(replica, { random, ttlSecondsMin: limits.leaseTtlSecondsMin }),
+    leases: new LeaseOperations(replica, {
+      clock: exactClock(clock),
+      random,
+      ttlSecondsMin: limits.leaseTtlSecondsMin,
+    }),
     compaction: new CompactionOperations(platform, replica, config.autoCompaction),
     auth: new AuthOperations(platform, {
       replica,
@@ -114,7 +119,8 @@ export function createService(
       service.auth.isEnabled ? authorizedOperations(service, replica, caller) : service,
     status: () => memberStatus({ machine, raft, name: config.name, quotaBytes: limits.quotaBytes }),
     close: () => {
-      for (const part of [replica, service.compaction, service.snapshots, service.watches]) part.close()
+      for (const part of [replica, service.compaction, service.snapshots, service.watches, service.leases])
+        part.close()
     },
   }
   machine.listen(listenerOf(service, platform))
@@ -123,7 +129,7 @@ export function createService(
 
 /** Updates tokens and watches before responding, because the client's next request may depend on them. */
 function listenerOf(
-  { replica, watches, auth, compaction }: StoreService,
+  { replica, watches, auth, compaction, leases }: StoreService,
   { metrics }: Platform,
 ): MachineListener {
   const countChanges = createChangeMetrics(metrics)
@@ -134,6 +140,7 @@ function listenerOf(
       watches.applied(changes)
       replica.applied(outcomes)
       compaction.applied()
+      leases.applied()
       countChanges(changes)
     },
     onReplaced: () => {

@@ -4,7 +4,7 @@
  *
  * Source: etcd API reference v3 (`rpc.proto`), `clientv3`.
  */
-import type { Clock } from '../../../platform/clock.ts'
+import { type Clock, withLivenessClock } from '../../../platform/clock.ts'
 import type { Address, Network, TlsIdentity } from '../../../platform/network.ts'
 import type { Random } from '../../../platform/random.ts'
 import { assert, defined, messageOf } from '../../../platform/assert.ts'
@@ -56,7 +56,7 @@ type ClientPlatform = { readonly clock: Clock; readonly random: Random; readonly
 
 /** Creates a client that connects on first use. */
 export function createEtcdClient(platform: ClientPlatform, options: EtcdClientOptions): StoreClient {
-  return new EtcdClient(platform, options)
+  return new EtcdClient(withLivenessClock(platform), options)
 }
 
 class EtcdClient implements StoreClient {
