@@ -5,6 +5,7 @@ import type { Apiserver } from '../apiserver/index.ts'
 import type { ApiClient } from '../client/index.ts'
 import { restoredOf } from '../cluster/backup/rewind-plan.ts'
 import { writeAll } from '../cluster/backup/rewind.ts'
+import { ChangeObserver } from '../cluster/simulated/changes.ts'
 import * as components from '../cluster/simulated/components.ts'
 import { guardService } from '../platform/sim/zombie-guard.ts'
 import { createFakeNodeHost } from '../kubelet/index.ts'
@@ -69,11 +70,12 @@ export class MemoryCluster {
     const add = (name: string, start: Program['start']): void => void this.#programs.set(name, { start })
     const addCandidate = (name: string, start: (process: SimProcess) => Promise<{ isLeading(): boolean }>) =>
       add(name, async (process) => this.#candidates.set(process, await start(process)))
+    const changes = new ChangeObserver(world.loop, numbered('n', settings.nodes))
     const keyName = world.random.fork('token key').bytes(16).join()
     for (const name of this.#memberNames) this.#programs.set(name, this.#memberProgram(name))
     for (const name of apiservers) {
       add(name, async ({ platform }) => {
-        const store = this.openStore(platform)
+        const store = changes.observe(this.openStore(platform))
         const network = apiserverNetwork(platform.network)
         this.#lastApiserver = await components.startSimApiserver(
           { ...platform, network },

@@ -3,6 +3,8 @@
  *
  * It advances in steps, and results are delivered between steps. The test's next call therefore happens at
  * the same virtual instant, however much real time has passed.
+ *
+ * While the test waits only in long sleeps, a step skips idle time up to the last seconds of the next one.
  */
 import { SimWorld } from '../platform/sim/index.ts'
 import type { Backend } from './backend.ts'
@@ -11,16 +13,30 @@ import { MemoryCluster } from './memory-cluster.ts'
 import type { Settings } from './settings.ts'
 
 const stepMs = 5
+/** Shorter sleeps are not worth skipping. */
+const longSleepMs = 60_000
+/** The end of a sleep is not skipped, so that every Lease has just been renewed when the test resumes. */
+const renewalsMs = 11_000
 
 export function startSimBackend(settings: Settings): Backend {
   const world = new SimWorld(BigInt(settings.seed))
   const cluster = new MemoryCluster(world, settings)
   const calls = new PendingCalls()
   let step: Promise<void> | undefined
+  const longSleeps = new Set<{ readonly endMs: number }>()
+  let callsMade = 0
+  const takeStep = (): Promise<void> => {
+    if (longSleeps.size < calls.count) return world.run(stepMs)
+    const idleMs = Math.min(...Array.from(longSleeps, ({ endMs }) => endMs)) - renewalsMs - world.nowMs
+    const callsBefore = callsMade
+    // A controller or an invariant may call the cluster meanwhile, and must not wait for the sleep.
+    return idleMs > stepMs
+      ? world.skip(idleMs, () => callsMade > callsBefore || calls.hasEnded)
+      : world.run(stepMs)
+  }
   const advance = (): void => {
     if (step || calls.count === 0) return
-    step = world
-      .run(stepMs)
+    step = takeStep()
       .then(() => cluster.throwIfFailed())
       .catch((error: unknown) => calls.end(error))
       .finally(() => {
@@ -30,12 +46,19 @@ export function startSimBackend(settings: Settings): Backend {
   }
   const track = <T>(call: Promise<T>): Promise<T> => {
     const tracked = calls.track(call)
+    callsMade += 1
     advance()
     return tracked.finally(() => step)
   }
   cluster.start()
+  const backend = memoryBackend(cluster, track)
   return {
-    ...memoryBackend(cluster, track),
+    ...backend,
+    sleep: (durationMs) => {
+      const sleep = { endMs: world.nowMs + durationMs }
+      if (durationMs > longSleepMs) longSleeps.add(sleep)
+      return backend.sleep(durationMs).finally(() => longSleeps.delete(sleep))
+    },
     kubeconfig: refuseKubeconfig,
     kubeconfigPath: refuseKubeconfig,
     close: async () => {

@@ -142,7 +142,7 @@ export interface Cluster {
     probe: () => T | Promise<T>,
     options?: WaitOptions,
   ): Promise<Exclude<NonNullable<T>, false>>
-  /** Uses the cluster's clock, which is virtual in `sim`. */
+  /** Uses the cluster's clock, which is virtual in `sim`. There, a long sleep skips idle time. */
   sleep(durationMs: number): Promise<void>
   /** Stops everything and removes all data. Idempotent. */
   close(): Promise<void>

@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import type { ClientPlatform } from '../../client/index.ts'
 import { guardService } from '../../platform/sim/zombie-guard.ts'
 import { messageOf } from '../../platform/assert.ts'
-import type { Clock, Timer } from '../../platform/clock.ts'
+import { type Clock, livenessClock, type Timer } from '../../platform/clock.ts'
 import { deferred } from '../../platform/deferred.ts'
 import { createNodeProcesses } from '../../platform/node/processes.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
@@ -92,12 +92,12 @@ export function startFunction(
   const owner = { name: 'controller', isAlive: true, isPaused: false }
   const exit = deferred<string>()
   const timers = new Set<Timer>()
-  const setTimer: Clock['setTimer'] = (delayMs, callback) => {
+  const setTimer = (clock: Clock, delayMs: number, callback: () => void): Timer => {
     const cancel = (): void => {
       timers.delete(timer)
       timer.cancel()
     }
-    const timer = platform.clock.setTimer(delayMs, () => {
+    const timer = clock.setTimer(delayMs, () => {
       cancel()
       callback()
     })
@@ -105,7 +105,15 @@ export function startFunction(
     if (!owner.isAlive) cancel()
     return { cancel }
   }
-  const own = { ...platform, clock: { ...platform.clock, setTimer } }
+  const guarded = (clock: Clock): Clock => ({
+    ...clock,
+    setTimer: (delayMs, callback) => setTimer(clock, delayMs, callback),
+  })
+  const exact = guarded(platform.clock)
+  // Faults of the controller's own connection come and go unannounced, so none of its retries may be left
+  // out.
+  const purposes = { exact, polling: exact, liveness: guarded(livenessClock(platform.clock)) }
+  const own = { ...platform, clock: { ...exact, purposes } }
   const client = clientOver(own, guardService(owner, { send }).send)
   const end = (reason: string): void => {
     owner.isAlive = false

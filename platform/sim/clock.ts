@@ -1,5 +1,5 @@
 /** The clocks of one simulated machine. They show virtual time until a fault makes them jump or drift. */
-import type { Clock, Timer } from '../clock.ts'
+import type { Clock, Timer, TimerPurpose } from '../clock.ts'
 import { SlowdownMeter } from '../slowdown.ts'
 import type { EventLoop, EventOwner } from './event-loop.ts'
 
@@ -14,8 +14,8 @@ export class SimClock {
   readonly #loop: EventLoop
   readonly #startMs: number
   #rate = 1
-  /** Both times at the last change of the rate. */
-  #since = { trueUs: 0, localUs: 0 }
+  /** The loop's and the local times at the last change of the rate. */
+  #since = { trueUs: 0, localUs: 0, livenessUs: 0, localLivenessUs: 0 }
 
   /** `startMs`: what the wall clock shows when the world begins. */
   constructor(loop: EventLoop, startMs: number) {
@@ -29,7 +29,9 @@ export class SimClock {
   }
 
   set rate(rate: number) {
-    this.#since = { trueUs: this.#loop.nowUs, localUs: this.#localUs() }
+    const { nowUs: trueUs, livenessUs } = this.#loop
+    const [localUs, localLivenessUs] = [this.#localUs('exact'), this.#localUs('liveness')]
+    this.#since = { trueUs, localUs, livenessUs, localLivenessUs }
     this.#rate = rate
   }
 
@@ -37,34 +39,42 @@ export class SimClock {
   view(owner: EventOwner): Clock {
     // As with `setImmediate`, timers without a delay keep their order even when they are late.
     let lastImmediateUs = 0
-    const dueUsOf = (delayMs: number): number => {
-      const dueUs = this.#localUs() + Math.ceil(delayMs * 1000) + (this.drawLatenessUs?.() ?? 0)
-      if (delayMs > 0) return dueUs
-      lastImmediateUs = Math.max(lastImmediateUs, dueUs)
-      return lastImmediateUs
+    const setTimer = (purpose: TimerPurpose, delayMs: number, callback: () => void): Timer => {
+      const delayUs = Math.ceil(delayMs * 1000) + (this.drawLatenessUs?.() ?? 0)
+      if (delayMs > 0) return this.#setTimer(owner, purpose, this.#localUs(purpose) + delayUs, callback)
+      lastImmediateUs = Math.max(lastImmediateUs, this.#localUs('exact') + delayUs)
+      return this.#setTimer(owner, 'exact', lastImmediateUs, callback)
     }
     const meter = new SlowdownMeter(() => owner.cpu?.waits ?? { count: 0, totalMs: 0 })
-    return {
-      slowdown: () => meter.at(this.#localUs() / 1000),
-      wallMs: () => this.#startMs + this.wallOffsetMs + Math.floor(this.#localUs() / 1000),
-      monotonicMs: () => this.#localUs() / 1000,
-      setTimer: (delayMs, callback) => this.#setTimer(owner, dueUsOf(delayMs), callback),
-    }
+    const clockFor = (purpose: TimerPurpose): Clock => ({
+      slowdown: () => (purpose === 'exact' ? meter.at(this.#localUs(purpose) / 1000) : exact.slowdown()),
+      wallMs: () => this.#startMs + this.wallOffsetMs + Math.floor(this.#localUs('exact') / 1000),
+      monotonicMs: () => this.#localUs(purpose) / 1000,
+      setTimer: (delayMs, callback) => setTimer(purpose, delayMs, callback),
+    })
+    const exact = clockFor('exact')
+    const purposes = { exact, polling: clockFor('polling'), liveness: clockFor('liveness') }
+    for (const clock of Object.values(purposes)) Object.assign(clock, { purposes })
+    return exact
   }
 
-  #localUs(): number {
-    return this.#since.localUs + Math.floor((this.#loop.nowUs - this.#since.trueUs) * this.#rate)
+  #localUs(purpose: TimerPurpose): number {
+    const since = this.#since
+    return purpose === 'liveness'
+      ? since.localLivenessUs + Math.floor((this.#loop.livenessUs - since.livenessUs) * this.#rate)
+      : since.localUs + Math.floor((this.#loop.nowUs - since.trueUs) * this.#rate)
   }
 
   /** A timer is never early by the local clock, whatever happens to the rate meanwhile. */
-  #setTimer(owner: EventOwner, dueUs: number, callback: () => void): Timer {
-    const leftUs = dueUs - this.#localUs()
+  #setTimer(owner: EventOwner, purpose: TimerPurpose, dueUs: number, callback: () => void): Timer {
+    const leftUs = dueUs - this.#localUs(purpose)
     let pending = this.#loop.schedule({
       delayUs: Math.min(leftUs / this.#rate, leftUs + recheckUs),
       label: 'timer',
       owner,
+      purpose,
       run: () => {
-        if (this.#localUs() < dueUs) pending = this.#setTimer(owner, dueUs, callback)
+        if (this.#localUs(purpose) < dueUs) pending = this.#setTimer(owner, purpose, dueUs, callback)
         else callback()
       },
     })

@@ -3,8 +3,17 @@
  *
  * Events are ordered by time, then by scheduling order. Times are integer microseconds, so rounding is the
  * same on every machine.
+ *
+ * A run may skip idle time (docs/decisions/skipping-time.md). Exact timers, the network and disks keep their
+ * times. Liveness time stands still unless the loop is *awake*, and a polling timer is *parked* when nothing
+ * has changed for a while:
+ *
+ *   true time      ──fault━━━━━━━━───────write━──────────────request━─────
+ *   liveness time         ━━━━━━━━            ━                     ━
+ *   polling timers        ╷ ╷ ╷ ╷ ╷           ╷ ╷ ╷ ╷ ╷
  */
 import { crc32 } from 'node:zlib'
+import type { TimerPurpose } from '../clock.ts'
 import type { SimCpu } from './cpu.ts'
 
 /**
@@ -19,12 +28,15 @@ export interface EventOwner {
 }
 
 interface ScheduledEvent {
+  /** In liveness time while the event is in that queue. */
   timeUs: number
+  /** The delay of a polling timer, and otherwise 0. */
+  readonly periodUs: number
   readonly sequence: number
   readonly label: string
   readonly owner: EventOwner | undefined
-  readonly run: () => void
-  isCancelled: boolean
+  /** Undefined once cancelled, so that a distant event holds on to nothing. */
+  run: (() => void) | undefined
 }
 
 function isBefore(a: ScheduledEvent, b: ScheduledEvent): boolean {
@@ -88,6 +100,15 @@ class EventHeap {
 /** More events than this at one instant indicate an infinite loop. */
 const eventsPerInstantMax = 200_000
 
+/** Longer than any failure detector takes. The slowest gives a new node a minute to report. */
+const disturbanceUs = 90_000_000
+/** Lets the members and clients of the store finish what follows a write. */
+const settleUs = 150_000
+/** A server that takes longer to respond is stuck on a fault, which further heartbeats do not cure. */
+const servingUs = 1_000_000
+/** A polling timer runs for this long after a change, and for two more periods; see `pollingClock`. */
+const pollingUs = 60_000_000
+
 /** Yield to the real event loop this often, for its timers, I/O and unhandled rejections. */
 const eventsPerTurn = 256
 
@@ -107,10 +128,20 @@ function mix(hash: number, word: number): number {
 
 export class EventLoop {
   readonly #heap = new EventHeap()
+  readonly #livenessHeap = new EventHeap()
+  readonly #parked: ScheduledEvent[] = []
+  /** The requests that are being served. */
+  readonly #requests = new Set<Promise<unknown>>()
   readonly #held = new Map<EventOwner, ScheduledEvent[]>()
   readonly #onError: (error: unknown, owner: EventOwner | undefined, label: string) => void
   readonly #observers: ((owner: EventOwner | undefined) => void)[] = []
   #nowUs = 0
+  /** How far liveness time is behind true time. */
+  #skippedUs = 0
+  #awakeUntilUs = 0
+  #changedUs = 0
+  /** Since when a request has been in flight without a break. */
+  #servingSinceUs = 0
   #sequence = 0
   #eventCount = 0
   #hash = 0
@@ -127,6 +158,10 @@ export class EventLoop {
     return this.#nowUs
   }
 
+  get livenessUs(): number {
+    return this.#nowUs - this.#skippedUs
+  }
+
   get eventCount(): number {
     return this.#eventCount
   }
@@ -141,25 +176,63 @@ export class EventLoop {
     this.#hash = crc32(fact, this.#hash)
   }
 
-  schedule(options: { delayUs: number; label: string; owner?: EventOwner | undefined; run: () => void }): {
-    cancel(): void
-  } {
+  schedule(options: {
+    delayUs: number
+    label: string
+    owner?: EventOwner | undefined
+    run: () => void
+    /** Default: exact. */
+    purpose?: TimerPurpose
+  }): { cancel(): void } {
     this.#sequence += 1
+    // Round up: a timer must never fire early, or a deadline could still appear unexpired.
+    const delayUs = Math.max(0, Math.ceil(options.delayUs))
+    const isLiveness = options.purpose === 'liveness'
     const event: ScheduledEvent = {
-      // Round up: a timer must never fire early, or a deadline could still appear unexpired.
-      timeUs: this.#nowUs + Math.max(0, Math.ceil(options.delayUs)),
+      timeUs: (isLiveness ? this.livenessUs : this.#nowUs) + delayUs,
+      periodUs: options.purpose === 'polling' ? delayUs : 0,
       sequence: this.#sequence,
       label: options.label,
       owner: options.owner,
       run: options.run,
-      isCancelled: false,
     }
-    this.#heap.push(event)
+    if (isLiveness) this.#livenessHeap.push(event)
+    else this.#heap.push(event)
     return {
       cancel: () => {
-        event.isCancelled = true
+        event.run = undefined
       },
     }
+  }
+
+  /**
+   * Something has happened that failure detectors may have to notice. No time is skipped until they could.
+   */
+  noteDisturbance(): void {
+    this.noteChange()
+    this.#awakeUntilUs = this.#nowUs + disturbanceUs
+    // Their server may have died or been paused, and then they never end.
+    this.#requests.clear()
+  }
+
+  /** Something has happened that polling loops may have to notice. They resume at their next regular time. */
+  noteChange(): void {
+    this.#changedUs = this.#nowUs
+    this.#awakeUntilUs = Math.max(this.#awakeUntilUs, this.#nowUs + settleUs)
+    for (const event of this.#parked.splice(0)) {
+      event.timeUs += Math.max(0, Math.ceil((this.#nowUs - event.timeUs) / event.periodUs)) * event.periodUs
+      this.#heap.push(event)
+    }
+  }
+
+  /**
+   * Stays awake for a while unless `response` settles, because a server may need heartbeats to produce it.
+   */
+  noteRequest(response: Promise<unknown>): void {
+    const end = (): void => void this.#requests.delete(response)
+    if (this.#requests.size === 0) this.#servingSinceUs = this.#nowUs
+    this.#requests.add(response)
+    response.then(end, end)
   }
 
   /** Lets a paused owner's events run now, in their order. */
@@ -181,12 +254,27 @@ export class EventLoop {
 
   /** Runs events up to and including `timeUs`, or until `stop`, and leaves the time there. */
   async runUntil(timeUs: number): Promise<void> {
+    this.noteChange()
+    await this.#run(timeUs, false, () => this.#isStopped)
+    this.noteChange()
+  }
+
+  /** Like `runUntil`, but skips idle time. It also ends after an event that makes `isDone` true. */
+  skipUntil(timeUs: number, isDone: () => boolean): Promise<void> {
+    return this.#run(timeUs, true, () => this.#isStopped || isDone())
+  }
+
+  async #run(timeUs: number, maySkip: boolean, isDone: () => boolean): Promise<void> {
     await realTurn() // let pending promises settle before the first event
-    while (!this.#isStopped) {
-      const event = this.#heap.peek()
-      if (event === undefined || event.timeUs > timeUs) break
-      this.#heap.pop()
-      if (event.isCancelled || event.owner?.isAlive === false) continue
+    while (!isDone()) {
+      const awakeUntilUs = maySkip ? this.#wakefulnessEndUs() : Number.POSITIVE_INFINITY
+      const event = this.#takeNext(timeUs, awakeUntilUs)
+      if (event === undefined) return this.#advance(timeUs, awakeUntilUs)
+      if (event.run === undefined || event.owner?.isAlive === false) continue
+      if (event.periodUs > 0 && maySkip && event.timeUs > this.#changedUs + pollingUs + 2 * event.periodUs) {
+        this.#parked.push(event)
+        continue
+      }
       this.#eventsNow = event.timeUs === this.#nowUs ? this.#eventsNow + 1 : 0
       if (this.#eventsNow > eventsPerInstantMax) {
         const { label, owner } = event
@@ -195,8 +283,7 @@ export class EventLoop {
             `${label} of ${owner?.name ?? 'no process'}: a zero-delay timer keeps rescheduling itself`,
         )
       }
-      // A deferred event's time is in the past.
-      this.#nowUs = Math.max(this.#nowUs, event.timeUs)
+      this.#advance(event.timeUs, awakeUntilUs)
       if (event.owner?.isPaused) {
         const held = this.#held.get(event.owner)
         if (held) held.push(event)
@@ -205,6 +292,7 @@ export class EventLoop {
       }
       const waitUs = event.owner?.cpu?.admit(this.#nowUs) ?? 0
       if (waitUs > 0) {
+        this.noteDisturbance()
         event.timeUs = this.#nowUs + waitUs
         this.#heap.push(event)
         continue
@@ -213,14 +301,44 @@ export class EventLoop {
       await (this.#eventCount % eventsPerTurn === 0 ? realTurn() : microtasksDone())
       for (const observer of this.#observers) observer(event.owner)
     }
-    if (!this.#isStopped) this.#nowUs = Math.max(this.#nowUs, timeUs)
+  }
+
+  /** The true time until which liveness time passes. */
+  #wakefulnessEndUs(): number {
+    const servingUntilUs = this.#requests.size > 0 ? this.#servingSinceUs + servingUs : 0
+    return Math.max(this.#nowUs, this.#awakeUntilUs, servingUntilUs)
+  }
+
+  /** Removes the next event that is due by `timeUs`, and returns it with its true time. */
+  #takeNext(timeUs: number, awakeUntilUs: number): ScheduledEvent | undefined {
+    const other = this.#heap.peek()
+    const liveness = this.#livenessHeap.peek()
+    if (liveness !== undefined) {
+      const dueUs = liveness.timeUs + this.#skippedUs
+      const isFirst =
+        other === undefined ||
+        dueUs < other.timeUs ||
+        (dueUs === other.timeUs && liveness.sequence < other.sequence)
+      if (isFirst && dueUs <= Math.min(timeUs, awakeUntilUs)) {
+        this.#livenessHeap.pop()
+        liveness.timeUs = dueUs
+        return liveness
+      }
+    }
+    return other !== undefined && other.timeUs <= timeUs ? this.#heap.pop() : undefined
+  }
+
+  /** `timeUs` is in the past for an event that was deferred. */
+  #advance(timeUs: number, awakeUntilUs: number): void {
+    this.#skippedUs += Math.max(0, timeUs - awakeUntilUs)
+    this.#nowUs = Math.max(this.#nowUs, timeUs)
   }
 
   #execute(event: ScheduledEvent): void {
     this.#eventCount += 1
     this.#hash = mix(mix(this.#hash, event.timeUs), event.sequence)
     try {
-      event.run()
+      event.run?.()
     } catch (error) {
       this.#onError(error, event.owner, event.label)
     }

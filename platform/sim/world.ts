@@ -119,6 +119,7 @@ export class SimWorld {
   }): SimProcess {
     const { name, machine, onCrash } = options
     this.#starts += 1
+    this.loop.noteDisturbance()
     this.network.setHostUp(machine.name, true)
     const random = this.random.fork(`process ${name} ${this.#starts}`)
     const cpu = new SimCpu(() => machine.busyLoops, random.fork('cpu'))
@@ -152,7 +153,7 @@ export class SimWorld {
     process.isAlive = false
     this.#processes.delete(process)
     this.network.ownerDied(process)
-    this.log('world', 'fault', `kill ${process.name}`)
+    this.#noteFault(`kill ${process.name}`)
   }
 
   /** A power loss: all processes stop without notifying peers, and unsynced writes are lost. */
@@ -165,25 +166,34 @@ export class SimWorld {
     }
     machine.disk.crash()
     this.network.setHostUp(machine.name, false)
-    this.log('world', 'fault', `power cut on ${machine.name}`)
+    this.#noteFault(`power cut on ${machine.name}`)
   }
 
   /** SIGSTOP. */
   pause(process: SimProcess): void {
     process.isPaused = true
-    this.log('world', 'fault', `pause ${process.name}`)
+    this.#noteFault(`pause ${process.name}`)
   }
 
   /** SIGCONT: deferred events run now. */
   resume(process: SimProcess): void {
     process.isPaused = false
     this.loop.release(process)
-    this.log('world', 'fault', `resume ${process.name}`)
+    this.#noteFault(`resume ${process.name}`)
   }
 
   /** Runs for `durationMs` of virtual time, or until a violation. */
   run(durationMs: number): Promise<void> {
     return this.loop.runUntil(this.loop.nowUs + Math.round(durationMs * 1000))
+  }
+
+  /**
+   * Like `run`, but leaves out the heartbeats and polls of idle periods. The loop must be told of the writes
+   * of a cluster (`cluster/simulated/changes.ts`), and of faults other than those of processes and cut links.
+   * @param isDone ends the run early; it is asked after each event
+   */
+  skip(durationMs: number, isDone = (): boolean => false): Promise<void> {
+    return this.loop.skipUntil(this.loop.nowUs + Math.round(durationMs * 1000), isDone)
   }
 
   /**
@@ -203,6 +213,11 @@ export class SimWorld {
     if (this.logLines.length >= logLinesMax) this.logLines.splice(0, logLinesMax / 2)
     const facts = fields === undefined ? '' : ` ${JSON.stringify(fields, replaceError)}`
     this.logLines.push(`${(this.nowMs / 1000).toFixed(6)} ${name} ${level} ${message}${facts}`)
+  }
+
+  #noteFault(message: string): void {
+    this.log('world', 'fault', message)
+    this.loop.noteDisturbance()
   }
 
   #logOf(owner: EventOwner, base: Readonly<Record<string, unknown>>): Log {

@@ -33,6 +33,7 @@ const slowTests = new Set([
   'harness/upstream/oldest.test.ts',
   'library/controller-test/search.test.ts',
   'library/memory.test.ts',
+  'library/time-skip.test.ts',
   'store/client/etcd/etcd-client.test.ts',
   'store/crash-install.test.ts',
   'store/server/membership-faults.test.ts',

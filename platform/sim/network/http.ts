@@ -113,15 +113,18 @@ async function sendBody(end: SimEnd, body: ByteSource, window: SendWindow): Prom
   }
 }
 
-/** Serves one request that arrived on `end`. */
-export function serveHttp(options: {
+interface ServeOptions {
   readonly end: SimEnd
   readonly handler: HttpHandler
   readonly peer: PeerIdentity | undefined
   readonly peerError: string | undefined
   readonly remote: Address
+  readonly onRequest?: (response: Promise<unknown>) => void
   readonly onError: (error: unknown) => void
-}): void {
+}
+
+/** Serves one request that arrived on `end`. */
+export function serveHttp(options: ServeOptions): void {
   const { end, handler } = options
   const controller = new AbortController()
   const window = new SendWindow()
@@ -158,9 +161,12 @@ export function serveHttp(options: {
   const handleRequest = async (head: RequestHead): Promise<void> => {
     let response: HttpResponse | HttpUpgrade
     try {
-      response = await (head.isUpgrade && handler.upgrade
-        ? handler.upgrade(requestOf(head))
-        : handler.request(requestOf(head)))
+      const pending =
+        head.isUpgrade && handler.upgrade
+          ? handler.upgrade(requestOf(head))
+          : handler.request(requestOf(head))
+      options.onRequest?.(pending)
+      response = await pending
     } catch (error) {
       options.onError(error)
       response = { status: 500, headers: {}, body: 'internal error\n' }

@@ -87,6 +87,7 @@ export class SimNetwork {
 
   /** Resets every connection between two hosts. */
   resetBetween(a: string, b: string): void {
+    this.#loop.noteDisturbance()
     for (const end of this.#ends) {
       const other = this.#others.get(end)
       if (other && end.host === a && other.host === b) end.reset()
@@ -137,6 +138,7 @@ export class SimNetwork {
             serveHttp({
               end,
               handler: options.handler,
+              onRequest: (response) => this.#loop.noteRequest(response),
               peer: peer.identity,
               peerError: peer.error,
               remote,

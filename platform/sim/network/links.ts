@@ -56,11 +56,13 @@ export class SimLinks {
 
   cut(from: string, to: string): void {
     this.#link(from, to).faults.isCut = true
+    this.#loop.noteDisturbance()
   }
 
   /** Delivers the held messages in order. */
   heal(from: string, to: string): void {
     const link = this.#link(from, to)
+    if (link.faults.isCut) this.#loop.noteDisturbance()
     link.faults.isCut = false
     const held = link.held
     link.held = []
