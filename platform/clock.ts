@@ -43,9 +43,24 @@ export function livenessClock(clock: Clock): Clock {
 /**
  * For a loop that reacts to changes of API objects or to faults, and is done with one after a minute and two
  * of its periods. Later rounds may be left out until the next change.
+ * @param gapMsMax for a loop that also waits for something to age: it runs at least this often
  */
-export function pollingClock(clock: Clock): Clock {
-  return clock.purposes?.polling ?? clock
+export function pollingClock(clock: Clock, gapMsMax?: number): Clock {
+  if (clock.purposes === undefined) return clock
+  const { polling, exact } = clock.purposes
+  if (gapMsMax === undefined) return polling
+  const setTimer: Clock['setTimer'] = (delayMs, callback) => {
+    const cancel = (): void => {
+      for (const timer of timers) timer.cancel()
+    }
+    const fire = (): void => {
+      cancel()
+      callback()
+    }
+    const timers = [polling.setTimer(delayMs, fire), exact.setTimer(Math.max(delayMs, gapMsMax), fire)]
+    return { cancel }
+  }
+  return { ...polling, setTimer }
 }
 
 /** The clock from which `livenessClock` or `pollingClock` has derived `clock`. */

@@ -1,6 +1,6 @@
 /** Scheduled backups. The schedule follows the time in the newest file's name, so it survives restarts. */
 import { messageOf } from '../../platform/assert.ts'
-import type { Clock } from '../../platform/clock.ts'
+import { type Clock, pollingClock } from '../../platform/clock.ts'
 import { ManagedCluster } from '../operations/managed-cluster.ts'
 import type { Problem } from '../messages/problem.ts'
 import { fileTimestamp } from '../store/member-data.ts'
@@ -47,7 +47,7 @@ export function scheduleBackups(managed: ManagedCluster): void {
     message: 'the scheduled backup failed',
     fixes: [{ command: 'skedia backup FILE', why: 'take one manually; the scheduled one is retried' }],
   }
-  managed.repeat(onFailure, Math.min(checkMs, schedule.everyMs), async () => {
+  const backUpIfDue = async (): Promise<void> => {
     if (managed.isBusy || managed.cluster.isRemoved) return
     files.makeDirectory(directory, { mode: 0o700 })
     if ((existing().at(-1) ?? '') <= pathAt(clock.wallMs() - schedule.everyMs)) {
@@ -72,7 +72,13 @@ export function scheduleBackups(managed: ManagedCluster): void {
     if (schedule.hook && awaitingHook)
       await run('the hook', 'sh', ['-c', schedule.hook, 'backup-hook', awaitingHook])
     awaitingHook = undefined
-  })
+  }
+  managed.repeat(
+    onFailure,
+    Math.min(checkMs, schedule.everyMs),
+    backUpIfDue,
+    pollingClock(clock, schedule.everyMs / 100),
+  )
 }
 
 /** A backup costs the store disk space and time, so a failed one is repeated less and less often. */

@@ -4,7 +4,7 @@
  * it within `dialWindowMs`, it is closed.
  */
 import { messageOf } from '../../platform/assert.ts'
-import { sleep } from '../../platform/clock.ts'
+import { sleep, withLivenessClock } from '../../platform/clock.ts'
 import { deadlinesMs } from '../../platform/liveness.ts'
 import {
   type Address,
@@ -57,9 +57,10 @@ const lingerMs = 5_000
 
 /** @throws NetworkError EADDRINUSE */
 export async function startLoadBalancer(
-  platform: LoadBalancerPlatform,
+  host: LoadBalancerPlatform,
   config: LoadBalancerConfig,
 ): Promise<LoadBalancer> {
+  const platform = withLivenessClock(host)
   const tasks = new TaskGroup((error, name) => platform.log.warn(`load balancer: ${name} failed`, { error }))
   const pool = new BackendPool(config.preferredHost)
   const timeout = new AdaptiveTimeout()

@@ -3,7 +3,7 @@
  * machine, and applies changes of the registry to `cluster.json`, the overlay and the load balancer.
  */
 import { messageOf } from '../../platform/assert.ts'
-import { DeadlineExceeded, sleep } from '../../platform/clock.ts'
+import { DeadlineExceeded, livenessClock, sleep } from '../../platform/clock.ts'
 import { type StoreClient, StoreError } from '../../store/client/index.ts'
 import { CliError, describeError } from '../messages/cli-error.ts'
 import { isWorker, type MachineRecord, type Registry } from '../definition/cluster-file.ts'
@@ -64,7 +64,7 @@ export class MachineAgent implements RemoteMachines {
     this.#endpoint = endpoint
     this.#startedMs = managed.platform.clock.wallMs()
     this.#client = machineClientOf(managed.platform, managed)
-    this.reports = new Reports(managed.platform.clock)
+    this.reports = new Reports(livenessClock(managed.platform.clock))
   }
 
   /**
@@ -93,9 +93,11 @@ export class MachineAgent implements RemoteMachines {
       const removal = removedError(managed.cluster)
       return [{ ...onFailure, message: describeError(removal), fixes: removal.fixes }]
     })
-    managed.repeat(onFailure, heartbeatMs, () => this.#beat())
+    const clock = livenessClock(managed.platform.clock)
+    managed.repeat(onFailure, heartbeatMs, () => this.#beat(), clock)
     // Heartbeats spread changes too, but the machine that made one may be lost before it sends any.
-    if (!isWorker(managed.cluster)) managed.repeat(onFailure, 5 * heartbeatMs, () => this.#readRegistry())
+    if (!isWorker(managed.cluster))
+      managed.repeat(onFailure, 5 * heartbeatMs, () => this.#readRegistry(), clock)
   }
 
   state(): RemoteState {

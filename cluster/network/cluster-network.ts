@@ -1,6 +1,6 @@
 /** Sets up the network of a cluster with real containers, and maintains it while the cluster runs. */
 import { messageOf } from '../../platform/assert.ts'
-import { sleep } from '../../platform/clock.ts'
+import { pollingClock, sleep } from '../../platform/clock.ts'
 import type { Listener } from '../../platform/network.ts'
 import type { Component } from '../../platform/platform.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
@@ -68,7 +68,7 @@ async function resyncHostRules(
 ): Promise<void> {
   let hasFailed = false
   for (;;) {
-    await sleep(platform.clock, resyncMs, signal)
+    await sleep(pollingClock(platform.clock), resyncMs, signal)
     try {
       if (!(await hasHostTable(platform, network))) await writeHostTable(platform, network, cluster)
       await ensureHostRules(platform, network, clusterPaths(dir).run)

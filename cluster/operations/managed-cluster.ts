@@ -1,6 +1,6 @@
 /** A running cluster, as operations and background tasks inside its supervisor see it. */
 import { messageOf } from '../../platform/assert.ts'
-import { sleep } from '../../platform/clock.ts'
+import { type Clock, pollingClock, sleep } from '../../platform/clock.ts'
 import { withAnySignal } from '../../platform/signals.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
 import { CertificateStore } from '../pki/certificate-store.ts'
@@ -22,6 +22,8 @@ import type { Shell } from '../host/shell.ts'
 import { Supervisor } from '../supervisor/supervisor.ts'
 import { Journal, lockOperations } from './journal.ts'
 
+/** Background work also waits for certificates to age; see `pollingClock`. */
+const agingCheckMs = 3_600_000
 const pollMs = 100
 
 interface ManagedOptions {
@@ -156,7 +158,12 @@ export class ManagedCluster {
   /**
    * Runs `task` now and after each pause. A failure is reported as the given problem until a run succeeds.
    */
-  repeat(onFailure: Problem | (() => Problem), pauseMs: number, task: () => Promise<void>): void {
+  repeat(
+    onFailure: Problem | (() => Problem),
+    pauseMs: number,
+    task: () => Promise<void>,
+    clock: Clock = pollingClock(this.platform.clock, agingCheckMs),
+  ): void {
     let problems: readonly Problem[] = []
     this.supervisor.addProblemSource(() => problems)
     this.#tasks.run('background work', async (signal) => {
@@ -169,7 +176,7 @@ export class ManagedCluster {
           const fixes = error instanceof CliError && error.fixes.length > 0 ? error.fixes : problem.fixes
           problems = [{ ...problem, message: `${problem.message}: ${describeError(error)}`, fixes }]
         }
-        await sleep(this.platform.clock, pauseMs, signal)
+        await sleep(clock, pauseMs, signal)
       }
     })
   }

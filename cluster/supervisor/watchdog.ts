@@ -6,7 +6,7 @@
  *     the input is silent  the watchdog kills a frozen supervisor, which closes the input
  */
 import { trusted } from '../../api/meta/json.ts'
-import { sleep } from '../../platform/clock.ts'
+import { livenessClock, sleep } from '../../platform/clock.ts'
 import { backoffs, deadlinesMs, silencesMs } from '../../platform/liveness.ts'
 import { watchParent } from '../../platform/node/parent.ts'
 import type { Component, Platform } from '../../platform/platform.ts'
@@ -62,9 +62,9 @@ export async function keepWatchdog(
   const beat = (): void => {
     // Without a free file descriptor, the load balancer accepts no connection.
     if (canOpenFiles(platform)) inform()
-    timer = clock.setTimer(silencesMs.watches, beat)
+    timer = livenessClock(clock).setTimer(silencesMs.watches, beat)
   }
-  let timer = clock.setTimer(silencesMs.watches, beat)
+  let timer = livenessClock(clock).setTimer(silencesMs.watches, beat)
   supervisor.watchdog = { view: () => watchdog.view(), inform }
   await watchdog.start()
   return {
@@ -113,7 +113,7 @@ function killWhenFrozen(
   controlOf: () => ControlFile | undefined,
 ): () => void {
   const { processes } = platform
-  const clock = stretched(platform.clock)
+  const clock = stretched(livenessClock(platform.clock))
   const isRecovering = () =>
     new Journal(platform, dir).entries().some(({ intent }) => intent.kind === 'rebuild')
   const check = (silentMs: number, wasStopped: boolean): void => {

@@ -129,7 +129,7 @@ function mix(hash: number, word: number): number {
 export class EventLoop {
   readonly #heap = new EventHeap()
   readonly #livenessHeap = new EventHeap()
-  readonly #parked: ScheduledEvent[] = []
+  readonly #parked = new Set<ScheduledEvent>()
   /** The requests that are being served. */
   readonly #requests = new Set<Promise<unknown>>()
   readonly #held = new Map<EventOwner, ScheduledEvent[]>()
@@ -201,6 +201,7 @@ export class EventLoop {
     return {
       cancel: () => {
         event.run = undefined
+        if (event.periodUs > 0) this.#parked.delete(event)
       },
     }
   }
@@ -219,10 +220,11 @@ export class EventLoop {
   noteChange(): void {
     this.#changedUs = this.#nowUs
     this.#awakeUntilUs = Math.max(this.#awakeUntilUs, this.#nowUs + settleUs)
-    for (const event of this.#parked.splice(0)) {
+    for (const event of this.#parked) {
       event.timeUs += Math.max(0, Math.ceil((this.#nowUs - event.timeUs) / event.periodUs)) * event.periodUs
       this.#heap.push(event)
     }
+    this.#parked.clear()
   }
 
   /**
@@ -272,7 +274,7 @@ export class EventLoop {
       if (event === undefined) return this.#advance(timeUs, awakeUntilUs)
       if (event.run === undefined || event.owner?.isAlive === false) continue
       if (event.periodUs > 0 && maySkip && event.timeUs > this.#changedUs + pollingUs + 2 * event.periodUs) {
-        this.#parked.push(event)
+        this.#parked.add(event)
         continue
       }
       this.#eventsNow = event.timeUs === this.#nowUs ? this.#eventsNow + 1 : 0
