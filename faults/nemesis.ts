@@ -93,7 +93,7 @@ export class Nemesis {
   }
 
   /** All roles are resolved before the first fault can change them. If one fault fails, none stays. */
-  async #begin(faults: readonly UntimedFault[], cause?: string) {
+  async #begin(faults: readonly (UntimedFault & { readonly atMs?: number })[], cause?: string) {
     const { clock, target, onChange } = this.#options
     const aimed = await Promise.all(faults.map((fault) => this.#resolve(fault, cause)))
     const startMs = clock.monotonicMs()
@@ -104,7 +104,7 @@ export class Nemesis {
         const own = aimed[index] ?? []
         const undos = await Promise.all(own.map((each) => target.inject(each).catch(keepError)))
         const injection = {
-          fault: { atMs: Math.round(startMs), durationMs: 0, ...fault },
+          fault: { ...fault, atMs: fault.atMs ?? Math.round(startMs), durationMs: fault.durationMs ?? 0 },
           targets: own.flatMap((each, at) => (undos[at] ? each.target : [])),
           startMs,
           endMs: Number.POSITIVE_INFINITY,

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { trusted } from '../../api/meta/json.ts'
 import type { FrameConnection, Network } from '../../platform/network.ts'
 import { FakeClock, settle } from '../../cluster/testing/fakes.ts'
 import { impairedNetwork } from './impaired-network.ts'
@@ -29,22 +30,7 @@ const bytes = (text: string) => new TextEncoder().encode(text)
 async function linked() {
   const inner = new FakeConnection()
   const clock = new FakeClock()
-  const refuse = () => Promise.reject(new Error('not in this test'))
-  const base: Network = {
-    listenClients: refuse,
-    grpcChannel: () => {
-      throw new Error('not in this test')
-    },
-    listenFrames: refuse,
-    dialFrames: () => Promise.resolve(inner),
-    listenHttp: refuse,
-    httpClient: () => {
-      throw new Error('not in this test')
-    },
-    listenBytes: refuse,
-    dialBytes: refuse,
-    openDatagrams: refuse,
-  }
+  const base = trusted<Network>({ dialFrames: () => Promise.resolve(inner) })
   const gate = new LinkGate({ isLossy: true })
   const network = impairedNetwork({ network: base, clock }, gate, () => 0)
   const links = { cut: () => gate.set(() => true), heal: () => gate.set(() => false) }

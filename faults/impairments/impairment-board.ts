@@ -10,6 +10,7 @@ import {
   type ActiveImpairment,
   actorsOf,
   type Impairment,
+  impairmentKinds,
   InvalidImpairment,
   parseImpairment,
   shareOf,
@@ -123,15 +124,6 @@ export class ImpairmentBoard {
   }
 }
 
-const hitNouns: Readonly<Record<Impairment['kind'], string>> = {
-  cut: 'frames lost',
-  delay: 'frames delayed',
-  'slow-disk': 'syncs delayed',
-  'hung-disk': 'syncs held',
-  'clock-jump': 'clock reads',
-  'clock-drift': 'clock reads',
-}
-
 /** Injects an impairment through a board, which may be that of another process. */
 export async function impairThrough(
   board: {
@@ -144,6 +136,6 @@ export async function impairThrough(
   const { id } = await board.impair(impairment)
   return async () => {
     const hits = await board.clear([id])
-    return hits > 0 ? `${hits} ${hitNouns[impairment.kind]}` : undefined
+    return hits > 0 ? `${hits} ${impairmentKinds[impairment.kind][0]}` : undefined
   }
 }

@@ -2,20 +2,13 @@
  * An impairment is the form in which a fault is sent to the processes that apply it to themselves. It needs
  * no root, and ends with the process. Its fields are part of the control port's protocol and of `status`.
  */
-import type { UntimedFault } from '../fault.ts'
+import { trusted } from '../../api/meta/json.ts'
+import type { FaultEffect, UntimedFault } from '../fault.ts'
 import { type Link, type LinkScope, linksOf } from '../links.ts'
 
 export type Impairment = (
-  | { readonly kind: 'cut'; readonly links: readonly Link[] }
-  | { readonly kind: 'delay'; readonly links: readonly Link[]; readonly delayMs: number }
-  /** Delays each fdatasync of the WAL. */
-  | { readonly kind: 'slow-disk'; readonly member: string; readonly delayMs: number }
-  /** No fdatasync of the WAL returns. */
-  | { readonly kind: 'hung-disk'; readonly member: string }
-  /** Offsets the wall clock. */
-  | { readonly kind: 'clock-jump'; readonly member: string; readonly offsetMs: number }
-  /** The monotonic clock and new timers run at this rate; 100 is true time. */
-  | { readonly kind: 'clock-drift'; readonly member: string; readonly ratePercent: number }
+  | (({ readonly kind: 'cut' } | FaultEffect<'delay'>) & { readonly links: readonly Link[] })
+  | (FaultEffect<'slow-disk' | 'hung-disk' | 'clock-jump' | 'clock-drift'> & { readonly member: string })
 ) & {
   /** Its duration. Default: until it is removed. */
   readonly forMs?: number | undefined
@@ -41,6 +34,19 @@ export class InvalidImpairment extends Error {
 }
 
 const dayMs = 86_400_000
+
+type Field = readonly [name: string, min: number, max: number]
+
+/** For each kind, what its hits count, and its numeric field. */
+export const impairmentKinds: Readonly<Record<Impairment['kind'], readonly [hits: string, field?: Field]>> = {
+  cut: ['frames lost'],
+  delay: ['frames delayed', ['delayMs', 1, 10_000]],
+  'slow-disk': ['syncs delayed', ['delayMs', 1, 10_000]],
+  'hung-disk': ['syncs held'],
+  'clock-jump': ['clock reads', ['offsetMs', -3650 * dayMs, 3650 * dayMs]],
+  'clock-drift': ['clock reads', ['ratePercent', 1, 1000]],
+}
+
 /** An impairment expires this long after its fault should have ended, in case its caller was killed. */
 const graceMs = 10_000
 
@@ -51,26 +57,9 @@ export function impairmentOf(fault: UntimedFault, scope: LinkScope): Impairment 
   const forMs = durationMs === undefined ? undefined : durationMs + graceMs
   if (['isolate', 'partition', 'bridge', 'ring', 'cut'].includes(fault.kind))
     return { kind: 'cut', links, forMs }
-  if (!scope.members.includes(member)) return undefined
-  switch (fault.kind) {
-    case 'delay':
-      return {
-        kind: fault.kind,
-        links: links.filter((link) => link.every((name) => tierOf(name) === 0)),
-        delayMs: fault.delayMs,
-        forMs,
-      }
-    case 'slow-disk':
-      return { kind: fault.kind, member, delayMs: fault.delayMs, forMs }
-    case 'hung-disk':
-      return { kind: fault.kind, member, forMs }
-    case 'clock-jump':
-      return { kind: fault.kind, member, offsetMs: fault.offsetMs, forMs }
-    case 'clock-drift':
-      return { kind: fault.kind, member, ratePercent: fault.ratePercent, forMs }
-    default:
-      return undefined
-  }
+  if (!(fault.kind in impairmentKinds && scope.members.includes(member))) return undefined
+  const peerLinks = links.filter((link) => link.every((name) => scope.members.includes(name)))
+  return parseImpairment({ ...fault, member, links: peerLinks, forMs }, scope.members)
 }
 
 /** Takes an `Impairment` or a `Partition` of `members`. @throws InvalidImpairment */
@@ -93,27 +82,13 @@ export function parseImpairment(
     listOf(name, fields.get(name)).map((list) => listOf(name, list).map((each) => member(each)))
   const forMs = fields.get('forMs') === undefined ? undefined : number('forMs', 1, dayMs)
   const kind = fields.get('kind')
-  switch (kind) {
-    case 'partition':
-      return { kind: 'cut', links: linksBetween(lists('groups'), members), forMs }
-    case 'cut':
-      return { kind, links: lists('links').map(linkOf), forMs }
-    case 'delay':
-      return { kind, links: lists('links').map(linkOf), delayMs: number('delayMs', 1, 10_000), forMs }
-    case 'slow-disk':
-      return { kind, member: member(), delayMs: number('delayMs', 1, 10_000), forMs }
-    case 'hung-disk':
-      return { kind, member: member(), forMs }
-    case 'clock-jump':
-      return { kind, member: member(), offsetMs: number('offsetMs', -3650 * dayMs, 3650 * dayMs), forMs }
-    case 'clock-drift':
-      return { kind, member: member(), ratePercent: number('ratePercent', 1, 1000), forMs }
-    default:
-      return refuse(
-        'kind must be partition, cut, delay, slow-disk, hung-disk, clock-jump or clock-drift',
-        kind,
-      )
-  }
+  if (kind === 'partition') return { kind: 'cut', links: linksBetween(lists('groups'), members), forMs }
+  const [, [, field]] =
+    Object.entries(impairmentKinds).find(([name]) => name === kind) ??
+    refuse(`kind must be one of partition, ${Object.keys(impairmentKinds).join(', ')}`, kind)
+  const scope =
+    kind === 'cut' || kind === 'delay' ? { links: lists('links').map(linkOf) } : { member: member() }
+  return trusted<Impairment>({ kind, ...scope, ...(field && { [field[0]]: number(...field) }), forMs })
 }
 
 /** Members serve the apiservers, which serve all other processes. */

@@ -7,20 +7,8 @@ import fc from 'fast-check'
 import { singleFaults } from '../../faults/arbitraries.ts'
 import type { FaultEffect, FaultKind, Schedule } from '../../faults/fault.ts'
 
-/** The values of `--faults`. */
-export const faultFamilies = [
-  'kill',
-  'partition',
-  'pause',
-  'delay',
-  'clock',
-  'slow-disk',
-  'full-disk',
-] as const
-export type FaultFamily = (typeof faultFamilies)[number]
-
-/** A run is conclusive only if the first kind of each family took effect. */
-export const kindsOf: Readonly<Record<FaultFamily, readonly [FaultKind, ...FaultKind[]]>> = {
+/** By value of `--faults`. A run is conclusive only if the first kind of each family took effect. */
+export const kindsOf = {
   kill: ['kill'],
   partition: ['partition', 'isolate', 'bridge', 'cut', 'ring'],
   pause: ['pause'],
@@ -28,7 +16,10 @@ export const kindsOf: Readonly<Record<FaultFamily, readonly [FaultKind, ...Fault
   clock: ['clock-jump', 'clock-drift'],
   'slow-disk': ['slow-disk'],
   'full-disk': ['full-disk'],
-}
+} as const satisfies Record<string, readonly FaultKind[]>
+
+export type FaultFamily = keyof typeof kindsOf
+export const faultFamilies = Object.keys(kindsOf) as readonly FaultFamily[] // unsafe: the keys of a literal
 
 /**
  * The faults of `--target api`. There, `slow-disk` hangs the disk, because a mere delay would need no
