@@ -10,7 +10,7 @@ import type { FoundCluster } from '../directory/location.ts'
 import type { Acted } from '../supervisor/supervisor.ts'
 import { apiTarget, type ProbeTarget, storeTarget } from './probe-targets.ts'
 import { type ProbeLimits, waitForWrites, WriteProbe } from '../../faults/progress/write-probe.ts'
-import { compareWithStored, type FaultFigures, failoverStatsOf } from '../../faults/progress/write-record.ts'
+import { compareWithStored, failoverStatsOf } from '../../faults/progress/write-record.ts'
 
 /** The measurements in `kill leader --json`. */
 export interface FaultReport {
@@ -28,11 +28,6 @@ export interface FaultReport {
 const warmUpTimeoutMs = 8_000
 export const recoveryTimeoutMs = 20_000
 
-interface Track {
-  readonly target: ProbeTarget
-  readonly probe: WriteProbe
-}
-
 /** @throws CliError E_NO_QUORUM if writes already fail before the fault */
 export async function measureFault(
   platform: Platform,
@@ -40,28 +35,45 @@ export async function measureFault(
   /** `unmeasured`: the equivalent command with --no-measure, to suggest as a fix. */
   { inject, unmeasured }: { readonly inject: () => Promise<Acted>; readonly unmeasured: string },
 ): Promise<FaultReport> {
+  const { clock } = platform
   const run = toHex(platform.random.bytes(4))
-  const track = (target: ProbeTarget, limits: ProbeLimits): Track => ({
+  const track = (target: ProbeTarget, limits: ProbeLimits) => ({
     target,
-    probe: new WriteProbe(platform.clock, limits, (sequence, signal) => target.write(sequence, signal)),
+    probe: new WriteProbe(clock, limits, (sequence, signal) => target.write(sequence, signal)),
   })
   const store = track(storeTarget(platform, found, run), { inFlightMax: 250, backoffAfter: 50 })
   // Each concurrent API write opens a connection, and costs the server a TLS handshake.
   const api = track(apiTarget(platform, found, run), { inFlightMax: 16, backoffAfter: 4 })
-  const both = [store, api]
-  const probes = both.map((one) => one.probe)
+  const probes = [store.probe, api.probe]
   try {
-    for (const one of both) one.probe.start()
+    for (const probe of probes) probe.start()
     await warmUp(platform, probes, unmeasured)
     const acted = await inject()
     // Converts the supervisor's wall time to this process's monotonic clock.
-    const faultMs = platform.clock.monotonicMs() - (platform.clock.wallMs() - acted.atMs)
-    const hasRecovered = await waitForWrites(platform.clock, probes, faultMs, recoveryTimeoutMs)
-    await Promise.all(both.map((one) => one.probe.finish(hasRecovered ? 3_000 : 500)))
-    return await report({ acted, store, api, faultMs, hasRecovered })
+    const faultMs = clock.monotonicMs() - (clock.wallMs() - acted.atMs)
+    const recovered = await waitForWrites(clock, probes, faultMs, recoveryTimeoutMs)
+    await Promise.all(probes.map((probe) => probe.finish(recovered ? 3_000 : 500)))
+    const figuresOf = async ({ probe, target }: typeof store) => {
+      const { failoverMs, ...counts } = failoverStatsOf(probe.records(), faultMs)
+      if (!recovered || failoverMs === undefined)
+        return { ...counts, failoverMs: null, lost: [], duplicated: [] }
+      const verdict = compareWithStored(probe.records(), await target.readBack())
+      return { ...counts, failoverMs: Math.round(failoverMs), ...verdict }
+    }
+    const [ofStore, ofApi] = await Promise.all([figuresOf(store), figuresOf(api)])
+    return {
+      acted,
+      failoverMs: ofStore.failoverMs,
+      apiFailoverMs: ofApi.failoverMs,
+      delayed: (acted.kind === 'store' ? ofStore : ofApi).delayed,
+      lost: ofStore.lost.length + ofApi.lost.length,
+      duplicated: ofStore.duplicated.length + ofApi.duplicated.length,
+      acknowledged: ofStore.acknowledged + ofApi.acknowledged,
+      recovered,
+    }
   } finally {
-    await Promise.all(both.map((one) => one.probe.finish(0)))
-    await Promise.allSettled(both.map((one) => one.target.close()))
+    await Promise.all(probes.map((probe) => probe.finish(0)))
+    await Promise.allSettled([store.target.close(), api.target.close()])
   }
 }
 
@@ -77,40 +89,4 @@ async function warmUp({ clock }: Platform, probes: readonly WriteProbe[], unmeas
       { command: unmeasured, why: 'inject the fault anyway' },
     ],
   })
-}
-
-async function report(input: {
-  readonly acted: Acted
-  readonly store: Track
-  readonly api: Track
-  readonly faultMs: number
-  readonly hasRecovered: boolean
-}): Promise<FaultReport> {
-  const { acted, store, api, faultMs, hasRecovered } = input
-  const figures = failoverStatsOf(store.probe.records(), faultMs)
-  const apiFigures = failoverStatsOf(api.probe.records(), faultMs)
-  const verdicts = hasRecovered
-    ? await Promise.all(
-        [store, api].map(async (one) => compareWithStored(one.probe.records(), await one.target.readBack())),
-      )
-    : []
-  return {
-    acted,
-    // Acknowledgements in flight at the time of the fault do not count as recovery.
-    failoverMs: hasRecovered ? rounded(figures) : null,
-    apiFailoverMs: hasRecovered ? rounded(apiFigures) : null,
-    delayed: (acted.kind === 'store' ? figures : apiFigures).delayed,
-    lost: sum(verdicts.map((verdict) => verdict.lost.length)),
-    duplicated: sum(verdicts.map((verdict) => verdict.duplicated.length)),
-    acknowledged: figures.acknowledged + apiFigures.acknowledged,
-    recovered: hasRecovered,
-  }
-}
-
-function rounded(figures: FaultFigures): number | null {
-  return figures.failoverMs === undefined ? null : Math.round(figures.failoverMs)
-}
-
-function sum(numbers: readonly number[]): number {
-  return numbers.reduce((total, number) => total + number, 0)
 }

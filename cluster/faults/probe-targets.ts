@@ -1,4 +1,5 @@
 /** What the probes of `faults/progress/` send their work to in a cluster of real processes. */
+import type { ConfigMap } from '../../api/types.ts'
 import { httpProbeClient } from '../../faults/progress/probe-client.ts'
 import type { ProgressTarget } from '../../faults/progress/progress-probe.ts'
 import { writeTimeoutMs } from '../../faults/progress/write-probe.ts'
@@ -11,47 +12,37 @@ import type { FoundCluster } from '../directory/location.ts'
 import { clusterIdentity } from '../pki/identities.ts'
 import { openStoreOf } from '../store/open-store.ts'
 import type { StoredWrite } from '../../faults/progress/write-record.ts'
+import { putSequence, storedWritesOf } from '../store/sequence-writes.ts'
 
-/** After this, the probe's few keys are left behind. */
+/** If the store does not delete the probe's few keys within this time, they are left behind. */
 const cleanUpTimeoutMs = 3_000
 
 export interface ProbeTarget {
   /** Resolves when the write is acknowledged. */
-  write(sequence: number, signal: AbortSignal): Promise<void>
+  write(sequence: number, signal: AbortSignal): Promise<unknown>
   /** Reads all writes of this run from the leader. */
   readBack(): Promise<readonly StoredWrite[]>
   /** Removes what was written. */
-  close(): Promise<void>
+  close(): Promise<unknown>
 }
 
-/**
- * Each write has its own key under `/skedia/probe/<run>/`, so the key's version counts how often it was
- * applied.
- */
+/** Its keys are below `/skedia/probe/<run>/`. */
 export function storeTarget(platform: Platform, found: FoundCluster, run: string): ProbeTarget {
-  const encode = (text: string) => new TextEncoder().encode(text)
   const prefix = `/skedia/probe/${run}/`
-  const range = { key: encode(prefix), rangeEnd: prefixEnd(encode(prefix)) }
+  const key = new TextEncoder().encode(prefix)
+  const range = { key, rangeEnd: prefixEnd(key) }
   const client = openStoreOf(platform, found)
   return {
-    write: async (sequence, signal) => {
-      const put = { type: 'put' as const, key: encode(`${prefix}${sequence}`), value: encode(`${sequence}`) }
-      await client.txn({ compare: [], success: [put], failure: [] }, { timeoutMs: writeTimeoutMs, signal })
-    },
-    readBack: async () => {
-      const { kvs } = await client.range(range, { timeoutMs: writeTimeoutMs })
-      return kvs.map((kv) => ({ sequence: Number(new TextDecoder().decode(kv.value)), version: kv.version }))
-    },
-    close: async () => {
-      try {
-        await client.txn(
+    write: (sequence, signal) =>
+      putSequence(client, `${prefix}${sequence}`, sequence, { timeoutMs: writeTimeoutMs, signal }),
+    readBack: async () => storedWritesOf(await client.range(range, { timeoutMs: writeTimeoutMs })),
+    close: () =>
+      client
+        .txn(
           { compare: [], success: [{ type: 'delete', ...range }], failure: [] },
           { timeoutMs: cleanUpTimeoutMs },
         )
-      } finally {
-        await client.close()
-      }
-    },
+        .finally(() => client.close()),
   }
 }
 
@@ -63,8 +54,8 @@ export function apiTarget(platform: Platform, found: FoundCluster, run: string):
     connectTimeoutMs: writeTimeoutMs,
   })
   const url = `${endpointOf(found.cluster)}/api/v1/namespaces/kube-system/configmaps`
-  const label = `skedia.local/probe=${run}`
-  const call = async (method: string, suffix: string, body: unknown, signal?: AbortSignal) => {
+  const ownOnly = `?labelSelector=${encodeURIComponent(`skedia.local/probe=${run}`)}`
+  const call = async (method: string, suffix: string, body?: unknown, signal?: AbortSignal) => {
     const response = await fetchText(platform, client, {
       method,
       url: `${url}${suffix}`,
@@ -78,37 +69,19 @@ export function apiTarget(platform: Platform, found: FoundCluster, run: string):
     return response.text
   }
   return {
-    write: async (sequence, signal) => {
+    write: (sequence, signal) => {
       const metadata = { name: `probe-${run}-${sequence}`, labels: { 'skedia.local/probe': run } }
-      await call('POST', '', { apiVersion: 'v1', kind: 'ConfigMap', metadata }, signal)
+      return call('POST', '', { apiVersion: 'v1', kind: 'ConfigMap', metadata }, signal)
     },
     readBack: async () => {
-      const list: unknown = JSON.parse(
-        await call('GET', `?labelSelector=${encodeURIComponent(label)}`, undefined),
-      )
-      return namesIn(list).map((name) => ({
-        sequence: Number(name.slice(name.lastIndexOf('-') + 1)),
+      const { items }: { items: readonly ConfigMap[] } = JSON.parse(await call('GET', ownOnly))
+      return items.map(({ metadata }) => ({
+        sequence: Number(metadata?.name?.split('-').at(-1)),
         version: 1,
       }))
     },
-    close: async () => {
-      try {
-        await call('DELETE', `?labelSelector=${encodeURIComponent(label)}`, undefined)
-      } finally {
-        client.close()
-      }
-    },
+    close: () => call('DELETE', ownOnly).finally(() => client.close()),
   }
-}
-
-function namesIn(list: unknown): readonly string[] {
-  if (typeof list !== 'object' || list === null || !('items' in list) || !Array.isArray(list.items)) return []
-  return list.items.flatMap((item: unknown) => {
-    if (typeof item !== 'object' || item === null || !('metadata' in item)) return []
-    const { metadata } = item
-    if (typeof metadata !== 'object' || metadata === null || !('name' in metadata)) return []
-    return typeof metadata.name === 'string' ? [metadata.name] : []
-  })
 }
 
 /** Through the load balancer, with enough connections to have one to each apiserver. */

@@ -3,32 +3,28 @@
  * acknowledged write repeatedly until its key is deleted.
  */
 import type { TrafficReport, Write } from '../../dashboard/index.ts'
+import { WriteProbe } from '../../faults/progress/write-probe.ts'
 import type { Clock } from '../../platform/clock.ts'
 import type { StoreClient } from '../../store/client/index.ts'
 import { compareWithStored, type WriteRecord } from '../../faults/progress/write-record.ts'
+import { putSequence, storedWritesOf } from '../store/sequence-writes.ts'
 import { encodeKey, numberMax, ScratchKeys, unlessUnavailable } from './scratch-keys.ts'
 
 const writeTimeoutMs = 10_000
-/** At this limit, no new write starts. */
-const inFlightMax = 250
+const limits = { inFlightMax: 250, backoffAfter: 250 }
 /** How long a key is kept after its write. */
 const keptMs = 5_000
-/** Older records are discarded. */
-const recordsMax = 10_000
 
 export class WriteTraffic {
   readonly #clock: Clock
   readonly #store: StoreClient
   readonly #keys: ScratchKeys
-  /** By sequence, oldest first. */
-  readonly #records = new Map<number, WriteRecord>()
+  readonly #probe: WriteProbe
   readonly #lost = new Set<number>()
   readonly #duplicated = new Set<number>()
   readonly #ended: Write[] = []
-  #nextSequence = 0
   /** The keys of lower sequences may have been deleted. */
   #firstKept = 0
-  #inFlight = 0
   #acknowledged = 0
   #awaitingResponseSinceMs: number | undefined
   #auditedMs = 0
@@ -37,6 +33,9 @@ export class WriteTraffic {
     this.#clock = clock
     this.#store = store
     this.#keys = new ScratchKeys('writes', clock.wallMs())
+    this.#probe = new WriteProbe(clock, limits, (sequence, signal) =>
+      putSequence(store, this.#keys.keyOf(sequence), sequence, { timeoutMs: writeTimeoutMs, signal }),
+    )
   }
 
   /** Every write that was acknowledged before this time has been read back. */
@@ -49,34 +48,20 @@ export class WriteTraffic {
   }
 
   records(): readonly WriteRecord[] {
-    return [...this.#records.values()]
+    return this.#probe.records()
   }
 
   async write(signal: AbortSignal): Promise<void> {
-    if (this.#inFlight >= inFlightMax) return
-    const sequence = this.#nextSequence++
-    const [atMs, sentMs] = [this.#clock.wallMs(), this.#clock.monotonicMs()]
-    const record = { sequence, sentMs, ackedMs: undefined, error: undefined }
-    this.#records.set(sequence, record).delete(sequence - recordsMax)
-    this.#awaitingResponseSinceMs ??= sentMs
-    this.#inFlight += 1
-    const put = {
-      type: 'put' as const,
-      key: encodeKey(this.#keys.keyOf(sequence)),
-      value: encodeKey(`${sequence}`),
-    }
-    const call = this.#store.txn(
-      { compare: [], success: [put], failure: [] },
-      { timeoutMs: writeTimeoutMs, signal },
-    )
-    const ok = (await unlessUnavailable(call)) !== undefined
-    const endedMs = this.#clock.monotonicMs()
-    this.#inFlight -= 1
-    this.#records.set(
-      sequence,
-      ok ? { ...record, ackedMs: endedMs } : { ...record, error: 'not acknowledged' },
-    )
-    this.#ended.push({ atMs, latencyMs: Math.round((endedMs - sentMs) * 10) / 10, ok })
+    const atMs = this.#clock.wallMs()
+    this.#awaitingResponseSinceMs ??= this.#clock.monotonicMs()
+    const record = await this.#probe.writeOnce(signal)
+    if (record === undefined) return
+    const ok = record.error === undefined
+    this.#ended.push({
+      atMs,
+      latencyMs: Math.round((this.#clock.monotonicMs() - record.sentMs) * 10) / 10,
+      ok,
+    })
     if (!ok) return
     this.#acknowledged += 1
     this.#awaitingResponseSinceMs = undefined
@@ -87,8 +72,8 @@ export class WriteTraffic {
     const startMs = this.#clock.monotonicMs()
     // Captured before the read, which need not include writes acknowledged later.
     const records = this.records().filter(({ sequence }) => sequence >= this.#firstKept)
-    const nextSequence = this.#nextSequence
     if (records.length === 0) return
+    const nextSequence = (records.at(-1)?.sequence ?? 0) + 1
     const [key, rangeEnd] = [
       encodeKey(this.#keys.keyOf(this.#firstKept)),
       encodeKey(this.#keys.keyOf(nextSequence)),
@@ -97,12 +82,7 @@ export class WriteTraffic {
       this.#store.range({ key, rangeEnd }, { timeoutMs: 2_000, signal }),
     )
     if (response === undefined) return
-    const decoder = new TextDecoder()
-    const stored = response.kvs.map(({ value, version }) => ({
-      sequence: Number(decoder.decode(value)),
-      version,
-    }))
-    const { lost, duplicated } = compareWithStored(records, stored)
+    const { lost, duplicated } = compareWithStored(records, storedWritesOf(response))
     for (const sequence of lost) this.#lost.add(sequence)
     for (const sequence of duplicated) this.#duplicated.add(sequence)
     this.#auditedMs = startMs
@@ -127,6 +107,6 @@ export class WriteTraffic {
   }
 
   async cleanUp(): Promise<void> {
-    if (this.#nextSequence > 0) await this.#keys.sweep(this.#store, numberMax)
+    if (this.records().length > 0) await this.#keys.sweep(this.#store, numberMax)
   }
 }

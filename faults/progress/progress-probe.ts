@@ -145,7 +145,7 @@ export class ProgressProbe {
         const startMs = this.#clock.monotonicMs()
         await attempt(succeed).then(
           () => succeed(startMs),
-          (error: unknown) => track.fail(messageOf(error)),
+          (error: unknown) => (track.lastError = messageOf(error)),
         )
       }
     })

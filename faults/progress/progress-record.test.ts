@@ -15,7 +15,7 @@ void t.test('work that was in flight at a fault does not end its gap', async (t)
 void t.test('a working connection does not hide a stalled one', async (t) => {
   const record = new ProgressRecord()
   record.add('write').succeed(400, 500)
-  record.add('write').fail('reset')
+  record.add('write').lastError = 'reset'
   t.same(record.gaps(0, 600), [
     { kind: 'write', gapMs: 600, fromMs: 0, resumedMs: undefined, lastError: 'reset' },
   ])

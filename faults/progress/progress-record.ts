@@ -73,10 +73,6 @@ class Track {
     this.successes.push({ startMs, endMs })
     this.lastError = undefined
   }
-
-  fail(error: string): void {
-    this.lastError = error
-  }
 }
 
 export class ProgressRecord {

@@ -11,9 +11,11 @@ export const writeTimeoutMs = 15_000
 const backoffMsMax = 500
 /** Writes are steady after this many acknowledgements in a row. */
 const requiredWrites = 15
-/** Bounds the wait for a cluster that acknowledges only some writes, as a multiple of the timeout. */
+/** If only some writes are acknowledged, the wait for steady writes ends after this many timeouts. */
 const timeoutsMax = 5
 const pollMs = 10
+/** Older records are discarded. */
+const recordsMax = 10_000
 
 /** Keeps the probe from overloading the server whose recovery it measures. */
 export interface ProbeLimits {
@@ -22,15 +24,14 @@ export interface ProbeLimits {
   readonly backoffAfter: number
 }
 
-/** The record of a write in flight. */
-type OpenRecord = { -readonly [field in keyof WriteRecord]: WriteRecord[field] }
-
 export class WriteProbe {
   readonly #clock: Clock
-  readonly #write: (sequence: number, signal: AbortSignal) => Promise<void>
-  readonly #tasks: TaskGroup
-  readonly #records: OpenRecord[] = []
+  readonly #write: (sequence: number, signal: AbortSignal) => Promise<unknown>
+  readonly #tasks = new TaskGroup(() => {})
+  /** By sequence, oldest first. */
+  readonly #records = new Map<number, WriteRecord>()
   readonly #limits: ProbeLimits
+  #last = { sequence: 0, sentMs: 0 }
   #inFlight = 0
   #sentSinceAck = 0
   #isWriting = false
@@ -39,16 +40,15 @@ export class WriteProbe {
   constructor(
     clock: Clock,
     limits: ProbeLimits,
-    write: (sequence: number, signal: AbortSignal) => Promise<void>,
+    write: (sequence: number, signal: AbortSignal) => Promise<unknown>,
   ) {
     this.#clock = clock
     this.#limits = limits
     this.#write = write
-    this.#tasks = new TaskGroup(() => {})
   }
 
   records(): readonly WriteRecord[] {
-    return this.#records
+    return [...this.#records.values()]
   }
 
   start(): void {
@@ -56,7 +56,7 @@ export class WriteProbe {
     this.#tasks.run('writer', async (signal) => {
       let nextMs = this.#clock.monotonicMs()
       while (this.#isWriting && !signal.aborted) {
-        if (this.#mayWrite()) this.#tasks.run('write', (inner) => this.#writeOnce(inner))
+        this.#tasks.run('write', async (inner) => void (await this.writeOnce(inner)))
         nextMs = Math.max(nextMs + writeEveryMs, this.#clock.monotonicMs())
         await sleep(this.#clock, Math.max(0, nextMs - this.#clock.monotonicMs()), signal)
       }
@@ -74,29 +74,26 @@ export class WriteProbe {
   #mayWrite(): boolean {
     if (this.#inFlight >= this.#limits.inFlightMax) return false
     const excess = Math.min(this.#sentSinceAck, this.#inFlight) - this.#limits.backoffAfter
-    const sinceLastMs = this.#clock.monotonicMs() - (this.#records.at(-1)?.sentMs ?? 0)
+    const sinceLastMs = this.#clock.monotonicMs() - this.#last.sentMs
     return excess <= 0 || sinceLastMs >= Math.min(backoffMsMax, writeEveryMs * 2 ** excess)
   }
 
-  async #writeOnce(signal: AbortSignal): Promise<void> {
-    const record: OpenRecord = {
-      sequence: this.#records.length + 1,
-      sentMs: this.#clock.monotonicMs(),
-      ackedMs: undefined,
-      error: undefined,
-    }
-    this.#records.push(record)
+  /** Makes one write, unless the limits forbid it. */
+  async writeOnce(signal: AbortSignal): Promise<WriteRecord | undefined> {
+    if (!this.#mayWrite()) return undefined
+    this.#last = { sequence: this.#last.sequence + 1, sentMs: this.#clock.monotonicMs() }
+    const sent = { ...this.#last, ackedMs: undefined, error: undefined }
+    this.#records.set(sent.sequence, sent).delete(sent.sequence - recordsMax)
     this.#inFlight += 1
     this.#sentSinceAck += 1
-    try {
-      await this.#write(record.sequence, signal)
-      this.#sentSinceAck = 0
-      record.ackedMs = this.#clock.monotonicMs()
-    } catch (error) {
-      record.error = messageOf(error)
-    } finally {
-      this.#inFlight -= 1
-    }
+    const record = await this.#write(sent.sequence, signal).then(
+      () => ({ ...sent, ackedMs: this.#clock.monotonicMs() }),
+      (error: unknown) => ({ ...sent, error: messageOf(error) }),
+    )
+    this.#records.set(sent.sequence, record)
+    this.#inFlight -= 1
+    if (record.error === undefined) this.#sentSinceAck = 0
+    return record
   }
 }
 

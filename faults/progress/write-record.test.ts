@@ -17,7 +17,6 @@ void t.test('the failover lasts from the fault to the end of the gap', async (t)
   const figures = failoverStatsOf(records, 200)
   t.equal(figures.failoverMs, 350)
   t.equal(figures.delayed, 13, 'those sent from 200 to 440 waited longer than 100 ms')
-  t.equal(figures.failed, 0)
 })
 
 void t.test('an acknowledgement in flight at the fault does not end the failover', async (t) => {

@@ -1,6 +1,4 @@
-/**
- * Computes failover statistics from a probe's write records. Pure. Times are on the client's monotonic clock.
- */
+/** Computes failover statistics from a probe's write records. Pure. Times are on the monotonic clock. */
 import { type Gap, gapOf } from './progress-record.ts'
 
 /** The times at which one write was sent and, if it succeeded, acknowledged. */
@@ -26,7 +24,6 @@ export interface FaultFigures {
   /** Writes that took longer than `slowMs` or were not acknowledged at all. */
   readonly delayed: number
   readonly acknowledged: number
-  readonly failed: number
 }
 
 /** A write slower than this is counted as delayed. */
@@ -38,7 +35,6 @@ export function failoverStatsOf(records: readonly WriteRecord[], faultMs: number
     failoverMs: resumedMs === undefined ? undefined : resumedMs - faultMs,
     delayed: records.filter((one) => one.ackedMs === undefined || one.ackedMs - one.sentMs > slowMs).length,
     acknowledged: records.filter((one) => one.ackedMs !== undefined).length,
-    failed: records.filter((one) => one.error !== undefined).length,
   }
 }
 
