@@ -4,8 +4,8 @@ import { roles } from '../../faults/fault.ts'
 import { impairmentOf } from '../../faults/impairments/impairment.ts'
 import { impairThrough } from '../../faults/impairments/impairment-board.ts'
 import { type Target, UnsupportedFault } from '../../faults/target.ts'
-import type { ClusterStatus } from '../supervisor/cluster-status.ts'
 import type { ControlClient } from '../supervisor/control-client.ts'
+import { holdersOf } from './roles.ts'
 
 export function supervisorTarget(
   control: Pick<ControlClient, 'act' | 'status' | 'impair' | 'clear'>,
@@ -23,17 +23,4 @@ export function supervisorTarget(
       throw new UnsupportedFault('a supervisor', fault)
     },
   }
-}
-
-function holdersOf({ members, processes, leader }: ClusterStatus, role: string): readonly string[] {
-  const followers = members.filter(({ name }) => name !== leader)
-  const holders = {
-    leader: members.filter(({ name }) => name === leader),
-    follower: followers.slice(0, 1),
-    'other-follower': followers.slice(1, 2),
-    members,
-    'lease-holders': processes.filter(({ leading }) => leading),
-  }[role]
-  const replicas = processes.filter(({ kind, leading }) => role === (leading ? kind : `standby-${kind}`))
-  return (holders ?? replicas.slice(0, 1)).map(({ name }) => name)
 }

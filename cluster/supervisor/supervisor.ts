@@ -20,7 +20,7 @@ import {
 } from '../definition/cluster-file.ts'
 import { endpointOf } from '../definition/configuration.ts'
 import { type EtcdEndpointView, openEtcdEngine } from '../store/etcd-engine.ts'
-import { isRole, resolveTarget } from '../faults/fault-target.ts'
+import { isRole, resolveTarget } from '../faults/roles.ts'
 import { FaultPort } from '../../faults/impairments/fault-port.ts'
 import { type Impairment, touches } from '../../faults/impairments/impairment.ts'
 import { ImpairmentBoard } from '../../faults/impairments/impairment-board.ts'

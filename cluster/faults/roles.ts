@@ -2,6 +2,7 @@
 import { CliError } from '../messages/cli-error.ts'
 import type { ClusterStatus } from '../supervisor/cluster-status.ts'
 
+/** The roles that commands accept. */
 export function isRole(target: string): boolean {
   return target === 'leader' || target === 'scheduler' || target === 'controller-manager'
 }
@@ -17,27 +18,31 @@ export function resolveTarget(status: ClusterStatus, action: string, target: str
       found: `the store is an external etcd (leader: ${status.leader ?? 'none'})`,
       fixes: [{ command: 'skedia status', why: 'show its members' }],
     })
-  const replicas =
-    target === 'leader'
-      ? status.members.map(({ name, role, cut }) => ({
-          name,
-          state: role,
-          cut,
-          leading: name === status.leader,
-        }))
-      : status.processes.filter(({ kind }) => kind === target)
-  const chosen =
-    replicas.find(
-      ({ state, cut }) =>
-        (action === 'heal' && cut) ||
-        (action === 'start' && state === 'down') ||
-        (action === 'resume' && state === 'paused'),
-    ) ?? replicas.find(({ leading }) => leading)
-  if (chosen) return chosen.name
+  const members = status.members.map(({ name, role, cut }) => ({ name, state: role, cut }))
+  const replicas = target === 'leader' ? members : status.processes.filter(({ kind }) => kind === target)
+  const faulty = replicas.find(
+    ({ state, cut }) => ({ heal: cut, start: state === 'down', resume: state === 'paused' })[action],
+  )
+  const chosen = faulty?.name ?? holdersOf(status, target)[0]
+  if (chosen) return chosen
   throw new CliError({
     code: 'E_NO_LEADER',
     message,
     found: `there is no leader: ${replicas.map(({ name, state }) => `${name} ${state}`).join(', ')}`,
     fixes: [{ command: 'skedia status' }],
   })
+}
+
+/** The processes that have one of the `roles` of `faults/fault.ts`. */
+export function holdersOf({ members, processes, leader }: ClusterStatus, role: string): readonly string[] {
+  const followers = members.filter(({ name }) => name !== leader)
+  const holders = {
+    leader: members.filter(({ name }) => name === leader),
+    follower: followers.slice(0, 1),
+    'other-follower': followers.slice(1, 2),
+    members,
+    'lease-holders': processes.filter(({ leading }) => leading),
+  }[role]
+  const replicas = processes.filter(({ kind, leading }) => role === (leading ? kind : `standby-${kind}`))
+  return (holders ?? replicas.slice(0, 1)).map(({ name }) => name)
 }
