@@ -6,17 +6,15 @@
 
 import type { Action } from '../../faults/actions.ts'
 import { ImpairmentBoard, impairThrough } from '../../faults/impairments/impairment-board.ts'
-import { actOn } from '../../cluster/health/health-client.ts'
 import { v8Flags } from '../../cluster/definition/memory-settings.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
-import { SupervisedProcess } from '../../cluster/supervisor/supervised-process.ts'
 import type { Impairment } from '../../faults/impairments/impairment.ts'
-import { assert, defined } from '../../platform/assert.ts'
+import { defined } from '../../platform/assert.ts'
 import { toHex } from '../../platform/hex.ts'
-import { type Address, formatAddress, type HttpClient } from '../../platform/network.ts'
+import { formatAddress } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { createEtcdClient, createStoreClient, type StoreClient } from '../../store/client/index.ts'
-import { type MemberLocation, memberFlags } from '../processes/member-flags.ts'
+import { StoreCluster } from '../processes/store-cluster.ts'
 import { FakeTime, findFakeTime } from './fake-time.ts'
 import { Namespaces } from './namespaces.ts'
 import type { FaultFamily } from './plan.ts'
@@ -35,13 +33,13 @@ interface OwnMembersOptions {
 }
 
 interface Member {
-  readonly process: SupervisedProcess
   readonly disk: SmallDisk | undefined
   readonly time: FakeTime | undefined
 }
 
-const ports = ['client', 'peer', 'health'] as const
-export const portsPerMember: number = ports.length
+/** For clients, peers and the health endpoint. */
+export const portsPerMember = 3
+const restartDelayMs = 300
 
 /**
  * Resolves when the processes have started. Cleans up on failure.
@@ -66,8 +64,7 @@ class OwnMembers implements Subject {
   readonly #platform: Platform
   readonly #options: OwnMembersOptions
   readonly #dir: string
-  readonly #token: string
-  readonly #http: HttpClient
+  readonly #store: StoreCluster
   readonly #namespaces: Namespaces | undefined
   readonly #started = new Map<string, Member>()
   readonly #crashes: string[] = []
@@ -76,7 +73,7 @@ class OwnMembers implements Subject {
   #board: ImpairmentBoard | undefined
 
   constructor(platform: Platform, options: OwnMembersOptions) {
-    const { program, count, hasNamespaces, shell } = options
+    const { program, count, basePort, hasNamespaces, shell } = options
     const secret = (bytes: number): string => toHex(platform.crypto.randomBytes(bytes))
     this.members = Array.from({ length: count }, (_, index) => `m${index + 1}`)
     this.title = `new ${program} members ${this.members.join(' ')} ${hasNamespaces ? 'in network namespaces' : 'on loopback'}`
@@ -86,19 +83,30 @@ class OwnMembers implements Subject {
     this.#platform = platform
     this.#options = options
     this.#dir = `${shell.env['TMPDIR'] ?? '/tmp'}/skedia-check-${secret(6)}`
-    this.#token = secret(16)
-    this.#http = platform.network.httpClient({ connectTimeoutMs: 1_000 })
     this.#namespaces = hasNamespaces ? new Namespaces(platform.processes, this.members) : undefined
+    this.#store = new StoreCluster({
+      program,
+      dir: this.#dir,
+      basePort,
+      letter: 'm',
+      hostOf: this.#namespaces?.hostOf.bind(this.#namespaces),
+      health: program === 'skedia' ? { firstPort: basePort + 2 * count, token: secret(16) } : undefined,
+      isDetached: true,
+      // With etcd's default timeouts, most faults would end before an election.
+      flags: [
+        '--snapshot-count=500',
+        ...(program === 'etcd' ? ['--heartbeat-interval=50', '--election-timeout=400'] : []),
+      ],
+    })
   }
 
   async start(): Promise<void> {
     const { files, clock } = this.#platform
     const { families } = this.#options
     files.makeDirectory(this.#dir, { mode: 0o700 })
-    files.write(`${this.#dir}/fault-token`, this.#token)
     await this.#namespaces?.create()
     const peers = Object.fromEntries(
-      this.members.map((name) => [name, formatAddress(this.#address(name, 'peer'))]),
+      this.members.map((name, index) => [name, formatAddress(this.#store.peerAddress(index))]),
     )
     this.#board = new ImpairmentBoard({
       clock,
@@ -113,22 +121,22 @@ class OwnMembers implements Subject {
         library === undefined ? undefined : new FakeTime(files, { library, offsetFile: `${home}.time` })
       time?.shift(0)
       const disk = families.includes('full-disk') ? await mountSmallDisk(this.#platform, home) : undefined
-      this.#started.set(name, { process: this.#supervise(name, time), disk, time })
+      this.#started.set(name, { disk, time })
     }
-    await Promise.all(this.members.map((name) => this.act('start', name)))
+    for (const name of this.members) this.#spawn(name)
   }
 
   connect(member: string | undefined): StoreClient {
     const endpoints = (member === undefined ? this.members : [member]).map((name) =>
-      this.#address(name, 'client'),
+      this.#store.clientAddress(this.members.indexOf(name)),
     )
     const isNative = member === undefined && this.#options.program === 'skedia'
     return (isNative ? createStoreClient : createEtcdClient)(this.#platform, { endpoints, tls: undefined })
   }
 
   async act(action: Action, member: string): Promise<void> {
-    assert(action !== 'cut' && action !== 'heal' && action !== 'power-off', `a bare member has no ${action}`)
-    await this.#member(member).process[action]()
+    if (action === 'start') this.#spawn(member)
+    else await this.#store.act(action, member)
   }
 
   async impair(impairment: Impairment): Promise<Undo | undefined> {
@@ -149,10 +157,9 @@ class OwnMembers implements Subject {
 
   async close(): Promise<void> {
     this.#board?.close()
-    this.#http.close()
     const members = [...this.#started.values()]
     this.#started.clear()
-    await Promise.all(members.map((member) => member.process.kill()))
+    await Promise.all(this.members.map((name) => this.act('kill', name)))
     await Promise.all([this.#namespaces?.remove(), ...members.map(async ({ disk }) => disk?.unmount())])
     this.#platform.files.remove(this.#dir)
   }
@@ -185,73 +192,43 @@ class OwnMembers implements Subject {
     }
   }
 
-  #supervise(name: string, time: FakeTime | undefined): SupervisedProcess {
-    const { clock, processes } = this.#platform
-    const [command = '', ...args] = [
-      ...(this.#namespaces?.commandPrefix(name) ?? []),
-      ...(time?.commandPrefix ?? []),
-      ...this.#commandOf(name),
-    ]
-    const { PATH = '', SKEDIA_DIST = '', SKEDIA_RAFT_TRACE = '' } = this.#options.shell.env
-    let lastPid: number | undefined
-    const supervised: SupervisedProcess = new SupervisedProcess({
-      name,
-      kind: 'store',
-      commandLine: () => ({ command, args }),
-      env: { PATH, SKEDIA_DIST, SKEDIA_RAFT_TRACE, SKEDIA_SUPERVISED: '1' },
-      logFile: this.logFileOf(name),
-      clock,
-      processes,
-      onChange: () => {
-        const { pid } = supervised.view()
-        if (lastPid !== undefined && lastPid !== pid) time?.cleanUpAfter(lastPid)
-        lastPid = pid
-      },
-      onUnexpectedExit: (reason) => {
-        // Exiting is a valid response to a full disk.
-        const diskFullLines = this.#countDiskFullLines(name)
-        if (diskFullLines === (this.#diskFullCounts.get(name) ?? 0))
-          this.#crashes.push(`${name} exited unexpectedly (${reason})`)
-        this.#diskFullCounts.set(name, diskFullLines)
-      },
+  /** A member that exits by itself is restarted. */
+  #spawn(name: string): void {
+    const { shell } = this.#options
+    const { time } = this.#member(name)
+    const index = this.members.indexOf(name)
+    // Variables such as ETCD_NAME would configure the member.
+    const variables = ['PATH', 'SKEDIA_DIST', 'SKEDIA_RAFT_TRACE'].map(
+      (key) => `${key}=${shell.env[key] ?? ''}`,
+    )
+    const child = this.#store.spawn(index, {
+      members: [...this.members.keys()],
+      command: [shell.nodePath, ...v8Flags('alone'), shell.entry],
+      prefix: [
+        'env',
+        '-i',
+        'SKEDIA_SUPERVISED=1',
+        ...variables,
+        ...(this.#namespaces?.commandPrefix(name) ?? []),
+        ...(time?.commandPrefix ?? []),
+      ],
     })
-    return supervised
+    const isWanted = (): boolean => this.#store.child(index) === child
+    child.once('exit', (code, signal) => {
+      time?.cleanUpAfter(child.pid ?? 0)
+      if (!isWanted()) return
+      // Exiting is a valid response to a full disk.
+      const diskFullLines = this.#countDiskFullLines(name)
+      if (diskFullLines === (this.#diskFullCounts.get(name) ?? 0))
+        this.#crashes.push(`${name} exited unexpectedly (${signal ?? `exit ${code}`})`)
+      this.#diskFullCounts.set(name, diskFullLines)
+      this.#platform.clock.setTimer(restartDelayMs, () => isWanted() && this.#spawn(name))
+    })
   }
 
-  #commandOf(name: string): readonly string[] {
-    const { program, shell } = this.#options
-    const locationOf = (each: string): MemberLocation => ({
-      name: each,
-      dataDir: `${this.#dir}/${each}/data`,
-      clientUrl: this.#url(each, 'client'),
-      peerUrl: this.#url(each, 'peer'),
-    })
-    const flags = [...memberFlags(locationOf(name), this.members.map(locationOf)), '--snapshot-count=500']
-    // With etcd's default timeouts, most faults would end before an election.
-    if (program === 'etcd') return ['etcd', ...flags, '--heartbeat-interval=50', '--election-timeout=400']
-    const faultPort = [
-      `--fault-token-file=${this.#dir}/fault-token`,
-      `--healthz-bind-address=${formatAddress(this.#address(name, 'health'))}`,
-    ]
-    return [shell.nodePath, ...v8Flags('alone'), shell.entry, 'store', ...flags, ...faultPort]
-  }
-
+  /** Undefined if the member is down or paused. */
   #askFaultPort(name: string, action: string, request?: unknown): Promise<string | undefined> {
-    return actOn(this.#platform, this.#http, {
-      url: this.#url(name, 'health'),
-      action,
-      token: this.#token,
-      request,
-    })
-  }
-
-  #address(name: string, port: (typeof ports)[number]): Address {
-    const offset = this.members.indexOf(name) * portsPerMember + ports.indexOf(port)
-    return { host: this.#namespaces?.hostOf(name) ?? '127.0.0.1', port: this.#options.basePort + offset }
-  }
-
-  #url(name: string, port: (typeof ports)[number]): string {
-    return `http://${formatAddress(this.#address(name, port))}`
+    return this.#store.askFaultPort(this.members.indexOf(name), action, request).catch(() => undefined)
   }
 
   #member(name: string): Member {

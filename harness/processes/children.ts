@@ -31,6 +31,8 @@ export interface Command {
   /** Output goes to `<directory>/<name>.log`. */
   readonly name: string
   readonly directory: string
+  /** Gives it a process group of its own, which Ctrl-C does not reach. */
+  readonly isDetached?: boolean | undefined
 }
 
 const running = new Set<ChildProcess>()
@@ -56,6 +58,7 @@ export function start(command: Command): ChildProcess {
   const child = spawn(command.path, [...command.args], {
     stdio: ['pipe', output, output],
     env: { ...process.env, ...command.env },
+    detached: command.isDetached ?? false,
   })
   closeSync(output)
   running.add(child)

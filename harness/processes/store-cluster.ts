@@ -1,9 +1,12 @@
-/** One cluster of store members, Skedia's or etcd's, as the child processes of a test or benchmark. */
+/** One cluster of store members, Skedia's or etcd's, as child processes, for tests, benchmarks and checks. */
 import type { ChildProcess } from 'node:child_process'
-import { mkdirSync, readFileSync, rmSync } from 'node:fs'
-import type { Address } from '../../platform/network.ts'
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import type { Action } from '../../faults/actions.ts'
+import { defined } from '../../platform/assert.ts'
+import { type Address, formatAddress } from '../../platform/network.ts'
 import { end, start, untilListening } from './children.ts'
-import { type MemberLocation, memberFlags } from './member-flags.ts'
+
+const faultPortTimeoutMs = 5_000
 
 export type StoreProgram = 'etcd' | 'skedia'
 
@@ -26,6 +29,14 @@ export interface StoreClusterOptions {
   /** Further flags for every member. */
   readonly flags?: readonly string[]
   readonly env?: Readonly<Record<string, string>>
+  /** The members are named `s1`, `s2` and so on, unless this gives another letter. */
+  readonly letter?: string
+  /** Default: loopback. */
+  readonly hostOf?: ((name: string) => string) | undefined
+  /** Member n serves its health endpoint and fault port at `firstPort` + n. Only Skedia has them. */
+  readonly health?: { readonly firstPort: number; readonly token: string } | undefined
+  /** Keeps Ctrl-C from the members, for a caller that handles it. */
+  readonly isDetached?: boolean
 }
 
 export interface MemberStart {
@@ -37,6 +48,8 @@ export interface MemberStart {
   readonly program?: StoreProgram
   /** Runs Skedia, in place of `node bin/skedia.js`. */
   readonly command?: readonly string[]
+  /** A command that runs the member's, such as `nsenter`. */
+  readonly prefix?: readonly string[]
   readonly flags?: readonly string[]
 }
 
@@ -44,30 +57,41 @@ export class StoreCluster {
   readonly dir: string
   readonly #options: StoreClusterOptions
   readonly #children = new Map<number, ChildProcess>()
+  readonly #starts = new Map<number, MemberStart>()
 
   constructor(options: StoreClusterOptions) {
     this.dir = options.dir
     this.#options = options
   }
 
+  nameOf(index: number): string {
+    return `${this.#options.letter ?? 's'}${index + 1}`
+  }
+
   clientAddress(index: number): Address {
-    return { host: '127.0.0.1', port: this.#options.basePort + 2 * index }
+    const { hostOf, basePort } = this.#options
+    return { host: hostOf?.(this.nameOf(index)) ?? '127.0.0.1', port: basePort + 2 * index }
   }
 
   peerAddress(index: number): Address {
-    return { host: '127.0.0.1', port: this.#options.basePort + 2 * index + 1 }
+    const { host, port } = this.clientAddress(index)
+    return { host, port: port + 1 }
   }
 
   clientUrl(index: number): string {
-    return `${this.#options.tls ? 'https' : 'http'}://127.0.0.1:${this.clientAddress(index).port}`
+    return `${this.#options.tls ? 'https' : 'http'}://${formatAddress(this.clientAddress(index))}`
   }
 
   peerUrl(index: number): string {
-    return `${this.#options.tls?.isForPeers ? 'https' : 'http'}://127.0.0.1:${this.peerAddress(index).port}`
+    return `${this.#options.tls?.isForPeers ? 'https' : 'http'}://${formatAddress(this.peerAddress(index))}`
+  }
+
+  healthUrl(index: number): string {
+    return `http://${this.clientAddress(index).host}:${defined(this.#options.health, 'a health port').firstPort + index}`
   }
 
   dataDir(index: number): string {
-    return `${this.dir}/s${index + 1}`
+    return `${this.dir}/${this.nameOf(index)}`
   }
 
   pid(index: number): number {
@@ -80,7 +104,7 @@ export class StoreCluster {
 
   /** A member's output. */
   log(index: number): string {
-    return readFileSync(`${this.dir}/s${index + 1}.log`, 'utf8')
+    return readFileSync(`${this.dir}/${this.nameOf(index)}.log`, 'utf8')
   }
 
   /** A metric without labels, of each of the first `count` members. */
@@ -115,29 +139,63 @@ export class StoreCluster {
 
   /** Starts one member. Its output goes to `log`. */
   spawn(index: number, how: MemberStart = {}): ChildProcess {
-    const { tls, flags = [], env = {} } = this.#options
-    const { members = [index], state = 'new', command = [process.execPath, 'bin/skedia.js'] } = how
+    const { tls, flags = [], env = {}, health, isDetached } = this.#options
+    const {
+      members = [index],
+      state = 'new',
+      command = [process.execPath, 'bin/skedia.js'],
+      prefix = [],
+    } = how
     const isEtcd = (how.program ?? this.#options.program) === 'etcd'
-    const member = this.#location(index)
+    const name = this.nameOf(index)
+    const tokenFile = `${this.dir}/token`
+    if (health && !existsSync(tokenFile)) writeFileSync(tokenFile, health.token)
     const [path = '', ...args] = [
+      ...prefix,
       ...(isEtcd ? ['etcd'] : [...command, 'store']),
-      ...memberFlags(
-        member,
-        members.map((each) => this.#location(each)),
-      ),
+      `--name=${name}`,
+      `--data-dir=${this.dataDir(index)}`,
+      `--listen-client-urls=${this.clientUrl(index)}`,
+      `--advertise-client-urls=${this.clientUrl(index)}`,
+      `--listen-peer-urls=${this.peerUrl(index)}`,
+      `--initial-advertise-peer-urls=${this.peerUrl(index)}`,
+      `--initial-cluster=${members.map((each) => `${this.nameOf(each)}=${this.peerUrl(each)}`).join(',')}`,
       `--initial-cluster-state=${state}`,
       '--initial-cluster-token=skedia-e2e',
       ...(tls ? tlsFlags(tls) : []),
+      ...(health
+        ? [`--fault-token-file=${tokenFile}`, `--healthz-bind-address=${new URL(this.healthUrl(index)).host}`]
+        : []),
       ...flags,
       ...(how.flags ?? []),
     ]
-    const child = start({ path, args, env, name: member.name, directory: this.dir })
+    const child = start({ path, args, env, name, directory: this.dir, isDetached })
     this.#children.set(index, child)
+    this.#starts.set(index, how)
     return child
   }
 
-  signal(index: number, signal: 'SIGSTOP' | 'SIGCONT'): void {
-    this.#children.get(index)?.kill(signal)
+  /** Begins or ends a fault of the member `name`. `start` repeats its latest start. */
+  async act(action: Action, name: string): Promise<void> {
+    const index = Number(name.slice(1)) - 1
+    if (action === 'kill' || action === 'power-off') await this.stop(index, 'SIGKILL')
+    else if (action === 'start') this.spawn(index, this.#starts.get(index))
+    else if (action === 'pause' || action === 'resume')
+      this.child(index)?.kill(action === 'pause' ? 'SIGSTOP' : 'SIGCONT')
+    else await this.askFaultPort(index, action)
+  }
+
+  /** Returns the body of the response. @throws if the member refuses, or does not respond */
+  async askFaultPort(index: number, action: string, request?: unknown): Promise<string> {
+    const response = await fetch(`${this.healthUrl(index)}/${action}`, {
+      method: 'POST',
+      headers: { authorization: `Bearer ${this.#options.health?.token}` },
+      body: JSON.stringify(request),
+      signal: AbortSignal.timeout(faultPortTimeoutMs),
+    })
+    if (!response.ok)
+      throw new Error(`${action} of ${this.nameOf(index)}: ${response.status} ${await response.text()}`)
+    return response.text()
   }
 
   /** Stops a member and resolves with its exit code. */
@@ -152,7 +210,7 @@ export class StoreCluster {
   /** Waits until a member accepts connections. @throws on timeout, with the end of its log */
   async untilListening(index: number): Promise<void> {
     const child = this.#children.get(index)
-    if (child === undefined) throw new Error(`s${index + 1} was not started`)
+    if (child === undefined) throw new Error(`${this.nameOf(index)} was not started`)
     await untilListening(child, this.clientAddress(index).port)
   }
 
@@ -160,11 +218,6 @@ export class StoreCluster {
   async close(): Promise<void> {
     await Promise.all([...this.#children.keys()].map((index) => this.stop(index, 'SIGKILL')))
     rmSync(this.dir, { recursive: true, force: true })
-  }
-
-  #location(index: number): MemberLocation {
-    const urls = { clientUrl: this.clientUrl(index), peerUrl: this.peerUrl(index) }
-    return { name: `s${index + 1}`, dataDir: this.dataDir(index), ...urls }
   }
 }
 

@@ -1,6 +1,7 @@
 /** What the benchmark's clusters of Skedia and etcd have in common: three members of a `StoreCluster`. */
+import type { Action } from '../../../faults/actions.ts'
 import { defined } from '../../../platform/assert.ts'
-import { pidOf, until } from '../../processes/children.ts'
+import { until } from '../../processes/children.ts'
 import { type MemberStart, StoreCluster, type StoreClusterOptions } from '../../processes/store-cluster.ts'
 import { GrpcDriver } from './grpc-driver.ts'
 import type { Cluster, MemberProcess, Subject } from './subject.ts'
@@ -16,10 +17,14 @@ export abstract class BenchCluster implements Cluster {
     this.name = options.program ?? 'skedia'
     const flags = ['--quota-backend-bytes=17179869184', ...(options.flags ?? [])]
     this.store = new StoreCluster({ ...options, flags })
+    const store = this.store
     this.members = indexes.map((index) => ({
-      name: `s${index + 1}`,
-      pid: 0,
-      clientPort: this.store.clientAddress(index).port,
+      index,
+      name: store.nameOf(index),
+      get pid() {
+        return store.pid(index)
+      },
+      clientPort: store.clientAddress(index).port,
     }))
   }
 
@@ -31,7 +36,8 @@ export abstract class BenchCluster implements Cluster {
   async open(): Promise<void> {
     this.store.clear()
     await this.prepare?.()
-    for (const member of this.members) this.restart(member)
+    for (const member of this.members)
+      this.store.spawn(member.index, { ...this.startOf?.(member), members: indexes })
     for (const member of this.members)
       await until(`${member.name} of ${this.name} is up`, () => this.isServing(member))
     await this.leader()
@@ -42,9 +48,8 @@ export abstract class BenchCluster implements Cluster {
 
   protected startOf?(member: MemberProcess): MemberStart
 
-  restart(member: MemberProcess): void {
-    const start = { ...this.startOf?.(member), members: indexes }
-    member.pid = pidOf(this.store.spawn(this.members.indexOf(member), start))
+  act(action: Action, name: string): Promise<void> {
+    return this.store.act(action, name)
   }
 
   async leader(): Promise<MemberProcess> {

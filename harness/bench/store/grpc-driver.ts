@@ -5,6 +5,7 @@
  */
 import type { GrpcChannel, GrpcClientStream } from '../../../platform/grpc.ts'
 import { createNodeNetwork } from '../../../platform/node/network/index.ts'
+import { untilAborted } from '../../../platform/signals.ts'
 import { PutRequest, RangeRequest, TxnRequest } from '../../../store/etcd-protocol/kv.ts'
 import { WatchRequest } from '../../../store/etcd-protocol/watch.ts'
 import { bytesFields, numberField } from './reply-fields.ts'
@@ -15,7 +16,7 @@ const messageBytesMax = 1024 * 1024 * 1024
 const connectTimeoutMs = 5_000
 const watchesPerStream = 100
 /** After this timeout the next endpoint is tried. */
-export const requestTimeoutMs = 150
+const requestTimeoutMs = 150
 
 const network = createNodeNetwork((error) => {
   throw error
@@ -45,11 +46,14 @@ export class GrpcDriver implements Driver {
     return network.grpcChannel({ address, connectTimeoutMs, messageBytesMax })
   }
 
-  /** Switches to the next endpoint. */
-  next(): void {
-    this.#channel.close()
-    this.#current += 1
-    this.#channel = this.#dial()
+  /** Switches to the next endpoint if `call` fails or takes too long. */
+  async orNext(call: Promise<void>): Promise<void> {
+    await untilAborted(call, AbortSignal.timeout(requestTimeoutMs)).catch((error: unknown) => {
+      this.#channel.close()
+      this.#current += 1
+      this.#channel = this.#dial()
+      throw error
+    })
   }
 
   /** @throws GrpcError for an error status or a lost connection */

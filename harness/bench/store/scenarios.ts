@@ -3,10 +3,15 @@
  * equally.
  */
 import { setTimeout as delay } from 'node:timers/promises'
+import { type FaultAction, undoActions } from '../../../faults/actions.ts'
+import { waitForWrites, WriteProbe, writeTimeoutMs } from '../../../faults/progress/write-probe.ts'
+import { failoverStatsOf } from '../../../faults/progress/write-record.ts'
+import { defined } from '../../../platform/assert.ts'
+import { createNodeClock } from '../../../platform/node/clock.ts'
 import { cpuMicroseconds, until } from '../../processes/children.ts'
 import { memoryOf } from '../memory.ts'
 import { closedLoop, type LoadResult, quantile } from './closed-loop.ts'
-import { GrpcDriver, requestTimeoutMs } from './grpc-driver.ts'
+import { GrpcDriver } from './grpc-driver.ts'
 import type { Cluster, Driver, Subject } from './subject.ts'
 
 export const valueBytes = 1024
@@ -203,54 +208,32 @@ export async function fanOut(subject: Subject): Promise<FanOut> {
   }
 }
 
-export type Fault = 'kill' | 'pause' | 'cut'
-
-/** Injects a fault into the leader under load. Returns the milliseconds until the next acknowledged write. */
-export async function failover(subject: Subject, fault: Fault): Promise<number> {
+/** Injects a fault into the leader of one writing client. Returns the milliseconds until writes resumed. */
+export async function failover(subject: Subject, action: FaultAction): Promise<number> {
   const { cluster } = subject
   const leader = await cluster.leader()
   const driver = await subject.connect()
-  try {
-    for (let n = 0; n < 20; n += 1) await driver.put(writtenKey(n), valueOf(n))
-    if (fault === 'cut') await cluster.cut?.(leader)
-    else process.kill(leader.pid, fault === 'kill' ? 'SIGKILL' : 'SIGSTOP')
-    const startMs = performance.now()
-    await writeUntilAcknowledged(driver)
-    return performance.now() - startMs
-  } finally {
-    await driver.close()
-    await recover(cluster, leader, fault)
-  }
-}
-
-async function writeUntilAcknowledged(driver: Driver): Promise<void> {
-  for (;;) {
-    const put = driver.put('/bench/failover', valueOf(0))
-    try {
-      // The native client fails over by itself. The gRPC driver needs a timeout.
-      await (driver instanceof GrpcDriver ? inTime(put) : put)
-      return
-    } catch {
-      if (driver instanceof GrpcDriver) driver.next()
-      await delay(5)
-    }
-  }
-}
-
-async function inTime(work: Promise<void>): Promise<void> {
-  work.catch(() => {}) // it may reject long after the timeout
-  const timeout = delay(requestTimeoutMs).then(() => {
-    throw new Error(`no response within ${requestTimeoutMs} ms`)
+  const clock = createNodeClock()
+  const probe = new WriteProbe(clock, { inFlightMax: 1, backoffAfter: 1 }, (n) => {
+    const put = driver.put(writtenKey(n), valueOf(n))
+    // The native client fails over by itself.
+    return driver instanceof GrpcDriver ? driver.orNext(put) : put
   })
-  await Promise.race([work, timeout])
-}
-
-async function recover(cluster: Cluster, leader: Cluster['members'][number], fault: Fault): Promise<void> {
-  if (fault === 'kill') cluster.restart(leader)
-  else if (fault === 'pause') process.kill(leader.pid, 'SIGCONT')
-  else await cluster.heal?.(leader)
-  await until(`${leader.name} is back`, () => cluster.isServing(leader))
-  await delay(1500)
+  const requireWrites = async (sinceMs: number): Promise<void> => {
+    if (!(await waitForWrites(clock, [probe], sinceMs, writeTimeoutMs))) throw new Error('writes are failing')
+  }
+  try {
+    probe.start()
+    await requireWrites(clock.monotonicMs())
+    const faultMs = clock.monotonicMs()
+    await cluster.act(action, leader.name)
+    await requireWrites(clock.monotonicMs())
+    return defined(failoverStatsOf(probe.records(), faultMs).failoverMs, 'a failover')
+  } finally {
+    await Promise.all([probe.finish(0), driver.close(), cluster.act(undoActions[action], leader.name)])
+    await until(`${leader.name} is back`, () => cluster.isServing(leader))
+    await delay(1500)
+  }
 }
 
 /** Kills a follower and starts it again: milliseconds until it serves serializable reads. */
@@ -258,10 +241,9 @@ export async function restartMs(cluster: Cluster): Promise<number> {
   const leader = await cluster.leader()
   const follower = cluster.members.find((member) => member !== leader)
   if (follower === undefined) throw new Error('a cluster of one has no follower')
-  process.kill(follower.pid, 'SIGKILL')
-  await delay(500)
+  await cluster.act('kill', follower.name)
   const startMs = performance.now()
-  cluster.restart(follower)
+  await cluster.act('start', follower.name)
   await until(`${follower.name} serves`, () => cluster.isServing(follower), {
     timeoutMs: 300_000,
     everyMs: 10,

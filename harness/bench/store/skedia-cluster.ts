@@ -46,27 +46,21 @@ export class SkediaCluster extends BenchCluster {
       dir,
       basePort: basePort + 1,
       tls: isTls ? { ...files, isForPeers: true } : undefined,
-      flags: [
-        `--fault-token-file=${dir}/token`,
-        `--profiling-token-file=${dir}/token`,
-        '--log-level=warn',
-        ...flags,
-      ],
+      health: { firstPort: basePort + 21, token: faultToken },
+      flags: [`--profiling-token-file=${dir}/token`, '--log-level=warn', ...flags],
       env: { SKEDIA_SUPERVISED: '1', ...env },
     })
     this.#options = options
   }
 
   protected override async prepare(): Promise<void> {
-    writeFileSync(`${this.store.dir}/token`, faultToken)
     if (this.#options.isTls) this.#tls = await issueTo(this.store.dir)
   }
 
   protected override startOf(member: MemberProcess): MemberStart {
     const { nodeFlags } = this.#options
     // Without a profiler the command is run as a user runs it, so that it sets its own Node flags.
-    const command = nodeFlags ? [process.execPath, ...nodeFlags(member.name), bin] : [bin]
-    return { command, flags: [`--healthz-bind-address=${new URL(healthUrlOf(member)).host}`] }
+    return { command: nodeFlags ? [process.execPath, ...nodeFlags(member.name), bin] : [bin] }
   }
 
   protected async isLeading(member: MemberProcess): Promise<boolean> {
@@ -80,7 +74,9 @@ export class SkediaCluster extends BenchCluster {
   /** A member's status, or undefined if it does not respond. */
   async status(member: MemberProcess): Promise<HealthStatus | undefined> {
     try {
-      const response = await fetch(`${healthUrlOf(member)}/status`, { signal: AbortSignal.timeout(1000) })
+      const response = await fetch(`${this.store.healthUrl(member.index)}/status`, {
+        signal: AbortSignal.timeout(1000),
+      })
       const status: unknown = await response.json()
       return status as HealthStatus // unsafe: our own health endpoint
     } catch {
@@ -90,20 +86,17 @@ export class SkediaCluster extends BenchCluster {
 
   /** A member's Prometheus metrics. */
   async metrics(member: MemberProcess): Promise<string> {
-    return (await fetch(`${healthUrlOf(member)}/metrics`)).text()
+    return (await fetch(`${this.store.healthUrl(member.index)}/metrics`)).text()
   }
 
   profile(member: MemberProcess, tool: ClinicTool, durationMs: number): Promise<Recording> {
     return fetchProfile(this.platform, {
-      healthUrl: healthUrlOf(member),
+      healthUrl: this.store.healthUrl(member.index),
       token: faultToken,
       tool,
       durationMs,
     })
   }
-
-  readonly cut = (member: MemberProcess): Promise<void> => act(member, 'cut')
-  readonly heal = (member: MemberProcess): Promise<void> => act(member, 'heal')
 
   /** A client of the native protocol. */
   client(): StoreClient {
@@ -119,17 +112,6 @@ export class SkediaCluster extends BenchCluster {
       connect: () => Promise.resolve(new NativeDriver(this.client())),
     }
   }
-}
-
-function healthUrlOf({ clientPort }: MemberProcess): string {
-  return `http://127.0.0.1:${clientPort + 20}`
-}
-
-async function act(member: MemberProcess, action: string): Promise<void> {
-  const headers = { authorization: `Bearer ${faultToken}` }
-  const response = await fetch(`${healthUrlOf(member)}/${action}`, { method: 'POST', headers })
-  if (!response.ok)
-    throw new Error(`${action} of ${member.name}: ${response.status} ${await response.text()}`)
 }
 
 async function issueTo(directory: string): Promise<TlsIdentity> {

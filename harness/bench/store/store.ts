@@ -10,7 +10,6 @@ import { EtcdCluster, etcdVersion } from './etcd-cluster.ts'
 import { type Report, type Row, thisMachine, toMarkdown, toText } from './report.ts'
 import {
   type FanOut,
-  type Fault,
   failover,
   fanOut,
   fill,
@@ -227,10 +226,11 @@ async function benchWatch(bench: Bench): Promise<void> {
 }
 
 async function benchFailover(bench: Bench): Promise<void> {
-  const labels: Readonly<Record<Fault, string>> = { kill: 'kill -9', pause: 'SIGSTOP', cut: 'cut links' }
+  const labels = { kill: 'kill -9', pause: 'SIGSTOP', cut: 'cut links' }
   for (const fault of ['kill', 'pause', 'cut'] as const) {
     for (const subject of perCluster(bench)) {
-      if (fault === 'cut' && subject.cluster.cut === undefined) continue
+      // etcd has no fault port.
+      if (fault === 'cut' && subject.cluster.name === 'etcd') continue
       const rounds: number[] = []
       for (let round = 0; round < bench.options.rounds; round += 1)
         rounds.push(await failover(subject, fault))

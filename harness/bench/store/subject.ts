@@ -2,28 +2,25 @@
  * A benchmark subject: a three-member cluster and a client protocol. All clusters run at once on the same
  * disk, but only one is under load at a time.
  */
+import type { Actor } from '../../../faults/actions.ts'
 
 /** A process of a cluster. */
 export interface MemberProcess {
+  readonly index: number
   readonly name: string
-  pid: number
+  readonly pid: number
   /** Where clients connect. */
   readonly clientPort: number
 }
 
-export interface Cluster {
+export interface Cluster extends Actor {
   /** `skedia`, `etcd`. */
   readonly name: string
   readonly members: readonly MemberProcess[]
   /** Resolves once there is a leader. */
   leader(): Promise<MemberProcess>
-  /** Restarts a stopped member with its existing data. */
-  restart(member: MemberProcess): void
   /** Whether the member serves serializable reads. */
   isServing(member: MemberProcess): Promise<boolean>
-  /** Partitions a member. Undefined if that would need root. */
-  readonly cut?: (member: MemberProcess) => Promise<void>
-  readonly heal?: (member: MemberProcess) => Promise<void>
   /** Ends all processes and removes their data. */
   close(): Promise<void>
 }
