@@ -6,26 +6,23 @@ import { mkdtempSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { fileURLToPath } from 'node:url'
 import { createApiClient } from '../client/index.ts'
-import { clusterPaths, readClusterFile } from '../cluster/definition/cluster-file.ts'
+import { clusterPaths } from '../cluster/definition/cluster-file.ts'
 import { endpointOf } from '../cluster/definition/configuration.ts'
 import { openStoreOf } from '../cluster/store/open-store.ts'
 import { clusterIdentity } from '../cluster/pki/identities.ts'
 import type { ClusterStatus } from '../cluster/supervisor/cluster-status.ts'
 import { requireControl } from '../cluster/supervisor/control-client.ts'
-import { defined } from '../platform/assert.ts'
+import { type EphemeralCluster, startEphemeralCluster } from '../cluster/supervisor/ephemeral-cluster.ts'
 import { sleep } from '../platform/clock.ts'
 import { packageLoaderOptions } from '../platform/node/package-loaders.ts'
 import { createNodePlatform } from '../platform/node/platform.ts'
 import type { Platform } from '../platform/platform.ts'
-import type { ChildProcess } from '../platform/processes.ts'
 import type { StoreClient } from '../store/client/index.ts'
 import { type Backend, sendOver } from './backend.ts'
 import { claimPortBlock, exclusively } from './port-block.ts'
 import type { Settings } from './settings.ts'
 import type { ProcessState } from './types.ts'
 
-/** The supervisor is killed if it has not removed the cluster within this time. */
-const closeTimeoutMs = 30_000
 const connectTimeoutMs = 10_000
 
 export async function startProcessBackend(settings: Settings): Promise<Backend> {
@@ -35,24 +32,12 @@ export async function startProcessBackend(settings: Settings): Promise<Backend> 
   const ports = await claimPortBlock(platform)
   const dir = mkdtempSync(`${tmpdir()}/skedia-`)
   const backup = `${dir}.tar`
-  let child: ChildProcess | undefined
-  const stop = async (): Promise<void> => {
-    const timer = platform.clock.setTimer(closeTimeoutMs, () => child?.kill('SIGKILL'))
-    child?.kill('SIGTERM')
-    await child?.exited
-    timer.cancel()
-    await ports.release()
-    // The supervisor removes the directory, unless it was killed or failed early.
-    if (!platform.files.exists(clusterPaths(dir).clusterFile)) platform.files.remove(dir)
-    else
-      await platform.processes.run({ ...skedia('down', '--purge', '--dir', dir), timeoutMs: closeTimeoutMs })
-  }
+  const lines: string[] = []
   try {
     const { members, apiservers, nodes, runtime } = settings
     const timeout = Math.ceil(settings.timeoutMs / 1000)
     const values = {
       name: `test-${ports.basePort}`,
-      dir,
       members,
       apiservers,
       nodes,
@@ -68,59 +53,32 @@ export async function startProcessBackend(settings: Settings): Promise<Backend> 
       await settings.from.save(backup)
       flags.push(`--restore=${backup}`)
     }
-    const start = async (): Promise<void> => {
-      child = await platform.processes.spawn(skedia('up', '--ephemeral', '--json', '--quiet', ...flags))
-      await waitForReady(child, settings.signal)
-    }
+    const { signal } = settings
+    const onLine = (line: string): void => void lines.push(line)
+    const start = () =>
+      startEphemeralCluster(platform, { skedia: skediaCommand(), dir, flags, signal, onLine })
     // Real nodes use the first free address range, so concurrent starts would pick the same one.
-    await (runtime === 'runc' ? exclusively(platform, settings.timeoutMs, start) : start())
-    return connect(platform, dir, stop)
+    const running = await (runtime === 'runc' ? exclusively(platform, settings.timeoutMs, start) : start())
+    return connect(platform, running, () => running.stop().finally(() => ports.release()))
   } catch (error) {
-    await stop()
-    throw error
+    await ports.release()
+    if (!platform.files.exists(clusterPaths(dir).clusterFile)) platform.files.remove(dir)
+    if (lines.length === 0 || settings.signal?.aborted) throw error
+    throw new Error(`the cluster did not start; output of skedia up:\n${lines.join('\n')}`, { cause: error })
   } finally {
     platform.files.remove(backup)
   }
 }
 
-function skedia(...args: readonly string[]): { readonly command: string; readonly args: readonly string[] } {
+function skediaCommand(): readonly [string, ...string[]] {
   // Both dist/library and dist/bundle are two levels below the package root.
   const entry = fileURLToPath(new URL('../../bin/skedia.js', import.meta.url))
   // The servers must not inherit the test runner's loaders, debugger or coverage settings.
-  return {
-    command: 'env',
-    args: [
-      '-u',
-      'NODE_V8_COVERAGE',
-      `NODE_OPTIONS=${packageLoaderOptions()}`,
-      process.execPath,
-      entry,
-      ...args,
-    ],
-  }
+  return ['env', '-u', 'NODE_V8_COVERAGE', `NODE_OPTIONS=${packageLoaderOptions()}`, process.execPath, entry]
 }
 
-/** Resolves when the cluster is Ready. @throws Error with the output of `skedia up` */
-function waitForReady(child: ChildProcess, signal: AbortSignal | undefined): Promise<void> {
-  const lines: string[] = []
-  const settled = new AbortController()
-  return new Promise<void>((resolve, reject) => {
-    const fail = (): void =>
-      reject(new Error(`the cluster did not start; output of skedia up:\n${lines.join('\n')}`))
-    signal?.throwIfAborted()
-    signal?.addEventListener('abort', () => reject(signal.reason), { signal: settled.signal })
-    void child.exited.then(fail)
-    child.onLine = (line) => {
-      lines.push(line)
-      if (line.includes('"type":"ready"')) resolve()
-      if (line.includes('"type":"degraded"')) fail()
-    }
-  }).finally(() => settled.abort())
-}
-
-function connect(platform: Platform, dir: string, stop: () => Promise<void>): Backend {
+function connect(platform: Platform, { cluster, dir }: EphemeralCluster, stop: () => Promise<void>): Backend {
   const { clock, files } = platform
-  const cluster = defined(readClusterFile(files, dir), 'the file of a running cluster')
   const control = requireControl(platform, { dir, cluster })
   const tls = clusterIdentity(files, dir, 'admin')
   const client = createApiClient(platform, { servers: [endpointOf(cluster)], tls, userAgent: 'skedia' })

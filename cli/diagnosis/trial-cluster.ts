@@ -2,17 +2,16 @@
 import { pods } from '../../api/core/pod.ts'
 import type { Pod } from '../../api/types.ts'
 import { type ApiClient, createApiClient } from '../../client/index.ts'
-import { readClusterFile } from '../../cluster/definition/cluster-file.ts'
 import { endpointOf } from '../../cluster/definition/configuration.ts'
 import { limitationsOf } from '../../cluster/messages/limitations.ts'
 import { stateHome } from '../../cluster/directory/location.ts'
 import { clusterIdentity } from '../../cluster/pki/identities.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
-import { defined, messageOf } from '../../platform/assert.ts'
+import { startEphemeralCluster } from '../../cluster/supervisor/ephemeral-cluster.ts'
+import { messageOf } from '../../platform/assert.ts'
 import { sleep } from '../../platform/clock.ts'
 import { toHex } from '../../platform/hex.ts'
 import type { Platform } from '../../platform/platform.ts'
-import type { ChildProcess } from '../../platform/processes.ts'
 import type { Finding } from './machine-checks.ts'
 
 interface TrialOptions {
@@ -38,56 +37,38 @@ export async function runTrial(
   platform: Platform,
   options: TrialOptions,
 ): Promise<readonly Finding[]> {
-  const { files, processes, random } = platform
+  const { files, random } = platform
   const name = `doctor-${toHex(random.bytes(3))}`
   const dir = `${stateHome(shell, files)}/${name}`
-  const flags = `--name=${name} --timeout=${options.timeoutSeconds} --members=1 --apiservers=1 --nodes=2`
-  const supervisor = await processes.spawn({
-    command: shell.nodePath,
-    args: [shell.entry, 'up', '--ephemeral', '--json', '--quiet', '--runtime=runc', ...flags.split(' ')],
+  const flags = `--name=${name} --timeout=${options.timeoutSeconds} --runtime=runc --members=1 --apiservers=1 --nodes=2`
+  const starting = startEphemeralCluster(platform, {
+    skedia: [shell.nodePath, shell.entry],
+    dir,
+    flags: flags.split(' '),
   })
-  let client: ApiClient | undefined
+  const started = await attempt('test cluster', firewallFix, () =>
+    starting.then(() => 'two nodes became Ready'),
+  )
+  if (started.result !== 'ok') return [started]
+  const running = await starting
+  const tls = clusterIdentity(files, dir, 'admin')
+  const client = createApiClient(platform, {
+    servers: [endpointOf(running.cluster)],
+    tls,
+    userAgent: 'skedia-doctor',
+  })
   try {
-    const started = await attempt('test cluster', firewallFix, () => untilReady(supervisor))
-    if (started.result !== 'ok') return [started]
-    const cluster = defined(readClusterFile(files, dir), 'the file of a running cluster')
-    const tls = clusterIdentity(files, dir, 'admin')
-    client = createApiClient(platform, { servers: [endpointOf(cluster)], tls, userAgent: 'skedia-doctor' })
     return [
       started,
       ...(await runPods({ ...options, platform, client })),
-      ...limitationsOf(platform, { cluster, dir }).map(
+      ...limitationsOf(platform, running).map(
         (found): Finding => ({ check: 'limitation', result: 'limited', found }),
       ),
     ]
   } finally {
-    client?.close()
-    supervisor.kill('SIGTERM')
-    await supervisor.exited
+    client.close()
+    await running.stop()
   }
-}
-
-function untilReady(supervisor: ChildProcess): Promise<string> {
-  return new Promise((resolve, reject) => {
-    let lastLine = 'skedia up exited'
-    void supervisor.exited.then(() => reject(new Error(lastLine)))
-    supervisor.onLine = (line, stream) => {
-      lastLine = line
-      if (stream !== 'stdout') return
-      const event: {
-        type: string
-        message?: string
-        found?: string
-        missing?: string[]
-        reasons?: Record<string, string>
-      } = JSON.parse(line)
-      const { type, missing = [], reasons = {} } = event
-      if (type === 'ready') resolve('two nodes became Ready')
-      if (type === 'error') reject(new Error(`${event.message}: ${event.found}`))
-      if (type === 'degraded')
-        reject(new Error(missing.map((name) => `${name}: ${reasons[name] ?? 'not ready'}`).join('; ')))
-    }
-  })
 }
 
 async function runPods(trial: Trial): Promise<readonly Finding[]> {

@@ -1,8 +1,7 @@
 /** One run: selects the tests, creates the clusters, and records each result as it arrives. */
-import { tmpdir } from 'node:os'
-import { execPath } from 'node:process'
 import { toHex } from '../../platform/hex.ts'
 import type { Platform } from '../../platform/platform.ts'
+import { E2eCluster } from '../e2e/cluster.ts'
 import { type E2eBinary, listTests, logOf, runTests, suiteVersion } from './e2e-test.ts'
 import { mirroredRegistry, startLayoutRegistry } from './layout-registry.ts'
 import { formatResults, type Result, readPublished, tally } from './results.ts'
@@ -85,33 +84,34 @@ async function withClusters(
   { platform: { files, processes, crypto }, signal, print }: RunContext,
   use: (clusters: readonly string[]) => Promise<void>,
 ): Promise<void> {
-  const run = (command: string, ...args: readonly string[]) =>
-    processes.run({ command, args, timeoutMs: commandTimeoutMs })
-  const skedia = (...args: readonly string[]) => run(execPath, 'bin/skedia.js', ...args)
   using registry = await startLayoutRegistry(options.images)
   const settings = [
     ...['--nodes', '2', '--runtime', 'runc', '--timeout', '300'],
     ...['--registry-mirror', `${mirroredRegistry}=${registry.url}`],
     ...(options.kubernetesVersion ? ['--kubernetes-version', options.kubernetesVersion] : []),
   ]
-  const clusters: string[] = []
-  const remove = async (cluster: string, index: number): Promise<void> => {
-    if (files.exists(`${cluster}/logs`))
-      await run('cp', '-r', `${cluster}/logs`, `${options.directory}/logs/cluster-${index + 1}`)
-    if (files.exists(`${cluster}/cluster.json`)) await skedia('down', '--purge', '--dir', cluster)
+  const clusters: E2eCluster[] = []
+  const remove = async (cluster: E2eCluster, index: number): Promise<void> => {
+    const args = ['-r', `${cluster.dir}/logs`, `${options.directory}/logs/cluster-${index + 1}`]
+    if (files.exists(`${cluster.dir}/logs`))
+      await processes.run({ command: 'cp', args, timeoutMs: commandTimeoutMs })
+    await cluster.purge()
   }
   try {
     while (clusters.length < options.clusters) {
       signal.throwIfAborted()
       // Every run has the same process id, in its own namespace.
-      const name = `conformance-${toHex(crypto.randomBytes(3))}`
-      const cluster = `${tmpdir()}/skedia-${name}`
+      const cluster = new E2eCluster(
+        `conformance-${toHex(crypto.randomBytes(3))}`,
+        undefined,
+        commandTimeoutMs,
+      )
       clusters.push(cluster)
-      await skedia('up', '--detach', '--name', name, '--dir', cluster, ...settings)
-      for (const path of options.images) await skedia('image', 'load', path, '--dir', cluster)
-      print(`cluster ${clusters.length} is ready: ${cluster}/kubeconfig`)
+      await cluster.up(...settings)
+      for (const path of options.images) await cluster.mustSkedia('image', 'load', path)
+      print(`cluster ${clusters.length} is ready: ${cluster.kubeconfig}`)
     }
-    await use(clusters)
+    await use(clusters.map(({ dir }) => dir))
   } finally {
     await Promise.all(clusters.map(remove))
   }

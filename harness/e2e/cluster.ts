@@ -44,10 +44,11 @@ export class E2eCluster {
   readonly name: string
   readonly stateHome: string
   readonly platform: Platform
-  readonly #basePort: number
+  readonly #basePort: number | undefined
   readonly #commandTimeoutMs: number
 
-  constructor(name: string, basePort: number, commandTimeoutMs = 120_000) {
+  /** Without a `basePort`, `skedia up` chooses free ports. */
+  constructor(name: string, basePort: number | undefined, commandTimeoutMs = 120_000) {
     this.#commandTimeoutMs = commandTimeoutMs
     this.name = `e2e-${name}`
     this.stateHome = `${tmpdir()}/skedia-e2e-${process.getuid?.() ?? 0}`
@@ -128,7 +129,8 @@ export class E2eCluster {
     await this.purge()
     // Tests with real pods inspect the host's network and runc state, which a rootless cluster does not use.
     const runtime = process.getuid?.() === 0 ? [] : ['--runtime', 'fake']
-    return this.up('--base-port', `${this.#basePort}`, ...runtime, ...flags)
+    const ports = this.#basePort === undefined ? [] : ['--base-port', `${this.#basePort}`]
+    return this.up(...ports, ...runtime, ...flags)
   }
 
   /** Starts the cluster in the background. @throws when it is not Ready */
