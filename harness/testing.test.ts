@@ -32,6 +32,13 @@ t.test('a failed assertion in a task fails the property', async (t) => {
   t.match(errorInstance, { message: /nobody wrote my key/ })
 })
 
+t.test('a given schedule is generated unchanged, and shrinks', async (t) => {
+  const kill = (atMs: number) => ({ kind: 'kill', target: 'leader', atMs, durationMs: 50 }) as const
+  const from = [kill(1), kill(2), kill(3)]
+  const property = fc.property(faults({ from }), (schedule) => schedule.every(({ atMs }) => atMs !== 2))
+  t.same([fc.sample(faults({ from }), 1), fc.check(property).counterexample], [[from], [[kill(2)]]])
+})
+
 t.test('a user-supplied register history is checked', async (t) => {
   const read = (value: unknown, callMs: number): RegisterOperation => ({
     type: 'read',

@@ -27,8 +27,8 @@ t.test(
       fc.noShrink(fc.nat()),
       async (simpler, seed) => linearizable(await simulate(simpler, { ...options, seed })),
     )
-    const { counterexample, errorInstance } = await fc.check(property, { seed: 1 })
-    t.match(errorInstance, { message: found.stdout })
-    t.ok(counterexample && counterexample[0].length < schedule.length, 'the schedule shrinks')
+    t.match((await fc.check(property, { seed: 1, endOnFailure: true })).errorInstance, {
+      message: found.stdout,
+    })
   },
 )
