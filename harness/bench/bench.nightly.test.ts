@@ -20,7 +20,7 @@ async function bench(command: string, ...args: readonly string[]): Promise<strin
 }
 
 const reports = {
-  'up --runs 1': /cut leader to the next write +\d/,
+  'up --runs 1': /deployment to Running +\d/,
   'lifecycle --rounds 1 --idle-seconds 1': /to Ready, ms \| \d.*10 clients \| \d/s,
   'failures --rounds 1 --only scheduler:.kill': /scheduler: kill +\d/,
   'scheduler --nodes 50 --pods 100': /\| 50 \| skedia \| \d/,

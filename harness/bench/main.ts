@@ -37,7 +37,7 @@ const program = new Command()
 
 program
   .command('up')
-  .description('cluster start, pod start and failover times')
+  .description('cluster start and pod start times, and memory')
   .option('--runs <n>', 'number of runs', parseNumber, 5)
   .option('--minutes <m>', 'minutes of load before memory is measured', parseNumber, 0)
   .option('--out <file>', 'also write the results to this JSON file')

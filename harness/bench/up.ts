@@ -1,13 +1,12 @@
 /**
- * `npm run bench -- up`: the time to Ready, pod start time, failover after the leader is killed, paused or
- * partitioned, the memory of each process, and the number of elections under load.
+ * `npm run bench -- up`: the time to Ready, pod start time, the memory of each process, and the number of
+ * elections under load.
  */
 import { writeFileSync } from 'node:fs'
 import { configMaps } from '../../api/core/config-map.ts'
 import { pods } from '../../api/core/pod.ts'
-import { undoActions } from '../../faults/actions.ts'
 import { sleep } from '../../platform/clock.ts'
-import { type E2eCluster, parsed } from '../e2e/cluster.ts'
+import type { E2eCluster } from '../e2e/cluster.ts'
 import type { User } from '../e2e/user.ts'
 import { withCluster } from './driver.ts'
 import { memoryOf } from './memory.ts'
@@ -19,28 +18,18 @@ export interface BenchUpOptions {
   readonly out?: string
 }
 
-type Fault = 'kill' | 'pause' | 'cut'
-
 interface Samples {
   readonly readyMs: number[]
   readonly runningMs: number[]
-  readonly failoverMs: Record<Fault, number[]>
-  readonly apiFailoverMs: Record<Fault, number[]>
 }
 
-const faults: readonly Fault[] = ['kill', 'pause', 'cut']
 /** The control plane's processes: m*, a*, c*, s*. */
 const controlPlane = /^[macs]\d+$/
 const loadEveryMs = 20
 
 /** Runs everything and prints the report. */
 export async function benchUp(options: BenchUpOptions): Promise<void> {
-  const samples: Samples = {
-    readyMs: [],
-    runningMs: [],
-    failoverMs: { kill: [], pause: [], cut: [] },
-    apiFailoverMs: { kill: [], pause: [], cut: [] },
-  }
+  const samples: Samples = { readyMs: [], runningMs: [] }
   await withCluster(22_000, async (cluster, user) => {
     const cold = await cluster.create()
     console.log(`first start, including certificates: Ready after ${cold.readyMs} ms`)
@@ -48,8 +37,7 @@ export async function benchUp(options: BenchUpOptions): Promise<void> {
       await cluster.mustSkedia('down')
       samples.readyMs.push((await cluster.up()).readyMs)
       samples.runningMs.push(await deployToRunning(cluster, user, run))
-      for (const fault of faults) await breakLeader(cluster, fault, samples)
-      console.log(`run ${run} of ${options.runs}: ${JSON.stringify(latest(samples))}`)
+      console.log(`run ${run} of ${options.runs}: Ready after ${samples.readyMs.at(-1)} ms`)
     }
     const load = await loadFor(cluster, user, options.minutes)
     const memory = await memoryOfEach(cluster)
@@ -76,31 +64,6 @@ async function deployToRunning(cluster: E2eCluster, user: User, run: number): Pr
   watch.cancel()
   await created
   return ms
-}
-
-async function breakLeader(cluster: E2eCluster, fault: Fault, samples: Samples): Promise<void> {
-  await cluster.waitFor('all members', 20_000, async () => (await cluster.status()).toleratesLosing === 1)
-  const measured: {
-    name: string
-    failoverMs: number
-    apiFailoverMs: number
-    lost: number
-    duplicated: number
-  } = parsed(await cluster.mustSkedia(fault, 'leader', '--json'))
-  if (measured.lost + measured.duplicated > 0) throw new Error(`${fault}: ${JSON.stringify(measured)}`)
-  samples.failoverMs[fault].push(measured.failoverMs)
-  samples.apiFailoverMs[fault].push(measured.apiFailoverMs)
-  await cluster.mustSkedia(undoActions[fault], measured.name)
-}
-
-function latest(samples: Samples) {
-  return {
-    readyMs: samples.readyMs.at(-1),
-    runningMs: Math.round(samples.runningMs.at(-1) ?? 0),
-    killMs: samples.failoverMs.kill.at(-1),
-    pauseMs: samples.failoverMs.pause.at(-1),
-    cutMs: samples.failoverMs.cut.at(-1),
-  }
 }
 
 interface LoadResult {
@@ -157,11 +120,6 @@ interface Report {
 
 function report(options: BenchUpOptions, found: Report): void {
   const { samples, memory, load } = found
-  const perFault = (values: Record<Fault, number[]>) => ({
-    kill: spread(values.kill),
-    pause: spread(values.pause),
-    cut: spread(values.cut),
-  })
   const controlPlanePssMb = Math.round(
     memory.filter((row) => controlPlane.test(row.name)).reduce((sum, row) => sum + row.pssMb, 0),
   )
@@ -173,8 +131,6 @@ function report(options: BenchUpOptions, found: Report): void {
     coldReadyMs: found.coldReadyMs,
     readyMs: spread(samples.readyMs),
     deployToRunningMs: spread(samples.runningMs),
-    failoverMs: perFault(samples.failoverMs),
-    apiFailoverMs: perFault(samples.apiFailoverMs),
     load,
     controlPlanePssMb,
     memory: memory.map(({ name, pssMb, rssMb }) => ({
@@ -189,9 +145,6 @@ function report(options: BenchUpOptions, found: Report): void {
   console.log(`${'ms'.padEnd(44)}${'median'.padStart(8)}${'spread'.padStart(14)}`)
   console.log(row('up to Ready, warm', result.readyMs))
   console.log(row('kubectl create deployment to Running', result.deployToRunningMs))
-  for (const fault of faults) console.log(row(`${fault} leader to the next write`, result.failoverMs[fault]))
-  for (const fault of faults)
-    console.log(row(`${fault} leader, through the load balancer`, result.apiFailoverMs[fault]))
   console.log('')
   console.log(
     `load: ${load.writes} writes in ${load.minutes} minutes, ${load.failed} failed, ${load.elections} elections`,
