@@ -48,12 +48,12 @@ export interface Parameter<T> {
   readonly accepts: (value: unknown) => boolean
 }
 
-function oneOf<const T>(samples: readonly T[]): Parameter<T> {
+export function choice<const T>(samples: readonly T[]): Parameter<T> {
   const expected = `one of ${[...new Set(samples)].join(', ')}`
   return { samples, expected, accepts: (value) => samples.some((sample) => sample === value) }
 }
 
-function between(min: number, max: number, samples: readonly number[]): Parameter<number> {
+export function wholeNumber(min: number, max: number, samples: readonly number[]): Parameter<number> {
   const accepts = (value: unknown) => Number.isInteger(value) && Number(value) >= min && Number(value) <= max
   return { samples, expected: `a whole number from ${min} to ${max}`, accepts }
 }
@@ -65,8 +65,8 @@ export const processOrRole: Parameter<ProcessOrRole> = {
 }
 
 const hourMs = 3_600_000
-const percent = between(0, 100, [5, 30, 60])
-const delayMs = between(0, hourMs, [10, 40, 150, 600])
+const percent = wholeNumber(0, 100, [5, 30, 60])
+const delayMs = wholeNumber(0, hourMs, [10, 40, 150, 600])
 
 /**
  * Every kind of fault, with its fields. The `Fault` type, the validation of saved schedules and the
@@ -85,9 +85,9 @@ export const faultKinds = {
   'no-descriptors': {},
 
   /** Cuts the links between the target and all other processes. */
-  isolate: { direction: oneOf(['both', 'both', 'inbound', 'outbound']) },
+  isolate: { direction: choice(['both', 'both', 'inbound', 'outbound']) },
   /** The target and the next `size - 1` members are cut off from the other members. */
-  partition: { size: between(1, 6, [1]) },
+  partition: { size: wholeNumber(1, 6, [1]) },
   /** Two halves of the members reach each other only through the target. */
   bridge: {},
   /** Each member reaches a different majority. */
@@ -119,11 +119,11 @@ export const faultKinds = {
   'bit-flip': {},
 
   /** The wall clock jumps, and jumps back at the end. */
-  'clock-jump': { offsetMs: between(-1e12, 1e12, [2000, -2000, hourMs, -hourMs]) },
+  'clock-jump': { offsetMs: wholeNumber(-1e12, 1e12, [2000, -2000, hourMs, -hourMs]) },
   /** Clocks and timers run at this rate; 100 is true time. */
-  'clock-drift': { ratePercent: between(1, 1000, [10, 50, 95, 105, 200]) },
+  'clock-drift': { ratePercent: wholeNumber(1, 1000, [10, 50, 95, 105, 200]) },
   /** Timers fire up to `delayMs` late, so that other events come between two steps of the process. */
-  'late-timers': { delayMs: between(0, hourMs, [1, 5, 30]) },
+  'late-timers': { delayMs: wholeNumber(0, hourMs, [1, 5, 30]) },
 
   // Administrative operations, which are not undone.
   'transfer-leadership': {},

@@ -8,8 +8,8 @@ import type { Platform } from '../../platform/platform.ts'
 import { CliError } from '../messages/cli-error.ts'
 import type { FoundCluster } from '../directory/location.ts'
 import type { Acted } from '../supervisor/supervisor.ts'
-import { apiTarget, type ProbeTarget, storeTarget } from './probe-targets.ts'
-import { type ProbeLimits, waitForWrites, WriteProbe } from '../../faults/progress/write-probe.ts'
+import { apiWriter, storeWriter, type Writer } from './probes.ts'
+import { waitForWrites, type WriteProbe } from '../../faults/progress/write-probe.ts'
 import { compareWithStored, failoverStatsOf } from '../../faults/progress/write-record.ts'
 
 /** The measurements in `kill leader --json`. */
@@ -37,13 +37,7 @@ export async function measureFault(
 ): Promise<FaultReport> {
   const { clock } = platform
   const run = toHex(platform.random.bytes(4))
-  const track = (target: ProbeTarget, limits: ProbeLimits) => ({
-    target,
-    probe: new WriteProbe(clock, limits, (sequence, signal) => target.write(sequence, signal)),
-  })
-  const store = track(storeTarget(platform, found, run), { inFlightMax: 250, backoffAfter: 50 })
-  // Each concurrent API write opens a connection, and costs the server a TLS handshake.
-  const api = track(apiTarget(platform, found, run), { inFlightMax: 16, backoffAfter: 4 })
+  const [store, api] = [storeWriter(platform, found, run), apiWriter(platform, found, run)]
   const probes = [store.probe, api.probe]
   try {
     for (const probe of probes) probe.start()
@@ -53,11 +47,11 @@ export async function measureFault(
     const faultMs = clock.monotonicMs() - (clock.wallMs() - acted.atMs)
     const recovered = await waitForWrites(clock, probes, faultMs, recoveryTimeoutMs)
     await Promise.all(probes.map((probe) => probe.finish(recovered ? 3_000 : 500)))
-    const figuresOf = async ({ probe, target }: typeof store) => {
-      const { failoverMs, ...counts } = failoverStatsOf(probe.records(), faultMs)
+    const figuresOf = async (writer: Writer) => {
+      const { failoverMs, ...counts } = failoverStatsOf(writer.probe.records(), faultMs)
       if (!recovered || failoverMs === undefined)
         return { ...counts, failoverMs: null, lost: [], duplicated: [] }
-      const verdict = compareWithStored(probe.records(), await target.readBack())
+      const verdict = compareWithStored(writer.probe.records(), await writer.readBack())
       return { ...counts, failoverMs: Math.round(failoverMs), ...verdict }
     }
     const [ofStore, ofApi] = await Promise.all([figuresOf(store), figuresOf(api)])
@@ -73,7 +67,7 @@ export async function measureFault(
     }
   } finally {
     await Promise.all(probes.map((probe) => probe.finish(0)))
-    await Promise.allSettled([store.target.close(), api.target.close()])
+    await Promise.allSettled([store.close(), api.close()])
   }
 }
 

@@ -12,7 +12,7 @@ import { withApi } from '../operations/admin-clients.ts'
 import type { Acted } from '../supervisor/supervisor.ts'
 import { recoveryTimeoutMs } from './measured-fault.ts'
 import { ProgressProbe } from '../../faults/progress/progress-probe.ts'
-import { progressTargetOf } from './probe-targets.ts'
+import { progressOptionsOf } from './probes.ts'
 import { describeGap, type ProgressKind } from '../../faults/progress/progress-record.ts'
 
 /**
@@ -40,7 +40,7 @@ export async function measureWork<T extends { readonly acted: Acted }>(
   { inject, signal, onWarning }: WorkMeasurement<T>,
 ): Promise<Measured<T>> {
   const { clock } = platform
-  const probe = new ProgressProbe(platform, { ...progressTargetOf(platform, found), kinds })
+  const probe = new ProgressProbe(platform, { ...progressOptionsOf(platform, found), kinds })
   try {
     const obstacle = await probe.start().then(async () => {
       const stalled = await probe.awaitProgress(clock.monotonicMs(), deadlinesMs.request, signal)

@@ -1,70 +1,38 @@
 /** A gRPC server's call behind a `LinkGate`. A call that has lost a message fails when the link heals. */
-import { type GrpcServerCall, type GrpcStatus, grpcCodes } from '../../platform/grpc.ts'
-import type { LinkGate, Pass } from './link-gate.ts'
+import { type GrpcServerCall, grpcCodes } from '../../platform/grpc.ts'
+import type { LinkGate } from './link-gate.ts'
 
-const lost: GrpcStatus = {
-  code: grpcCodes.unavailable,
-  message: 'the links were cut while the call was open',
-}
-
-export class ImpairedCall implements GrpcServerCall {
-  onMessage: (message: Uint8Array) => void = () => {}
-  onEnd: () => void = () => {}
-  onCancel: () => void = () => {}
-  onDrain: () => void = () => {}
-  readonly #inner: GrpcServerCall
-  readonly #pass: Pass
-  #isOver = false
-
-  constructor(inner: GrpcServerCall, gate: LinkGate) {
-    this.#inner = inner
-    this.#pass = gate.stream(undefined, () => {
-      if (this.#isOver) return
-      inner.finish(lost)
-      this.onCancel()
-    })
-    inner.onMessage = (message) => this.#pass('in', () => this.onMessage(message))
-    inner.onEnd = () => this.#pass('in', () => this.onEnd())
-    inner.onDrain = () => this.#pass('in', () => this.onDrain())
-    inner.onCancel = () => {
-      this.#isOver = true
-      this.onCancel()
-    }
+export function impairedCall(inner: GrpcServerCall, gate: LinkGate): GrpcServerCall {
+  let isOver = false
+  const pass = gate.stream(undefined, () => {
+    if (isOver) return
+    inner.finish({ code: grpcCodes.unavailable, message: 'the links were cut while the call was open' })
+    outer.onCancel()
+  })
+  const end = (send: () => void): void => {
+    isOver ||= pass('out', send)
   }
-
-  get path() {
-    return this.#inner.path
+  const outer: GrpcServerCall = {
+    path: inner.path,
+    metadata: inner.metadata,
+    peer: inner.peer,
+    remote: inner.remote,
+    timeoutMs: inner.timeoutMs,
+    onMessage: () => {},
+    onEnd: () => {},
+    onCancel: () => {},
+    onDrain: () => {},
+    send: (message) => pass('out', () => inner.send(message)),
+    bufferedBytes: () => inner.bufferedBytes(),
+    reply: (message) => end(() => inner.reply(message)),
+    finish: (status, trailers) => end(() => inner.finish(status, trailers)),
   }
-
-  get metadata() {
-    return this.#inner.metadata
+  inner.onMessage = (message) => pass('in', () => outer.onMessage(message))
+  inner.onEnd = () => pass('in', () => outer.onEnd())
+  inner.onDrain = () => pass('in', () => outer.onDrain())
+  inner.onCancel = () => {
+    isOver = true
+    outer.onCancel()
   }
-
-  get peer() {
-    return this.#inner.peer
-  }
-
-  get remote() {
-    return this.#inner.remote
-  }
-
-  get timeoutMs() {
-    return this.#inner.timeoutMs
-  }
-
-  send(message: Uint8Array): void {
-    this.#pass('out', () => this.#inner.send(message))
-  }
-
-  bufferedBytes(): number {
-    return this.#inner.bufferedBytes()
-  }
-
-  reply(message: Uint8Array): void {
-    this.#isOver ||= this.#pass('out', () => this.#inner.reply(message))
-  }
-
-  finish(status: GrpcStatus, trailers?: Readonly<Record<string, string>>): void {
-    this.#isOver ||= this.#pass('out', () => this.#inner.finish(status, trailers))
-  }
+  return outer
 }

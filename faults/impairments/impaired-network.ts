@@ -20,7 +20,7 @@ import {
   socketPathOf,
 } from '../../platform/network.ts'
 import { DelayLine } from './delay-line.ts'
-import { ImpairedCall } from './impaired-call.ts'
+import { impairedCall } from './impaired-call.ts'
 import type { Direction, LinkGate, Remote } from './link-gate.ts'
 
 /** `delayMsOf` is called for each frame that is sent on a dialled connection, and for each blocked dial. */
@@ -60,7 +60,7 @@ export function impairedNetwork(
       network.listenClients({
         ...options,
         onFrames: (inner) => options.onFrames(framesOf(undefined, inner)),
-        grpc: (call) => options.grpc(new ImpairedCall(call, gate)),
+        grpc: (call) => options.grpc(impairedCall(call, gate)),
         http: impairedHandler(options.http, gate),
       }),
     dialFrames: async (options) => framesOf(await connect(options), await network.dialFrames(options)),

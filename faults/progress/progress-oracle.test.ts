@@ -1,5 +1,5 @@
 import t from 'tap'
-import { ProgressRecord } from './progress-record.ts'
+import { type Track, worstGaps } from './progress-record.ts'
 import { SimWorld } from '../../platform/sim/index.ts'
 import { watchProgress } from './progress-oracle.ts'
 
@@ -7,11 +7,12 @@ import { watchProgress } from './progress-oracle.ts'
 async function violated(isWorking: (ms: number) => boolean, quorum = true): Promise<readonly string[]> {
   const world = new SimWorld(1n)
   const { clock } = world.startProcess({ name: 'check', machine: world.machine('check') }).platform
-  const [record, sinceMs] = [new ProgressRecord(), clock.monotonicMs()]
-  const track = record.add('bind')
+  const sinceMs = clock.monotonicMs()
+  const track: Track = { kind: 'bind', successes: [] }
   for (let ms = 100; ms < 90_000; ms += 100)
-    if (isWorking(ms)) clock.setTimer(ms, () => track.succeed(sinceMs + ms - 10, sinceMs + ms))
-  const probe = { gaps: (fromMs: number) => record.gaps(fromMs, clock.monotonicMs()) }
+    if (isWorking(ms))
+      clock.setTimer(ms, () => track.successes.push({ startMs: sinceMs + ms - 10, endMs: sinceMs + ms }))
+  const probe = { gaps: (fromMs: number) => worstGaps([track], fromMs, clock.monotonicMs()) }
   const verdict = watchProgress({
     clock,
     probe,

@@ -16,12 +16,13 @@ import {
   type WorkGap,
   type ProgressKind,
   progressKinds,
-  ProgressRecord,
+  type Track,
+  worstGaps,
 } from './progress-record.ts'
 import { writeTimeoutMs } from './write-probe.ts'
 import type { ProbeClient } from './probe-client.ts'
 
-export interface ProgressTarget {
+export interface ProgressOptions {
   readonly connect: () => ProbeClient
   /** The number of clients. Each has its own writes and its own watch, and the slowest client counts. */
   readonly connections: number
@@ -42,8 +43,8 @@ export class ProgressProbe {
   readonly namespace: string
   readonly #platform: ProbePlatform
   readonly #clock: Clock
-  readonly #target: ProgressTarget
-  readonly #record = new ProgressRecord()
+  readonly #options: ProgressOptions
+  readonly #tracks: Track[] = []
   readonly #tasks = new TaskGroup(() => {})
   readonly #clients = new Map<number, ProbeClient>()
   readonly #core: string
@@ -52,11 +53,11 @@ export class ProgressProbe {
   #hasBound = false
   #lostWrites = 0
 
-  constructor(platform: ProbePlatform, target: ProgressTarget) {
+  constructor(platform: ProbePlatform, options: ProgressOptions) {
     this.namespace = `skedia-probe-${toHex(platform.random.bytes(4))}`
     this.#platform = platform
     this.#clock = stretched(platform.clock)
-    this.#target = target
+    this.#options = options
     this.#core = `/api/v1/namespaces/${this.namespace}`
   }
 
@@ -67,7 +68,7 @@ export class ProgressProbe {
 
   /** Creates the namespace and starts all loops. Call `close` even if this fails. @throws Error */
   async start(): Promise<void> {
-    const { kinds = progressKinds, connections } = this.#target
+    const { kinds = progressKinds, connections } = this.#options
     await this.#call(0, 'POST /api/v1/namespaces', { metadata: { name: this.namespace } })
     await this.#call(0, `POST ${this.#core}/serviceaccounts`, { metadata: { name: 'probe' } })
     for (let client = 0; kinds.includes('write') && client < connections; client += 1)
@@ -78,7 +79,7 @@ export class ProgressProbe {
 
   /** For each kind, the longest time without progress since `sinceMs`, on the monotonic clock. */
   gaps(sinceMs: number): readonly WorkGap[] {
-    return this.#record.gaps(sinceMs, this.#clock.monotonicMs())
+    return worstGaps(this.#tracks, sinceMs, this.#clock.monotonicMs())
   }
 
   /** Waits until each kind has finished work that began after `sinceMs`. Returns those that have not. */
@@ -135,10 +136,14 @@ export class ProgressProbe {
    * event through `done`, with the time at which the event's write was sent.
    */
   #repeat(kind: ProgressKind, attempt: (done: (startMs: number) => void) => Promise<void>): void {
-    const track = this.#record.add(kind)
-    const succeed = (startMs: number) => track.succeed(startMs, this.#clock.monotonicMs())
+    const track: Track = { kind, successes: [] }
+    this.#tracks.push(track)
+    const succeed = (startMs: number): void => {
+      track.successes.push({ startMs, endMs: this.#clock.monotonicMs() })
+      track.lastError = undefined
+    }
     const isIdle = () =>
-      this.#target.isOnDemand && (track.successes.at(-1)?.startMs ?? -1) >= this.#demand.sinceMs
+      this.#options.isOnDemand && (track.successes.at(-1)?.startMs ?? -1) >= this.#demand.sinceMs
     this.#tasks.run(kind, async (signal) => {
       for (; ; await sleep(this.#clock, stepMs, signal)) {
         while (isIdle()) await untilAborted(this.#demand.next.promise, signal)
@@ -242,7 +247,7 @@ export class ProgressProbe {
   }
 
   #client(index: number): ProbeClient {
-    const client = this.#clients.get(index) ?? this.#target.connect()
+    const client = this.#clients.get(index) ?? this.#options.connect()
     this.#clients.set(index, client)
     return client
   }

@@ -60,41 +60,23 @@ export function gapOf(successes: readonly Success[], sinceMs: number, nowMs: num
 }
 
 /** The results of one loop of a probe. */
-class Track {
+export interface Track {
   readonly kind: ProgressKind
-  readonly successes: Success[] = []
-  lastError: string | undefined
-
-  constructor(kind: ProgressKind) {
-    this.kind = kind
-  }
-
-  succeed(startMs: number, endMs: number): void {
-    this.successes.push({ startMs, endMs })
-    this.lastError = undefined
-  }
+  readonly successes: Success[]
+  /** Why the latest attempt failed, if it did. */
+  lastError?: string | undefined
 }
 
-export class ProgressRecord {
-  readonly #tracks: Track[] = []
-
-  add(kind: ProgressKind): Track {
-    const track = new Track(kind)
-    this.#tracks.push(track)
-    return track
-  }
-
-  /** One gap for each kind of work. If several loops do that work, the worst one counts. */
-  gaps(sinceMs: number, nowMs: number): readonly WorkGap[] {
-    const all = this.#tracks
-      .map(({ kind, successes, lastError }) => ({ kind, ...gapOf(successes, sinceMs, nowMs), lastError }))
-      .sort((one, other) => other.gapMs - one.gapMs)
-    return progressKinds.flatMap((kind) => {
-      const own = all.filter((gap) => gap.kind === kind)
-      const latestMs = Math.max(...own.map(({ resumedMs = Number.POSITIVE_INFINITY }) => resumedMs))
-      return own[0] ? { ...own[0], resumedMs: Number.isFinite(latestMs) ? latestMs : undefined } : []
-    })
-  }
+/** One gap for each kind of work. If several loops do that work, the worst one counts. */
+export function worstGaps(tracks: readonly Track[], sinceMs: number, nowMs: number): readonly WorkGap[] {
+  const all = tracks
+    .map(({ kind, successes, lastError }) => ({ kind, ...gapOf(successes, sinceMs, nowMs), lastError }))
+    .sort((one, other) => other.gapMs - one.gapMs)
+  return progressKinds.flatMap((kind) => {
+    const own = all.filter((gap) => gap.kind === kind)
+    const latestMs = Math.max(...own.map(({ resumedMs = Number.POSITIVE_INFINITY }) => resumedMs))
+    return own[0] ? { ...own[0], resumedMs: Number.isFinite(latestMs) ? latestMs : undefined } : []
+  })
 }
 
 /** `no pod scheduling for 12.3 s` */

@@ -81,7 +81,7 @@ class ApiCheck {
     this.#plan = plan
     this.#prefix = prefix
     this.#witness = witness
-    this.#probe = new ProgressProbe(platform, subject.progressTarget)
+    this.#probe = new ProgressProbe(platform, subject.progressOptions)
     this.#history = new ApiHistory(clock)
     this.#audit = new Audit({
       objects,

@@ -3,8 +3,8 @@ import { type ApiClient, createApiClient } from '../../client/index.ts'
 import { CliError } from '../../cluster/messages/cli-error.ts'
 import { clusterPaths, portOf, processesOfKind } from '../../cluster/definition/cluster-file.ts'
 import { openStoreOf } from '../../cluster/store/open-store.ts'
-import type { ProgressTarget } from '../../faults/progress/progress-probe.ts'
-import { progressTargetOf } from '../../cluster/faults/probe-targets.ts'
+import type { ProgressOptions } from '../../faults/progress/progress-probe.ts'
+import { progressOptionsOf } from '../../cluster/faults/probes.ts'
 import { nameFlag } from '../../cluster/messages/hints.ts'
 import type { FoundCluster } from '../../cluster/directory/location.ts'
 import { clusterIdentity } from '../../cluster/pki/identities.ts'
@@ -21,7 +21,7 @@ export interface ApiSubject {
   readonly clients: readonly ApiClient[]
   readonly store: StoreClient
   readonly control: Pick<ControlClient, 'act' | 'status' | 'impair' | 'clear'>
-  readonly progressTarget: ProgressTarget
+  readonly progressOptions: ProgressOptions
   /** A message for each process that exited unexpectedly. */
   crashes(): Promise<readonly string[]>
   logLines(): readonly string[]
@@ -60,7 +60,7 @@ export async function openRunningApi(platform: Platform, found: FoundCluster): P
     clients,
     store,
     control,
-    progressTarget: progressTargetOf(platform, found),
+    progressOptions: progressOptionsOf(platform, found),
     crashes: async () =>
       (control.isAlive() ? await rowsOf() : [])
         .filter(({ restarts }, index) => restarts !== before[index]?.restarts)

@@ -1,5 +1,12 @@
 /** Rules from which a layer builds the validation of its saved scenarios. */
-import { faultKinds, type Parameter, processOrRole, triggers } from '../../faults/fault.ts'
+import {
+  choice,
+  faultKinds,
+  type Parameter,
+  processOrRole,
+  triggers,
+  wholeNumber,
+} from '../../faults/fault.ts'
 
 /** @throws RangeError that names `path` */
 export type Rule = (value: unknown, path: string) => void
@@ -11,15 +18,11 @@ export function rule(expected: string, holds: (value: unknown) => boolean): Rule
   }
 }
 
-export const oneOf = (choices: readonly unknown[]): Rule =>
-  rule(`one of ${choices.join(', ')}`, (value) => choices.includes(value))
+const ruleOf = ({ expected, accepts }: Parameter<unknown>): Rule => rule(expected, accepts)
+export const oneOf = (choices: readonly unknown[]): Rule => ruleOf(choice(choices))
 export const matching = (expected: string, pattern: RegExp): Rule =>
   rule(expected, (value) => typeof value === 'string' && pattern.test(value))
-export const between = (min: number, max: number): Rule =>
-  rule(
-    `a whole number from ${min} to ${max}`,
-    (value) => Number.isInteger(value) && Number(value) >= min && Number(value) <= max,
-  )
+export const between = (min: number, max: number): Rule => ruleOf(wholeNumber(min, max, []))
 export const optional =
   (inner: Rule): Rule =>
   (value, path) =>
@@ -47,7 +50,7 @@ function checkFault(value: unknown, path: string): void {
   const fields = Object.entries<Parameter<unknown>>({ target: processOrRole, ...own })
   record({
     kind: oneOf(Object.keys(faultKinds)),
-    ...Object.fromEntries(fields.map(([name, { expected, accepts }]) => [name, rule(expected, accepts)])),
+    ...Object.fromEntries(fields.map(([name, parameter]) => [name, ruleOf(parameter)])),
     atMs: time,
     durationMs: time,
     when: optional(oneOf(Object.keys(triggers))),

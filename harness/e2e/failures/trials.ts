@@ -1,6 +1,6 @@
 /** Injects single failures into a default cluster, one at a time, under the progress oracles. */
 import { readClusterFile } from '../../../cluster/definition/cluster-file.ts'
-import { progressTargetOf } from '../../../cluster/faults/probe-targets.ts'
+import { progressOptionsOf } from '../../../cluster/faults/probes.ts'
 import { supervisorTarget } from '../../../cluster/faults/supervisor-target.ts'
 import { type ControlClient, requireControl } from '../../../cluster/supervisor/control-client.ts'
 import type { Failure } from '../../../faults/matrix.ts'
@@ -29,7 +29,7 @@ export class FailureTrials {
     const found = { dir, cluster: defined(readClusterFile(platform.files, dir), 'cluster.json') }
     this.#cluster = cluster
     this.control = requireControl(platform, found)
-    this.probe = new ProgressProbe(platform, progressTargetOf(platform, found))
+    this.probe = new ProgressProbe(platform, progressOptionsOf(platform, found))
   }
 
   async run(failure: Failure, limits: Limits): Promise<ProgressVerdict> {

@@ -1,8 +1,8 @@
-/** What the probes of `faults/progress/` send their work to in a cluster of real processes. */
+/** Connects the probes of `faults/progress/` to a cluster of real processes. */
 import type { ConfigMap } from '../../api/types.ts'
 import { httpProbeClient } from '../../faults/progress/probe-client.ts'
-import type { ProgressTarget } from '../../faults/progress/progress-probe.ts'
-import { writeTimeoutMs } from '../../faults/progress/write-probe.ts'
+import type { ProgressOptions } from '../../faults/progress/progress-probe.ts'
+import { WriteProbe, writeTimeoutMs } from '../../faults/progress/write-probe.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { prefixEnd } from '../../store/client/index.ts'
 import { processesOfKind } from '../definition/cluster-file.ts'
@@ -17,9 +17,8 @@ import { putSequence, storedWritesOf } from '../store/sequence-writes.ts'
 /** If the store does not delete the probe's few keys within this time, they are left behind. */
 const cleanUpTimeoutMs = 3_000
 
-export interface ProbeTarget {
-  /** Resolves when the write is acknowledged. */
-  write(sequence: number, signal: AbortSignal): Promise<unknown>
+export interface Writer {
+  readonly probe: WriteProbe
   /** Reads all writes of this run from the leader. */
   readBack(): Promise<readonly StoredWrite[]>
   /** Removes what was written. */
@@ -27,14 +26,15 @@ export interface ProbeTarget {
 }
 
 /** Its keys are below `/skedia/probe/<run>/`. */
-export function storeTarget(platform: Platform, found: FoundCluster, run: string): ProbeTarget {
+export function storeWriter(platform: Platform, found: FoundCluster, run: string): Writer {
   const prefix = `/skedia/probe/${run}/`
   const key = new TextEncoder().encode(prefix)
   const range = { key, rangeEnd: prefixEnd(key) }
   const client = openStoreOf(platform, found)
   return {
-    write: (sequence, signal) =>
+    probe: new WriteProbe(platform.clock, { inFlightMax: 250, backoffAfter: 50 }, (sequence, signal) =>
       putSequence(client, `${prefix}${sequence}`, sequence, { timeoutMs: writeTimeoutMs, signal }),
+    ),
     readBack: async () => storedWritesOf(await client.range(range, { timeoutMs: writeTimeoutMs })),
     close: () =>
       client
@@ -47,7 +47,7 @@ export function storeTarget(platform: Platform, found: FoundCluster, run: string
 }
 
 /** Each write creates a ConfigMap in kube-system. */
-export function apiTarget(platform: Platform, found: FoundCluster, run: string): ProbeTarget {
+export function apiWriter(platform: Platform, found: FoundCluster, run: string): Writer {
   const client = platform.network.httpClient({
     tls: clusterIdentity(platform.files, found.dir, 'admin'),
     // A shorter timeout would abandon the handshakes of a slow apiserver, and give it new ones.
@@ -69,10 +69,11 @@ export function apiTarget(platform: Platform, found: FoundCluster, run: string):
     return response.text
   }
   return {
-    write: (sequence, signal) => {
+    // Each concurrent write opens a connection, and costs the server a TLS handshake.
+    probe: new WriteProbe(platform.clock, { inFlightMax: 16, backoffAfter: 4 }, (sequence, signal) => {
       const metadata = { name: `probe-${run}-${sequence}`, labels: { 'skedia.local/probe': run } }
       return call('POST', '', { apiVersion: 'v1', kind: 'ConfigMap', metadata }, signal)
-    },
+    }),
     readBack: async () => {
       const { items }: { items: readonly ConfigMap[] } = JSON.parse(await call('GET', ownOnly))
       return items.map(({ metadata }) => ({
@@ -85,10 +86,10 @@ export function apiTarget(platform: Platform, found: FoundCluster, run: string):
 }
 
 /** Through the load balancer, with enough connections to have one to each apiserver. */
-export function progressTargetOf(
+export function progressOptionsOf(
   { files, network }: Pick<Platform, 'files' | 'network'>,
   { cluster, dir }: FoundCluster,
-): ProgressTarget {
+): ProgressOptions {
   const connections = processesOfKind(cluster, 'apiserver').length + 1
   const tls = clusterIdentity(files, dir, 'admin')
   return { connect: () => httpProbeClient(network, endpointOf(cluster), tls), connections }
