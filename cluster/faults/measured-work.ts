@@ -13,11 +13,9 @@ import type { Acted } from '../supervisor/supervisor.ts'
 import { recoveryTimeoutMs } from './measured-fault.ts'
 import { ProgressProbe } from '../../faults/progress/progress-probe.ts'
 import { progressOptionsOf } from './probes.ts'
-import { describeGap, type ProgressKind } from '../../faults/progress/progress-record.ts'
+import type { ProgressKind } from '../../faults/progress/progress-record.ts'
 
-/**
- * The time from the fault until each kind of work resumed, or null if it did not. `move` is a node's pods.
- */
+/** The time from the fault until each kind of work resumed, or null. `move` is the move of a node's pods. */
 export type Resumed = Readonly<Partial<Record<ProgressKind | 'move', number | null>>>
 
 export interface WorkMeasurement<T> {
@@ -42,10 +40,10 @@ export async function measureWork<T extends { readonly acted: Acted }>(
   const { clock } = platform
   const probe = new ProgressProbe(platform, { ...progressOptionsOf(platform, found), kinds })
   try {
-    const obstacle = await probe.start().then(async () => {
-      const stalled = await probe.awaitProgress(clock.monotonicMs(), deadlinesMs.request, signal)
-      return stalled.map(describeGap).join(', ')
-    }, messageOf)
+    const obstacle = await probe
+      .start()
+      .then(() => probe.requireProgress(deadlinesMs.request, signal))
+      .then(() => '', messageOf)
     signal.throwIfAborted()
     if (obstacle) onWarning(`the cluster's work cannot be measured: ${obstacle}`)
     const result = await inject()

@@ -1,19 +1,17 @@
 /** The control plane of a cluster that `skedia up` runs. Its supervisor injects the faults. */
 import { type ApiClient, createApiClient } from '../../client/index.ts'
-import { CliError } from '../../cluster/messages/cli-error.ts'
 import { clusterPaths, portOf, processesOfKind } from '../../cluster/definition/cluster-file.ts'
 import { openStoreOf } from '../../cluster/store/open-store.ts'
 import type { ProgressOptions } from '../../faults/progress/progress-probe.ts'
 import { progressOptionsOf } from '../../cluster/faults/probes.ts'
-import { nameFlag } from '../../cluster/messages/hints.ts'
 import type { FoundCluster } from '../../cluster/directory/location.ts'
 import { clusterIdentity } from '../../cluster/pki/identities.ts'
-import type { ProcessRow } from '../../cluster/supervisor/cluster-status.ts'
-import { type ControlClient, requireControl } from '../../cluster/supervisor/control-client.ts'
+import type { ControlClient } from '../../cluster/supervisor/control-client.ts'
 import { lastLines } from '../../cluster/supervisor/log-files.ts'
 import type { Platform } from '../../platform/platform.ts'
 import type { StoreClient } from '../../store/client/index.ts'
 import { faultedKinds } from './api-faults.ts'
+import { openWhole } from './running-cluster.ts'
 
 export interface ApiSubject {
   readonly title: string
@@ -33,20 +31,12 @@ const logLinesMax = 20
 /** @throws CliError if the cluster is not running, or a process of its control plane is not ready */
 export async function openRunningApi(platform: Platform, found: FoundCluster): Promise<ApiSubject> {
   const { cluster, dir } = found
-  const control = requireControl(platform, found)
-  const rowsOf = async (): Promise<readonly ProcessRow[]> =>
-    (await control.status()).processes.filter(({ kind }) => faultedKinds.includes(kind))
-  const before = await rowsOf()
-  const broken = before.filter(({ ready }) => !ready)
-  if (broken.length > 0) {
-    control.close()
-    throw new CliError({
-      code: 'E_NOT_READY',
-      message: 'a check of the API needs the whole control plane',
-      found: broken.map(({ name, state }) => `${name} is ${state}, and not ready`).join(', '),
-      fixes: broken.map(({ name }) => ({ command: `skedia start ${name}${nameFlag(found)}` })),
-    })
-  }
+  const message = 'a check of the API needs the whole control plane'
+  const { control, crashes, names } = await openWhole(platform, found, message, ({ processes }) =>
+    processes
+      .filter(({ kind }) => faultedKinds.includes(kind))
+      .map((row) => ({ ...row, problem: !row.ready && `${row.state}, and not ready` })),
+  )
   const tls = clusterIdentity(platform.files, dir, 'admin')
   const urls = processesOfKind(cluster, 'apiserver').map(
     (spec) => `https://${spec.host}:${portOf(spec, 'secure')}`,
@@ -56,17 +46,14 @@ export async function openRunningApi(platform: Platform, found: FoundCluster): P
   )
   const store = openStoreOf(platform, found)
   return {
-    title: `the API of cluster ${cluster.name}, processes ${before.map(({ name }) => name).join(' ')}`,
+    title: `the API of cluster ${cluster.name}, processes ${names.join(' ')}`,
     clients,
     store,
     control,
     progressOptions: progressOptionsOf(platform, found),
-    crashes: async () =>
-      (control.isAlive() ? await rowsOf() : [])
-        .filter(({ restarts }, index) => restarts !== before[index]?.restarts)
-        .map(({ name }) => `${name} exited unexpectedly`),
+    crashes,
     logLines: () =>
-      before.flatMap(({ name }) =>
+      names.flatMap((name) =>
         lastLines(platform.files, `${clusterPaths(dir).logs}/${name}.log`, logLinesMax).map(
           (line) => `${name} ${line}`,
         ),

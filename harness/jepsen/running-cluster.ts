@@ -4,6 +4,7 @@ import { clusterPaths, portOf, processesOfKind } from '../../cluster/definition/
 import { nameFlag } from '../../cluster/messages/hints.ts'
 import type { FoundCluster } from '../../cluster/directory/location.ts'
 import { clusterIdentity } from '../../cluster/pki/identities.ts'
+import type { ClusterStatus, ProcessRow } from '../../cluster/supervisor/cluster-status.ts'
 import { requireControl } from '../../cluster/supervisor/control-client.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { createEtcdClient, createStoreClient } from '../../store/client/index.ts'
@@ -14,20 +15,12 @@ import { impairThrough } from '../../faults/impairments/impairment-board.ts'
 export async function openRunningCluster(platform: Platform, found: FoundCluster): Promise<Subject> {
   const { cluster, dir } = found
   const specs = processesOfKind(cluster, 'store')
-  const control = requireControl(platform, found)
-  const before = (await control.status()).members
-  const broken = before.filter(({ role, cut }) => cut || role === 'down' || role === 'paused')
-  if (broken.length > 0) {
-    control.close()
-    throw new CliError({
-      code: 'E_NOT_READY',
-      message: 'a check needs all members',
-      found: broken.map(({ name, role, cut }) => `${name} is ${cut ? 'cut off' : role}`).join(', '),
-      fixes: broken.map(({ name, cut }) => ({
-        command: `skedia ${cut ? 'heal' : 'start'} ${name}${nameFlag(found)}`,
-      })),
-    })
-  }
+  const { control, crashes } = await openWhole(platform, found, 'a check needs all members', ({ members }) =>
+    members.map(({ role, ...row }) => ({
+      ...row,
+      problem: row.cut ? 'cut off' : (role === 'down' || role === 'paused') && role,
+    })),
+  )
   const tls = clusterIdentity(platform.files, dir, 'admin-store', 'store-ca')
   return {
     title: `cluster ${cluster.name}, members ${specs.map(({ name }) => name).join(' ')}`,
@@ -42,13 +35,38 @@ export async function openRunningCluster(platform: Platform, found: FoundCluster
     },
     act: (action, member) => control.act(action, member),
     impair: (impairment) => impairThrough(control, impairment),
-    crashes: async () => {
-      const after = control.isAlive() ? (await control.status()).members : []
-      return after
-        .filter(({ restarts }, index) => restarts !== before[index]?.restarts)
-        .map(({ name }) => `${name} exited unexpectedly`)
-    },
+    crashes,
     logFileOf: (member) => `${clusterPaths(dir).logs}/${member}.log`,
     close: async () => control.close(),
   }
+}
+
+type Row = Pick<ProcessRow, 'name' | 'cut' | 'restarts'> & { readonly problem: string | false }
+
+/** Connects to the supervisor of the processes in `rowsOf`. @throws CliError if one of them has a problem */
+export async function openWhole(
+  platform: Platform,
+  found: FoundCluster,
+  message: string,
+  rowsOf: (status: ClusterStatus) => readonly Row[],
+) {
+  const control = requireControl(platform, found)
+  const before = rowsOf(await control.status())
+  const broken = before.filter(({ problem }) => problem)
+  if (broken.length > 0) {
+    control.close()
+    throw new CliError({
+      code: 'E_NOT_READY',
+      message,
+      found: broken.map(({ name, problem }) => `${name} is ${problem}`).join(', '),
+      fixes: broken.map(({ name, cut }) => ({
+        command: `skedia ${cut ? 'heal' : 'start'} ${name}${nameFlag(found)}`,
+      })),
+    })
+  }
+  const crashes = async (): Promise<readonly string[]> =>
+    (control.isAlive() ? rowsOf(await control.status()) : [])
+      .filter(({ restarts }, index) => restarts !== before[index]?.restarts)
+      .map(({ name }) => `${name} exited unexpectedly`)
+  return { control, crashes, names: before.map(({ name }) => name) }
 }
