@@ -21,6 +21,7 @@ import {
 } from '../definition/cluster-file.ts'
 import { machineApiPort } from '../definition/cluster-plan.ts'
 import type { FoundCluster } from '../directory/location.ts'
+import { digestOf } from './machine-list.ts'
 
 type TokenPlatform = Pick<Platform, 'crypto' | 'files' | 'clock'>
 
@@ -93,10 +94,6 @@ export function verifyJoinToken(platform: TokenPlatform, found: FoundCluster, te
 /** The digest of the CA's public key, which survives a renewal of its certificate. */
 export function pinOf(crypto: Crypto, certificate: string): string {
   return digestOf(crypto, crypto.publicKeyOf(certificate))
-}
-
-export function digestOf(crypto: Crypto, text: string): string {
-  return toHex(crypto.digest(text))
 }
 
 /** The key includes the store's token, so a restore or recovery invalidates all join tokens. */

@@ -22,10 +22,10 @@ import { killOrphans } from '../supervisor/orphans.ts'
 import { version } from '../version.ts'
 import { defineAddress } from './address-change.ts'
 import { type Discovery, type JoinGrant, mapSettingFiles } from './join-grant.ts'
-import { digestOf, parseJoinToken, pinOf } from './join-token.ts'
+import { parseJoinToken, pinOf } from './join-token.ts'
+import { digestOf, isSameMachine } from './machine-list.ts'
 import { machineSecret, openMachineClient } from './machine-client.ts'
 import { isLocalAddress, requireLocalAddress, requireRootRuntime } from './machine-options.ts'
-import { isSameMachine } from './machine-list.ts'
 
 interface JoinOptions {
   readonly dir: string

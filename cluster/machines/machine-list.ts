@@ -3,6 +3,7 @@
  * in `cluster.json`, so it can start before the others.
  */
 import type { Crypto } from '../../platform/crypto.ts'
+import { toHex } from '../../platform/hex.ts'
 import type { StoreClient } from '../../store/client/index.ts'
 import { CliError } from '../messages/cli-error.ts'
 import {
@@ -12,7 +13,6 @@ import {
   type Registry,
   storeTokenOf,
 } from '../definition/cluster-file.ts'
-import { digestOf } from './join-token.ts'
 
 /** A machine's number is part of its node's address, 10.64.0.(10 + number). */
 const machineNumberMax = 240
@@ -208,4 +208,8 @@ export async function updateRegistry(
     if (succeeded) return next
   }
   throw new Error('too many machines are joining at once; try again')
+}
+
+export function digestOf(crypto: Crypto, text: string): string {
+  return toHex(crypto.digest(text))
 }

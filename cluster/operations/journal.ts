@@ -103,3 +103,11 @@ export function lockOperations(
     throw error
   }
 }
+
+/** The name under which the journal records that a rebuild has put its new store in place. */
+export const installMembersName = 'install the new data'
+
+/** While this is true of a rebuild, no member may start on this machine. */
+export function holdsMembers({ completed }: Progress): boolean {
+  return !completed.includes(installMembersName)
+}

@@ -213,3 +213,11 @@ export class ManagedCluster {
     return this.#tasks.close()
   }
 }
+
+/** Tells systemd which process is the service's main one. */
+export function writePidFile({ platform, shell, paths }: ManagedCluster): void {
+  if (shell.env['SKEDIA_SERVICE']) platform.files.write(paths.pidFile, `${platform.processes.pid}\n`)
+  else platform.files.remove(paths.pidFile)
+  const forSystemd = shell.env['SKEDIA_PID_FILE']
+  if (forSystemd) platform.files.write(forSystemd, `${platform.processes.pid}\n`)
+}

@@ -19,13 +19,10 @@ import type { Crypto } from '../../platform/crypto.ts'
 import type { HttpRequest, HttpResponse, Listener, Network } from '../../platform/network.ts'
 import { portBlockSize } from '../definition/cluster-plan.ts'
 import { CliError, errorObject, exitCodes } from '../messages/cli-error.ts'
-import { readText } from '../../platform/http-text.ts'
 import { ManagedCluster } from '../operations/managed-cluster.ts'
 import { refusalOf } from './control-guard.ts'
 import type { Supervisor } from './supervisor.ts'
-import { type Action, actions } from '../../faults/actions.ts'
-
-const requestBytesMax = 64 * 1024
+import { json, parseAct, readJson } from './control-requests.ts'
 
 interface ControlOptions {
   readonly network: Network
@@ -108,30 +105,6 @@ async function route(options: ControlOptions, request: HttpRequest): Promise<Htt
   }
 }
 
-export function parseAct(parsed: unknown): { action: Action; target: string } {
-  if (typeof parsed === 'object' && parsed !== null && 'action' in parsed && 'target' in parsed) {
-    const action = actions.find((known) => known === parsed.action)
-    if (action !== undefined && typeof parsed.target === 'string') return { action, target: parsed.target }
-  }
-  throw new CliError({
-    code: 'E_USAGE',
-    message: 'a control request needs {action, target}',
-    found: JSON.stringify(parsed).slice(0, 200),
-  })
-}
-
-export async function readJson(request: HttpRequest): Promise<unknown> {
-  try {
-    return JSON.parse(await readText(request.body, requestBytesMax))
-  } catch (error) {
-    throw new CliError({
-      code: 'E_USAGE',
-      message: 'a control request must be JSON',
-      found: messageOf(error),
-    })
-  }
-}
-
 function parseIds(parsed: unknown): readonly number[] | undefined {
   if (typeof parsed === 'object' && parsed !== null) {
     if (!('ids' in parsed)) return undefined
@@ -142,8 +115,4 @@ function parseIds(parsed: unknown): readonly number[] | undefined {
     message: 'POST /clear needs {ids}, or {} for all',
     found: JSON.stringify(parsed).slice(0, 200),
   })
-}
-
-export function json(status: number, body: unknown): HttpResponse {
-  return { status, headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) }
 }

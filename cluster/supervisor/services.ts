@@ -3,7 +3,7 @@
  */
 import type { Component } from '../../platform/platform.ts'
 import { stopPods } from '../network/node-cleanup.ts'
-import { ManagedCluster } from '../operations/managed-cluster.ts'
+import { ManagedCluster, writePidFile } from '../operations/managed-cluster.ts'
 import { withNodeAccess } from '../rootless/node-tunnel.ts'
 import { openApiEndpoint } from './api-endpoint.ts'
 import { type ControlPort, type ControlPortOptions, openControlPort } from './control-port.ts'
@@ -69,12 +69,4 @@ export async function openServices(
       await release()
     },
   }
-}
-
-/** Tells systemd which process is the service's main one. */
-export function writePidFile({ platform, shell, paths }: ManagedCluster): void {
-  if (shell.env['SKEDIA_SERVICE']) platform.files.write(paths.pidFile, `${platform.processes.pid}\n`)
-  else platform.files.remove(paths.pidFile)
-  const forSystemd = shell.env['SKEDIA_PID_FILE']
-  if (forSystemd) platform.files.write(forSystemd, `${platform.processes.pid}\n`)
 }

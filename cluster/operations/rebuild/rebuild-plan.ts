@@ -6,7 +6,7 @@
  *     (dismiss) ─ install members ─ start ─ clean up
  */
 import { CliError } from '../../messages/cli-error.ts'
-import type { Progress } from '../journal.ts'
+import { holdsMembers, installMembersName, type Progress } from '../journal.ts'
 import { once, type Step } from '../step.ts'
 
 export interface RebuildFacts {
@@ -38,7 +38,7 @@ export type RebuildStep = Step &
       }
   )
 
-const installMembers: RebuildStep = { kind: 'install-members', name: 'install the new data' }
+const installMembers: RebuildStep = { kind: 'install-members', name: installMembersName }
 
 const installation: readonly RebuildStep[] = [
   { kind: 'set-aside', name: 'move the old data aside' },
@@ -79,9 +79,4 @@ export function planRebuild(
     ? installation
     : [...preparation.map((step) => ({ ...step, isPreparation: true })), ...installation]
   return steps.find((step) => (step.kind !== 'dismiss' || hasUnawareMachines) && once(progress, step))
-}
-
-/** While this holds, no member may start on this machine. */
-export function holdsMembers({ completed }: Progress): boolean {
-  return !completed.includes(installMembers.name)
 }

@@ -1,0 +1,36 @@
+/** Reads the requests of the control port and of the machine API, and writes their responses. */
+import { type Action, actions } from '../../faults/actions.ts'
+import { messageOf } from '../../platform/assert.ts'
+import { readText } from '../../platform/http-text.ts'
+import type { HttpRequest, HttpResponse } from '../../platform/network.ts'
+import { CliError } from '../messages/cli-error.ts'
+
+const requestBytesMax = 64 * 1024
+
+export function parseAct(parsed: unknown): { action: Action; target: string } {
+  if (typeof parsed === 'object' && parsed !== null && 'action' in parsed && 'target' in parsed) {
+    const action = actions.find((known) => known === parsed.action)
+    if (action !== undefined && typeof parsed.target === 'string') return { action, target: parsed.target }
+  }
+  throw new CliError({
+    code: 'E_USAGE',
+    message: 'a control request needs {action, target}',
+    found: JSON.stringify(parsed).slice(0, 200),
+  })
+}
+
+export async function readJson(request: HttpRequest): Promise<unknown> {
+  try {
+    return JSON.parse(await readText(request.body, requestBytesMax))
+  } catch (error) {
+    throw new CliError({
+      code: 'E_USAGE',
+      message: 'a control request must be JSON',
+      found: messageOf(error),
+    })
+  }
+}
+
+export function json(status: number, body: unknown): HttpResponse {
+  return { status, headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) }
+}
