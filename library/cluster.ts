@@ -1,6 +1,6 @@
 /** Implements `Cluster` on top of any backend: waiting, resolving fault targets, and idempotent closing. */
 import { readObjects } from '../cluster/backup/rewind.ts'
-import { isRole } from '../cluster/faults/roles.ts'
+import { isRole } from '../cluster/supervisor/roles.ts'
 import { messageOf } from '../platform/assert.ts'
 import type { Backend, ProcessAction } from './backend.ts'
 import { Attachments } from './clients/attachments.ts'

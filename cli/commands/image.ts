@@ -7,9 +7,9 @@ import {
   needsUserNamespace,
   ociArchitecture,
   runImageCommand,
-} from '../../cluster/directory/image-directory.ts'
-import { importImage } from '../../cluster/directory/image-import.ts'
-import { pruneImages, removeImages } from '../../cluster/directory/image-removal.ts'
+} from '../../cluster/images/image-directory.ts'
+import { importImage } from '../../cluster/images/image-import.ts'
+import { pruneImages, removeImages } from '../../cluster/images/image-removal.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { CliError, exitCodes } from '../../cluster/messages/cli-error.ts'
 import { type Image, openImageStore } from '../../kubelet/images/index.ts'

@@ -1,7 +1,7 @@
 /** Requests an operation from the supervisor and prints the outcome. */
 import type { Command } from 'commander'
 import { exitCodes } from '../../cluster/messages/cli-error.ts'
-import type { OperationRequest } from '../../cluster/operations/protocol.ts'
+import type { OperationRequest } from '../../cluster/supervisor/operation-requests.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { type ControlClient, requireControl } from '../../cluster/supervisor/control-client.ts'
 import { integer } from '../integer-flag.ts'

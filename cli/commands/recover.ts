@@ -1,6 +1,6 @@
 /** `skedia recover`: shows what a recovery from quorum loss would keep, and runs it after confirmation. */
 import { CliError } from '../../cluster/messages/cli-error.ts'
-import { describeRecovery } from '../../cluster/operations/protocol.ts'
+import { describeRecovery } from '../../cluster/supervisor/operation-requests.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { readTerminalLine } from '../../platform/node/prompt.ts'
 import { renderTable } from '../output/table.ts'

@@ -4,8 +4,8 @@
 import { clusterPaths } from '../../cluster/definition/cluster-file.ts'
 import type { FoundCluster } from '../../cluster/directory/location.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
-import { type ClientCopy, writeClientCopy } from '../../cluster/sudo/client-copy.ts'
-import { sudoUserOf, untrustedAncestorOf } from '../../cluster/sudo/sudo-user.ts'
+import { type ClientCopy, writeClientCopy } from '../../cluster/kubeconfig/client-copy.ts'
+import { sudoUserOf, untrustedAncestorOf } from '../../cluster/host/sudo-user.ts'
 import { messageOf } from '../../platform/assert.ts'
 import type { Files } from '../../platform/files.ts'
 

@@ -8,7 +8,7 @@ import {
 } from '../../cluster/definition/cluster-file.ts'
 import { planCluster } from '../../cluster/definition/cluster-plan.ts'
 import { listeningFlagOf } from '../../cluster/definition/extra-args.ts'
-import { commandLineOf } from '../../cluster/definition/process-arguments.ts'
+import { commandLineOf } from '../../cluster/supervisor/process-arguments.ts'
 import type { Subcommand } from '../subcommand.ts'
 import {
   argumentsFor,

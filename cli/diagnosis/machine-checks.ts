@@ -1,9 +1,9 @@
 /** The prerequisite checks of `skedia doctor`. They change nothing and use no network. */
 import { stateHome } from '../../cluster/directory/location.ts'
 import { findMissingFeatures, findObstacles } from '../../cluster/host/prerequisites.ts'
-import { tryTool } from '../../cluster/network/network-tools.ts'
+import { tryTool } from '../../cluster/host/network-tools.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
-import { sudoCommand, sudoUserOf } from '../../cluster/sudo/sudo-user.ts'
+import { sudoCommand, sudoUserOf } from '../../cluster/host/sudo-user.ts'
 import { version } from '../../cluster/version.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { renderTable } from '../output/table.ts'

@@ -5,10 +5,10 @@ import { lockDirectory } from '../directory/directory.ts'
 import type { FoundCluster } from '../directory/location.ts'
 import type { ClusterPlatform } from '../host/cluster-platform.ts'
 import { describeError } from '../messages/cli-error.ts'
-import { Journal } from '../operations/journal.ts'
+import { Journal } from '../directory/journal.ts'
 import { copyMember, hasMemberData } from '../store/member-data.ts'
 import { byNewestLog, membersOf } from '../store/store-members.ts'
-import { killOrphans } from '../supervisor/orphans.ts'
+import { killOrphans } from '../host/orphans.ts'
 
 /**
  * Passes a snapshot of the most recent log to `write`. Among a majority of members, that log has every

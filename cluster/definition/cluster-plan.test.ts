@@ -2,7 +2,7 @@ import t from 'tap'
 import { planCertificates } from '../pki/certificate-plan.ts'
 import { clusterPaths } from './cluster-file.ts'
 import { hostPorts, type PlanOptions, planCluster, portBlockSize } from './cluster-plan.ts'
-import { commandLineOf } from './process-arguments.ts'
+import { commandLineOf } from '../supervisor/process-arguments.ts'
 
 const options: PlanOptions = {
   name: 'blue',

@@ -4,7 +4,7 @@
  */
 import type { Files } from '../../platform/files.ts'
 import { type ClusterFile, clusterPaths, isWorker, processesOfKind } from './cluster-file.ts'
-import { kubeconfigText } from '../kubeconfig/kubeconfig-file.ts'
+import { kubeconfigText } from './kubeconfig-file.ts'
 
 /** The URL of the API load balancer. */
 export function endpointOf(cluster: ClusterFile): string {

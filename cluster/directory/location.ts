@@ -5,7 +5,7 @@ import { CliError } from '../messages/cli-error.ts'
 import { type ClusterFile, clusterPaths, readClusterFile } from '../definition/cluster-file.ts'
 import { quoted } from '../messages/hints.ts'
 import type { Shell } from '../host/shell.ts'
-import { requireTrustedDirectory, sudoCommand, sudoUserOf, untrustedAncestorOf } from '../sudo/sudo-user.ts'
+import { requireTrustedDirectory, sudoCommand, sudoUserOf, untrustedAncestorOf } from '../host/sudo-user.ts'
 
 export const defaultName = 'skedia'
 

@@ -6,12 +6,12 @@ import { CliError } from '../messages/cli-error.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
 import { type FoundCluster, forgetCluster, originOf } from './location.ts'
 import { endPods, removeNodes, stopPods } from '../network/node-cleanup.ts'
-import { runInUserNamespace } from '../rootless/user-namespace.ts'
+import { runInUserNamespace } from '../host/user-namespace.ts'
 import type { Shell } from '../host/shell.ts'
-import { findClientCopy } from '../sudo/client-copy.ts'
+import { findClientCopy } from '../kubeconfig/client-copy.ts'
 import { connectControl } from '../supervisor/control-client.ts'
-import { readControlFile } from '../supervisor/control-file.ts'
-import { killOrphans } from '../supervisor/orphans.ts'
+import { readControlFile } from './control-file.ts'
+import { killOrphans } from '../host/orphans.ts'
 
 /** How long the processes, and then the pods, may take to stop before the supervisor is killed. */
 const processesTimeoutMs = 30_000

@@ -5,7 +5,7 @@ import { impairmentOf } from '../../faults/impairments/impairment.ts'
 import { impairThrough } from '../../faults/impairments/impairment-board.ts'
 import { type Target, UnsupportedFault } from '../../faults/target.ts'
 import type { ControlClient } from '../supervisor/control-client.ts'
-import { holdersOf } from './roles.ts'
+import { holdersOf } from '../supervisor/roles.ts'
 
 export function supervisorTarget(
   control: Pick<ControlClient, 'act' | 'status' | 'impair' | 'clear'>,

@@ -5,7 +5,7 @@ import type { ClusterFile, RuntimeChoice } from '../definition/cluster-file.ts'
 import { planCluster } from '../definition/cluster-plan.ts'
 import { limitationsOf } from '../messages/limitations.ts'
 import { chooseRuntime, isStaticExecutable } from './prerequisites.ts'
-import type { NetworkPlatform } from '../network/network-tools.ts'
+import type { NetworkPlatform } from './network-tools.ts'
 import { FakeFiles, fakeShell } from '../testing/fakes.ts'
 
 const real = createNodePlatform({ component: 'test', logLevel: 'silent' })

@@ -4,11 +4,11 @@ import type { Files } from '../../platform/files.ts'
 import { systemDirectories } from '../../platform/processes.ts'
 import { CliError } from '../messages/cli-error.ts'
 import type { ClusterFile, RuntimeChoice } from '../definition/cluster-file.ts'
-import { type NetworkPlatform, tryTool } from '../network/network-tools.ts'
+import { type NetworkPlatform, tryTool } from './network-tools.ts'
 import { installCommand, type Prerequisite } from './packages.ts'
-import { readIdMaps } from '../rootless/user-namespace.ts'
+import { readIdMaps } from './user-namespace.ts'
 import type { Shell } from './shell.ts'
-import { sudoCommand } from '../sudo/sudo-user.ts'
+import { sudoCommand } from './sudo-user.ts'
 
 /** A reason why real containers cannot run, and a command that removes it. */
 export interface Obstacle {

@@ -8,7 +8,7 @@ import { messageOf } from '../../platform/assert.ts'
 import type { Files } from '../../platform/files.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
 import { contextNameOf, endpointOf } from '../definition/configuration.ts'
-import { kubeconfigObject } from './kubeconfig-file.ts'
+import { kubeconfigObject } from '../definition/kubeconfig-file.ts'
 import type { FoundCluster } from '../directory/location.ts'
 import type { Shell } from '../host/shell.ts'
 

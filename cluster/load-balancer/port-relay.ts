@@ -3,7 +3,7 @@ import { sleep } from '../../platform/clock.ts'
 import { type Address, type ByteConnection, type DatagramPort, NetworkError } from '../../platform/network.ts'
 import type { Component, Platform } from '../../platform/platform.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
-import { splice } from '../network/splice.ts'
+import { splice } from './splice.ts'
 import { permits, type PublishedPort } from './published-ports.ts'
 
 export type RelayPlatform = Pick<Platform, 'clock' | 'network' | 'log'>

@@ -2,7 +2,7 @@
 import type { Platform } from '../../platform/platform.ts'
 import { type ClusterFile, writeClusterFile } from '../definition/cluster-file.ts'
 import type { FoundCluster } from '../directory/location.ts'
-import { Journal } from '../operations/journal.ts'
+import { Journal } from '../directory/journal.ts'
 
 /**
  * A control-plane machine tells the store in an operation, which is recorded first so that no crash loses it.

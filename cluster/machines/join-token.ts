@@ -21,7 +21,7 @@ import {
 } from '../definition/cluster-file.ts'
 import { machineApiPort } from '../definition/cluster-plan.ts'
 import type { FoundCluster } from '../directory/location.ts'
-import { digestOf } from './machine-list.ts'
+import { digestOf } from '../definition/machine-list.ts'
 
 type TokenPlatform = Pick<Platform, 'crypto' | 'files' | 'clock'>
 

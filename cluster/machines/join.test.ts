@@ -11,7 +11,7 @@ import { enroll } from './join.ts'
 import { grantFor } from './join-grant.ts'
 import { createJoinToken, verifyJoinToken } from './join-token.ts'
 import { machineShape } from './machine-options.ts'
-import { withMachine } from './machine-list.ts'
+import { withMachine } from '../definition/machine-list.ts'
 import { Reports } from './reports.ts'
 
 const digest = (digit: number) => String(digit).repeat(64)

@@ -18,7 +18,7 @@ import { apiBackendsOf } from '../supervisor/api-endpoint.ts'
 import type { RemoteMachines, RemoteState } from '../supervisor/remote-machines.ts'
 import { version } from '../version.ts'
 import { type MachineClient, machineClientOf } from './machine-client.ts'
-import { ensureOverlay } from './overlay.ts'
+import { ensureOverlay } from '../network/overlay.ts'
 import {
   controlPlaneOf,
   isSameMachine,
@@ -26,7 +26,7 @@ import {
   removedError,
   updateRegistry,
   withContact,
-} from './machine-list.ts'
+} from '../definition/machine-list.ts'
 import { type MachineReport, Reports } from './reports.ts'
 
 export interface HeartbeatResponse {

@@ -12,7 +12,7 @@ import { fetchText } from '../../platform/http-text.ts'
 import type { FoundCluster } from '../directory/location.ts'
 import type { ClusterPlatform } from '../host/cluster-platform.ts'
 import { errorFrom } from '../supervisor/control-client.ts'
-import { controlPlaneOf } from './machine-list.ts'
+import { controlPlaneOf } from '../definition/machine-list.ts'
 
 const defaultTimeoutMs = 60_000
 

@@ -10,9 +10,9 @@ import {
   type RuntimeChoice,
 } from '../definition/cluster-file.ts'
 import type { PlanOptions } from '../definition/cluster-plan.ts'
-import { digestOf, withMachine } from './machine-list.ts'
+import { digestOf, withMachine } from '../definition/machine-list.ts'
 import { machineSecret } from './machine-client.ts'
-import { mtuAt } from './overlay.ts'
+import { mtuAt } from '../network/overlay.ts'
 
 interface MachineRequest extends Readonly<Partial<Record<keyof ClusterShape, number | undefined>>> {
   readonly advertiseAddress?: string | undefined

@@ -12,9 +12,9 @@ import type { Problem } from '../messages/problem.ts'
 import type { Observation } from '../supervisor/observation.ts'
 import type { RemoteState } from '../supervisor/remote-machines.ts'
 import { clockSkewProblems } from '../supervisor/status-problems.ts'
-import type { ProcessView } from '../supervisor/supervised-process.ts'
+import type { ProcessView } from '../host/supervised-process.ts'
 import { version } from '../version.ts'
-import { controlPlaneOf } from './machine-list.ts'
+import { controlPlaneOf } from '../definition/machine-list.ts'
 
 export interface MachineReport {
   readonly version: string

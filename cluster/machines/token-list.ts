@@ -14,7 +14,7 @@ import type { FoundCluster } from '../directory/location.ts'
 import { openStoreOf } from '../store/open-store.ts'
 import { CliError } from '../messages/cli-error.ts'
 import { createJoinToken, joinCommand, recordOf, withTokens } from './join-token.ts'
-import { removedError, updateRegistry } from './machine-list.ts'
+import { removedError, updateRegistry } from '../definition/machine-list.ts'
 
 export interface IssuedToken {
   /** `skedia join …` */

@@ -7,7 +7,7 @@
  */
 import type { ClusterFile, ClusterNetwork } from '../definition/cluster-file.ts'
 import { firewallRules, hostRules, hostTableOf, tableRemoval } from './network-plan.ts'
-import { type NetworkPlatform, runTool, tryTool } from './network-tools.ts'
+import { type NetworkPlatform, runTool, tryTool } from '../host/network-tools.ts'
 
 const forwardingPath = '/proc/sys/net/ipv4/ip_forward'
 

@@ -4,7 +4,7 @@ import { defaultServiceCidr, nodeCidrOf, overlaps, podCidrOf } from '../definiti
 import type { AddressRanges, ClusterNetwork, NodeNetworkSpec } from '../definition/cluster-file.ts'
 import { networksMax } from '../definition/cluster-plan.ts'
 import { hostLines, nodeLines, nodeRules, removalLines } from './network-plan.ts'
-import { type NetworkPlatform, runIpBatch, runTool } from './network-tools.ts'
+import { type NetworkPlatform, runIpBatch, runTool } from '../host/network-tools.ts'
 
 const alreadyDone = /File exists|already assigned/
 const alreadyGone = /Cannot find device|No such file or directory|No such device|Invalid argument/

@@ -8,7 +8,7 @@ import { isLoopback } from '../../platform/resolver-file.ts'
 import type { TaskGroup } from '../../platform/tasks.ts'
 import type { ClusterNetwork } from '../definition/cluster-file.ts'
 import type { Shell } from '../host/shell.ts'
-import { splice } from './splice.ts'
+import { splice } from '../load-balancer/splice.ts'
 
 const proxyVariables = ['HTTPS_PROXY', 'https_proxy', 'HTTP_PROXY', 'http_proxy'] as const
 

@@ -20,7 +20,7 @@ import { busyPorts, holderOf, portInUse } from '../host/ports.ts'
 import type { Problem } from '../messages/problem.ts'
 import type { Shell } from '../host/shell.ts'
 import { Supervisor } from '../supervisor/supervisor.ts'
-import { Journal, lockOperations } from './journal.ts'
+import { Journal, lockOperations } from '../directory/journal.ts'
 
 /** Background work also waits for certificates to age; see `pollingClock`. */
 const agingCheckMs = 3_600_000

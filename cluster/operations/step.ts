@@ -1,6 +1,6 @@
 /** What a plan returns: a step to perform, or something to wait for. */
 import type { Fix } from '../messages/cli-error.ts'
-import type { Progress } from './journal.ts'
+import type { Progress } from '../directory/journal.ts'
 
 export interface Step {
   readonly kind: string

@@ -14,7 +14,7 @@ import { type StoreClient, StoreError } from '../../store/client/index.ts'
 import { isWorker } from '../definition/cluster-file.ts'
 import type { FoundCluster } from '../directory/location.ts'
 import { openStoreOf } from '../store/open-store.ts'
-import { storeKeyOf } from '../machines/machine-list.ts'
+import { storeKeyOf } from '../definition/machine-list.ts'
 import { longStepTimeoutMs, type Wait, waitFor } from './step.ts'
 
 interface Holder {

@@ -6,7 +6,7 @@
  */
 import { type ClusterFile, isWorker, processesOfKind } from '../definition/cluster-file.ts'
 import { bridgeAddressOf } from '../definition/cluster-plan.ts'
-import { controlPlaneOf, groupOf } from '../machines/machine-list.ts'
+import { controlPlaneOf, groupOf } from '../definition/machine-list.ts'
 import { nodeNameOf } from '../definition/node-identity.ts'
 
 export type CaName = 'ca' | 'front-proxy-ca' | 'store-ca' | 'peer-ca'

@@ -10,8 +10,8 @@ import type { Files } from '../../platform/files.ts'
 import { type Processes, systemDirectories } from '../../platform/processes.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
 import { quoted } from '../messages/hints.ts'
-import { type Command, runTool, tryTool } from '../network/network-tools.ts'
-import { holdUserNamespace, type NamespacePlatform } from './user-namespace.ts'
+import { type Command, runTool, tryTool } from '../host/network-tools.ts'
+import { holdUserNamespace, type NamespacePlatform } from '../host/user-namespace.ts'
 
 /** `run/virtual-host.json` */
 interface VirtualHost {

@@ -11,7 +11,7 @@ import {
   storeTokenOf,
 } from '../definition/cluster-file.ts'
 import { memberPorts } from '../definition/cluster-plan.ts'
-import { controlPlaneOf } from '../machines/machine-list.ts'
+import { controlPlaneOf } from '../definition/machine-list.ts'
 
 export interface MemberAddress {
   readonly name: string

@@ -3,8 +3,8 @@ import { silencesMs } from '../../platform/liveness.ts'
 import { adoptProcess } from '../../platform/node/process-table.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
-import { readControlFile } from './control-file.ts'
-import { findChildren, watchdogName } from './orphans.ts'
+import { readControlFile } from '../directory/control-file.ts'
+import { findChildren, watchdogName } from '../host/orphans.ts'
 
 /** Resolves when no supervisor of the cluster in `dir` knows this process, and no watchdog is about to. */
 export async function untilAbandoned(platform: Platform, dir: string): Promise<void> {

@@ -8,7 +8,7 @@ import { type ClusterFile, isWorker, portOf, processesOfKind } from '../definiti
 import { portBlockSize } from '../definition/cluster-plan.ts'
 import { type LoadBalancer, startLoadBalancer } from '../load-balancer/load-balancer.ts'
 import type { FoundCluster } from '../directory/location.ts'
-import { controlPlaneOf } from '../machines/machine-list.ts'
+import { controlPlaneOf } from '../definition/machine-list.ts'
 import { renewingIdentity, supervisorIdentityName } from '../pki/identities.ts'
 import { holderOf, portInUse } from '../host/ports.ts'
 

@@ -6,14 +6,14 @@ import type { MemberStatus } from '../../store/client/index.ts'
 import type { ClusterFile } from '../definition/cluster-file.ts'
 import type { EtcdEndpointView } from '../store/etcd-engine.ts'
 import type { ActiveImpairment } from '../../faults/impairments/impairment.ts'
-import { machineOf } from '../machines/machine-list.ts'
+import { machineOf } from '../definition/machine-list.ts'
 import { nameFlag, withClusterFlag } from '../messages/hints.ts'
 import type { Problem } from '../messages/problem.ts'
 import { isStalled, isWorking, type MemberDetail, memberStatusOf, type Observation } from './observation.ts'
 import { lossOf, votersAmong } from './quorum-diagnosis.ts'
 import type { MachineRow } from './remote-machines.ts'
 import { findProblems } from './status-problems.ts'
-import type { ProcessView } from './supervised-process.ts'
+import type { ProcessView } from '../host/supervised-process.ts'
 
 export interface MemberRow {
   readonly name: string

@@ -12,9 +12,9 @@ import type { ActiveImpairment, Impairment, Partition } from '../../faults/impai
 import { fetchText, readText, type TextResponse } from '../../platform/http-text.ts'
 import { clusterFlag } from '../messages/hints.ts'
 import type { FoundCluster } from '../directory/location.ts'
-import { type OperationRequest, operationTimeoutMs, type RecoveryPlan } from '../operations/protocol.ts'
+import { type OperationRequest, operationTimeoutMs, type RecoveryPlan } from './operation-requests.ts'
 import type { ClusterStatus } from './cluster-status.ts'
-import { type ControlFile, readControlFile } from './control-file.ts'
+import { type ControlFile, readControlFile } from '../directory/control-file.ts'
 import type { Acted } from './supervisor.ts'
 import type { Action } from '../../faults/actions.ts'
 

@@ -13,7 +13,7 @@ import { endpointOf } from '../definition/configuration.ts'
 import { etcdReadyText } from '../store/etcd-engine.ts'
 import { fetchText } from '../../platform/http-text.ts'
 import { memberStatusOf, type Observation } from './observation.ts'
-import { failuresMax } from './supervised-process.ts'
+import { failuresMax } from '../host/supervised-process.ts'
 import type { Supervisor } from './supervisor.ts'
 import { nodeNameOf } from '../definition/node-identity.ts'
 

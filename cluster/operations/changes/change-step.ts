@@ -5,8 +5,8 @@ import type { PlanOptions } from '../../definition/cluster-plan.ts'
 import { CliError } from '../../messages/cli-error.ts'
 import type { ClusterStatus } from '../../supervisor/cluster-status.ts'
 import { memberStatusOf, type Observation } from '../../supervisor/observation.ts'
-import { failuresMax } from '../../supervisor/supervised-process.ts'
-import type { Progress } from '../journal.ts'
+import { failuresMax } from '../../host/supervised-process.ts'
+import type { Progress } from '../../directory/journal.ts'
 import { once, type Step, type Wait, waitFor } from '../step.ts'
 
 export interface Facts {

@@ -3,8 +3,8 @@
  * Pure.
  */
 import type { MachineRecord } from '../../definition/cluster-file.ts'
-import { machineOf } from '../../machines/machine-list.ts'
-import type { Progress } from '../journal.ts'
+import { machineOf } from '../../definition/machine-list.ts'
+import type { Progress } from '../../directory/journal.ts'
 import { once, waitFor } from '../step.ts'
 import { type ChangeStep, type Facts, type Next } from './change-step.ts'
 import { planPeerUrls, planRetire } from './member-plans.ts'

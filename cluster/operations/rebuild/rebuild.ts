@@ -29,7 +29,7 @@ import {
 import { replan } from '../../definition/cluster-plan.ts'
 import type { ClusterPlatform } from '../../host/cluster-platform.ts'
 import { machineClientOf } from '../../machines/machine-client.ts'
-import { controlPlaneOf } from '../../machines/machine-list.ts'
+import { controlPlaneOf } from '../../definition/machine-list.ts'
 import { CliError, describeError } from '../../messages/cli-error.ts'
 import {
   copyMember,
@@ -38,8 +38,8 @@ import {
   offlineMemberAt,
   setAside,
 } from '../../store/member-data.ts'
-import type { Rebuild } from '../intent.ts'
-import { Journal } from '../journal.ts'
+import type { Rebuild } from '../../directory/intent.ts'
+import { Journal } from '../../directory/journal.ts'
 import type { ManagedCluster } from '../managed-cluster.ts'
 import { asCliError, type Attempt, type Operation, runOperation, undoOperation } from '../runner.ts'
 import { planRebuild, type RebuildFacts, type RebuildStep } from './rebuild-plan.ts'

@@ -18,7 +18,7 @@ import { extractVolumes, removeVolumes, volumeDirectories } from '../../backup/v
 import { openStoreOf } from '../../store/open-store.ts'
 import { CliError } from '../../messages/cli-error.ts'
 import { createPrivateFile, fileSource, fileTimestamp } from '../../store/member-data.ts'
-import type { Reset } from '../intent.ts'
+import type { Reset } from '../../directory/intent.ts'
 import type { ManagedCluster } from '../managed-cluster.ts'
 import { asCliError, type Operation } from '../runner.ts'
 import { planReset, type ResetFacts, type ResetStep } from './reset-plan.ts'

@@ -10,7 +10,7 @@ import { CliError } from '../../messages/cli-error.ts'
 import type { ClusterStatus } from '../../supervisor/cluster-status.ts'
 import type { Observation } from '../../supervisor/observation.ts'
 import { planReady, processOf } from '../changes/change-step.ts'
-import type { Progress } from '../journal.ts'
+import type { Progress } from '../../directory/journal.ts'
 import { once, type Step, type Wait, waitFor } from '../step.ts'
 
 export interface UpgradeFacts {

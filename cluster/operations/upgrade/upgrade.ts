@@ -15,11 +15,11 @@ import { foundedMembership, membersOf } from '../../store/store-members.ts'
 import type { ControlClient } from '../../supervisor/control-client.ts'
 import { type ManagedCluster, writePidFile } from '../managed-cluster.ts'
 import { version } from '../../version.ts'
-import type { Upgrade } from '../intent.ts'
-import type { Progress } from '../journal.ts'
+import type { Upgrade } from '../../directory/intent.ts'
+import type { Progress } from '../../directory/journal.ts'
 import type { Operation } from '../runner.ts'
 import { inUpgradeOrder, planUpgrade, type UpgradeFacts, type UpgradeStep } from './upgrade-plan.ts'
-import { killOrphans, watchdogName } from '../../supervisor/orphans.ts'
+import { killOrphans, watchdogName } from '../../host/orphans.ts'
 
 interface Handover {
   readonly managed: ManagedCluster

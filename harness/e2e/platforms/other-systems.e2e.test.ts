@@ -50,7 +50,7 @@ await t.test('on macOS, the tests of Linux features are skipped', limits, async 
     'kubelet/runtime/oci/open-inside',
     'kubelet/volumes/linux-volume-host',
     'kubelet/volumes/node-storage',
-    'cluster/directory/image-import',
+    'cluster/images/image-import',
     'platform/node/network/clients',
   ]
   for (const file of files) t.match(await mac(`node dist/${file}.test.js`), /# SKIP needs Linux/, file)

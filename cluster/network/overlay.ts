@@ -6,8 +6,8 @@
  */
 import type { ClusterFile } from '../definition/cluster-file.ts'
 import { planNodeNetwork } from '../definition/cluster-plan.ts'
-import { overlayLinkOf } from '../network/network-plan.ts'
-import { type NetworkPlatform, runIpBatch, runTool } from '../network/network-tools.ts'
+import { overlayLinkOf } from './network-plan.ts'
+import { type NetworkPlatform, runIpBatch, runTool } from '../host/network-tools.ts'
 
 const vxlanPort = 4789
 const vxlanHeaderBytes = 50

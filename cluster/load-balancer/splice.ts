@@ -1,6 +1,6 @@
 /** Joins two byte streams. */
 import type { ByteConnection } from '../../platform/network.ts'
-import { copy } from '../load-balancer/load-balancer.ts'
+import { copy } from './load-balancer.ts'
 
 /** Copies in both directions until both end, one fails or `signal` aborts. Closes both connections. */
 export async function splice(one: ByteConnection, other: ByteConnection, signal: AbortSignal): Promise<void> {

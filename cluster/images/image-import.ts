@@ -4,7 +4,7 @@ import type { Platform } from '../../platform/platform.ts'
 import { CliError, describeError } from '../messages/cli-error.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
 import { loadClusterImages, ociArchitecture } from './image-directory.ts'
-import type { FoundCluster } from './location.ts'
+import type { FoundCluster } from '../directory/location.ts'
 import type { Shell } from '../host/shell.ts'
 
 const saveTimeoutMs = 30 * 60_000

@@ -1,9 +1,9 @@
 /** A cluster's images: one store that all of its nodes share. */
 import type { Platform } from '../../platform/platform.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
-import type { FoundCluster } from './location.ts'
+import type { FoundCluster } from '../directory/location.ts'
 import { findStaticBusybox, isStaticExecutable } from '../host/prerequisites.ts'
-import { runInUserNamespace } from '../rootless/user-namespace.ts'
+import { runInUserNamespace } from '../host/user-namespace.ts'
 import { findVirtualHost, insideVirtualHost } from '../rootless/virtual-host.ts'
 import { CliError, type Fix } from '../messages/cli-error.ts'
 import type { Shell } from '../host/shell.ts'

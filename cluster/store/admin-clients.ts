@@ -6,10 +6,10 @@ import type { Platform } from '../../platform/platform.ts'
 import { clusterCalls, type ClusterCalls, clusterIdOf, type ListedMember } from '../../store/index.ts'
 import { storeTokenOf } from '../definition/cluster-file.ts'
 import { endpointOf } from '../definition/configuration.ts'
-import { etcdEndpoints } from '../store/etcd-engine.ts'
+import { etcdEndpoints } from './etcd-engine.ts'
 import type { FoundCluster } from '../directory/location.ts'
 import { clusterIdentity } from '../pki/identities.ts'
-import { membersOf } from '../store/store-members.ts'
+import { membersOf } from './store-members.ts'
 
 const defaultTimeoutMs = 15_000
 const messageBytesMax = 16 * 1024 * 1024

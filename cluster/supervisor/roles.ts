@@ -1,6 +1,6 @@
 /** Resolves the target of a fault: a process, or a role that stands for its current leader. Pure. */
 import { CliError } from '../messages/cli-error.ts'
-import type { ClusterStatus } from '../supervisor/cluster-status.ts'
+import type { ClusterStatus } from './cluster-status.ts'
 
 /** The roles that commands accept. */
 export function isRole(target: string): boolean {

@@ -12,19 +12,19 @@ import {
   portOf,
   processesOfKind,
   type ProcessSpec,
-} from './cluster-file.ts'
+} from '../definition/cluster-file.ts'
 import { etcdFlags } from '../store/etcd-engine.ts'
-import { mirrorNodeOf } from '../host/host-processes.ts'
-import { subnetOf, podCidrOf } from './address-ranges.ts'
-import { argumentsOf, listeningFlagOf } from './extra-args.ts'
-import { nodeNameOf } from './node-identity.ts'
-import { componentV8Flags } from './memory-settings.ts'
+import { mirrorNodeOf } from './host-processes.ts'
+import { subnetOf, podCidrOf } from '../definition/address-ranges.ts'
+import { argumentsOf, listeningFlagOf } from '../definition/extra-args.ts'
+import { nodeNameOf } from '../definition/node-identity.ts'
+import { componentV8Flags } from '../definition/memory-settings.ts'
 import { hostAddressOf } from '../network/network-plan.ts'
 import { cgroupOf } from '../network/node-cleanup.ts'
-import { nodeSettingsFlags } from './node-settings.ts'
+import { nodeSettingsFlags } from '../definition/node-settings.ts'
 import { nodeTunnelOf } from '../rootless/node-tunnel.ts'
 import { memberAddressOf, membershipFlags, membersOf } from '../store/store-members.ts'
-import type { CommandLine } from '../supervisor/supervised-process.ts'
+import type { CommandLine } from '../host/supervised-process.ts'
 
 export interface ArgumentsInput {
   readonly cluster: ClusterFile

@@ -9,7 +9,7 @@ import { filesOfUser, homeOfUser, type UserIds } from '../../platform/node/user-
 import { clusterPaths } from '../definition/cluster-file.ts'
 import { type FoundCluster, originOf } from '../directory/location.ts'
 import type { Shell } from '../host/shell.ts'
-import { sudoUserOf } from './sudo-user.ts'
+import { sudoUserOf } from '../host/sudo-user.ts'
 
 export interface ClientCopy {
   readonly dir: string

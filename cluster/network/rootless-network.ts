@@ -9,12 +9,12 @@ import type { Component, Platform } from '../../platform/platform.ts'
 import { type ClusterNetwork, clusterPaths } from '../definition/cluster-file.ts'
 import { apiserversMax, metricsRelayPortOf } from '../definition/cluster-plan.ts'
 import { v8Flags } from '../definition/memory-settings.ts'
-import { ownPortsOf, tableReplacement, uplinkOf } from '../network/network-plan.ts'
-import { type Command, runIpBatch, runTool } from '../network/network-tools.ts'
-import { ensureNodeNetwork } from '../network/node-network.ts'
+import { ownPortsOf, tableReplacement, uplinkOf } from './network-plan.ts'
+import { type Command, runIpBatch, runTool } from '../host/network-tools.ts'
+import { ensureNodeNetwork } from './node-network.ts'
 import type { Shell } from '../host/shell.ts'
-import { SupervisedProcess } from '../supervisor/supervised-process.ts'
-import { ensureVirtualHost, insideVirtualHost } from './virtual-host.ts'
+import { SupervisedProcess } from '../host/supervised-process.ts'
+import { ensureVirtualHost, insideVirtualHost } from '../rootless/virtual-host.ts'
 
 export interface NetworkOptions {
   readonly platform: Platform

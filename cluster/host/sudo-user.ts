@@ -6,7 +6,7 @@ import type { UserIds } from '../../platform/node/user-files.ts'
 import { CliError } from '../messages/cli-error.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
 import { quoted } from '../messages/hints.ts'
-import type { Shell } from '../host/shell.ts'
+import type { Shell } from './shell.ts'
 
 const preservedVariables = /^((https?|no)_proxy|XDG_STATE_HOME|NODE_EXTRA_CA_CERTS)$/i
 const writableByOthers = 0o022

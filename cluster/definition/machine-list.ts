@@ -12,7 +12,7 @@ import {
   numberOf,
   type Registry,
   storeTokenOf,
-} from '../definition/cluster-file.ts'
+} from './cluster-file.ts'
 
 /** A machine's number is part of its node's address, 10.64.0.(10 + number). */
 const machineNumberMax = 240

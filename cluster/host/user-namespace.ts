@@ -5,7 +5,7 @@
 import { sleep } from '../../platform/clock.ts'
 import type { Platform } from '../../platform/platform.ts'
 import type { ChildProcess, ProcessResult } from '../../platform/processes.ts'
-import { type Command, type NetworkPlatform, runTool, setupError, tryTool } from '../network/network-tools.ts'
+import { type Command, type NetworkPlatform, runTool, setupError, tryTool } from './network-tools.ts'
 
 export type NamespacePlatform = Pick<Platform, 'clock' | 'files' | 'processes'>
 

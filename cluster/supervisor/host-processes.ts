@@ -9,8 +9,8 @@ import {
   processNamed,
   type ProcessSpec,
 } from '../definition/cluster-file.ts'
-import { type RelaySource, scrapeAnnotationsOf } from '../supervisor/metrics-relay.ts'
-import type { ProcessView } from '../supervisor/supervised-process.ts'
+import { type RelaySource, scrapeAnnotationsOf } from './metrics-relay.ts'
+import type { ProcessView } from '../host/supervised-process.ts'
 import { nodeNameOf } from '../definition/node-identity.ts'
 
 /** The node of a process's mirror pod: a proxy's own, otherwise the first. Kubelets have no pod. */
