@@ -6,7 +6,7 @@
 import { exitCodes } from '../../cluster/messages/cli-error.ts'
 import { allClusters, type FoundCluster, requireAccess } from '../../cluster/directory/location.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
-import { purge, stopCluster } from '../../cluster/directory/teardown.ts'
+import { purge, stopCluster } from '../../cluster/lifecycle/teardown.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { addClusterFlags, type ClusterFlags, openCluster } from './cluster-flags.ts'

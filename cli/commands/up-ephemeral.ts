@@ -5,7 +5,7 @@ import { readClusterFile } from '../../cluster/definition/cluster-file.ts'
 import { lockDirectory } from '../../cluster/directory/directory.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
-import { purge } from '../../cluster/directory/teardown.ts'
+import { purge } from '../../cluster/lifecycle/teardown.ts'
 
 export function ephemeralOption(): Option {
   const description = 'create a temporary cluster that is deleted when it stops or standard input closes'

@@ -15,9 +15,9 @@ import { absolute, defaultName, dirForUp, requireAccess } from '../../cluster/di
 import { addNodeSettingsFlags, type NodeSettings } from '../../cluster/definition/node-settings.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import type { StoreServers } from '../../cluster/store/store-connection.ts'
-import { bringUp, type BringUpOptions, type RunningCluster } from '../../cluster/supervisor/bring-up.ts'
+import { bringUp, type BringUpOptions, type RunningCluster } from '../../cluster/lifecycle/bring-up.ts'
 import { awaitSupervisorExit, keepWatchdog } from '../../cluster/supervisor/watchdog.ts'
-import type { UpOptions } from '../../cluster/definition/up-options.ts'
+import type { UpOptions } from '../../cluster/options/up-options.ts'
 import { createClusterPlatform } from '../../cluster/host/cluster-platform.ts'
 import { version } from '../../cluster/version.ts'
 import { type Address, formatAddress } from '../../platform/network.ts'
@@ -300,7 +300,7 @@ async function starterOf(
 ): Promise<typeof bringUp | undefined> {
   if (!takeOver && !watchdog) return bringUp
   // Now, because the installed files may have changed by the time that the supervisor dies.
-  const successor = await import('../../cluster/supervisor/take-over.ts')
+  const successor = await import('../../cluster/lifecycle/take-over.ts')
   if (takeOver) return successor.takeOver
   const predecessor = await awaitSupervisorExit(own)
   return predecessor && ((options) => successor.succeed(options, predecessor))

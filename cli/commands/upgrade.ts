@@ -3,12 +3,12 @@
  * cluster.
  */
 import { clusterPaths } from '../../cluster/definition/cluster-file.ts'
-import type { SettingOptions } from '../../cluster/definition/settings.ts'
+import type { SettingOptions } from '../../cluster/options/settings.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
-import { systemctlOf, unitNameOf } from '../../cluster/host/systemd-unit.ts'
+import { systemctlOf, unitNameOf } from '../../cluster/lifecycle/systemd-unit.ts'
 import { CliError } from '../../cluster/messages/cli-error.ts'
 import { requireControl } from '../../cluster/supervisor/control-client.ts'
-import { checkUpgrade } from '../../cluster/supervisor/take-over.ts'
+import { checkUpgrade } from '../../cluster/lifecycle/take-over.ts'
 import { parseFeatureGates, parseKubernetesVersion } from '../components/feature-flags.ts'
 import { outputForm } from '../output/steps.ts'
 import type { Subcommand } from '../subcommand.ts'

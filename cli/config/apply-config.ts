@@ -7,7 +7,7 @@ import {
   parseClusterFile,
 } from '../../cluster/definition/cluster-file.ts'
 import { argumentsOf, nodeArgsOf } from '../../cluster/definition/extra-args.ts'
-import type { UpOptions } from '../../cluster/definition/up-options.ts'
+import type { UpOptions } from '../../cluster/options/up-options.ts'
 import { absolute, dirForUp } from '../../cluster/directory/location.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { isLocalAddress } from '../../cluster/machines/machine-options.ts'

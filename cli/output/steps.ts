@@ -3,7 +3,7 @@
  * `NO_COLOR`, `--plain`), or as JSON lines. Nothing is redrawn, so the output also reads well in a log.
  */
 import type { Shell } from '../../cluster/host/shell.ts'
-import type { Step } from '../../cluster/supervisor/bring-up.ts'
+import type { Step } from '../../cluster/lifecycle/bring-up.ts'
 import { controlSequence } from './terminal.ts'
 
 export type OutputForm = 'colour' | 'plain' | 'json'

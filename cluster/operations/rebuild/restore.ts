@@ -16,7 +16,7 @@ import {
 } from '../../definition/cluster-file.ts'
 import { planNodeNetwork, replan } from '../../definition/cluster-plan.ts'
 import { nodeIdOf } from '../../definition/node-identity.ts'
-import type { UpOptions } from '../../definition/up-options.ts'
+import type { UpOptions } from '../../options/up-options.ts'
 import type { ClusterPlatform } from '../../host/cluster-platform.ts'
 import { registryAfterReset, withRevocationsOf } from '../../definition/machine-list.ts'
 import { CliError } from '../../messages/cli-error.ts'

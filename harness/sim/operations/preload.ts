@@ -3,7 +3,7 @@
  * A static import would not do: in a bundle, each on-demand import has a chunk of its own.
  */
 export async function preloadSupervisor(): Promise<void> {
-  await import('../../../cluster/machines/machine-server.ts')
+  await import('../../../cluster/machine-api/machine-server.ts')
   await import('../../../cluster/machines/token-list.ts')
   await import('../../../cluster/operations/operations.ts')
   await import('../../../cluster/operations/rebuild/rebuild.ts')

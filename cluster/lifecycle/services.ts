@@ -5,9 +5,9 @@ import type { Component } from '../../platform/platform.ts'
 import { stopPods } from '../network/node-cleanup.ts'
 import { ManagedCluster, writePidFile } from '../operations/managed-cluster.ts'
 import { withNodeAccess } from '../rootless/node-tunnel.ts'
-import { openApiEndpoint } from './api-endpoint.ts'
+import { openApiEndpoint } from '../supervisor/api-endpoint.ts'
 import { type ControlPort, type ControlPortOptions, openControlPort } from './control-port.ts'
-import { openMetricsRelay } from './metrics-relay.ts'
+import { openMetricsRelay } from '../supervisor/metrics-relay.ts'
 
 export interface Services {
   /** The dashboard's URL, including its token. */
@@ -41,7 +41,9 @@ export async function openServices(
     opened.push(await openMetricsRelay(withNodeAccess(platform, managed), supervisor))
     const machines =
       machine &&
-      (await (await import('../machines/machine-server.ts')).startMachineServices(managed, endpoint, machine))
+      (await (
+        await import('../machine-api/machine-server.ts')
+      ).startMachineServices(managed, endpoint, machine))
     if (machines) opened.push(machines)
     writePidFile(managed)
     control = await openControlPort(options, managed)

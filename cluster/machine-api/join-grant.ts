@@ -11,7 +11,7 @@ import { type PlanOptions, replan } from '../definition/cluster-plan.ts'
 import { mapInputFiles, nodeArgsOf } from '../definition/extra-args.ts'
 import type { FoundCluster } from '../directory/location.ts'
 import { ManagedCluster } from '../operations/managed-cluster.ts'
-import { machineShape } from './machine-options.ts'
+import { machineShape } from '../machines/machine-options.ts'
 
 type FileSettings = Pick<PlanOptions, 'etcd' | 'schedulerConfig' | 'nodeSettings' | 'extraArgs'>
 

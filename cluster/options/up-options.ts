@@ -14,8 +14,8 @@ import {
   type EtcdEngine,
   isWorker,
   type RuntimeChoice,
-} from './cluster-file.ts'
-import { hostPorts, planCluster, type PlanOptions } from './cluster-plan.ts'
+} from '../definition/cluster-file.ts'
+import { hostPorts, planCluster, type PlanOptions } from '../definition/cluster-plan.ts'
 import { absolute, allClusters, type FoundCluster } from '../directory/location.ts'
 import { resolveMachine } from '../machines/machine-options.ts'
 import { chooseNetworkIndex } from '../network/node-network.ts'

@@ -17,7 +17,7 @@ import { membersOf } from '../store/store-members.ts'
 import { apiBackendsOf } from '../supervisor/api-endpoint.ts'
 import type { RemoteMachines, RemoteState } from '../supervisor/remote-machines.ts'
 import { version } from '../version.ts'
-import { type MachineClient, machineClientOf } from './machine-client.ts'
+import { type MachineClient, machineClientOf } from '../machines/machine-client.ts'
 import { ensureOverlay } from '../network/overlay.ts'
 import {
   controlPlaneOf,
@@ -27,7 +27,7 @@ import {
   updateRegistry,
   withContact,
 } from '../definition/machine-list.ts'
-import { type MachineReport, Reports } from './reports.ts'
+import { type MachineReport, Reports } from '../machines/reports.ts'
 
 export interface HeartbeatResponse {
   readonly report: MachineReport

@@ -3,7 +3,7 @@ import { sleep } from '../../platform/clock.ts'
 import { backoffs } from '../../platform/liveness.ts'
 import { adoptProcess } from '../../platform/node/process-table.ts'
 import type { ClusterFile } from '../definition/cluster-file.ts'
-import { raisedSettings } from '../definition/settings.ts'
+import { raisedSettings } from '../options/settings.ts'
 import { lockDirectory } from '../directory/directory.ts'
 import { findCluster } from '../directory/location.ts'
 import { openStoreOf } from '../store/open-store.ts'
@@ -25,12 +25,12 @@ import {
   summarize,
   supervisorOf,
 } from './bring-up.ts'
-import { requireControl } from './control-client.ts'
+import { requireControl } from '../supervisor/control-client.ts'
 import { resumeInBackground, startMaintenance } from './maintenance.ts'
 import { findChildren, killOrphans, type RecordedChild } from '../host/orphans.ts'
-import { awaitServing } from './readiness.ts'
+import { awaitServing } from '../supervisor/readiness.ts'
 import { openServices, type Services } from './services.ts'
-import type { Predecessor } from './watchdog.ts'
+import type { Predecessor } from '../supervisor/watchdog.ts'
 
 /** @throws CliError; the old supervisor then still runs the cluster */
 export async function takeOver(options: BringUpOptions): Promise<RunningCluster> {

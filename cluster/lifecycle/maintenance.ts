@@ -3,7 +3,7 @@
  * rotation, scheduled backups and the check of disk space.
  */
 import { messageOf } from '../../platform/assert.ts'
-import { scheduleBackups } from '../backup/schedule.ts'
+import { scheduleBackups } from './backup-schedule.ts'
 import { quoted } from '../messages/hints.ts'
 import type { Problem } from '../messages/problem.ts'
 import { type Change, isChange, subjectOf, titleOf } from '../directory/intent.ts'
@@ -12,8 +12,8 @@ import type { ManagedCluster } from '../operations/managed-cluster.ts'
 import type { CertificateFault } from '../pki/certificate-store.ts'
 import { countRenewalError } from '../pki/renewal-errors.ts'
 import { newAsidePath } from '../store/member-data.ts'
-import { AddonRefused, ensureAddons } from './addons.ts'
-import { rotateLogs } from './log-files.ts'
+import { AddonRefused, ensureAddons } from '../supervisor/addons.ts'
+import { rotateLogs } from '../supervisor/log-files.ts'
 
 /** Short, because the wall clock can jump, for example when a laptop wakes. */
 const checkMs = 5_000

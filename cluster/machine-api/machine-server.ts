@@ -23,11 +23,11 @@ import { renewingIdentity } from '../pki/identities.ts'
 import { json, parseAct, readJson } from '../supervisor/control-requests.ts'
 import { version } from '../version.ts'
 import { type Discovery, grantFor, issueWorkerCertificates, type JoinGrant } from './join-grant.ts'
-import { recordOf, requireUnrevoked, verifyJoinToken } from './join-token.ts'
+import { recordOf, requireUnrevoked, verifyJoinToken } from '../machines/join-token.ts'
 import { digestOf, withMachine } from '../definition/machine-list.ts'
 import { type HeartbeatResponse, MachineAgent } from './machine-agent.ts'
-import { isMachineAddress } from './machine-options.ts'
-import type { MachineReport } from './reports.ts'
+import { isMachineAddress } from '../machines/machine-options.ts'
+import type { MachineReport } from '../machines/reports.ts'
 
 const admissionTimeoutMs = 30_000
 

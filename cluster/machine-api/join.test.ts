@@ -5,14 +5,14 @@ import { CertificateStore } from '../pki/certificate-store.ts'
 import { planCluster } from '../definition/cluster-plan.ts'
 import { createClusterPlatform } from '../host/cluster-platform.ts'
 import { json } from '../supervisor/control-requests.ts'
-import { systemdUnit } from '../host/systemd-unit.ts'
+import { systemdUnit } from '../lifecycle/systemd-unit.ts'
 import { FakeClock, FakeFiles, fakeShell } from '../testing/fakes.ts'
 import { enroll } from './join.ts'
 import { grantFor } from './join-grant.ts'
-import { createJoinToken, verifyJoinToken } from './join-token.ts'
-import { machineShape } from './machine-options.ts'
+import { createJoinToken, verifyJoinToken } from '../machines/join-token.ts'
+import { machineShape } from '../machines/machine-options.ts'
 import { withMachine } from '../definition/machine-list.ts'
-import { Reports } from './reports.ts'
+import { Reports } from '../machines/reports.ts'
 
 const digest = (digit: number) => String(digit).repeat(64)
 const first = withMachine(

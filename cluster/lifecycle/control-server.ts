@@ -20,9 +20,9 @@ import type { HttpRequest, HttpResponse, Listener, Network } from '../../platfor
 import { portBlockSize } from '../definition/cluster-plan.ts'
 import { CliError, errorObject, exitCodes } from '../messages/cli-error.ts'
 import { ManagedCluster } from '../operations/managed-cluster.ts'
-import { refusalOf } from './control-guard.ts'
-import type { Supervisor } from './supervisor.ts'
-import { json, parseAct, readJson } from './control-requests.ts'
+import { refusalOf } from '../supervisor/control-guard.ts'
+import type { Supervisor } from '../supervisor/supervisor.ts'
+import { json, parseAct, readJson } from '../supervisor/control-requests.ts'
 
 interface ControlOptions {
   readonly network: Network

@@ -20,12 +20,12 @@ import { rebuildOperation, settleRebuild } from '../operations/rebuild/rebuild.t
 import { runOperation } from '../operations/runner.ts'
 import { killOrphans } from '../host/orphans.ts'
 import { version } from '../version.ts'
-import { defineAddress } from './address-change.ts'
+import { defineAddress } from '../machines/address-change.ts'
 import { type Discovery, type JoinGrant, mapSettingFiles } from './join-grant.ts'
-import { parseJoinToken, pinOf } from './join-token.ts'
+import { parseJoinToken, pinOf } from '../machines/join-token.ts'
 import { digestOf, isSameMachine } from '../definition/machine-list.ts'
-import { machineSecret, openMachineClient } from './machine-client.ts'
-import { isLocalAddress, requireLocalAddress, requireRootRuntime } from './machine-options.ts'
+import { machineSecret, openMachineClient } from '../machines/machine-client.ts'
+import { isLocalAddress, requireLocalAddress, requireRootRuntime } from '../machines/machine-options.ts'
 
 interface JoinOptions {
   readonly dir: string

@@ -5,7 +5,7 @@
 import { type ClusterFile, clusterPaths } from '../definition/cluster-file.ts'
 import { contextNameOf } from '../definition/configuration.ts'
 import type { FoundCluster } from '../directory/location.ts'
-import type { Shell } from './shell.ts'
+import type { Shell } from '../host/shell.ts'
 
 /** The variables that change how a cluster runs, or who gets access to it. */
 const inherited = /^(PATH|HOME|XDG_STATE_HOME|NODE_EXTRA_CA_CERTS|SUDO_(USER|UID|GID)|(HTTPS?|NO)_PROXY)$/i

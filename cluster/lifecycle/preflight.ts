@@ -9,7 +9,7 @@ import {
   readClusterFile,
   toClusterFile,
 } from '../definition/cluster-file.ts'
-import { resolveCluster, type UpOptions } from '../definition/up-options.ts'
+import { resolveCluster, type UpOptions } from '../options/up-options.ts'
 import { allClusters, type FoundCluster, rememberCluster } from '../directory/location.ts'
 import type { ClusterPlatform } from '../host/cluster-platform.ts'
 import { chooseRuntime } from '../host/prerequisites.ts'
