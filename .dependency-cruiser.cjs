@@ -17,6 +17,33 @@ function only(name, allowed, comment, options = {}) {
 const test = '\\.(test|fixture|conformance)\\.ts$|/testing/'
 const simulated = '^(platform/sim|cluster/simulated|client/model)/'
 
+/** The layers of cluster/, from the top, as drawn in its README. */
+const clusterLayers = [
+  ['lifecycle', 'simulated'],
+  ['machine-api'],
+  ['operations'],
+  ['options'],
+  ['machines', 'faults', 'observer'],
+  ['supervisor'],
+  ['network', 'images', 'backup', 'profiling'],
+  ['store', 'kubeconfig', 'rootless'],
+  ['directory', 'pki'],
+  ['host', 'health'],
+  ['definition'],
+  ['messages', 'load-balancer'],
+]
+
+/** A directory may import only itself and the layers below its own, so no two directories form a cycle. */
+const clusterRules = clusterLayers.flatMap((layer, index) =>
+  layer.map((name) => ({
+    name: `cluster-${name}-reaches-only-down`,
+    severity: 'error',
+    comment: 'Move the importing file to a higher directory, or what it needs to a lower one. See cluster/README.md.',
+    from: { path: `^cluster/${name}/`, pathNot: test },
+    to: { path: '^cluster/[^/]+/', pathNot: `^cluster/(${[name, ...clusterLayers.slice(index + 1).flat()].join('|')})/` },
+  })),
+)
+
 module.exports = {
   forbidden: [
     { name: 'no-cycle', severity: 'error', comment: 'Merge the files, or move what they share into a third.', from: {}, to: { circular: true } },
@@ -33,6 +60,8 @@ module.exports = {
       only(name, ['platform', 'api', 'client'], 'Components communicate only through the API. Use client/.', { exceptFrom: test }),
     ),
     only('faults', ['platform', 'api'], 'faults/ runs in virtual and in real time. Code that knows a kind of cluster belongs in its adapter of Target.', { exceptFrom: test }),
+    ...clusterRules,
+    { name: 'cluster-directory-has-a-layer', severity: 'error', comment: 'Add the directory to clusterLayers, and to cluster/README.md.', from: { path: '^cluster/', pathNot: `^cluster/(${clusterLayers.flat().join('|')})/|${test}` }, to: { path: '^cluster/' } },
     { name: 'cluster-below-its-users', severity: 'error', comment: 'cluster/ is used by the CLI, the harness and the library. Pass in what it needs from them.', from: { path: '^cluster/', pathNot: test }, to: { path: '^(cli|harness|library)/' } },
     { name: 'nothing-imports-cli', severity: 'error', comment: 'cli/ only parses and prints. Move shared code into cluster/.', from: { pathNot: `^(cli|tools)/|${test}` }, to: { path: '^cli/' } },
     { name: 'component-entry-points', severity: 'error', comment: 'Import a component through its entry point, index.ts.', from: { path: '^(cli|cluster)/', pathNot: test }, to: { path: '^(raft|store|apiserver|controllers|scheduler|kubelet|proxy|dns|cloud)/', pathNot: '^(store/index\\.ts|store/client/index\\.ts|raft/index\\.ts|(apiserver|controllers|scheduler|kubelet|proxy|dns|cloud)/index\\.ts|kubelet/images/index\\.ts)$' } },
