@@ -15,7 +15,7 @@ export interface FoundCluster {
   readonly cluster: ClusterFile
 }
 
-/** The commands that work with a client copy (`sudo/client-copy.ts`). */
+/** The commands that work with a client copy (`kubeconfig/client-copy.ts`). */
 const clientCommands = new Set(
   'check cut dashboard down heal kill kubeconfig pause profile resume start status top why'.split(' '),
 )

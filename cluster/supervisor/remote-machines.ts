@@ -1,4 +1,4 @@
-/** A supervisor's view of the other machines of its cluster. `machines/machine-agent.ts` implements it. */
+/** A supervisor's view of the other machines. `machine-api/machine-agent.ts` implements it. */
 import type { MachineRecord, MachineRole, Registry } from '../definition/cluster-file.ts'
 import type { EtcdEndpointView } from '../store/etcd-engine.ts'
 import type { Problem } from '../messages/problem.ts'
