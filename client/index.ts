@@ -57,7 +57,7 @@ export {
   runLeaderElection,
 } from './leadership/leader-election.ts'
 export { type LeaderElectionTimings, leaderElectionTimings } from './leadership/lease-timing.ts'
-export { soleTerm, type Term } from './leadership/term.ts'
+export { soleTerm, type LeaderTerm } from './leadership/term.ts'
 export { listAll, pageLimit } from './pages.ts'
 export { type ReflectorTarget, runReflector } from './reflector.ts'
 export { type RateLimit, TokenBucket } from './token-bucket.ts'

@@ -7,7 +7,7 @@
  * cannot act on stale state.
  */
 import { defaultFeatures } from '../api/features.ts'
-import { runLeaderElection, soleTerm, type Term } from '../client/index.ts'
+import { runLeaderElection, soleTerm, type LeaderTerm } from '../client/index.ts'
 import { messageOf } from '../platform/assert.ts'
 import type { Component } from '../platform/platform.ts'
 import { TaskGroup } from '../platform/tasks.ts'
@@ -68,7 +68,7 @@ export async function startControllerManager(
   )
   poolsOf(config) // validate the cluster CIDR at startup instead of on election
   let running: RunningContext | undefined
-  const lead = async (term: Term): Promise<void> => {
+  const lead = async (term: LeaderTerm): Promise<void> => {
     await runTerm(platform, config, { chosen, term, onContext: (context) => (running = context) })
     running = undefined
   }
@@ -114,7 +114,7 @@ async function runTerm(
     chosen,
     term,
     onContext,
-  }: { chosen: readonly Controller[]; term: Term; onContext: (context: RunningContext) => void },
+  }: { chosen: readonly Controller[]; term: LeaderTerm; onContext: (context: RunningContext) => void },
 ): Promise<void> {
   const tasks = new TaskGroup((error, name) => {
     platform.log.error('a controller task failed', { task: name, error: messageOf(error) })

@@ -8,7 +8,7 @@ import {
   type LeaderElectionSettings,
   runLeaderElection,
   soleTerm,
-  type Term,
+  type LeaderTerm,
 } from '../client/index.ts'
 import type { Component } from '../platform/platform.ts'
 import { TaskGroup } from '../platform/tasks.ts'
@@ -55,7 +55,7 @@ export async function startScheduler(
   } = config.leaderElection ?? {}
   const tasks = new TaskGroup((error) => platform.fatal(error))
   let view: ClusterView | undefined
-  const lead = async (term: Term): Promise<void> => {
+  const lead = async (term: LeaderTerm): Promise<void> => {
     const { signal } = term
     const fenced = term.fenced(client)
     const watches = new TaskGroup((error) => platform.fatal(error))

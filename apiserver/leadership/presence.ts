@@ -1,7 +1,7 @@
 /**
  * Tells the standbys when a leader's connection closes. A leader watches its own Lease under its term. If
  * that watch is broken off, this apiserver notes it in the Lease, which reaches standbys on every apiserver.
- * A leader that still runs refutes the note with a renewal.
+ * A leader that still runs sees the note too, and removes it by renewing the Lease.
  */
 import { type TermId, termRecordOf, withTermRecord } from '../../api/coordination/leader-term.ts'
 import { leases } from '../../api/coordination/lease.ts'
@@ -51,7 +51,8 @@ async function noteDisconnection({ authorizer, storage }: Parts, user: User, ter
   const lease = stored.objectOf(leases)
   const record = termRecordOf(lease)
   if (record?.id !== term.id || record.renewsWithinMs === undefined || record.isDisconnected) return
-  // If a renewal wins this race, the standbys notice the next one that is missed.
+  // This write fails if the Lease has just been renewed. If the leader is dead nevertheless, the standbys find
+  // out when its next renewal is overdue.
   await storage.put(
     stored.key,
     encodeForStore(withTermRecord(lease, { ...record, isDisconnected: true })),

@@ -1,7 +1,8 @@
 /**
  * Makes a store transaction conditional on a leader's term. The transaction compares the revision of the
  * Lease in which the term was last seen. That needs no key of its own, works on etcd, and ends the term
- * whoever changes or deletes the Lease. After a renewal, the next write is sent twice.
+ * whoever changes or deletes the Lease. A renewal changes that revision too, so the first write after it fails the
+ * comparison, and is repeated once the term has been confirmed again.
  */
 import { type TermId, termRecordOf } from '../../api/coordination/leader-term.ts'
 import { leases } from '../../api/coordination/lease.ts'
@@ -45,7 +46,7 @@ export class TermGuard {
     return lease.revision
   }
 
-  /** The response fails only by the comparisons of `request`. @throws TermEnded; StoreError */
+  /** `succeeded` is false only if a comparison of `request` itself has failed. @throws TermEnded; StoreError */
   async transact(
     term: TermId,
     request: TxnRequest,

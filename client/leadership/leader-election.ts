@@ -11,25 +11,45 @@
  *
  * A holder that promises to fence its writes may be replaced at any time; `suspicion.ts` decides when. Two
  * processes can then believe that they lead, but only the writes of one are applied.
+ *
+ * `candidate.ts` has the states and the rules. This file sends the requests and sets the timers.
  */
-import { termRecordOf, withoutTermRecord, withTermRecord } from '../../api/coordination/leader-term.ts'
+import { termRecordOf } from '../../api/coordination/leader-term.ts'
 import { leases } from '../../api/coordination/lease.ts'
 import { isAlreadyExists, isConflict, isNotFound } from '../../api/meta/status.ts'
 import type { Lease } from '../../api/types.ts'
-import { messageOf } from '../../platform/assert.ts'
-import { exactClock, formatMicroTime, sleep, type Timer, withLivenessClock } from '../../platform/clock.ts'
+import { assert, AssertionFailed, defined, messageOf } from '../../platform/assert.ts'
+import { exactClock, sleep, type Timer, withLivenessClock } from '../../platform/clock.ts'
 import { sometimes } from '../../platform/coverage.ts'
-import { Backoff, backoffMs, backoffs, StallRecord } from '../../platform/liveness.ts'
+import { backoffMs, backoffs, StallRecord } from '../../platform/liveness.ts'
 import type { Component } from '../../platform/platform.ts'
 import { type Random, uuid } from '../../platform/random.ts'
 import { withAnySignal } from '../../platform/signals.ts'
 import { stretchMs } from '../../platform/slowdown.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
 import type { ApiClient, CallOptions, ClientPlatform, Fence } from '../api-client.ts'
-import { acquireJitterFactor, type LeaderElectionTimings, LeaseTiming, toSeconds } from './lease-timing.ts'
+import {
+  type Candidate,
+  type CandidateConfig,
+  type CandidateEvent,
+  canRelease,
+  type Holder,
+  holds,
+  isOwnLease,
+  newCandidate,
+  step,
+} from './candidate.ts'
+import {
+  acquireJitterFactor,
+  durationMsOf,
+  type LeaderElectionTimings,
+  LeaseTiming,
+  retryPeriodMsOf,
+} from './lease-timing.ts'
 import { LeaseView } from './lease-view.ts'
+import { type LeaseWriter, leasesFor, released } from './lease-writes.ts'
 import { awaitSuspicion } from './suspicion.ts'
-import { fencedClient, type Term, TermFence } from './term.ts'
+import { fencedClient, type LeaderTerm, TermFence } from './term.ts'
 
 export interface LeaderElectionSettings extends Partial<LeaderElectionTimings> {
   /** Whether to replace a fenced holder early, and to allow the same. Default: unless a timing is given. */
@@ -45,8 +65,8 @@ export interface LeaderElectionOptions {
   readonly identity: string
   readonly settings?: LeaderElectionSettings | undefined
   /** Called and awaited on each acquisition. It must write only through `term.fenced`, from new caches. */
-  readonly onStartedLeading: (term: Term) => void | Promise<void>
-  /** Why the leader cannot work, if it cannot. It then gives another candidate its turn. */
+  readonly onStartedLeading: (term: LeaderTerm) => void | Promise<void>
+  /** Why the leader cannot do its work, if it cannot. It then releases the Lease to another candidate. */
   readonly obstacle?: () => string | undefined
 }
 
@@ -62,28 +82,12 @@ type ElectionPlatform = Pick<ClientPlatform, 'clock' | 'random' | 'log' | 'metri
   readonly fatal: (error: Error) => void
 }
 
-/** The elector's side of a term. */
-interface Tenure {
-  readonly fence: TermFence
-  readonly exclusiveFromMs: number
-  hasStarted: boolean
-  /** Set when the standbys should learn of a change before the next regular renewal. */
-  isRenewalDue: boolean
-  /** Between renewals. It follows the renew deadline, whatever duration the Lease shows. */
-  periodMs: number
-  /** The last Lease that it has sent, and the last one that is known to be stored, as admission left it. */
-  sent?: Lease
-  stored?: Lease
-  /** Whether admission has dropped, changed or refused the record in the last write. */
-  isUnrecorded?: boolean
-}
-
-/** The retry period until the API first responds. */
-const firstContactMs = 100
+/** The retry period while a standby cannot read the Lease, or when it may take the Lease at once. */
+const promptRetryMs = 100
+/** The same after several seconds of failures. With its jitter, it stays below a second. */
+const outageRetryMs = 400
 /** A renewal that was abandoned with its apiserver is sent again, and can then conflict with itself. */
 const failoverRetries = 2
-/** A leader resigns after this many renewals in a row beside which it could not work. */
-const blockedRenewalsMax = 2
 
 /**
  * Starts campaigning. `close` releases the Lease, so that another candidate need not wait for it to expire.
@@ -96,9 +100,12 @@ export function runLeaderElection(
   const elector = new Elector(withLivenessClock(platform), options)
   tasks.run(`leader election ${options.leaseName}`, (signal) => elector.run(signal))
   return {
-    isLeading: () => elector.isLeading,
+    isLeading: () => elector.candidate.role.kind === 'holder',
     holder: () => elector.view.holder,
-    stall: () => elector.resignation ?? elector.attempts.reason,
+    stall: () => {
+      const { role } = elector.candidate
+      return (role.kind === 'resting' ? role.resignation : undefined) ?? elector.attempts.reason
+    },
     close: async () => {
       await tasks.close()
       await elector.release()
@@ -109,26 +116,21 @@ export function runLeaderElection(
 class Elector {
   readonly view: LeaseView
   readonly attempts: StallRecord
-  isLeading = false
-  /** Why it has given up the Lease, until it campaigns again. */
-  resignation: string | undefined
+  candidate: Candidate = newCandidate
   readonly #platform: ElectionPlatform
   readonly #options: LeaderElectionOptions
   readonly #namespace: string
   readonly #timing: LeaseTiming
-  readonly #takesOverEarly: boolean
+  readonly #config: CandidateConfig & LeaseWriter
   readonly #random: Random
-  /** Begins the id of each of its terms. */
-  readonly #processId: string
-  #termCount = 0
-  /** When this candidate must stop acting unless it has renewed the Lease. */
-  #heldUntilMs = 0
-  /** Set while it leads. */
-  #onHeldUntilChange: (() => void) | undefined
-  #lastTenure: Tenure | undefined
-  #isAltered = false
-  /** An apiserver that cannot fence was met, which the others may not know of before then. */
+  /** Called after each step. */
+  #onStep: (() => void) | undefined
+  /** Set when the standbys should learn of a change before the next regular renewal. */
+  #isRenewalDue = false
+  /** An apiserver has refused a fenced request. Until this time, the others may still report that all can fence. */
   #unsupportedUntilMs = 0
+  /** When each warning was last logged. */
+  readonly #warnedMs = new Map<string, number>()
 
   constructor(platform: ElectionPlatform, options: LeaderElectionOptions) {
     const { client, leaseName, identity, namespace = 'kube-system' } = options
@@ -137,66 +139,68 @@ class Elector {
     this.#options = options
     this.#namespace = namespace
     this.#timing = new LeaseTiming(platform.clock, timings)
-    this.#takesOverEarly = takesOverEarly ?? Object.values(timings).every((value) => value === undefined)
     this.#random = platform.random.fork(`leader-election/${identity}`)
-    this.#processId = uuid(this.#random)
+    this.#config = {
+      ...this.#timing.configured,
+      identity,
+      processId: uuid(this.#random),
+      timing: this.#timing,
+      takesOverEarly: takesOverEarly ?? Object.values(timings).every((value) => value === undefined),
+    }
     this.view = new LeaseView(platform, client.resource(leases, namespace), leaseName)
     this.attempts = new StallRecord(platform.clock)
   }
 
   async run(signal: AbortSignal): Promise<void> {
     const { clock, log } = this.#platform
-    const backoff = new Backoff(backoffs.costly)
     while (!signal.aborted) {
-      const tenure = await this.#following(undefined, () => this.#acquire(signal))
-      if (tenure === undefined || signal.aborted) return
-      const startMs = clock.monotonicMs()
-      await this.#following(tenure.fence, async () => {
-        await this.#lead(tenure, signal)
-        if (signal.aborted || this.resignation) await this.release()
+      await this.#following(undefined, () => this.#standBy(signal))
+      if (this.candidate.role.kind !== 'holder') return
+      if (signal.aborted) return this.#step({ kind: 'end' })
+      const fence = this.#newFence()
+      const rest = await this.#following(fence, async () => {
+        await this.#lead(fence, signal)
+        const { role } = this.candidate
+        assert(role.kind === 'resting', `a ${role.kind} after the end of a term`)
+        if (signal.aborted || role.resignation) await this.release()
+        return role
       })
-      // Each term fills its caches, so terms that keep ending at once would overload the apiservers.
-      if (clock.monotonicMs() - startMs >= this.#timing.configured.leaseDurationMs) backoff.reset()
-      else await sleep(clock, backoff.nextMs(), signal).catch(() => {})
-      if (this.resignation === undefined) continue
-      log.warn('gave up the Lease', { lease: this.#options.leaseName, reason: this.resignation })
-      // Long enough for a candidate that polls.
-      await sleep(clock, 3 * this.#timing.configured.retryPeriodMs, signal).catch(() => {})
-      this.resignation = undefined
+      if (rest.resignation)
+        log.warn('gave up the Lease', { lease: this.#options.leaseName, reason: rest.resignation })
+      await sleep(clock, rest.untilMs - clock.monotonicMs(), signal).catch(() => {})
+      this.#step({ kind: 'rested' })
     }
   }
 
-  /**
-   * Releases the Lease if this candidate holds it. On failure it simply expires. It is kept while a
-   * predecessor may still act, because a successor would not know of that.
-   */
+  /** Releases the Lease if it belongs to this candidate's last term. On failure it simply expires. */
   async release(): Promise<void> {
-    const { lease, record } = this.view
-    const tenure = this.#lastTenure
-    if (!lease || !tenure || !this.#holds(tenure) || this.#heldUntilMs === 0) return
-    if (record?.isOverlapping || this.#platform.clock.monotonicMs() < tenure.exclusiveFromMs) return
-    this.#heldUntilMs = 0
-    const now = formatMicroTime(this.#platform.clock.wallMs())
-    const spec = {
-      ...lease.spec,
-      holderIdentity: '',
-      leaseDurationSeconds: 1,
-      renewTime: now,
-      acquireTime: now,
-    }
+    const { clock, log } = this.#platform
+    if (!canRelease(this.candidate, this.view, clock.monotonicMs())) return
+    this.#step({ kind: 'released' })
     try {
-      await this.view.write({ ...lease, spec }, { timeoutMs: this.#timing.configured.retryPeriodMs })
+      const lease = released(defined(this.view.lease, 'the Lease'), clock.wallMs())
+      await this.view.write(lease, { timeoutMs: this.#config.retryPeriodMs })
     } catch (error) {
-      this.#platform.log.debug('lease not released', {
-        lease: this.#options.leaseName,
-        error: messageOf(error),
-      })
+      log.debug('lease not released', { lease: this.#options.leaseName, error: messageOf(error) })
     }
   }
 
+  get #holder(): Holder {
+    const { role } = this.candidate
+    assert(role.kind === 'holder', `a ${role.kind} acts as the holder`)
+    return role
+  }
+
+  #step(event: CandidateEvent): void {
+    this.candidate = step(this.#config, this.candidate, event, this.#platform.clock.monotonicMs())
+    this.#onStep?.()
+  }
+
+  /** Watches the Lease during `work`. */
   async #following<T>(fence: Fence | undefined, work: () => Promise<T>): Promise<T> {
     const tasks = new TaskGroup((error) => this.#platform.fatal(error))
-    if (this.#takesOverEarly) tasks.run('watch of the Lease', (signal) => this.view.follow(signal, fence))
+    if (this.#config.takesOverEarly)
+      tasks.run('watch of the Lease', (signal) => this.view.follow(signal, fence))
     try {
       return await work()
     } finally {
@@ -204,91 +208,62 @@ class Elector {
     }
   }
 
-  async #acquire(signal: AbortSignal): Promise<Tenure | undefined> {
+  /** Returns when this candidate holds the Lease, or `signal` aborts. */
+  async #standBy(signal: AbortSignal): Promise<void> {
     const { clock } = this.#platform
     const { view } = this
     let suspected: Lease | undefined
     while (!signal.aborted) {
-      const tenure = await this.#attempt(signal, () => this.#claim(suspected))
-      // An attempt can take so long that its term is over when it ends.
-      if (tenure && clock.monotonicMs() < this.#heldUntilMs) return tenure
+      await this.#attempt(signal, async (options) => {
+        await view.read(options)
+        // No `await` may separate this decision from the version of the Lease that is written.
+        const [slowdown, canFence] = [this.#timing.slowdown(), this.#canFence()]
+        this.#step({ kind: 'acquire', seen: view, suspected, slowdown, canFence })
+        if (this.candidate.role.kind === 'claimant') await this.#write(options)
+      })
+      if (this.candidate.role.kind === 'holder') return
       const { lease, record } = view
-      if (this.#takesOverEarly && view.canAllFence && record?.renewsWithinMs && !this.attempts.reason) {
-        // Suspicion may never come, so a failed attempt is repeated first.
-        if (this.attempts.isFailing) await sleep(clock, firstContactMs, signal)
-        else suspected = await awaitSuspicion(clock, view, signal)
+      // In these cases there is no holder to wait for, or it is not known whether there is one.
+      const isUrgent = !lease || this.attempts.isFailing || isOwnLease(this.#config, this.candidate, view)
+      const isOutage = this.attempts.reason !== undefined
+      if (!isUrgent || isOutage) suspected = undefined
+      if (!isUrgent && this.#config.takesOverEarly && view.canAllFence && record?.renewsWithinMs) {
+        suspected = await awaitSuspicion(clock, view, signal)
         continue
       }
-      suspected = undefined
-      // Retry quickly until the API first responds, so that a starting cluster gets a leader soon.
       const periodMs = Math.min(
-        this.#timing.retryPeriodMs(this.#timing.durationMs(lease)),
-        lease ? Infinity : stretchMs(firstContactMs, clock.slowdown()),
+        retryPeriodMsOf(this.#config, durationMsOf(this.#config, lease)),
+        isUrgent
+          ? stretchMs(isOutage ? outageRetryMs : promptRetryMs, clock.slowdown())
+          : Number.POSITIVE_INFINITY,
       )
-      await view.wait(
-        periodMs * (1 + this.#random.float() * acquireJitterFactor),
-        signal,
-        () => view.lease !== lease,
-      )
+      const delayMs = periodMs * (1 + this.#random.float() * acquireJitterFactor)
+      await view.wait(delayMs, signal, () => view.lease !== lease)
     }
-    return undefined
   }
 
-  /** A new term, or undefined while another candidate holds the Lease. */
-  #claim(suspected: Lease | undefined): Tenure | undefined {
-    const { clock } = this.#platform
-    const { lease, record, holder, changedMs } = this.view
-    const durationMs = stretchMs(this.#timing.configured.leaseDurationMs, this.#timing.slowdown())
-    const runsOutMs = changedMs + Math.max(durationMs, this.#timing.durationMs(lease))
-    // A restarted process takes its own Lease back. Two that run under one identity must not take turns.
-    const isOurs =
-      holder === this.#options.identity &&
-      (this.#heldUntilMs === 0 || record === undefined || record.id.startsWith(this.#processId))
-    const isEarly = holder !== undefined && !isOurs && clock.monotonicMs() < runsOutMs
-    if (isEarly && lease !== suspected) return undefined
-    sometimes('leader election: an expired Lease is taken over', holder !== undefined && !isOurs && !isEarly)
-    sometimes('leader election: a fenced holder is replaced early', isEarly)
-    this.#termCount += 1
-    const id = `${this.#processId}.${this.#termCount}`
+  #newFence(): TermFence {
+    const { id, mode } = this.#holder.term
     const onUnsupported = (): void => {
-      this.#unsupportedUntilMs = clock.monotonicMs() + durationMs
-      this.#renewSoon(tenure)
+      const durationMs = stretchMs(this.#config.leaseDurationMs, this.#timing.slowdown())
+      this.#unsupportedUntilMs = this.#platform.clock.monotonicMs() + durationMs
+      this.#renewSoon()
     }
-    const tenure: Tenure = {
-      fence: new TermFence(
-        { namespace: this.#namespace, leaseName: this.#options.leaseName, id },
-        { isFenced: this.#canFence(), onUnsupported },
-      ),
-      exclusiveFromMs: isEarly || record?.isOverlapping ? runsOutMs : 0,
-      hasStarted: false,
-      isRenewalDue: false,
-      periodMs: this.#timing.configured.retryPeriodMs,
-    }
-    return tenure
-  }
-
-  /** Whether the Lease belongs to the term. Without a record, it must be the term's last write. */
-  #holds({ fence, sent, stored }: Tenure): boolean {
-    const { lease, record } = this.view
-    if (record) return record.id === fence.id.id
-    return [sent, stored].some(
-      (own) =>
-        own !== undefined &&
-        own.spec?.holderIdentity === lease?.spec?.holderIdentity &&
-        own.spec?.renewTime === lease?.spec?.renewTime,
-    )
+    const term = { namespace: this.#namespace, leaseName: this.#options.leaseName, id }
+    return new TermFence(term, { isFenced: mode.kind === 'fenced', onUnsupported })
   }
 
   #canFence(): boolean {
     return this.view.canAllFence && this.#platform.clock.monotonicMs() >= this.#unsupportedUntilMs
   }
 
-  #renewSoon(tenure: Tenure): void {
-    tenure.isRenewalDue = true
+  #renewSoon(): void {
+    this.#isRenewalDue = true
     this.view.wake()
   }
 
-  async #lead(tenure: Tenure, signal: AbortSignal): Promise<void> {
+  /** Runs the leader's work, and returns when both the term and that work have ended. */
+  async #lead(fence: TermFence, signal: AbortSignal): Promise<void> {
     const { clock, log, metrics } = this.#platform
     const { leaseName, identity } = this.#options
     const status = metrics.gauge({
@@ -297,178 +272,127 @@ class Elector {
       labels: ['name'],
     })
     const work = new TaskGroup((error) => this.#platform.fatal(error))
-    const deadline = new AbortController()
+    const expiry = new AbortController()
     let timer: Timer | undefined
-    this.#onHeldUntilChange = () => {
+    this.#onStep = () => {
+      const { role } = this.candidate
       timer?.cancel()
-      timer = clock.setTimer(this.#heldUntilMs - clock.monotonicMs(), () =>
-        deadline.abort(new Error('the renew deadline has passed')),
+      if (role.kind !== 'holder') return
+      fence.isFenced = role.term.mode.kind === 'fenced'
+      timer = clock.setTimer(role.expiresMs - clock.monotonicMs(), () =>
+        expiry.abort(new Error('the renew deadline has passed')),
       )
     }
-    this.#onHeldUntilChange()
-    this.isLeading = true
+    this.#onStep()
+    this.#isRenewalDue = false
     status.set(1, { name: leaseName })
     log.info('became leader', { lease: leaseName, identity })
-    const term: Term = {
+    const term: LeaderTerm = {
       signal: work.signal,
-      fenced: (client) => fencedClient(client, tenure.fence),
-      exclusiveFromMs: tenure.exclusiveFromMs + (exactClock(clock).monotonicMs() - clock.monotonicMs()),
+      fenced: (client) => fencedClient(client, fence),
+      exclusiveFromMs:
+        exactClock(clock).monotonicMs() + (this.#holder.term.waitsUntilMs - clock.monotonicMs()),
       started: () => {
-        tenure.hasStarted = true
-        if (this.view.record?.renewsWithinMs) this.#renewSoon(tenure)
+        if (work.isClosed || this.candidate.role.kind !== 'holder') return
+        this.#step({ kind: 'started' })
+        if (this.view.record?.renewsWithinMs) this.#renewSoon()
       },
     }
     work.run('term', async () => await this.#options.onStartedLeading(term))
-    await withAnySignal([signal, deadline.signal], (either) => this.#renew(tenure, either))
-    this.#onHeldUntilChange = undefined
-    timer?.cancel()
-    this.isLeading = false
+    await withAnySignal([signal, expiry.signal], (either) => this.#renew(fence, either))
+    this.#onStep = undefined
     status.set(0, { name: leaseName })
     log.info(signal.aborted ? 'stopped leading' : 'lost leadership', { lease: leaseName, identity })
     sometimes('leader election: a leader loses its Lease', !signal.aborted)
     await work.close()
   }
 
-  /** Returns when the term has ended, the leader resigns, or `signal` aborts. */
-  async #renew(tenure: Tenure, signal: AbortSignal): Promise<void> {
+  /** Renews the Lease until the term ends. It ends at the latest when `signal` aborts. */
+  async #renew(fence: TermFence, signal: AbortSignal): Promise<void> {
     const { clock } = this.#platform
     const { view } = this
-    const isOver = (): boolean => signal.aborted || !this.#holds(tenure)
-    for (let blockedRenewals = 0; ; ) {
-      const { periodMs } = tenure
+    const isOver = (): boolean => signal.aborted || !holds(this.#holder.term, view)
+    const isDue = (): boolean => isOver() || this.#isRenewalDue || view.record?.isDisconnected === true
+    const renew = (): Promise<boolean> => this.#attempt(signal, (options) => this.#write(options))
+    while (this.candidate.role.kind === 'holder') {
+      const { periodMs } = this.#holder
       let dueMs = clock.monotonicMs() + periodMs
-      await view.wait(
-        periodMs,
-        signal,
-        () => isOver() || tenure.isRenewalDue || view.record?.isDisconnected === true,
-      )
-      tenure.isRenewalDue = false
-      for (let retries = 0; !isOver() && !(await this.#attempt(signal, () => tenure)); retries += 1) {
-        blockedRenewals = 0
-        const isUrgent = this.#takesOverEarly || retries < failoverRetries
-        await view.wait(
-          isUrgent ? backoffMs({ ...backoffs.urgent, maxMs: periodMs }, retries) : periodMs,
-          signal,
-          isOver,
-        )
-        // A failover says nothing about how late the next renewal will be.
+      await view.wait(periodMs, signal, isDue)
+      this.#isRenewalDue = false
+      for (let retries = 0; !isOver() && !(await renew()); retries += 1) {
+        const isUrgent = this.#config.takesOverEarly || retries < failoverRetries
+        const delayMs = isUrgent ? backoffMs({ ...backoffs.urgent, maxMs: periodMs }, retries) : periodMs
+        await view.wait(delayMs, signal, isOver)
+        // Time lost to failed attempts is not lateness, because it does not predict the next renewal.
         dueMs = clock.monotonicMs()
       }
-      if (isOver()) return
+      if (isOver()) return this.#step({ kind: 'end' })
       this.#timing.recordLateness(clock.monotonicMs() - dueMs)
-      const obstacle = tenure.fence.takeIsBlocked() ? 'its writes cannot be sent' : this.#options.obstacle?.()
-      blockedRenewals = obstacle === undefined ? 0 : blockedRenewals + 1
-      if (blockedRenewals < blockedRenewalsMax) continue
-      this.resignation = obstacle
-      return
+      const obstacle = fence.takeIsBlocked() ? 'its writes cannot be sent' : this.#options.obstacle?.()
+      this.#step({ kind: 'checked', obstacle })
     }
   }
 
-  #holdUntil(untilMs: number): void {
-    if (untilMs === this.#heldUntilMs) return
-    this.#heldUntilMs = untilMs
-    this.#onHeldUntilChange?.()
-  }
-
-  /**
-   * One attempt to write the Lease for the term that `choose` returns, if any. On success the Lease counts as
-   * held from the attempt's start.
-   */
-  async #attempt(signal: AbortSignal, choose: () => Tenure | undefined): Promise<Tenure | undefined> {
-    const { clock, log } = this.#platform
-    const startMs = clock.monotonicMs()
-    const slowdown = this.#timing.slowdown()
-    const heldMs = stretchMs(this.#timing.configured.renewDeadlineMs, slowdown)
-    const options = { signal, timeoutMs: heldMs / 2 }
+  /** Returns whether `requests` succeeded. After a conflict, it reads the Lease again. */
+  async #attempt(signal: AbortSignal, requests: (options: CallOptions) => Promise<void>): Promise<boolean> {
+    const options = {
+      signal,
+      timeoutMs: stretchMs(this.#config.renewDeadlineMs, this.#timing.slowdown()) / 2,
+    }
     try {
-      if (!this.isLeading) await this.view.read(options)
-      // No `await` may separate the choice from the version of the Lease that is written.
-      const tenure = choose()
-      if (tenure) {
-        const canFence = this.#canFence()
-        // A write that shortens the Lease may succeed even if its response is lost.
-        this.#holdUntil(Math.min(this.#heldUntilMs, startMs + heldMs))
-        const isShortened = await this.#write(tenure, this.#nextLease(tenure, slowdown, canFence), options)
-        this.#holdUntil(startMs + (isShortened ? this.#timing.configured.renewDeadlineMs : heldMs))
-        const { leaseDurationMs } = this.#timing.configured
-        tenure.periodMs = this.#timing.retryPeriodMs(stretchMs(leaseDurationMs, isShortened ? 1 : slowdown))
-        this.#timing.recordWrite(clock.monotonicMs() - startMs)
-        // Fencing stops only now that the promise is known to be withdrawn.
-        tenure.fence.fencedSinceMs =
-          canFence && !tenure.isUnrecorded ? (tenure.fence.fencedSinceMs ?? clock.monotonicMs()) : undefined
-      }
+      await requests(options)
       this.attempts.succeeded()
-      return tenure
+      return true
     } catch (error) {
+      if (error instanceof AssertionFailed) throw error
+      if (this.candidate.role.kind !== 'standby') this.#step({ kind: 'failed' })
       if (isConflict(error) || isAlreadyExists(error) || isNotFound(error)) {
         sometimes('leader election: a write of the Lease conflicts')
         await this.view.read(options).catch(() => {})
       } else if (!signal.aborted) {
         this.attempts.failed(`cannot acquire or renew its Lease: ${messageOf(error)}`)
-        log.warn('cannot acquire or renew the Lease', {
-          lease: this.#options.leaseName,
+        this.#warn('cannot acquire or renew the Lease', this.#config.retryPeriodMs, {
           error: messageOf(error),
         })
       }
-      return undefined
+      return false
     }
   }
 
-  /**
-   * Policies and webhooks are written for client-go's Leases, which have no record and a constant duration.
-   * The holder therefore acts on what was stored, and falls back on such a Lease if its own is refused.
-   * @returns whether the stored duration is shorter than the intended one
-   */
-  async #write(tenure: Tenure, next: Lease, options: CallOptions): Promise<boolean> {
-    const { clock, log } = this.#platform
-    const { leaseDurationMs } = this.#timing.configured
-    const leaseDurationSeconds = toSeconds(
-      Math.max(leaseDurationMs, tenure.exclusiveFromMs - clock.monotonicMs()),
-    )
-    const metadata = this.view.lease?.metadata ?? next.metadata
-    const plain = { ...next, metadata, spec: { ...next.spec, leaseDurationSeconds } }
-    tenure.sent = next
-    const stored = await this.view.write(next, options, [withoutTermRecord(plain), plain])
-    if (stored.metadata.resourceVersion === metadata.resourceVersion)
-      throw new Error('admission has undone the whole renewal')
-    const isUnrecorded = termRecordOf(stored)?.id !== tenure.fence.id.id
-    const isLengthened = this.#timing.durationMs(stored) > this.#timing.durationMs(next)
-    if ((isUnrecorded || isLengthened) && !this.#isAltered)
-      log.warn('an admission policy or webhook changes or refuses the Lease, which can delay a failover', {
-        lease: this.#options.leaseName,
-      })
-    this.#isAltered = isUnrecorded || isLengthened
-    Object.assign(tenure, { stored, isUnrecorded })
-    this.#lastTenure = tenure
-    return this.#timing.durationMs(stored) < this.#timing.durationMs(next)
-  }
-
-  #nextLease({ fence, exclusiveFromMs, hasStarted }: Tenure, slowdown: number, canFence: boolean): Lease {
+  /** Writes the Lease for the term of a claimant or holder. @throws ApiError, NetworkError */
+  async #write(options: CallOptions): Promise<void> {
     const { clock } = this.#platform
-    const { identity, leaseName: name } = this.#options
-    const { lease, holder } = this.view
-    const [now, nowMs] = [formatMicroTime(clock.wallMs()), clock.monotonicMs()]
-    const durationMs = stretchMs(this.#timing.configured.leaseDurationMs, slowdown)
-    const next: Lease = {
+    const { role } = this.candidate
+    assert(role.kind === 'claimant' || role.kind === 'holder', `a ${role.kind} writes the Lease`)
+    const metadata = { name: this.#options.leaseName, namespace: this.#namespace }
+    const current: Lease = this.view.lease ?? {
       apiVersion: 'coordination.k8s.io/v1',
       kind: 'Lease',
-      metadata: lease?.metadata ?? { name, namespace: this.#namespace },
-      spec: {
-        ...lease?.spec,
-        holderIdentity: identity,
-        leaseDurationSeconds: toSeconds(Math.max(durationMs, exclusiveFromMs - nowMs)),
-        acquireTime: (holder === identity && lease?.spec?.acquireTime) || now,
-        renewTime: now,
-        leaseTransitions: (lease?.spec?.leaseTransitions ?? 0) + (lease && holder !== identity ? 1 : 0),
-      },
+      metadata,
     }
-    // Unfenced writes get a full duration to end, as they do under any other holder.
-    const isDrained = nowMs - (fence.fencedSinceMs ?? nowMs) >= durationMs
-    const withinMs = hasStarted ? this.#timing.renewsWithinMs(next) : this.#timing.durationMs(next)
-    return withTermRecord(next, {
-      id: fence.id.id,
-      renewsWithinMs: this.#takesOverEarly && canFence && isDrained ? withinMs : undefined,
-      isOverlapping: nowMs < exclusiveFromMs || undefined,
-    })
+    const now = { sentMs: clock.monotonicMs(), slowdown: this.#timing.slowdown(), canFence: this.#canFence() }
+    const { lease, fallbacks } = leasesFor(this.#config, role, current, { ...now, wallMs: clock.wallMs() })
+    const write = { ...now, lease }
+    this.#step({ kind: 'sent', write })
+    const stored = await this.view.write(lease, options, fallbacks)
+    // The standbys have seen no change, so this is no renewal.
+    if (stored.metadata.resourceVersion === current.metadata.resourceVersion)
+      throw new Error('admission has undone the whole renewal')
+    this.#timing.recordWrite(clock.monotonicMs() - write.sentMs)
+    this.#step({ kind: 'stored', write, stored })
+    const isLonger = durationMsOf(this.#config, stored) > durationMsOf(this.#config, lease)
+    if (isLonger || termRecordOf(stored)?.id !== role.term.id)
+      this.#warn(
+        'an admission policy or webhook changes or refuses the Lease, which can delay a failover',
+        600_000,
+      )
+  }
+
+  /** Logs a warning, but not more often than `everyMs`. */
+  #warn(message: string, everyMs: number, fields = {}): void {
+    const { clock, log } = this.#platform
+    if (clock.monotonicMs() - (this.#warnedMs.get(message) ?? Number.NEGATIVE_INFINITY) < everyMs) return
+    this.#warnedMs.set(message, clock.monotonicMs())
+    log.warn(message, { lease: this.#options.leaseName, ...fields })
   }
 }

@@ -51,8 +51,9 @@ export class LeaseTiming {
   }
 
   /**
-   * A candidate is mostly idle, so its own slowdown can be far below that of the apiserver beside it. Once
-   * the machine is known to be slow, one slow renewal is therefore taken for a trend, and not for a fault.
+   * The larger of this process's slowdown and the one that the latency of its renewals implies. A candidate is
+   * mostly idle, so it waits less for a CPU than the apiserver does. On a healthy machine, the fastest recent
+   * renewal counts, because a slow one was probably caused by a fault. On a slow machine, the slowest counts.
    */
   slowdown(): number {
     const local = this.#clock.slowdown()
@@ -69,22 +70,23 @@ export class LeaseTiming {
     this.#latenessMs = Math.max(lateMs, this.#latenessMs * latenessDecay)
   }
 
-  /** The duration of a Lease, but at least the configured one. */
-  durationMs(lease: Lease | undefined): number {
-    return Math.max(this.configured.leaseDurationMs, (lease?.spec?.leaseDurationSeconds ?? 0) * 1000)
-  }
-
-  /** Grows with the Lease, so that a slow machine has fewer requests to serve. */
-  retryPeriodMs(durationMs: number): number {
-    const { retryPeriodMs, leaseDurationMs } = this.configured
-    return retryPeriodMs * Math.max(1, Math.floor(durationMs / (toSeconds(leaseDurationMs) * 1000)))
-  }
-
   /** How long the renewal after `lease` can take to appear, judging by the recent ones. */
   renewsWithinMs(lease: Lease): number {
     const marginMs = 2 * this.#latenessMs + (this.slowdown() - 1) * deadlinesMs.stall
-    return Math.min(Math.ceil(this.retryPeriodMs(this.durationMs(lease)) + marginMs), this.durationMs(lease))
+    const durationMs = durationMsOf(this.configured, lease)
+    return Math.min(Math.ceil(retryPeriodMsOf(this.configured, durationMs) + marginMs), durationMs)
   }
+}
+
+/** The duration of a Lease, but at least the configured one. */
+export function durationMsOf({ leaseDurationMs }: LeaderElectionTimings, lease: Lease | undefined): number {
+  return Math.max(leaseDurationMs, (lease?.spec?.leaseDurationSeconds ?? 0) * 1000)
+}
+
+/** The retry period grows with the Lease's duration, so that a slow machine has fewer requests to serve. */
+export function retryPeriodMsOf(timings: LeaderElectionTimings, durationMs: number): number {
+  const usualMs = toSeconds(timings.leaseDurationMs) * 1000
+  return timings.retryPeriodMs * Math.max(1, Math.floor(durationMs / usualMs))
 }
 
 export function toSeconds(durationMs: number): number {

@@ -85,8 +85,9 @@ export class LeaseView {
   }
 
   /**
-   * Watches the Lease until `signal` aborts, while the apiservers can fence. With `fence`, the watch is the
-   * leader's sign of life. Nothing but speed depends on it, because candidates also read the Lease.
+   * Watches the Lease until `signal` aborts, while the apiservers can fence. A leader passes its `fence`, and the
+   * apiserver then marks the Lease when this watch breaks (apiserver/leadership/presence.ts). A missed event
+   * only delays a failover, because candidates also read the Lease.
    */
   async follow(signal: AbortSignal, fence?: Fence): Promise<void> {
     const { clock, log } = this.#platform
@@ -127,7 +128,8 @@ export class LeaseView {
       this.canAllFence = headers[fencingHeader] === 'all'
     }
     const found = await send({ ...options, onHeaders })
-    // The watch can overtake a response. Otherwise even an older version counts: the store was restored.
+    // If the watch has delivered a version meanwhile, the newer one wins. Otherwise the response is current even
+    // if its resourceVersion is lower, which happens after the store was restored from a backup.
     if (this.lease === before || (found && this.#isNewer(found))) this.#set(found)
     return found
   }

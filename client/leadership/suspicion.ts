@@ -1,7 +1,7 @@
 /**
- * How a standby comes to suspect a fenced holder. The evidence is a closed connection or an overdue renewal.
- * A slow apiserver or store causes the same, so the standby then reads the Lease several times: only while
- * its own requests are answered promptly does the holder have no excuse.
+ * Decides when a standby takes a fenced holder for failed: its connection has closed, or a renewal is overdue.
+ * A slow apiserver or store has the same symptoms, so the standby first reads the Lease several times. It
+ * suspects the holder only if all of these reads are fast, which shows that the holder could have renewed.
  */
 import type { Lease } from '../../api/types.ts'
 import type { Clock } from '../../platform/clock.ts'
@@ -11,12 +11,15 @@ import type { LeaseView } from './lease-view.ts'
 
 /** The pause before each confirming read. */
 const roundMs = 100
-/** A holder that runs refutes a closed connection at once, but it may be late because it is busy. */
+/**
+ * The number of confirming reads. A holder that still runs renews at once when its connection is reported as
+ * closed, so few are needed. An overdue renewal needs more, because the holder may merely be busy.
+ */
 const rounds = { disconnected: 2, overdue: 7 }
 
 /**
- * Returns the version of the Lease whose holder seems to have failed. Returns undefined when there is
- * something else to look at: the holder makes no promise, or a read has failed or was slow.
+ * Returns the version of the Lease whose holder seems to have failed. Returns undefined if the holder does
+ * not promise to fence its writes, or if a read has failed or was slow.
  */
 export async function awaitSuspicion(
   clock: Clock,
@@ -29,7 +32,7 @@ export async function awaitSuspicion(
     const hasChanged = (): boolean => view.lease !== lease
     if (!record.isDisconnected)
       await view.wait(changedMs + record.renewsWithinMs - clock.monotonicMs(), signal, hasChanged)
-    // A holder that is filling its caches asks for the whole duration.
+    // A holder that is still filling its caches sets `renewsWithinMs` to the Lease's whole duration.
     const isBusy = record.renewsWithinMs >= (lease?.spec?.leaseDurationSeconds ?? 0) * 1000
     const needed = record.isDisconnected && !isBusy ? rounds.disconnected : rounds.overdue
     for (let round = 0; round < needed; round += 1) {

@@ -4,7 +4,7 @@ import type { Resource } from '../../api/kind.ts'
 import type { Persisted } from '../../api/persisted.ts'
 import type { ApiClient, ApiObject, Fence, ResourceClient } from '../api-client.ts'
 
-export interface Term {
+export interface LeaderTerm {
   /** Aborts when leadership is lost or released. */
   readonly signal: AbortSignal
   /** Returns a client whose writes are refused once another term has begun. */
@@ -19,27 +19,27 @@ export interface Term {
 }
 
 /** The term of a replica that runs without a Lease. */
-export function soleTerm(signal: AbortSignal): Term {
+export function soleTerm(signal: AbortSignal): LeaderTerm {
   return { signal, fenced: (client) => client, exclusiveFromMs: 0, started: () => {} }
 }
 
-/** Whether the writes of a term are fenced, and what has become of them. */
+/** Gives the API client the term for each request, and records whether the term's writes could be sent. */
 export class TermFence implements Fence {
-  readonly id: TermId
-  /** Since when every write has been fenced. Undefined while they are not. */
-  fencedSinceMs: number | undefined
+  readonly #id: TermId
+  /** Follows the term's mode. After the term has ended, it keeps its last value. */
+  isFenced: boolean
   readonly #onUnsupported: () => void
   #hasDelivered = false
   #hasFailed = false
 
   constructor(id: TermId, options: { readonly isFenced: boolean; readonly onUnsupported: () => void }) {
-    this.id = id
-    this.fencedSinceMs = options.isFenced ? Number.NEGATIVE_INFINITY : undefined
+    this.#id = id
+    this.isFenced = options.isFenced
     this.#onUnsupported = options.onUnsupported
   }
 
   get term(): TermId | undefined {
-    return this.fencedSinceMs === undefined ? undefined : this.id
+    return this.isFenced ? this.#id : undefined
   }
 
   report(outcome: Parameters<Fence['report']>[0]): void {
@@ -57,7 +57,10 @@ export class TermFence implements Fence {
   }
 }
 
-/** Adds `fence` to every call. A read is not conditional, but it may have to create its ServiceAccount. */
+/**
+ * Adds `fence` to every call. Reads are not conditional on the term. They carry the fence because a controller's
+ * first request of any kind may have to create its ServiceAccount, which is a write.
+ */
 export function fencedClient(client: ApiClient, fence: Fence): ApiClient {
   return {
     read: (path, options) => client.read(path, { ...options, fence }),

@@ -7,7 +7,7 @@ import {
   type EventRecorder,
   type Informers,
   type Syncing,
-  type Term,
+  type LeaderTerm,
   WorkQueue,
 } from '../../client/index.ts'
 import { messageOf } from '../../platform/assert.ts'
@@ -57,7 +57,7 @@ export function createContext(
   platform: ControllerPlatform,
   config: ControllerManagerConfig,
   tasks: TaskGroup,
-  term: Term,
+  term: LeaderTerm,
 ): RunningContext {
   const { clock } = platform
   const informers = createInformers(platform, config.client, tasks)

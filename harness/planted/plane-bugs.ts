@@ -54,8 +54,8 @@ export const planeBugs: readonly Patch[] = [
   {
     name: 'a-leader-ignores-its-lease-expiry',
     file: 'client/leadership/leader-election.ts',
-    find: 'this.#heldUntilMs - clock.monotonicMs()',
-    replace: 'this.#heldUntilMs + 9 * this.#timing.configured.renewDeadlineMs - clock.monotonicMs()',
+    find: 'role.expiresMs - clock.monotonicMs()',
+    replace: 'role.expiresMs + 9 * this.#config.renewDeadlineMs - clock.monotonicMs()',
   },
   {
     name: 'a-statefulset-deletes-by-force',

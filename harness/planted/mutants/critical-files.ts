@@ -55,6 +55,7 @@ export const criticalFiles: readonly string[] = [
   'apiserver/verbs/list.ts',
   'apiserver/verbs/watch.ts',
   'client/informer.ts',
+  'client/leadership/candidate.ts',
   'client/leadership/leader-election.ts',
   'client/pages.ts',
   'client/reflector.ts',

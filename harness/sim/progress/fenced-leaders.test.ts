@@ -5,14 +5,15 @@ import { leases } from '../../../api/coordination/lease.ts'
 import { configMaps } from '../../../api/core/config-map.ts'
 import { ServerWorld } from '../../../apiserver/server.fixture.ts'
 import {
+  type ApiClient,
   createApiClient,
   type LeaderElectionOptions,
   runLeaderElection,
-  type Term,
+  type LeaderTerm,
 } from '../../../client/index.ts'
 import { adminIdentity, apiserverUrl, userIdentity } from '../../../cluster/simulated/components.ts'
 import { defined } from '../../../platform/assert.ts'
-import { formatMicroTime } from '../../../platform/clock.ts'
+import { formatMicroTime, sleep } from '../../../platform/clock.ts'
 import { deferred } from '../../../platform/deferred.ts'
 import { type HttpClient, NetworkError } from '../../../platform/network.ts'
 import { SimWorld, simIdentity, simTokenKey } from '../../../platform/sim/index.ts'
@@ -42,8 +43,8 @@ async function setUp(first: Partial<LeaderElectionOptions> = {}) {
   }
   const candidate = (identity: string, server: string, options: Partial<LeaderElectionOptions> = {}) => {
     const { process, client, link } = connect(identity, server)
-    const terms: Term[] = []
-    const onStartedLeading = (term: Term) => {
+    const terms: LeaderTerm[] = []
+    const onStartedLeading = (term: LeaderTerm) => {
       terms.push(term)
       term.started()
     }
@@ -217,6 +218,35 @@ t.test('a standby whose first request is refused does not stay stalled', async (
   await world.run(10_000)
   t.same([election.holder(), election.stall()], ['c1', undefined])
 })
+
+for (const [name, delayMs, isLost] of [
+  ['whose response is lost', 0, true],
+  ['that follows a read of 12 s', 12_000, false],
+] as const)
+  t.test(`a candidate does not wait for the Lease that it wrote in a request ${name}`, async (t) => {
+    const { world, c1, c2, user, untilLeads, candidate } = await setUp()
+    world.kill(c1.process)
+    world.kill(c2.process)
+    await world.run(1000)
+    const leasesOf: ApiClient['resource'] = (resource, namespace) => {
+      const inner = user.client.resource(resource, namespace)
+      let [reads, writes] = [0, 0]
+      return {
+        ...inner,
+        get: async (...args) => {
+          if ((reads += 1) === 1) await sleep(user.process.platform.clock, delayMs)
+          return await inner.get(...args)
+        },
+        update: async (...args) => {
+          const stored = await inner.update(...args)
+          if ((writes += 1) === 1 && isLost) throw new Error('the response was lost')
+          return stored
+        },
+      }
+    }
+    const restarted = candidate('c1', 'a1', { client: { ...user.client, resource: leasesOf } })
+    t.ok((await untilLeads(restarted)) < delayMs + 500)
+  })
 
 t.test('a term grants no permission', async (t) => {
   const { servers, c1, connect } = await setUp()

@@ -116,7 +116,7 @@ async function requireProgress(
   world.log('outside', 'info', `${kinds} took at most ${Math.round(longestMs)} ms`)
 }
 
-function startCluster(simulation: Simulation): StoreCluster {
+export function startCluster(simulation: Simulation): StoreCluster {
   const { world, slots, outside } = simulation
   const { apiservers, controllerManagers, schedulers } = planeNames
   const store = new StoreCluster(simulation, {

@@ -1,0 +1,309 @@
+/**
+ * The states of a candidate in a leader election, and the pure function that steps between them. The names in
+ * backquotes are those of harness/spec/tla/Terms.tla. All times are on the candidate's monotonic clock.
+ *
+ *                 acquire               stored                 end
+ *     standby ─────────────▶ claimant ──────────▶ holder ─────────────▶ resting
+ *      ▲   ▲                    │                  │  ▲                    │
+ *      │   └────────────────────┘                  └──┘ sent, stored,      │
+ *      │    failed, or stored too late                  failed, …          │
+ *      └───────────────────────────────────────────────────────────────────┘
+ *                                      rested
+ */
+import { type TermRecord, termRecordOf } from '../../api/coordination/leader-term.ts'
+import type { Lease } from '../../api/types.ts'
+import { assert, unreachable } from '../../platform/assert.ts'
+import { sometimes } from '../../platform/coverage.ts'
+import { backoffMs, backoffs } from '../../platform/liveness.ts'
+import { stretchMs } from '../../platform/slowdown.ts'
+import { durationMsOf, type LeaderElectionTimings, retryPeriodMsOf } from './lease-timing.ts'
+
+export interface CandidateConfig extends LeaderElectionTimings {
+  /** The Lease's holderIdentity. */
+  readonly identity: string
+  /** Differs after a restart. It begins the id of each of the process's terms. */
+  readonly processId: string
+}
+
+/** The latest version of the Lease that the candidate has seen. */
+export interface SeenLease {
+  readonly lease: Lease | undefined
+  readonly record: TermRecord | undefined
+  /** When the candidate first saw this version. */
+  readonly changedMs: number
+}
+
+/** `mode`: whether the term's writes are conditional on it. */
+export type Mode = { readonly kind: 'fenced'; readonly sinceMs: number } | { readonly kind: 'unfenced' }
+
+/** A term that this process has begun, or has tried to begin. */
+export interface OwnTerm {
+  readonly id: string
+  readonly mode: Mode
+  /** `waits`: when the terms that this one replaced early will have expired. */
+  readonly waitsUntilMs: number
+  /** Identify the last stored write and those sent since, in case admission removes the term's record. */
+  readonly stamps: readonly string[]
+}
+
+export interface Standby {
+  readonly kind: 'standby'
+}
+
+/** Its write of the Lease for a new term is in flight. */
+export interface Claimant {
+  readonly kind: 'claimant'
+  readonly term: OwnTerm
+}
+
+export interface Holder {
+  readonly kind: 'holder'
+  readonly term: OwnTerm
+  readonly sinceMs: number
+  /** `Expire`: it stops then, unless it has renewed the Lease. No candidate counts the Lease as expired earlier. */
+  readonly expiresMs: number
+  /** The time between renewals. */
+  readonly periodMs: number
+  /** Whether its caches are filled. */
+  readonly hasStarted: boolean
+  /** The renewals in a row at which it could not do its work. */
+  readonly blockedRenewals: number
+}
+
+/** Its term has ended, and it does not campaign yet. */
+export interface Resting {
+  readonly kind: 'resting'
+  readonly untilMs: number
+  /** Why it gave up the Lease. Undefined if it lost the Lease. */
+  readonly resignation: string | undefined
+}
+
+export type Role = Standby | Claimant | Holder | Resting
+
+export interface Candidate {
+  readonly role: Role
+  /** The latest term that is over, to which the Lease may still belong. */
+  readonly previous: OwnTerm | undefined
+  /** The terms that it has claimed. */
+  readonly claims: number
+  readonly hasLed: boolean
+  /** The terms in a row that were shorter than a Lease's duration. */
+  readonly shortTerms: number
+}
+
+/** A write of the Lease by a claimant or holder, and the conditions under which it was made. */
+export interface LeaseWrite {
+  readonly lease: Lease
+  readonly sentMs: number
+  readonly slowdown: number
+  readonly canFence: boolean
+}
+
+/** `Acquire`, if the Lease allows it. */
+interface Acquire {
+  readonly kind: 'acquire'
+  readonly seen: SeenLease
+  /** The version of the Lease whose holder seems to have failed; see `suspicion.ts`. */
+  readonly suspected: Lease | undefined
+  readonly slowdown: number
+  readonly canFence: boolean
+}
+
+export type CandidateEvent =
+  | Acquire
+  | { readonly kind: 'sent'; readonly write: LeaseWrite }
+  /** Completes `Acquire` or `Renew`. `stored` is the Lease as admission has left it. */
+  | { readonly kind: 'stored'; readonly write: LeaseWrite; readonly stored: Lease }
+  /** The write was refused, or its outcome is unknown. */
+  | { readonly kind: 'failed' }
+  | { readonly kind: 'started' }
+  /** After each renewal: why the holder cannot do its work, if it cannot. */
+  | { readonly kind: 'checked'; readonly obstacle: string | undefined }
+  /** The term has expired, the Lease belongs to another, or the process stops. */
+  | { readonly kind: 'end' }
+  | { readonly kind: 'released' }
+  | { readonly kind: 'rested' }
+
+/** A holder resigns after this many renewals in a row at which it could not do its work. */
+const blockedRenewalsMax = 2
+/** A holder that resigns rests for this many retry periods, in which a candidate that polls takes over. */
+const resignationPeriods = 3
+const standby: Standby = { kind: 'standby' }
+
+export const newCandidate: Candidate = {
+  role: standby,
+  previous: undefined,
+  claims: 0,
+  hasLed: false,
+  shortTerms: 0,
+}
+
+/** @throws AssertionFailed if the event cannot happen in the candidate's role */
+export function step(
+  config: CandidateConfig,
+  candidate: Candidate,
+  event: CandidateEvent,
+  nowMs: number,
+): Candidate {
+  const { role } = candidate
+  const expected = (): string => `a ${role.kind} candidate gets no event "${event.kind}"`
+  switch (event.kind) {
+    case 'acquire':
+      assert(role.kind === 'standby', expected)
+      return acquire(config, candidate, event, nowMs)
+    case 'sent':
+      assert(role.kind === 'claimant' || role.kind === 'holder', expected)
+      return { ...candidate, role: afterSending(config, role, event.write) }
+    case 'stored': {
+      assert(role.kind === 'claimant' || role.kind === 'holder', expected)
+      const holder = afterStoring(config, role, event, nowMs)
+      if (role.kind === 'holder' || nowMs < holder.expiresMs)
+        return { ...candidate, role: holder, hasLed: true }
+      return { ...candidate, role: standby, previous: holder.term }
+    }
+    case 'failed':
+      assert(role.kind === 'claimant' || role.kind === 'holder', expected)
+      if (role.kind === 'claimant') return { ...candidate, role: standby, previous: role.term }
+      return { ...candidate, role: { ...role, blockedRenewals: 0 } }
+    case 'started':
+      assert(role.kind === 'holder', expected)
+      return { ...candidate, role: { ...role, hasStarted: true } }
+    case 'checked': {
+      assert(role.kind === 'holder', expected)
+      const blockedRenewals = event.obstacle === undefined ? 0 : role.blockedRenewals + 1
+      if (blockedRenewals < blockedRenewalsMax) return { ...candidate, role: { ...role, blockedRenewals } }
+      return end(config, { ...candidate, role }, event.obstacle, nowMs)
+    }
+    case 'end':
+      assert(role.kind === 'holder', expected)
+      return end(config, { ...candidate, role }, undefined, nowMs)
+    case 'released':
+      assert(role.kind === 'standby' || role.kind === 'resting', expected)
+      return { ...candidate, previous: undefined }
+    case 'rested':
+      assert(role.kind === 'resting', expected)
+      return { ...candidate, role: standby }
+    default:
+      return unreachable(event)
+  }
+}
+
+/** Whether the Lease belongs to `term`. Without a record, it must be one of the term's latest writes. */
+export function holds(term: OwnTerm | undefined, { lease, record }: SeenLease): boolean {
+  if (term === undefined || lease === undefined) return false
+  return record ? record.id === term.id : term.stamps.includes(stampOf(lease))
+}
+
+/**
+ * Whether the candidate need not wait for the Lease, because it wrote it. A restarted process takes its Lease
+ * back too. It does so only until it has led, so that two processes with one identity do not take turns.
+ */
+export function isOwnLease(
+  config: CandidateConfig,
+  { previous, hasLed }: Candidate,
+  seen: SeenLease,
+): boolean {
+  if (holds(previous, seen)) return true
+  if (seen.lease?.spec?.holderIdentity !== config.identity) return false
+  return !hasLed || seen.record === undefined || seen.record.id.startsWith(config.processId)
+}
+
+/** A term that still waits for a predecessor keeps the Lease, because a successor would not know of that wait. */
+export function canRelease({ previous }: Candidate, seen: SeenLease, nowMs: number): boolean {
+  return (
+    previous !== undefined &&
+    holds(previous, seen) &&
+    !seen.record?.isOverlapping &&
+    nowMs >= previous.waitsUntilMs
+  )
+}
+
+function acquire(config: CandidateConfig, candidate: Candidate, event: Acquire, nowMs: number): Candidate {
+  const { lease, record, changedMs } = event.seen
+  const durationMs = Math.max(stretchMs(config.leaseDurationMs, event.slowdown), durationMsOf(config, lease))
+  const expiresMs = changedMs + durationMs
+  const hasOtherHolder = Boolean(lease?.spec?.holderIdentity) && !isOwnLease(config, candidate, event.seen)
+  const isEarly = hasOtherHolder && nowMs < expiresMs
+  if (isEarly && lease !== event.suspected) return candidate
+  assert(
+    !isEarly || record?.renewsWithinMs !== undefined,
+    'only a holder that promises to fence is suspected',
+  )
+  sometimes('leader election: an expired Lease is taken over', hasOtherHolder && !isEarly)
+  sometimes('leader election: a fenced holder is replaced early', isEarly)
+  const claims = candidate.claims + 1
+  const term: OwnTerm = {
+    id: `${config.processId}.${claims}`,
+    mode: event.canFence ? { kind: 'fenced', sinceMs: Number.NEGATIVE_INFINITY } : { kind: 'unfenced' },
+    waitsUntilMs: isEarly || record?.isOverlapping ? expiresMs : 0,
+    stamps: [],
+  }
+  return { ...candidate, claims, role: { kind: 'claimant', term } }
+}
+
+function afterSending(
+  config: CandidateConfig,
+  role: Claimant | Holder,
+  write: LeaseWrite,
+): Claimant | Holder {
+  const isPromised = termRecordOf(write.lease)?.renewsWithinMs !== undefined
+  assert(!isPromised || role.term.mode.kind === 'fenced', `term ${role.term.id} promises, but does not fence`)
+  const term = { ...role.term, stamps: [...role.term.stamps, stampOf(write.lease)] }
+  if (role.kind === 'claimant') return { ...role, term }
+  // The write may shorten the Lease, and may be applied even if its response is lost.
+  const expiresMs = Math.min(role.expiresMs, write.sentMs + stretchMs(config.renewDeadlineMs, write.slowdown))
+  return { ...role, term, expiresMs }
+}
+
+function afterStoring(
+  config: CandidateConfig,
+  role: Claimant | Holder,
+  { write, stored }: { readonly write: LeaseWrite; readonly stored: Lease },
+  nowMs: number,
+): Holder {
+  // Other candidates honour only the duration that was stored.
+  const storedMs = durationMsOf(config, stored)
+  const slowdown = storedMs < durationMsOf(config, write.lease) ? 1 : write.slowdown
+  const heldMs = stretchMs(config.renewDeadlineMs, slowdown)
+  const periodMs = retryPeriodMsOf(config, stretchMs(config.leaseDurationMs, slowdown))
+  assert(
+    periodMs < heldMs && heldMs < storedMs,
+    () => `a Lease of ${storedMs} ms is held for ${heldMs} ms and renewed every ${periodMs} ms`,
+  )
+  // The rule "withdraw-first": a term stops fencing only here, when the stored Lease has no promise.
+  const canFence = write.canFence && termRecordOf(stored)?.id === role.term.id
+  const fenced: Mode = role.term.mode.kind === 'fenced' ? role.term.mode : { kind: 'fenced', sinceMs: nowMs }
+  return {
+    sinceMs: nowMs,
+    hasStarted: false,
+    blockedRenewals: 0,
+    ...role,
+    kind: 'holder',
+    term: { ...role.term, mode: canFence ? fenced : { kind: 'unfenced' }, stamps: [stampOf(stored)] },
+    expiresMs: write.sentMs + heldMs,
+    periodMs,
+  }
+}
+
+function end(
+  config: CandidateConfig,
+  candidate: Candidate & { readonly role: Holder },
+  resignation: string | undefined,
+  nowMs: number,
+): Candidate {
+  const { term, sinceMs } = candidate.role
+  // Each term fills its caches, so terms that keep ending at once would overload the apiservers.
+  const shortTerms = nowMs - sinceMs < config.leaseDurationMs ? candidate.shortTerms + 1 : 0
+  const pauseMs = shortTerms === 0 ? 0 : backoffMs(backoffs.costly, shortTerms - 1)
+  const restMs = Math.max(pauseMs, resignation === undefined ? 0 : resignationPeriods * config.retryPeriodMs)
+  return {
+    ...candidate,
+    role: { kind: 'resting', untilMs: nowMs + restMs, resignation },
+    previous: term,
+    shortTerms,
+  }
+}
+
+function stampOf({ spec }: Lease): string {
+  return `${spec?.holderIdentity} ${spec?.renewTime}`
+}
