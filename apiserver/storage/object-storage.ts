@@ -25,7 +25,7 @@ import { keyBytes } from './keys.ts'
 import { type CurrentObjects, readCurrentObjects } from './current-objects.ts'
 import { fromStore, StoredObject } from './stored-object.ts'
 import type { ValueTransformer } from './value-transformer.ts'
-import { type Fence, WriteFences } from './write-fences.ts'
+import { type WriteFence, WriteFences } from './write-fences.ts'
 
 const fencesMax = 30
 const marginBytes = 1024
@@ -152,7 +152,7 @@ export class ObjectStorage {
   /** @returns undefined if only the fence prevented the write, as it does after a restart */
   async #put(
     { key, value, expectedRevision, lease, term, needsMargin, lap }: Write,
-    fence: Fence,
+    fence: WriteFence,
   ): Promise<WriteResult | undefined> {
     const bytes = keyBytes(key)
     const sent = this.#transformer ? await this.#transformer.toStorage(key, value) : value
@@ -190,7 +190,7 @@ export class ObjectStorage {
    * @returns the revision of an attempt that has succeeded meanwhile
    * @throws OutcomeUnknown
    */
-  async #cancel(key: string, fence: Fence): Promise<number | undefined> {
+  async #cancel(key: string, fence: WriteFence): Promise<number | undefined> {
     const attempted = `write of ${key}`
     const { response } = await this.#attempt(attempted, undefined, {
       compare: [fence.compare],

@@ -9,7 +9,7 @@ import type { Compare, KeyValue, Operation } from '../../store/client/store-clie
 import { keyBytes, keyText } from './keys.ts'
 
 /** What one write adds to its transaction. */
-export interface Fence {
+export interface WriteFence {
   readonly compare: Compare
   /** For the success branch. */
   readonly put: Operation
@@ -43,7 +43,7 @@ export class WriteFences {
   }
 
   /** Runs `write` with exclusive use of one of this owner's fences. */
-  async with<R>(write: (fence: Fence) => Promise<R>): Promise<R> {
+  async with<R>(write: (fence: WriteFence) => Promise<R>): Promise<R> {
     const number = this.#free.pop() ?? (this.#fenceCount += 1)
     const key = keyBytes(`/registry/create_fence/${this.#owner}/${number}`)
     const token = `${this.#startMs}/${(this.#writeCount += 1)}`

@@ -24,7 +24,7 @@ import type {
 import { widgets } from './widgets.ts'
 
 /** One period in which a process leads. */
-export interface Term {
+export interface ObservedTerm {
   /** The store's revision when it began. */
   readonly startRevision: number
 }
@@ -33,7 +33,7 @@ export interface Origin {
   /** `user`, `scheduler`, `kubelet`, `controller-manager`, or the ServiceAccount of a controller. */
   readonly author: string
   readonly process: string
-  readonly term?: Term | undefined
+  readonly term?: ObservedTerm | undefined
 }
 
 export interface Collection {

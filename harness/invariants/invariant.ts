@@ -8,7 +8,7 @@ import { trusted } from '../../api/meta/json.ts'
 import { controllerOf } from '../../api/meta/owner.ts'
 import type { Identified } from '../../api/persisted.ts'
 import { type ApiObject, keyOf, objectKey } from '../../client/index.ts'
-import type { Term } from '../../client/model/api-backend.ts'
+import type { ObservedTerm } from '../../client/model/api-backend.ts'
 import type { ObjectChange, ObjectLog, Storage, Stored } from '../../client/model/object-log.ts'
 import type { Problem } from '../objects/read-checks.ts'
 
@@ -106,7 +106,7 @@ export function countUids(objects: readonly ApiObject[]): number {
   return new Set(objects.map(({ metadata }) => metadata.uid)).size
 }
 
-export function termOf({ causes }: ObjectChange<ApiObject>): Term | undefined {
+export function termOf({ causes }: ObjectChange<ApiObject>): ObservedTerm | undefined {
   return causes[0]?.origin.term
 }
 
@@ -175,7 +175,7 @@ export class View {
   }
 
   /** Whether a leader must know of the change: it is the leader's own acknowledged write, or it is old. */
-  isKnown(change: ObjectChange<ApiObject>, term: Term | undefined): boolean {
+  isKnown(change: ObjectChange<ApiObject>, term: ObservedTerm | undefined): boolean {
     const isOwn = change.causes.every(({ origin, outcome }) => origin.term === term && outcome !== 'unknown')
     return change.revision <= this.horizon || (change.causes.length > 0 && isOwn)
   }

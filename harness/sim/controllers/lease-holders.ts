@@ -9,7 +9,7 @@
 import { parseFencedPath, termRecordOf } from '../../../api/coordination/leader-term.ts'
 import { leases } from '../../../api/coordination/lease.ts'
 import type { Lease } from '../../../api/types.ts'
-import type { Term, Write } from '../../../client/model/api-backend.ts'
+import type { ObservedTerm, Write } from '../../../client/model/api-backend.ts'
 import type { ObjectChange, ObjectLog } from '../../../client/model/object-log.ts'
 import type { Metrics } from '../../../platform/metrics.ts'
 import type { HttpClient } from '../../../platform/network.ts'
@@ -24,7 +24,7 @@ interface Candidate {
   readonly lease: string
   isLeading: boolean
   /** The current term, or the last one. */
-  term: Term | undefined
+  term: ObservedTerm | undefined
 }
 
 export class LeaseHolders {
@@ -65,7 +65,7 @@ export class LeaseHolders {
     }
   }
 
-  termOf(process: SimProcess): Term | undefined {
+  termOf(process: SimProcess): ObservedTerm | undefined {
     return this.#candidates.get(process)?.term
   }
 
