@@ -1,8 +1,14 @@
 import t from 'tap'
-import { type Backoff, backoffAfterRestarts, crashBackoffLimits, nextBackoff, retryAtMs } from './backoff.ts'
+import {
+  type BackoffState,
+  backoffAfterRestarts,
+  crashBackoffLimits,
+  nextBackoff,
+  retryAtMs,
+} from './backoff.ts'
 
 t.test('the wait doubles from 10 s to 300 s and stays there', async (t) => {
-  let backoff: Backoff | undefined
+  let backoff: BackoffState | undefined
   const delays: number[] = []
   for (let tries = 0; tries < 8; tries += 1) {
     backoff = nextBackoff(backoff, tries * 1000)

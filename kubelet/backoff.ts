@@ -4,8 +4,9 @@
  *
  * Source: client-go `util/flowcontrol/backoff.go`, kubelet's `MaxContainerBackOff`.
  */
+import { backoffMs } from '../platform/liveness.ts'
 
-export interface Backoff {
+export interface BackoffState {
   /** The current delay. */
   readonly delayMs: number
   /** When the delay was last updated. */
@@ -28,10 +29,10 @@ export function crashBackoffLimitsOf(maxMs = crashBackoffLimits.maxMs): BackoffL
 
 /** Returns the backoff after another attempt at `nowMs`. */
 export function nextBackoff(
-  previous: Backoff | undefined,
+  previous: BackoffState | undefined,
   nowMs: number,
   limits = crashBackoffLimits,
-): Backoff {
+): BackoffState {
   if (previous === undefined || nowMs - previous.sinceMs > limits.forgetAfterMs) {
     return { delayMs: limits.initialMs, sinceMs: nowMs }
   }
@@ -43,14 +44,14 @@ export function backoffAfterRestarts(
   restarts: number,
   sinceMs: number,
   limits = crashBackoffLimits,
-): Backoff | undefined {
+): BackoffState | undefined {
   if (restarts === 0) return undefined
-  return { delayMs: Math.min(limits.initialMs * 2 ** Math.min(restarts - 1, 30), limits.maxMs), sinceMs }
+  return { delayMs: backoffMs({ baseMs: limits.initialMs, maxMs: limits.maxMs }, restarts - 1), sinceMs }
 }
 
 /** The earliest time for a retry after a failure at `failedAtMs`. */
 export function retryAtMs(
-  backoff: Backoff | undefined,
+  backoff: BackoffState | undefined,
   failedAtMs: number,
   limits = crashBackoffLimits,
 ): number {

@@ -9,7 +9,7 @@ import { monotonicTimeOf, sleep } from '../platform/clock.ts'
 import { withAnySignal } from '../platform/signals.ts'
 import type { TaskGroup } from '../platform/tasks.ts'
 import {
-  type Backoff,
+  type BackoffState,
   backoffAfterRestarts,
   type BackoffLimits,
   crashBackoffLimitsOf,
@@ -76,7 +76,7 @@ export class ContainerWorker implements ContainerWork {
   /** Set if the postStart hook failed, in which case the container must be killed. */
   #hookFailure: string | undefined
   #imageReadyFor: number | undefined
-  #crashBackoff: Backoff | undefined
+  #crashBackoff: BackoffState | undefined
   #exit: { readonly containerId: string; readonly atMs: number } | undefined
   /** The image and resources that the backoffs apply to. */
   #backoffKey: Pick<ContainerRecord, 'image' | 'resources'> | undefined
@@ -104,7 +104,7 @@ export class ContainerWorker implements ContainerWork {
     return this.#imageReadyFor
   }
 
-  get crashBackoff(): Backoff | undefined {
+  get crashBackoff(): BackoffState | undefined {
     return this.#crashBackoff
   }
 

@@ -5,7 +5,7 @@
  */
 import { restartActionOf, restartsAfter } from '../api/core/restart-rules.ts'
 import type { Container, EphemeralContainer } from '../api/types.ts'
-import type { Backoff } from './backoff.ts'
+import type { BackoffState } from './backoff.ts'
 import type { Sandbox } from './network/pod-network.ts'
 import type { Pod } from './pod.ts'
 import type { ContainerKind, ContainerRecord } from './runtime/oci-runtime.ts'
@@ -45,7 +45,7 @@ export interface Termination {
 /** A failed attempt, which is retried after the backoff. */
 export interface Failure {
   readonly atMs: number
-  readonly backoff: Backoff
+  readonly backoff: BackoffState
   readonly waiting: Waiting
 }
 
@@ -63,7 +63,7 @@ export interface ContainerWork {
   readonly probeState?: ProbeState | undefined
   /** The attempt for which the image has been pulled. */
   readonly imageReadyFor?: number | undefined
-  readonly crashBackoff?: Backoff | undefined
+  readonly crashBackoff?: BackoffState | undefined
   /** When the container last exited. */
   readonly exitedAtMs?: number | undefined
   /** The last pull, start or resize failure. Cleared on success. */

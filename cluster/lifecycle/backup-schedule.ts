@@ -1,6 +1,7 @@
 /** Scheduled backups. The schedule follows the time in the newest file's name, so it survives restarts. */
 import { messageOf } from '../../platform/assert.ts'
-import { type Clock, pollingClock } from '../../platform/clock.ts'
+import { Backoff } from '../../platform/liveness.ts'
+import { pollingClock } from '../../platform/clock.ts'
 import { ManagedCluster } from '../operations/managed-cluster.ts'
 import type { Problem } from '../messages/problem.ts'
 import { fileTimestamp } from '../store/member-data.ts'
@@ -40,7 +41,9 @@ export function scheduleBackups(managed: ManagedCluster): void {
     if (code !== 0) throw new Error(`${what} exited with code ${code} ${stderr.split('\n')[0]}`.trim())
   }
   let awaitingHook: string | undefined
-  const backoff = new Backoff(clock, schedule.everyMs)
+  // A backup costs the store disk space and time, so a failed one is repeated less and less often.
+  const backoff = new Backoff({ baseMs: checkMs, maxMs: Math.min(schedule.everyMs, pauseMaxMs) })
+  let failure: { readonly error: unknown; readonly untilMs: number } | undefined
   const onFailure: Problem = {
     code: 'backup-failed',
     severity: 'warning',
@@ -51,21 +54,24 @@ export function scheduleBackups(managed: ManagedCluster): void {
     if (managed.isBusy || managed.cluster.isRemoved) return
     files.makeDirectory(directory, { mode: 0o700 })
     if ((existing().at(-1) ?? '') <= pathAt(clock.wallMs() - schedule.everyMs)) {
+      if (failure && clock.monotonicMs() < failure.untilMs) throw failure.error
       const path = pathAt(clock.wallMs())
       // A backup that was killed leaves its temporary files.
       for (const name of files.list(directory))
         if (`${directory}/${name}`.startsWith(prefix) && /\.tar\.\d+\.part(\.\w+)?$/.test(name))
           files.remove(`${directory}/${name}`)
       // In a child process, because the supervisor's event loop carries API traffic.
-      await backoff
-        .run(() => run('skedia backup', shell.nodePath, [shell.entry, 'backup', path, '--dir', dir]))
-        .catch((error: unknown) => {
+      await run('skedia backup', shell.nodePath, [shell.entry, 'backup', path, '--dir', dir]).catch(
+        (error: unknown) => {
+          failure = { error, untilMs: clock.monotonicMs() + backoff.nextMs() }
           // The new backup would have replaced the oldest one, whose space it may need.
           const kept = Math.max(1, schedule.keep - 1)
           if (/ENOSPC|EDQUOT/.test(messageOf(error)))
             for (const old of existing().slice(0, -kept)) files.remove(old)
           throw error
-        })
+        },
+      )
+      backoff.reset()
       for (const old of existing().slice(0, -schedule.keep)) files.remove(old)
       awaitingHook = path
     }
@@ -79,30 +85,4 @@ export function scheduleBackups(managed: ManagedCluster): void {
     backUpIfDue,
     pollingClock(clock, schedule.everyMs / 100),
   )
-}
-
-/** A backup costs the store disk space and time, so a failed one is repeated less and less often. */
-class Backoff {
-  readonly #clock: Clock
-  readonly #pauseMaxMs: number
-  #failure: { readonly error: unknown; readonly atMs: number; readonly pauseMs: number } | undefined
-
-  constructor(clock: Clock, everyMs: number) {
-    this.#clock = clock
-    this.#pauseMaxMs = Math.min(everyMs, pauseMaxMs)
-  }
-
-  /** During a pause, throws the last error again. */
-  async run(task: () => Promise<void>): Promise<void> {
-    const failure = this.#failure
-    if (failure && this.#clock.monotonicMs() - failure.atMs < failure.pauseMs) throw failure.error
-    try {
-      await task()
-      this.#failure = undefined
-    } catch (error) {
-      const pauseMs = Math.min(this.#pauseMaxMs, failure ? 2 * failure.pauseMs : checkMs)
-      this.#failure = { error, atMs: this.#clock.monotonicMs(), pauseMs }
-      throw error
-    }
-  }
 }

@@ -1,4 +1,5 @@
 /** The DaemonSet controller; `plan.ts` has the logic. Source: Kubernetes pkg/controller/daemon. */
+import { backoffMs } from '../../platform/liveness.ts'
 import { controllerRevisions } from '../../api/apps/controller-revision.ts'
 import { daemonSets } from '../../api/apps/daemon-set.ts'
 import { nodes as nodeResource } from '../../api/core/node.ts'
@@ -184,7 +185,7 @@ async function execute(
   const recorder = context.recorder('daemonset-controller')
   for (const { pod, nodeName } of plan.failed) {
     const count = (failures.get(`${key} ${nodeName}`)?.count ?? 0) + 1
-    const delayMs = Math.min(failedBackoffBaseMs * 2 ** Math.min(count - 1, 20), failedBackoffMaxMs)
+    const delayMs = backoffMs({ baseMs: failedBackoffBaseMs, maxMs: failedBackoffMaxMs }, count - 1)
     failures.set(`${key} ${nodeName}`, { count, untilMs: context.platform.clock.monotonicMs() + delayMs })
     const message = `Found failed daemon pod ${set.metadata.namespace}/${pod.metadata.name} on node ${nodeName}, will try to kill it`
     recorder.event(set, 'Warning', 'FailedDaemonPod', message)

@@ -22,7 +22,7 @@ import type {
   ControllerPlatform,
   Reconciler,
 } from './controller.ts'
-import { Pacer } from './pacer.ts'
+import { KeyRateLimiter } from './key-rate-limiter.ts'
 
 const workersDefault = 5
 /** The maximum retry delay for a failing key. */
@@ -173,13 +173,13 @@ function startWorkers(options: {
 }): void {
   const { platform, tasks, name, queue, reconciler } = options
   const workers = reconciler.workers ?? workersDefault
-  const pacer = new Pacer(platform.clock)
+  const limiter = new KeyRateLimiter(platform.clock)
   for (let worker = 0; worker < workers; worker += 1) {
     tasks.run(`${name} worker ${worker}`, async (signal) => {
       for (;;) {
         const key = await queue.next()
         if (key === undefined || signal.aborted) return
-        const waitMs = pacer.admit(key)
+        const waitMs = limiter.admit(key)
         if (waitMs === 0) await work({ platform, name, queue, reconciler, key, signal })
         else queue.addAfter(key, waitMs)
         queue.done(key)

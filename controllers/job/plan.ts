@@ -12,6 +12,7 @@
  * `facts.ts` classifies the pods, and `outcome.ts` decides whether the Job has finished.
  * Source: KEP-2307; Kubernetes pkg/controller/job/job_controller.go.
  */
+import { backoffMs } from '../../platform/liveness.ts'
 import { isPodReady, isPodTerminating } from '../../api/core/pod-conditions.ts'
 import { findCondition, isConditionTrue } from '../../api/meta/conditions.ts'
 import { formatTime } from '../../api/meta/time.ts'
@@ -260,7 +261,7 @@ function resize(observed: ObservedJob, facts: JobFacts, plan: JobPlan): JobPlan 
     }))
     return { ...plan, create }
   }
-  const waitMs = backoffMs(observed)
+  const waitMs = retryDelayMs(observed)
   if (waitMs > 0) return later(waitMs)
   const indexes = isIndexed(job)
     ? missingIndexes(job, facts, count)
@@ -303,11 +304,11 @@ function missingIndexes(job: Job, facts: JobFacts, count: number): readonly numb
 }
 
 function delayMs(failures: number): number {
-  return failures === 0 ? 0 : Math.min(backoffBaseMs * 2 ** Math.min(failures - 1, 10), backoffMaxMs)
+  return failures === 0 ? 0 : backoffMs({ baseMs: backoffBaseMs, maxMs: backoffMaxMs }, failures - 1)
 }
 
 /** The remaining backoff, based on the failures since the last success. */
-function backoffMs(observed: ObservedJob): number {
+function retryDelayMs(observed: ObservedJob): number {
   const { nowMs } = observed
   const recent = [...recentFailuresMs(observed).values()]
   return recent.length === 0 ? 0 : Math.max(...recent) + delayMs(recent.length) - nowMs

@@ -18,6 +18,7 @@
  *
  * Source: `pkg/scheduler/backend/queue`, KEP-4247.
  */
+import { backoffMs } from '../../platform/liveness.ts'
 import type { Clock, Timer } from '../../platform/clock.ts'
 import { type PodInfo } from '../cache/pod-info.ts'
 import { type ClusterChange, hintCovers, type QueueingHint } from '../framework/cluster-change.ts'
@@ -360,7 +361,7 @@ export class SchedulingQueue {
 
   #backoffMs(pod: QueuedPod): number {
     const doublings = (pod.errors > 0 ? pod.errors : pod.rejections) - 1
-    return Math.min(this.#options.maxBackoffMs, this.#options.initialBackoffMs * 2 ** Math.min(doublings, 30))
+    return backoffMs({ baseMs: this.#options.initialBackoffMs, maxMs: this.#options.maxBackoffMs }, doublings)
   }
 
   #find(uid: string): QueuedPod | undefined {

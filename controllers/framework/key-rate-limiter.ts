@@ -3,16 +3,16 @@
  * other's writes run as fast as the API responds: for example, one that has not seen an owner's deletion yet,
  * and the garbage collector. Kubernetes limits each controller's requests, which also slows useful work.
  */
+import { TokenBucket } from '../../client/index.ts'
 import type { Clock } from '../../platform/clock.ts'
 
+const limit = { perSecond: 20, burst: 30 }
+/** All buckets are dropped this often, so that none is kept for a key that has gone. */
 const windowMs = 1000
-/** The reconciles of one key in a window that run without delay. */
-const burst = 30
-const intervalMs = 50
 
-export class Pacer {
+export class KeyRateLimiter {
   readonly #clock: Clock
-  readonly #byKey = new Map<string, { readonly count: number; readonly lastMs: number }>()
+  readonly #buckets = new Map<string, TokenBucket>()
   #windowEndMs = 0
 
   constructor(clock: Clock) {
@@ -21,15 +21,12 @@ export class Pacer {
 
   /** Counts a reconcile of `key` and returns 0, or returns how long it must wait. */
   admit(key: string): number {
-    const nowMs = this.#clock.monotonicMs()
-    if (nowMs >= this.#windowEndMs) {
-      this.#byKey.clear()
-      this.#windowEndMs = nowMs + windowMs
+    if (this.#clock.monotonicMs() >= this.#windowEndMs) {
+      this.#buckets.clear()
+      this.#windowEndMs = this.#clock.monotonicMs() + windowMs
     }
-    const { count = 0, lastMs = nowMs } = this.#byKey.get(key) ?? {}
-    const waitMs = count < burst ? 0 : Math.ceil(lastMs + intervalMs - nowMs)
-    if (waitMs > 0) return waitMs
-    this.#byKey.set(key, { count: count + 1, lastMs: nowMs })
-    return 0
+    const bucket = this.#buckets.get(key) ?? new TokenBucket(this.#clock, limit)
+    this.#buckets.set(key, bucket)
+    return bucket.tryTake() ? 0 : 1000 / limit.perSecond
   }
 }
