@@ -51,8 +51,8 @@ async function noteDisconnection({ authorizer, storage }: Parts, user: User, ter
   const lease = stored.objectOf(leases)
   const record = termRecordOf(lease)
   if (record?.id !== term.id || record.renewsWithinMs === undefined || record.isDisconnected) return
-  // This write fails if the Lease has just been renewed. If the leader is dead nevertheless, the standbys find
-  // out when its next renewal is overdue.
+  // This write fails if the Lease has just been renewed. If the leader is dead nevertheless, the standbys
+  // find out when its next renewal is overdue.
   await storage.put(
     stored.key,
     encodeForStore(withTermRecord(lease, { ...record, isDisconnected: true })),

@@ -1,8 +1,8 @@
 /**
  * Makes a store transaction conditional on a leader's term. The transaction compares the revision of the
  * Lease in which the term was last seen. That needs no key of its own, works on etcd, and ends the term
- * whoever changes or deletes the Lease. A renewal changes that revision too, so the first write after it fails the
- * comparison, and is repeated once the term has been confirmed again.
+ * whoever changes or deletes the Lease. A renewal changes that revision too, so the first write after it
+ * fails the comparison, and is repeated once the term has been confirmed again.
  */
 import { type TermId, termRecordOf } from '../../api/coordination/leader-term.ts'
 import { leases } from '../../api/coordination/lease.ts'
@@ -46,7 +46,9 @@ export class TermGuard {
     return lease.revision
   }
 
-  /** `succeeded` is false only if a comparison of `request` itself has failed. @throws TermEnded; StoreError */
+  /**
+   * `succeeded` is false only if a comparison of `request` itself has failed. @throws TermEnded; StoreError
+   */
   async transact(
     term: TermId,
     request: TxnRequest,

@@ -60,7 +60,10 @@ export interface Holder {
   readonly kind: 'holder'
   readonly term: OwnTerm
   readonly sinceMs: number
-  /** `Expire`: it stops then, unless it has renewed the Lease. No candidate counts the Lease as expired earlier. */
+  /**
+   * `Expire`: it stops then, unless it has renewed the Lease. No candidate counts the Lease as expired
+   * earlier.
+   */
   readonly expiresMs: number
   /** The time between renewals. */
   readonly periodMs: number
@@ -208,7 +211,9 @@ export function isOwnLease(
   return !hasLed || seen.record === undefined || seen.record.id.startsWith(config.processId)
 }
 
-/** A term that still waits for a predecessor keeps the Lease, because a successor would not know of that wait. */
+/**
+ * A term that still waits for a predecessor keeps the Lease, because a successor would not know of that wait.
+ */
 export function canRelease({ previous }: Candidate, seen: SeenLease, nowMs: number): boolean {
   return (
     previous !== undefined &&

@@ -127,7 +127,10 @@ class Elector {
   #onStep: (() => void) | undefined
   /** Set when the standbys should learn of a change before the next regular renewal. */
   #isRenewalDue = false
-  /** An apiserver has refused a fenced request. Until this time, the others may still report that all can fence. */
+  /**
+   * An apiserver has refused a fenced request. Until this time, the others may still report that all can
+   * fence.
+   */
   #unsupportedUntilMs = 0
   /** When each warning was last logged. */
   readonly #warnedMs = new Map<string, number>()

@@ -51,9 +51,10 @@ export class LeaseTiming {
   }
 
   /**
-   * The larger of this process's slowdown and the one that the latency of its renewals implies. A candidate is
-   * mostly idle, so it waits less for a CPU than the apiserver does. On a healthy machine, the fastest recent
-   * renewal counts, because a slow one was probably caused by a fault. On a slow machine, the slowest counts.
+   * The larger of this process's slowdown and the one that the latency of its renewals implies. A candidate
+   * is mostly idle, so it waits less for a CPU than the apiserver does. On a healthy machine, the fastest
+   * recent renewal counts, because a slow one was probably caused by a fault. On a slow machine, the slowest
+   * counts.
    */
   slowdown(): number {
     const local = this.#clock.slowdown()

@@ -85,9 +85,9 @@ export class LeaseView {
   }
 
   /**
-   * Watches the Lease until `signal` aborts, while the apiservers can fence. A leader passes its `fence`, and the
-   * apiserver then marks the Lease when this watch breaks (apiserver/leadership/presence.ts). A missed event
-   * only delays a failover, because candidates also read the Lease.
+   * Watches the Lease until `signal` aborts, while the apiservers can fence. A leader passes its `fence`, and
+   * the apiserver then marks the Lease when this watch breaks (apiserver/leadership/presence.ts). A missed
+   * event only delays a failover, because candidates also read the Lease.
    */
   async follow(signal: AbortSignal, fence?: Fence): Promise<void> {
     const { clock, log } = this.#platform
@@ -128,8 +128,8 @@ export class LeaseView {
       this.canAllFence = headers[fencingHeader] === 'all'
     }
     const found = await send({ ...options, onHeaders })
-    // If the watch has delivered a version meanwhile, the newer one wins. Otherwise the response is current even
-    // if its resourceVersion is lower, which happens after the store was restored from a backup.
+    // If the watch has delivered a version meanwhile, the newer one wins. Otherwise the response is current
+    // even if its resourceVersion is lower, which happens after the store was restored from a backup.
     if (this.lease === before || (found && this.#isNewer(found))) this.#set(found)
     return found
   }

@@ -13,9 +13,9 @@ export interface LeaseWriter {
 }
 
 /**
- * Returns the Lease that begins or renews a term. Admission policies are written for client-go's Leases, which
- * have no record and a constant duration, so the `fallbacks` are such Leases: one that removes the previous
- * record, and one that leaves the annotations as they are.
+ * Returns the Lease that begins or renews a term. Admission policies are written for client-go's Leases,
+ * which have no record and a constant duration, so the `fallbacks` are such Leases: one that removes the
+ * previous record, and one that leaves the annotations as they are.
  * @param current without a resourceVersion if the Lease does not exist
  */
 export function leasesFor(

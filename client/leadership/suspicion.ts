@@ -1,7 +1,8 @@
 /**
- * Decides when a standby takes a fenced holder for failed: its connection has closed, or a renewal is overdue.
- * A slow apiserver or store has the same symptoms, so the standby first reads the Lease several times. It
- * suspects the holder only if all of these reads are fast, which shows that the holder could have renewed.
+ * Decides when a standby takes a fenced holder for failed: its connection has closed, or a renewal is
+ * overdue. A slow apiserver or store has the same symptoms, so the standby first reads the Lease several
+ * times. It suspects the holder only if all of these reads are fast, which shows that the holder could have
+ * renewed.
  */
 import type { Lease } from '../../api/types.ts'
 import type { Clock } from '../../platform/clock.ts'

@@ -58,8 +58,8 @@ export class TermFence implements Fence {
 }
 
 /**
- * Adds `fence` to every call. Reads are not conditional on the term. They carry the fence because a controller's
- * first request of any kind may have to create its ServiceAccount, which is a write.
+ * Adds `fence` to every call. Reads are not conditional on the term. They carry the fence because a
+ * controller's first request of any kind may have to create its ServiceAccount, which is a write.
  */
 export function fencedClient(client: ApiClient, fence: Fence): ApiClient {
   return {

@@ -1,116 +1,97 @@
 /** The load balancer's backends: their state, and the choice of one for each connection. */
 import { type Deferred, deferred } from '../../platform/deferred.ts'
 import { type Address, formatAddress } from '../../platform/network.ts'
+import { type Health, type HealthEvent, step } from './backend-health.ts'
 
 /**
- * `unready`: it reports that it is not ready. `silent`: its health check is overdue. `dead`: it refuses
- * connections or has lost them for another failure.
+ * The health checks of a ready backend pause while there are no clients, so that an idle cluster stays idle.
  */
-export type BackendState = 'unknown' | 'ready' | 'unready' | 'silent' | 'dead'
+type Checks =
+  | { readonly kind: 'running' }
+  | { readonly kind: 'paused'; readonly resume: () => void; readonly result: Deferred<void> }
+  /** The first check after a pause has not ended yet. */
+  | { readonly kind: 'resuming'; readonly result: Deferred<void> }
+  | { readonly kind: 'removed' }
 
 export class Backend {
   readonly address: Address
   readonly name: string
   /** A close function for each open connection. */
   readonly connections = new Set<() => void>()
-  /** When it last sent anything to a client. All times are on the monotonic clock. */
+  /** When it last sent anything to a client, on the monotonic clock. */
   lastDataMs = Number.NEGATIVE_INFINITY
-  lastReadyMs = Number.NEGATIVE_INFINITY
-  /** Set while every health check passes in time. */
-  readySinceMs: number | undefined
-  /** Set while none does. */
-  failingSinceMs: number | undefined
   /** The newest connection has had no response yet. */
   hasIgnoredConnection = false
-  #state: BackendState = 'unknown'
-  #reason = ''
-  #isRemoved = false
-  /** Set while the health checks are paused. */
-  #resume: (() => void) | undefined
-  /** Set from the start of a pause until the first result after it. */
-  #result: Deferred<void> | undefined
+  #health: Health = { kind: 'unknown' }
+  #checks: Checks = { kind: 'running' }
 
   constructor(address: Address) {
     this.address = address
     this.name = formatAddress(address)
   }
 
-  get state(): BackendState {
-    return this.#state
+  get health(): Health {
+    return this.#health
   }
 
   get isRemoved(): boolean {
-    return this.#isRemoved
+    return this.#checks.kind === 'removed'
   }
 
-  get reason(): string {
-    return this.#reason
+  /** Whether its health was last checked before a pause. */
+  get isOutdated(): boolean {
+    return 'result' in this.#checks
   }
 
-  /** Records the result of a health check. */
-  markResponded(isReady: boolean): void {
-    this.#mark(isReady ? 'ready' : 'unready', '')
-  }
-
-  /** Existing connections stay open. */
-  markSilent(): void {
-    this.#mark(this.#state === 'dead' || this.#state === 'unready' ? this.#state : 'silent', this.#reason)
-  }
-
-  /** The port is closed, so the kernel has already closed its connections. */
-  markGone(reason: string): void {
-    this.#mark('dead', reason)
+  record(event: HealthEvent): void {
+    this.#health = step(this.#health, event)
+    if (this.#checks.kind === 'resuming') this.#setChecks({ kind: 'running' })
   }
 
   /** Closes its connections, so that clients reconnect to another backend. */
   evict(): void {
-    if (this.#state === 'silent') this.markGone('it does not respond')
-    this.drop()
+    this.record({ kind: 'evicted' })
+    this.#closeConnections()
   }
 
   /** Ends its health checks and connections. */
   remove(): void {
-    this.#isRemoved = true
-    this.#resume?.()
-    this.#result?.resolve()
-    this.drop()
-  }
-
-  /** Closes every connection to it. */
-  drop(): void {
-    for (const close of [...this.connections]) close()
-    this.connections.clear()
+    this.#setChecks({ kind: 'removed' })
+    this.#closeConnections()
   }
 
   /** Resolves when the health checks must go on. */
   pause(): Promise<void> {
-    this.#result = deferred()
-    return new Promise((resolve) => {
-      this.#resume = resolve
+    return new Promise((resume) => {
+      if (this.isRemoved) resume()
+      else this.#setChecks({ kind: 'paused', resume, result: deferred() })
     })
   }
 
-  /** Whether the state is from before a pause. */
-  get isOutdated(): boolean {
-    return this.#result !== undefined
-  }
-
-  /** Resolves when the state is current, which after a pause takes one health check. */
+  /** Resolves when its health is current, which after a pause takes one health check. */
   async refresh(): Promise<void> {
-    this.#resume?.()
-    this.#resume = undefined
-    await this.#result?.promise
+    const checks = this.#checks
+    if (checks.kind === 'paused') {
+      this.#checks = { kind: 'resuming', result: checks.result }
+      checks.resume()
+    }
+    if ('result' in checks) await checks.result.promise
   }
 
-  #mark(state: BackendState, reason: string): void {
-    this.#state = state
-    this.#reason = reason
-    this.#result?.resolve()
-    this.#result = undefined
+  /** Releases whoever waits for the previous state to end. */
+  #setChecks(next: Checks): void {
+    if (this.#checks.kind === 'paused') this.#checks.resume()
+    if ('result' in this.#checks) this.#checks.result.resolve()
+    this.#checks = next
+  }
+
+  #closeConnections(): void {
+    for (const close of [...this.connections]) close()
+    this.connections.clear()
   }
 }
 
-const order: Readonly<Record<BackendState, number>> = {
+const order: Readonly<Record<Health['kind'], number>> = {
   ready: 0,
   unknown: 1,
   unready: 2,
@@ -134,7 +115,7 @@ export class BackendPool {
     const refreshed = this.backends.map(async (backend) => {
       await backend.refresh()
       const isPreferred = near.length === 0 || near.includes(backend)
-      if (backend.state === 'ready' && isPreferred) isReady.resolve()
+      if (backend.health.kind === 'ready' && isPreferred) isReady.resolve()
     })
     return Promise.race([isReady.promise, Promise.all(refreshed)])
   }
@@ -152,7 +133,7 @@ export class BackendPool {
       .filter((backend) => backend !== undefined)
       .sort(
         (one, other) =>
-          order[one.state] - order[other.state] ||
+          order[one.health.kind] - order[other.health.kind] ||
           Number(one.isOutdated) - Number(other.isOutdated) ||
           distance(one) - distance(other) ||
           one.connections.size - other.connections.size,

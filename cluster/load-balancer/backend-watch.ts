@@ -1,12 +1,6 @@
-/**
- * Health-checks one apiserver. The checks of a ready one pause while the load balancer has no clients.
- *
- * A backend that fails `/readyz`, or is late with it, gets no new connections. Clients such as client-go
- * never leave an open connection, so it also loses those, once another backend has been ready for a whole
- * timeout. That fails the requests in flight, so a backend that is only slow keeps them.
- */
+/** Health-checks one apiserver with `/readyz`, and acts on what `backend-health.ts` makes of the results. */
 import { messageOf } from '../../platform/assert.ts'
-import { type Clock, DeadlineExceeded, sleep } from '../../platform/clock.ts'
+import { DeadlineExceeded, sleep } from '../../platform/clock.ts'
 import { backoffs, deadlinesMs, silencesMs } from '../../platform/liveness.ts'
 import type { HttpClient } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
@@ -14,6 +8,7 @@ import { untilAborted } from '../../platform/signals.ts'
 import { stretched, stretchMs } from '../../platform/slowdown.ts'
 import { fetchText } from '../../platform/http-text.ts'
 import type { AdaptiveTimeout } from './adaptive-timeout.ts'
+import { shouldEvict } from './backend-health.ts'
 import type { Backend, BackendPool } from './backend-pool.ts'
 
 export interface BackendWatch {
@@ -22,37 +17,41 @@ export interface BackendWatch {
   readonly newClient: () => HttpClient
   readonly timeout: AdaptiveTimeout
   readonly hasClients: () => boolean
-  /** Whether its process is known to be computing, or waiting for a CPU. */
-  readonly isBusy: () => boolean
+  /** See `LoadBalancerConfig`. */
+  readonly isBusy: () => boolean | undefined
 }
+
+type WatchPlatform = Pick<Platform, 'clock' | 'log' | 'network'>
 
 /** Runs until `signal` aborts. */
 export async function watchBackend(
-  platform: Pick<Platform, 'clock' | 'log'>,
+  platform: WatchPlatform,
   watch: BackendWatch,
   signal: AbortSignal,
 ): Promise<void> {
   const { backend } = watch
-  // On a slow machine the checks would take the CPU from the requests.
+  // A slow machine is checked less often, so that the checks do not take its CPU from the requests.
   const clock = stretched(platform.clock)
   let client = watch.newClient()
   try {
     while (!signal.aborted && !backend.isRemoved) {
-      const before = backend.state
-      // A process that is out of file descriptors still serves the connections that it has.
+      const before = backend.health.kind
+      // A process that is out of file descriptors accepts no connection, but still answers health checks on
+      // the one that it has. So after a client's connection has got no response, check on a new connection.
       if (backend.hasIgnoredConnection) {
         backend.hasIgnoredConnection = false
         client.close()
         client = watch.newClient()
       }
-      await checkOnce(clock, watch, client, signal)
-      if (backend.state !== before)
+      await checkOnce({ ...platform, clock }, watch, client, signal)
+      const { health } = backend
+      if (health.kind !== before)
         platform.log.info(
-          `${backend.name} is ${backend.state}`,
-          backend.reason ? { reason: backend.reason } : {},
+          `${backend.name} is ${health.kind}`,
+          'reason' in health ? { reason: health.reason } : {},
         )
-      await sleep(clock, backend.state === 'ready' ? silencesMs.watches : backoffs.urgent.maxMs, signal)
-      if (backend.state === 'ready' && !watch.hasClients()) await untilAborted(backend.pause(), signal)
+      await sleep(clock, health.kind === 'ready' ? silencesMs.watches : backoffs.urgent.maxMs, signal)
+      if (backend.health.kind === 'ready' && !watch.hasClients()) await untilAborted(backend.pause(), signal)
     }
   } finally {
     client.close()
@@ -60,57 +59,63 @@ export async function watchBackend(
 }
 
 async function checkOnce(
-  clock: Clock,
+  { clock, network }: WatchPlatform,
   watch: BackendWatch,
   client: HttpClient,
   signal: AbortSignal,
 ): Promise<void> {
-  const { backend, timeout } = watch
+  const { backend, timeout, pool } = watch
   const startMs = clock.monotonicMs()
-  const judge = (): void => {
-    backend.readySinceMs = undefined
-    backend.failingSinceMs ??= startMs
-    if (hasFailed(clock, watch, backend.failingSinceMs)) backend.evict()
+  let isReachable = false
+  const evictIfFailed = (): void => {
+    const circumstances = {
+      nowMs: clock.monotonicMs(),
+      slowdown: clock.slowdown(),
+      timeoutMs: timeout.ms,
+      backends: pool.backends.map(({ health }) => health),
+      lastDataMs: backend.lastDataMs,
+      mayBeBusy: watch.isBusy() ?? isReachable,
+    }
+    if (shouldEvict(backend.health, circumstances)) backend.evict()
   }
   const onOverdue = (): void => {
-    backend.markSilent()
-    judge()
-    timer = clock.setTimer(backoffs.urgent.maxMs, onOverdue)
+    backend.record({ kind: 'overdue', startMs })
+    evictIfFailed()
+    overdue = clock.setTimer(backoffs.urgent.maxMs, onOverdue)
   }
-  let timer = clock.setTimer(timeout.ms, onOverdue)
+  // A busy process cannot be told from a frozen one over the network. But the kernel accepts connections for
+  // both, and not for a machine that is down or cut off, which need not be waited for.
+  const probeMachine = (): void => {
+    if (watch.isBusy() !== undefined) return
+    const timeoutMs = stretchMs(timeout.ms, clock.slowdown())
+    network.dialBytes({ address: backend.address, timeoutMs, signal }).then(
+      (connection) => {
+        isReachable = true
+        connection.cancel()
+      },
+      () => {},
+    )
+  }
+  let overdue = clock.setTimer(timeout.ms, onOverdue)
+  const late = clock.setTimer(timeout.ms / 2, probeMachine)
   try {
-    const url = `https://${backend.name}/readyz`
-    const { status } = await fetchText({ clock }, client, {
-      url,
+    const request = {
+      url: `https://${backend.name}/readyz`,
       timeoutMs: deadlinesMs.request + timeout.ms,
       signal,
-    })
-    // The latency of a backend that has failed says nothing about the load of the machine.
-    if (status === 200 && backend.state !== 'dead') timeout.record(clock.monotonicMs() - startMs)
-    backend.markResponded(status === 200)
+    }
+    const { status } = await fetchText({ clock }, client, request)
+    const nowMs = clock.monotonicMs()
+    // The latency of a backend that is recovering says nothing about the load of the machine.
+    if (status === 200 && backend.health.kind !== 'dead') timeout.record(nowMs - startMs)
+    backend.record(status === 200 ? { kind: 'passed', nowMs } : { kind: 'failed', startMs })
   } catch (error) {
     signal.throwIfAborted()
-    if (!(error instanceof DeadlineExceeded)) backend.markGone(messageOf(error))
+    if (!(error instanceof DeadlineExceeded))
+      backend.record({ kind: 'refused', startMs, reason: messageOf(error) })
   } finally {
-    timer.cancel()
+    overdue.cancel()
+    late.cancel()
   }
-  if (backend.state !== 'ready') return judge()
-  backend.failingSinceMs = undefined
-  backend.lastReadyMs = clock.monotonicMs()
-  backend.readySinceMs ??= backend.lastReadyMs
-}
-
-function hasFailed(clock: Clock, { backend, pool, timeout, isBusy }: BackendWatch, sinceMs: number): boolean {
-  const isOver = (startMs: number, timeoutMs: number) =>
-    clock.monotonicMs() - startMs >= stretchMs(timeoutMs, clock.slowdown())
-  // All backends fail and recover together with their store, and are late together when this process is.
-  const hasAlternative = pool.backends.some(
-    ({ readySinceMs, lastReadyMs }) =>
-      readySinceMs !== undefined && isOver(readySinceMs, timeout.ms) && lastReadyMs > sinceMs,
-  )
-  if (!hasAlternative || !isOver(sinceMs, timeout.ms)) return false
-  if (backend.state !== 'silent' || isOver(sinceMs, deadlinesMs.request + timeout.ms)) return true
-  // Data is weak evidence: one that cannot send to its store still delivers watch events.
-  const isQuiet = isOver(backend.lastDataMs, silencesMs.watches + timeout.ms)
-  return (isQuiet || isOver(sinceMs, deadlinesMs.stall + timeout.ms)) && !isBusy()
+  if (backend.health.kind !== 'ready') evictIfFailed()
 }

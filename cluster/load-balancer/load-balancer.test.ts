@@ -31,7 +31,7 @@ async function startBackend(
   })
 }
 
-async function world() {
+async function world({ isLocal = true, openFilesMax = 65_536 } = {}) {
   const sim = new SimWorld(7n)
   const machines = ['a1', 'a2', 'front', 'kubectl'].map((name) => sim.machine(name))
   const [a1, a2, front, kubectl] = machines.map((machine) =>
@@ -47,10 +47,12 @@ async function world() {
   let running: LoadBalancer | undefined
   void startBackend(a1, 'a1', 1, states.a1)
   void startBackend(a2, 'a2', 1, states.a2)
+  front.platform.files.makeDirectory('/proc/self')
+  front.platform.files.write('/proc/self/limits', `Max open files  ${openFilesMax}  ${openFilesMax}  files\n`)
   void startLoadBalancer(front.platform, {
     listen: frontAddress,
     backends,
-    isBusy: ({ host }) => host === 'a1' && states.a1.isBusy,
+    isBusy: ({ host }) => (isLocal ? host === 'a1' && states.a1.isBusy : undefined),
     tls: simIdentity('ca', 'skedia-front'),
   }).then((one) => {
     running = one
@@ -113,6 +115,40 @@ void t.test('a frozen backend loses its connections, so that clients fail over',
   await sim.run(2_000)
   t.match(front.describe(), [{ state: 'ready' }, { state: 'ready' }])
 })
+
+void t.test('a silent backend on another machine gets the time of a busy one', async (t) => {
+  const { sim, states, connect, counts } = await world({ isLocal: false })
+  for (let i = 0; i < 4; i += 1) await connect()
+  states.a1.silent = true
+  await sim.run(10_000)
+  t.same(counts(), { 'a1:1': 2, 'a2:1': 2 })
+  await sim.run(2_500)
+  t.same(counts(), { 'a1:1': 0, 'a2:1': 2 })
+})
+
+void t.test('a backend whose machine is cut off does not get that time', async (t) => {
+  const { sim, connect, counts } = await world({ isLocal: false })
+  for (let i = 0; i < 4; i += 1) await connect()
+  sim.network.links.cut('front', 'a1')
+  await sim.run(2_500)
+  t.same(counts(), { 'a1:1': 0, 'a2:1': 2 })
+})
+
+void t.test(
+  'connections that would take the last file descriptors are refused, until others close',
+  async (t) => {
+    // Of 240 descriptors, 210 are reserved. The others are for 15 clients and their backends.
+    const { sim, connect, counts } = await world({ openFilesMax: 240 })
+    const total = () => Object.values(counts()).reduce((sum, count) => sum + count)
+    for (let i = 0; i < 20; i += 1) await connect()
+    t.equal(total(), 15)
+    t.equal(sim.logLines.filter((line) => line.includes('refuses new connections')).length, 1)
+    for (const peer of ['kubectl', 'a1', 'a2']) sim.network.resetBetween('front', peer)
+    await sim.run(500)
+    await connect()
+    t.equal(total(), 1)
+  },
+)
 
 void t.test('a frozen backend keeps its connections if no other is ready', async (t) => {
   const { sim, states, connect, counts } = await world()

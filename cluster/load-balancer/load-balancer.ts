@@ -1,7 +1,7 @@
 /**
  * A TCP load balancer for apiservers. It passes TLS through, so client certificates work. Each connection
- * goes to the ready backend with the fewest; see `backend-watch.ts` for health checks. If no backend accepts
- * it within `dialWindowMs`, it is closed.
+ * goes to the ready backend with the fewest; see `backend-health.ts` for what makes one ready. If no backend
+ * accepts it within `dialWindowMs`, it is closed.
  */
 import { messageOf } from '../../platform/assert.ts'
 import { sleep, withLivenessClock } from '../../platform/clock.ts'
@@ -14,6 +14,7 @@ import {
   NetworkError,
   type TlsIdentity,
 } from '../../platform/network.ts'
+import { socketsAllowed } from '../../platform/open-files.ts'
 import type { Component, Platform } from '../../platform/platform.ts'
 import { slowdownMax, stretchMs } from '../../platform/slowdown.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
@@ -32,8 +33,10 @@ export interface LoadBalancerConfig {
   readonly backends: readonly Address[]
   /** Used only for health checks. */
   readonly tls: TlsIdentity
-  /** Whether the process of a backend is known to be computing, or waiting for a CPU. */
-  readonly isBusy?: (backend: Address) => boolean
+  /**
+   * Whether the process of a backend is computing or waiting for a CPU. Undefined if it cannot be observed.
+   */
+  readonly isBusy?: (backend: Address) => boolean | undefined
 }
 
 export interface LoadBalancer extends Component {
@@ -45,7 +48,7 @@ export interface LoadBalancer extends Component {
   describe(): readonly { readonly backend: string; readonly state: string; readonly connections: number }[]
 }
 
-type LoadBalancerPlatform = Pick<Platform, 'clock' | 'network' | 'log' | 'metrics'>
+type LoadBalancerPlatform = Pick<Platform, 'clock' | 'files' | 'network' | 'log' | 'metrics'>
 
 /** How long a new connection waits for a backend to accept it. */
 export const dialWindowMs = 5_000
@@ -54,6 +57,7 @@ const retryMs = 25
  * Health checks go on for this long after the last connection, so that the next one need not wait for them.
  */
 const lingerMs = 5_000
+const refusalWarningEveryMs = 60_000
 
 /** @throws NetworkError EADDRINUSE */
 export async function startLoadBalancer(
@@ -71,18 +75,17 @@ export async function startLoadBalancer(
     help: 'Connections passed to each apiserver.',
     labels: ['backend'],
   })
-  const clients = { count: 0, lastMs: platform.clock.monotonicMs() }
-  const hasClients = () => clients.count > 0 || platform.clock.monotonicMs() - clients.lastMs < lingerMs
-  const [listener, ...others] = await listenAll(platform, config, (client) =>
-    tasks.run('connection', async (signal) => {
-      clients.count += 1
-      const backend = await pass(platform, pool, client, signal).finally(() => {
-        clients.count -= 1
-        clients.lastMs = platform.clock.monotonicMs()
-      })
-      if (backend) connections.add(1, { backend: backend.name })
-    }),
+  const clients = new Clients(
+    platform,
+    socketsAllowed((path) => platform.files.readText(path)),
   )
+  const [listener, ...others] = await listenAll(platform, config, (client) => {
+    if (!clients.admit()) return client.cancel()
+    tasks.run('connection', async (signal) => {
+      const backend = await pass(platform, pool, client, signal).finally(() => clients.leave())
+      if (backend) connections.add(1, { backend: backend.name })
+    })
+  })
   const add = (address: Address): Backend => {
     const backend = new Backend(address)
     const watch = {
@@ -90,8 +93,8 @@ export async function startLoadBalancer(
       pool,
       newClient,
       timeout,
-      hasClients,
-      isBusy: () => config.isBusy?.(address) ?? false,
+      hasClients: () => clients.isRecent,
+      isBusy: () => config.isBusy?.(address),
     }
     tasks.run(`watch of ${backend.name}`, (signal) => watchBackend(platform, watch, signal))
     return backend
@@ -108,11 +111,11 @@ export async function startLoadBalancer(
   return {
     listener,
     setBackends,
-    isReady: () => pool.backends.some((backend) => backend.state === 'ready'),
+    isReady: () => pool.backends.some((backend) => backend.health.kind === 'ready'),
     describe: () =>
       pool.backends.map((backend) => ({
         backend: backend.name,
-        state: backend.state,
+        state: backend.health.kind,
         connections: backend.connections.size,
       })),
     close: async () => {
@@ -120,6 +123,51 @@ export async function startLoadBalancer(
       for (const backend of pool.backends) backend.remove()
       await tasks.close()
     },
+  }
+}
+
+/**
+ * Counts the client connections, and limits them. The load balancer runs in the supervisor, which needs file
+ * descriptors to restart processes and to answer `skedia status`.
+ */
+class Clients {
+  readonly #platform: LoadBalancerPlatform
+  readonly #countMax: number
+  #count = 0
+  #leftMs: number
+  #warnedMs = Number.NEGATIVE_INFINITY
+
+  constructor(platform: LoadBalancerPlatform, socketsMax: number) {
+    this.#platform = platform
+    // Each client also has a socket to its backend.
+    this.#countMax = Math.floor(socketsMax / 2)
+    this.#leftMs = platform.clock.monotonicMs()
+  }
+
+  /** Whether a client is connected, or was within `lingerMs`. */
+  get isRecent(): boolean {
+    return this.#count > 0 || this.#platform.clock.monotonicMs() - this.#leftMs < lingerMs
+  }
+
+  /** Returns false if there are too many. */
+  admit(): boolean {
+    const { clock, log } = this.#platform
+    if (this.#count < this.#countMax) {
+      this.#count += 1
+      return true
+    }
+    if (clock.monotonicMs() - this.#warnedMs >= refusalWarningEveryMs) {
+      this.#warnedMs = clock.monotonicMs()
+      log.warn(
+        `the load balancer refuses new connections because ${this.#count} are open; close idle ones, or raise ulimit -n and restart`,
+      )
+    }
+    return false
+  }
+
+  leave(): void {
+    this.#count -= 1
+    this.#leftMs = this.#platform.clock.monotonicMs()
   }
 }
 
@@ -169,6 +217,7 @@ async function dial(
   const deadlineMs = platform.clock.monotonicMs() + stretchMs(dialWindowMs, slowdown)
   while (!signal.aborted && platform.clock.monotonicMs() < deadlineMs) {
     for (const backend of pool.candidates()) {
+      const startMs = platform.clock.monotonicMs()
       try {
         const upstream = await platform.network.dialBytes({
           address: backend.address,
@@ -177,8 +226,9 @@ async function dial(
         })
         return { backend, upstream }
       } catch (error) {
-        if (error instanceof NetworkError && error.code === 'ETIMEDOUT') backend.markSilent()
-        else backend.markGone(messageOf(error))
+        if (error instanceof NetworkError && error.code === 'ETIMEDOUT')
+          backend.record({ kind: 'overdue', startMs })
+        else backend.record({ kind: 'refused', startMs, reason: messageOf(error) })
       }
     }
     try {

@@ -32,7 +32,8 @@ export async function openApiEndpoint(
         const spec = cluster.processes.find(
           ({ host, ports }) => host === backend.host && ports['secure'] === backend.port,
         )
-        const pid = spec && pidOf(spec.name)
+        if (spec === undefined) return undefined
+        const pid = pidOf(spec.name)
         return pid !== undefined && platform.processes.find(pid)?.state === 'R'
       },
       preferredHost: loopback,

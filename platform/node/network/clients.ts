@@ -8,6 +8,7 @@ import { createServer as createTlsServer, TLSSocket } from 'node:tls'
 import type { Http2Connection } from '../../http2/connection.ts'
 import { preface } from '../../http2/protocol.ts'
 import type { ClientListenOptions, Listener } from '../../network.ts'
+import { socketsAllowed } from '../../open-files.ts'
 import { closeServer, listen, trackSockets } from './bytes.ts'
 import { createFrameUpgrader } from './frames.ts'
 import { createHttp1Server } from './http-server.ts'
@@ -20,12 +21,6 @@ const sniffTimeoutMs = 30_000
 const keepAliveMs = 30_000
 /** The grace period for open calls when the listener closes. */
 const shutdownGraceMs = 500
-/** File descriptors reserved for internal use (etcd's `reservedInternalFDNum`). */
-const filesReserved = 150
-/** This fraction of the limit is also reserved, because a larger store has more files. */
-const filesReservedShare = 1 / 4
-/** The connection limit is never lower than this. */
-const connectionsMin = 16
 /** The first byte that a TLS client sends (RFC 8446, 5.1). */
 const handshakeRecord = 22
 
@@ -65,7 +60,8 @@ export async function listenClients(options: Options): Promise<Listener> {
   }
   const server = createServer(options, detectProtocol)
   const sockets = trackSockets(server) // the TCP sockets, including those still in the handshake
-  server.maxConnections = allowedConnections() // further connections are closed immediately
+  // Further connections are closed immediately.
+  server.maxConnections = socketsAllowed((path) => readFileSync(path, 'utf8'))
   const address = await listen(server, options.address)
   return {
     address,
@@ -133,15 +129,4 @@ function sniff(
   }
   socket.on('data', onData)
   socket.on('close', done)
-}
-
-function allowedConnections(): number {
-  let limits = ''
-  try {
-    limits = readFileSync('/proc/self/limits', 'utf8')
-  } catch {
-    // not on Linux
-  }
-  const [, openMax = Number.POSITIVE_INFINITY] = /^Max open files +(\d+)/m.exec(limits) ?? []
-  return Math.max(connectionsMin, Math.floor(Number(openMax) * (1 - filesReservedShare)) - filesReserved)
 }
