@@ -33,6 +33,11 @@ export async function startProcessBackend(settings: Settings): Promise<Backend> 
   const dir = mkdtempSync(`${tmpdir()}/skedia-`)
   const backup = `${dir}.tar`
   const lines: string[] = []
+  let running: EphemeralCluster | undefined
+  const stop = async (): Promise<void> => {
+    await running?.stop()
+    await ports.release()
+  }
   try {
     const { members, apiservers, nodes, runtime } = settings
     const timeout = Math.ceil(settings.timeoutMs / 1000)
@@ -58,10 +63,10 @@ export async function startProcessBackend(settings: Settings): Promise<Backend> 
     const start = () =>
       startEphemeralCluster(platform, { skedia: skediaCommand(), dir, flags, signal, onLine })
     // Real nodes use the first free address range, so concurrent starts would pick the same one.
-    const running = await (runtime === 'runc' ? exclusively(platform, settings.timeoutMs, start) : start())
-    return connect(platform, running, () => running.stop().finally(() => ports.release()))
+    running = await (runtime === 'runc' ? exclusively(platform, settings.timeoutMs, start) : start())
+    return connect(platform, running, stop)
   } catch (error) {
-    await ports.release()
+    await stop()
     if (!platform.files.exists(clusterPaths(dir).clusterFile)) platform.files.remove(dir)
     if (lines.length === 0 || settings.signal?.aborted) throw error
     throw new Error(`the cluster did not start; output of skedia up:\n${lines.join('\n')}`, { cause: error })
