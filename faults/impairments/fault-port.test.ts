@@ -1,25 +1,34 @@
 import t from 'tap'
+import type { GrpcHandler } from '../../platform/grpc.ts'
 import { SimWorld } from '../../platform/sim/index.ts'
 import { fetchText } from '../../platform/http-text.ts'
 import type { Link } from '../links.ts'
 import { FaultPort } from './fault-port.ts'
 
-async function connected() {
+const address = { host: 'a1', port: 1 }
+
+/** With `member`, the server listens as a store member does. */
+async function connected(member?: string) {
   const world = new SimWorld(1n)
   const start = (name: string) => {
     const { platform } = world.startProcess({ name, machine: world.machine(name) })
-    const port = new FaultPort(platform)
+    const port = new FaultPort(platform, name === member ? member : undefined)
     return { ...port.platform, actions: port.actions }
   }
   const [server, client] = [start('a1'), start('s1')]
   const seen: string[] = []
   const request = async () => ({ status: 200, headers: {}, body: `${seen.push('request')}` })
-  void server.network.listenHttp({ address: { host: 'a1', port: 1 }, tls: undefined, handler: { request } })
+  const grpc: GrpcHandler = (call) => void (call.onMessage = (message) => call.reply(message))
+  const limits = { frameBytesMax: 1000, messageBytesMax: 1000, onFrames: () => {} }
+  if (member)
+    void server.network.listenClients({ address, tls: undefined, ...limits, http: { request }, grpc })
+  else void server.network.listenHttp({ address, tls: undefined, handler: { request } })
   await world.run(10)
   const http = client.network.httpClient({ connectTimeoutMs: 1000 })
   return {
     server,
     client,
+    seen,
     send: () =>
       void fetchText(client, http, { url: 'http://a1:1/', timeoutMs: 5000 }).then(
         () => seen.push('response'),
@@ -52,3 +61,25 @@ for (const side of ['server', 'client'] as const)
     send()
     t.same(await after(1000), ['request', 'response'])
   })
+
+void t.test(
+  "a member's calls and requests hang during a cut, and the calls fail when it heals",
+  async (t) => {
+    const { server, client, seen, send, after } = await connected('a1')
+    const channel = client.network.grpcChannel({ address, connectTimeoutMs: 500, messageBytesMax: 1000 })
+    const ask = (): void => {
+      send()
+      void channel.unary('/a.B/C', Uint8Array.of(1)).then(
+        () => seen.push('reply'),
+        (error: Error) => seen.push(error.message),
+      )
+    }
+    server.actions.get('cut')?.(undefined)
+    ask()
+    t.same(await after(3000), [])
+    server.actions.get('heal')?.(undefined)
+    t.same((await after(1000)).sort(), ['request', 'response', 'the links were cut while the call was open'])
+    ask()
+    t.same((await after(1000)).sort(), ['reply', 'request', 'response'])
+  },
+)

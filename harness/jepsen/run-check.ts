@@ -41,14 +41,6 @@ export interface CheckPlan {
 
 type CheckPlatform = Pick<Platform, 'clock' | 'random' | 'files'>
 
-interface Recorded {
-  readonly history: History
-  /** Includes the faults that hit no member. */
-  readonly strikes: readonly Injection[]
-  /** The faults that could not be injected or removed. */
-  readonly problems: readonly string[]
-}
-
 const waitMsMax = 60_000
 /** How long a fault waits for a successful write and for its target to be available. */
 const recoveryMsMax = 10_000
@@ -69,8 +61,7 @@ export async function runCheck(platform: CheckPlatform, subject: Subject, plan: 
     members.flatMap((member) =>
       lastLines(platform.files, subject.logFileOf(member), logLinesMax).map((line) => `${member} ${line}`),
     )
-  let recorded: Recorded
-  try {
+  const recordWhenReady = async () => {
     while (
       !plan.signal.aborted &&
       sampler.inRole('leader').length + sampler.inRole('follower').length < members.length
@@ -79,12 +70,12 @@ export async function runCheck(platform: CheckPlatform, subject: Subject, plan: 
       if (crash !== undefined || clock.monotonicMs() > waitMsMax) throw notReady(crash, logs())
       await sleep(clock, pollMs)
     }
-    recorded = await record({ ...platform, clock }, subject, membersTarget(subject, sampler), plan)
-  } finally {
-    done.abort()
-    await sampling
+    return record({ ...platform, clock }, subject, membersTarget(subject, sampler), plan)
   }
-  const { history, strikes, problems } = recorded
+  const { history, strikes, problems } = await recordWhenReady().finally(() => {
+    done.abort()
+    return sampling
+  })
   const rates = strikes.map(({ fault }) => (fault.kind === 'clock-drift' ? fault.ratePercent / 100 : 1))
   const checkOptions = { clockRateMax: Math.max(1, ...rates), reads: plan.reads }
   const atMs = clock.monotonicMs()
@@ -118,12 +109,8 @@ export async function runCheck(platform: CheckPlatform, subject: Subject, plan: 
   }
 }
 
-async function record(
-  { clock, random }: CheckPlatform,
-  subject: Subject,
-  target: Target,
-  plan: CheckPlan,
-): Promise<Recorded> {
+/** `strikes` includes the faults that hit no member. `problems` are those that could not be injected. */
+async function record({ clock, random }: CheckPlatform, subject: Subject, target: Target, plan: CheckPlan) {
   const { members, isShared } = subject
   const { clients, timeMs, signal } = plan
   const prefix = `/skedia/check/${uuid(random).slice(0, 8)}/`
