@@ -7,7 +7,7 @@ export interface Model {
   readonly module: string
   /** The name of the temporal formula. Default `Spec`. */
   readonly specification?: string
-  /** TLA+ expressions. `m1` to `m9` and `None` are model values. */
+  /** TLA+ expressions. `None`, and `m1`, `m2` and so on, are model values. */
   readonly constants: Readonly<Record<string, string | number>>
   readonly invariants: readonly string[]
   readonly properties?: readonly string[]
@@ -27,7 +27,6 @@ export interface TlcResult {
 }
 
 const sources = fileURLToPath(new URL('../tla', import.meta.url))
-const modelValues = ['None', ...Array.from({ length: 9 }, (_, index) => `m${index + 1}`)]
 
 /** Leaves `Model.tla`, `Model.cfg` and `tlc.log` in `directory`. @throws Error if TLC itself fails */
 export async function runTlc(jar: string, model: Model, directory: string): Promise<TlcResult> {
@@ -76,13 +75,24 @@ export function resultOf(
   return { violated, states, steps: output.match(/^State \d+: </gm)?.length ?? 0 }
 }
 
+/** A trace names a new member for each one that was added, so their number has no bound. */
+export function membersOf({ constants }: Pick<Model, 'constants'>): readonly string[] {
+  return [
+    ...new Set([
+      'm1',
+      ...(Object.values(constants)
+        .join()
+        .match(/\bm\d+\b/g) ?? []),
+    ]),
+  ]
+}
+
 function moduleOf({ module, constants }: Model): string {
-  const own = modelValues.filter((name) => name !== 'None')
   const definitions = Object.entries(constants).map(([name, value]) => `The${name} == ${value}`)
   return [
     '---- MODULE Model ----',
     `EXTENDS ${module}`,
-    `CONSTANTS ${own.join(', ')}`,
+    `CONSTANTS ${membersOf({ constants }).join(', ')}`,
     ...definitions,
     '====\n',
   ].join('\n')
@@ -92,7 +102,7 @@ function configurationOf(model: Model): string {
   const hasNone = /^(Raft|Election)/.test(model.module)
   const lines = [
     `SPECIFICATION ${model.specification ?? 'Spec'}`,
-    ...modelValues.flatMap((name) => (name !== 'None' || hasNone ? `CONSTANT ${name} = ${name}` : [])),
+    ...[...(hasNone ? ['None'] : []), ...membersOf(model)].map((name) => `CONSTANT ${name} = ${name}`),
     ...Object.keys(model.constants).map((name) => `CONSTANT ${name} <- The${name}`),
     ...model.invariants.map((name) => `INVARIANT ${name}`),
     ...(model.properties ?? []).map((name) => `PROPERTY ${name}`),
