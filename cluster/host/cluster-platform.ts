@@ -22,7 +22,7 @@ export interface ClusterPlatform extends Platform {
   /** The backend of the member whose data is in `directory`. */
   backendAt(directory: string): 'level' | BackendHost
   /** Undefined if the path cannot be examined. */
-  spaceAt(path: string): Space | undefined
+  readonly spaceAt: (path: string) => Space | undefined
 }
 
 /** Most starts issue no certificate, and the library is slow to load. */

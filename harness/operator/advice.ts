@@ -4,6 +4,7 @@
  * a remark that may name a machine or a condition.
  */
 import type { Fix } from '../../cluster/messages/cli-error.ts'
+import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
 
 export interface Outcome {
   readonly isOk: boolean
@@ -11,6 +12,8 @@ export interface Outcome {
   readonly advice: readonly (readonly Fix[])[]
   /** The command that `skedia token` printed. */
   readonly printed?: string | undefined
+  /** What `skedia status` reported. */
+  readonly status?: ClusterStatus
 }
 
 export interface Site {

@@ -4,6 +4,7 @@
  * are journalled, so a power loss keeps a prefix of the unsynced ones.
  */
 import { type Disk, DiskError, type DiskFile } from '../disk.ts'
+import type { FileStat } from '../files.ts'
 import type { Random } from '../random.ts'
 import type { EventLoop, EventOwner } from './event-loop.ts'
 
@@ -13,7 +14,14 @@ interface PendingWrite {
 }
 
 /** A file's current contents, its durable contents, and the pending writes between them. */
-class Inode {
+export class Inode {
+  // Only `files.ts` uses these five. They are durable with the name.
+  type: FileStat['type'] = 'file'
+  mode = 0o600
+  modifiedMs = 0
+  number = 0
+  /** Of a symbolic link. */
+  target: string | undefined
   current: Uint8Array = new Uint8Array(0)
   sizeBytes = 0
   durable: Uint8Array = new Uint8Array(0)
@@ -22,13 +30,23 @@ class Inode {
   write(bytes: Uint8Array, position: number): void {
     const end = position + bytes.length
     if (end > this.current.length) {
-      const grown = new Uint8Array(Math.max(end, this.current.length * 2, 4096))
+      const grown = new Uint8Array(Math.max(end, this.current.length * 2))
       grown.set(this.current.subarray(0, this.sizeBytes))
       this.current = grown
     }
     this.current.set(bytes, position)
     this.sizeBytes = Math.max(this.sizeBytes, end)
     this.pending.push({ position, bytes: bytes.slice() })
+  }
+
+  read(position = 0, length = this.sizeBytes): Uint8Array {
+    return this.current.slice(position, Math.min(position + length, this.sizeBytes))
+  }
+
+  /** A durable copy. */
+  copy(): Inode {
+    const [current, durable] = [this.read(), this.read()]
+    return Object.assign(new Inode(), this, { current, durable, pending: [] })
   }
 
   truncate(sizeBytes: number): void {
@@ -98,6 +116,9 @@ export interface SimDiskFaults {
   freeBytes: number | undefined
   /** Syncs fail. As on Linux, the data stays readable, but no later sync makes it durable. */
   failsSyncs: boolean
+  /** No file or directory can be created. */
+  lacksInodes?: boolean
+  isReadOnly?: boolean
 }
 
 /** The disk of one machine; it outlives the processes that use it. */
@@ -106,6 +127,7 @@ export class SimDisk {
   readonly #loop: EventLoop
   readonly #random: Random
   #requestCount = 0
+  #inodeCount = 0
   #durableVersion = 0
   #names: Names = new Map()
   #durableNames: Names = new Map()
@@ -147,22 +169,61 @@ export class SimDisk {
     this.#journal = []
   }
 
-  /** Copies the files, as of a stopped machine. Returns a function that puts the copy back. */
-  saveCopy(): () => void {
-    const contents = Array.from(this.#names, ([path, { current, sizeBytes }]) => ({
-      path,
-      bytes: current.slice(0, sizeBytes),
-    }))
-    return () => {
-      this.wipe()
-      this.#durableVersion += 1
-      for (const { path, bytes } of contents) {
-        const inode = new Inode()
-        inode.write(bytes, 0)
-        inode.settle(1)
-        for (const names of [this.#names, this.#durableNames]) names.set(path, inode)
-      }
+  /** Copies what is below `directory`. Returns a function that durably puts the copy back, or elsewhere. */
+  saveCopy(directory = ''): (to?: string) => void {
+    const saved = this.entriesAt(directory).map(
+      ([path, inode]) => [path.slice(directory.length), inode.copy()] as const,
+    )
+    return (to = directory) => {
+      this.#remove(to)
+      for (const [path, inode] of saved) this.link(to + path, inode.copy())
+      this.syncAll()
     }
+  }
+
+  /** syncfs(2). */
+  syncAll(): void {
+    this.#durableVersion += 1
+    for (const { change } of this.#journal.splice(0)) change(this.#durableNames)
+    for (const inode of this.#names.values()) inode.settle(inode.pending.length)
+  }
+
+  entry(path: string): Inode | undefined {
+    return this.#names.get(path)
+  }
+
+  /** `path` and everything below it. */
+  entriesAt(path: string): readonly (readonly [string, Inode])[] {
+    return [...this.#names].filter(([name]) => name === path || name.startsWith(`${path}/`))
+  }
+
+  hasEntriesBelow(path: string): boolean {
+    const prefix = `${path}/`
+    for (const name of this.#names.keys()) if (name.startsWith(prefix)) return true
+    return false
+  }
+
+  /** Creates or atomically replaces an entry of any type. @throws DiskError */
+  put(
+    path: string,
+    entry: Pick<Inode, 'type' | 'mode'> & {
+      readonly target?: string
+      readonly bytes?: Uint8Array
+      readonly isDurable?: boolean | undefined
+    },
+  ): void {
+    const { bytes, isDurable, ...facts } = entry
+    const inode = Object.assign(this.#newInode(path), facts)
+    this.#charge(path, bytes?.length ?? 0)
+    if (bytes?.length) inode.write(bytes, 0)
+    this.link(path, inode)
+    if (!isDurable) return
+    inode.settle(1)
+    this.#syncDirectory(parentOf(path))
+  }
+
+  link(path: string, inode: Inode): void {
+    this.#change(parentOf(path), (names) => void names.set(path, inode))
   }
 
   /** Flips one bit in a file's durable and current contents. Returns a function that flips it back. */
@@ -202,13 +263,10 @@ export class SimDisk {
   view(owner: EventOwner): Disk {
     return {
       open: (path, options = {}) => this.#open(owner, path, options),
-      readFile: (path) => {
-        const inode = this.#inode(path, 'read')
-        return inode.current.slice(0, inode.sizeBytes)
-      },
-      replaceFile: (path, bytes) => this.#replaceFile(path, bytes),
+      readFile: (path) => this.#inode(path, 'read').read(),
+      replaceFile: (path, bytes) => this.put(path, { type: 'file', mode: 0o600, bytes, isDurable: true }),
       list: (directory) => this.#list(directory),
-      exists: (path) => this.#names.has(path) || this.#list(path).length > 0,
+      exists: (path) => this.#names.has(path) || this.hasEntriesBelow(path),
       makeDirectory: () => {},
       rename: (from, to) => this.#rename(from, to),
       remove: (path) => this.#remove(path),
@@ -238,7 +296,18 @@ export class SimDisk {
     return inode
   }
 
+  #newInode(path: string): Inode {
+    if (this.faults.lacksInodes) throw new DiskError({ code: 'ENOSPC', path, attempted: 'create' })
+    const modifiedMs = Math.floor(this.#loop.nowUs / 1000)
+    return Object.assign(new Inode(), { number: ++this.#inodeCount, modifiedMs })
+  }
+
+  #requireWritable(path: string): void {
+    if (this.faults.isReadOnly) throw new DiskError({ code: 'EROFS', path, attempted: 'write' })
+  }
+
   #change(directory: string, change: (names: Names) => void): void {
+    this.#requireWritable(directory)
     change(this.#names)
     this.#journal.push({ directory, change })
   }
@@ -253,8 +322,7 @@ export class SimDisk {
   #open(owner: EventOwner, path: string, options: { create?: boolean; preallocateBytes?: number }): DiskFile {
     if (options.create) {
       if (this.#names.has(path)) throw new DiskError({ code: 'EEXIST', path, attempted: 'create' })
-      const created = new Inode()
-      this.#change(parentOf(path), (names) => void names.set(path, created))
+      this.link(path, this.#newInode(path))
     }
     const inode = this.#inode(path, 'open')
     if (options.preallocateBytes !== undefined && inode.sizeBytes < options.preallocateBytes) {
@@ -265,12 +333,13 @@ export class SimDisk {
       path,
       write: (bytes, position) => {
         if (!owner.isAlive) return
+        this.#requireWritable(path)
         if (position + bytes.length > inode.sizeBytes)
           this.#charge(path, position + bytes.length - inode.sizeBytes)
         inode.write(bytes, position)
       },
       sync: (done) => this.#sync(owner, { path, inode }, done),
-      read: (position, length) => inode.current.slice(position, Math.min(position + length, inode.sizeBytes)),
+      read: (position, length) => inode.read(position, length),
       truncate: (sizeBytes) => inode.truncate(sizeBytes),
       sizeBytes: () => inode.sizeBytes,
       close: () => {},
@@ -319,15 +388,6 @@ export class SimDisk {
     })
   }
 
-  #replaceFile(path: string, bytes: Uint8Array): void {
-    this.#charge(path, bytes.length)
-    const inode = new Inode()
-    inode.write(bytes, 0)
-    inode.settle(1)
-    this.#change(parentOf(path), (names) => void names.set(path, inode))
-    this.#syncDirectory(parentOf(path))
-  }
-
   #list(directory: string): readonly string[] {
     const prefix = `${directory}/`
     const names = new Set<string>()
@@ -338,7 +398,7 @@ export class SimDisk {
   }
 
   #rename(from: string, to: string): void {
-    const moved = [...this.#names.keys()].filter((path) => path === from || path.startsWith(`${from}/`))
+    const moved = this.entriesAt(from).map(([path]) => path)
     if (moved.length === 0) throw new DiskError({ code: 'ENOENT', path: from, attempted: `rename to ${to}` })
     this.#change(parentOf(to), (names) => {
       for (const path of moved) {

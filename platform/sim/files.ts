@@ -1,50 +1,83 @@
-/** Ordinary files in memory: one tree per machine, outliving its processes. */
+/**
+ * `Files` on a simulated disk. Both interfaces see the same tree, and a power cut tears whatever was not
+ * synced. Directories that `Disk` made exist only while they have content.
+ */
+import { DiskError } from '../disk.ts'
 import { type Files, FilesError, type FileStat } from '../files.ts'
 import { decodeText } from '../text-encoding.ts'
+import type { Inode, SimDisk } from './disk.ts'
 import type { EventLoop, EventOwner } from './event-loop.ts'
 
-type Node =
-  | { readonly type: 'file'; content: Uint8Array; mode: number; modifiedMs: number; inode: number }
-  | { readonly type: 'directory'; mode: number; modifiedMs: number; inode: number }
-  | { readonly type: 'symlink'; readonly target: string; mode: number; modifiedMs: number; inode: number }
-  | { readonly type: 'other'; mode: number; modifiedMs: number; inode: number }
+const symlinksMax = 16
 
 export class SimFiles {
   readonly #loop: EventLoop
-  readonly #nodes = new Map<string, Node>()
+  readonly #disk: SimDisk
   readonly #watchers = new Set<{ path: string; owner: EventOwner; onChange: () => void }>()
-  #inodes = 0
 
-  constructor(loop: EventLoop) {
+  constructor(loop: EventLoop, disk: SimDisk) {
     this.#loop = loop
+    this.#disk = disk
   }
 
   view(owner: EventOwner): Files {
+    const disk = this.#disk.view(owner)
+    const change = (attempted: string, path: string, work: (resolved: string) => void): void => {
+      const resolved = this.#entryPath(path)
+      try {
+        work(resolved)
+      } catch (cause) {
+        throw cause instanceof DiskError
+          ? new FilesError({ code: cause.code, path, attempted, cause })
+          : cause
+      }
+      this.#changed(resolved)
+    }
     return {
-      readText: (path) => decodeText(this.#file(path).content),
-      readBytes: (path, range) => {
-        const { content } = this.#file(path)
-        return range ? content.slice(range.position, range.position + range.length) : content.slice()
+      readText: (path) => decodeText(this.#file(path).read()),
+      readBytes: (path, range) => this.#file(path).read(range?.position, range?.length),
+      write: (path, content, { mode = 0o644, append, isDurable } = {}) =>
+        change('write', path, (resolved) => {
+          const bytes = typeof content === 'string' ? new TextEncoder().encode(content) : content
+          const file = append && this.#disk.entry(resolved) && disk.open(this.#resolve(resolved))
+          if (file) file.write(bytes, file.sizeBytes())
+          else this.#disk.put(this.#placed(resolved), { type: 'file', mode, bytes, isDurable })
+        }),
+      makeDirectory: (path, { mode = 0o755 } = {}) =>
+        change('create directory', path, (resolved) => this.#makeDirectory(resolved, mode)),
+      list: (path) => {
+        if (this.#stat(this.#resolve(path))?.type === 'directory') return disk.list(this.#resolve(path))
+        throw new FilesError({ code: 'ENOENT', path, attempted: 'list' })
       },
-      write: (path, content, options = {}) => this.#write(path, content, options),
-      makeDirectory: (path, options = {}) => this.#makeDirectory(path, options.mode ?? 0o755),
-      list: (path) => this.#list(path),
-      stat: (path) => this.#stat(path),
-      exists: (path) => this.#nodes.has(this.#resolve(path)),
-      symlink: (target, path) => this.#put(path, { type: 'symlink', target, ...this.#fresh(0o777) }),
+      stat: (path) => this.#stat(this.#entryPath(path)),
+      exists: (path) => this.#stat(this.#resolve(path)) !== undefined,
+      symlink: (target, path) =>
+        change('link', path, (resolved) =>
+          this.#disk.put(this.#placed(resolved), { type: 'symlink', mode: 0o777, target }),
+        ),
       readLink: (path) => {
-        const node = this.#nodes.get(path)
-        if (node?.type !== 'symlink') throw new FilesError({ code: 'EINVAL', path, attempted: 'read link' })
-        return node.target
+        const target = this.#disk.entry(this.#entryPath(path))?.target
+        if (target === undefined) throw new FilesError({ code: 'EINVAL', path, attempted: 'read link' })
+        return target
       },
-      link: (existing, path) => this.#put(path, this.#file(existing)),
-      rename: (from, to) => this.#rename(from, to),
-      remove: (path) => this.#remove(path),
+      link: (existing, path) =>
+        change('link', path, (resolved) => this.#disk.link(this.#placed(resolved), this.#file(existing))),
+      rename: (from, to) => {
+        change(`rename to ${to}`, from, (resolved) =>
+          disk.rename(resolved, this.#placed(this.#entryPath(to))),
+        )
+        this.#changed(this.#entryPath(to))
+      },
+      remove: (path) => change('remove', path, (resolved) => disk.exists(resolved) && disk.remove(resolved)),
       chmod: (path, mode) => {
-        this.#existing(path).mode = mode
+        const entry = this.#existing(path)
+        if (entry) entry.mode = mode
       },
       chown: (path) => void this.#existing(path),
-      makeFifo: (path) => this.#put(path, { type: 'other', ...this.#fresh(0o600) }),
+      makeFifo: (path) =>
+        change('create fifo', path, (resolved) =>
+          this.#disk.put(this.#placed(resolved), { type: 'other', mode: 0o600 }),
+        ),
       watch: (path, onChange) => {
         const watcher = { path, owner, onChange }
         this.#watchers.add(watcher)
@@ -53,123 +86,67 @@ export class SimFiles {
     }
   }
 
-  #fresh(mode: number): { mode: number; modifiedMs: number; inode: number } {
-    this.#inodes += 1
-    return { mode, modifiedMs: Math.floor(this.#loop.nowUs / 1000), inode: this.#inodes }
-  }
-
   /** Follows symbolic links in every part of a path. */
   #resolve(path: string, depth = 0): string {
-    if (depth > 16) throw new FilesError({ code: 'ELOOP', path, attempted: 'follow links of' })
+    if (depth > symlinksMax) throw new FilesError({ code: 'ELOOP', path, attempted: 'follow links of' })
     let resolved = ''
-    const parts = path.split('/').filter((part) => part !== '')
+    const parts = path.split('/').filter((part) => part !== '' && part !== '.')
     for (const [index, part] of parts.entries()) {
-      resolved = part === '..' ? resolved.slice(0, resolved.lastIndexOf('/')) : `${resolved}/${part}`
-      const node = this.#nodes.get(resolved)
-      if (node?.type !== 'symlink') continue
-      const base = node.target.startsWith('/')
-        ? node.target
-        : `${resolved.slice(0, resolved.lastIndexOf('/'))}/${node.target}`
+      resolved = part === '..' ? parentOf(resolved) : `${resolved}/${part}`
+      const target = this.#disk.entry(resolved)?.target
+      if (target === undefined) continue
+      const base = target.startsWith('/') ? target : `${parentOf(resolved)}/${target}`
       return this.#resolve([base, ...parts.slice(index + 1)].join('/'), depth + 1)
     }
     return resolved
   }
 
-  #existing(path: string): Node {
-    const node = this.#nodes.get(path) ?? this.#nodes.get(this.#resolve(path))
-    if (node === undefined) throw new FilesError({ code: 'ENOENT', path, attempted: 'find' })
-    return node
+  /** Follows symbolic links in every part but the last. */
+  #entryPath(path: string): string {
+    const name = path.slice(path.lastIndexOf('/') + 1)
+    return /^\.{0,2}$/.test(name) ? this.#resolve(path) : `${this.#resolve(parentOf(path))}/${name}`
   }
 
-  #file(path: string): Node & { type: 'file' } {
-    const node = this.#nodes.get(this.#resolve(path))
-    if (node?.type !== 'file')
-      throw new FilesError({ code: node ? 'EISDIR' : 'ENOENT', path, attempted: 'read' })
-    return node
+  /** @throws FilesError unless the path's directory exists */
+  #placed(path: string): string {
+    if (this.#stat(parentOf(path))?.type === 'directory') return path
+    throw new FilesError({ code: 'ENOENT', path, attempted: 'write' })
   }
 
-  #write(path: string, content: Uint8Array | string, options: { mode?: number; append?: boolean }): void {
-    const target = this.#resolve(path)
-    const bytes = typeof content === 'string' ? new TextEncoder().encode(content) : content.slice()
-    const previous = this.#nodes.get(target)
-    if (options.append && previous?.type === 'file') {
-      const joined = new Uint8Array(previous.content.length + bytes.length)
-      joined.set(previous.content)
-      joined.set(bytes, previous.content.length)
-      previous.content = joined
-      this.#changed(target)
-      return
-    }
-    this.#put(target, { type: 'file', content: bytes, ...this.#fresh(options.mode ?? 0o644) })
+  /** Undefined for a directory that has no entry of its own. */
+  #existing(path: string): Inode | undefined {
+    if (this.#stat(this.#entryPath(path))) return this.#disk.entry(this.#entryPath(path))
+    throw new FilesError({ code: 'ENOENT', path, attempted: 'find' })
   }
 
-  #put(path: string, node: Node): void {
-    const parent = path.slice(0, path.lastIndexOf('/'))
-    if (parent !== '' && this.#nodes.get(this.#resolve(parent))?.type !== 'directory') {
-      throw new FilesError({ code: 'ENOENT', path, attempted: 'write' })
-    }
-    this.#nodes.set(path, node)
-    this.#changed(path)
+  #file(path: string): Inode {
+    const entry = this.#disk.entry(this.#resolve(path))
+    if (entry?.type === 'file') return entry
+    throw new FilesError({ code: entry ? 'EISDIR' : 'ENOENT', path, attempted: 'read' })
   }
 
   #makeDirectory(path: string, mode: number): void {
-    let resolved = ''
-    for (const part of path.split('/').filter((piece) => piece !== '')) {
-      resolved = `${resolved}/${part}`
-      if (!this.#nodes.has(this.#resolve(resolved)))
-        this.#nodes.set(resolved, { type: 'directory', ...this.#fresh(mode) })
-    }
-  }
-
-  #list(path: string): readonly string[] {
-    const prefix = `${this.#resolve(path)}/`
-    if (this.#nodes.get(prefix.slice(0, -1))?.type !== 'directory') {
-      throw new FilesError({ code: 'ENOENT', path, attempted: 'list' })
-    }
-    const names = [...this.#nodes.keys()].filter(
-      (name) => name.startsWith(prefix) && !name.slice(prefix.length).includes('/'),
-    )
-    return names.map((name) => name.slice(prefix.length)).sort()
+    if (path === '' || this.#disk.entry(path)) return
+    this.#makeDirectory(parentOf(path), mode)
+    this.#disk.put(path, { type: 'directory', mode })
   }
 
   #stat(path: string): FileStat | undefined {
-    const node = this.#nodes.get(path) ?? this.#nodes.get(this.#resolve(path))
-    if (node === undefined) return undefined
-    const sizeBytes = node.type === 'file' ? node.content.length : 0
-    return {
-      type: node.type,
-      sizeBytes,
-      mode: node.mode,
-      uid: 0,
-      gid: 0,
-      modifiedMs: node.modifiedMs,
-      inode: node.inode,
-    }
-  }
-
-  #rename(from: string, to: string): void {
-    const moved = [...this.#nodes.keys()].filter((path) => path === from || path.startsWith(`${from}/`))
-    if (moved.length === 0) throw new FilesError({ code: 'ENOENT', path: from, attempted: `rename to ${to}` })
-    for (const path of moved) {
-      const node = this.#nodes.get(path)
-      this.#nodes.delete(path)
-      if (node) this.#nodes.set(to + path.slice(from.length), node)
-    }
-    this.#changed(from)
-    this.#changed(to)
-  }
-
-  #remove(path: string): void {
-    for (const name of [...this.#nodes.keys()]) {
-      if (name === path || name.startsWith(`${path}/`)) this.#nodes.delete(name)
-    }
-    this.#changed(path)
+    const entry = this.#disk.entry(path)
+    if (entry === undefined && path !== '' && !this.#disk.hasEntriesBelow(path)) return undefined
+    const { type = 'directory', sizeBytes = 0, mode = 0o755, modifiedMs = 0, number = 0 } = entry ?? {}
+    return { type, sizeBytes, mode, uid: 0, gid: 0, modifiedMs, inode: number }
   }
 
   #changed(path: string): void {
     for (const watcher of this.#watchers) {
-      if (path !== watcher.path && !path.startsWith(`${watcher.path}/`)) continue
-      this.#loop.schedule({ delayUs: 0, label: 'file change', owner: watcher.owner, run: watcher.onChange })
+      if (!watcher.owner.isAlive) this.#watchers.delete(watcher)
+      else if (path === watcher.path || path.startsWith(`${watcher.path}/`))
+        this.#loop.schedule({ delayUs: 0, label: 'file change', owner: watcher.owner, run: watcher.onChange })
     }
   }
+}
+
+function parentOf(path: string): string {
+  return path.slice(0, Math.max(0, path.lastIndexOf('/')))
 }

@@ -99,11 +99,12 @@ export class SimWorld {
   machine(name: string): SimMachine {
     const known = this.#machines.get(name)
     if (known) return known
+    const disk = new SimDisk(this.loop, this.random.fork(`disk ${name}`))
     const machine: SimMachine = {
       name,
       clock: new SimClock(this.loop, this.#startMs),
-      disk: new SimDisk(this.loop, this.random.fork(`disk ${name}`)),
-      files: new SimFiles(this.loop),
+      disk,
+      files: new SimFiles(this.loop, disk),
       busyLoops: 0,
     }
     this.#machines.set(name, machine)

@@ -4,6 +4,7 @@
  */
 import { takeBackup } from '../../../cluster/backup/backup.ts'
 import { readBackup } from '../../../cluster/backup/backup-file.ts'
+import { loadClusterImages } from '../../../cluster/images/image-directory.ts'
 import { findCluster } from '../../../cluster/directory/location.ts'
 import { stopCluster } from '../../../cluster/lifecycle/teardown.ts'
 import { enroll } from '../../../cluster/machine-api/join.ts'
@@ -13,12 +14,13 @@ import { CliError } from '../../../cluster/messages/cli-error.ts'
 import { fullDiskError } from '../../../cluster/messages/full-disk.ts'
 import { describeRecovery, operationNames } from '../../../cluster/supervisor/operation-requests.ts'
 import { bringUp } from '../../../cluster/lifecycle/bring-up.ts'
+import { withAdmissionProblem } from '../../../cluster/supervisor/admission-check.ts'
 import { connectControl, requireControl } from '../../../cluster/supervisor/control-client.ts'
 import { actions } from '../../../faults/actions.ts'
 import { takeOver } from '../../../cluster/lifecycle/take-over.ts'
 import { defined } from '../../../platform/assert.ts'
 import type { Outcome } from '../../operator/advice.ts'
-import { clusterDirectory as dir, type Host, type HostProcess } from './host.ts'
+import type { Host, HostProcess } from './host.ts'
 import type { Waiver } from './ledger.ts'
 
 export interface CommandHooks {
@@ -61,10 +63,12 @@ async function command(
   hooks: CommandHooks,
 ): Promise<Outcome> {
   const [name = '', second = '', third] = args
-  const found = findCluster(host.shell, platform.files, { dir })
+  const found = findCluster(host.shell, platform.files, { dir: host.directory })
   const isRunning = connectControl(platform, found) !== undefined
   if (name === 'down') return stopCluster(platform, found, false).then(() => ok)
   if (name === 'backup') return { ...ok, printed: await takeBackup(platform, found, second, { isRunning }) }
+  if (name === 'image')
+    return loadClusterImages(platform, host.shell, found, { path: third ?? '' }).then(() => ok)
   if (name === 'token') {
     const role = third === 'worker' ? third : 'control-plane'
     return {
@@ -76,9 +80,10 @@ async function command(
   const action = actions.find((one) => one === name)
   if (action) return control.act(action, second).then(() => ok)
   if (name === 'status') {
-    const { quorum, problems } = await control.status()
+    const status = await withAdmissionProblem(platform, found, await control.status())
+    const { quorum, problems } = status
     for (const { message } of problems) hooks.onNote(message)
-    return { isOk: quorum, advice: problems.map(({ fixes }) => fixes) }
+    return { isOk: quorum, advice: problems.map(({ fixes }) => fixes), status }
   }
   if (name === 'recover') {
     const plan = await control.planRecovery()
@@ -104,7 +109,7 @@ async function supervise(
   hooks: CommandHooks,
 ): Promise<Outcome> {
   const { platform } = process
-  const { shell } = host
+  const { shell, directory: dir } = host
   const flag = (name: string) => (args.includes(name) ? args[args.indexOf(name) + 1] : undefined)
   const stopping = new AbortController()
   const { signal } = stopping

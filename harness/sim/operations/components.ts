@@ -4,6 +4,7 @@
  * health.
  */
 import { listenHealth } from '../../../cluster/health/health-server.ts'
+import type { Problem } from '../../../cluster/messages/problem.ts'
 import { readIdentity } from '../../../cluster/pki/identities.ts'
 import { detailOf } from '../../../cluster/supervisor/observation.ts'
 import { defined } from '../../../platform/assert.ts'
@@ -16,24 +17,38 @@ import {
   type TlsIdentity,
 } from '../../../platform/network.ts'
 import { createStoreClient } from '../../../store/client/index.ts'
-import { startStoreMember } from '../../../store/index.ts'
+import { type StoreMemberConfig, startStoreMember } from '../../../store/index.ts'
 import type { HostProcess } from './host.ts'
 import type { Ledger } from './ledger.ts'
 
-interface Running {
+export interface Running {
   isReady(): boolean
+  isLeading?(): boolean
   detail?(): unknown
+  problems?(): readonly Problem[]
   close?(): Promise<void>
 }
 
-type Flag = (name: string) => string
+export type Flag = (name: string) => string
+/** By the kind of process. One that is not listed only reports that it is ready. */
+export type Starters = Readonly<Record<string, (process: HostProcess, flag: Flag) => Promise<Running>>>
 
 const writeEveryMs = 400
 
+export function standIns(ledger: Ledger): Starters {
+  const leader = async (): Promise<Running> => ({ isReady: () => true, isLeading: () => true })
+  return {
+    store: (process, flag) => runMember(process, flag),
+    apiserver: (process, flag) => runApiserver(process, flag, ledger),
+    'controller-manager': leader,
+    scheduler: leader,
+  }
+}
+
 export async function runComponent(
   process: HostProcess,
-  [kind, ...args]: readonly string[],
-  ledger: Ledger,
+  [kind = '', ...args]: readonly string[],
+  starters: Starters,
 ): Promise<void> {
   const flag: Flag = (name) => args.find((arg) => arg.startsWith(`--${name}=`))?.slice(name.length + 3) ?? ''
   let running: Running = { isReady: () => false }
@@ -43,22 +58,22 @@ export async function runComponent(
     {
       name: process.name,
       isReady: () => running.isReady(),
-      isLeading: () => (kind === 'controller-manager' || kind === 'scheduler' ? true : undefined),
+      isLeading: () => running.isLeading?.(),
+      problems: () => running.problems?.(),
       detail: () => running.detail?.(),
       actions: new Map(),
       actionToken: undefined,
     },
   )
-  running =
-    kind === 'store'
-      ? await runMember(process, flag)
-      : kind === 'apiserver'
-        ? await runApiserver(process, flag, ledger)
-        : { isReady: () => true }
+  running = (await starters[kind]?.(process, flag)) ?? { isReady: () => true }
   process.onTerminate = () => void Promise.allSettled([running.close?.()]).then(() => process.end(0))
 }
 
-async function runMember({ name, platform, end }: HostProcess, flag: Flag): Promise<Running> {
+export async function runMember(
+  { name, platform, end }: HostProcess,
+  flag: Flag,
+  config: Partial<StoreMemberConfig> = {},
+): Promise<Running> {
   const identity = (prefix: string): TlsIdentity =>
     readIdentity(platform.files, {
       ca: flag(`${prefix}trusted-ca-file`),
@@ -79,6 +94,7 @@ async function runMember({ name, platform, end }: HostProcess, flag: Flag): Prom
     tls: asServerTls(identity(''), 'required'),
     peerTls: identity('peer-'),
     raftTuning: { walSegmentBytes: 64 * 1024 },
+    ...config,
   })
   void member.removed.then(() => end(1))
   return { isReady: () => true, detail: () => detailOf(member), close: () => member.close() }
@@ -132,7 +148,7 @@ function nodeAddressOf({ name }: HostProcess): string {
   return `10.64.0.${10 + Number(name.slice(1))}`
 }
 
-function addressOf(text: string): Address {
+export function addressOf(text: string): Address {
   const [, host, port] = defined(/([\d.]+):(\d+)$/.exec(text), `an address in ${text}`)
   return { host: host ?? '', port: Number(port) }
 }

@@ -6,6 +6,7 @@ import type { ClusterPlatform } from '../../../cluster/host/cluster-platform.ts'
 import type { Shell } from '../../../cluster/host/shell.ts'
 import { messageOf } from '../../../platform/assert.ts'
 import { type Deferred, deferred } from '../../../platform/deferred.ts'
+import type { Files } from '../../../platform/files.ts'
 import type { Log } from '../../../platform/log.ts'
 import type { Address } from '../../../platform/network.ts'
 import {
@@ -17,9 +18,9 @@ import {
 } from '../../../platform/processes.ts'
 import type { SimMachine, SimProcess, SimWorld } from '../../../platform/sim/index.ts'
 import { simX509 } from './certificates.ts'
-import { filesOn, watchedDisk } from './disk-files.ts'
 import { fileBackendHost } from './file-backend.ts'
 import type { Lan } from './lan.ts'
+import { watchedDisk, watchedFiles } from './watched-disk.ts'
 
 export interface HostProcess {
   readonly pid: number
@@ -32,7 +33,16 @@ export interface HostProcess {
   end(code: number): void
 }
 
+/** Mounts and helper programs, for a machine that runs containers. */
+export interface Kernel {
+  /** The files as a process sees them, given its view of the disk. */
+  filesOf(disk: Files, owner: SimProcess): Files
+  /** Undefined for a program that it does not model. */
+  run(caller: HostProcess, options: Parameters<Processes['run']>[0]): ReturnType<Processes['run']> | undefined
+}
+
 export interface HostOptions {
+  readonly kernel?: Kernel
   readonly world: SimWorld
   readonly lan: Lan
   readonly address: string
@@ -59,9 +69,28 @@ export const clusterDirectory = `${stateHome}/skedia`
 const spawnMs = 30
 const roomyBytes = 2 ** 34
 
+/** What the supervisor's checks look for outside its directory. */
+const systemFiles = [
+  '/proc/sys/net/ipv4/ip_forward',
+  '/proc/sys/net/bridge/bridge-nf-call-iptables',
+  '/sys/fs/cgroup/cgroup.controllers',
+  '/usr/lib/cni/bridge',
+  '/usr/lib/cni/host-local',
+  ...'runc ip nft nsenter unshare mount umount perl tar'.split(' ').map((name) => `/usr/bin/${name}`),
+]
+
+export function installSystem(files: Files): void {
+  files.makeDirectory('/backups')
+  for (const path of systemFiles) {
+    files.makeDirectory(path.slice(0, path.lastIndexOf('/')))
+    files.write(path, '1', { isDurable: true })
+  }
+}
+
 export class Host {
   readonly machine: SimMachine
   readonly shell: Shell
+  directory = clusterDirectory
   readonly #options: HostOptions
   readonly #table = new Map<number, Entry>()
   #address: string
@@ -73,6 +102,7 @@ export class Host {
     // The name is the first address, which is what a server sees a joining machine connect from.
     this.machine = options.world.machine(options.address)
     options.lan.hosts.set(options.address, this.machine.name)
+    installSystem(this.machine.files.view({ name: 'installer', isAlive: true, isPaused: false }))
     const output = { isTty: false, columns: () => 100, write: () => {} }
     this.shell = {
       ...{ args: [], env: { XDG_STATE_HOME: '/state' }, cwd: '/', uid: 0, platform: 'linux x64' },
@@ -110,32 +140,36 @@ export class Host {
     name: string,
     { parent, logFile }: { readonly parent?: number; readonly logFile?: string | undefined } = {},
   ): HostProcess {
-    const { world, lan, apiserverFor, onChange } = this.#options
+    const { world, lan, apiserverFor, onChange, kernel } = this.#options
     const pid = ++this.#lastPid
     const exit = deferred<ProcessExit>()
     const onCrash = (error: unknown) => {
       if (error instanceof Killed) return
       // A member exits if its log cannot be written. Any other uncaught error is a bug.
-      if (!/ENOSPC|no space/.test(messageOf(error)) || !name.startsWith('m'))
+      if (!/ENOSPC|EROFS|no space/.test(messageOf(error)) || !name.startsWith('m'))
         world.violate(`${sim.name}: ${error instanceof Error ? error.stack : messageOf(error)}`)
       process.end(70)
     }
     const sim = world.startProcess({ name: `${this.machine.name}/${name}`, machine: this.machine, onCrash })
-    const disk = watchedDisk(sim.platform.disk, () => {
+    const beforeChange = (): void => {
       if (sim.isAlive) onChange(process, this)
       // Its code runs on until the end of the event, and must have no effect.
       if (!sim.isAlive) throw new Killed(`${sim.name} is dead`)
-    })
+    }
+    const disk = watchedDisk(sim.platform.disk, beforeChange)
     const platform: ClusterPlatform = {
       ...sim.platform,
       disk,
-      files: filesOn(disk),
+      files: watchedFiles(kernel?.filesOf(sim.platform.files, sim) ?? sim.platform.files, beforeChange),
       network: lan.view(sim.platform.network, this.machine.name, () => apiserverFor(this)),
-      processes: this.#processesOf(pid, sim),
+      processes: this.#processesOf(pid, sim, () => process),
       log: this.#logOf(sim, pid, logFile),
       x509: simX509(sim.platform),
       backendAt: (directory) => fileBackendHost({ clock: sim.platform.clock, disk }, directory),
-      spaceAt: () => ({ freeBytes: this.machine.disk.faults.freeBytes ?? roomyBytes, device: 1 }),
+      spaceAt: () => {
+        const { freeBytes = roomyBytes, lacksInodes, isReadOnly } = this.machine.disk.faults
+        return { freeBytes, freeInodes: lacksInodes ? 0 : undefined, isReadOnly, device: 1 }
+      },
     }
     const process: HostProcess = {
       ...{ pid, name, platform, exited: exit.promise },
@@ -178,12 +212,15 @@ export class Host {
       if (parent === pid) process.platform.clock.setTimer(spawnMs, () => process.end(0))
   }
 
-  #processesOf(pid: number, owner: SimProcess): Processes {
+  #processesOf(pid: number, owner: SimProcess, self: () => HostProcess): Processes {
     return {
       pid,
       spawn: (options) =>
         owner.isAlive ? Promise.resolve(this.#spawn(pid, owner, options)) : new Promise(() => {}),
-      run: async ({ command, args }) => {
+      run: async (options) => {
+        const { command, args } = options
+        const modelled = this.#options.kernel?.run(self(), options)
+        if (modelled) return modelled
         if (command === 'ss' || args.includes('firewalld'))
           throw new ProcessError({ command, code: 'ENOENT' })
         const hasAddress = args.join(' ') === `-4 address show to ${this.#address}`
@@ -217,7 +254,8 @@ export class Host {
   }
 
   #logOf(sim: SimProcess, pid: number, logFile: string | undefined): Log {
-    const files = filesOn(sim.platform.disk)
+    const { files } = sim.platform
+    const { faults } = this.machine.disk
     const level =
       (name: 'info' | 'warn' | 'error'): Log['info'] =>
       (msg, fields) => {
@@ -226,7 +264,8 @@ export class Host {
         if (name !== 'info' || logFile === undefined) sim.platform.log[name](msg, fields)
         if (msg === 'step')
           this.#options.onStep(process, this, `${fields?.['operation']}: ${fields?.['step']}`)
-        if (logFile && name !== 'info' && this.machine.disk.faults.freeBytes === undefined)
+        const isWritable = faults.freeBytes === undefined && !faults.isReadOnly && !faults.lacksInodes
+        if (logFile && name !== 'info' && isWritable)
           files.write(logFile, `${JSON.stringify({ level: name, msg, pid, ...fields })}\n`, { append: true })
       }
     const log: Log = {

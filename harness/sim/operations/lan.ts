@@ -36,7 +36,7 @@ export class Lan {
       request: Request,
     ): Request => {
       const url = new URL(request.url)
-      const address = { host: url.hostname, port: Number(url.port) }
+      const address = { host: url.hostname.replace('localhost', '127.0.0.1'), port: Number(url.port) }
       const target = resolve(address.port === defaultBasePort ? apiserver() : address)
       const headers = { ...request.headers, host: url.host }
       return {

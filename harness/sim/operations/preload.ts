@@ -4,6 +4,8 @@
  */
 export async function preloadSupervisor(): Promise<void> {
   await import('../../../cluster/machine-api/machine-server.ts')
+  await import('../../../kubelet/index.ts')
+  await import('../../../kubelet/images/index.ts')
   await import('../../../cluster/machines/token-list.ts')
   await import('../../../cluster/operations/operations.ts')
   await import('../../../cluster/operations/rebuild/rebuild.ts')

@@ -10,8 +10,7 @@ import type { Address } from '../../../platform/network.ts'
 import { type Outcome, type Site, tendOnce } from '../../operator/advice.ts'
 import type { Simulation } from '../simulation.ts'
 import { runCommand } from './commands.ts'
-import { runComponent } from './components.ts'
-import { filesOn } from './disk-files.ts'
+import { runComponent, standIns } from './components.ts'
 import type { StepFault } from './faults.ts'
 import { clusterDirectory as dir, Host } from './host.ts'
 import { Lan } from './lan.ts'
@@ -52,7 +51,7 @@ export class SimSite implements Site {
       world: this.simulation.world,
       lan: this.#lan,
       address: this.newAddress(),
-      run: (_host, process, args) => runComponent(process, args, this.ledger),
+      run: (_host, process, args) => runComponent(process, args, standIns(this.ledger)),
       apiserverFor: (from) => this.#apiserverFor(from),
       onStep: (process, at, step) => {
         this.steps.push({ host: at, step })
@@ -73,8 +72,8 @@ export class SimSite implements Site {
 
   /** The disk of a machine, without a process. */
   storageOf({ machine }: Host) {
-    const disk = machine.disk.view({ name: 'operator', isAlive: true, isPaused: false })
-    return { disk, files: filesOn(disk) }
+    const operator = { name: 'operator', isAlive: true, isPaused: false }
+    return { disk: machine.disk.view(operator), files: machine.files.view(operator) }
   }
 
   definitionOf(host: Host): ClusterFile | undefined {
