@@ -142,6 +142,15 @@ export class WorkQueue<K extends string = string> {
     this.#delayed.set(key, { atMs, timer })
   }
 
+  /** Adds all delayed keys now. */
+  endDelays(): void {
+    for (const [key, { timer }] of [...this.#delayed]) {
+      timer.cancel()
+      this.#delayed.delete(key)
+      this.add(key)
+    }
+  }
+
   /** Adds `key` after its back-off, which doubles with each call until `forget`. */
   addRateLimited(key: K): void {
     const failures = this.#failures.get(key) ?? 0

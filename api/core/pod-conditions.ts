@@ -3,6 +3,7 @@
  *
  * Source: kubernetes pkg/api/v1/pod/util.go.
  */
+import { remainingWaitMs } from '../meta/time.ts'
 import { findCondition } from '../meta/conditions.ts'
 import type { Pod, PodCondition } from '../types.ts'
 
@@ -21,7 +22,7 @@ export function isPodAvailable(pod: Pod, minReadySeconds: number, nowMs: number)
   if (ready?.status !== 'True') return false
   if (minReadySeconds === 0) return true
   const since = Date.parse(ready.lastTransitionTime ?? '')
-  return !Number.isNaN(since) && since + minReadySeconds * 1000 <= nowMs
+  return !Number.isNaN(since) && remainingWaitMs(since, minReadySeconds * 1000, nowMs) <= 0
 }
 
 /** A Succeeded or Failed pod never runs again. */

@@ -82,7 +82,7 @@ function recent(
   seconds: number,
   nowMs: number,
 ): readonly TimestampedReplicas[] {
-  return moments.filter(({ atMs }) => atMs > nowMs - seconds * 1000)
+  return moments.filter(({ atMs }) => atMs > nowMs - seconds * 1000 && atMs <= nowMs)
 }
 
 const ready: Reason = { reason: 'ReadyForNewScale', message: 'recommended size matches current size' }

@@ -30,10 +30,17 @@ export interface Due {
   readonly nextMs: number | undefined
 }
 
+/**
+ * As in cron(8): after a smaller step back, the times that repeat are skipped. A larger one is a correction,
+ * and the schedule goes on from the new time.
+ */
+const clockCorrectionMs = 3 * 3_600_000
+
 export function dueRun(cronJob: CronJob, { schedule, offsetAt }: Schedule, nowMs: number): Due {
   const next = (ms: number) => nextCronTime(schedule, ms, offsetAt)
-  const lastMs =
+  const recordedMs =
     parseTime(cronJob.status?.lastScheduleTime) ?? parseTime(cronJob.metadata.creationTimestamp) ?? nowMs
+  const lastMs = recordedMs > nowMs + clockCorrectionMs ? nowMs - 60_000 : recordedMs
   const { startingDeadlineSeconds: deadline } = cronJob.spec ?? {}
   const sinceMs =
     deadline === undefined || deadline === null ? lastMs : Math.max(lastMs, nowMs - deadline * 1000)

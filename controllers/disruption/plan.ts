@@ -144,7 +144,8 @@ function stillDisrupted({ budget, pods, nowMs }: ObservedBudget) {
     const at = disrupted[name]
     if (at === undefined || isPodTerminating(pod)) continue
     const endMs = (parseTime(at) ?? 0) + disruptedTimeoutMs
-    if (endMs < nowMs) {
+    // A time far in the future shows that the clock has been set back.
+    if (endMs < nowMs || endMs - nowMs > 2 * disruptedTimeoutMs) {
       overdue.push(name)
       continue
     }

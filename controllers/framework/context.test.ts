@@ -56,3 +56,21 @@ t.test('a key that keeps changing is paced, and does not delay other keys', asyn
   )
   t.same(quiet.map(Math.round), [510])
 })
+
+t.test('a delayed key is reconciled soon after the clock has stepped', async (t) => {
+  const { world, tasks, running } = setUp()
+  let runs = 0
+  const queue = running.contextOf({ name: 'ttl-controller' }).reconciler('daily', {
+    reconcile: async () => {
+      runs += 1
+      return { requeueAfterMs: 86_400_000 }
+    },
+  })
+  queue.add('key')
+  await Promise.all([running.start(), world.run(60_000)])
+  t.equal(runs, 1)
+  world.machine('c1').clock.wallOffsetMs = 86_400_000
+  await world.run(60_000)
+  t.equal(runs, 2)
+  await tasks.close()
+})

@@ -25,6 +25,7 @@ import type {
 import { KeyRateLimiter } from './key-rate-limiter.ts'
 
 const workersDefault = 5
+const clockCheckMs = 10_000
 /** The maximum retry delay for a failing key. */
 const retryDelayMsMax = 60_000
 
@@ -46,6 +47,7 @@ export interface RunningContext {
 interface Setup extends Omit<Controller, 'start'> {
   readonly caches: Set<Syncing>
   readonly starters: (() => void)[]
+  readonly queues: WorkQueue[]
   isRunning: boolean
 }
 
@@ -73,7 +75,7 @@ export function createContext(
   }
   return {
     contextOf: (controller) => {
-      const setup: Setup = { ...controller, caches: new Set(), starters: [], isRunning: false }
+      const setup: Setup = { ...controller, caches: new Set(), starters: [], queues: [], isRunning: false }
       setups.push(setup)
       const account = accountOf(controller.name)
       const client = term.fenced(
@@ -99,6 +101,7 @@ export function createContext(
     },
     start: async () => {
       informers.start()
+      tasks.run('clock steps', (signal) => followClockSteps(platform, setups, signal))
       for (const setup of setups) tasks.run(setup.name, (signal) => startWhenReady(setup, signal))
       await informers.waitForSync(tasks.signal)
       hasStarted = true
@@ -108,6 +111,24 @@ export function createContext(
     close: async () => {
       await Promise.all([...recorders.values()].map((recorder) => recorder.close()))
     },
+  }
+}
+
+/**
+ * Most delays stand for a deadline on the wall clock, such as a CronJob's next run. When that clock steps, or
+ * a laptop wakes, every delayed key is reconciled again.
+ */
+async function followClockSteps(
+  { clock }: ControllerPlatform,
+  setups: readonly Setup[],
+  signal: AbortSignal,
+): Promise<void> {
+  const offsetMs = (): number => clock.wallMs() - clock.monotonicMs()
+  for (;;) {
+    const beforeMs = offsetMs()
+    await sleep(clock, clockCheckMs, signal)
+    if (Math.abs(offsetMs() - beforeMs) < clockCheckMs) continue
+    for (const { queues } of setups) for (const queue of queues) queue.endDelays()
   }
 }
 
@@ -137,13 +158,14 @@ function cachesOf(informers: Informers, setup: Setup): Pick<ControllerContext, '
 function loopsOf(
   platform: ControllerPlatform,
   tasks: TaskGroup,
-  { starters }: Setup,
+  { starters, queues }: Setup,
 ): Pick<ControllerContext, 'reconciler' | 'every'> {
   const { clock, metrics } = platform
   return {
     reconciler: (name, reconciler) => {
       const queue = new WorkQueue({ clock, name, metrics, maxDelayMs: retryDelayMsMax })
       tasks.signal.addEventListener('abort', () => queue.close(), { once: true })
+      queues.push(queue)
       starters.push(() => startWorkers({ platform, tasks, name, queue, reconciler }))
       return queue
     },

@@ -15,7 +15,7 @@
 import { backoffMs } from '../../platform/liveness.ts'
 import { isPodReady, isPodTerminating } from '../../api/core/pod-conditions.ts'
 import { findCondition, isConditionTrue } from '../../api/meta/conditions.ts'
-import { formatTime } from '../../api/meta/time.ts'
+import { formatTime, parseTime, remainingWaitMs } from '../../api/meta/time.ts'
 import type { Job, Pod } from '../../api/persisted.ts'
 import type { JobCondition, JobStatus } from '../../api/types.ts'
 import { rankForDeletion } from '../framework/pod-ranking.ts'
@@ -168,11 +168,12 @@ function conclude(
   const isFailure = outcome.target === 'FailureTarget'
   const type = isFailure ? 'Failed' : 'Complete'
   const status = withCondition(announced, { type, status: 'True', reason, message }, observed)
-
+  // The API refuses a completion before the start, which a clock that was set back would give.
+  const completionTime = formatTime(Math.max(nowMs, parseTime(status.startTime) ?? 0))
   return {
     ...base,
     end: [],
-    status: isFailure ? status : { ...status, completionTime: formatTime(nowMs) },
+    status: isFailure ? status : { ...status, completionTime },
     event: isFailure ? { type: 'Warning', reason, message } : completed,
   }
 }
@@ -311,12 +312,12 @@ function delayMs(failures: number): number {
 function retryDelayMs(observed: ObservedJob): number {
   const { nowMs } = observed
   const recent = [...recentFailuresMs(observed).values()]
-  return recent.length === 0 ? 0 : Math.max(...recent) + delayMs(recent.length) - nowMs
+  return recent.length === 0 ? 0 : remainingWaitMs(Math.max(...recent), delayMs(recent.length), nowMs)
 }
 
 /** How long an index waits after its last failed pod. */
 function indexBackoffMs(last: Pod | undefined, nowMs: number): number {
-  return last ? finishedMs(last) + delayMs(failuresBefore(last) + 1) - nowMs : 0
+  return last ? remainingWaitMs(finishedMs(last), delayMs(failuresBefore(last) + 1), nowMs) : 0
 }
 
 /** The failures since the last success. A pod that the controller itself has discarded is none. */
