@@ -35,8 +35,9 @@ export function cloudNodeLifecycleController(instances: Instances): CloudControl
     name: 'cloud-node-lifecycle-controller',
     start: (context) => {
       const events = context.recorder('cloud-node-lifecycle-controller')
+      const known = context.informer(nodes)
       context.every('cloud-node-lifecycle', checkMs, async (signal) => {
-        for (const node of context.informer(nodes).list()) {
+        for (const node of known.list()) {
           if (isReady(node) || (await instances.exists(node))) continue
           const { name, uid } = node.metadata
           events.event(
