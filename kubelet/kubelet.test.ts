@@ -302,6 +302,31 @@ t.test('memory pressure evicts pods one at a time and rejects BestEffort pods', 
   await node.stop()
 })
 
+t.test('a shortage of inodes evicts the pod with the most files, and says so', async (t) => {
+  const node = await nodeWith()
+  const scratch = { containers: [containerOf('c', { volumeMounts: [{ name: 'e', mountPath: '/e' }] })] }
+  for (const name of ['large', 'litter'])
+    await node.create(name, { ...scratch, volumes: [{ name: 'e', emptyDir: {} }] })
+  node.host.volumes.measure = async (paths, unit) =>
+    paths.map((path) => (path.includes('litter') === (unit === 'inodes') ? 5_000_000 : 2))
+  await node.run(1000)
+  node.usage = { filesAvailable: 100 }
+  await node.run(10_000)
+  t.same(await node.running(), ['large/c/0'])
+  t.match((await node.pod('litter'))?.status?.message, /low on resource: inodes.*available: 100\./)
+  t.match(node.kubelet?.problems(), [{ message: /short of inodes/, fixes: [{ command: /^df -i/ }] }])
+  node.usage = {}
+  await node.run(60_000)
+  t.match(node.kubelet?.problems(), [{ message: /DiskPressure ends in 2\d\d s/ }])
+  await node.run(300_000)
+  t.match(
+    node.kubelet?.problems(),
+    [{ message: /has the taint node.kubernetes.io\/not-ready/ }],
+    'no controller runs here',
+  )
+  await node.stop()
+})
+
 t.test('a pod that exceeds activeDeadlineSeconds is terminated and Failed', async (t) => {
   const node = await nodeWith()
   await node.create('web', { activeDeadlineSeconds: 5 })

@@ -37,7 +37,7 @@ import { runImageGc } from './images/image-gc.ts'
 import { NodeAgent } from './node/node-agent.ts'
 import { allocatableOf, capacityOf } from './node/node-object.ts'
 import type { MachineFacts, NodeHost } from './node-host.ts'
-import { type NodeProblem, nodeProblems } from './node/node-problems.ts'
+import { type NodeProblem, nodeProblems, obstacleOf } from './node/node-problems.ts'
 import { PodManager } from './pod-manager.ts'
 import type { Pod } from './pod.ts'
 import { KubeletMetrics } from './stats/kubelet-metrics.ts'
@@ -58,6 +58,8 @@ import type { KubeletPlatform } from './platform.ts'
 const filesPeriodMs = 1000
 /** With neither source configured, the loop only removes orphaned mirror pods. */
 const idlePeriodMs = 60_000
+/** A node that has just started, or recovered, loses its taints within this time. */
+const obstacleGraceMs = 10_000
 
 export interface Kubelet extends Component {
   /** The server's port; undefined if the server is disabled. */
@@ -108,6 +110,7 @@ class RunningKubelet implements Kubelet {
   #podResources: Listener | undefined
   #subscription: { close(): void } | undefined
   #isRegistered = false
+  #obstacle: { readonly text: string; readonly sinceMs: number } | undefined
   /** True once the informers have synced. */
   #mayStart = false
 
@@ -159,6 +162,7 @@ class RunningKubelet implements Kubelet {
       delete: () => {
         platform.log.warn('the Node was deleted; it is registered again unless the kubelet stops')
         this.#agent.onNodeDeleted()
+        this.#noteObstacle(undefined)
       },
     })
     const allocatable = allocatableOf(config, capacityOf(config, parts.facts))
@@ -184,12 +188,22 @@ class RunningKubelet implements Kubelet {
   }
 
   problems(): readonly NodeProblem[] {
-    return nodeProblems(this.#context)
+    const { clock } = this.#parts.platform
+    const isLasting = this.#obstacle && clock.monotonicMs() - this.#obstacle.sinceMs > obstacleGraceMs
+    return nodeProblems(this.#context, {
+      pressures: this.#eviction.states(),
+      podFailures: this.#manager.pods.flatMap(({ metadata }) => {
+        const failure = this.#manager.worker(metadata.uid)?.nodeFailure
+        return failure === undefined ? [] : `pod ${metadata.namespace}/${metadata.name}: ${failure}`
+      }),
+      obstacle: isLasting && this.#context.mayStart() ? this.#obstacle?.text : undefined,
+    })
   }
 
   async start(): Promise<void> {
     const { platform, config, host } = this.#parts
     const { port, hostProcessesFile } = config
+    this.#noteObstacle(undefined)
     const hostProcesses =
       hostProcessesFile === undefined ? undefined : new HostProcesses(this.#context, hostProcessesFile)
     if (port !== undefined) {
@@ -238,7 +252,14 @@ class RunningKubelet implements Kubelet {
     await this.#events.close()
   }
 
+  #noteObstacle(node: Node | undefined): void {
+    const text = obstacleOf(node)
+    const sinceMs = this.#obstacle?.sinceMs ?? this.#parts.platform.clock.monotonicMs()
+    this.#obstacle = text === undefined ? undefined : { text, sinceMs }
+  }
+
   #onNode(old: Node | undefined, node: Node): void {
+    this.#noteObstacle(node)
     const isNew = old?.metadata.uid !== node.metadata.uid
     if (isNew) this.#drivers?.republish()
     const [before, now] = [isNew ? undefined : old, node].map(

@@ -9,9 +9,9 @@ import { openImageStore } from './images/index.ts'
 import { PullRecords } from './images/pull-records.ts'
 import type { RegistryOptions } from './images/registry.ts'
 import { createCniNetwork } from './network/cni-network.ts'
-import type { MachineFacts, NodeHost, PodCheckpoints } from './node-host.ts'
+import type { MachineFacts, MachineUsage, NodeHost, PodCheckpoints } from './node-host.ts'
 import type { Pod } from './pod.ts'
-import { openCgroups } from './runtime/oci/cgroups.ts'
+import { type Cgroups, openCgroups } from './runtime/oci/cgroups.ts'
 import { logViews } from './runtime/oci/container-logs.ts'
 import { connectInside } from './runtime/oci/inside-connection.ts'
 import { openLinuxRuntime } from './runtime/oci/linux-runtime.ts'
@@ -50,6 +50,23 @@ export interface LinuxNodeHostOptions
 
 export type LinuxNodePlatform = Pick<Platform, 'clock' | 'crypto' | 'files' | 'log' | 'network' | 'processes'>
 
+/** What the node needs of the kernel besides files and programs. The simulation replaces it. */
+export interface LinuxKernel {
+  readonly cgroups: Cgroups
+  isOnOverlayfs(directory: string): boolean
+  facts(directory: string): Promise<MachineFacts>
+  usage(directory: string): Promise<MachineUsage>
+}
+
+function realKernel(platform: LinuxNodePlatform): LinuxKernel {
+  return {
+    cgroups: openCgroups(platform.files, platform.log),
+    isOnOverlayfs,
+    facts: (directory) => machineFacts(platform, directory),
+    usage: (directory) => machineUsage(platform, directory),
+  }
+}
+
 export const logDirDefault = '/var/log'
 const pluginDirsDefault = ['/usr/lib/cni', '/usr/libexec/cni', '/opt/cni/bin']
 
@@ -57,22 +74,23 @@ const pluginDirsDefault = ['/usr/lib/cni', '/usr/libexec/cni', '/opt/cni/bin']
 export async function createLinuxNodeHost(
   platform: LinuxNodePlatform,
   options: LinuxNodeHostOptions,
+  kernel: LinuxKernel = realKernel(platform),
 ): Promise<NodeHost<OciRuntime>> {
   const { clock, files, processes, log, network } = platform
   const { rootDir, logDir = logDirDefault, imagesDir = `${rootDir}/images` } = options
   checkPrograms(files, options.runtime ?? 'runc')
   files.makeDirectory(rootDir, { mode: 0o711 })
-  if (isOnOverlayfs(rootDir))
+  if (kernel.isOnOverlayfs(rootDir))
     throw new Error(
       `cannot run containers from ${rootDir}: it is on overlayfs, which cannot be nested; use a directory on a volume (docker run -v)`,
     )
-  const facts = await machineFacts(platform, rootDir)
+  const facts = await kernel.facts(rootDir)
   const runtime = await openLinuxRuntime({
     clock,
     processes,
     files,
     log,
-    cgroups: openCgroups(files, log),
+    cgroups: kernel.cgroups,
     rootDir,
     logDir,
     runtimes: runtimesOf(options),
@@ -106,6 +124,7 @@ export async function createLinuxNodeHost(
     }),
     resolveCdi: (grant) => resolveCdi(files, grant),
     ...linuxMachineOf(platform, options, facts),
+    usage: () => kernel.usage(rootDir),
   }
 }
 

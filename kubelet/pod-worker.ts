@@ -34,7 +34,7 @@ import {
 import { ClaimError } from './devices/claimed-devices.ts'
 import { withDeviceHealth } from './devices/device-health.ts'
 import { withLostRecords } from './lost-records.ts'
-import type { Sandbox } from './network/pod-network.ts'
+import { type Sandbox, SandboxNetworkError } from './network/pod-network.ts'
 import { newBackoffs, referenceTo, resizeEvents } from './pod-events.ts'
 import {
   type Failure,
@@ -90,6 +90,7 @@ export class PodWorker {
   #podResources: ResourceRequirements | undefined
   #sandboxOperation: SandboxOperation | undefined
   #sandboxFailure: Failure | undefined
+  #networkFailure: string | undefined
   #pod: Pod
   #sandbox: Sandbox | undefined
   #status: PodStatus | undefined
@@ -168,6 +169,11 @@ export class PodWorker {
   /** All containers have exited and the sandbox has been removed. */
   get isFinished(): boolean {
     return this.#isFinished
+  }
+
+  /** Why the pod cannot run, if that is the node's fault and not the pod's. */
+  get nodeFailure(): string | undefined {
+    return this.#termination === undefined ? (this.#networkFailure ?? this.#upkeep.lostVolume) : undefined
   }
 
   /** What was last reported. */
@@ -400,7 +406,7 @@ export class PodWorker {
           "the kubelet has no --cluster-dns, so the pod uses the node's DNS servers and cannot resolve Services"
         events.eventFor(referenceTo(this.#pod), 'Warning', 'MissingClusterDNS', message)
       }
-      this.#sandboxFailure = undefined
+      this.#sandboxFailure = this.#networkFailure = undefined
     } catch (error) {
       const message = messageOf(error)
       const [reason, summary] = !hasVolumes
@@ -410,6 +416,7 @@ export class PodWorker {
           : ['FailedCreatePodSandBox', 'Failed to create pod sandbox']
       if (!this.#tasks.isClosed)
         events.eventFor(referenceTo(this.#pod), 'Warning', reason, `${summary}: ${message}`)
+      this.#networkFailure = error instanceof SandboxNetworkError ? message : undefined
       // A sandbox that failed half-way may hold an address.
       if (hasVolumes) removeSandboxLater(this.#context, id)
       const atMs = platform.clock.monotonicMs()

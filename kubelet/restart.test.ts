@@ -148,9 +148,10 @@ t.test('a cleanup that fails is reported, and repeated until it succeeds', async
   checkpoints.remove = () => Promise.reject(new Error('read-only file system'))
   await node.api.client.resource(pods, 'default').delete('web')
   await node.run(300_000)
-  t.match(node.kubelet?.problems(), [{ code: 'cleanup-failed', message: /read-only file system/ }])
+  const failures = () => node.kubelet?.problems().filter(({ code }) => code === 'cleanup-failed')
+  t.match(failures(), [{ message: /read-only file system/ }])
   checkpoints.remove = remove
   await node.run(60_000)
-  t.same([await checkpoints.load(), node.kubelet?.problems()], [[], []])
+  t.same([await checkpoints.load(), failures()], [[], []])
   await node.stop()
 })

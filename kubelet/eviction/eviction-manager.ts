@@ -16,6 +16,7 @@ import {
   type Pressure,
   type Shortage,
   shortagesOf,
+  type StarvedResource,
   type Threshold,
   thresholdsDefault,
 } from './thresholds.ts'
@@ -28,11 +29,20 @@ const graceSeconds = 1
 /** How long an evicted pod may take to exit before the next one is evicted. */
 const cleanupTimeoutMs = 30_000
 
+export interface PressureState {
+  readonly pressure: Pressure
+  readonly resource: StarvedResource
+  /** Set once the shortage is over. */
+  readonly endsInMs: number | undefined
+}
+
 export class EvictionManager {
   readonly #context: WorkerContext
   readonly #manager: PodManager
   readonly #thresholds: readonly Threshold[]
-  readonly #seenAtMs = new Map<Pressure, number>()
+  /** The last shortage behind each condition. */
+  readonly #seen = new Map<Pressure, { readonly resource: StarvedResource; readonly atMs: number }>()
+  #shortages: readonly Shortage[] = []
   readonly #evictedAtMs = new WeakMap<PodWorker, number>()
 
   /** @throws Error if the thresholds are invalid */
@@ -44,9 +54,16 @@ export class EvictionManager {
 
   /** The node's pressure conditions, including those in their transition period. */
   pressures(): ReadonlySet<Pressure> {
+    return new Set(this.states().map(({ pressure }) => pressure))
+  }
+
+  states(): readonly PressureState[] {
     const nowMs = this.#context.platform.clock.monotonicMs()
-    const recent = [...this.#seenAtMs].filter(([, atMs]) => nowMs - atMs < transitionMs)
-    return new Set(recent.map(([pressure]) => pressure))
+    return [...this.#seen].flatMap(([pressure, { resource, atMs }]) => {
+      const leftMs = atMs + transitionMs - nowMs
+      const isOver = !this.#shortages.some((one) => one.pressure === pressure)
+      return leftMs > 0 ? { pressure, resource, endsInMs: isOver ? leftMs : undefined } : []
+    })
   }
 
   /** Synchronizes every ten seconds until the signal aborts. */
@@ -66,7 +83,9 @@ export class EvictionManager {
   async sync(): Promise<void> {
     const { host, nodeMemoryBytes, platform } = this.#context
     const shortages = shortagesOf(this.#thresholds, await host.usage(), nodeMemoryBytes)
-    for (const { pressure } of shortages) this.#seenAtMs.set(pressure, platform.clock.monotonicMs())
+    this.#shortages = shortages
+    for (const { pressure, resource } of shortages)
+      this.#seen.set(pressure, { resource, atMs: platform.clock.monotonicMs() })
     await this.#enforceStorageLimits()
     const [shortage] = shortages
     if (shortage !== undefined) await this.#reclaim(shortage)
@@ -85,21 +104,20 @@ export class EvictionManager {
     if (shortage.pressure === 'Disk') {
       const isPressureResolved = async () =>
         !shortagesOf(this.#thresholds, await host.usage(), nodeMemoryBytes).some(
-          ({ pressure }) => pressure === 'Disk',
+          ({ resource }) => resource === shortage.resource,
         )
       await removeUnusedImages(platform.log, host, isPressureResolved)
       if (await isPressureResolved()) return
     }
     const workers = this.#running()
     // Wait only for this manager's own evictions. A pod that is being deleted may have hours of grace left,
-    // so it
-    // remains a candidate.
+    // so it remains a candidate.
     const nowMs = platform.clock.monotonicMs()
     const evictionTimes = workers.flatMap((worker) => this.#evictedAtMs.get(worker) ?? [])
     if (evictionTimes.some((atMs) => nowMs - atMs < cleanupTimeoutMs)) return
     const used: RankedPod[] = []
     for (const worker of workers.filter((candidate) => !this.#evictedAtMs.has(candidate)))
-      used.push({ pod: worker.pod, used: await this.#useOf(worker, shortage.pressure) })
+      used.push({ pod: worker.pod, used: await this.#useOf(worker, shortage) })
     const [first] = evictionOrder(used, shortage)
     const worker = first && this.#manager.worker(first.pod.metadata.uid)
     if (first === undefined || worker === undefined) return
@@ -114,9 +132,12 @@ export class EvictionManager {
       .filter((worker) => !worker.isFinished)
   }
 
-  async #useOf(worker: PodWorker, pressure: Pressure): Promise<number> {
+  async #useOf(worker: PodWorker, { pressure, resource }: Shortage): Promise<number> {
     if (pressure === 'Disk') {
-      const { volumes, containers } = await this.#storageUse(worker)
+      const { volumes, containers } = await this.#storageUse(
+        worker,
+        resource === 'inodes' ? 'inodes' : 'bytes',
+      )
       return [...volumes.values(), ...containers.values()].reduce((sum, bytes) => sum + bytes, 0)
     }
     const { runtime } = this.#context.host
@@ -127,7 +148,7 @@ export class EvictionManager {
     }, 0)
   }
 
-  async #storageUse({ pod }: PodWorker): Promise<StorageUse> {
+  async #storageUse({ pod }: PodWorker, unit: 'bytes' | 'inodes' = 'bytes'): Promise<StorageUse> {
     const { runtime, volumes } = this.#context.host
     const uid = pod.metadata.uid
     const paths = new Map<string, string>()
@@ -139,14 +160,14 @@ export class EvictionManager {
     for (const { id, containerName } of records)
       for (const [index, path] of runtime.writablePaths(id).entries())
         paths.set(`container/${containerName}/${id}/${index}`, path)
-    const sizes = await volumes.measure([...paths.values()])
+    const sizes = await volumes.measure([...paths.values()], unit)
     const use = { volumes: new Map<string, number>(), containers: new Map<string, number>() }
     for (const [index, key] of [...paths.keys()].entries()) {
       const [kind = '', name = ''] = key.split('/')
       const group = kind === 'volume' ? use.volumes : use.containers
       group.set(name, (group.get(name) ?? 0) + (sizes[index] ?? 0))
     }
-    for (const { id, containerName: name } of records)
+    for (const { id, containerName: name } of unit === 'bytes' ? records : [])
       use.containers.set(name, (use.containers.get(name) ?? 0) + ((await runtime.layerBytes?.(id)) ?? 0))
     return use
   }

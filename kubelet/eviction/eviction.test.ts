@@ -42,7 +42,13 @@ t.test('an eviction names the exceeded limit: emptyDir, container or pod', async
 t.test('pods are ranked by exceeding their request, then by priority, then by usage', async (t) => {
   const pod = (name: string, memory: string, priority: number) =>
     podOf({ priority, containers: [containerOf('c', { resources: { requests: { memory } } })] }, name)
-  const shortage = { pressure: 'Memory', signal: 'memory.available', threshold: '100Mi', left: 1024 } as const
+  const shortage = {
+    resource: 'memory',
+    pressure: 'Memory',
+    signal: 'memory.available',
+    threshold: '100Mi',
+    left: 1024,
+  } as const
   const order = evictionOrder(
     [
       { pod: pod('within', '100Mi', 0), used: 50 * mebibyte },

@@ -9,20 +9,18 @@ import type { Pod } from '../pod.ts'
 import type { Shortage } from './thresholds.ts'
 import { isCriticalPod } from '../pod-model.ts'
 
-const resourceNames = { Memory: 'memory', Disk: 'ephemeral-storage', PID: 'pids' } as const
-
 export interface RankedPod {
   readonly pod: Pod
-  /** Usage of the starved resource, in bytes or processes. */
+  /** Usage of the starved resource, in bytes, inodes or processes. */
   readonly used: number
 }
 
 /** The evictable pods, best candidate first. */
 export function evictionOrder(
   pods: readonly RankedPod[],
-  { pressure }: Pick<Shortage, 'pressure'>,
+  { resource }: Pick<Shortage, 'resource'>,
 ): readonly RankedPod[] {
-  const excess = ({ pod, used }: RankedPod) => used - requestOf(pod, pressure)
+  const excess = ({ pod, used }: RankedPod) => used - requestOf(pod, resource)
   const priority = ({ pod }: RankedPod) => pod.spec?.priority ?? 0
   return pods
     .filter(({ pod }) => !isCriticalPod(pod))
@@ -33,17 +31,17 @@ export function evictionOrder(
 }
 
 /** The message for the evicted pod's status and event. */
-export function evictionMessage({ pod, used }: RankedPod, { pressure, threshold, left }: Shortage): string {
-  const name = resourceNames[pressure]
-  const format = (amount: number) => (pressure === 'PID' ? String(amount) : `${Math.floor(amount / 1024)}Ki`)
+export function evictionMessage({ pod, used }: RankedPod, { resource, threshold, left }: Shortage): string {
+  const format = (amount: number) =>
+    resource === 'pids' || resource === 'inodes' ? String(amount) : `${Math.floor(amount / 1024)}Ki`
   const more =
-    used > requestOf(pod, pressure)
-      ? `The pod was using ${format(used)}, request is ${format(requestOf(pod, pressure))}, has larger consumption of ${name}. `
+    used > requestOf(pod, resource)
+      ? `The pod was using ${format(used)}, request is ${format(requestOf(pod, resource))}, has larger consumption of ${resource}. `
       : ''
-  return `The node was low on resource: ${name}. Threshold quantity: ${threshold}, available: ${format(left)}. ${more}`
+  return `The node was low on resource: ${resource}. Threshold quantity: ${threshold}, available: ${format(left)}. ${more}`
 }
 
-function requestOf(pod: Pod, pressure: Shortage['pressure']): number {
-  const request = podRequests(pod).get(resourceNames[pressure])
+function requestOf(pod: Pod, resource: Shortage['resource']): number {
+  const request = podRequests(pod).get(resource)
   return request === undefined ? 0 : toWhole(request)
 }

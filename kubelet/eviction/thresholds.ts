@@ -7,6 +7,11 @@ import type { MachineUsage } from '../node-host.ts'
 
 export type Pressure = 'Memory' | 'Disk' | 'PID'
 
+/** Bytes and inodes are separate resources behind one condition, DiskPressure. */
+export type StarvedResource = 'memory' | 'ephemeral-storage' | 'inodes' | 'pids'
+
+const pressures = { memory: 'Memory', 'ephemeral-storage': 'Disk', inodes: 'Disk', pids: 'PID' } as const
+
 export interface Threshold {
   readonly signal: string
   /** The minimum that must be available: bytes, inodes or PIDs, or a fraction of the capacity. */
@@ -19,7 +24,7 @@ export const thresholdsDefault =
   'memory.available<100Mi,nodefs.available<10%,nodefs.inodesFree<5%,imagefs.available<15%,imagefs.inodesFree<5%'
 
 interface Signal {
-  readonly pressure: Pressure
+  readonly resource: StarvedResource
   readonly of: (usage: MachineUsage, memoryBytes: number) => { readonly left: number; readonly total: number }
 }
 
@@ -29,15 +34,15 @@ const bytes: Signal['of'] = (usage) => ({ left: usage.diskAvailableBytes, total:
 /** Images and pods share a filesystem, so `imagefs` equals `nodefs`. */
 const signals: Readonly<Record<string, Signal>> = {
   'memory.available': {
-    pressure: 'Memory',
+    resource: 'memory',
     of: (usage, memoryBytes) => ({ left: usage.memoryAvailableBytes, total: memoryBytes }),
   },
-  'nodefs.available': { pressure: 'Disk', of: bytes },
-  'nodefs.inodesFree': { pressure: 'Disk', of: files },
-  'imagefs.available': { pressure: 'Disk', of: bytes },
-  'imagefs.inodesFree': { pressure: 'Disk', of: files },
+  'nodefs.available': { resource: 'ephemeral-storage', of: bytes },
+  'nodefs.inodesFree': { resource: 'inodes', of: files },
+  'imagefs.available': { resource: 'ephemeral-storage', of: bytes },
+  'imagefs.inodesFree': { resource: 'inodes', of: files },
   'pid.available': {
-    pressure: 'PID',
+    resource: 'pids',
     of: (usage) => ({ left: usage.processesAvailable, total: usage.processesCapacity }),
   },
 }
@@ -64,6 +69,7 @@ export function parseThresholds(text: string): readonly Threshold[] {
 }
 
 export interface Shortage {
+  readonly resource: StarvedResource
   readonly pressure: Pressure
   readonly signal: string
   /** For the pod's message. */
@@ -82,6 +88,7 @@ export function shortagesOf(
     if (known === undefined) return []
     const { left, total } = known.of(usage, memoryBytes)
     const amount = 'share' in minimum ? total * minimum.share : minimum.amount
-    return left < amount ? [{ pressure: known.pressure, signal, threshold: text, left }] : []
+    const { resource } = known
+    return left < amount ? [{ resource, pressure: pressures[resource], signal, threshold: text, left }] : []
   })
 }

@@ -19,13 +19,14 @@ import { allocateHostId, createUserNamespace } from '../runtime/oci/user-namespa
 import { readState } from '../state-files.ts'
 import { checkHealth, type HealthRequest } from './grpc-health.ts'
 import { httpGet } from './http-get.ts'
-import type {
-  PodConnection,
-  PodHttpRequest,
-  PodHttpResponse,
-  PodNetwork,
-  Sandbox,
-  SandboxRequest,
+import {
+  type PodConnection,
+  type PodHttpRequest,
+  type PodHttpResponse,
+  type PodNetwork,
+  type Sandbox,
+  SandboxNetworkError,
+  type SandboxRequest,
 } from './pod-network.ts'
 
 export interface CniNetworkOptions {
@@ -104,7 +105,9 @@ class CniNetwork implements PodNetwork {
       this.#store(stored)
       return this.#sandboxOf(stored, true)
     } catch (error) {
-      throw new Error(`failed to set up the sandbox's network: ${messageOf(error)}`, { cause: error })
+      throw new SandboxNetworkError(`failed to set up the sandbox's network: ${messageOf(error)}`, {
+        cause: error,
+      })
     } finally {
       this.#setUps -= 1
     }

@@ -48,6 +48,9 @@ export interface SandboxRequest {
   readonly isPrivileged: boolean
 }
 
+/** The node could not connect a sandbox. */
+export class SandboxNetworkError extends Error {}
+
 export interface PodNetwork {
   /** Why the network is not ready, for the node's Ready condition; undefined if it is ready. */
   problem(): string | undefined

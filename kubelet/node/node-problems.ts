@@ -1,4 +1,6 @@
-/** What a kubelet knows to be wrong with its node, in the form in which `skedia status` shows it. */
+/** What keeps a node from running a new pod, or from cleaning up, in the form that `skedia status` shows. */
+import type { Node } from '../../api/types.ts'
+import type { PressureState } from '../eviction/eviction-manager.ts'
 import type { WorkerContext } from '../worker-context.ts'
 
 export interface NodeProblem {
@@ -8,14 +10,64 @@ export interface NodeProblem {
   readonly fixes: readonly { readonly command: string; readonly why?: string }[]
 }
 
-export function nodeProblems({ cleanups }: WorkerContext): readonly NodeProblem[] {
-  return cleanups
-    .failures()
-    .slice(0, 1)
-    .map((message) => ({
-      code: 'cleanup-failed',
-      severity: 'warning',
-      message,
-      fixes: [{ command: 'skedia status', why: 'the cleanup is repeated every 30 s' }],
-    }))
+export interface NodeFindings {
+  readonly pressures: readonly PressureState[]
+  /** The failures of pods that are the node's fault. */
+  readonly podFailures: readonly string[]
+  /** What has kept the scheduler away from the Node for a while. */
+  readonly obstacle: string | undefined
+}
+
+const automaticTaints = /^node\.kubernetes\.io\/(not-ready|unreachable|network-unavailable|\w+-pressure)$/
+
+/** Why the scheduler avoids a Node, unless a user has asked for that. Pure. */
+export function obstacleOf(node: Node | undefined): string | undefined {
+  if (node === undefined) return 'it is not registered'
+  const taint = node.spec?.taints?.find(({ key }) => automaticTaints.test(key))
+  return taint && `it has the taint ${taint.key}`
+}
+
+export function nodeProblems(
+  { cleanups, config, host }: WorkerContext,
+  findings: NodeFindings,
+): readonly NodeProblem[] {
+  const { nodeName, rootDir } = config
+  const describe = [{ command: `kubectl describe node ${nodeName}` }]
+  const unavailable = (cause: string, fixes: NodeProblem['fixes'] = describe): NodeProblem => ({
+    code: 'node-unavailable',
+    severity: 'error',
+    message: `${nodeName} takes no new pods: ${cause}`,
+    fixes,
+  })
+  const remedies = {
+    memory: 'free -h',
+    pids: 'ps -eLf',
+    'ephemeral-storage': `df -h '${rootDir}'`,
+    inodes: `df -i '${rootDir}'`,
+  }
+  // A kubelet that starts again knows of no pressure. Its process is named after its directory.
+  const process = rootDir.slice(rootDir.lastIndexOf('/') + 1)
+  const restart = [
+    { command: `skedia kill ${process}`, why: 'only to end the wait; its pods keep running' },
+    { command: `skedia start ${process}` },
+  ]
+  const pressures = findings.pressures.map(({ pressure, resource, endsInMs }) =>
+    endsInMs === undefined
+      ? unavailable(`it is short of ${resource} (${pressure}Pressure), and evicts pods`, [
+          { command: remedies[resource] },
+        ])
+      : unavailable(
+          `it was short of ${resource}, and its ${pressure}Pressure ends in ${Math.ceil(endsInMs / 1000)} s`,
+          restart,
+        ),
+  )
+  const cause = host.network.problem() ?? (pressures.length === 0 ? findings.obstacle : undefined)
+  const warning = (code: string, [message]: readonly string[], command: string): readonly NodeProblem[] =>
+    message === undefined ? [] : [{ code, severity: 'warning', message, fixes: [{ command }] }]
+  return [
+    ...pressures,
+    ...(cause === undefined ? [] : [unavailable(cause)]),
+    ...warning('pod-setup-failed', findings.podFailures, 'kubectl get events --all-namespaces'),
+    ...warning('cleanup-failed', cleanups.failures(), `skedia logs ${process}`),
+  ]
 }

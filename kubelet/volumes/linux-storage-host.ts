@@ -10,7 +10,7 @@ import type { Files } from '../../platform/files.ts'
 import { isMountPoint, mountPointsUnder } from '../../platform/mounts.ts'
 import type { Processes } from '../../platform/processes.ts'
 import { Semaphore } from '../../platform/semaphore.ts'
-import type { DeviceMount, StorageHost } from './storage-host.ts'
+import { type DeviceMount, LostVolumeError, type StorageHost } from './storage-host.ts'
 
 /** Trees may be large. */
 const treeTimeoutMs = 600_000
@@ -67,14 +67,14 @@ export class LinuxStorageHost implements StorageHost {
       this.#files.exists(createdAt) &&
       canonicalPath(this.#files, createdAt) !== canonicalPath(this.#files, path)
     if (root === undefined)
-      throw new Error(
+      throw new LostVolumeError(
         `${path} does not exist${hasOtherCopy ? `; copy it from ${createdAt}, where it was created` : ''}`,
       )
     // Releases before 0.6.0 kept using the old place after a move, so the copy here may be out of date.
     const flag = `${root}/unchecked-volumes/${name}`
     if (!this.#files.exists(flag)) return path
     if (hasOtherCopy && (await this.#run('find', [createdAt, '-newercc', path, '-print', '-quit'])).stdout)
-      throw new Error(
+      throw new LostVolumeError(
         `${createdAt} has changed since it was copied to ${path}; stop the pod, and either move it there or rename it to keep the copy`,
       )
     this.#files.remove(flag)

@@ -115,13 +115,20 @@ export class LinuxVolumeHost implements VolumeHost {
     return next
   }
 
-  async measure(paths: readonly string[]): Promise<readonly number[]> {
+  async measure(paths: readonly string[], unit: 'bytes' | 'inodes' = 'bytes'): Promise<readonly number[]> {
     const present = paths.filter((path) => this.#files.exists(path))
     if (present.length === 0) return paths.map(() => 0)
     // du fails if files disappear during the scan, but its totals are still usable.
     const { stdout } = await this.#processes.run({
       command: 'du',
-      args: ['--summarize', '--one-file-system', '--block-size=1', '--null', '--', ...present],
+      args: [
+        '--summarize',
+        '--one-file-system',
+        unit === 'bytes' ? '--block-size=1' : '--inodes',
+        '--null',
+        '--',
+        ...present,
+      ],
       timeoutMs: measureTimeoutMs,
       allowFailure: true,
     })

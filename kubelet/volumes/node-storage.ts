@@ -221,9 +221,9 @@ export class NodeStorage {
       return spec.hostPath.path
     }
     if (spec.local !== undefined) {
+      if (metadata.annotations?.[provisionedByAnnotation] === localPathDriver)
+        return await host.locateVolume(spec.local.path)
       try {
-        if (metadata.annotations?.[provisionedByAnnotation] === localPathDriver)
-          return await host.locateVolume(spec.local.path)
         await volumes.checkHostPath(spec.local.path, device ?? 'Directory')
       } catch (error) {
         throw new VolumeError(`local volume "${metadata.name}": ${messageOf(error)}`)

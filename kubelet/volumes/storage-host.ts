@@ -6,10 +6,13 @@ export interface DeviceMount {
   readonly options: readonly string[]
 }
 
+/** The directory of a local-path volume is missing, or out of date. */
+export class LostVolumeError extends Error {}
+
 export interface StorageHost {
   /** Creates a world-writable volume directory if it does not exist, and returns its host path. */
   createVolumeDirectory(name: string): Promise<string>
-  /** Where a volume directory is now, given its path when it was created. @throws Error if it is missing */
+  /** Where a volume directory is now, given its path when it was created. @throws LostVolumeError */
   locateVolume(createdAt: string): Promise<string>
   /** Deletes a volume directory recursively. Idempotent. @throws Error for any other path */
   removeVolumeDirectory(path: string): Promise<void>

@@ -39,8 +39,8 @@ export interface VolumeHost {
     readonly fsGroup: number | undefined
     readonly isSecret: boolean
   }): Promise<string>
-  /** The disk usage of each path in bytes, or 0 if it is missing. Walks every file. */
-  measure(paths: readonly string[]): Promise<readonly number[]>
+  /** The disk usage of each path in bytes or inodes, or 0 if it is missing. Walks every file. */
+  measure(paths: readonly string[], unit?: 'bytes' | 'inodes'): Promise<readonly number[]>
   /** The host path of an existing volume. */
   find(podUid: string, volume: string): Promise<string | undefined>
   /** Checks or creates a path according to its HostPathType. @throws Error with a message for an event */

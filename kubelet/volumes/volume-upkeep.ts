@@ -9,6 +9,7 @@ import { withAnySignal } from '../../platform/signals.ts'
 import type { TaskGroup } from '../../platform/tasks.ts'
 import type { WorkerContext } from '../worker-context.ts'
 import type { PodVolumes } from './pod-volumes.ts'
+import { LostVolumeError } from './storage-host.ts'
 
 export interface VolumeUpkeepOptions {
   readonly context: WorkerContext
@@ -31,10 +32,16 @@ export class VolumeUpkeep {
   #dueAtMs = 0
   #failures = 0
   #timer: Timer | undefined
+  #lostVolume: string | undefined
 
   constructor(options: VolumeUpkeepOptions) {
     this.#options = options
     options.tasks.signal.addEventListener('abort', () => this.#timer?.cancel(), { once: true })
+  }
+
+  /** The error of the last refresh, if a volume's data is missing. */
+  get lostVolume(): string | undefined {
+    return this.#lostVolume
   }
 
   /** Resolves when every volume has been set up. @throws the first error; the next call tries again */
@@ -88,7 +95,9 @@ export class VolumeUpkeep {
       try {
         await volumes.refresh(context.facts(undefined), signal)
         this.#failures = 0
+        this.#lostVolume = undefined
       } catch (error) {
+        this.#lostVolume = error instanceof LostVolumeError ? error.message : undefined
         const delayMs = backoffMs({ baseMs: retryBaseMs, maxMs: periodMs }, this.#failures)
         this.#dueAtMs = clock.monotonicMs() + delayMs
         this.#failures += 1
