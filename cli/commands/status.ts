@@ -4,6 +4,7 @@ import { CliError, exitCodes } from '../../cluster/messages/cli-error.ts'
 import { clusterPaths } from '../../cluster/definition/cluster-file.ts'
 import { nameFlag } from '../../cluster/messages/hints.ts'
 import { limitationsOf } from '../../cluster/lifecycle/limitations.ts'
+import { withAdmissionProblem } from '../../cluster/supervisor/admission-check.ts'
 import { connectControl, notRunning } from '../../cluster/supervisor/control-client.ts'
 import { renderStatus } from '../output/status-text.ts'
 import type { Subcommand } from '../subcommand.ts'
@@ -39,7 +40,10 @@ export const status: Subcommand = {
             })
           }
           // Under sudo the supervisor's kubeconfig is root's, and the user has a copy.
-          const current = { ...reported, kubeconfig: clusterPaths(found.dir).kubeconfig }
+          const current = {
+            ...(await withAdmissionProblem(platform, found, reported)),
+            kubeconfig: clusterPaths(found.dir).kubeconfig,
+          }
           const limitations = limitationsOf(platform, found)
           const isJson = flags.json || flags.output === 'json'
           shell.stdout.write(

@@ -43,6 +43,9 @@ export function writeConfiguration(
       kubeconfigText({ name, server, credentials }, 'json'),
     )
   }
+  // `skedia up` takes their absence for a disk that is not mounted.
+  for (const { node } of cluster.network?.nodes ?? [])
+    files.makeDirectory(`${paths.nodes}/${node}`, { mode: 0o711 })
   for (const { node } of processesOfKind(cluster, 'kubelet'))
     if (node !== undefined) files.makeDirectory(`${paths.manifests}/${node}`, { mode: 0o700 })
   if (!isWorker(cluster)) writeIfChanged(files, paths.kubeconfig, adminKubeconfig(files, dir, cluster))

@@ -14,20 +14,18 @@ import { countRenewalError } from '../pki/renewal-errors.ts'
 import { newAsidePath } from '../store/member-data.ts'
 import { AddonRefused, ensureAddons } from '../supervisor/addons.ts'
 import { rotateLogs } from '../supervisor/log-files.ts'
+import { diskProblems } from './disk-problems.ts'
 
 /** Short, because the wall clock can jump, for example when a laptop wakes. */
 const checkMs = 5_000
 const addonCheckMs = 30_000
-/** The store refuses writes below this reserve. */
-const diskFullBytes = 64 * 1024 * 1024
-const diskLowBytes = 512 * 1024 * 1024
 
 /** Starts with the processes, which may need an unfinished operation to become ready. */
 export function resumeInBackground(managed: ManagedCluster): void {
-  const { supervisor, journal } = managed
+  const { supervisor, journal, platform, paths } = managed
   let faults: readonly CertificateFault[] = []
   supervisor.addProblemSource(() => [
-    ...diskProblems(managed),
+    ...diskProblems(platform.spaceAt, [paths.data, paths.nodes, paths.images, paths.run]),
     ...certificateProblems(faults),
     ...interruptionOf(managed),
   ])
@@ -121,25 +119,6 @@ function interruptionOf({ journal }: ManagedCluster): readonly Problem[] {
           fixes,
         },
   )
-}
-
-function diskProblems({ platform, paths }: ManagedCluster): readonly Problem[] {
-  const freeBytes = platform.spaceAt(paths.data)?.freeBytes
-  if (freeBytes === undefined || freeBytes >= diskLowBytes) return []
-  const free = `${Math.floor(freeBytes / 2 ** 20)} MiB free`
-  const fixes = [
-    { command: `df -h ${quoted(paths.data)}`, why: 'free space on this file system; no restart is needed' },
-  ]
-  return freeBytes < diskFullBytes
-    ? [
-        {
-          code: 'disk-full',
-          severity: 'error',
-          message: `the disk is full (${free}), so writes are refused`,
-          fixes,
-        },
-      ]
-    : [{ code: 'disk-low', severity: 'warning', message: `the disk is almost full (${free})`, fixes }]
 }
 
 function certificateProblems(faults: readonly CertificateFault[]): readonly Problem[] {

@@ -102,6 +102,7 @@ function continued(
     .flatMap(({ intent, isCommitted }) => (intent.kind === 'upgrade' && isCommitted ? intent.settings : []))
   const cluster = toClusterFile({ ...existing, ...settings })
   requireStore(platform, { cluster, dir })
+  requireNodes(platform, { cluster, dir })
   return cluster
 }
 
@@ -129,6 +130,26 @@ function requireStore(platform: ClusterPlatform, { cluster, dir }: FoundCluster)
     message: `the store of cluster ${cluster.name} is missing`,
     found: `${data} has the data of no member; nothing has changed`,
     fixes: withClusterFlag(fixes, clusterFlag({ name: cluster.name, dir })),
+  })
+}
+
+/**
+ * New volumes would be created in the mount point, and hidden when the disk returns. @throws CliError E_DATA
+ */
+function requireNodes({ files }: ClusterPlatform, { cluster, dir }: FoundCluster): void {
+  const { nodes, manifests, restoredNodes } = clusterPaths(dir)
+  const names = cluster.network?.nodes.map(({ node }) => node) ?? []
+  const hasRun =
+    (cluster.membership ?? cluster.machine) && names.some((name) => files.exists(`${manifests}/${name}`))
+  if (!hasRun || files.exists(restoredNodes) || names.some((name) => files.exists(`${nodes}/${name}`))) return
+  throw new CliError({
+    code: 'E_DATA',
+    message: `the nodes and volumes of cluster ${cluster.name} are missing`,
+    found: `${nodes} has the directory of no node; nothing has changed`,
+    fixes: [
+      { command: `mount ${quoted(nodes)}`, why: 'if it is a disk of its own; then start the cluster again' },
+      { command: `mkdir ${quoted(`${nodes}/${names[0]}`)}`, why: 'or go on without the volumes' },
+    ],
   })
 }
 
