@@ -18,6 +18,9 @@ export const roles: readonly ProcessOrRole[] = [
   'scheduler',
   'standby-controller-manager',
   'standby-scheduler',
+  // Only in the life of a cluster.
+  'machine',
+  'supervisor',
   // The process that fired the fault's trigger.
   'trigger',
 ]
@@ -61,12 +64,13 @@ export function wholeNumber(min: number, max: number, samples: readonly number[]
 export const processOrRole: Parameter<ProcessOrRole> = {
   samples: ['leader'],
   expected: `a process such as m1, or one of ${roles.join(', ')}`,
-  accepts: (value) => typeof value === 'string' && (/^[macsn]\d+$/.test(value) || roles.includes(value)),
+  accepts: (value) => typeof value === 'string' && (/^[macsnpf]\d+$/.test(value) || roles.includes(value)),
 }
 
 const hourMs = 3_600_000
 const percent = wholeNumber(0, 100, [5, 30, 60])
 const delayMs = wholeNumber(0, hourMs, [10, 40, 150, 600])
+const dayMs = 24 * hourMs
 
 /**
  * Every kind of fault, with its fields. The `Fault` type, the validation of saved schedules and the
@@ -124,6 +128,37 @@ export const faultKinds = {
   'clock-drift': { ratePercent: wholeNumber(1, 1000, [10, 50, 95, 105, 200]) },
   /** Timers fire up to `delayMs` late, so that other events come between two steps of the process. */
   'late-timers': { delayMs: wholeNumber(0, hourMs, [1, 5, 30]) },
+
+  // Events in the life of a cluster, for the target `machine`. See harness/life/.
+  /** `skedia down`, and a boot with empty memory. */
+  reboot: {},
+  /** `skedia down` and `skedia up`. */
+  'down-and-up': {},
+  upgrade: {},
+  /** The wall clock jumps and stays there. From 275 days on, that makes the certificates due for renewal. */
+  'clock-step': {
+    offsetMs: wholeNumber(-1e12, 1e12, [
+      20_000,
+      -20_000,
+      2 * hourMs,
+      -2 * hourMs,
+      300 * dayMs,
+      800 * dayMs,
+      -800 * dayMs,
+    ]),
+  },
+  'no-inodes': {},
+  'read-only-disk': {},
+  /** The disk of this directory of the cluster is not mounted after a reboot. */
+  'absent-disk': { directory: choice(['data', 'nodes']) },
+  /** Secrets fill the store up to its quota. */
+  'full-store': {},
+  /** The stopped cluster's directory is moved, or copied if `keepsOld` is set. */
+  'move-directory': { keepsOld: choice([false, true]) },
+  /** The directory of the target, a member or a node, is put back from an older copy. */
+  'old-copy': {},
+  /** A webhook that fails closed has no pods, or a policy fails to evaluate. */
+  'broken-admission': { by: choice(['webhook', 'policy']), of: choice(['pods', 'everything']) },
 
   // Administrative operations, which are not undone.
   'transfer-leadership': {},

@@ -80,6 +80,17 @@ export const layers: readonly LayerEntry[] = [
       return (await import('../operations/layer.ts')).operationsLayer
     },
   },
+  {
+    name: 'life',
+    summary:
+      'a whole cluster with its node, through restarts, power cuts, failing disks and steps of the clock',
+    share: 3,
+    testSeeds: 2,
+    load: async () => {
+      await preloadSupervisor()
+      return (await import('../../life/sim/layer.ts')).lifeLayer
+    },
+  },
 ]
 
 /** @throws RangeError */

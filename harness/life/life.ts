@@ -1,0 +1,167 @@
+/** The property: a cluster is as good after each event of its life as before. `README.md` describes it. */
+import { deployments } from '../../api/apps/deployment.ts'
+import { statefulSets } from '../../api/apps/stateful-set.ts'
+import { jobs } from '../../api/batch/job.ts'
+import { configMaps } from '../../api/core/config-map.ts'
+import { isPodReady } from '../../api/core/pod-conditions.ts'
+import { pods } from '../../api/core/pod.ts'
+import { secrets } from '../../api/core/secret.ts'
+import { services } from '../../api/core/service.ts'
+import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
+import { describeFault, type Fault } from '../../faults/fault.ts'
+import type { Random } from '../../platform/random.ts'
+import { checkDuties, PodHistory } from './duties.ts'
+import { Ledger } from './ledger.ts'
+import { checkLeftovers } from './leftovers.ts'
+import type { Machine } from './machine.ts'
+import { machineTarget } from './machine-target.ts'
+import { differs, LifeViolation, Observer } from './observer.ts'
+import { recover } from './operator.ts'
+import * as workload from './workload.ts'
+
+export interface LifeOptions {
+  readonly machine: Machine
+  readonly random: Random
+  /** Flags for the first `skedia up`. */
+  readonly flags?: readonly string[]
+  /** Receives a line for each step. */
+  readonly log: (line: string) => void
+}
+
+export class Life {
+  readonly observer: Observer
+  readonly #options: LifeOptions
+  readonly #ledger: Ledger
+  readonly #history = new PodHistory()
+  #round = 0
+  /** The pods that show that each node takes one. The next event hits them while they terminate. */
+  #newcomers: readonly string[] = []
+
+  constructor(options: LifeOptions) {
+    this.#options = options
+    this.observer = new Observer(options.machine)
+    this.#ledger = new Ledger(this.observer)
+  }
+
+  /** Creates the cluster and its workload. @throws LifeViolation */
+  async begin(): Promise<void> {
+    const { observer } = this
+    const { isOk, advice } = await observer.machine.skedia('up', ...(this.#options.flags ?? []))
+    if (!isOk) throw new LifeViolation('the advice works', `skedia up failed: ${JSON.stringify(advice)}`)
+    await observer.eventually('no difference', 'the workload', async () => {
+      await observer.create(configMaps, workload.settingsOf('first'))
+      await observer.create(secrets, workload.keysOf('first'))
+      await observer.create(services, workload.databaseService)
+      await observer.create(statefulSets, workload.database)
+      await observer.create(deployments, workload.bystanders)
+      await observer.shell(workload.survivor)
+    })
+  }
+
+  /** One event in the middle of new work, the recovery, and all oracles. @throws LifeViolation */
+  async suffer(event: Fault): Promise<void> {
+    const { observer } = this
+    const { log } = this.#options
+    this.#round += 1
+    log(`event ${this.#round} ${describeFault(event)}`)
+    await workload.pushImage(observer.machine, this.#round)
+    const work = Promise.all([this.#startVisitors().catch(() => {}), this.#ledger.store(this.#round)])
+    await observer.sleep(event.atMs)
+    const undo = await machineTarget(observer, () => work.then(() => {})).inject(event)
+    await observer.sleep(event.durationMs)
+    let remedied: Promise<unknown> | undefined
+    const remedy = async (): Promise<void> => void (await (remedied ??= undo?.()))
+    const status = await recover(observer, event.kind, remedy)
+    log('status shows ✓')
+    await work
+    await this.#checkStatus(status)
+    await remedy()
+    await this.check()
+  }
+
+  /** The oracles other than those of `status`. @throws LifeViolation */
+  async check(): Promise<void> {
+    const { observer } = this
+    await observer.eventually('no difference', 'the pods', () => this.#history.check(observer))
+    await checkDuties(observer, `round-${this.#round}`, this.#options.random)
+    await this.#ledger.check(this.#newcomers[0] ?? '', this.#recentImages)
+    await this.#endVisitors()
+    await observer.eventually('no difference', 'the pods', () => this.#history.check(observer))
+    await checkLeftovers(observer)
+  }
+
+  get #recentImages(): readonly number[] {
+    const { images } = this.#ledger
+    return [...new Set([...images.slice(0, 1), ...images.slice(-1)])]
+  }
+
+  /** The oracle "`status` is true": a new pod runs on every node, and writes survive the promised loss. */
+  async #checkStatus({ members, toleratesLosing }: ClusterStatus): Promise<void> {
+    const { observer } = this
+    const first = this.#options.random.int(members.length)
+    const lost = [...members, ...members].slice(first, first + toleratesLosing).map(({ name }) => name)
+    for (const name of lost) await observer.machine.skedia('kill', name)
+    this.#newcomers = observer.nodes.map((node) => `newcomer-${this.#round}-${node}`)
+    for (const [at, name] of this.#newcomers.entries()) {
+      const pod = workload.newcomerOf(name, observer.nodes[at] ?? '', this.#recentImages)
+      const runs = async () => {
+        await observer.create(pods, pod)
+        const found = await observer.pod(name)
+        return !isPodReady(found) && JSON.stringify(found.status)
+      }
+      await observer.eventually(
+        'status is true',
+        `a new pod without ${lost.join(' and ') || 'a loss'}`,
+        runs,
+        60_000,
+      )
+    }
+    for (const name of lost) await observer.machine.skedia('start', name)
+    if (lost.length > 0) await recover(observer, 'kill', async () => {})
+  }
+
+  async #startVisitors(): Promise<void> {
+    const { observer } = this
+    const { pulling, initializing, job } = workload.visitorsOf(this.#round)
+    await Promise.all([
+      ...this.#newcomers.map((name) => observer.all(pods).delete(name)),
+      ...[pulling, initializing].map((pod) => observer.create(pods, pod)),
+      observer.create(jobs, job),
+    ])
+  }
+
+  /** Each pod that the event has hit gets to where it was going. Then all but the newest are deleted. */
+  async #endVisitors(): Promise<void> {
+    const { observer } = this
+    const round = this.#round
+    const { pulling, initializing, job } = workload.visitorsOf(round)
+    const arrive = async () => {
+      await observer.create(jobs, job)
+      for (const pod of [pulling, initializing]) {
+        await observer.create(pods, pod)
+        const { metadata, status } = await observer.pod(pod.metadata?.name ?? '')
+        // A node that is short of disk evicts pods, and rejects new ones.
+        if (status?.reason === 'Evicted') await observer.all(pods).delete(metadata.name)
+        await observer.shell(metadata.name)
+      }
+      const marker = await (await observer.shell(`pulling-${round}`)).read('/marker')
+      const { status } = await observer.all(jobs).get(`job-${round}`)
+      return differs(marker, workload.markerOf('pulled', round)) ?? differs(status?.succeeded, 1)
+    }
+    await observer.eventually('no difference', 'the pods that the event has hit', arrive, 360_000)
+    await observer.eventually('no difference', 'the deletion of pods', async () => {
+      await observer.all(jobs).deleteCollection({ propagationPolicy: 'Background' })
+      const stays = ({
+        metadata: { name, labels },
+        status,
+      }: {
+        metadata: { name: string; labels?: Record<string, string> }
+        status?: { phase?: string }
+      }) => this.#newcomers.includes(name) || (labels?.['app'] !== undefined && status?.phase !== 'Failed')
+      const others = (await observer.all(pods).list()).items.filter((pod) => !stays(pod))
+      for (const { metadata } of others)
+        if (!metadata.deletionTimestamp) await observer.all(pods).delete(metadata.name)
+      return others.map(({ metadata }) => `${metadata.name} is left`).join(', ')
+    })
+  }
+}

@@ -1,0 +1,59 @@
+/** The machine on which a cluster lives: a simulated one (`sim/`), or namespaces on a loop file (`real/`). */
+import type { ApiClient } from '../../client/index.ts'
+import type { Platform } from '../../platform/platform.ts'
+import type { Outcome } from '../operator/advice.ts'
+
+export type DiskTrouble = 'full-disk' | 'no-inodes' | 'read-only-disk'
+
+/** The inside of a running container. Every call rejects if it does not run. */
+export interface ContainerShell {
+  read(path: string): Promise<string>
+  /** The content survives a power cut once this resolves. */
+  write(path: string, text: string): Promise<void>
+  remove(path: string): Promise<void>
+  /** Makes its main process exit. */
+  crash(): Promise<void>
+  /** The body of an HTTP response, through the node's DNS and Service rules. Absent in the simulation. */
+  readonly fetch?: (url: string) => Promise<string>
+}
+
+export interface Machine {
+  /** The observer's platform. Its `files` see the machine's paths below `root`. */
+  readonly platform: Pick<Platform, 'clock' | 'crypto' | 'files'>
+  readonly root: string
+  /** The cluster's directory. */
+  dir: string
+  /** Whether waiting for a minute costs next to nothing. */
+  readonly isTimeVirtual: boolean
+  /** The store's quota. */
+  readonly quotaBytes: number
+  /** A static busybox, or what stands for one. */
+  readonly busybox: Uint8Array
+
+  /** Runs `skedia` on the cluster. `up` detaches. */
+  skedia(...args: readonly string[]): Promise<Outcome>
+  /** With the administrator's present credentials. */
+  api(): ApiClient
+  shell(containerId: string): ContainerShell
+  mountPoints(): readonly string[]
+  /** The firewall rules of a node. Absent in the simulation. */
+  readonly rulesOf?: (node: string) => Promise<string>
+
+  /** Signals a process of the cluster by its name. */
+  signal(name: string, signal: 'SIGKILL' | 'SIGTERM'): Promise<void>
+  /** Ends all processes, empties the memory and boots. `losesUnsynced` makes it a power cut. */
+  reboot(options: { readonly losesUnsynced: boolean }): Promise<void>
+  stepClock(offsetMs: number): void
+  /** Resolves with a function that makes the disk well again. */
+  impairDisk(trouble: DiskTrouble): Promise<() => Promise<void>>
+  /** Covers a directory with an empty one, and resolves with a function that uncovers it. */
+  hide(directory: string): Promise<() => Promise<void>>
+  /** Resolves with a function that puts the copy in place of what is then at `to`. */
+  copy(directory: string): Promise<(to: string) => Promise<void>>
+  remove(directory: string): Promise<void>
+}
+
+/** Served at `localhost:5000`, in the layout of a registry's URLs. */
+export const registryDirectory = '/srv/registry'
+/** For archives and backups. It is on the machine's disk. */
+export const userDirectory = '/srv/user'
