@@ -46,6 +46,8 @@ const testPackages = [
   { program: 'sudo', package: 'sudo', why: 'for the sudo tests' },
   { program: 'curl', package: 'curl', why: "for the manual's commands" },
   { program: 'jq', package: 'jq', why: "for the manual's commands" },
+  { program: '/usr/include/dlfcn.h', package: 'libc6-dev', why: 'for the test that steps the clock' },
+  { program: 'cc', package: 'gcc', why: 'for the test that steps the clock' },
   { program: 'strace', package: 'strace', why: 'for the power cut tests' },
   { program: 'vde_switch', package: 'vde-switch', why: 'for the test of a slow network' },
   { program: 'wirefilter', package: 'vde-wirefilter', why: 'for the test of a slow network' },

@@ -1,13 +1,30 @@
 /** Real clusters as the operator of `operator/advice.ts` reaches them: through the `skedia` command alone. */
 import type { Fix } from '../../cluster/messages/cli-error.ts'
+import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
 import { type Outcome, type Site, tendOnce } from '../operator/advice.ts'
-import { type E2eCluster, parsed, type Status } from './cluster.ts'
+import { type CommandResult, type E2eCluster, parsed } from './cluster.ts'
 
 const extraFlags: Readonly<Record<string, readonly string[]>> = {
   up: ['--json', '--detach'],
   join: ['--json', '--detach'],
   recover: ['--json', '--yes'],
   token: [],
+}
+
+/** The flags with which a command detaches, asks nothing and prints JSON. */
+export function machineFlagsOf(command: string): readonly string[] {
+  return extraFlags[command] ?? ['--json']
+}
+
+/** @throws if the command reports a bug */
+export function outcomeOf(command: string, { code, stdout, stderr }: CommandResult): Outcome {
+  if ((stdout + stderr).includes('E_BUG')) throw new Error(`skedia ${command}: ${stdout}${stderr}`)
+  const error = stdout.split('\n').find((line) => line.startsWith('{"v":1,"type":"error"'))
+  if (error) return { isOk: false, advice: [parsed<{ fix: readonly Fix[] }>(error).fix] }
+  if (command !== 'status')
+    return { isOk: code === 0, advice: [], printed: command === 'token' ? stdout.trim() : undefined }
+  const status = parsed<ClusterStatus>(stdout)
+  return { isOk: code === 0, advice: status.problems.map(({ fixes }) => fixes), status }
 }
 
 export class RealSite implements Site {
@@ -29,23 +46,12 @@ export class RealSite implements Site {
     if (cluster === undefined) throw new Error(`there is no machine ${machine}`)
     // A machine is not Ready without the others, which the operator starts next.
     const timeout = command === 'up' ? ['--timeout=10'] : []
-    const { code, stdout, stderr } = await cluster.skedia(
-      command,
-      ...args,
-      ...timeout,
-      ...(extraFlags[command] ?? ['--json']),
-    )
-    if (command !== 'status') this.history.push(`${machine}: ${command} ${args[0] ?? ''} → ${code}`)
-    if (`${stdout}${stderr}`.includes('E_BUG')) throw new Error(`skedia ${command}: ${stdout}${stderr}`)
-    const error = stdout.split('\n').find((line) => line.startsWith('{"v":1,"type":"error"'))
-    if (error) return { isOk: false, advice: [parsed<{ fix: readonly Fix[] }>(error).fix] }
-    if (command !== 'status')
-      return { isOk: code === 0, advice: [], printed: command === 'token' ? stdout.trim() : undefined }
+    const result = await cluster.skedia(command, ...args, ...timeout, ...machineFlagsOf(command))
+    if (command !== 'status') this.history.push(`${machine}: ${command} ${args[0] ?? ''} → ${result.code}`)
+    const { status, ...outcome } = outcomeOf(command, result)
     // The machine that runs the test may be short of either.
-    const problems = parsed<Status>(stdout).problems.filter(
-      ({ code }) => code !== 'disk-low' && code !== 'cpu-shortage',
-    )
-    return { isOk: code === 0, advice: problems.map(({ fixes }) => fixes) }
+    const problems = status?.problems.filter(({ code }) => code !== 'disk-low' && code !== 'cpu-shortage')
+    return problems ? { ...outcome, advice: problems.map(({ fixes }) => fixes) } : outcome
   }
 
   isPermanentlyLost(): boolean {

@@ -2,6 +2,7 @@
 import { configMaps } from '../../api/core/config-map.ts'
 import { readBackup } from '../../cluster/backup/backup-file.ts'
 import { messageOf } from '../../platform/assert.ts'
+import type { Files } from '../../platform/files.ts'
 import { userDirectory } from './machine.ts'
 import { differs, LifeViolation, type Observer } from './observer.ts'
 import { markerOf, survivor, writeArchive } from './workload.ts'
@@ -67,8 +68,14 @@ export class Ledger {
       }
       return problems.find(Boolean)
     })
+    // `readBackup` resolves symbolic links, and the root of a real machine is one.
+    const files: Files = {
+      ...platform.files,
+      stat: (path) => platform.files.stat(root + path),
+      readBytes: (path, range) => platform.files.readBytes(root + path, range),
+    }
     for (const round of this.#rounds.backup.slice(-2))
-      await readBackup(platform, root + backupPathOf(round)).catch((error: Error) => {
+      await readBackup({ ...platform, files }, backupPathOf(round)).catch((error: Error) => {
         throw new LifeViolation(oracle, `${error.message}: ${messageOf(error.cause)}`)
       })
   }

@@ -68,12 +68,10 @@ function* leftoversOfNode(
     owners.some(({ metadata }) => text.includes(metadata.uid))
   const containers = below('containers')
   const sandboxes = below('sandboxes').filter((path) => {
+    if (!path.endsWith('.json')) return false
     const stored = readState<{ ip: string; request: { podUid: string } }>(platform.files, root + path)
-    return (
-      path.endsWith('.json') &&
-      live.some(
-        ({ metadata, status }) => metadata.uid === stored?.request.podUid && status?.podIP === stored.ip,
-      )
+    return live.some(
+      ({ metadata, status }) => metadata.uid === stored?.request.podUid && status?.podIP === stored.ip,
     )
   })
   const isOfSandbox = (path: string) => sandboxes.includes(path.replace(/\.\w+$/, '.json'))

@@ -53,7 +53,9 @@ export interface Machine {
   remove(directory: string): Promise<void>
 }
 
+/** The mount point of the machine's disk. */
+export const diskDirectory = '/srv'
 /** Served at `localhost:5000`, in the layout of a registry's URLs. */
-export const registryDirectory = '/srv/registry'
-/** For archives and backups. It is on the machine's disk. */
-export const userDirectory = '/srv/user'
+export const registryDirectory: string = `${diskDirectory}/registry`
+/** For archives and backups. */
+export const userDirectory: string = `${diskDirectory}/user`
