@@ -174,7 +174,7 @@ export async function readPolicies(given: ApiserverFlags) {
       unreachableTolerationSeconds: given.defaultUnreachableTolerationSeconds,
     },
     encryption: readEncryption(given.encryptionProviderConfig),
-    serving: await readServing(files, given),
+    serving: await readServing(files, given, featuresOf(given).minor),
   }
 }
 

@@ -15,8 +15,8 @@ export interface ServingFlags {
   readonly requestTimeout: number
   readonly auditPolicyFile?: string
   readonly auditLogPath?: string
-  readonly auditLogMaxage: number
-  readonly auditLogMaxbackup: number
+  readonly auditLogMaxage?: number
+  readonly auditLogMaxbackup?: number
   readonly auditLogMaxsize: number
   readonly auditWebhookConfigFile?: string
   readonly auditWebhookBatchBufferSize: number
@@ -42,9 +42,22 @@ export function addServingFlags(command: Command): Command {
     )
     .option('--audit-policy-file <file>', 'audit policy file')
     .option('--audit-log-path <file>', 'file for audit events as JSON lines, or - for standard output')
-    .option('--audit-log-maxsize <MB>', 'size at which the audit log is rotated', count, 100)
-    .option('--audit-log-maxbackup <n>', 'number of rotated files to keep; 0 keeps all', count, 0)
-    .option('--audit-log-maxage <days>', 'days to keep rotated files; 0 keeps them forever', count, 0)
+    .option(
+      '--audit-log-maxsize <MB>',
+      'size at which the audit log is rotated; since 1.36, 0 means never',
+      count,
+      100,
+    )
+    .option(
+      '--audit-log-maxbackup <n>',
+      'number of rotated files to keep; 0 keeps all (default: 100; before 1.36, 0)',
+      count,
+    )
+    .option(
+      '--audit-log-maxage <days>',
+      'days to keep rotated files; 0 keeps them forever (default: 366; before 1.36, 0)',
+      count,
+    )
     .option('--audit-webhook-config-file <file>', 'kubeconfig of the audit webhook')
     .option(
       '--audit-webhook-batch-buffer-size <n>',
@@ -71,15 +84,20 @@ export function addServingFlags(command: Command): Command {
 export async function readServing(
   files: Files,
   flags: ServingFlags,
+  minor: number,
 ): Promise<Pick<ApiserverConfig, 'flowLimits' | 'requestTimeoutMs' | 'audit'>> {
   return {
     flowLimits: { readsMax: flags.maxRequestsInflight, writesMax: flags.maxMutatingRequestsInflight },
     requestTimeoutMs: flags.requestTimeout,
-    audit: await readAudit(files, flags),
+    audit: await readAudit(files, flags, minor),
   }
 }
 
-async function readAudit(files: Files, flags: ServingFlags): Promise<AuditOptions | undefined> {
+async function readAudit(
+  files: Files,
+  flags: ServingFlags,
+  minor: number,
+): Promise<AuditOptions | undefined> {
   const { auditPolicyFile, auditLogPath: path, auditWebhookConfigFile } = flags
   const hasSink = path !== undefined || auditWebhookConfigFile !== undefined
   if (auditPolicyFile === undefined) {
@@ -99,12 +117,7 @@ async function readAudit(files: Files, flags: ServingFlags): Promise<AuditOption
     log:
       path === undefined
         ? undefined
-        : {
-            path: path === '-' ? '/dev/stdout' : path,
-            sizeMbMax: flags.auditLogMaxsize,
-            backupsMax: flags.auditLogMaxbackup,
-            ageDaysMax: flags.auditLogMaxage,
-          },
+        : { path: path === '-' ? '/dev/stdout' : path, ...retentionOf(flags, minor) },
     webhook: webhook && {
       webhook,
       bufferMax: flags.auditWebhookBatchBufferSize,
@@ -112,5 +125,15 @@ async function readAudit(files: Files, flags: ServingFlags): Promise<AuditOption
       waitMsMax: flags.auditWebhookBatchMaxWait,
       backoffMs: flags.auditWebhookInitialBackoff,
     },
+  }
+}
+
+/** Kubernetes 1.36 began to delete rotated files by default, and gave the size 0 a meaning. */
+function retentionOf(flags: ServingFlags, minor: number) {
+  const [sizeOfZero, backups, days] = minor >= 36 ? [Number.POSITIVE_INFINITY, 100, 366] : [100, 0, 0]
+  return {
+    sizeMbMax: flags.auditLogMaxsize || sizeOfZero,
+    backupsMax: flags.auditLogMaxbackup ?? backups,
+    ageDaysMax: flags.auditLogMaxage ?? days,
   }
 }
