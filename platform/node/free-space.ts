@@ -1,5 +1,5 @@
 /** Free space of a file system. */
-import { accessSync, constants, statfsSync, statSync } from 'node:fs'
+import { chownSync, statfsSync, statSync } from 'node:fs'
 
 export interface Space {
   /** Available to unprivileged users. */
@@ -16,17 +16,25 @@ export function spaceAt(path: string): Space | undefined {
   try {
     const { bavail, bsize, files, ffree } = statfsSync(path)
     const freeInodes = files > 0 ? ffree : undefined
-    return { freeBytes: bavail * bsize, freeInodes, isReadOnly: isReadOnly(path), device: statSync(path).dev }
+    return {
+      freeBytes: bavail * bsize,
+      freeInodes,
+      device: statSync(path).dev,
+      get isReadOnly() {
+        return refusesChanges(path)
+      },
+    }
   } catch {
     return undefined
   }
 }
 
-function isReadOnly(path: string): boolean {
+/** After an error, ext4 refuses writes but stays mounted read-write, so only an attempt can tell. */
+function refusesChanges(path: string): boolean {
   try {
-    accessSync(path, constants.W_OK)
+    chownSync(path, -1, -1)
     return false
   } catch (error) {
-    return error instanceof Error && 'code' in error && error.code === 'EROFS'
+    return error instanceof Error && 'code' in error && (error.code === 'EROFS' || error.code === 'EIO')
   }
 }
