@@ -112,6 +112,7 @@ export class Cacher {
   #requestedAtMs = Number.NEGATIVE_INFINITY
   #requestedFor = 0
   #hasProgress = true
+  #hasStopped = false
   #scans = 0
   #objectsSinceYield = 0
 
@@ -162,6 +163,7 @@ export class Cacher {
       }
     } finally {
       signal.removeEventListener('abort', onAbort)
+      this.#hasStopped = true
       this.#reset()
     }
   }
@@ -179,14 +181,15 @@ export class Cacher {
 
   /**
    * Resolves when the cache is ready and has reached `revision`.
-   * @throws DeadlineExceeded; CannotCatchUp if the store does not report progress; the signal's reason
+   * @throws DeadlineExceeded, at once if the cache has been dropped; CannotCatchUp if the store does not
+   * report progress; the signal's reason
    */
   async waitFor(revision: number, timeoutMs: number, signal?: AbortSignal): Promise<void> {
     const { clock } = this.#options
     const startMs = clock.monotonicMs()
     while (!this.isReady || this.#revision < revision) {
       const leftMs = startMs + stretchMs(timeoutMs, clock.slowdown()) - clock.monotonicMs()
-      if (leftMs <= 0)
+      if (leftMs <= 0 || this.#hasStopped)
         throw new DeadlineExceeded(
           `wait for ${this.#options.prefix} at revision ${revision} (is at ${this.#revision})`,
           timeoutMs,

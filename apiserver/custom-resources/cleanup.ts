@@ -54,7 +54,6 @@ export async function removeInstances(
 ): Promise<void> {
   const { scopeOf, signal } = options
   const cacher = parts.cachers.for(kind)
-  while (!cacher.isReady) await cacher.waitFor(0, 60_000, signal)
   await cacher.waitFor(await parts.revisions.current(), 60_000, signal)
   const watcher = cacher.watch({
     prefix: kindPrefix(kind),

@@ -253,6 +253,8 @@ export class CustomResources {
       else await release(this.#parts.registry, name, scopeOf)
     } catch (error) {
       signal.throwIfAborted()
+      // Another apiserver has finished the work.
+      if (this.#terminatingDefinition(name) === undefined) return
       this.#parts.platform.log.info('failed to delete custom resources, retrying', {
         name,
         error: messageOf(error),

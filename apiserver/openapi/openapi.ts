@@ -119,6 +119,9 @@ export class OpenApi {
         return { group, served, path: rootPath(group, served.version), hash }
       }),
     )
+    for (const key of this.#documents.keys())
+      if (key.startsWith('/apis/') && !this.#parts.some(({ path }) => path === key))
+        this.#documents.delete(key)
     return this.#parts
   }
 

@@ -39,16 +39,18 @@ export class StreamMetrics {
     })
     metrics.collect(() => {
       open.clear()
-      for (const { count, labels: of } of this.#open.values()) if (count > 0) open.set(count, of)
+      for (const { count, labels: of } of this.#open.values()) open.set(count, of)
     })
   }
 
   /** Wraps the response to track it until it ends. */
   follow<R extends HttpResponse | HttpUpgrade>(response: R, labels: Labels): R {
-    const streams = this.#streamsOf(labels)
+    const key = JSON.stringify(labels)
+    const streams = this.#streamsOf(key, labels)
     streams.count += 1
     const onEnd = (): void => {
       streams.count -= 1
+      if (streams.count === 0) this.#open.delete(key)
     }
     if (labels['verb'] !== 'WATCH' || 'serve' in response) return followBody(response, { onEnd })
     const endOfEvent = String(response.headers['content-type']).startsWith(protobufMediaType)
@@ -66,8 +68,7 @@ export class StreamMetrics {
     return followBody(response, { onChunk, onEnd })
   }
 
-  #streamsOf(labels: Labels): Streams {
-    const key = JSON.stringify(labels)
+  #streamsOf(key: string, labels: Labels): Streams {
     const { group = '', version = '', resource = '' } = labels
     const streams = this.#open.get(key) ?? { count: 0, labels, eventLabels: { group, version, resource } }
     this.#open.set(key, streams)

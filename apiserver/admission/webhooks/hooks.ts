@@ -8,10 +8,12 @@ import { validatingWebhookConfigurations } from '../../../api/admissionregistrat
 import { CompileError } from '../../../api/cel/errors.ts'
 import type { Persisted } from '../../../api/persisted.ts'
 import type { MutatingWebhook, MutatingWebhookConfiguration } from '../../../api/types.ts'
+import type { Metrics } from '../../../platform/metrics.ts'
 import { kindPrefix } from '../../storage/keys.ts'
 import type { StoredObject } from '../../storage/stored-object.ts'
 import type { Lookup } from '../lookup.ts'
 import type { CompiledCondition } from '../matching/match-conditions.ts'
+import { keepSeries } from './webhook-metrics.ts'
 
 export interface Hook {
   /** A unique ID built from the configuration, the index and the name. */
@@ -49,16 +51,28 @@ function hooksOf({ metadata, webhooks = [] }: Persisted<MutatingWebhookConfigura
 export type ListHooks = () => Promise<readonly Hook[]>
 
 /** Reads the mutating or validating webhooks from the watch cache. */
-export function configuredHooks(lookup: Lookup, phase: keyof typeof kinds): ListHooks {
+export function configuredHooks(
+  lookup: Lookup & { readonly metrics: Metrics },
+  phase: keyof typeof kinds,
+): ListHooks {
   const known = new WeakMap<StoredObject, readonly Hook[]>()
   const kind = kinds[phase]
+  let seenChanges = 0
   return async () => {
     const cacher = lookup.cachers.for(kind)
     if (!cacher.isReady) await cacher.waitFor(0, loadWaitMs)
-    return cacher.list(kindPrefix(kind)).flatMap((stored) => {
+    const all = cacher.list(kindPrefix(kind)).flatMap((stored) => {
       const hooks = known.get(stored) ?? hooksOf(stored.objectOf(kind))
       known.set(stored, hooks)
       return hooks
     })
+    if (seenChanges !== cacher.changes)
+      keepSeries(
+        lookup.metrics,
+        phase === 'mutating' ? 'admit' : 'validating',
+        all.map(({ webhook }) => webhook.name),
+      )
+    seenChanges = cacher.changes
+    return all
   }
 }

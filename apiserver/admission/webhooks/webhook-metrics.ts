@@ -37,3 +37,8 @@ export function countCall(metrics: Metrics, { name, type, operation, seconds, ou
     error_type: errorType,
   })
 }
+
+/** Removes the series of all other webhooks of this type, which upstream keeps for ever. */
+export function keepSeries(metrics: Metrics, type: WebhookCall['type'], names: readonly string[]): void {
+  metrics.prune(({ name = '', type: own }) => own === type && name.includes('.') && !names.includes(name))
+}
