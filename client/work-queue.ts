@@ -142,11 +142,16 @@ export class WorkQueue<K extends string = string> {
     this.#delayed.set(key, { atMs, timer })
   }
 
+  /** Takes back an `addAfter`, as for an object that has been deleted. */
+  cancelDelay(key: K): void {
+    this.#delayed.get(key)?.timer.cancel()
+    this.#delayed.delete(key)
+  }
+
   /** Adds all delayed keys now. */
   endDelays(): void {
-    for (const [key, { timer }] of [...this.#delayed]) {
-      timer.cancel()
-      this.#delayed.delete(key)
+    for (const key of [...this.#delayed.keys()]) {
+      this.cancelDelay(key)
       this.add(key)
     }
   }

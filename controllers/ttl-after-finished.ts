@@ -30,7 +30,11 @@ export const ttlAfterFinishedController: Controller = {
     const syncContext = (job: Job) => {
       if (expiryMs(job) !== undefined) queue.add(keyOf(job))
     }
-    context.informer(jobs).onChange({ add: syncContext, update: (_, job) => syncContext(job) })
+    context.informer(jobs).onChange({
+      add: syncContext,
+      update: (_, job) => syncContext(job),
+      delete: (job) => queue.cancelDelay(keyOf(job)),
+    })
   },
 }
 

@@ -49,6 +49,7 @@ export const cronJobController: Controller = {
         if (waitMs === undefined) queue.add(keyOf(cronJob))
         else queue.addAfter(keyOf(cronJob), waitMs)
       },
+      delete: (cronJob) => queue.cancelDelay(keyOf(cronJob)),
     })
     const ownerKey = ownerKeyIn(all, 'CronJob')
     const syncContext = (job: Job) => {

@@ -1,6 +1,12 @@
 /** Builds the controllers' context for one leadership term, and runs its queues and loops. */
 import { defaultFeatures } from '../../api/features.ts'
-import { ApiError, isAlreadyExists, isConflict, isNotFound } from '../../api/meta/status.ts'
+import {
+  ApiError,
+  isAlreadyExists,
+  isConflict,
+  isNamespaceTerminating,
+  isNotFound,
+} from '../../api/meta/status.ts'
 import {
   createEventRecorder,
   createInformers,
@@ -126,7 +132,7 @@ async function followClockSteps(
   const offsetMs = (): number => clock.wallMs() - clock.monotonicMs()
   for (;;) {
     const beforeMs = offsetMs()
-    await sleep(clock, clockCheckMs, signal)
+    await sleep(pollingClock(clock), clockCheckMs, signal)
     if (Math.abs(offsetMs() - beforeMs) < clockCheckMs) continue
     for (const { queues } of setups) for (const queue of queues) queue.endDelays()
   }
@@ -234,7 +240,7 @@ async function work(options: {
 /** Logs routine API rejections at debug level, bugs as errors, and everything else as warnings. */
 function report(platform: ControllerPlatform, controller: string, key: string, error: unknown): void {
   const fields = { controller, key, error: messageOf(error) }
-  if (isConflict(error) || isNotFound(error) || isAlreadyExists(error)) {
+  if (isConflict(error) || isNotFound(error) || isAlreadyExists(error) || isNamespaceTerminating(error)) {
     platform.log.debug('reconcile again', fields)
   } else if (error instanceof ApiError || error instanceof NetworkError) {
     platform.log.warn('reconcile failed', fields)

@@ -57,6 +57,7 @@ export const jobController: Controller = {
       update: (_, job) => queue.add(keyOf(job)),
       delete: (job) => {
         state.failuresMs.delete(job.metadata.uid)
+        queue.cancelDelay(keyOf(job))
         queue.add(keyOf(job))
         for (const pod of candidatesFor(pods, job)) if (isTracked(pod)) orphans.add(keyOf(pod))
       },
