@@ -16,7 +16,7 @@ import { ApiError, isGone } from '../api/meta/status.ts'
 import { messageOf } from '../platform/assert.ts'
 import { pollingClock, sleep } from '../platform/clock.ts'
 import { sometimes } from '../platform/coverage.ts'
-import { Backoff, backoffs, StallRecord } from '../platform/liveness.ts'
+import { absenceLevel, Backoff, backoffs, StallRecord } from '../platform/liveness.ts'
 import type { ClientPlatform, ResourceClient, CollectionOptions, WatchEvent } from './api-client.ts'
 import { listAll } from './pages.ts'
 
@@ -54,6 +54,7 @@ export async function runReflector<T>(
   const backoff = new Backoff(backoffs.costly, random)
   const { progress = new StallRecord(platform.clock) } = options
   const polling = pollingClock(platform.clock)
+  const level = absenceLevel(platform.clock)
   let resourceVersion: string | undefined
   const watchOnce = async (from: string) => {
     const stream = await options.client.watch({
@@ -103,8 +104,8 @@ export async function runReflector<T>(
       sometimes('reflector: an expired watch causes a relist', isGone(error))
       if (isGone(error)) resourceVersion = undefined
       progress.failed(messageOf(error))
-      const isRefused = error instanceof ApiError && !isGone(error) && error.code < 500
-      const report = isRefused || progress.reason ? 'warn' : 'debug'
+      // A short failure is normal: a CRD is deleted, or the roles of a new cluster do not exist yet.
+      const report = progress.reason ? level() : 'debug'
       platform.log[report]('watch interrupted', { resource: options.name, error: messageOf(error) })
       // A failure that has lasted will not end by itself.
       const clock = progress.reason ? polling : platform.clock

@@ -12,7 +12,7 @@
  */
 import { messageOf } from '../platform/assert.ts'
 import { sometimes } from '../platform/coverage.ts'
-import { deadlinesMs, FailureDetector, StallRecord, silencesMs } from '../platform/liveness.ts'
+import { absenceLevel, deadlinesMs, FailureDetector, StallRecord, silencesMs } from '../platform/liveness.ts'
 import { NetworkError } from '../platform/network.ts'
 import type { Platform } from '../platform/platform.ts'
 import { toSlowdown } from '../platform/slowdown.ts'
@@ -48,6 +48,7 @@ export interface ServerPoolOptions extends Pick<Platform, 'clock' | 'log'> {
 export class ServerPool {
   readonly servers: readonly string[]
   readonly #options: ServerPoolOptions
+  readonly #level: () => 'info' | 'warn'
   readonly #isEager: boolean
   readonly #byUrl: ReadonlyMap<string, Server>
   readonly #contact: StallRecord
@@ -58,6 +59,7 @@ export class ServerPool {
     if (options.servers.length === 0) throw new Error('an API client needs at least one server address')
     this.servers = options.servers.map((server) => server.replace(/\/+$/, ''))
     this.#options = options
+    this.#level = absenceLevel(options.clock)
     this.#isEager = options.isEager === true && this.servers.length > 1
     this.#preferred = options.first % this.servers.length
     this.#contact = new StallRecord(options.clock)
@@ -186,7 +188,7 @@ export class ServerPool {
         if (!isHealthy || !isPrompt || !server.isSuspected) return
         sometimes('client: an apiserver is left for one that works')
         const message = `the apiserver at ${server.url} ${reason}`
-        log.warn(message, { next: other.url })
+        log[this.#level()](message, { next: other.url })
         server.isSuspected = false
         this.#preferred = this.servers.indexOf(other.url)
         const error = new NetworkError({ code: 'ETIMEDOUT', message, maybeDelivered: true })

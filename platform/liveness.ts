@@ -179,3 +179,13 @@ export class StallRecord {
       : undefined
   }
 }
+
+/**
+ * Returns the log level for a peer that does not serve. A process starts together with those it depends on,
+ * so at first that is no cause for a warning.
+ */
+export function absenceLevel(clock: Clock): () => 'info' | 'warn' {
+  const startMs = clock.monotonicMs()
+  return () =>
+    clock.monotonicMs() - startMs < stretchMs(deadlinesMs.request, clock.slowdown()) ? 'info' : 'warn'
+}

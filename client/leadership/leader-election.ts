@@ -21,7 +21,7 @@ import type { Lease } from '../../api/types.ts'
 import { assert, AssertionFailed, defined, messageOf } from '../../platform/assert.ts'
 import { exactClock, sleep, type Timer, withLivenessClock } from '../../platform/clock.ts'
 import { sometimes } from '../../platform/coverage.ts'
-import { backoffMs, backoffs, StallRecord } from '../../platform/liveness.ts'
+import { absenceLevel, backoffMs, backoffs, StallRecord } from '../../platform/liveness.ts'
 import type { Component } from '../../platform/platform.ts'
 import { type Random, uuid } from '../../platform/random.ts'
 import { withAnySignal } from '../../platform/signals.ts'
@@ -133,12 +133,14 @@ class Elector {
    */
   #unsupportedUntilMs = 0
   /** When each warning was last logged. */
+  readonly #level: () => 'info' | 'warn'
   readonly #warnedMs = new Map<string, number>()
 
   constructor(platform: ElectionPlatform, options: LeaderElectionOptions) {
     const { client, leaseName, identity, namespace = 'kube-system' } = options
     const { takesOverEarly, ...timings } = options.settings ?? {}
     this.#platform = platform
+    this.#level = absenceLevel(platform.clock)
     this.#options = options
     this.#namespace = namespace
     this.#timing = new LeaseTiming(platform.clock, timings)
@@ -354,9 +356,8 @@ class Elector {
         await this.view.read(options).catch(() => {})
       } else if (!signal.aborted) {
         this.attempts.failed(`cannot acquire or renew its Lease: ${messageOf(error)}`)
-        this.#warn('cannot acquire or renew the Lease', this.#config.retryPeriodMs, {
-          error: messageOf(error),
-        })
+        const fields = { error: messageOf(error) }
+        this.#warn('cannot acquire or renew the Lease', this.#config.retryPeriodMs, fields, this.#level())
       }
       return false
     }
@@ -392,10 +393,10 @@ class Elector {
   }
 
   /** Logs a warning, but not more often than `everyMs`. */
-  #warn(message: string, everyMs: number, fields = {}): void {
+  #warn(message: string, everyMs: number, fields = {}, level: 'info' | 'warn' = 'warn'): void {
     const { clock, log } = this.#platform
     if (clock.monotonicMs() - (this.#warnedMs.get(message) ?? Number.NEGATIVE_INFINITY) < everyMs) return
     this.#warnedMs.set(message, clock.monotonicMs())
-    log.warn(message, { lease: this.#options.leaseName, ...fields })
+    log[level](message, { lease: this.#options.leaseName, ...fields })
   }
 }

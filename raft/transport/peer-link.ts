@@ -7,7 +7,7 @@
 import type { Clock } from '../../platform/clock.ts'
 import { sleep, withDeadline } from '../../platform/clock.ts'
 import { DialTimeouts } from '../../platform/dial-timeouts.ts'
-import { backoffMs } from '../../platform/liveness.ts'
+import { absenceLevel, backoffMs } from '../../platform/liveness.ts'
 import type { Log } from '../../platform/log.ts'
 import type { Address, FrameConnection, Network, TlsIdentity } from '../../platform/network.ts'
 import { formatAddress, NetworkError } from '../../platform/network.ts'
@@ -57,6 +57,7 @@ export interface LinkOptions {
 
 export class PeerLink {
   readonly #options: LinkOptions
+  readonly #level: () => 'info' | 'warn'
   #peer: LinkPeer
   /** The address in the peer's latest hello. */
   #announced: Address | undefined
@@ -76,6 +77,7 @@ export class PeerLink {
 
   constructor(options: LinkOptions) {
     this.#options = options
+    this.#level = absenceLevel(options.clock)
     this.#peer = options.peer
   }
 
@@ -215,9 +217,10 @@ export class PeerLink {
   #noteProblem(problem: string): void {
     const { name, address } = this.peer
     const at = formatAddress(address)
-    if (this.#problems.get(at) === problem) return
-    this.#problems.set(at, problem)
-    this.#options.log.warn('raft peer not reachable', { peer: name, address: at, problem })
+    const level = this.#level()
+    if (this.#problems.get(at) === `${level} ${problem}`) return
+    this.#problems.set(at, `${level} ${problem}`)
+    this.#options.log[level]('raft peer not reachable', { peer: name, address: at, problem })
   }
 }
 
