@@ -2,6 +2,7 @@
  * Chooses a cluster's block of ports. Without `--base-port`, a conflict selects the next free block. A port
  * counts as busy if something listens on it or another cluster's `cluster.json` reserves it.
  */
+import type { Files } from '../../platform/files.ts'
 import type { Listener, Network } from '../../platform/network.ts'
 import { NetworkError } from '../../platform/network.ts'
 import type { Processes } from '../../platform/processes.ts'
@@ -114,4 +115,14 @@ export function portInUse(held: PortHolder, otherBasePort: number): CliError {
       { command: 'skedia ls', why: 'list the clusters on this machine' },
     ],
   })
+}
+
+/** An outgoing connection can take a port in this range while its process restarts. */
+export function ephemeralPortNotes(files: Files, basePort: number): readonly string[] {
+  const path = '/proc/sys/net/ipv4/ip_local_port_range'
+  const [first = 0, last = 0] = files.exists(path) ? files.readText(path).split(/\s+/).map(Number) : []
+  if (basePort < first || basePort > last) return []
+  return [
+    `port ${basePort} is an ephemeral port (${first} to ${last}), so a process may find its port taken when it restarts`,
+  ]
 }

@@ -9,6 +9,7 @@ import {
   readClusterFile,
   toClusterFile,
 } from '../definition/cluster-file.ts'
+import { ephemeralPortNotes } from '../host/ports.ts'
 import { resolveCluster, type UpOptions } from '../options/up-options.ts'
 import { allClusters, type FoundCluster, rememberCluster } from '../directory/location.ts'
 import type { ClusterPlatform } from '../host/cluster-platform.ts'
@@ -85,6 +86,7 @@ export async function defineCluster(
         resolve,
       )
     : await resolve(options.requested, existing && continued(options, existing, journal))
+  for (const note of ephemeralPortNotes(platform.files, cluster.basePort)) options.onNote(note)
   defineAddress(platform, { cluster, dir }, backup ? undefined : existing)
   journal.drop(({ kind }) => kind === 'upgrade')
   rememberCluster(shell, platform.files, { dir, cluster })
