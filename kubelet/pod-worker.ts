@@ -16,7 +16,7 @@ import { qosClass } from '../api/core/pod-resources.ts'
 import { deepEqual } from '../api/meta/json.ts'
 import type { PodStatus, ResourceRequirements } from '../api/types.ts'
 import { messageOf, unreachable } from '../platform/assert.ts'
-import { parseTime, sleep, type Timer } from '../platform/clock.ts'
+import { parseTime, pollingClock, sleep, type Timer } from '../platform/clock.ts'
 import { TaskGroup } from '../platform/tasks.ts'
 import { nextBackoff, retryAtMs } from './backoff.ts'
 import { removeSandboxLater } from './pod-removal.ts'
@@ -526,14 +526,16 @@ export class PodWorker {
     if (seconds !== undefined && startMs !== undefined && this.#termination === undefined)
       delays.push(Math.max(1, startMs + seconds * 1000 - platform.clock.wallMs()))
     if (plan.wakeAtMs !== undefined) delays.push(Math.max(1, plan.wakeAtMs - nowMs))
-    if (!this.#isFinished) delays.push(config.syncPeriodMs ?? syncPeriodMsDefault)
-    const delayMs = Math.min(...delays.filter((delay) => delay > 0))
-    if (Number.isFinite(delayMs)) this.#wakeAfter(delayMs)
+    const dueInMs = Math.min(...delays.filter((delay) => delay > 0))
+    const periodMs = this.#isFinished ? dueInMs : (config.syncPeriodMs ?? syncPeriodMsDefault)
+    if (periodMs < dueInMs)
+      this.#wakeAfter(periodMs, pollingClock(platform.clock, Number.isFinite(dueInMs) ? dueInMs : undefined))
+    else if (Number.isFinite(dueInMs)) this.#wakeAfter(dueInMs)
   }
 
-  #wakeAfter(delayMs: number): void {
+  #wakeAfter(delayMs: number, clock = this.#context.platform.clock): void {
     this.#timer?.cancel()
     if (this.#tasks.isClosed) return
-    this.#timer = this.#context.platform.clock.setTimer(delayMs, () => this.notify())
+    this.#timer = clock.setTimer(delayMs, () => this.notify())
   }
 }

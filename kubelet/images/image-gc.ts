@@ -4,7 +4,7 @@
  * Source: kubelet `images/image_gc_manager.go`.
  */
 import { messageOf } from '../../platform/assert.ts'
-import { type Clock, sleep } from '../../platform/clock.ts'
+import { type Clock, pollingClock, sleep } from '../../platform/clock.ts'
 import type { Log } from '../../platform/log.ts'
 import type { MachineUsage, NodeHost } from '../node-host.ts'
 import type { ImageSummary } from './image-service.ts'
@@ -20,7 +20,7 @@ export async function runImageGc(
   signal: AbortSignal,
 ): Promise<void> {
   for (;;) {
-    await sleep(platform.clock, periodMs, signal)
+    await sleep(pollingClock(platform.clock, 12 * periodMs), periodMs, signal)
     try {
       await cleanOnce(platform.log, host)
     } catch (error) {

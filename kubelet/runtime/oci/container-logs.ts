@@ -51,6 +51,7 @@ const fileNameMax = 255
 
 export class ContainerLogs {
   readonly #files: Files
+  readonly #log: Log
   readonly #directory: string
   readonly #names: string
   readonly #logDir: string
@@ -60,6 +61,7 @@ export class ContainerLogs {
   /** Creates the log directories. */
   constructor({ files, log, rootDir, logDir }: ContainerLogsOptions) {
     this.#files = files
+    this.#log = log
     this.#directory = `${rootDir}/logs`
     this.#names = `${rootDir}/log-names`
     this.#logDir = logDir
@@ -90,6 +92,15 @@ export class ContainerLogs {
     if (this.#published === undefined) return
     this.#files.symlink(`${this.#directory}/${pod}`, `${this.#published}/pods/${pod}`)
     this.#files.symlink(target, `${this.#published}/containers/${name}`)
+  }
+
+  /** The links may have been lost, or lead to where the node's directory was before. */
+  reopen(container: LoggedContainer): void {
+    try {
+      this.open(container)
+    } catch (error) {
+      this.#log.warn("cannot link a container's log", { id: container.id, error: messageOf(error) })
+    }
   }
 
   /** Returns no bytes at the end of the file. */

@@ -6,6 +6,7 @@
  * filesystem is unmounted. The record and the log remain until the container is removed. An exit is reported
  * even if the disk refuses all of that, which is then tried again.
  */
+import { pollingClock } from '../../../platform/clock.ts'
 import { messageOf } from '../../../platform/assert.ts'
 import { unmountUnder } from '../../../platform/mounts.ts'
 import type { Platform } from '../../../platform/platform.ts'
@@ -60,6 +61,7 @@ export class ContainerTracker {
       else {
         const record = { ...stored.record, logPath: this.#logs.pathOf(stored.record.owner) }
         this.#containers.set(id, { ...stored, record })
+        this.#logs.reopen(record)
         if (stored.end && files.exists(`${this.directory(id)}/upper`)) this.#unreleased.add(id)
       }
     }
@@ -178,7 +180,7 @@ export class ContainerTracker {
   }
 
   #scheduleRelist(): void {
-    this.#relist = this.#options.clock.setTimer(relistMs, () => {
+    this.#relist = pollingClock(this.#options.clock).setTimer(relistMs, () => {
       this.#scheduleRelist()
       for (const { record, process, end } of this.#containers.values()) {
         this.#refreshInBackground(record.id)
