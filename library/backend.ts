@@ -51,6 +51,8 @@ export interface Backend {
   /** Each group lists store members by name. */
   partition(groups: readonly (readonly string[])[]): Promise<void>
   healLinks(): Promise<void>
+  /** Only in `sim`, because a real client would keep its own clock. */
+  stepClock?(offsetMs: number): void
   sleep(durationMs: number): Promise<void>
   close(): Promise<void>
 }

@@ -163,6 +163,13 @@ function createFaults(open: () => Backend, leader: Cluster['leader'], waitFor: C
         )
       await open().partition(sides)
     },
+    stepClock: async (offsetMs) => {
+      const backend = open()
+      if (!Number.isSafeInteger(offsetMs))
+        throw new Error(`cannot step the clock by ${offsetMs}: expected whole milliseconds`)
+      if (!backend.stepClock) throw new Error("cannot step a real clock; use isolation: 'sim'")
+      backend.stepClock(offsetMs)
+    },
     heal: async () => {
       for (const { name, state } of await open().status()) {
         if (state === 'down') await open().act('start', name)

@@ -188,6 +188,12 @@ export class MemoryCluster {
     this.#world.network.links.healAll()
   }
 
+  stepClock(offsetMs: number): void {
+    const names = [...this.#programs.keys()].flatMap((name) => [name, `${name}-hardware`])
+    for (const name of ['test', ...names]) this.#world.machine(name).clock.wallOffsetMs += offsetMs
+    this.#world.loop.noteDisturbance()
+  }
+
   #spawn(name: string, program: Program): void {
     const process = this.#newProcess(name)
     this.#processes.set(name, process)

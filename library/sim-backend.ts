@@ -59,6 +59,7 @@ export function startSimBackend(settings: Settings): Backend {
       if (durationMs > longSleepMs) longSleeps.add(sleep)
       return backend.sleep(durationMs).finally(() => longSleeps.delete(sleep))
     },
+    stepClock: (offsetMs) => cluster.stepClock(offsetMs),
     kubeconfig: refuseKubeconfig,
     kubeconfigPath: refuseKubeconfig,
     close: async () => {

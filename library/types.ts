@@ -98,6 +98,11 @@ export interface Faults {
    * members. `rest` stands for the members that are in no other group.
    */
   partition(groups: readonly (readonly string[] | 'rest')[]): Promise<void>
+  /**
+   * Steps the wall clock of the cluster and of your controllers, forwards or backwards. Timers are not
+   * affected, and `heal` does not undo it. @throws unless the isolation is `sim`
+   */
+  stepClock(offsetMs: number): Promise<void>
   /** Undoes every fault. */
   heal(): Promise<void>
 }
