@@ -124,6 +124,10 @@ export const bystanders: Deployment = {
   },
 }
 
+/** A pod without probes, and with only the usual token. */
+export const quietSpec: PodSpec = { containers: [container('idle')] }
+export const tokenPath = '/var/run/secrets/kubernetes.io/serviceaccount/token'
+
 /** Pods that pass through the phases of a pod's life within a few seconds. */
 export function visitorsOf(round: number): {
   readonly pulling: Pod

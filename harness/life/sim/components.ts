@@ -5,6 +5,7 @@
 import { startApiserver } from '../../../apiserver/index.ts'
 import { createAccountClients, createApiClient, type PooledApiClient } from '../../../client/index.ts'
 import { readIdentity } from '../../../cluster/pki/identities.ts'
+import type { ChangeObserver } from '../../../cluster/simulated/changes.ts'
 import { startControllerManager } from '../../../controllers/index.ts'
 import { createLinuxNodeHost, startKubelet } from '../../../kubelet/index.ts'
 import type { TlsIdentity } from '../../../platform/network.ts'
@@ -20,10 +21,14 @@ import {
 import type { HostProcess } from '../../sim/operations/host.ts'
 import type { SimKernel } from './kernel.ts'
 
-export function realComponents(kernel: SimKernel, quotaBackendBytes: number): Starters {
+export function realComponents(
+  kernel: SimKernel,
+  quotaBackendBytes: number,
+  changes: ChangeObserver,
+): Starters {
   return {
     store: (process, flag) => runMember(process, flag, { quotaBackendBytes }),
-    apiserver: runApiserver,
+    apiserver: (process, flag) => runApiserver(process, flag, changes),
     'controller-manager': runControllerManager,
     scheduler: runScheduler,
     kubelet: (process, flag) => runKubelet(process, flag, kernel),
@@ -55,7 +60,7 @@ function clientOf({ platform, name }: HostProcess, flag: Flag): PooledApiClient 
   })
 }
 
-async function runApiserver(process: HostProcess, flag: Flag): Promise<Running> {
+async function runApiserver(process: HostProcess, flag: Flag, changes: ChangeObserver): Promise<Running> {
   const { platform, name } = process
   const { files } = platform
   const port = Number(flag('secure-port'))
@@ -64,6 +69,7 @@ async function runApiserver(process: HostProcess, flag: Flag): Promise<Running> 
     endpoints: flag('etcd-servers').split(',').map(addressOf),
     tls: identityOf(process, flag, ['etcd-cafile', 'etcd-certfile', 'etcd-keyfile']),
   })
+  changes.observe(store)
   const apiserver = await startApiserver(platform, {
     ...{ name, store, tls, clientCa: tls.certificateAuthority, clusterDomain: 'cluster.local' },
     bindAddresses: flag('bind-address')

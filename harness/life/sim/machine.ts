@@ -2,6 +2,7 @@
 import { type ApiClient, createApiClient } from '../../../client/index.ts'
 import { defaultBasePort } from '../../../cluster/host/ports.ts'
 import { clusterIdentity } from '../../../cluster/pki/identities.ts'
+import { ChangeObserver } from '../../../cluster/simulated/changes.ts'
 import type { Platform } from '../../../platform/platform.ts'
 import type { SimWorld } from '../../../platform/sim/index.ts'
 import type { Outcome } from '../../operator/advice.ts'
@@ -38,11 +39,12 @@ export class SimLifeMachine implements Machine {
   readonly #kernel: SimKernel
   #client: { readonly api: ApiClient; readonly credentials: string } | undefined
   /** The observer's connections, which reach the machine's loopback and outlast its reboots. */
-  readonly #observer: Platform
+  readonly loopback: Platform
 
   constructor({ world, outside }: Simulation) {
     const kernel = new SimKernel(world, () => this.host)
-    const [lan, starters] = [new Lan(world), realComponents(kernel, this.quotaBytes)]
+    const lan = new Lan(world)
+    const starters = realComponents(kernel, this.quotaBytes, new ChangeObserver(world.loop, ['n1']))
     const apiserverFor = () => {
       const running = this.host.processes().find(({ name }) => /^a\d/.test(name))
       return { host: '127.0.0.1', port: defaultBasePort + Number(running?.name.slice(1) ?? 1) }
@@ -61,7 +63,11 @@ export class SimLifeMachine implements Machine {
     })
     this.#world = world
     this.#kernel = kernel
-    this.#observer = { ...outside, network: lan.view(outside.network, this.host.machine.name, apiserverFor) }
+    this.loopback = {
+      ...outside,
+      files: kernel.files,
+      network: lan.view(outside.network, this.host.machine.name, apiserverFor),
+    }
     this.platform = { ...outside, files: kernel.files }
   }
 
@@ -91,7 +97,7 @@ export class SimLifeMachine implements Machine {
     const tls = clusterIdentity(this.platform.files, this.dir, 'admin')
     const credentials = tls.certificate + tls.certificateAuthority
     if (this.#client?.credentials === credentials) return this.#client.api
-    const api = createApiClient(this.#observer, {
+    const api = createApiClient(this.loopback, {
       servers: [`https://127.0.0.1:${defaultBasePort}`],
       tls,
       userAgent: 'user',
