@@ -528,8 +528,7 @@ export class PodWorker {
     if (plan.wakeAtMs !== undefined) delays.push(Math.max(1, plan.wakeAtMs - nowMs))
     const dueInMs = Math.min(...delays.filter((delay) => delay > 0))
     const periodMs = this.#isFinished ? dueInMs : (config.syncPeriodMs ?? syncPeriodMsDefault)
-    if (periodMs < dueInMs)
-      this.#wakeAfter(periodMs, pollingClock(platform.clock, Number.isFinite(dueInMs) ? dueInMs : undefined))
+    if (periodMs < dueInMs) this.#wakeAfter(periodMs, pollingClock(platform.clock, dueInMs))
     else if (Number.isFinite(dueInMs)) this.#wakeAfter(dueInMs)
   }
 

@@ -45,10 +45,10 @@ export function livenessClock(clock: Clock): Clock {
  * of its periods. Later rounds may be left out until the next change.
  * @param gapMsMax for a loop that also waits for something to age: it runs at least this often
  */
-export function pollingClock(clock: Clock, gapMsMax?: number): Clock {
+export function pollingClock(clock: Clock, gapMsMax = Number.POSITIVE_INFINITY): Clock {
   if (clock.purposes === undefined) return clock
   const { polling, exact } = clock.purposes
-  if (gapMsMax === undefined) return polling
+  if (!Number.isFinite(gapMsMax)) return polling
   const setTimer: Clock['setTimer'] = (delayMs, callback) => {
     const cancel = (): void => {
       for (const timer of timers) timer.cancel()
