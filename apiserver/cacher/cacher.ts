@@ -198,7 +198,9 @@ export class Cacher {
       const hasProgress = this.#pollProgress(revision)
       if (!hasProgress && this.isReady && clock.monotonicMs() - startMs >= eventsInFlightMs)
         throw new CannotCatchUp(this.#options.prefix, revision, this.#revision)
-      await this.#nextChange(Math.min(leftMs, stretchMs(progressIntervalMs, clock.slowdown())), signal)
+      // The end of a load wakes every waiter, so only progress needs polling.
+      const pollMs = this.isReady ? stretchMs(progressIntervalMs, clock.slowdown()) : leftMs
+      await this.#nextChange(Math.min(leftMs, pollMs), signal)
     }
   }
 
