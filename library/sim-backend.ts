@@ -4,7 +4,8 @@
  * It advances in steps, and results are delivered between steps. The test's next call therefore happens at
  * the same virtual instant, however much real time has passed.
  *
- * While the test waits only in long sleeps, a step skips idle time up to the last seconds of the next one.
+ * While a long sleep is pending, a step skips idle time until its last seconds, or until another call
+ * settles.
  */
 import { SimWorld } from '../platform/sim/index.ts'
 import type { Backend } from './backend.ts'
@@ -24,16 +25,15 @@ export function startSimBackend(settings: Settings): Backend {
   const calls = new PendingCalls()
   let step: Promise<void> | undefined
   const longSleeps = new Set<{ readonly endMs: number }>()
-  let callsMade = 0
+  let isInterrupted = false
   const takeStep = (): Promise<void> => {
-    if (longSleeps.size < calls.count) return world.run(stepMs)
     const idleMs = Math.min(...Array.from(longSleeps, ({ endMs }) => endMs)) - renewalsMs - world.nowMs
-    const callsBefore = callsMade
-    // A controller or an invariant may call the cluster meanwhile, and must not wait for the sleep.
-    return idleMs > stepMs
-      ? world.skip(idleMs, () => callsMade > callsBefore || calls.hasEnded)
-      : world.run(stepMs)
+    if (longSleeps.size === 0 || idleMs <= stepMs) return world.run(stepMs)
+    // Results are delivered between steps, and that of another call must not wait for the sleep.
+    isInterrupted = false
+    return world.skip(idleMs, () => isInterrupted || calls.hasEnded)
   }
+  const interrupt = (): void => void (isInterrupted = true)
   const advance = (): void => {
     if (step || calls.count === 0) return
     step = takeStep()
@@ -46,7 +46,7 @@ export function startSimBackend(settings: Settings): Backend {
   }
   const track = <T>(call: Promise<T>): Promise<T> => {
     const tracked = calls.track(call)
-    callsMade += 1
+    call.then(interrupt, interrupt)
     advance()
     return tracked.finally(() => step)
   }
@@ -57,6 +57,7 @@ export function startSimBackend(settings: Settings): Backend {
     sleep: (durationMs) => {
       const sleep = { endMs: world.nowMs + durationMs }
       if (durationMs > longSleepMs) longSleeps.add(sleep)
+      interrupt()
       return backend.sleep(durationMs).finally(() => longSleeps.delete(sleep))
     },
     stepClock: (offsetMs) => cluster.stepClock(offsetMs),

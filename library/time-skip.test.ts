@@ -1,6 +1,11 @@
 import { readFileSync } from 'node:fs'
 import t from 'tap'
+import { pods } from '../api/core/pod.ts'
+import type { HttpHandler, Network } from '../platform/network.ts'
+import { SimWorld } from '../platform/sim/index.ts'
 import { type AnyObject, type Cluster, resources, startCluster } from './index.ts'
+import { MemoryCluster } from './memory-cluster.ts'
+import { settingsOf } from './settings.ts'
 import { completedJobs, dayMs, hourlyCronJob, hourMs, livenessOf, minuteMs } from './time-skip.fixture.ts'
 
 t.setTimeout(600_000)
@@ -149,6 +154,41 @@ t.test('a call that is made during a long sleep does not wait for its end', asyn
   })
   await cluster.sleep(dayMs)
   t.equal(secondsAt((await podOf(cluster, 'second')).metadata.creationTimestamp), 7200)
+})
+
+t.test('a watch that is read during a long sleep delivers each event at its time', async (t) => {
+  await using cluster = await startCluster({ isolation: 'sim', members: 1, manifests: [hourlyCronJob] })
+  const watch = await cluster.client.resource(resources.jobs).watch({ allowWatchBookmarks: true })
+  const react = async () => {
+    for (let added = 0; added < 3; )
+      if ((await watch.read())?.type === 'ADDED') await cluster.apply(pod(`after-${(added += 1)}`))
+  }
+  await Promise.all([react(), cluster.sleep(3 * hourMs + minuteMs)])
+  t.equal(secondsAt((await podOf(cluster, 'after-3')).metadata.creationTimestamp), 3 * 3600)
+})
+
+t.test("the harness can skip too, and a pod's token is renewed at 80% of its hour", async (t) => {
+  const world = new SimWorld(1n)
+  const renewalsMs: number[] = []
+  const noting = (inner: Network): Network => ({
+    ...inner,
+    listenHttp: ({ handler, ...options }) => {
+      const request: HttpHandler['request'] = (http) => {
+        if (http.url.includes('/default/serviceaccounts/default/token')) renewalsMs.push(world.nowMs)
+        return handler.request(http)
+      }
+      return inner.listenHttp({ ...options, handler: { ...handler, request } })
+    },
+  })
+  const cluster = new MemoryCluster(world, settingsOf({ isolation: 'sim', members: 1 }), noting)
+  cluster.start()
+  await world.run(5000)
+  await Promise.all([cluster.client.resource(pods, 'default').create(pod('web')), world.skip(dayMs)])
+  cluster.throwIfFailed()
+  const gaps = renewalsMs
+    .slice(1)
+    .map((atMs, index) => Math.round((atMs - (renewalsMs[index] ?? 0)) / minuteMs))
+  t.same(gaps, Array(29).fill(48))
 })
 
 t.test('a seed replays exactly', async (t) => {
