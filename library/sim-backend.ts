@@ -31,7 +31,13 @@ export function startSimBackend(settings: Settings): Backend {
     if (longSleeps.size === 0 || idleMs <= stepMs) return world.run(stepMs)
     // Results are delivered between steps, and that of another call must not wait for the sleep.
     isInterrupted = false
-    return world.skip(idleMs, () => isInterrupted || calls.hasEnded)
+    const startMs = world.nowMs
+    return world
+      .skip(idleMs, () => isInterrupted || calls.hasEnded)
+      .then(() => {
+        // Calls that settle at once must not keep time from passing.
+        return world.nowMs === startMs ? world.skip(stepMs) : undefined
+      })
   }
   const interrupt = (): void => void (isInterrupted = true)
   const advance = (): void => {

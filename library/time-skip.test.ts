@@ -158,13 +158,34 @@ t.test('a call that is made during a long sleep does not wait for its end', asyn
 
 t.test('a watch that is read during a long sleep delivers each event at its time', async (t) => {
   await using cluster = await startCluster({ isolation: 'sim', members: 1, manifests: [hourlyCronJob] })
-  const watch = await cluster.client.resource(resources.jobs).watch({ allowWatchBookmarks: true })
+  const watch = await cluster.client.resource(resources.jobs).watch()
   const react = async () => {
-    for (let added = 0; added < 3; )
-      if ((await watch.read())?.type === 'ADDED') await cluster.apply(pod(`after-${(added += 1)}`))
+    let added = 0
+    for await (const { type } of watch) {
+      if (type === 'ADDED') await cluster.apply(pod(`after-${(added += 1)}`))
+      if (added === 3) break
+    }
   }
   await Promise.all([react(), cluster.sleep(3 * hourMs + minuteMs)])
   t.equal(secondsAt((await podOf(cluster, 'after-3')).metadata.creationTimestamp), 3 * 3600)
+})
+
+t.test("a watch's timeout counts skipped time", async (t) => {
+  await using cluster = await startCluster({ isolation: 'sim', members: 1 })
+  const watch = await cluster.client.resource(resources.secrets).watch({ timeoutSeconds: 3600 })
+  await Promise.all([watch.read().then(() => cluster.apply(pod('after'))), cluster.sleep(2 * hourMs)])
+  t.equal(secondsAt((await podOf(cluster, 'after')).metadata.creationTimestamp), 3600)
+})
+
+t.test('time passes during a long sleep even if other calls settle at once', async (t) => {
+  await using cluster = await startCluster({ isolation: 'sim', members: 1 })
+  const watch = await cluster.client.resource(resources.secrets).watch({ timeoutSeconds: 1 })
+  const sleeping = cluster.sleep(hourMs)
+  const short = { hasEnded: false }
+  void cluster.sleep(2000).then(() => (short.hasEnded = true))
+  for (let reads = 0; reads < 10_000 && !short.hasEnded; reads += 1) await watch.read()
+  t.ok(short.hasEnded)
+  await sleeping
 })
 
 t.test("the harness can skip too, and a pod's token is renewed at 80% of its hour", async (t) => {

@@ -45,12 +45,13 @@ function objectClient(
   }
 }
 
-/** It always asks for bookmarks, so that iteration can resume from a recent resourceVersion. */
+/** Without a timeout it asks for bookmarks, so that iteration can resume from a recent resourceVersion. */
 async function openWatch(
   objects: ResourceClient<ApiObject>,
   options: WatchOptions,
 ): Promise<ObjectWatch<ApiObject>> {
-  const wanted = { ...options, allowWatchBookmarks: true }
+  const needsBookmarks = options.timeoutSeconds === undefined || options.sendInitialEvents === true
+  const wanted = needsBookmarks ? { ...options, allowWatchBookmarks: true } : options
   let stream = await objects.watch(wanted)
   let revision = Number(options.resourceVersion) || 0
   let isCancelled = false
