@@ -10,7 +10,7 @@ import { pods } from '../api/core/pod.ts'
 import { isPodReady, isPodTerminal } from '../api/core/pod-conditions.ts'
 import { findCondition } from '../api/meta/conditions.ts'
 import { deepEqual } from '../api/meta/json.ts'
-import { ApiError, isConflict, isNotFound } from '../api/meta/status.ts'
+import { ApiError, failedValidation, isConflict, isNotFound } from '../api/meta/status.ts'
 import type { PodCondition, PodStatus } from '../api/types.ts'
 import type { ApiClient } from '../client/index.ts'
 import { messageOf } from '../platform/assert.ts'
@@ -131,12 +131,12 @@ export class StatusManager {
         if (signal.aborted) return
         if (isNotFound(error)) return
         // The Node authorizer also denies a pod that is gone, or that an apiserver's cache does not have yet.
-        const isDenied = error instanceof ApiError && error.code === 403
+        const isDenied = error instanceof ApiError && (error.code === 403 || error.code === 422)
         this.#log[isDenied ? 'warn' : 'debug']('failed to update a pod status; retrying', {
           pod: entry.pod.metadata.name,
           error: messageOf(error),
         })
-        const isPermanent = error instanceof ApiError && error.code === 422
+        const isPermanent = failedValidation(error)
         if (isPermanent)
           this.#log.error('the apiserver rejected a pod status', {
             pod: entry.pod.metadata.name,

@@ -322,6 +322,12 @@ export function isInvalid(error: unknown): boolean {
   return reasonOf(error) === 'Invalid'
 }
 
+/** An admission policy also answers Invalid, but names no field, and may accept the same request later. */
+export function failedValidation(error: unknown): boolean {
+  if (!(error instanceof ApiError) || error.reason !== 'Invalid') return false
+  return (error.status.details?.causes ?? []).some(({ field }) => field !== undefined)
+}
+
 /** True when a namespace refuses a create because it is terminating. */
 export function isNamespaceTerminating(error: unknown): boolean {
   if (!(error instanceof ApiError) || error.reason !== 'Forbidden') return false

@@ -9,7 +9,7 @@
 import type { Resource } from '../../api/kind.ts'
 import { controllerOf, ownerReferenceFor } from '../../api/meta/owner.ts'
 import { matchesLabels, type Selector } from '../../api/meta/selector.ts'
-import { isInvalid, isNotFound } from '../../api/meta/status.ts'
+import { failedValidation, isNotFound } from '../../api/meta/status.ts'
 import type { Persisted } from '../../api/persisted.ts'
 import type { ApiClient, ApiObject, Informer } from '../../client/index.ts'
 import { sometimes } from '../../platform/coverage.ts'
@@ -156,12 +156,12 @@ async function canAdopt<O extends ApiObject, T extends ApiObject>(
   }
 }
 
-/** Ignores 404 (the object was deleted) and 422 (it was recreated with another uid). */
+/** Ignores 404 (the object was deleted) and a failed validation (it was recreated with another uid). */
 async function patchQuietly<T>(patch: () => Promise<T>): Promise<T | undefined> {
   try {
     return await patch()
   } catch (error) {
-    if (isNotFound(error) || isInvalid(error)) return undefined
+    if (isNotFound(error) || failedValidation(error)) return undefined
     throw error
   }
 }

@@ -1,5 +1,6 @@
 import t from 'tap'
 import { pods } from '../../api/core/pod.ts'
+import { ApiError, invalid } from '../../api/meta/status.ts'
 import { ClusterWorld } from '../testing/cluster-world.ts'
 import { podOf } from '../testing/objects.ts'
 import { showsRelease } from './controller.ts'
@@ -19,6 +20,23 @@ void t.test(
     }
   },
 )
+
+void t.test('the removal of a finalizer is repeated after an admission policy has refused it', async (t) => {
+  const world = await ClusterWorld.start(1n, { controllers: ['job-controller'] })
+  const { cluster } = world
+  const denial = new ApiError({
+    ...invalid(pods, 'a', []).status,
+    details: { causes: [{ message: 'denied' }] },
+  })
+  cluster.intercept = ({ method }) => (method === 'PATCH' ? { type: 'refuse', error: denial } : undefined)
+  const finalizers = ['batch.kubernetes.io/job-tracking']
+  cluster.set(pods, { ...podOf({ name: 'a' }), metadata: { name: 'a', namespace: 'default', finalizers } })
+  await world.base.world.run(5_000)
+  t.same(cluster.get(pods, 'default', 'a')?.metadata.finalizers, finalizers)
+  cluster.intercept = () => undefined
+  await world.base.world.run(20_000)
+  t.same(cluster.get(pods, 'default', 'a')?.metadata.finalizers ?? [], [])
+})
 
 void t.test('a pod that its release has deleted is not counted again while the cache has it', async (t) => {
   const pod = podOf({ name: 'a' })

@@ -7,7 +7,7 @@ import { jobs } from '../../api/batch/job.ts'
 import { pods as podResource } from '../../api/core/pod.ts'
 import { controllerOf } from '../../api/meta/owner.ts'
 import { labelSelectorFrom } from '../../api/meta/selector.ts'
-import { isInvalid, isNotFound } from '../../api/meta/status.ts'
+import { failedValidation, isNotFound } from '../../api/meta/status.ts'
 import type { Job, Pod } from '../../api/persisted.ts'
 import { keyOf, splitKey, type WorkQueue } from '../../client/index.ts'
 import { sometimes } from '../../platform/coverage.ts'
@@ -240,6 +240,6 @@ async function release(state: JobState, pod: Pod, signal: AbortSignal): Promise<
     state.released.set(uid, Number(metadata.resourceVersion))
     settleRelease(state, cached)
   } catch (error) {
-    if (!isNotFound(error) && !isInvalid(error)) throw error
+    if (!isNotFound(error) && !failedValidation(error)) throw error
   }
 }
