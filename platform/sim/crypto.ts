@@ -44,7 +44,11 @@ export function createSimCrypto({
       )
     },
     isKeyOf: () => true,
-    publicKeyOf: (pem) => pem.replace(/^private /, 'public '),
+    publicKeyOf: (pem) =>
+      pem
+        .trim()
+        .split('\n\n')[0]
+        ?.replace(/^private /, 'public ') ?? '',
     publicKeyOfJwk: (jwk) => `public ${String(jwk['kid'])}`,
     encrypt: (by, bytes) => encrypt(by, bytes, (length) => random.bytes(length)),
     decrypt,

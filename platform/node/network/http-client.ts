@@ -7,7 +7,7 @@ import {
 } from 'node:http'
 import { Agent as TlsAgent, request as tlsRequest } from 'node:https'
 import { isIP, type Socket } from 'node:net'
-import { createSecureContext } from 'node:tls'
+import type { ConnectionOptions } from 'node:tls'
 import { HttpsProxyAgent } from 'hpagent'
 import { messageOf } from '../../assert.ts'
 import type { Clock } from '../../clock.ts'
@@ -17,7 +17,7 @@ import { createNodeClock } from '../clock.ts'
 import { codeOf, wrapSocket } from './bytes.ts'
 import { bodyOf, joinHeaders } from './http-server.ts'
 import { Http2Pool } from './http2-client.ts'
-import { clientContext } from './tls-rules.ts'
+import { followingContext } from './live-identity.ts'
 
 /** Idle connections are closed after this time, which is shorter than the server's keep-alive timeout. */
 const idleMs = 60_000
@@ -31,6 +31,7 @@ interface Pool {
   readonly proxyFor: ((url: URL) => URL | undefined) | undefined
   /** Returns the agent that tunnels through a proxy with CONNECT. */
   readonly tunnel: (proxy: URL) => TlsAgent
+  readonly tunnels: ReadonlyMap<string, TlsAgent>
 }
 
 interface Call {
@@ -154,25 +155,16 @@ function toResponse(response: IncomingMessage): HttpClientResponse {
   return { status: response.statusCode ?? 0, headers: joinHeaders(response.headers), body: bodyOf(response) }
 }
 
-export function createHttpClient(
+function createPool(
   options: Parameters<Network['httpClient']>[0],
-  configureAgent?: (agent: PlainAgent) => void,
-): HttpClient {
-  const { tls } = options
-  const clock = stretched(createNodeClock())
-  const trust = {
-    // Parsed once for all of the client's connections, because certificates cost milliseconds each time.
-    ...(tls === undefined ? {} : { secureContext: createSecureContext(clientContext(tls)) }),
-    rejectUnauthorized: tls?.isUnverified !== true,
-  }
-  const http2 =
-    options.prefersHttp2 && !options.proxyFor
-      ? new Http2Pool(trust, clock, options.connectTimeoutMs)
-      : undefined
+  trust: Pick<ConnectionOptions, 'secureContext' | 'rejectUnauthorized'>,
+  clock: Clock,
+): Pool {
   // Node's default abandons all but a name's last address after 250 ms, too soon for a distant host.
   const patience = { autoSelectFamilyAttemptTimeout: Math.max(250, Math.ceil(options.connectTimeoutMs / 2)) }
   const tunnels = new Map<string, TlsAgent>()
-  const pool: Pool = {
+  return {
+    tunnels,
     clock,
     parsing: options.isLenient ? { insecureHTTPParser: true, maxHeaderSize: 1 << 20 } : {},
     proxyFor: options.proxyFor,
@@ -192,9 +184,31 @@ export function createHttpClient(
     plain: new PlainAgent({ keepAlive: true, timeout: idleMs, noDelay: true, ...patience }),
     secure: new TlsAgent({ keepAlive: true, timeout: idleMs, noDelay: true, ...trust, ...patience }),
   }
+}
+
+export function createHttpClient(
+  options: Parameters<Network['httpClient']>[0],
+  configureAgent?: (agent: PlainAgent) => void,
+): HttpClient {
+  const { tls } = options
+  const clock = stretched(createNodeClock())
+  const currentContext = tls && followingContext(tls)
+  const trust = {
+    ...(currentContext && { secureContext: currentContext() }),
+    rejectUnauthorized: tls?.isUnverified !== true,
+  }
+  const http2 =
+    options.prefersHttp2 && !options.proxyFor
+      ? new Http2Pool(trust, clock, options.connectTimeoutMs)
+      : undefined
+  const pool = createPool(options, trust, clock)
   for (const agent of [pool.plain, pool.secure]) configureAgent?.(agent)
+  const followTls = (): void => {
+    if (currentContext) trust.secureContext = pool.secure.options.secureContext = currentContext()
+  }
   return {
     request: async (call) => {
+      followTls()
       const response = http2 && (await http2.request(call))
       if (response) return response
       const outcome = await sendOnce(pool, call)
@@ -207,6 +221,7 @@ export function createHttpClient(
       })
     },
     upgrade: async (call) => {
+      followTls()
       const outcome = await send(pool, call)
       if ('response' in outcome) return toResponse(outcome.response)
       return {
@@ -219,7 +234,7 @@ export function createHttpClient(
       http2?.close()
       pool.plain.destroy()
       pool.secure.destroy()
-      for (const agent of tunnels.values()) agent.destroy()
+      for (const agent of pool.tunnels.values()) agent.destroy()
     },
   }
 }

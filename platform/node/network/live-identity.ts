@@ -1,10 +1,11 @@
 /**
- * Reloads a running server's certificates. Each new connection uses the current ones. An invalid pair, such
- * as a half-written one, is reported once, and the last valid pair stays in use.
+ * Reloads the certificates of a running server or client. Each new connection uses the current ones. An
+ * invalid pair, such as a half-written one, is reported once, and the last valid pair stays in use.
  */
 import type { Server } from 'node:net'
 import {
   createSecureContext,
+  type SecureContext,
   type SecureContextOptions,
   Server as TlsServer,
   type TlsOptions,
@@ -12,7 +13,7 @@ import {
 } from 'node:tls'
 import type { ServerTls, TlsIdentity } from '../../network.ts'
 import { codeOf } from './bytes.ts'
-import { contextRules, isAllowed } from './tls-rules.ts'
+import { clientContext, contextRules, isAllowed } from './tls-rules.ts'
 
 interface Texts {
   readonly ca: string
@@ -86,4 +87,21 @@ export function followIdentity(
       )
     }
   })
+}
+
+/** A client's context. It is parsed only after a change, because certificates cost milliseconds each time. */
+export function followingContext(identity: Partial<TlsIdentity>): () => SecureContext {
+  let shown = clientContext(identity)
+  let context = createSecureContext(shown)
+  return () => {
+    const now = clientContext(identity)
+    if (now.ca === shown.ca && now.cert === shown.cert && now.key === shown.key) return context
+    shown = now
+    try {
+      context = createSecureContext(now)
+    } catch {
+      // The key and the certificate are replaced one after the other.
+    }
+    return context
+  }
 }

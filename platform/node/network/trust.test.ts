@@ -47,3 +47,22 @@ t.test('any certificate in the bundle is trusted, whether or not it is a root', 
     t.match(await outcome(sibling.certificate), /issuer certificate/, `${name}: another one of the same CA`)
   }
 })
+
+t.test('an HTTP client follows a change of its identity', async (t) => {
+  const listener = await network.listenHttp({
+    address: { host: '127.0.0.1', port: 0 },
+    tls: { certificateAuthority: '', ...served },
+    handler: { request: () => Promise.resolve({ status: 204, headers: {} }) },
+  })
+  t.teardown(() => listener.close())
+  for (const prefersHttp2 of [false, true]) {
+    const tls = { certificateAuthority: sibling.certificate }
+    const client = network.httpClient({ tls, connectTimeoutMs: 30_000, prefersHttp2 })
+    const request = () =>
+      client.request({ method: 'GET', url: `https://127.0.0.1:${listener.address.port}/` })
+    await t.rejects(request(), /issuer certificate/)
+    tls.certificateAuthority = ca.certificate
+    t.equal((await request()).status, 204)
+    client.close()
+  }
+})

@@ -25,7 +25,6 @@ import { SimClientPort, simGrpcChannel, type SimProtocol } from './grpc.ts'
 
 interface SimListener {
   readonly owner: EventOwner
-  readonly authority: string | undefined
   readonly tls: TlsIdentity | undefined
   readonly accept: (
     end: SimEnd,
@@ -188,7 +187,7 @@ export class SimNetwork {
         }),
       )
     }
-    const listener: SimListener = { owner, authority: options.tls?.certificateAuthority, ...options }
+    const listener: SimListener = { owner, ...options }
     this.#listeners.set(key, listener)
     return Promise.resolve({
       address: { host: address.host, port },
@@ -241,9 +240,9 @@ export class SimNetwork {
         if (tag !== 'connect') return
         const listener = this.#listeners.get(key)
         const peer =
-          listener?.authority === undefined
+          listener?.tls === undefined
             ? { identity: undefined, error: undefined }
-            : checkIdentity(listener.authority, presented)
+            : checkIdentity(listener.tls.certificateAuthority, presented)
         if (listener === undefined || listener.owner !== farOwner) {
           far.close('refused')
           return
