@@ -118,6 +118,12 @@ export const catalog: readonly SubcommandEntry[] = [
     load: async () => (await import('./commands/token.ts')).token,
   },
   {
+    name: 'rotate',
+    group: 'Operate',
+    summary: "replace the CAs, the ServiceAccount key and the machines' secrets",
+    load: async () => (await import('./commands/rotate.ts')).rotate,
+  },
+  {
     name: 'service',
     group: 'Operate',
     summary: 'write a systemd unit that starts the cluster at boot',

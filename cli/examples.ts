@@ -53,6 +53,8 @@ export const examples: readonly (readonly [line: string, meaning: string])[] = [
   ['skedia replay --operations', 'show every operation of the last saved run'],
   ['skedia reset clean.tar', 'after: skedia backup clean.tar --volumes'],
   ['skedia resume m2', 'resume m2'],
+  ['skedia rotate', 'replace all keys after a backup or a kubeconfig has leaked'],
+  ['skedia rotate service-account', 'replace only the key that signs tokens'],
   ['skedia scheduler --kubeconfig admin.conf --identity s3', 'add a replica to the leader election'],
   ['skedia service install', 'then enable the unit with systemctl'],
   ['skedia snapshot save backup.db', 'save the store on localhost:2379'],

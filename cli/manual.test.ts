@@ -36,7 +36,7 @@ t.test('every skedia command, flag and npm script in the manual exists', async (
       for (const [, args = ''] of line.matchAll(
         /(?:^|npx |&& |\$\()skedia ([a-z].*?)(?= -- | \| | && |\)|$)/g,
       )) {
-        t.same(await unknownWords(args.split(/ +/)), [], `${page}: ${line}`)
+        t.same(await unknownWords(args.replace(/'[^']*'/g, '').split(/ +/)), [], `${page}: ${line}`)
         count += 1
       }
     }

@@ -135,6 +135,17 @@ export const faultKinds = {
   /** `skedia down` and `skedia up`. */
   'down-and-up': {},
   upgrade: {},
+  /**
+   * `skedia rotate`, which is interrupted after this many of its steps. A default cluster has about forty.
+   */
+  rotate: {
+    by: choice(['nothing', 'kill', 'power-cut']),
+    steps: wholeNumber(
+      1,
+      1000,
+      Array.from({ length: 42 }, (_, at) => at + 1),
+    ),
+  },
   /** The wall clock jumps and stays there. From 275 days on, that makes the certificates due for renewal. */
   'clock-step': {
     offsetMs: wholeNumber(-1e12, 1e12, [

@@ -9,7 +9,7 @@ import { pods } from '../api/core/pod.ts'
 import { isMirrorPod } from '../api/core/pod-conditions.ts'
 import { services } from '../api/core/service.ts'
 import { defaultFeatures } from '../api/features.ts'
-import { ApiError } from '../api/meta/status.ts'
+import { ApiError, failedValidation } from '../api/meta/status.ts'
 import type { Node, Service } from '../api/persisted.ts'
 import {
   createEventRecorder,
@@ -66,6 +66,10 @@ export interface Kubelet extends Component {
   readonly port: number | undefined
   /** Whether the Node's status has been written since startup. */
   isRegistered(): boolean
+  /**
+   * Whether a pod has yet to get new tokens and files from this process. A rotation of keys waits for that.
+   */
+  hasStaleVolumes(): boolean
   /** What keeps this node from running a new pod, or from cleaning up after one. */
   problems(): readonly NodeProblem[]
 }
@@ -185,6 +189,13 @@ class RunningKubelet implements Kubelet {
 
   isRegistered(): boolean {
     return this.#isRegistered
+  }
+
+  hasStaleVolumes(): boolean {
+    const manager = this.#manager
+    return (
+      !this.#mayStart || manager.pods.some(({ metadata }) => manager.worker(metadata.uid)?.hasStaleVolumes)
+    )
   }
 
   problems(): readonly NodeProblem[] {
@@ -382,5 +393,5 @@ class RunningKubelet implements Kubelet {
 }
 
 function isWorthRetrying(error: unknown): boolean {
-  return error instanceof NetworkError || (error instanceof ApiError && error.code !== 422)
+  return error instanceof NetworkError || (error instanceof ApiError && !failedValidation(error))
 }

@@ -176,6 +176,11 @@ export class PodWorker {
     return this.#termination === undefined ? (this.#networkFailure ?? this.#upkeep.lostVolume) : undefined
   }
 
+  get hasStaleVolumes(): boolean {
+    const hasStarted = this.#pod.status?.phase === 'Running' || this.#sandbox?.isReady === true
+    return hasStarted && !this.#isFinished && this.#termination === undefined && this.#upkeep.isStale
+  }
+
   /** What was last reported. */
   get status(): PodStatus | undefined {
     return this.#status

@@ -55,7 +55,7 @@ export async function operate(
     shell.stdout.write(
       flags.json
         ? `${JSON.stringify({ v: 1, type: request.operation, message, members: members.length, toleratesLosing })}\n`
-        : ` ✓ ${message}\n${/^(node|reset)/.test(request.operation) ? '' : tolerance}`,
+        : ` ✓ ${message}\n${/^(node|reset|rotate)/.test(request.operation) ? '' : tolerance}`,
     )
     return exitCodes.ok
   })

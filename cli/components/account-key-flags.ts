@@ -40,6 +40,10 @@ export function readAccountKeys(flags: AccountKeyFlags): ApiserverConfig['servic
       '--service-account-signing-key-file',
       flags.serviceAccountSigningKeyFile ?? '',
     ),
-    publicKeys: serviceAccountKeyFile.map((path) => readFlagFile(files, '--service-account-key-file', path)),
+    // As upstream allows, a file can hold several keys.
+    publicKeys: serviceAccountKeyFile.flatMap((path) => {
+      const text = readFlagFile(files, '--service-account-key-file', path)
+      return text.match(/-----BEGIN [A-Z ]*(KEY|CERTIFICATE)-----[^]+?-----END [A-Z ]+-----/g) ?? text
+    }),
   }
 }

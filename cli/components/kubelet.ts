@@ -79,6 +79,7 @@ async function startOne(platform: Platform, flags: KubeletFlags, shell: Shell): 
   return {
     stall: () => client.pool.outage,
     problems: () => running.problems(),
+    detail: () => ({ hasStaleVolumes: running.hasStaleVolumes() }),
     close: async () => {
       await standby?.close()
       await running.close()

@@ -8,6 +8,7 @@ import type { Files } from '../../platform/files.ts'
 import { CliError } from '../messages/cli-error.ts'
 import { quoted } from '../messages/hints.ts'
 import type { NodeSettings, Pairs } from './node-settings.ts'
+import type { RotationGoal } from './rotation-goal.ts'
 
 /** Any other format version is refused. */
 export const clusterFileVersion = 1
@@ -122,6 +123,8 @@ export interface MachineRecord {
   readonly address: string
   /** SHA-256 of the secret with which it authenticates to the others. */
   readonly secretDigest: string
+  /** After a rotation, the digests that are accepted instead. `secretDigest` still identifies the machine. */
+  readonly acceptedDigests?: readonly string[] | undefined
   /** The registry version that added it. */
   readonly sinceVersion: number
   /** Default: `n` and its number. */
@@ -146,6 +149,8 @@ export interface Registry {
   readonly tokens?: readonly TokenRecord[] | undefined
   /** The certificate groups of removed machines. */
   readonly revokedGroups?: readonly string[] | undefined
+  /** While keys are being replaced. */
+  readonly rotation?: RotationGoal | undefined
 }
 
 export interface AddressRanges {

@@ -13,6 +13,7 @@ import {
   type Registry,
   storeTokenOf,
 } from './cluster-file.ts'
+import type { RotationGoal, RotationProgress } from './rotation-goal.ts'
 
 /** A machine's number is part of its node's address, 10.64.0.(10 + number). */
 const machineNumberMax = 240
@@ -45,7 +46,11 @@ export function registryAfterReset({ registry, machine }: ClusterFile, wallMs: n
     version: Math.max(registry.version + versionJump, Math.floor(wallMs)),
     lastNumber: registry.lastNumber,
     machines: registry.machines.flatMap((one) =>
-      one.number === machine?.number ? machine : one.role === 'worker' ? one : [],
+      one.number === machine?.number
+        ? { ...machine, acceptedDigests: one.acceptedDigests }
+        : one.role === 'worker'
+          ? one
+          : [],
     ),
     joining: registry.joining?.filter((number) =>
       registry.machines.some((one) => one.number === number && one.role === 'worker'),
@@ -72,6 +77,35 @@ export function groupOf({ secretDigest, sinceVersion }: MachineRecord): string {
 /** Whether both records describe the same join of the same machine. */
 export function isSameMachine(one: MachineRecord, other: MachineRecord | undefined): boolean {
   return one.secretDigest === other?.secretDigest && one.sinceVersion === other.sinceVersion
+}
+
+export function hasSecret(
+  { secretDigest, acceptedDigests = [secretDigest] }: MachineRecord,
+  digest: string,
+): boolean {
+  return acceptedDigests.includes(digest)
+}
+
+/**
+ * Announces a stage or the end, unless another machine has moved on. New secrets are accepted a stage before
+ * any machine uses its own.
+ */
+export function withRotation(
+  registry: Registry,
+  { from, to: rotation }: Readonly<Record<'from' | 'to', RotationGoal | undefined>>,
+  progress: Readonly<Record<number, RotationProgress | undefined>>,
+): Registry {
+  if (registry.rotation?.id !== from?.id || registry.rotation?.stage !== from?.stage) return registry
+  const machines = registry.machines.map((one) => {
+    const { number, secretDigest, acceptedDigests = [secretDigest] } = one
+    if (!rotation?.subjects.includes('machines') || !['publish', 'drop'].includes(rotation.stage)) return one
+    const next = progress[number]?.secretDigest
+    if (next === undefined) throw new Error(`${one.address} has not reported its new secret`)
+    return { ...one, acceptedDigests: rotation.stage === 'drop' ? [next] : [...acceptedDigests, next] }
+  })
+  // The new key of store-ca ends all join tokens.
+  const endsTokens = rotation?.stage === 'issue' && rotation.subjects.includes('store-ca')
+  return { ...registry, version: registry.version + 1, machines, rotation, ...(endsTokens && { tokens: [] }) }
 }
 
 /** Records that a machine is running, at this address. Returns `registry` itself if it says so already. */
@@ -130,9 +164,15 @@ export function withMachine(
   const { role, address, secretDigest, nodeName } = joining
   const known =
     registry.machines.find((one) => one.address === address) ??
-    registry.machines.find((one) => one.secretDigest === secretDigest)
+    registry.machines.find((one) => hasSecret(one, secretDigest))
   // A known machine announces a new address itself, in a heartbeat that its secret authenticates.
-  if (known?.secretDigest === secretDigest && known.role === role) return registry
+  if (known && hasSecret(known, secretDigest) && known.role === role) return registry
+  if (registry.rotation)
+    throw new CliError({
+      code: 'E_JOIN',
+      message: 'no machine can join while the keys are being replaced',
+      fixes: [{ command: 'skedia status', why: 'when it has finished, create a new token' }],
+    })
   if (known)
     throw new CliError({
       code: 'E_JOIN',

@@ -1,5 +1,6 @@
 /** What an operation is to achieve. Intents are stored in the journal, so their fields are a format. */
 import type { ClusterSettings, MachineRecord } from '../definition/cluster-file.ts'
+import type { RotationGoal } from '../definition/rotation-goal.ts'
 
 /** Returns the running cluster to the backup at `path`. */
 export interface Reset {
@@ -11,9 +12,15 @@ export interface Reset {
   readonly origin?: string | undefined
 }
 
+/** Replaces keys. If another machine has begun a rotation, this one takes part in that instead. */
+export interface Rotation extends Omit<RotationGoal, 'stage'> {
+  readonly kind: 'rotation'
+}
+
 /** A change to a running cluster. `aside` is the directory for data that it retires. */
 export type Change =
   | Reset
+  | Rotation
   | { readonly kind: 'member add'; readonly name: string; readonly aside: string }
   | { readonly kind: 'member remove'; readonly name: string; readonly aside: string }
   | { readonly kind: 'member replace'; readonly name: string; readonly aside: string }

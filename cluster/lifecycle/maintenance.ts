@@ -9,6 +9,9 @@ import type { Problem } from '../messages/problem.ts'
 import { type Change, isChange, subjectOf, titleOf } from '../directory/intent.ts'
 import { type Entry, newEntry } from '../directory/journal.ts'
 import type { ManagedCluster } from '../operations/managed-cluster.ts'
+import { isWorker } from '../definition/cluster-file.ts'
+import { hasFinished, isUnfinished, type RotationGoal } from '../definition/rotation-goal.ts'
+import { readRotation } from '../pki/rotation-file.ts'
 import type { CertificateFault } from '../pki/certificate-store.ts'
 import { countRenewalError } from '../pki/renewal-errors.ts'
 import { newAsidePath } from '../store/member-data.ts'
@@ -28,6 +31,7 @@ export function resumeInBackground(managed: ManagedCluster): void {
     ...diskProblems(platform.spaceAt, [paths.data, paths.nodes, paths.images, paths.run]),
     ...certificateProblems(faults),
     ...interruptionOf(managed),
+    ...rotationProblems(managed),
   ])
   const onFailure = (): Problem => {
     const kinds = journal.entries().map(({ intent }) => intent.kind)
@@ -103,6 +107,9 @@ function dueChanges(managed: ManagedCluster, faults: readonly CertificateFault[]
   }
   if (name && !pending.some((intent) => subjectOf(intent) === name))
     due.push({ kind: 'member add', name, aside: newAsidePath(managed) })
+  const rotation = unfinishedRotationOf(managed)
+  if (rotation && !pending.some(({ kind }) => kind === 'rotation'))
+    due.push({ kind: 'rotation', id: rotation.id, subjects: rotation.subjects })
   return due.map((change) => ({ ...newEntry(change), isCommitted: true }))
 }
 
@@ -119,6 +126,20 @@ function interruptionOf({ journal }: ManagedCluster): readonly Problem[] {
           fixes,
         },
   )
+}
+
+/** A worker has nothing to do between its stages. */
+function unfinishedRotationOf({ platform, dir, cluster }: ManagedCluster): RotationGoal | undefined {
+  const [announced, own] = [cluster.registry?.rotation, readRotation(platform.files, dir)]
+  if (isWorker(cluster)) return announced && !hasFinished(own, announced) ? announced : undefined
+  return announced ?? (isUnfinished(own) ? own : undefined)
+}
+
+function rotationProblems(managed: ManagedCluster): readonly Problem[] {
+  if (unfinishedRotationOf(managed) === undefined) return []
+  const message = 'skedia rotate is in progress, and the old keys still work'
+  const fixes = [{ command: 'skedia status', why: 'in a minute' }]
+  return [{ code: 'operation-unfinished', severity: 'warning', message, fixes }]
 }
 
 function certificateProblems(faults: readonly CertificateFault[]): readonly Problem[] {

@@ -18,6 +18,8 @@ type FileSettings = Pick<PlanOptions, 'etcd' | 'schedulerConfig' | 'nodeSettings
 export interface Discovery {
   readonly certificate: string
   readonly clientAddress: string
+  /** Identifies the cluster when a rotation or a restore has changed its CA. */
+  readonly createdAt?: string | undefined
 }
 
 export interface JoinGrant {

@@ -52,7 +52,8 @@ export async function enroll(platform: ClusterPlatform, shell: Shell, options: J
     await settleRebuild({ platform, dir }, { ...options, platform })
     const existing = readClusterFile(platform.files, dir)
     const ca = `${clusterPaths(dir).pki}/store-ca.crt`
-    if (existing && (!existing.machine || pinOf(platform.crypto, platform.files.readText(ca)) !== pin))
+    const hasSameCa = existing?.machine && pinOf(platform.crypto, platform.files.readText(ca)) === pin
+    if (existing && !hasSameCa && !(existing.machine && existing.createdAt === discovery.createdAt))
       throw new CliError({
         code: 'E_JOIN',
         message: `${dir} holds a different cluster`,
@@ -130,7 +131,7 @@ async function discover(
     connectTimeoutMs: timeoutMs,
   })
   try {
-    const { certificate: text, clientAddress } = await client.call<Discovery>(
+    const { certificate: text, ...others } = await client.call<Discovery>(
       server.host,
       '/discover',
       {},
@@ -140,7 +141,7 @@ async function discover(
     const [certificate = ''] = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/.exec(text) ?? []
     if (pinOf(platform.crypto, certificate) !== pin)
       throw new Error('its CA does not match the pin in the token')
-    return { certificate, clientAddress }
+    return { ...others, certificate }
   } catch (cause) {
     throw unreachable(server, cause)
   } finally {

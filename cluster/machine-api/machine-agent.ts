@@ -13,6 +13,8 @@ import type { LoadBalancer } from '../load-balancer/load-balancer.ts'
 import { stopPods } from '../network/node-cleanup.ts'
 import { ManagedCluster } from '../operations/managed-cluster.ts'
 import type { Problem } from '../messages/problem.ts'
+import { readRotation } from '../pki/rotation-file.ts'
+import { progressOf } from '../definition/rotation-goal.ts'
 import { membersOf } from '../store/store-members.ts'
 import { apiBackendsOf } from '../supervisor/api-endpoint.ts'
 import type { RemoteMachines, RemoteState } from '../supervisor/remote-machines.ts'
@@ -114,8 +116,10 @@ export class MachineAgent implements RemoteMachines {
       cluster,
       supervisor,
     } = this.#managed
+    const rotation = readRotation(this.#managed.platform.files, this.#managed.dir)
     return {
       ...this.#local,
+      rotation: rotation && progressOf(rotation),
       version,
       startedMs: this.#startedMs,
       isRebuilding: this.#managed.journal.entries().some(({ intent }) => intent.kind === 'rebuild'),

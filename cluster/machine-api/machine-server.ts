@@ -7,6 +7,7 @@
  *     /heartbeat       any machine                HeartbeatResponse
  *     /certificates    any machine                certificates for its own node
  *     /registry        control-plane machines     {}, once this machine has adopted it or has left
+ *     /rotation        control-plane machines     the new keys of the rotation with that id, if it has them
  *     /act, /operate   control-plane machines     as on the control port
  */
 import { valueAt } from '../../api/meta/json.ts'
@@ -20,11 +21,12 @@ import type { LoadBalancer } from '../load-balancer/load-balancer.ts'
 import { nodeNameProblem } from '../definition/node-identity.ts'
 import { ManagedCluster } from '../operations/managed-cluster.ts'
 import { renewingIdentity } from '../pki/identities.ts'
+import { readRotation } from '../pki/rotation-file.ts'
 import { json, parseAct, readJson } from '../supervisor/control-requests.ts'
 import { version } from '../version.ts'
 import { type Discovery, grantFor, issueWorkerCertificates, type JoinGrant } from './join-grant.ts'
 import { recordOf, requireUnrevoked, verifyJoinToken } from '../machines/join-token.ts'
-import { digestOf, withMachine } from '../definition/machine-list.ts'
+import { digestOf, hasSecret, withMachine } from '../definition/machine-list.ts'
 import { type HeartbeatResponse, MachineAgent } from './machine-agent.ts'
 import { isMachineAddress } from '../machines/machine-options.ts'
 import type { MachineReport } from '../machines/reports.ts'
@@ -79,6 +81,7 @@ async function route(managed: ManagedCluster, agent: MachineAgent, request: Http
     return {
       certificate: platform.files.readText(`${paths.pki}/store-ca.crt`),
       clientAddress: request.remote.host,
+      createdAt: managed.cluster.createdAt,
     } satisfies Discovery
   if (managed.cluster.isRemoved) throw new Error('it has been removed from the cluster')
   if (request.url === '/join') return admit(managed, agent, credential, body)
@@ -88,7 +91,7 @@ async function route(managed: ManagedCluster, agent: MachineAgent, request: Http
   // A machine that was admitted again, and has not installed its grant, still runs as the removed one.
   const since = valueAt(body, ['sinceVersion'])
   const caller = registry?.machines.find(
-    (one) => one.secretDigest === digest && (since ?? one.sinceVersion) === one.sinceVersion,
+    (one) => hasSecret(one, digest) && (since ?? one.sinceVersion) === one.sinceVersion,
   )
   const isCallerBehind = Number(valueAt(body, ['registryVersion'])) < (registry?.version ?? 0)
   // A caller with a newer registry may have joined through another machine a moment ago.
@@ -110,6 +113,10 @@ async function route(managed: ManagedCluster, agent: MachineAgent, request: Http
   if (caller.role === 'control-plane' && request.url === '/registry') {
     await agent.adopt(valueAt(body, ['registry']) as Registry) // unsafe: as in its heartbeat responses
     return {}
+  }
+  if (caller.role === 'control-plane' && request.url === '/rotation') {
+    const rotation = readRotation(platform.files, managed.dir)
+    return rotation?.id === valueAt(body, ['id']) ? (rotation?.roots ?? []) : []
   }
   if (caller.role === 'control-plane' && request.url === '/operate')
     return (await import('../operations/operations.ts')).runRequest(managed, body)
@@ -144,7 +151,7 @@ async function admit(
     return withMachine(registry, { role, address, secretDigest, nodeName }, valueAt(body, ['formerNumber']))
   }, admissionTimeoutMs)
   const machine = managed.cluster.registry?.machines.find(
-    (one) => one.secretDigest === secretDigest && one.role === role,
+    (one) => hasSecret(one, secretDigest) && one.role === role,
   )
   if (machine === undefined) throw new Error('the list of machines changed during the join; try again')
   managed.note(`admitted ${address} as a ${role} machine`)

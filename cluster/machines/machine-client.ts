@@ -48,7 +48,8 @@ export function openMachineClient(
   }: {
     readonly tls: Partial<TlsIdentity>
     readonly port: number
-    readonly credential: string
+    /** A function is asked for each call. */
+    readonly credential: string | (() => string)
     readonly connectTimeoutMs?: number
   },
 ): MachineClient {
@@ -58,7 +59,10 @@ export function openMachineClient(
       const { status, text } = await fetchText(platform, http, {
         method: 'POST',
         url: `https://${formatAddress({ host, port })}${route}`,
-        headers: { authorization: `Bearer ${credential}`, 'content-type': 'application/json' },
+        headers: {
+          authorization: `Bearer ${typeof credential === 'string' ? credential : credential()}`,
+          'content-type': 'application/json',
+        },
         body: JSON.stringify(body),
         timeoutMs,
         signal,
@@ -83,7 +87,7 @@ export function machineClientOf(platform: Platform, { cluster, dir }: FoundClust
       },
     },
     port: machineApiPort(cluster.basePort),
-    credential: machineSecret(platform, dir),
+    credential: () => machineSecret(platform, dir),
   })
 }
 

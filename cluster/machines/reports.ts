@@ -14,6 +14,7 @@ import type { RemoteState } from '../supervisor/remote-machines.ts'
 import { clockSkewProblems } from '../supervisor/status-problems.ts'
 import type { ProcessView } from '../host/supervised-process.ts'
 import { version } from '../version.ts'
+import { progressOf, type RotationProgress } from '../definition/rotation-goal.ts'
 import { controlPlaneOf } from '../definition/machine-list.ts'
 
 export interface MachineReport {
@@ -22,6 +23,8 @@ export interface MachineReport {
   readonly startedMs?: number | undefined
   /** It is replacing its store. Since release 0.4.0. */
   readonly isRebuilding?: boolean | undefined
+  /** Since release 0.6.0. */
+  readonly rotation?: RotationProgress | undefined
   readonly registryVersion: number
   readonly wallMs: number
   readonly monotonicMs: number
@@ -85,6 +88,7 @@ export class Reports {
     const [etcd] = peers.flatMap((peer) => (this.of(peer)?.etcd ? [this.of(peer)?.etcd] : []))
     return {
       etcd,
+      rotations: Object.fromEntries(peers.map((peer) => [peer.number, this.of(peer)?.rotation])),
       rebuilding: peers.flatMap((peer) => (this.of(peer)?.isRebuilding ? peer.address : [])),
       lastSeenRebuilding: peers.flatMap((peer) =>
         !this.of(peer) && this.#received.get(peer.number)?.report.isRebuilding ? peer.address : [],
@@ -211,6 +215,10 @@ function restrictToWorker({ number }: MachineRecord, report: MachineReport): Mac
   const line = (text: unknown) => String(text).replace(/\s+/g, ' ').slice(0, 200)
   return {
     version: line(report.version),
+    rotation: report.rotation && {
+      ...progressOf(report.rotation),
+      secretDigest: /^[0-9a-f]{64}$/.exec(report.rotation.secretDigest ?? '')?.[0],
+    },
     registryVersion: Number(report.registryVersion),
     wallMs: Number(report.wallMs),
     monotonicMs: Number(report.monotonicMs),

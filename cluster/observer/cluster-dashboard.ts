@@ -15,7 +15,7 @@ import {
 import { openEtcdEngine } from '../store/etcd-engine.ts'
 import { openStoreOf } from '../store/open-store.ts'
 import type { FoundCluster } from '../directory/location.ts'
-import { clusterIdentity } from '../pki/identities.ts'
+import { renewingIdentity } from '../pki/identities.ts'
 import { membersOf } from '../store/store-members.ts'
 import { lastLines, renderLogLine } from '../supervisor/log-files.ts'
 import type { Supervisor } from '../supervisor/supervisor.ts'
@@ -71,7 +71,7 @@ export function clusterDashboard(
 }
 
 function openClients(platform: Platform, found: FoundCluster): ObserverClients {
-  const tls = clusterIdentity(platform.files, found.dir, 'admin')
+  const tls = renewingIdentity(platform, found.dir, 'admin')
   const apiservers = processesOfKind(found.cluster, 'apiserver')
   const clientOf = (specs: readonly ProcessSpec[]) => {
     const servers = specs.map((spec) => `https://${spec.host}:${portOf(spec, 'secure')}`)
@@ -90,7 +90,7 @@ function memberClients(platform: Platform, { cluster, dir }: FoundCluster): Read
   const { etcd } = cluster
   if (etcd)
     return new Map(etcd.servers.map((url) => [url, openEtcdEngine(platform, { ...etcd, servers: [url] })]))
-  const tls = clusterIdentity(platform.files, dir, 'admin-store', 'store-ca')
+  const tls = renewingIdentity(platform, dir, 'admin-store', 'store-ca')
   return new Map(
     membersOf(cluster).map(({ name, client }) => [
       name,

@@ -10,6 +10,7 @@ import type { ManagedCluster } from './managed-cluster.ts'
 import type { OperationRequest } from '../supervisor/operation-requests.ts'
 import { nodeIdOf } from '../definition/node-identity.ts'
 import { admitReset } from './reset/reset.ts'
+import { admitRotation } from './rotation/rotation.ts'
 
 export interface ChangeRequest {
   readonly operation: Exclude<OperationRequest['operation'], 'recover'>
@@ -20,6 +21,7 @@ export interface ChangeRequest {
 /** A repeated command gets the entry of its unfinished change. @throws CliError */
 export async function admit(managed: ManagedCluster, request: ChangeRequest): Promise<Entry<Change>> {
   const { operation, isForced } = withMachines(managed, request)
+  if (operation === 'rotate') return admitRotation(managed, request.target)
   if (operation === 'reset') return newEntry(await admitReset(managed, request.target))
   const target = nodeIdOf(managed.cluster, request.target)
   for (const { intent, ...progress } of managed.journal.entries()) {
@@ -36,7 +38,8 @@ export async function admit(managed: ManagedCluster, request: ChangeRequest): Pr
 /** With several machines, a member or node comes and goes with its machine. */
 function withMachines({ cluster }: ManagedCluster, request: ChangeRequest): ChangeRequest {
   const { operation } = request
-  if (cluster.machine === undefined || operation === 'member replace' || operation === 'reset') return request
+  if (cluster.machine === undefined || ['member replace', 'reset', 'rotate'].includes(operation))
+    return request
   if (operation.endsWith('remove')) return { ...request, operation: 'machine remove' }
   const role: MachineRole = operation === 'member add' ? 'control-plane' : 'worker'
   throw new CliError({

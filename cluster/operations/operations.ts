@@ -16,6 +16,7 @@ import { operationNames, operationTimeoutMs } from '../supervisor/operation-requ
 import { rebuildOperation } from './rebuild/rebuild.ts'
 import { recoverStore } from './rebuild/recovery.ts'
 import { resetOperation } from './reset/reset.ts'
+import { rotationOperation } from './rotation/rotation.ts'
 import { asCliError, type Attempt, runOperation, undoOperation } from './runner.ts'
 import { defaultStepTimeoutMs } from './step.ts'
 import { openStoreLock } from './store-lock.ts'
@@ -108,6 +109,9 @@ async function settleLocalOperations(managed: ManagedCluster, attempt: Attempt):
 function runChange(managed: ManagedCluster, attempt: Attempt, entry: Entry<Change>): Promise<void> {
   const { intent } = entry
   const isUrgent = intent.kind === 'certificate renewal' && intent.isUrgent
+  // All machines run a rotation at once, and take turns by themselves.
+  if (intent.kind === 'rotation')
+    return runOperation(attempt, entry, rotationOperation(managed, intent, attempt.signal))
   const lock = isUrgent ? undefined : openStoreLock(managed.platform, managed, titleOf(intent))
   return intent.kind === 'reset'
     ? runOperation({ ...attempt, lock }, entry, resetOperation(managed, intent))
@@ -133,6 +137,8 @@ function outcomeOf(managed: ManagedCluster, change: Change): string {
       return `removed machine ${change.machine.address}, and revoked its kubeconfig and other client certificates`
     case 'reset':
       return `reset the cluster to ${change.path}${change.origin ? `, ${change.origin}` : ''} · undo it:  skedia reset ${quoted(change.undoPath ?? 'FILE')}${nameFlag(managed)}`
+    case 'rotation':
+      return `replaced ${change.subjects.filter((one) => one !== 'machines' || managed.cluster.machine).join(', ')}${change.subjects.includes('ca') ? `; ${paths.kubeconfig} is new, and copies of the old one are invalid` : ''}`
     case 'address change':
     case 'certificate renewal':
       return `finished the ${change.kind}`

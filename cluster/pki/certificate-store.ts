@@ -10,6 +10,7 @@ import { type CaName, caNames, type CertificateSpec, planCertificates } from './
 import { CliError } from '../messages/cli-error.ts'
 import { type ClusterFile, clusterPaths, isWorker } from '../definition/cluster-file.ts'
 import type { ClusterPlatform, X509 } from '../host/cluster-platform.ts'
+import { applyRotation, bundleOf, entriesOf } from './rotation-file.ts'
 import { quoted } from '../messages/hints.ts'
 
 export interface CertificateFault {
@@ -71,6 +72,7 @@ export class CertificateStore {
   /** Creates or reissues what is needed, and returns the names. @throws CliError if a root key is lost */
   async ensure(cluster: ClusterFile, nowMs: number): Promise<readonly string[]> {
     this.#files.makeDirectory(this.#pki, { mode: 0o700 })
+    applyRotation(this.#files, this.#x509, this.#dir)
     const specs = planCertificates(cluster)
     const due = this.faults(cluster, nowMs).map(({ name }) => name)
     if (!isWorker(cluster)) await Promise.all([this.#ensureServiceAccountKey(), this.#reissue(cluster, due)])
@@ -129,7 +131,9 @@ export class CertificateStore {
     const [commonName = `skedia-${cluster.name}-${name}`] = [{ name }, ...signed].flatMap(
       (one) => this.#x509.issuerCommonName(this.#read(`${one.name}.crt`)) ?? [],
     )
-    this.#writePair(name, await this.#x509.createCa({ commonName, ...(key ? { privateKey } : {}) }))
+    const renewed = await this.#x509.createCa({ commonName, ...(key ? { privateKey } : {}) })
+    const others = entriesOf(certificate).slice(1)
+    this.#writePair(name, { ...renewed, certificate: bundleOf([renewed.certificate, ...others]) })
   }
 
   async #ensureServiceAccountKey(): Promise<void> {

@@ -9,6 +9,7 @@ export const operationNames = [
   'node remove',
   'recover',
   'reset',
+  'rotate',
 ] as const
 
 export interface OperationRequest {

@@ -1,5 +1,6 @@
 /** A supervisor's view of the other machines. `machine-api/machine-agent.ts` implements it. */
 import type { MachineRecord, MachineRole, Registry } from '../definition/cluster-file.ts'
+import type { RotationProgress } from '../definition/rotation-goal.ts'
 import type { EtcdEndpointView } from '../store/etcd-engine.ts'
 import type { Problem } from '../messages/problem.ts'
 import type { Observation } from './observation.ts'
@@ -22,6 +23,8 @@ export interface RemoteState {
   readonly rebuilding: readonly string[]
   /** The addresses of unreachable machines that were doing so when they last reported. */
   readonly lastSeenRebuilding: readonly string[]
+  /** Of the reachable machines, by their numbers. */
+  readonly rotations: Readonly<Record<number, RotationProgress | undefined>>
   /** For workers, which have no access to an external etcd. */
   readonly etcd: readonly EtcdEndpointView[] | undefined
 }
@@ -38,7 +41,7 @@ export interface RemoteMachines {
   /** Sends a control request to another control-plane machine. @throws CliError */
   forward<T>(
     machine: MachineRecord,
-    route: '/act' | '/operate',
+    route: '/act' | '/operate' | '/rotation',
     body: unknown,
     timeoutMs?: number,
   ): Promise<T>

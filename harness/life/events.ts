@@ -14,6 +14,7 @@ const kinds = {
   reboot: [machine, 1],
   'down-and-up': [machine, 1],
   upgrade: [machine, 1],
+  rotate: [machine, 1],
   'clock-step': [machine, 3],
   'full-disk': [machine, 1],
   'no-inodes': [machine, 1],

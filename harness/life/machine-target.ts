@@ -8,6 +8,7 @@ import type { FaultEffect, UntimedFault } from '../../faults/fault.ts'
 import { type Target, type Undo, UnsupportedFault } from '../../faults/target.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { LifeViolation, type Observer } from './observer.ts'
+import { rotate } from './rotation.ts'
 import { survivor } from './workload.ts'
 
 const nothingToUndo: Undo = async () => {}
@@ -32,6 +33,8 @@ export function machineTarget(observer: Observer, untilStored: () => Promise<voi
         return void (await machine.skedia('down'))
       case 'upgrade':
         return void (await machine.skedia('upgrade'))
+      case 'rotate':
+        return rotate(observer, fault)
       case 'clock-step':
         return machine.stepClock(fault.offsetMs)
       case 'full-disk':

@@ -1,5 +1,6 @@
 /** The machine on which a cluster lives: a simulated one (`sim/`), or namespaces on a loop file (`real/`). */
 import type { ApiClient } from '../../client/index.ts'
+import type { TlsIdentity } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
 import type { Outcome } from '../operator/advice.ts'
 
@@ -32,8 +33,8 @@ export interface Machine {
 
   /** Runs `skedia` on the cluster. `up` detaches. */
   skedia(...args: readonly string[]): Promise<Outcome>
-  /** With the administrator's present credentials. */
-  api(): ApiClient
+  /** By default with the administrator's present credentials. */
+  api(identity?: TlsIdentity): ApiClient
   shell(containerId: string): ContainerShell
   mountPoints(): readonly string[]
   /** The firewall rules of a node. Absent in the simulation. */

@@ -81,6 +81,7 @@ export class Observer {
     what: string,
     check: () => Promise<string | false | undefined | void>,
     withinMs = patienceMs,
+    everyMs?: number,
   ): Promise<void> {
     const { clock } = this.machine.platform
     const deadlineMs = clock.monotonicMs() + withinMs
@@ -92,7 +93,7 @@ export class Observer {
       if (!problem) return
       if (clock.monotonicMs() > deadlineMs)
         throw new LifeViolation(oracle, `waited ${withinMs / 1000} s for ${what}: ${problem}`)
-      await this.sleep(pollMs * Math.min(round, this.machine.isTimeVirtual ? 30 : 5))
+      await this.sleep(everyMs ?? pollMs * Math.min(round, this.machine.isTimeVirtual ? 30 : 5))
     }
   }
 }

@@ -2,6 +2,8 @@
  * Decides when a pod's volumes are set up and refreshed. It does not know whether this kubelet started the
  * pod or adopted it: volumes that this process has not set up yet are simply due.
  */
+import { ApiError } from '../../api/meta/status.ts'
+import { NetworkError } from '../../platform/network.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { pollingClock, type Timer } from '../../platform/clock.ts'
 import { backoffMs } from '../../platform/liveness.ts'
@@ -33,6 +35,7 @@ export class VolumeUpkeep {
   #failures = 0
   #timer: Timer | undefined
   #lostVolume: string | undefined
+  #hasRefreshed = false
 
   constructor(options: VolumeUpkeepOptions) {
     this.#options = options
@@ -42,6 +45,11 @@ export class VolumeUpkeep {
   /** The error of the last refresh, if a volume's data is missing. */
   get lostVolume(): string | undefined {
     return this.#lostVolume
+  }
+
+  /** Whether the volumes may still hold what an earlier kubelet wrote. */
+  get isStale(): boolean {
+    return !this.#hasRefreshed && !this.#options.volumes.isEmpty
   }
 
   /** Resolves when every volume has been set up. @throws the first error; the next call tries again */
@@ -95,9 +103,11 @@ export class VolumeUpkeep {
       try {
         await volumes.refresh(context.facts(undefined), signal)
         this.#failures = 0
+        this.#hasRefreshed = true
         this.#lostVolume = undefined
       } catch (error) {
         this.#lostVolume = error instanceof LostVolumeError ? error.message : undefined
+        this.#hasRefreshed ||= !isOutage(error)
         const delayMs = backoffMs({ baseMs: retryBaseMs, maxMs: periodMs }, this.#failures)
         this.#dueAtMs = clock.monotonicMs() + delayMs
         this.#failures += 1
@@ -109,4 +119,11 @@ export class VolumeUpkeep {
     })
     return this.#inFlight
   }
+}
+
+/** Any other failure is the pod's own, and may last for ever. */
+function isOutage(error: unknown): boolean {
+  return (
+    error instanceof NetworkError || (error instanceof ApiError && (error.code >= 429 || error.code === 401))
+  )
 }

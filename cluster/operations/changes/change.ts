@@ -1,15 +1,16 @@
 /** The operation that changes a running cluster: it observes for the plans, and performs their steps. */
-import { defined, unreachable } from '../../../platform/assert.ts'
+import { defined, messageOf, unreachable } from '../../../platform/assert.ts'
 import type { ClusterCalls } from '../../../store/index.ts'
 import { writeConfiguration } from '../../definition/configuration.ts'
 import { replan } from '../../definition/cluster-plan.ts'
 import { removedError, withContact, withoutMachine } from '../../definition/machine-list.ts'
+import { findClientCopy, writeClientCopy } from '../../kubeconfig/client-copy.ts'
 import { removeNodes } from '../../network/node-cleanup.ts'
 import { ensureNodeNetwork } from '../../network/node-network.ts'
 import { insideVirtualHost } from '../../rootless/virtual-host.ts'
 import { setAside } from '../../store/member-data.ts'
 import { withApi, withStoreMember } from '../../store/admin-clients.ts'
-import { type Change, type Reset } from '../../directory/intent.ts'
+import { type Change, type Reset, type Rotation } from '../../directory/intent.ts'
 import type { Progress } from '../../directory/journal.ts'
 import type { ManagedCluster } from '../managed-cluster.ts'
 import type { Operation } from '../runner.ts'
@@ -23,7 +24,7 @@ import { nodeNameOf } from '../../definition/node-identity.ts'
 
 export function changeOperation(
   managed: ManagedCluster,
-  change: Exclude<Change, Reset>,
+  change: Exclude<Change, Reset | Rotation>,
 ): Operation<Facts, ChangeStep> {
   const drains = 'isForced' in change && !change.isForced
   return {
@@ -36,7 +37,7 @@ export function changeOperation(
   }
 }
 
-function planChange(facts: Facts, change: Exclude<Change, Reset>, progress: Progress): Next {
+function planChange(facts: Facts, change: Exclude<Change, Reset | Rotation>, progress: Progress): Next {
   switch (change.kind) {
     case 'member add':
       return planMemberAdd(facts, change)
@@ -148,9 +149,14 @@ async function createNetwork({
     await ensureNodeNetwork(runtime.rootless ? insideVirtualHost(platform, dir) : platform, network)
 }
 
-async function issueCertificates(managed: ManagedCluster): Promise<void> {
+export async function issueCertificates(managed: ManagedCluster): Promise<void> {
   const { platform, certificates } = managed
   const renewed = await certificates.ensure(managed.cluster, platform.clock.wallMs())
   writeConfiguration(platform.files, managed)
+  try {
+    if (findClientCopy(platform.files, managed.dir)) writeClientCopy(managed.shell, platform.files, managed)
+  } catch (error) {
+    managed.note(`cannot update the user's copy of the credentials: ${messageOf(error)}`)
+  }
   if (renewed.length > 0) managed.note(`renewed certificates: ${renewed.join(' ')}`)
 }

@@ -40,6 +40,7 @@ import {
 } from '../../store/member-data.ts'
 import type { Rebuild } from '../../directory/intent.ts'
 import { Journal } from '../../directory/journal.ts'
+import { rotationPathOf } from '../../pki/rotation-file.ts'
 import type { ManagedCluster } from '../managed-cluster.ts'
 import { asCliError, type Attempt, type Operation, runOperation, undoOperation } from '../runner.ts'
 import { planRebuild, type RebuildFacts, type RebuildStep } from './rebuild-plan.ts'
@@ -259,6 +260,11 @@ class Rebuilder {
       if (!files.exists(path) || files.exists(kept)) return
       const bytes = files.readBytes(path)
       if (replacement === undefined || Buffer.compare(bytes, replacement) !== 0) this.#write(kept, bytes)
+    }
+    // An unfinished rotation would overwrite the keys of a backup or a grant.
+    if (this.#intent.cause !== 'recover') {
+      keep(rotationPathOf('.').slice(2))
+      files.remove(rotationPathOf(dir))
     }
     for (const name of this.#stagedFiles('')) {
       const bytes = files.readBytes(`${this.#staging}/files/${name}`)

@@ -73,6 +73,16 @@ export async function restoreCluster(
     options.onNote(
       'other control-plane machines must join again with a new token; what they write until they reach this one is discarded',
     )
+  const isOtherKey = ([name, bytes]: readonly [string, Uint8Array]) =>
+    /^pki\/.*\.key$/.test(name) &&
+    !(
+      platform.files.exists(`${dir}/${name}`) &&
+      Buffer.compare(bytes, platform.files.readBytes(`${dir}/${name}`)) === 0
+    )
+  if ([...backup.files].some(isOtherKey))
+    options.onNote(
+      `the restore brings back the keys of the backup; if they have leaked, run skedia rotate${existing?.machine ? '. Stop all other machines, and join them again' : ''}`,
+    )
   await runOperation(
     { platform, dir, signal: options.signal },
     newEntry(intent),

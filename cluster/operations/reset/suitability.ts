@@ -37,13 +37,19 @@ export async function requireSuitable(managed: ManagedCluster, backup: Backup, p
   })
 }
 
-/** The CA identifies a cluster, also after a restore. A snapshot of the library has none, and suits any. */
+/**
+ * The CA identifies a cluster after a restore, and its time of creation after a rotation. A snapshot of the
+ * library has no CA, and suits any.
+ */
 export function foreignOriginOf(
-  { platform, paths }: ManagedCluster,
+  { platform, paths, cluster: own }: ManagedCluster,
   { files, cluster }: Backup,
 ): string | undefined {
   const key = files.get('pki/ca.key')
-  return key === undefined || Buffer.compare(key, platform.files.readBytes(`${paths.pki}/ca.key`)) === 0
+  const isOwn = cluster.createdAt === own.createdAt && cluster.name === own.name
+  return key === undefined ||
+    isOwn ||
+    Buffer.compare(key, platform.files.readBytes(`${paths.pki}/ca.key`)) === 0
     ? undefined
     : `a backup of another cluster (${cluster.name}, created ${cluster.createdAt})`
 }

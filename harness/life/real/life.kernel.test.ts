@@ -12,5 +12,6 @@ void t.test('a cluster is as good as before', { timeout }, async (t) => {
     { ...timing, kind: 'kill', target: 'n1' },
     { ...timing, kind: 'power-cut' },
     { ...timing, kind: 'move-directory', keepsOld: false },
+    { ...timing, kind: 'rotate', by: 'kill', steps: 14 },
   ])
 })

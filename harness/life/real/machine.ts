@@ -3,6 +3,7 @@ import { type ApiClient, createApiClient } from '../../../client/index.ts'
 import { type ClusterFile, readClusterFile } from '../../../cluster/definition/cluster-file.ts'
 import { defaultBasePort } from '../../../cluster/host/ports.ts'
 import { clusterIdentity } from '../../../cluster/pki/identities.ts'
+import type { TlsIdentity } from '../../../platform/network.ts'
 import { withTunnel } from '../../../platform/node/network/tunnel.ts'
 import { createNodePlatform } from '../../../platform/node/platform.ts'
 import type { Platform } from '../../../platform/platform.ts'
@@ -71,10 +72,12 @@ export class RealLifeMachine implements Machine {
     }
   }
 
-  api(): ApiClient {
+  api(
+    identity: TlsIdentity = clusterIdentity(this.platform.files, this.root + this.dir, 'admin'),
+  ): ApiClient {
     const { platform } = this
     // The observer's clock does not step, so it cannot judge the dates of a certificate.
-    const tls = { ...clusterIdentity(platform.files, this.root + this.dir, 'admin'), isUnverified: true }
+    const tls = { ...identity, isUnverified: true }
     if (this.#client?.credentials === tls.certificate) return this.#client.api
     const tunnel = { socketPath: this.#namespaces.tunnelSocket, cidrs: ['127.0.0.1/32'] }
     // The tunnel does not carry the HTTP/2 that the client would choose.

@@ -5,6 +5,7 @@
 import { startApiserver } from '../../../apiserver/index.ts'
 import { createAccountClients, createApiClient, type PooledApiClient } from '../../../client/index.ts'
 import { readIdentity } from '../../../cluster/pki/identities.ts'
+import { entriesOf } from '../../../cluster/pki/rotation-file.ts'
 import type { ChangeObserver } from '../../../cluster/simulated/changes.ts'
 import { startControllerManager } from '../../../controllers/index.ts'
 import { createLinuxNodeHost, startKubelet } from '../../../kubelet/index.ts'
@@ -78,7 +79,7 @@ async function runApiserver(process: HostProcess, flag: Flag, changes: ChangeObs
     advertiseAddress: { host: flag('advertise-address'), port },
     serviceAccountKey: {
       privateKey: files.readText(flag('service-account-signing-key-file')),
-      publicKeys: [files.readText(flag('service-account-key-file'))],
+      publicKeys: entriesOf(files.readText(flag('service-account-key-file'))),
     },
     serviceAccountIssuer: flag('service-account-issuer'),
     kubeletClientTls: identityOf(process, flag, [
@@ -144,6 +145,7 @@ async function runKubelet(process: HostProcess, flag: Flag, kernel: SimKernel): 
   return {
     isReady: () => client.pool.outage === undefined,
     problems: () => kubelet.problems(),
+    detail: () => ({ hasStaleVolumes: kubelet.hasStaleVolumes() }),
     close: () => kubelet.close().then(() => host.runtime.close()),
   }
 }

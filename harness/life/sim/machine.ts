@@ -3,6 +3,7 @@ import { type ApiClient, createApiClient } from '../../../client/index.ts'
 import { defaultBasePort } from '../../../cluster/host/ports.ts'
 import { clusterIdentity } from '../../../cluster/pki/identities.ts'
 import { ChangeObserver } from '../../../cluster/simulated/changes.ts'
+import type { TlsIdentity } from '../../../platform/network.ts'
 import type { Platform } from '../../../platform/platform.ts'
 import type { SimWorld } from '../../../platform/sim/index.ts'
 import type { Outcome } from '../../operator/advice.ts'
@@ -93,8 +94,7 @@ export class SimLifeMachine implements Machine {
     return runCommand(this.host, args, { onNote: log, onConfirmed: () => {} })
   }
 
-  api(): ApiClient {
-    const tls = clusterIdentity(this.platform.files, this.dir, 'admin')
+  api(tls: TlsIdentity = clusterIdentity(this.platform.files, this.dir, 'admin')): ApiClient {
     const credentials = tls.certificate + tls.certificateAuthority
     if (this.#client?.credentials === credentials) return this.#client.api
     const api = createApiClient(this.loopback, {

@@ -2,6 +2,7 @@
  * Simulated X.509: certificates that the simulated network understands, with keys and a period of validity.
  */
 import type { X509 } from '../../../cluster/host/cluster-platform.ts'
+import { entriesOf } from '../../../cluster/pki/rotation-file.ts'
 import { toHex } from '../../../platform/hex.ts'
 import type { Platform } from '../../../platform/platform.ts'
 
@@ -49,12 +50,13 @@ export function simX509({ clock, random }: Pick<Platform, 'clock' | 'random'>): 
 
 /** The final dot shows that the file is whole. */
 function keyIn(pem: string): string | undefined {
-  return /^(?:private|public) (key\w+)\.$/.exec(pem)?.[1]
+  return /^(?:private|public) (key\w+)\.$/.exec(entriesOf(pem)[0] ?? '')?.[1]
 }
 
 function parse(pem: string): Parsed | undefined {
   const [, key, issued] =
-    /^-----BEGIN CERTIFICATE-----\n(\w+)\n(\d+)\n-----END CERTIFICATE-----$/.exec(pem) ?? []
+    /^-----BEGIN CERTIFICATE-----\n(\w+)\n(\d+)\n-----END CERTIFICATE-----$/.exec(entriesOf(pem)[0] ?? '') ??
+    []
   if (key) return { key, authority: key, issuedMs: Number(issued) }
   try {
     return JSON.parse(pem)

@@ -95,6 +95,7 @@ async function command(
     })
     return control.operate({ operation: 'recover', target: plan.survivor }).then(() => ok)
   }
+  if (name === 'rotate') return control.operate({ operation: name, target: second || 'all' }).then(() => ok)
   const operation = defined(
     operationNames.find((one) => one === `${name} ${second}`),
     `the command ${args.join(' ')}`,

@@ -6,6 +6,7 @@
 import { listenHealth } from '../../../cluster/health/health-server.ts'
 import type { Problem } from '../../../cluster/messages/problem.ts'
 import { readIdentity } from '../../../cluster/pki/identities.ts'
+import { liveIdentity } from '../../../cluster/pki/live-identity.ts'
 import { detailOf } from '../../../cluster/supervisor/observation.ts'
 import { defined } from '../../../platform/assert.ts'
 import { sleep } from '../../../platform/clock.ts'
@@ -75,7 +76,7 @@ export async function runMember(
   config: Partial<StoreMemberConfig> = {},
 ): Promise<Running> {
   const identity = (prefix: string): TlsIdentity =>
-    readIdentity(platform.files, {
+    liveIdentity(platform, {
       ca: flag(`${prefix}trusted-ca-file`),
       certificate: flag(`${prefix}cert-file`),
       key: flag(`${prefix}key-file`),

@@ -4,6 +4,7 @@
  * printed advice, first while the fault lasts and then until the cluster is healthy.
  */
 import type { MachineRole } from '../../../cluster/definition/cluster-file.ts'
+import { entriesOf } from '../../../cluster/pki/rotation-file.ts'
 import { defined } from '../../../platform/assert.ts'
 import { pick, type Random } from '../../../platform/random.ts'
 import { follow, type Outcome, tendOnce } from '../../operator/advice.ts'
@@ -30,6 +31,7 @@ const kinds = {
   'isolate upgrade': [2, 60],
   'renew certificates': [1, 60],
   'change address': [2, 60],
+  rotate: [1, 60],
 } as const
 
 type Kind = keyof typeof kinds
@@ -53,6 +55,7 @@ const stepCounts: Partial<Record<Kind, number>> = {
   'kill upgrade': 20,
   'isolate upgrade': 20,
   'change address': 2,
+  rotate: 45,
 }
 /** Combinations that chance would reach less than once in fifty seeds. */
 const faultKinds: Partial<Record<Kind, FaultKind>> = {
@@ -145,6 +148,8 @@ class OperationsPlayer implements Player<Kind> {
         for (const { machine } of site.hosts) machine.clock.wallOffsetMs += jumpMs
         return this.#simulation.sleep(6_000)
       }
+      case 'rotate':
+        return this.#rotate(host, pick(random, [[], [], ['machines'], ['ca']]))
       case 'change address':
         return this.#changeAddress(pick(random, site.hosts))
     }
@@ -172,6 +177,37 @@ class OperationsPlayer implements Player<Kind> {
     if (this.#site.hosts.length >= machinesMax) return
     const { printed = '' } = await this.#run(pick(random, this.#site.controlPlane()), 'token', '--role', role)
     await this.#run(this.#site.addHost(), ...printed.split(' ').slice(1))
+  }
+
+  /** The user repeats the command until it has succeeded, and no machine then has or trusts an old key. */
+  async #rotate(host: Host, key: readonly string[]): Promise<void> {
+    const site = this.#site
+    const keysOf = (one: Host): readonly string[] => {
+      const { files } = site.storageOf(one)
+      const replaced =
+        { ca: /^ca\./, machines: /^(store-ca|machine)\./ }[key[0] ?? ''] ?? /^(.*ca|sa|machine)\./
+      const names = files.list(`${clusterDirectory}/pki`).filter((name) => replaced.test(name))
+      return names.flatMap((name) => entriesOf(files.readText(`${clusterDirectory}/pki/${name}`)))
+    }
+    const old = new Set(site.enrolled().flatMap(keysOf))
+    // A restore of an older backup would need every other machine to join again.
+    site.backup = undefined
+    if (!(await this.#run(host, 'rotate', ...key)).isOk) {
+      site.fault?.end()
+      await site.settle()
+      if (
+        site
+          .enrolled()
+          .flatMap(keysOf)
+          .every((one) => old.has(one))
+      )
+        await this.#run(host, 'rotate', ...key)
+    }
+    const kept = site
+      .enrolled()
+      .flatMap(keysOf)
+      .filter((one) => old.has(one))
+    if (kept.length > 0) this.#simulation.violate('rotation', `old keys are left: ${kept.join(', ')}`)
   }
 
   /** Destroys machines or members' directories, and leaves the rest to the advice. */

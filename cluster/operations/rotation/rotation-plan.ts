@@ -1,0 +1,167 @@
+/**
+ * Plans a rotation. Pure. With several machines the registry announces the stage, and each runs this plan:
+ * the control-plane machines take the stage one at a time, and the workers last. Any control-plane machine
+ * then announces the next one, so a rotation outlives the machine that began it.
+ */
+import { valueAt } from '../../../api/meta/json.ts'
+import {
+  type ClusterFile,
+  isWorker,
+  type MachineRecord,
+  type ProcessKind,
+} from '../../definition/cluster-file.ts'
+import { controlPlaneOf } from '../../definition/machine-list.ts'
+import {
+  hasFinished,
+  isUnfinished,
+  type RotationGoal,
+  type RotationProgress,
+  type RotationStage,
+  rotationStages,
+  type RotationSubject,
+} from '../../definition/rotation-goal.ts'
+import type { Rotation } from '../../directory/intent.ts'
+import type { Progress } from '../../directory/journal.ts'
+import type { Fix } from '../../messages/cli-error.ts'
+import { type ChangeStep, type Facts, planReady } from '../changes/change-step.ts'
+import { defaultStepTimeoutMs, once, type Step, type Wait, waitFor } from '../step.ts'
+
+export interface RotationFacts extends Pick<Facts, 'cluster' | 'status' | 'processes' | 'reachable'> {
+  /** By machine number. */
+  readonly others: Readonly<Record<number, RotationProgress | undefined>>
+  readonly own: (RotationGoal & RotationProgress) | undefined
+  /** An object that the controllers have yet to bring to this machine's stage. */
+  readonly staleObject: string | undefined
+}
+
+export type RotationStep =
+  | Extract<ChangeStep, { kind: 'start' | 'restart' }>
+  | (Step & { readonly kind: 'install' | 'finish'; readonly goal: RotationGoal })
+  | (Step & { readonly kind: 'announce' } & Readonly<Record<'from' | 'to', RotationGoal | undefined>>)
+  | (Step & { readonly kind: 'sign-secrets' | 'pause' })
+
+type Next = RotationStep | Wait | undefined
+
+const usersOf: Readonly<Record<RotationSubject, readonly ProcessKind[]>> = {
+  ca: ['apiserver', 'controller-manager', 'scheduler', 'front', 'kubelet', 'proxy'],
+  'front-proxy-ca': ['apiserver'],
+  'store-ca': ['store', 'apiserver'],
+  'peer-ca': ['store'],
+  'service-account': ['apiserver', 'controller-manager', 'kubelet'],
+  machines: [],
+}
+
+/** Members reload their files, and restart only to close old connections. */
+function restartsIn(stage: RotationStage, kind: ProcessKind): boolean {
+  if (stage === 'drop' || kind === 'store') return stage === 'drop'
+  return (kind === 'kubelet') === (stage === 'publish' || stage === 'renew')
+}
+
+export function planRotation(facts: RotationFacts, intent: Rotation, progress: Progress): Next {
+  const { cluster, own } = facts
+  const announced = cluster.registry?.rotation
+  if (isWorker(cluster))
+    return announced && !hasFinished(own, announced)
+      ? (planTurn(facts, announced, controlPlaneOf(cluster)) ?? planStage(facts, announced, progress))
+      : undefined
+  const current = announced ?? (isUnfinished(own) ? own : undefined)
+  if (current === undefined) {
+    const hasTakenPart = own?.id === intent.id || progress.completed.some((name) => name.startsWith('drop:'))
+    return hasTakenPart ? undefined : planMove(facts, { ...intent, stage: 'trust' })
+  }
+  // A recovery has forgotten the announcement.
+  if (cluster.registry && announced === undefined) return planMove(facts, current)
+  const earlier = controlPlaneOf(cluster).filter(({ number }) => number < (cluster.machine?.number ?? 0))
+  const stage = rotationStages[rotationStages.indexOf(current.stage) + 1]
+  return (
+    (hasFinished(own, current)
+      ? undefined
+      : (planTurn(facts, current, earlier) ?? planStage(facts, current, progress))) ??
+    planTurn(facts, current, otherMachinesOf(cluster)) ??
+    planExit(facts, current, progress) ??
+    planMove(facts, stage && { ...current, stage })
+  )
+}
+
+/** Moves the cluster to a stage, or to the end. */
+function planMove({ cluster }: RotationFacts, to: RotationGoal | undefined): Next {
+  const goal = to && { id: to.id, subjects: to.subjects, stage: to.stage }
+  if (cluster.registry === undefined) return goal && installStep(goal)
+  const name = goal ? `announce the stage "${goal.stage}"` : 'announce the end'
+  return { kind: 'announce', name, from: cluster.registry.rotation, to: goal }
+}
+
+function installStep(goal: RotationGoal): RotationStep {
+  return { kind: 'install', name: `${goal.stage}: install the keys`, goal }
+}
+
+/** What must be true of the whole cluster before it leaves a stage that every machine has finished. */
+function planExit(
+  { staleObject }: RotationFacts,
+  { subjects, stage }: RotationGoal,
+  progress: Progress,
+): Next {
+  const step = (kind: 'sign-secrets' | 'pause', name: string) =>
+    subjects.includes('service-account') ? once<RotationStep>(progress, { kind, name }) : undefined
+  if (stage === 'renew') return step('pause', 'give pods a minute to read their new tokens')
+  return (
+    (stage === 'issue' ? step('sign-secrets', 'ask for new tokens in Secrets') : undefined) ??
+    (staleObject ? waitFor('the controllers', { found: `${staleObject} is not up to date` }) : undefined)
+  )
+}
+
+function planStage(facts: RotationFacts, goal: RotationGoal, progress: Progress): Next {
+  const { subjects, stage } = goal
+  const install = once(progress, installStep(goal))
+  if (install) return install
+  const { processes } = facts.cluster
+  // Only one process is down at a time, and none that is paused can keep its old keys.
+  for (const { name } of processes) {
+    const next = planReady(facts, name)
+    if (next) return next
+  }
+  for (const { name: process, kind } of processes) {
+    if (!restartsIn(stage, kind) || !subjects.some((subject) => usersOf[subject].includes(kind))) continue
+    const restart = once<RotationStep>(progress, {
+      kind: 'restart',
+      name: `${stage}: restart ${process}`,
+      process,
+    })
+    if (restart) return (kind === 'store' ? planHealthyStore(facts) : undefined) ?? restart
+  }
+  const behind = facts.processes.find(({ health }) => valueAt(health?.detail, ['hasStaleVolumes']) === true)
+  if (behind) return waitFor(`${behind.view.name} to update the volumes of its pods`)
+  return { kind: 'finish', name: `${stage}: record the end of the stage`, goal }
+}
+
+function planHealthyStore({ status }: RotationFacts): Wait | undefined {
+  const member = status.members.find(({ healthy }) => !healthy)
+  return member && waitFor(`${member.name} to be healthy`, { fixes: [{ command: 'skedia member list' }] })
+}
+
+/** Waits until these machines have finished the stage. */
+function planTurn(
+  { status, others, reachable }: RotationFacts,
+  goal: RotationGoal,
+  machines: readonly MachineRecord[],
+): Next {
+  const behind = machines.filter(({ number }) => !hasFinished(others[number], goal))
+  const lost = behind.find(({ number }) => !reachable.includes(number))
+  if (lost) return waitFor(`${lost.address} to be reachable`, { fixes: [removalOf(lost)] })
+  const [next] = behind
+  if (next === undefined) return undefined
+  const problem = status.problems.find(({ code }) => !['operation-unfinished', 'cpu-shortage'].includes(code))
+  return waitFor(`${next.address} to finish the stage "${goal.stage}"`, {
+    timeoutMs: 3 * defaultStepTimeoutMs,
+    found: problem?.message,
+    fixes: [{ command: 'skedia status', why: `on ${next.address}` }],
+  })
+}
+
+export function otherMachinesOf({ registry, machine }: ClusterFile): readonly MachineRecord[] {
+  return registry?.machines.filter(({ number }) => number !== machine.number) ?? []
+}
+
+export function removalOf({ address }: MachineRecord): Fix {
+  return { command: `skedia machine remove ${address}`, why: `if ${address} is permanently lost` }
+}
