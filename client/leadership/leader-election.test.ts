@@ -88,6 +88,19 @@ t.test('a partitioned leader stops before another can lead', async (t) => {
   t.notOk(first.isActing)
 })
 
+t.test('a leader that was paused stops before any work that was due after its deadline', async (t) => {
+  const world = await testWorld(7n)
+  const first = candidate(world, 'c1')
+  await world.until(() => first.isActing, 'a leader')
+  const seen: boolean[] = []
+  first.process.platform.clock.setTimer(12_000, () => seen.push(first.isActing))
+  world.world.pause(first.process)
+  await world.world.run(20_000)
+  world.world.resume(first.process)
+  await world.world.run(1)
+  t.same(seen, [false])
+})
+
 const leaseSeconds = (world: TestWorld) =>
   world.cluster.get(leases, 'kube-system', 'test')?.spec?.leaseDurationSeconds ?? 0
 

@@ -279,11 +279,15 @@ class Elector {
     const work = new TaskGroup((error) => this.#platform.fatal(error))
     const expiry = new AbortController()
     let timer: Timer | undefined
+    let timedMs: number | undefined
     this.#onStep = () => {
       const { role } = this.candidate
-      timer?.cancel()
-      if (role.kind !== 'holder') return
+      if (role.kind !== 'holder') return timer?.cancel()
       fence.isFenced = role.term.mode.kind === 'fenced'
+      // After a pause, a new timer would fire only after all the overdue work of the expired term.
+      if (role.expiresMs === timedMs) return
+      timedMs = role.expiresMs
+      timer?.cancel()
       timer = clock.setTimer(role.expiresMs - clock.monotonicMs(), () =>
         expiry.abort(new Error('the renew deadline has passed')),
       )
