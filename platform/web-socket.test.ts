@@ -35,3 +35,11 @@ void t.test('an unmasked frame and an oversized message are refused', async (t) 
   await t.rejects(receiving([formatFrame(2, Uint8Array.of(1), 'server')]).read(), /MASK must be set/)
   await t.rejects(receiving([formatFrame(2, new Uint8Array(33 << 20), 'client')]).read(), /Max payload/)
 })
+
+void t.test('a message of countless tiny pieces is refused before it fills the memory', async (t) => {
+  const fragment = (opcode: number) => Buffer.of(opcode, 0x81, 0, 0, 0, 0, 1)
+  const fragments = [fragment(2), Buffer.concat(Array.from({ length: 20_000 }, () => fragment(0)))]
+  await t.rejects(receiving(fragments).read(), /Too many message fragments/)
+  const frame = formatFrame(2, new Uint8Array(100_000), 'client')
+  await t.rejects(receiving(Array.from(frame, (byte) => Buffer.of(byte))).read(), /Too many buffered chunks/)
+})

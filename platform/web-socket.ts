@@ -9,7 +9,7 @@ import type { ByteConnection } from './network.ts'
 
 // ws exports these two, and @types/ws leaves them out.
 declare module 'ws' {
-  export const Receiver: new (options: { isServer: boolean; maxPayload: number }) => Writable
+  export const Receiver: new (options: { isServer: boolean } & typeof receiverLimits) => Writable
   export const Sender: {
     frame(
       data: Uint8Array,
@@ -18,8 +18,13 @@ declare module 'ws' {
   }
 }
 
-/** The limit of golang.org/x/net/websocket, which Kubernetes uses. */
-const messageBytesMax = 32 * 1024 * 1024
+const receiverLimits = {
+  /** The limit of golang.org/x/net/websocket, which Kubernetes uses. */
+  maxPayload: 32 * 1024 * 1024,
+  // Each piece of a message costs about 100 bytes, however small it is. `Receiver` has no default for these.
+  maxFragments: 16 * 1024,
+  maxBufferedChunks: 64 * 1024,
+}
 const handshakeId = '258EAFA5-E914-47DA-95CA-C5AB0DC85B11'
 const opcodes = { text: 1, binary: 2, close: 8, pong: 10 } as const
 /** Status code 1000. */
@@ -42,7 +47,7 @@ export function formatFrame(opcode: number, payload: Uint8Array, from: 'client' 
 
 export class WebSocket {
   readonly #connection: ByteConnection
-  readonly #receiver = new Receiver({ isServer: true, maxPayload: messageBytesMax })
+  readonly #receiver = new Receiver({ isServer: true, ...receiverLimits })
   /** Messages from the last chunk. The next chunk is read only when this is empty. */
   readonly #received: { readonly isPing: boolean; readonly payload: Uint8Array }[] = []
   #hasPeerClosed = false
