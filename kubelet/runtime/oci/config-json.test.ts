@@ -143,11 +143,11 @@ t.test('limits are applied, and swap is disabled', async (t) => {
   t.same(Object.keys(config().linux.resources).sort(), ['cpu', 'devices'])
 })
 
-t.test('a non-root user has no effective capabilities', async (t) => {
-  t.same(Object.keys(config({}, { user: { uid: 5, gid: 5, additionalGids: [] } }).process.capabilities), [
-    'bounding',
-  ])
-  t.same(Object.keys(config().process.capabilities), ['bounding', 'effective', 'permitted'])
+t.test('every user is permitted the capabilities, so that no_new_privs keeps those of a file', async (t) => {
+  for (const uid of [0, 5]) {
+    const { capabilities } = config({}, { user: { uid, gid: 5, additionalGids: [] } }).process
+    t.same(Object.keys(capabilities), ['bounding', 'effective', 'permitted'])
+  }
 })
 
 t.test('privileged: nothing masked, all devices, /sys writable', async (t) => {

@@ -86,17 +86,15 @@ export function configJson(spec: ContainerSpec, facts: BundleFacts): Readonly<Re
 function processOf(spec: ContainerSpec, facts: BundleFacts): Readonly<Record<string, unknown>> {
   const { user, capabilities, oomScoreAdj } = facts
   const { appArmor } = spec.security
-  const isRoot = user.uid === 0
   return {
     terminal: spec.hasTty,
     user: { uid: user.uid, gid: user.gid, additionalGids: user.additionalGids },
     args: spec.arguments,
     env: spec.environment.map(({ name, value }) => `${name}=${value}`),
     cwd: spec.workingDirectory === '' ? '/' : spec.workingDirectory,
-    // A non-root user gets only the bounding set, which limits what setuid programs can gain.
-    capabilities: isRoot
-      ? { bounding: capabilities, effective: capabilities, permitted: capabilities }
-      : { bounding: capabilities },
+    // For a non-root user, execve(2) clears all but the program's file capabilities. Under no_new_privs, it
+    // grants only those that were permitted before.
+    capabilities: { bounding: capabilities, effective: capabilities, permitted: capabilities },
     noNewPrivileges: !spec.security.allowsPrivilegeEscalation,
     oomScoreAdj,
     ...(typeof appArmor === 'object' ? { apparmorProfile: appArmor.profile } : {}),
