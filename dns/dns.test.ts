@@ -1,5 +1,6 @@
 import type { Answer } from 'dns-packet'
 import t from 'tap'
+import { nodes } from '../api/core/node.ts'
 import { services } from '../api/core/service.ts'
 import { endpointSlices } from '../api/discovery/endpoint-slice.ts'
 import { createInformers } from '../client/index.ts'
@@ -54,6 +55,7 @@ async function setup(seed: bigint, upstreams: readonly Address[] = []): Promise<
         stateFile,
         informers,
         aliases,
+        servesNodeNames: true,
       },
     )
     informers?.start()
@@ -201,4 +203,25 @@ void t.test('an alias resolves to its address, or through its name', async (t) =
   t.match(await query('db.test', { type: 'AAAA' }), { code: 'NOERROR', records: { length: 0 } })
   t.same((await query('a.b.test')).records, ['CNAME web.default.svc.cluster.local', 'A 10.96.3.4'])
   t.notMatch((await query('loop.example')).records.join(), /\bA /)
+})
+
+void t.test("a node's name resolves to its address while the Node exists, on the standby too", async (t) => {
+  const { world, primary, query, start } = await setup(4n)
+  for (const [index, name] of ['n2', 'n3'].entries()) {
+    const addresses = [
+      { type: 'Hostname', address: name },
+      { type: 'InternalIP', address: `10.64.0.${index + 2}` },
+    ]
+    world.cluster.set(nodes, { metadata: { name }, status: { addresses } })
+  }
+  await world.world.run(100)
+  t.same((await query('N3')).records, ['A 10.64.0.3'])
+  t.match(await query('n3', { type: 'AAAA' }), { code: 'NOERROR', records: { length: 0 } })
+  world.cluster.remove(nodes, undefined, 'n3')
+  const standby = start('k1', false)
+  await world.world.run(3_000)
+  world.world.kill(primary.process)
+  await world.until(() => standby.dns.isServing(), 'the standby')
+  t.same((await query('n2')).records, ['A 10.64.0.2'])
+  t.same((await query('n3')).records, [])
 })

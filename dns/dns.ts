@@ -26,6 +26,8 @@ export interface DnsConfig {
   /** The address of `startRelay`, for hosts whose resolver is on the loopback. */
   readonly relay?: string | undefined
   readonly aliases?: readonly HostAlias[] | undefined
+  /** Needs permission to watch Nodes. */
+  readonly servesNodeNames?: boolean | undefined
   /** Where the primary saves its records. */
   readonly stateFile: string | undefined
   /** Undefined for the standby. The caller starts them. */
@@ -46,7 +48,7 @@ const writeIntervalMinMs = 500
 /** Binds in the background, because the address may not be assigned yet. */
 export function startDns(platform: DnsPlatform, config: DnsConfig): Dns {
   const { clock, files } = platform
-  const watched = config.informers && watchNames(config.informers)
+  const watched = config.informers && watchNames(config.informers, config.servesNodeNames ?? false)
   const written = config.stateFile === undefined ? undefined : new LastKnownNames(files, config.stateFile)
   const identity = uuid(platform.random)
   const names = (): Names | undefined => (watched?.hasSynced() ? watched.table() : written?.read())
@@ -100,7 +102,7 @@ async function saveOnChange(
     if (watched.hasSynced() && watched.version() !== version) {
       version = watched.version()
       try {
-        written.write(watched.table().all())
+        written.write(watched.table())
       } catch (error) {
         version = -1
         log.warn('cannot save DNS records; the standby will serve stale ones', {

@@ -5,7 +5,7 @@
 import type { Answer, Question, RecordType } from 'dns-packet'
 import { withDeadline } from '../platform/clock.ts'
 import type { Address } from '../platform/network.ts'
-import { answerQuestion, authorityOf, type Reply, type Zone } from './answer.ts'
+import { answerQuestion, authorityOf, type Reply, type Zone, withAddresses } from './answer.ts'
 import { Forwarder, type ForwarderOptions, type ForwarderPlatform } from './forwarder.ts'
 import { answerAlias, type HostAlias } from './host-aliases.ts'
 import {
@@ -89,7 +89,10 @@ export class NameServer {
   }
 
   #lookUp(zone: Zone, names: Names, question: Question): Reply | undefined {
-    return answerQuestion(zone, names, question) ?? answerAlias(this.#options.aliases ?? [], question)
+    const reply = answerQuestion(zone, names, question) ?? answerAlias(this.#options.aliases ?? [], question)
+    // No other DNS server knows the names of a local cluster's nodes.
+    const ofNode = names.nodes.get(question.name.toLowerCase().replace(/\.$/, ''))
+    return reply ?? (ofNode && withAddresses(question, ofNode))
   }
 
   #answerIdentity({ question }: Query): ReplyRecords {

@@ -1,11 +1,12 @@
 /**
- * The sources of DNS records. `watchNames` watches Services and EndpointSlices. `LastKnownNames` is the state
- * file, used by the standby and at startup while the API is unavailable.
+ * The sources of DNS records. `watchNames` watches Services, EndpointSlices and Nodes. `LastKnownNames` is
+ * the state file, used by the standby and at startup while the API is unavailable.
  */
+import { nodes } from '../api/core/node.ts'
 import { services } from '../api/core/service.ts'
 import { endpointSlices } from '../api/discovery/endpoint-slice.ts'
 import { isArray, trusted } from '../api/meta/json.ts'
-import type { Service } from '../api/persisted.ts'
+import type { Node, Service } from '../api/persisted.ts'
 import type { EndpointSlice } from '../api/types.ts'
 import { type Informers, objectKey, splitKey } from '../client/index.ts'
 import type { Files } from '../platform/files.ts'
@@ -23,7 +24,7 @@ export interface WatchedNames {
 const byService = 'dns-service'
 
 /** Only tracks which Services changed. Their records are rebuilt lazily. */
-export function watchNames(informers: Informers): WatchedNames {
+export function watchNames(informers: Informers, includesNodes: boolean): WatchedNames {
   const table = new NameTable()
   const changed = new Set<string>()
   let version = 0
@@ -46,6 +47,21 @@ export function watchNames(informers: Informers): WatchedNames {
     },
     delete: (slice) => touch(serviceOf(slice)),
   })
+  const putNode = ({ metadata, status }: Node) => {
+    const internal = (status?.addresses ?? []).filter(({ type }) => type === 'InternalIP')
+    const addresses = internal.map(({ address }) => address)
+    if (addresses.join() === (table.nodes.get(metadata.name) ?? []).join()) return
+    if (addresses.length > 0) table.nodes.set(metadata.name, addresses)
+    else table.nodes.delete(metadata.name)
+    version += 1
+  }
+  // Services are served without waiting for the Nodes.
+  if (includesNodes)
+    informers.for(nodes).onChange({
+      add: putNode,
+      update: (_, next) => putNode(next),
+      delete: ({ metadata }) => putNode({ metadata }),
+    })
   return {
     hasSynced: () => ofServices.hasSynced() && ofSlices.hasSynced(),
     version: () => version,
@@ -87,10 +103,9 @@ export class LastKnownNames {
   }
 
   /** @throws FilesError */
-  write(names: readonly ServiceNames[]): void {
-    this.#files.write(this.#path, JSON.stringify({ version: formatVersion, services: names }), {
-      mode: 0o600,
-    })
+  write(table: NameTable): void {
+    const content = { version: formatVersion, services: table.all(), nodes: [...table.nodes] }
+    this.#files.write(this.#path, JSON.stringify(content), { mode: 0o600 })
   }
 
   #parse(): NameTable | undefined {
@@ -101,6 +116,9 @@ export class LastKnownNames {
       if (parsed.version !== formatVersion || !isArray(parsed.services)) return undefined
       const table = new NameTable()
       for (const service of parsed.services) table.put(trusted<ServiceNames>(service))
+      // Absent before release 0.6.0.
+      for (const node of 'nodes' in parsed && isArray(parsed.nodes) ? parsed.nodes : [])
+        table.nodes.set(...trusted<[string, string[]]>(node))
       return table
     } catch {
       return undefined // missing or truncated; the API will supply the records

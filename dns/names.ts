@@ -38,6 +38,8 @@ export interface Names {
   hasNamespace(namespace: string): boolean
   /** The names of a Service or endpoint address, relative to `svc.<domain>`: `web-0.web.default`. */
   namesOf(address: string): readonly string[]
+  /** The internal addresses of each Node, by its name. */
+  readonly nodes: ReadonlyMap<string, readonly string[]>
 }
 
 function serviceKey(namespace: string, name: string): string {
@@ -50,6 +52,7 @@ export function dashed(address: string): string {
 }
 
 export class NameTable implements Names {
+  readonly nodes = new Map<string, readonly string[]>()
   readonly #services = new Map<string, ServiceNames>()
   readonly #sizeOf = new Map<string, number>()
   readonly #byAddress = new Map<string, Set<string>>()

@@ -13,7 +13,7 @@ import { runComponent } from './run-component.ts'
 /** Without informers, the server runs as a standby. */
 export function startDnsWith(
   platform: Platform,
-  flags: DnsFlags,
+  flags: DnsFlags & { readonly servesNodeNames?: boolean },
   address: Address,
   informers: Informers | undefined,
 ): Dns {
@@ -23,6 +23,7 @@ export function startDnsWith(
     upstreams: flags.dnsUpstream,
     relay: flags.dnsRelay,
     aliases: flags.hostAlias,
+    servesNodeNames: flags.servesNodeNames,
     stateFile: flags.dnsStateFile,
     informers,
   })

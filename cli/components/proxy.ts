@@ -107,7 +107,14 @@ async function start(platform: Platform, flags: ProxyFlags): Promise<RunningComp
     ownAddresses: clusterDns === undefined ? [] : [clusterDns],
     kernel,
   })
-  const dns = clusterDns && startDnsWith(platform, flags, { host: clusterDns, port: dnsPort }, informers)
+  const dns =
+    clusterDns &&
+    startDnsWith(
+      platform,
+      { ...flags, servesNodeNames: true },
+      { host: clusterDns, port: dnsPort },
+      informers,
+    )
   const policies =
     flags.proxyMode === 'none'
       ? undefined
