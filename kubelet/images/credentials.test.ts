@@ -36,3 +36,11 @@ t.test('malformed entries are skipped', async (t) => {
     [],
   )
 })
+
+t.test("a login is read as Kubernetes' kubelet reads it", async (t) => {
+  const found = (content: object) => who('reg.corp/team/app', secret('.dockerconfigjson', content))
+  t.same(found({ auths: { 'reg.corp': { ...as('plain'), auth: btoa('encoded:x') } } }), ['encoded'])
+  t.same(found({ Auths: { 'reg.corp': { Username: 'upper', PASSWORD: 'x' } } }), ['upper'])
+  t.same(found({ auths: { 'https://reg.corp/v2/team': as('in'), 'reg.corp/v1/other': as('out') } }), ['in'])
+  t.same(found({ auths: { 'reg.corp': { auth: '%%%' }, '*.corp': as('intact') } }), ['intact'])
+})

@@ -34,7 +34,7 @@ export function credentialsInConfig(
   image: Pick<ImageReference, 'registry' | 'repository'>,
   text: string,
 ): readonly RegistryCredentials[] {
-  return credentialsInAuths(image, record(JSON.parse(text)).auths)
+  return credentialsInAuths(image, fieldsOf(JSON.parse(text)).auths)
 }
 
 /** The same for a map of keys to logins. */
@@ -59,24 +59,29 @@ function matching(
 function loginsIn({ data }: Pick<Secret, 'data'>): readonly Login[] {
   const current = data?.['.dockerconfigjson']
   const old = data?.['.dockercfg']
-  return loginsOf(current !== undefined ? parse(current).auths : old !== undefined ? parse(old) : undefined)
+  return loginsOf(
+    current !== undefined ? fieldsOf(parse(current)).auths : old !== undefined ? parse(old) : undefined,
+  )
 }
 
 function loginsOf(entries: unknown): readonly Login[] {
   return Object.entries(record(entries)).flatMap(([key, value]) => {
-    const credentials = credentialsOf(record(value))
-    const scope = key.replace(/^https?:\/\//, '').replace(/\/(v1|v2)?\/?$/, '')
+    const credentials = credentialsOf(fieldsOf(value))
+    const scope = key
+      .replace(/^https?:\/\//, '')
+      .replace(/^([^/]*)\/v[12](?=\/|$)/, '$1')
+      .replace(/\/$/, '')
     return credentials === undefined ? [] : [{ scope, credentials }]
   })
 }
 
 function credentialsOf(login: Readonly<Record<string, unknown>>): RegistryCredentials | undefined {
   const { username, password, auth } = login
-  if (typeof username === 'string' && typeof password === 'string' && username !== '')
-    return { username, password }
   const decoded = typeof auth === 'string' ? decode(auth) : ''
   const colon = decoded.indexOf(':')
-  return colon > 0 ? { username: decoded.slice(0, colon), password: decoded.slice(colon + 1) } : undefined
+  if (colon > 0) return { username: decoded.slice(0, colon), password: decoded.slice(colon + 1) }
+  const isComplete = typeof username === 'string' && typeof password === 'string' && username !== ''
+  return isComplete ? { username, password } : undefined
 }
 
 export function isInScope(
@@ -111,8 +116,18 @@ function parse(base64: string): Readonly<Record<string, unknown>> {
   }
 }
 
+/** Empty if the text is not base64. */
 function decode(base64: string): string {
-  return new TextDecoder().decode(Uint8Array.from(atob(base64), (letter) => letter.charCodeAt(0)))
+  try {
+    return new TextDecoder().decode(Uint8Array.from(atob(base64), (letter) => letter.charCodeAt(0)))
+  } catch {
+    return ''
+  }
+}
+
+/** Go matches the names of a struct's fields in any case. */
+function fieldsOf(value: unknown): Readonly<Record<string, unknown>> {
+  return Object.fromEntries(Object.entries(record(value)).map(([name, field]) => [name.toLowerCase(), field]))
 }
 
 function record(value: unknown): Readonly<Record<string, unknown>> {
