@@ -30,6 +30,7 @@ export function openImageStore(platform: ImagePlatform, config: ImageStoreConfig
     clock,
     crypto,
     files,
+    log,
     network,
     architecture: config.architecture,
     mirrors: config.registryMirrors ?? {},

@@ -213,3 +213,21 @@ t.test("a pull without a Secret logs in with the node's config.json", async (t) 
   }).pull('registry.test/app', { signal: new AbortController().signal })
   t.ok(requests.includes(`GET registry.test/token Basic ${btoa('node:secret')}`))
 })
+
+t.test('a registry on localhost may speak TLS, but an HTTPS mirror there is still verified', async (t) => {
+  const server = createTlsServer({ cert: certificate, key: privateKey }, serve)
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  t.teardown(() => server.close().closeAllConnections())
+  const bound = server.address()
+  assert(typeof bound === 'object' && bound !== null, 'the registry has no address')
+  const host = `127.0.0.1:${bound.port}`
+  const config = {
+    directory: t.testdir(),
+    architecture: 'amd64',
+    registryMirrors: { 'skedia.local': [`https://${host}`] },
+  }
+  const store = openImageStore(platform, config)
+  const { signal } = new AbortController()
+  t.same((await store.pull(`${host}/app`, { signal })).names, [`${host}/app:latest`])
+  await t.rejects(store.pull('skedia.local/app', { signal }), /certificate/)
+})

@@ -3,7 +3,7 @@
  * so that happens only for HTTPS, and again only when they change.
  */
 import type { Files } from '../../platform/files.ts'
-import type { HttpClient, Network } from '../../platform/network.ts'
+import type { HttpClient, HttpClientResponse, Network } from '../../platform/network.ts'
 import { type Environment, proxyFor } from './proxy-rules.ts'
 
 export interface RegistryClientOptions {
@@ -19,6 +19,11 @@ export interface RegistryClientOptions {
   readonly hostLoopback?: string | undefined
 }
 
+export interface RegistryClient {
+  /** With `isUnverified`, any certificate is accepted. */
+  request(request: Parameters<HttpClient['request']>[0], isUnverified: boolean): Promise<HttpClientResponse>
+}
+
 /** Debian, Fedora (two generations), openSUSE and Alpine. */
 const systemCaBundles = [
   '/etc/ssl/certs/ca-certificates.crt',
@@ -29,12 +34,13 @@ const systemCaBundles = [
 ] as const
 
 /** It needs no `close`: idle connections time out, and do not keep the process alive. */
-export function createRegistryClient(options: RegistryClientOptions): Pick<HttpClient, 'request'> {
+export function createRegistryClient(options: RegistryClientOptions): RegistryClient {
   const { files, network, environment = {}, hostGateway, hostLoopback } = options
   const proxyOf = (url: URL): URL | undefined =>
     url.hostname === hostGateway || url.hostname === hostLoopback ? undefined : proxyFor(environment, url)
   const settings = { connectTimeoutMs: 10_000, proxyFor: proxyOf }
   let plain: HttpClient | undefined
+  let unverified: HttpClient | undefined
   let secure: { readonly version: string; readonly client: HttpClient } | undefined
   const secureClient = (): HttpClient => {
     const exists = (path: string | undefined): path is string => path !== undefined && files.exists(path)
@@ -54,7 +60,11 @@ export function createRegistryClient(options: RegistryClientOptions): Pick<HttpC
     return secure.client
   }
   return {
-    request: async (request) => {
+    request: async (request, isUnverified) => {
+      if (isUnverified) {
+        unverified ??= network.httpClient({ ...settings, tls: { certificateAuthority: '', isUnverified } })
+        return unverified.request(request)
+      }
       const url = new URL(request.url)
       if (url.protocol === 'https:' || proxyOf(url)?.protocol === 'https:')
         return secureClient().request(request)

@@ -70,8 +70,10 @@ async function registryWith(respond: Responder, mirrors: Readonly<Record<string,
   await world.run(10)
   await listening
   platform.files.makeDirectory('/tmp')
+  const warnings: unknown[] = []
   const registry = createRegistry({
     ...platform,
+    log: { warn: (_, fields) => void warnings.push(fields) },
     crypto,
     architecture: 'amd64',
     mirrors,
@@ -94,7 +96,7 @@ async function registryWith(respond: Responder, mirrors: Readonly<Record<string,
     return image
   }
   const now = () => platform.clock.wallMs()
-  return { fetch, requests, now, saved: () => platform.files.readBytes('/tmp/layer') }
+  return { fetch, requests, warnings, now, saved: () => platform.files.readBytes('/tmp/layer') }
 }
 
 const asUsual: Responder = () => undefined
@@ -287,4 +289,45 @@ t.test('a mirror is told which registry is meant', async (t) => {
   t.same(new Set(requests.splice(0).map((url) => url.split('?')[1])), new Set(['ns=registry.test']))
   await fetch('127.0.0.1:5000/web:1')
   t.notMatch(requests.join(), '?')
+})
+
+const bearer = 'Bearer realm="http://127.0.0.1:5000/token",service="a, Basic realm=b"'
+
+t.test('of several challenges, Bearer is preferred to Basic, and others are skipped', async (t) => {
+  for (const [challenge, expected] of [
+    [`${bearer}, Basic realm="Gitea Container Registry"`, 'Bearer abc'],
+    [`Basic realm="a \\"b\\", c", ${bearer}`, 'Bearer abc'],
+    ['Negotiate, NTLM abc==, basic realm="corp"', `Basic ${btoa('u:p')}`],
+  ] as const) {
+    const { fetch } = await registryWith((path, { headers }): HttpResponse | undefined => {
+      if (path.startsWith('/token?service=a%2C+Basic'))
+        return { status: 200, headers: {}, body: '{"token":"abc"}' }
+      if (headers.authorization === expected) return undefined
+      return { status: 401, headers: { 'www-authenticate': challenge } }
+    })
+    await t.resolves(fetch('127.0.0.1:5000/web:1', { username: 'u', password: 'p' }), challenge)
+  }
+  const { fetch } = await registryWith(() => ({ status: 401, headers: { 'www-authenticate': 'Negotiate' } }))
+  await t.rejects(fetch('127.0.0.1:5000/web:1'), /offers neither Bearer nor Basic authentication: Negotiate/)
+})
+
+t.test('a mirror whose path contains /v2/ is the root of the API', async (t) => {
+  const { fetch, requests } = await registryWith(asUsual, { '*': ['http://127.0.0.1:5000/v2/proxy'] })
+  await t.rejects(fetch('skedia.local/web:1'))
+  t.same(requests, ['/v2/proxy/web/manifests/1?ns=skedia.local'])
+})
+
+t.test('a mirror that fails is logged, although the pull succeeds', async (t) => {
+  const { fetch, warnings } = await registryWith(asUsual, { '*': ['http://127.0.0.1:5000/wrong'] })
+  await fetch('127.0.0.1:5000/web:1')
+  t.match(warnings, [{ error: /5000\/wrong: manifests\/1: not found/ }])
+})
+
+t.test('a server error is retried, however large its page', async (t) => {
+  const statuses = [500, 503]
+  const { fetch } = await registryWith(() => {
+    const status = statuses.shift()
+    return status === undefined ? undefined : { status, headers: {}, body: 'x'.repeat(100_000) }
+  })
+  await t.resolves(fetch('127.0.0.1:5000/web:1'))
 })

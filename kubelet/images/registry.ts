@@ -3,7 +3,7 @@
  *
  * Mirrors are tried in order, then the registry itself; the error lists every endpoint's failure. Registries
  * use HTTPS, except on loopback and, as a fallback, at the host gateway. A node has its own loopback, so the
- * host's is tried after it.
+ * host's is tried after it. A registry on loopback that refuses plain HTTP is asked again with TLS.
  * Source: OCI distribution-spec "Pull"; Docker token authentication.
  */
 import { isObject } from '../../api/meta/json.ts'
@@ -11,21 +11,24 @@ import { messageOf } from '../../platform/assert.ts'
 import type { Clock } from '../../platform/clock.ts'
 import { sleep, withDeadline } from '../../platform/clock.ts'
 import type { Crypto } from '../../platform/crypto.ts'
-import type { HttpClient, HttpClientResponse } from '../../platform/network.ts'
-import { readAll } from '../../platform/read-all.ts'
+import type { Log } from '../../platform/log.ts'
+import type { HttpClientResponse } from '../../platform/network.ts'
+import { readAll, readAllText } from '../../platform/read-all.ts'
 import { toBase64 } from '../streaming/base64.ts'
 import { ImageError, type RegistryCredentials } from './image-service.ts'
 import { digestOf, type LayerArchive } from './blob.ts'
+import { parseChallenges } from './challenges.ts'
 import { credentialsInConfig } from './credentials.ts'
 import { downloadLayer } from './layer-download.ts'
 import { type Descriptor, mediaTypes, parseManifest, pickPlatform } from './manifest.ts'
 import { isLoopback } from './proxy-rules.ts'
-import type { ImageReference } from './reference.ts'
-import { createRegistryClient, type RegistryClientOptions } from './registry-client.ts'
+import { formatReference, type ImageReference } from './reference.ts'
+import { createRegistryClient, type RegistryClient, type RegistryClientOptions } from './registry-client.ts'
 
 export interface RegistryOptions extends RegistryClientOptions {
   readonly clock: Clock
   readonly crypto: Crypto
+  readonly log: Pick<Log, 'warn'>
   /** The OCI name, such as `amd64`. */
   readonly architecture: string
   /** Mirror URLs by registry. `*` matches every registry. */
@@ -58,6 +61,7 @@ export interface Registry {
 export const localRegistry = 'skedia.local'
 const hostName = 'host.skedia.internal'
 const documentBytesMax = 4 * 1024 * 1024
+const errorPageBytesMax = 65_536
 const requestTimeoutMs = 30_000
 const redirectsMax = 5
 const busyTriesMax = 6
@@ -89,21 +93,48 @@ export function createRegistry(options: RegistryOptions): Registry {
     fetch: async (reference, fetchOptions) => {
       const credentials = fetchOptions.credentials ?? nodeCredentials(options, reference)
       const failures: string[] = []
+      const own = endpointsOf(reference, { ...options, mirrors: {} })
       for (const endpoint of endpointsOf(reference, options)) {
-        try {
-          return await new Session({ ...options, client }, endpoint, reference, {
+        const isMirror = !own.includes(endpoint)
+        const pull = (url: string, isUnverified: boolean) =>
+          new Session({ ...options, client, isMirror, isUnverified }, url, reference, {
             ...fetchOptions,
             credentials,
           }).fetch()
+        try {
+          return await pull(endpoint, false).catch((error: unknown) => {
+            if (!mayNeedTls(endpoint, error, options)) throw error
+            // As in containerd, any certificate is accepted where plain HTTP would have been.
+            return pull(endpoint.replace('http:', 'https:'), true).catch((second: unknown) => {
+              if (second instanceof ImageError || fetchOptions.signal.aborted) throw second
+              throw new Error(`${messageOf(error)}, and with TLS: ${messageOf(second)}`, { cause: second })
+            })
+          })
         } catch (error) {
           if (fetchOptions.signal.aborted) throw error
-          failures.push(`${endpoint}: ${messageOf(error)}`)
+          const failure = `${endpoint}: ${messageOf(error)}`
+          failures.push(failure)
           if (error instanceof ImageError && error.reason !== 'ErrImagePull') throw error
+          // A mirror on the host's loopback is first looked for on the node's.
+          const isProbe =
+            onHost(endpoint, options.hostLoopback) !== endpoint && failure.includes('ECONNREFUSED')
+          if (isMirror && !isProbe)
+            options.log.warn('a registry mirror failed', {
+              image: formatReference(reference),
+              error: failure,
+            })
         }
       }
       throw new ImageError('ErrImagePull', failureText(reference, failures))
     },
   }
+}
+
+/** A TLS server responds to plain HTTP with status 400, or by closing the connection. */
+function mayNeedTls(endpoint: string, error: unknown, { hostLoopback }: RegistryOptions): boolean {
+  const { protocol, hostname } = new URL(endpoint)
+  const isLocal = isLoopback(hostname) || hostname === hostName || hostname === hostLoopback
+  return protocol === 'http:' && isLocal && /HTTP 400|ECONNRESET|socket hang up/.test(messageOf(error))
 }
 
 /** @throws ImageError if a file is malformed */
@@ -152,16 +183,21 @@ export function endpointsOf(
   return [...new Set(all.map((url) => url.replace(/\/$/, '')))]
 }
 
-/** Moves a plain HTTP URL from the node's loopback to the host's. */
-function onHost(text: string, hostLoopback: string | undefined): string {
+/** Moves a URL from the node's loopback to the host's, unless a certificate must match its name. */
+function onHost(text: string, hostLoopback: string | undefined, isUnverified = false): string {
   const url = new URL(text)
-  const isLocal = url.protocol === 'http:' && (isLoopback(url.hostname) || url.hostname === hostName)
-  if (hostLoopback === undefined || !isLocal) return text
+  const isLocal = isLoopback(url.hostname) || url.hostname === hostName
+  if (hostLoopback === undefined || !isLocal || (url.protocol !== 'http:' && !isUnverified)) return text
   url.hostname = hostLoopback
   return url.href
 }
 
-type SessionOptions = RegistryOptions & { readonly client: Pick<HttpClient, 'request'> }
+interface SessionOptions extends RegistryOptions {
+  readonly client: RegistryClient
+  readonly isMirror: boolean
+  /** Applies only to servers on the loopback. */
+  readonly isUnverified: boolean
+}
 
 /** Pulls one image from one endpoint. */
 class Session {
@@ -287,12 +323,13 @@ class Session {
    */
   async #request(path: string, request: RegistryRequest): Promise<HttpClientResponse> {
     const { method = 'GET', accept, position = 0, retryBudgetMs = Number.POSITIVE_INFINITY, signal } = request
-    const { clock } = this.#options
+    const { clock, isMirror } = this.#options
     const retryUntilMs = clock.monotonicMs() + retryBudgetMs
-    const mirrored = this.#endpoint.endsWith('/v2') ? this.#endpoint : `${this.#endpoint}/v2`
+    // Harbor serves a proxy cache below /v2/PROJECT.
+    const hasApiRoot = `${new URL(this.#endpoint).pathname}/`.includes('/v2/')
+    const mirrored = hasApiRoot ? this.#endpoint : `${this.#endpoint}/v2`
     const { registry, repository } = this.#reference
     // As in containerd, `ns` tells a mirror of several registries which one is meant.
-    const isMirror = !endpointsOf(this.#reference, { ...this.#options, mirrors: {} }).includes(this.#endpoint)
     const start = `${mirrored}/${repository}/${path}${isMirror ? `?ns=${encodeURIComponent(registry)}` : ''}`
     let url = start
     const challenged = new Set<string>()
@@ -300,7 +337,7 @@ class Session {
     for (let busyTries = 0; ; ) {
       const { origin } = new URL(url)
       const authorization = this.#authorizations.get(origin)
-      const response = await this.#options.client.request({
+      const response = await this.#send({
         method,
         url,
         headers: {
@@ -313,7 +350,7 @@ class Session {
       })
       const { status, headers } = response
       if (status === 200 || (status === 206 && position > 0)) return response
-      const body = new TextDecoder().decode(await readDocument(response, 65_536))
+      const body = await readErrorPage(response)
       const challenge = headers['www-authenticate']
       const waitMs = this.#waitMs(headers['retry-after'], busyTries)
       const canRetry = busyTries < busyTriesMax && clock.monotonicMs() + waitMs < retryUntilMs
@@ -340,10 +377,17 @@ class Session {
     }
   }
 
+  #send(request: Parameters<RegistryClient['request']>[0]): Promise<HttpClientResponse> {
+    const { client, isUnverified } = this.#options
+    const { hostname } = new URL(request.url)
+    const isLocal = isLoopback(hostname) || hostname === new URL(this.#endpoint).hostname
+    return client.request(request, isUnverified && isLocal)
+  }
+
   /** A registry on the host means the host when it refers to localhost. */
   #followed(url: string): string {
-    const { hostLoopback } = this.#options
-    return new URL(this.#endpoint).hostname === hostLoopback ? onHost(url, hostLoopback) : url
+    const { hostLoopback, isUnverified } = this.#options
+    return new URL(this.#endpoint).hostname === hostLoopback ? onHost(url, hostLoopback, isUnverified) : url
   }
 
   /** Uses Retry-After (seconds or a date) if present, and exponential backoff otherwise. */
@@ -366,7 +410,14 @@ class Session {
     const basic =
       credentials &&
       `Basic ${toBase64(new TextEncoder().encode(`${credentials.username}:${credentials.password}`))}`
-    if (/^basic/i.test(challenge)) {
+    const challenges = parseChallenges(challenge)
+    const parameters = challenges.get('bearer')
+    if (parameters === undefined) {
+      if (!challenges.has('basic'))
+        throw new ImageError(
+          'ErrImagePull',
+          `the registry offers neither Bearer nor Basic authentication: ${challenge}`,
+        )
       if (basic === undefined)
         throw new ImageError(
           'ErrImagePull',
@@ -374,12 +425,6 @@ class Session {
         )
       return basic
     }
-    const parameters = new Map(
-      [...challenge.matchAll(/(\w+)=(?:"([^"]*)"|([^\s,]+))/g)].map(([, name = '', quoted, bare]) => [
-        name.toLowerCase(),
-        quoted ?? bare,
-      ]),
-    )
     const realm = parameters.get('realm')
     if (realm === undefined)
       throw new ImageError(
@@ -391,7 +436,10 @@ class Session {
     if (service) url.searchParams.set('service', service)
     url.searchParams.set('scope', parameters.get('scope') ?? `repository:${this.#reference.repository}:pull`)
     const response = await this.#requestToken(url, basic, signal)
-    const body = new TextDecoder().decode(await readDocument(response, 65_536))
+    const body =
+      response.status === 200
+        ? new TextDecoder().decode(await readDocument(response, documentBytesMax))
+        : await readErrorPage(response)
     const token = tokenIn(body)
     if (isTransient(response.status)) {
       if (canRetry) return { retryAfter: response.headers['retry-after'] }
@@ -415,7 +463,7 @@ class Session {
     for (let [url, redirects] = [realm, 0]; ; redirects += 1) {
       const isTrusted = [realm.origin, `https://${realm.host}`].includes(url.origin)
       const headers = { 'user-agent': 'skedia', ...(basic && isTrusted && { authorization: basic }) }
-      const response = await this.#options.client.request({ method: 'GET', url: url.href, headers, signal })
+      const response = await this.#send({ method: 'GET', url: url.href, headers, signal })
       const { location } = response.headers
       if (!isRedirect(response.status) || location === undefined || redirects === redirectsMax)
         return response
@@ -440,7 +488,7 @@ function isRedirect(status: number): boolean {
 }
 
 function isTransient(status: number): boolean {
-  return status === 408 || status === 429 || status === 502 || status === 503 || status === 504
+  return [408, 429, 500, 502, 503, 504].includes(status)
 }
 
 function statusText(status: number, path: string, body: string): string {
@@ -450,6 +498,11 @@ function statusText(status: number, path: string, body: string): string {
       status
     ] ?? 'unexpected status'
   return `${path}: ${reason} (HTTP ${status}${message === undefined ? '' : `, ${message}`})`
+}
+
+/** Empty if it is too large or breaks off, so that the status is still reported. */
+function readErrorPage({ body }: HttpClientResponse): Promise<string> {
+  return readAllText(body, { sizeBytesMax: errorPageBytesMax }).catch(() => '')
 }
 
 function readDocument({ body }: HttpClientResponse, sizeBytesMax: number): Promise<Uint8Array> {
