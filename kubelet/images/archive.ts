@@ -7,10 +7,11 @@ import { kindAt } from '../../platform/canonical-path.ts'
 import type { Crypto } from '../../platform/crypto.ts'
 import type { Files } from '../../platform/files.ts'
 import type { Processes } from '../../platform/processes.ts'
+import { removeLargeTree } from '../large-trees.ts'
 import { type Image, ImageError } from './image-service.ts'
 import { type ImageStore } from './image-store.ts'
 import { digestOf, type LayerArchive } from './blob.ts'
-import { type Descriptor, parseManifest, pickPlatform } from './manifest.ts'
+import { type Descriptor, parseDockerManifest, parseManifest, pickPlatform } from './manifest.ts'
 import { formatReference, parseReference } from './reference.ts'
 
 export interface LoadOptions {
@@ -45,7 +46,7 @@ export async function loadArchive(
     if (files.exists(`${source}/manifest.json`))
       return await loadDocker(platform, store, source, directory, options)
   } finally {
-    files.remove(directory)
+    await removeLargeTree(platform, directory)
   }
   throw new ImageError(
     'ErrImagePull',
@@ -83,14 +84,15 @@ async function loadLayout(
   for (const entry of index.manifests) {
     // Docker lists an image's attestations and signatures beside it.
     if (entry.annotations['io.containerd.manifest.subject'] !== undefined) continue
-    const manifest = imageManifest(platform, source, entry, options)
-    const name = options.name ?? nameOf(entry, options)
+    const { manifest, digests } = imageManifest(platform, source, entry, options)
+    const reference = parseReference(options.name ?? nameOf(entry, options))
     const config = blob(platform, source, manifest.config.digest)
     const layers: LayerArchive[] = []
     for (const { digest } of manifest.layers) {
       layers.push(await copied(platform, store, { digest, path: blobPath(source, digest) }, directory))
     }
-    images.push(await store.add({ config, layers, names: [formatReference(parseReference(name))] }))
+    const loadedDigests = digests.map((digest) => formatReference({ ...reference, digest }))
+    images.push(await store.add({ config, layers, names: [formatReference(reference)], loadedDigests }))
   }
   return images
 }
@@ -107,6 +109,7 @@ function nameOf({ annotations, digest }: Descriptor, { path }: LoadOptions): str
 
 function imageManifest(platform: LoadPlatform, source: string, entry: Descriptor, options: LoadOptions) {
   let manifest = parseManifest(blob(platform, source, entry.digest))
+  const digests = [entry.digest]
   if (manifest.kind === 'index') {
     const matching = pickPlatform(manifest.manifests, options.architecture)
     if (matching === undefined)
@@ -115,38 +118,35 @@ function imageManifest(platform: LoadPlatform, source: string, entry: Descriptor
         `cannot load ${options.path}: it has no image for linux/${options.architecture}`,
       )
     manifest = parseManifest(blob(platform, source, matching.digest))
+    digests.push(matching.digest)
   }
   if (manifest.kind === 'index')
     throw new ImageError(
       'ErrImagePull',
       `cannot load ${options.path}: nested image indexes are not supported`,
     )
-  return manifest
+  return { manifest, digests }
 }
 
 async function loadDocker(
   ...[platform, store, source, directory, options]: Loading
 ): Promise<readonly Image[]> {
-  const list: unknown = JSON.parse(platform.files.readText(`${source}/manifest.json`))
-  const entries = (Array.isArray(list) ? list : []) as readonly {
-    Config?: string
-    RepoTags?: readonly string[] | null
-    Layers?: readonly string[]
-  }[] // unsafe: each field is checked before use
+  const entries = parseDockerManifest(platform.files.readBytes(`${source}/manifest.json`))
+  const existing = (path: string): string => {
+    if (kindAt(platform.files, inside(source, path)) === 'file') return inside(source, path)
+    throw new ImageError('ErrImagePull', `cannot load ${options.path}: ${path} is missing`)
+  }
   const images: Image[] = []
   for (const entry of entries) {
-    const names = options.name === undefined ? (entry.RepoTags ?? []) : [options.name]
+    const names = options.name === undefined ? entry.names : [options.name]
     if (names.length === 0)
       throw new ImageError(
         'ErrImagePull',
         `cannot load ${options.path}: an image in it has no name; set one with --tag`,
       )
-    const config = platform.files.readBytes(inside(source, entry.Config ?? ''))
+    const config = platform.files.readBytes(existing(entry.configPath))
     const layers: LayerArchive[] = []
-    for (const path of entry.Layers ?? []) {
-      const archive = inside(source, path)
-      if (platform.files.stat(archive) === undefined)
-        throw new ImageError('ErrImagePull', `cannot load ${options.path}: layer ${path} is missing`)
+    for (const archive of entry.layerPaths.map(existing)) {
       const digest = await archiveDigest(platform, archive)
       layers.push(await copied(platform, store, { digest, path: archive }, directory))
     }

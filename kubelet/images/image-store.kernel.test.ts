@@ -183,3 +183,55 @@ t.test('an attestation that Docker saved beside an image is not taken for one', 
   files.write(path, JSON.stringify(index))
   t.equal((await loadImages(platform, config, { path: `${directory}/layout` })).length, 1)
 })
+
+t.test('a loaded image is found by the digest of its manifest, and still counts as loaded', async (t) => {
+  const { directory: path, config } = setUp(t)
+  await writeLayout(platform, path, [description('a:1', [hello])])
+  const [image] = await loadImages(platform, config, { path })
+  await loadImages(platform, config, { path, name: 'b:1' })
+  const { digest } = JSON.parse(files.readText(`${path}/index.json`)).manifests[0]
+  const store = openImageStore(platform, config)
+  for (const name of [`a@${digest}`, `a:1@${digest}`, `b@${digest}`])
+    t.match(await store.find(name), { id: image?.id, digests: { length: 0 } }, name)
+  t.equal(await store.find(`other@${digest}`), undefined)
+  store.untag(`b@${digest}`)
+  t.equal(await store.find(`b@${digest}`), undefined)
+  await store.remove(image?.id ?? '')
+  t.equal(await store.find(`a@${digest}`), undefined)
+})
+
+t.test('a malformed manifest.json is rejected with the reason', async (t) => {
+  const { directory: path, config } = setUp(t)
+  const entry = { Config: 'config.json', RepoTags: ['a:1'], Layers: [] }
+  for (const [content, message] of [
+    ['[', /manifest.json is not JSON/],
+    ['{}', /manifest.json lists no image/],
+    ['[null]', /manifest.json\[0\] is not an object/],
+    [JSON.stringify([{ ...entry, Layers: [1] }]), /Layers is not a list of strings/],
+    [JSON.stringify([entry]), /config.json is missing/],
+  ] as const) {
+    files.write(`${path}/manifest.json`, content)
+    await t.rejects(loadImages(platform, config, { path }), message)
+  }
+})
+
+t.test('a directory that an opaque parent hides does not come back in the top layer', async (t) => {
+  const { directory: path, config } = setUp(t)
+  const file = (path: string): RootfsEntry => ({ type: 'file', path, content: '', mode: 0o644 })
+  const base: readonly RootfsEntry[] = [{ type: 'directory', path: 'a/b', mode: 0o700 }]
+  await writeLayout(platform, path, [description('a:1', base, [file('a/b/c')], [file('a/.wh..wh..opq')])])
+  const [image] = await loadImages(platform, config, { path })
+  t.equal(image?.layers.length, 3)
+})
+
+t.test('no unpacked layer is deleted on the event loop', async (t) => {
+  const { directory: path, config } = setUp(t)
+  await writeLayout(platform, path, [description('a:1', [hello])])
+  const [image] = await loadImages(platform, config, { path })
+  const remove = (path: string): void => {
+    t.not(files.stat(path)?.type, 'directory', path)
+    files.remove(path)
+  }
+  await openImageStore({ ...platform, files: { ...files, remove } }, config).remove(image?.id ?? '')
+  for (const name of ['layers', 'synced', 'tmp']) t.same(files.list(`${config.directory}/${name}`), [])
+})

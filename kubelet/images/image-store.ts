@@ -4,7 +4,7 @@
  * place.
  *
  *     images/layers/<16 hex>    an unpacked layer, named by its archive's digest
- *            implied/<16 hex>   parent directories that have no entry in the layer's archive
+ *            implied/<16 hex>   parent directories without an entry in the layer's archive, and opaque ones
  *            synced/<16 hex>    an empty file that shows that the layer survives a power cut
  *            images/<64 hex>    image metadata, named by the config digest
  *            names/<name>       the config digest that a name refers to
@@ -22,6 +22,7 @@ import type { Files } from '../../platform/files.ts'
 import type { Log } from '../../platform/log.ts'
 import type { Processes } from '../../platform/processes.ts'
 import { Semaphore } from '../../platform/semaphore.ts'
+import { removeLargeTree } from '../large-trees.ts'
 import { readState, writeDurableState } from '../state-files.ts'
 import { digestOf, type LayerArchive } from './blob.ts'
 import { withClaim } from './download-claim.ts'
@@ -57,6 +58,11 @@ interface StoredImage {
   readonly layers: readonly string[]
   /** Absent before release 0.4.0. */
   readonly architecture?: string
+  /**
+   * The `repository@digest` of each manifest that it was loaded from. They are not in names/, where a digest
+   * means that the image can be pulled again. Absent before release 0.6.0.
+   */
+  readonly loadedDigests?: readonly string[]
 }
 
 export class ImageStore implements ImageService {
@@ -79,8 +85,22 @@ export class ImageStore implements ImageService {
   }
 
   async find(name: string): Promise<Image | undefined> {
-    const path = this.#namePath(formatReference(parseReference(name)))
-    return this.#files.exists(path) ? this.#image(this.#files.readText(path).trim()) : undefined
+    const full = formatReference(parseReference(name))
+    const path = this.#namePath(full)
+    const id = this.#files.exists(path) ? this.#files.readText(path).trim() : this.#loadedAs(full)?.id
+    return id === undefined ? undefined : this.#image(id)
+  }
+
+  #loadedAs(name: string): StoredImage | undefined {
+    if (!name.includes('@')) return undefined
+    return this.#ids()
+      .map((id) => readState<StoredImage>(this.#files, this.#imagePath(id)))
+      .find((stored) => stored?.loadedDigests?.includes(name))
+  }
+
+  #ids(): readonly string[] {
+    const names = this.#files.list(`${this.#options.directory}/images`)
+    return names.filter((hex) => !hex.includes('.')).map((hex) => `sha256:${hex}`)
   }
 
   pull(
@@ -102,10 +122,8 @@ export class ImageStore implements ImageService {
 
   async list(): Promise<readonly Image[]> {
     const names = this.#names()
-    return this.#files
-      .list(`${this.#options.directory}/images`)
-      .filter((hex) => !hex.includes('.'))
-      .map((hex) => this.#image(`sha256:${hex}`, names))
+    return this.#ids()
+      .map((id) => this.#image(id, names))
       .filter((image) => image !== undefined)
   }
 
@@ -117,7 +135,7 @@ export class ImageStore implements ImageService {
     if (own.some((layer) => this.#isMounted(layer))) return false
     for (const name of [...image.names, ...image.digests]) this.#files.remove(this.#namePath(name))
     this.#files.remove(this.#imagePath(id))
-    for (const layer of own) this.#removeLayer(layer)
+    await this.#removeLayers(own)
     return true
   }
 
@@ -125,6 +143,11 @@ export class ImageStore implements ImageService {
   untag(name: string): string {
     const full = formatReference(parseReference(name))
     this.#files.remove(this.#namePath(full))
+    const stored = this.#loadedAs(full)
+    if (stored !== undefined) {
+      const loadedDigests = stored.loadedDigests?.filter((one) => one !== full)
+      writeDurableState(this.#files, this.#imagePath(stored.id), { ...stored, loadedDigests }, 0o644)
+    }
     return full
   }
 
@@ -134,7 +157,7 @@ export class ImageStore implements ImageService {
     const layers = this.#files.list(`${directory}/layers`).map((name) => `${directory}/layers/${name}`)
     if (this.#files.list(`${directory}/tmp`).some((name) => !/^\d+-[0-9a-f]{64}$/.test(name))) return
     const used = new Set((await this.list()).flatMap((image) => image.layers))
-    for (const layer of layers) if (!used.has(layer) && !this.#isMounted(layer)) this.#removeLayer(layer)
+    await this.#removeLayers(layers.filter((layer) => !used.has(layer) && !this.#isMounted(layer)))
   }
 
   /** Whether any container on this machine, of any node, has the layer mounted. */
@@ -162,6 +185,7 @@ export class ImageStore implements ImageService {
     readonly config: Uint8Array
     readonly layers: readonly LayerArchive[]
     readonly names: readonly string[]
+    readonly loadedDigests?: readonly string[]
     readonly signal?: AbortSignal | undefined
   }): Promise<Image> {
     const { crypto } = this.#options
@@ -181,12 +205,14 @@ export class ImageStore implements ImageService {
     }
     const top = await this.#addCorrectionLayer(id, layers)
     if (top !== undefined) layers.push(top)
+    const earlier = readState<StoredImage>(this.#files, this.#imagePath(id))?.loadedDigests ?? []
     const stored: StoredImage = {
       version: 1,
       id,
       sizeBytes: options.layers.reduce((sum, layer) => sum + layer.sizeBytes, options.config.length),
       config,
       architecture,
+      loadedDigests: [...new Set([...earlier, ...(options.loadedDigests ?? [])])],
       layers: layers.map((path) => path.slice(path.lastIndexOf('/') + 1)),
     }
     writeDurableState(this.#files, this.#imagePath(id), stored, 0o644)
@@ -311,8 +337,7 @@ export class ImageStore implements ImageService {
       if (implied.length > 0) this.#files.write(this.#notePath('implied', target), implied.join('\n'))
       await this.#publish(directory, target)
     } finally {
-      this.#files.remove(directory)
-      this.#files.remove(`${directory}.names`)
+      await removeLargeTree(this.#options, directory)
     }
     return target
   }
@@ -326,7 +351,7 @@ export class ImageStore implements ImageService {
     if (this.#files.exists(target)) this.#files.rename(target, damaged)
     this.#files.rename(directory, target)
     this.#files.write(this.#notePath('synced', target), '', { isDurable: true })
-    this.#files.remove(damaged)
+    await removeLargeTree(this.#options, damaged)
   }
 
   #isSynced(layer: string): boolean {
@@ -335,8 +360,8 @@ export class ImageStore implements ImageService {
 
   /** Creates the layer that restores the attributes of implied directories, if the image needs one. */
   async #addCorrectionLayer(id: string, layers: readonly string[]): Promise<string | undefined> {
-    const wanted = corrections(
-      this.#files,
+    const wanted = await corrections(
+      this.#options,
       layers.map((directory) => {
         const path = this.#notePath('implied', directory)
         const implied = this.#files.exists(path) ? this.#files.readText(path).split('\n') : []
@@ -347,18 +372,26 @@ export class ImageStore implements ImageService {
     const target = `${this.#options.directory}/layers/${id.slice('sha256:'.length, 'sha256:'.length + 16)}-top`
     if (this.#isSynced(target)) return target
     const directory = this.temporaryPath()
-    writeDirectories(this.#files, directory, wanted)
-    await this.#publish(directory, target).finally(() => this.#files.remove(directory))
+    try {
+      await writeDirectories(this.#options, directory, wanted)
+      await this.#publish(directory, target)
+    } finally {
+      await removeLargeTree(this.#options, directory)
+    }
     return target
   }
 
-  /** The rename keeps a half-deleted layer from being used. */
-  #removeLayer(layer: string): void {
-    if (!this.#files.exists(layer)) return
-    const aside = this.temporaryPath()
-    this.#files.rename(layer, aside)
-    this.#files.remove(aside)
-    for (const kind of ['implied', 'synced'] as const) this.#files.remove(this.#notePath(kind, layer))
+  /** All are renamed before the first wait, so that no pull can use one that is about to be deleted. */
+  async #removeLayers(layers: readonly string[]): Promise<void> {
+    const renamed: string[] = []
+    for (const layer of layers) {
+      if (!this.#files.exists(layer)) continue
+      const aside = this.temporaryPath()
+      this.#files.rename(layer, aside)
+      renamed.push(aside)
+      for (const kind of ['implied', 'synced'] as const) this.#files.remove(this.#notePath(kind, layer))
+    }
+    for (const path of renamed) await removeLargeTree(this.#options, path)
   }
 
   #notePath(kind: 'implied' | 'synced', layer: string): string {

@@ -10,27 +10,17 @@
  *
  * Source: containerd `pkg/archive/tar.go` (mkparent).
  */
+import { type Clock, sleep } from '../../platform/clock.ts'
 import type { Files, FileStat } from '../../platform/files.ts'
 
-/** Returns the sorted implied directories for an archive's entry names (`a/`, `./a/b`). */
-export function impliedBy(names: readonly string[]): readonly string[] {
-  const listed = new Set<string>()
-  const parents = new Set<string>()
-  for (const name of names) {
-    const path = name.replace(/^(\.?\/)+/, '').replace(/\/+$/, '')
-    listed.add(path)
-    for (let slash = path.lastIndexOf('/'); slash > 0; slash = path.lastIndexOf('/', slash - 1)) {
-      const parent = path.slice(0, slash)
-      if (parents.has(parent)) break
-      parents.add(parent)
-    }
-  }
-  return [...parents].filter((path) => !listed.has(path)).sort()
-}
+/** How many directories are handled between two turns of the event loop. */
+const batchSize = 200
+const opaqueMarker = '.wh..wh..opq'
 
 /** An unpacked layer, and the directories in it that its archive implies. */
 export interface UnpackedLayer {
   readonly directory: string
+  /** Also has `PATH/.wh..wh..opq` for each opaque directory. */
   readonly implied: ReadonlySet<string>
 }
 
@@ -39,12 +29,13 @@ type Attributes = Pick<FileStat, 'uid' | 'gid' | 'mode'>
 /**
  * Returns the directories whose attributes would be wrong in the overlay, with the right ones, parents first.
  */
-export function corrections(
-  files: Pick<Files, 'stat'>,
+export async function corrections(
+  { files, clock }: { readonly files: Pick<Files, 'stat'>; readonly clock: Clock },
   layers: readonly UnpackedLayer[],
-): ReadonlyMap<string, Attributes> {
+): Promise<ReadonlyMap<string, Attributes>> {
   const wrong = new Map<string, Attributes>()
-  for (const path of new Set(layers.flatMap((layer) => [...layer.implied]))) {
+  for (const [index, path] of [...new Set(layers.flatMap((layer) => [...layer.implied]))].entries()) {
+    if (index % batchSize === batchSize - 1) await sleep(clock, 0)
     const seen = attributesOf(files, layers, path, false)
     const intended = intendedOf(files, layers, path)
     if (seen === undefined || intended === undefined || isSame(seen, intended)) continue
@@ -72,7 +63,7 @@ function intendedOf(
 
 /**
  * The attributes from the topmost layer that contains the directory or, with `isNamed`, has an entry for it.
- * The search stops at a whiteout.
+ * The search stops at a whiteout, and for the former below an opaque parent.
  */
 function attributesOf(
   files: Pick<Files, 'stat'>,
@@ -82,7 +73,10 @@ function attributesOf(
 ): Attributes | undefined {
   for (const { directory, implied } of [...layers].reverse()) {
     const stat = statBelow(files, directory, path)
-    if (stat === undefined) continue
+    if (stat === undefined) {
+      if (!isNamed && withParents(path).some((one) => implied.has(`${one}/${opaqueMarker}`))) return undefined
+      continue
+    }
     if (stat.type !== 'directory') return undefined
     if (!isNamed || !implied.has(path)) return { uid: stat.uid, gid: stat.gid, mode: stat.mode }
   }
@@ -100,13 +94,14 @@ function statBelow(files: Pick<Files, 'stat'>, directory: string, path: string):
 }
 
 /** Creates a layer that contains only these directories. */
-export function writeDirectories(
-  files: Pick<Files, 'makeDirectory' | 'chown' | 'chmod'>,
+export async function writeDirectories(
+  { files, clock }: { readonly files: Files; readonly clock: Clock },
   directory: string,
   wanted: ReadonlyMap<string, Attributes>,
-): void {
+): Promise<void> {
   files.makeDirectory(directory)
-  for (const [path, { uid, gid, mode }] of wanted) {
+  for (const [index, [path, { uid, gid, mode }]] of [...wanted].entries()) {
+    if (index % batchSize === batchSize - 1) await sleep(clock, 0)
     files.makeDirectory(`${directory}/${path}`)
     files.chown(`${directory}/${path}`, uid, gid)
     files.chmod(`${directory}/${path}`, mode)

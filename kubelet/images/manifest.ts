@@ -25,6 +25,12 @@ export interface ConfigFile {
   readonly architecture: string
 }
 
+export interface DockerImage {
+  readonly configPath: string
+  readonly names: readonly string[]
+  readonly layerPaths: readonly string[]
+}
+
 export const mediaTypes = {
   ociIndex: 'application/vnd.oci.image.index.v1+json',
   ociManifest: 'application/vnd.oci.image.manifest.v1+json',
@@ -84,11 +90,39 @@ export function parseConfigFile(bytes: Uint8Array): ConfigFile {
   }
 }
 
-/** Selects the entry for an architecture. A single entry without a platform matches any. */
+/** Parses the `manifest.json` of `docker save`. @throws ManifestError */
+export function parseDockerManifest(bytes: Uint8Array): readonly DockerImage[] {
+  const root = parseJson(bytes, 'manifest.json')
+  if (!Array.isArray(root) || root.length === 0) throw new ManifestError('manifest.json lists no image')
+  return root.map((value, index) => {
+    const where = `manifest.json[${index}]`
+    const item = record(value, where)
+    const list = (field: string): readonly string[] => {
+      const found = item[field] ?? []
+      if (Array.isArray(found) && texts(found).length === found.length) return texts(found)
+      throw new ManifestError(`${where}.${field} is not a list of strings`)
+    }
+    if (text(item.Config) === '') throw new ManifestError(`${where} has no Config`)
+    return { configPath: text(item.Config), names: list('RepoTags'), layerPaths: list('Layers') }
+  })
+}
+
+const architectureAliases: Readonly<Record<string, string>> = { x86_64: 'amd64', aarch64: 'arm64' }
+
+/**
+ * Selects the entry for an architecture. The lowest variant wins, because every processor can run it. An entry
+ * without a platform matches any. Source: containerd/platforms `compare.go`.
+ */
 export function pickPlatform(manifests: readonly Descriptor[], architecture: string): Descriptor | undefined {
-  const matching = manifests.find(
-    (one) => one.platform?.os === 'linux' && one.platform.architecture === architecture,
-  )
+  const levelOf = ({ platform }: Descriptor): number =>
+    Number(/\d+(\.\d+)?/.exec(platform?.variant ?? '')?.[0] ?? 0)
+  const [matching] = manifests
+    .filter(
+      ({ platform }) =>
+        platform?.os === 'linux' &&
+        (architectureAliases[platform.architecture] ?? platform.architecture) === architecture,
+    )
+    .sort((a, b) => levelOf(a) - levelOf(b))
   return matching ?? manifests.find((one) => one.platform === undefined)
 }
 
@@ -97,11 +131,14 @@ function descriptor(value: unknown, where: string): Descriptor {
   const digest = text(item.digest)
   if (!/^sha256:[0-9a-f]{64}$/.test(digest))
     throw new ManifestError(`${where}.digest is "${digest}", not sha256:<64 hex digits>`)
-  const platform = item.platform === undefined ? undefined : record(item.platform, `${where}.platform`)
+  const size = item.size ?? 0
+  if (typeof size !== 'number' || !Number.isSafeInteger(size) || size < 0)
+    throw new ManifestError(`${where}.size is ${JSON.stringify(size)}, not a number of bytes`)
+  const platform = item.platform ? record(item.platform, `${where}.platform`) : undefined
   return {
     mediaType: text(item.mediaType),
     digest,
-    size: typeof item.size === 'number' ? item.size : 0,
+    size,
     platform: platform && {
       architecture: text(platform.architecture),
       os: text(platform.os),

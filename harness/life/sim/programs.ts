@@ -2,6 +2,7 @@
  * Models of the programs that a node runs. Each changes the machine's files and mounts as the real one does,
  * and syncs no more than it. A model that throws stands for exit code 1.
  */
+import { unpackProgram } from '../../../kubelet/images/unpack-program.ts'
 import { defined } from '../../../platform/assert.ts'
 import type { Crypto } from '../../../platform/crypto.ts'
 import type { Files } from '../../../platform/files.ts'
@@ -29,7 +30,11 @@ const valueOf = ({ args }: Call, flag: string): string | undefined =>
   args.find((word) => word.startsWith(`${flag}=`))?.slice(flag.length + 1)
 
 export const models: Readonly<Record<string, Model>> = {
-  perl: ({ containers, files }, { args }) => containers.create(files, args),
+  perl: ({ containers, files }, { args }) => {
+    const [, program, archive = '', directory = ''] = args
+    if (program === unpackProgram) return untar(files, files.readBytes(archive), directory)
+    return containers.create(files, args)
+  },
   runc: ({ containers, files }, { args }) =>
     args[0] === '--root' ? containers.runc(files, args) : 'runc version 1.1.5',
   mount: (system, call) => mount(system, call.args.at(-1), { type: 'tmpfs' }),
@@ -58,14 +63,6 @@ export const models: Readonly<Record<string, Model>> = {
   cp: ({ files }, call) => {
     const [from = '', to = ''] = operands(call)
     files.write(to, files.readBytes(from))
-  },
-  // `sh -c '… exec tar "$@"'`, which unpacks a layer.
-  sh: ({ files }, call) => {
-    const [archive, directory, index] = ['--file', '--directory', '--index-file'].map((flag) =>
-      valueOf(call, flag),
-    )
-    if (archive && directory && index)
-      files.write(index, untar(files, files.readBytes(archive), directory).join('\n'))
   },
   rm: ({ files }, call) => files.remove(operands(call)[0] ?? ''),
   du: ({ disk }, call) => {
@@ -113,9 +110,8 @@ function bridge({ files, mounts, containers }: System, { env = {}, input }: Call
 
 const blockBytes = 512
 
-/** Unpacks files, directories and symbolic links from a ustar archive, and returns their names. */
-function untar(files: Files, archive: Uint8Array, directory: string): readonly string[] {
-  const names: string[] = []
+/** Unpacks files, directories and symbolic links from a ustar archive that implies no directory. */
+function untar(files: Files, archive: Uint8Array, directory: string): void {
   for (let at = 0; archive[at]; ) {
     const field = (offset: number, length: number) =>
       Buffer.from(archive.subarray(at + offset, at + offset + length))
@@ -126,8 +122,6 @@ function untar(files: Files, archive: Uint8Array, directory: string): readonly s
     if (type === '5') files.makeDirectory(path)
     else if (type === '2') files.symlink(field(157, 100), path)
     else files.write(path, archive.subarray(at + blockBytes, at + blockBytes + sizeBytes))
-    names.push(name)
     at += blockBytes + Math.ceil(sizeBytes / blockBytes) * blockBytes
   }
-  return names
 }

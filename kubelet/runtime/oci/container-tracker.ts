@@ -10,6 +10,7 @@ import { pollingClock } from '../../../platform/clock.ts'
 import { messageOf } from '../../../platform/assert.ts'
 import { unmountUnder } from '../../../platform/mounts.ts'
 import type { Platform } from '../../../platform/platform.ts'
+import { removeLargeTree } from '../../large-trees.ts'
 import { RuntimeError } from '../oci-runtime.ts'
 import type { Cgroups } from './cgroups.ts'
 import {
@@ -172,11 +173,20 @@ export class ContainerTracker {
     if (stored !== undefined && (stored.end === undefined || this.#unreleased.has(id)))
       await runc(this.#options, stored.record.handler, ['delete', '--force', id])
     await this.#exitsInFlight.get(id)
-    await unmountUnder(this.#options, this.directory(id))
+    await this.#removeRootfs(id)
     if (stored !== undefined) cgroups.remove(stored.record.cgroupsPath)
     for (const path of [this.exitFile(id), `${this.exitFile(id)}.new`, this.directory(id)]) files.remove(path)
     this.#containers.delete(id)
     this.#unreleased.delete(id)
+  }
+
+  /** Unmounts and deletes everything that the container could write to. */
+  async #removeRootfs(id: string): Promise<void> {
+    const directory = this.directory(id)
+    await unmountUnder(this.#options, directory)
+    this.#options.files.remove(`${directory}/work`)
+    // `open` takes `upper` as the sign of an unfinished release, so it goes last.
+    for (const name of ['volumes', 'upper']) await removeLargeTree(this.#options, `${directory}/${name}`)
   }
 
   #scheduleRelist(): void {
@@ -242,9 +252,7 @@ export class ContainerTracker {
     const recordExit = (): void => writeJson(files, `${directory}/ended.json`, end)
     const free = async (): Promise<void> => {
       await runc(this.#options, record.handler, ['delete', '--force', id])
-      await unmountUnder(this.#options, directory)
-      // `open` takes `upper` as the sign of an unfinished release, so it goes last.
-      for (const name of ['work', 'volumes', 'upper']) files.remove(`${directory}/${name}`)
+      await this.#removeRootfs(id)
     }
     const release = async (): Promise<void> => {
       try {
