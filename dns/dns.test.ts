@@ -212,7 +212,7 @@ void t.test("a node's name resolves to its address while the Node exists, on the
       { type: 'Hostname', address: name },
       { type: 'InternalIP', address: `10.64.0.${index + 2}` },
     ]
-    world.cluster.set(nodes, { metadata: { name }, status: { addresses } })
+    world.cluster.set(nodes, { apiVersion: 'v1', kind: 'Node', metadata: { name }, status: { addresses } })
   }
   await world.world.run(100)
   t.same((await query('N3')).records, ['A 10.64.0.3'])

@@ -47,7 +47,7 @@ export function watchNames(informers: Informers, includesNodes: boolean): Watche
     },
     delete: (slice) => touch(serviceOf(slice)),
   })
-  const putNode = ({ metadata, status }: Node) => {
+  const putNode = ({ metadata, status }: Pick<Node, 'metadata' | 'status'>) => {
     const internal = (status?.addresses ?? []).filter(({ type }) => type === 'InternalIP')
     const addresses = internal.map(({ address }) => address)
     if (addresses.join() === (table.nodes.get(metadata.name) ?? []).join()) return
