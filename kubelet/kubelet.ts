@@ -242,7 +242,7 @@ class RunningKubelet implements Kubelet {
     })
     this.#agent.start()
     this.#tasks.run('eviction', (signal) => this.#eviction.run(signal))
-    this.#tasks.run('image clean-up', (signal) => runImageGc(platform, host, signal))
+    this.#tasks.run('image clean-up', (signal) => runImageGc(platform, host, config.evictionHard, signal))
     this.#informers.start()
     this.#tasks.run('first list', async (signal) => {
       await this.#informers.waitForSync(signal)

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { silentLog } from '../../platform/log.ts'
 import { recordOf } from '../testing/pod-fixtures.ts'
-import { cleanOnce, removable } from './image-gc.ts'
+import { ImageCollector } from './image-gc.ts'
 import type { Image } from './image-service.ts'
 
 const imageOf = (id: string, sizeBytes: number, more: Partial<Image> = {}): Image => ({
@@ -23,48 +23,56 @@ const imageOf = (id: string, sizeBytes: number, more: Partial<Image> = {}): Imag
 })
 
 const images = [
-  imageOf('small', 1),
+  imageOf('new', 30, { addedMs: 3 }),
   imageOf('used', 50),
-  imageOf('large', 30),
+  imageOf('mounted', 50),
+  imageOf('old', 10, { addedMs: 1 }),
   imageOf('loaded', 90, { digests: [] }),
 ]
 
-t.test('unused pulled images are collected, largest first', async (t) => {
-  t.same(
-    removable(images, new Set(['used'])).map(({ id }) => id),
-    ['large', 'small'],
-  )
-})
-
-async function cleaned(usedAtFirst: number, mounted: readonly string[] = []): Promise<readonly string[]> {
-  const removed: string[] = []
-  let used = usedAtFirst
-  await cleanOnce(silentLog, {
+/** Returns a function that runs one round, on a disk of 100 bytes, and returns what it has removed. */
+function collector(
+  evictionHard?: string,
+): (usedBytes: number, running?: string) => Promise<readonly string[]> {
+  const state = { usedBytes: 0, running: '', removed: new Array<string>() }
+  const host = {
     images: {
       list: async () => images,
-      find: async () => undefined,
-      pull: () => Promise.reject(new Error('unexpected pull')),
       remove: async (id: string) => {
-        removed.push(id)
-        used -= images.find((image) => image.id === id)?.sizeBytes ?? 0
+        state.removed.push(id)
+        state.usedBytes -= images.find((image) => image.id === id)?.sizeBytes ?? 0
         return true
       },
     },
-    runtime: { list: async () => [recordOf('c', { imageId: 'used' })] },
-    volumes: { mountedImages: () => mounted },
-    usage: async () => ({
-      memoryAvailableBytes: 0,
-      processesAvailable: 0,
-      diskCapacityBytes: 100,
-      diskAvailableBytes: 100 - used,
-    }),
-  } as unknown as Parameters<typeof cleanOnce>[1]) // unsafe: nothing else of the runtime is used
-  return removed
+    runtime: { list: async () => ['used', state.running].map((imageId) => recordOf('c', { imageId })) },
+    volumes: { mountedImages: () => ['mounted'] },
+    usage: async () => ({ diskCapacityBytes: 100, diskAvailableBytes: 100 - state.usedBytes }),
+  } as unknown as ConstructorParameters<typeof ImageCollector>[1] // unsafe: nothing else of the host is used
+  const rounds = new ImageCollector(silentLog, host, evictionHard)
+  return async (usedBytes, running = 'used') => {
+    Object.assign(state, { usedBytes, running, removed: [] })
+    await rounds.collect()
+    return state.removed
+  }
 }
 
-t.test('garbage collection starts above 85% disk usage and stops at 80%', async (t) => {
-  t.same(await cleaned(84), [])
-  t.same(await cleaned(95), ['large'])
-  t.same(await cleaned(100), ['large'])
-  t.notOk((await cleaned(100, ['large'])).includes('large'), 'an image volume keeps its image')
+t.test('collection starts at 85% disk usage, stops below 80%, and spares an image that is new', async (t) => {
+  const collect = collector()
+  t.same(await collect(100), [])
+  t.same(await collect(84), [])
+  t.same(await collect(85), ['old'])
+  t.same(await collect(200), ['old', 'new'], 'loaded and used images stay')
+})
+
+t.test('the least recently used image goes first', async (t) => {
+  const collect = collector()
+  await collect(0, 'old')
+  t.same(await collect(85), ['new'])
+})
+
+t.test("on the host's disk, collection starts only near the eviction threshold", async (t) => {
+  const collect = collector('memory.available<100Mi,nodefs.available<1%,nodefs.inodesFree<1%')
+  await collect(0)
+  t.same(await collect(96), [])
+  t.same(await collect(98), ['old'])
 })

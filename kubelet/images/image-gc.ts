@@ -1,28 +1,36 @@
 /**
- * Image garbage collection. Above 85% disk usage, unused images are deleted, largest first, until usage is at
- * most 80%. Loaded images are never deleted, because they cannot be pulled again.
+ * Image garbage collection. When less than 15% of the disk is free, unused images are deleted, least recently
+ * used first, until 20% is. Loaded images are never deleted, because they cannot be pulled again.
+ *
+ * A node whose eviction threshold is very low shares its disk, as those of `skedia up` do. Most of the usage
+ * is then not the node's, so collection starts only at three times that threshold.
  * Source: kubelet `images/image_gc_manager.go`.
  */
 import { messageOf } from '../../platform/assert.ts'
 import { type Clock, pollingClock, sleep } from '../../platform/clock.ts'
 import type { Log } from '../../platform/log.ts'
+import { parseThresholds, thresholdsDefault } from '../eviction/thresholds.ts'
 import type { MachineUsage, NodeHost } from '../node-host.ts'
 import type { ImageSummary } from './image-service.ts'
 
-const highShare = 0.85
-const lowShare = 0.8
+/** The counterpart of `imageGCHighThresholdPercent: 85`. */
+const freeShareDefault = 0.15
 const periodMs = 300_000
+
+type ImageHost = Pick<NodeHost, 'images' | 'runtime' | 'volumes'>
 
 /** Runs every five minutes until `signal` aborts. */
 export async function runImageGc(
   platform: { readonly clock: Clock; readonly log: Log },
   host: NodeHost,
+  evictionHard: string | undefined,
   signal: AbortSignal,
 ): Promise<void> {
+  const collector = new ImageCollector(platform.log, host, evictionHard)
   for (;;) {
     await sleep(pollingClock(platform.clock, 12 * periodMs), periodMs, signal)
     try {
-      await cleanOnce(platform.log, host)
+      await collector.collect()
     } catch (error) {
       platform.log.warn('image garbage collection failed; retrying in five minutes', {
         error: messageOf(error),
@@ -31,41 +39,74 @@ export async function runImageGc(
   }
 }
 
-/** The images that may be deleted, in deletion order. Pure. */
-export function removable(
-  images: readonly ImageSummary[],
-  usedIds: ReadonlySet<string>,
-): readonly ImageSummary[] {
-  return images
-    .filter((image) => image.digests.length > 0 && !usedIds.has(image.id))
-    .sort((a, b) => b.sizeBytes - a.sizeBytes)
-}
+export class ImageCollector {
+  readonly #log: Log
+  readonly #host: ImageHost & Pick<NodeHost, 'usage'>
+  readonly #freeShareMin: number
+  /** The ids of the images at the last round, least recently used first. */
+  #order: readonly string[] = []
 
-export async function cleanOnce(
-  log: Log,
-  host: Pick<NodeHost, 'images' | 'runtime' | 'volumes' | 'usage'>,
-): Promise<void> {
-  if (shareUsed(await host.usage()) < highShare) return
-  await removeUnusedImages(log, host, async () => shareUsed(await host.usage()) < lowShare)
+  constructor(log: Log, host: ImageHost & Pick<NodeHost, 'usage'>, evictionHard = thresholdsDefault) {
+    const shares = parseThresholds(evictionHard).flatMap(({ signal, minimum }) =>
+      signal.endsWith('fs.available') && 'share' in minimum && minimum.share > 0 ? [minimum.share] : [],
+    )
+    this.#freeShareMin =
+      shares.length === 0 ? freeShareDefault : Math.min(freeShareDefault, 3 * Math.max(...shares))
+    this.#log = log
+    this.#host = host
+  }
+
+  /** An image survives the first round that sees it, because the pod that pulled it may not have started. */
+  async collect(): Promise<void> {
+    const host = this.#host
+    const [images, usedIds] = [await host.images.list(), await usedImageIds(host)]
+    const byId = new Map(removable(images, usedIds).map((image) => [image.id, image]))
+    const idle = this.#order.flatMap((id) => byId.get(id) ?? [])
+    this.#order = [...new Set([...idle.map(({ id }) => id), ...byId.keys(), ...usedIds])]
+    if (freeShare(await host.usage()) > this.#freeShareMin) return
+    await removeUntil(
+      this.#log,
+      host,
+      idle,
+      async () => freeShare(await host.usage()) > (this.#freeShareMin * 4) / 3,
+    )
+  }
 }
 
 /** Deletes unused images one at a time until enough space is free. */
 export async function removeUnusedImages(
   log: Log,
-  host: Pick<NodeHost, 'images' | 'runtime' | 'volumes'>,
+  host: ImageHost,
   isEnough: () => Promise<boolean>,
 ): Promise<void> {
-  const usedIds = new Set([
-    ...(await host.runtime.list()).map((record) => record.imageId),
-    ...host.volumes.mountedImages(),
-  ])
-  for (const image of removable(await host.images.list(), usedIds)) {
+  await removeUntil(log, host, removable(await host.images.list(), await usedImageIds(host)), isEnough)
+}
+
+/** The images that may be deleted, oldest first. */
+function removable(images: readonly ImageSummary[], usedIds: ReadonlySet<string>): readonly ImageSummary[] {
+  return images
+    .filter((image) => image.digests.length > 0 && !usedIds.has(image.id))
+    .sort((a, b) => (a.addedMs ?? 0) - (b.addedMs ?? 0))
+}
+
+async function usedImageIds(host: ImageHost): Promise<ReadonlySet<string>> {
+  const records = await host.runtime.list()
+  return new Set([...records.map((record) => record.imageId), ...host.volumes.mountedImages()])
+}
+
+async function removeUntil(
+  log: Log,
+  host: ImageHost,
+  images: readonly ImageSummary[],
+  isEnough: () => Promise<boolean>,
+): Promise<void> {
+  for (const image of images) {
     if (await host.images.remove(image.id))
       log.info('removed an unused image to free disk space', { image: image.names[0] ?? image.id })
     if (await isEnough()) return
   }
 }
 
-function shareUsed({ diskAvailableBytes, diskCapacityBytes }: MachineUsage): number {
-  return diskCapacityBytes === 0 ? 0 : 1 - diskAvailableBytes / diskCapacityBytes
+function freeShare({ diskAvailableBytes, diskCapacityBytes }: MachineUsage): number {
+  return diskCapacityBytes === 0 ? 1 : diskAvailableBytes / diskCapacityBytes
 }
