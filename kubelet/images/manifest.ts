@@ -110,8 +110,8 @@ export function parseDockerManifest(bytes: Uint8Array): readonly DockerImage[] {
 const architectureAliases: Readonly<Record<string, string>> = { x86_64: 'amd64', aarch64: 'arm64' }
 
 /**
- * Selects the entry for an architecture. The lowest variant wins, because every processor can run it. An entry
- * without a platform matches any. Source: containerd/platforms `compare.go`.
+ * Selects the entry for an architecture. The lowest variant wins, because every processor can run it. An
+ * entry without a platform matches any. Source: containerd/platforms `compare.go`.
  */
 export function pickPlatform(manifests: readonly Descriptor[], architecture: string): Descriptor | undefined {
   const levelOf = ({ platform }: Descriptor): number =>

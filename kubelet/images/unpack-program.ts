@@ -1,11 +1,11 @@
 /**
- * The program that unpacks a layer: `perl -e PROGRAM ARCHIVE DIRECTORY trusted|user`. It prints the implied and
- * the opaque directories.
+ * The program that unpacks a layer: `perl -e PROGRAM ARCHIVE DIRECTORY trusted|user`. It prints the implied
+ * and the opaque directories.
  *
  * A layer is not unpacked as tar(1) would. Names and symbolic links are resolved as if the directory were the
- * root, the last entry of a name wins, and whiteouts take overlayfs's form: a 0/0 character device for a deleted
- * file, and an xattr for an opaque directory. GNU tar also needs quadratic time for directories and links.
- * Node cannot create devices or set xattrs, and every node has Perl for the shim.
+ * root, the last entry of a name wins, and whiteouts take overlayfs's form: a 0/0 character device for a
+ * deleted file, and an xattr for an opaque directory. GNU tar also needs quadratic time for directories and
+ * links. Node cannot create devices or set xattrs, and every node has Perl for the shim.
  *
  * The directory starts empty, so the program knows every path in it. It passes the kernel only paths whose
  * parents it has created as directories, and so cannot be led outside.
