@@ -34,7 +34,7 @@ export async function httpGet(
 
 async function follow(client: HttpClient, request: PodHttpRequest, signal: AbortSignal) {
   let url = request.url
-  for (let step = 0; step <= redirectsMax; step += 1) {
+  for (let step = 0; step < redirectsMax; step += 1) {
     const response = await client.request({ method: 'GET', url, headers: headersFor(url, request), signal })
     const { status, headers } = response
     const next =
@@ -49,7 +49,7 @@ async function follow(client: HttpClient, request: PodHttpRequest, signal: Abort
     if (!next) return { status }
     url = next.toString()
   }
-  return { status: 310 }
+  throw new Error(`Get "${url}": stopped after ${redirectsMax} redirects`)
 }
 
 /** Spells the headers as Go does, because a hand-written server may compare their names exactly. */

@@ -103,3 +103,16 @@ t.test('a gRPC probe distinguishes serving, not serving and unimplemented', asyn
   await listener.close()
   await t.rejects(check(''), /health rpc probe failed/)
 })
+
+t.test('an endless redirect is an error', async (t) => {
+  let requests = 0
+  const handler = { request: async () => ({ status: 302, headers: { location: `/${++requests}` } }) }
+  const listener = await network.listenHttp({ address, tls: undefined, handler })
+  t.teardown(() => listener.close())
+  const url = `http://127.0.0.1:${listener.address.port}/`
+  await t.rejects(
+    httpGet({ clock, network }, { url, headers: {}, timeoutMs: 30_000, signal }),
+    /stopped after 10 redirects/,
+  )
+  t.equal(requests, 10)
+})
