@@ -64,6 +64,21 @@ for (const timeAdded of [undefined, '2026-01-01T00:00:00Z'])
     t.equal(world.activePods().length, 0)
   })
 
+t.test('a new leader does not begin a toleration anew', async (t) => {
+  const world = await ClusterWorld.start(1n, { controllers: ['taint-eviction-controller'] })
+  const tolerations = [{ key: 'k', operator: 'Exists', tolerationSeconds: 300 }]
+  world.cluster.set(pods, podOf({ name: 'p', nodeName: 'n3', spec: { tolerations } }))
+  await world.base.world.run(290_000)
+  // The controller finds the node with its taint, as a new leader does.
+  const taints = [{ key: 'k', effect: 'NoExecute', timeAdded: '2026-01-01T00:00:00Z' }]
+  world.cluster.remove(nodes, '', 'n3')
+  world.cluster.set(nodes, { ...nodeOf('n3'), spec: { taints } })
+  await world.base.world.run(25_000)
+  t.equal(world.activePods().length, 1)
+  await world.base.world.run(10_000)
+  t.equal(world.activePods().length, 0)
+})
+
 t.test('a new leader does not evict a terminating pod again', async (t) => {
   const world = await ClusterWorld.start(1n, { controllers: ['taint-eviction-controller'] })
   world.deadNodes.add('n3')

@@ -45,14 +45,25 @@ export function evictionMs(
   return earliest
 }
 
-/** The NoExecute taints of the nodes that have some, each with the time of its first sight. */
-type TaintsByNode = Map<string, readonly Taint[]>
+/**
+ * As in Kubernetes, a toleration counts from when the controller first saw the taint: that is `timeAdded`.
+ */
+interface SeenTaint extends Taint {
+  /** The taint's own time, if an earlier leader may have seen it. */
+  readonly inheritedAt?: string | undefined
+}
+
+/** The NoExecute taints of the nodes that have some. */
+type TaintsByNode = Map<string, readonly SeenTaint[]>
+
+/** A new leader gives a node this long to come back, because the whole cluster may have been down. */
+const takeoverGraceMs = 30_000
 
 interface State {
   readonly tainted: TaintsByNode
   /** The uids of the pods that are going to be evicted. */
   readonly pending: Set<string>
-  /** The uids of those that have been, and are still terminating. */
+  /** The uids of evicted pods that are still terminating. */
   readonly evicted: Set<string>
 }
 
@@ -69,17 +80,17 @@ export const taintEvictionController: Controller = {
     const queue = context.reconciler('taint-eviction', {
       reconcile: (key, signal) => reconcile(context, { tainted, pending, evicted }, key, signal),
     })
-    const enqueueForNode = (node: Node) => {
+    const enqueueForNode = (node: Node, isInherited = false) => {
       const name = keyOf(node)
       const known = tainted.get(name) ?? []
-      const taints = datedTaints(node, known, context.now())
+      const taints = datedTaints(node, known, { now: context.now(), isInherited })
       if (deepEqual(taints, known)) return
       if (taints.length === 0) tainted.delete(name)
       else tainted.set(name, taints)
       for (const pod of pods.byIndex(nodeNameIndex, name)) queue.add(keyOf(pod))
     }
     context.informer(nodes).onChange({
-      add: enqueueForNode,
+      add: (node) => enqueueForNode(node, true),
       update: (_, node) => enqueueForNode(node),
       delete: (node) => tainted.delete(keyOf(node)),
     })
@@ -97,13 +108,31 @@ export const taintEvictionController: Controller = {
   },
 }
 
-function datedTaints(node: Node, known: readonly Taint[], now: string): readonly Taint[] {
+function datedTaints(
+  node: Node,
+  known: readonly SeenTaint[],
+  { now, isInherited }: { readonly now: string; readonly isInherited: boolean },
+): readonly SeenTaint[] {
   return (node.spec?.taints ?? [])
     .filter(({ effect }) => effect === 'NoExecute')
-    .map((taint) => ({
-      ...taint,
-      timeAdded: known.find((other) => isSameTaint(other, taint))?.timeAdded ?? now,
-    }))
+    .map((taint) => {
+      const { timeAdded, inheritedAt } = known.find((other) => isSameTaint(other, taint)) ?? {
+        timeAdded: now,
+        inheritedAt: isInherited ? taint.timeAdded : undefined,
+      }
+      return { ...taint, timeAdded, inheritedAt }
+    })
+}
+
+/** Leaders can change within seconds here, and each must not begin the pod's toleration anew. */
+function dueMs(pod: Pod, taints: readonly SeenTaint[], nowMs: number): number | undefined {
+  const times = taints.flatMap((taint) => {
+    const bySight = evictionMs(pod, [taint], nowMs)
+    if (bySight === undefined || taint.inheritedAt === undefined) return bySight ?? []
+    const byRecord = evictionMs(pod, [{ ...taint, timeAdded: taint.inheritedAt }], nowMs) ?? bySight
+    return Math.min(bySight, Math.max(byRecord, (parseTime(taint.timeAdded) ?? nowMs) + takeoverGraceMs))
+  })
+  return times.length > 0 ? Math.min(...times) : undefined
 }
 
 async function reconcile(
@@ -115,7 +144,7 @@ async function reconcile(
   const { namespace, name } = splitKey(key)
   const pod = context.informer(podResource).get(namespace, name)
   if (!pod || evicted.has(pod.metadata.uid)) return undefined
-  const atMs = evictionMs(pod, tainted.get(pod.spec?.nodeName ?? '') ?? [], context.nowMs())
+  const atMs = dueMs(pod, tainted.get(pod.spec?.nodeName ?? '') ?? [], context.nowMs())
   if (atMs === undefined) {
     cancel(context, pending, pod)
     return undefined
