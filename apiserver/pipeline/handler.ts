@@ -20,6 +20,7 @@ import type { User } from '../authn/user.ts'
 import { withoutWebSocketToken } from '../authn/web-socket-token.ts'
 import { type AccessAttributes, type Authorizer, forbiddenText, selectorOf } from '../authz/authorizer.ts'
 import type { BodyBudget } from './body-budget.ts'
+import { withBoundedBody } from './bounded-body.ts'
 import { errorResponse, toApiError } from './error-response.ts'
 import type { Exchange } from './exchange.ts'
 import type { FlowControl } from './fairness/flow-control.ts'
@@ -141,7 +142,11 @@ function readInfo(http: HttpRequest): RequestInfo | undefined {
   }
 }
 
-async function admit<R>(parts: HandlerParts, state: RequestState, route: Route<R>): Promise<R> {
+async function admit<R extends HttpResponse | HttpUpgrade>(
+  parts: HandlerParts,
+  state: RequestState,
+  route: Route<R>,
+): Promise<R> {
   const { info, auditId, warnings, headers, lap } = state
   const authenticated = await parts.authenticator.authenticate(state.http)
   const http = withoutWebSocketToken(state.http)
@@ -162,6 +167,7 @@ async function admit<R>(parts: HandlerParts, state: RequestState, route: Route<R
   const flow = parts.flow.classify(info, user)
   Object.assign(headers, flow.headers)
   const timeoutMs = isWatch ? parts.requestTimeoutMs : requestTimeoutMs(info.query, parts.requestTimeoutMs)
+  const deadlineMs = parts.clock.monotonicMs() + timeoutMs
   state.waitMsMax = timeoutMs / 4
   const userAgent = http.headers['user-agent']
   // A route sees only a body that the budget has covered.
@@ -170,12 +176,19 @@ async function admit<R>(parts: HandlerParts, state: RequestState, route: Route<R
     lap?.('queueing')
     try {
       const whole = { ...http, body: sourceOf(body) }
-      return await untilAborted(
+      const response = await untilAborted(
         route({ info, user, warnings, annotations, lap, http: whole, signal }),
         signal,
       )
-    } finally {
+      if (isWatch) seats.release()
+      const { clock, log } = parts
+      const leftMs = deadlineMs - clock.monotonicMs()
+      return isWatch
+        ? response
+        : withBoundedBody(response, { clock, log, leftMs, path: info.path, onEnd: () => seats.release() })
+    } catch (error) {
       seats.release()
+      throw error
     }
   }
   // A watch releases its seats as soon as it has started.
