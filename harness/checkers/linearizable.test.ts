@@ -230,3 +230,25 @@ t.test('an unknown write that nobody saw can attach a key to a lease, which then
   t.equal(resultOf('L'), 'held')
   t.equal(resultOf(undefined), 'violated', 'without the lease, nothing explains the deletion')
 })
+
+t.test('hints end the search among many concurrent blind writes, and do not change its verdict', (t) => {
+  const done = { type: 'ok', revision: 0, succeeded: true } as const
+  const write = (hint: number) => ({
+    ...{ client: `c${hint}`, callMs: 100 - hint, returnMs: 200, hint },
+    request: steps({ type: 'put', key: 'a', value: `${hint}`, isBlind: true }),
+    outcome: { ...done, results: [[]] },
+  })
+  const historyOf = (...values: string[]): readonly Operation[] => {
+    const reads = values.map((value, at) => ({
+      ...{ client: 'reader', callMs: 300 + 10 * at, returnMs: 305 + 10 * at },
+      request: steps({ type: 'get', key: 'a' }),
+      outcome: { ...done, results: [[{ key: 'a', value, modRevision: 0 }]] },
+    }))
+    const writes = Array.from({ length: values.length === 1 ? 30 : 5 }, (_, at) => write(at + 1)).reverse()
+    return [...writes, ...reads].map((operation, id) => ({ id, ...operation }))
+  }
+  t.equal(checkLinearizable(historyOf('30'), { deadEndsMax: 0 }).result, 'held')
+  t.equal(checkLinearizable(historyOf('2', '2')).result, 'held', 'a wrong hint costs only time')
+  t.equal(checkLinearizable(historyOf('5', '4')).result, 'violated')
+  t.end()
+})

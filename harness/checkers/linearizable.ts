@@ -7,7 +7,8 @@
  *
  * - If all responses carry revisions, the order must agree with them, so only unknown writes need a choice.
  * - A read that fits is applied immediately, which never rules out an order.
- * - Unknown writes are tried last, and a dead end remains one when more of them have been used.
+ * - Unknown writes are tried last, unless they have hints. A dead end remains one when more of them have
+ *   been used.
  */
 import { defined } from '../../platform/assert.ts'
 import { describeEntries } from '../history/describe.ts'
@@ -72,6 +73,7 @@ interface Frame {
 class Search {
   readonly #partition: Partition
   readonly #hasRevisions: boolean
+  readonly #hasHints: boolean
   /** Sorted by revision, or else by call time. */
   readonly #completed: readonly OkOperation[]
   /** For each index, the operation from there on that returns first. */
@@ -91,6 +93,7 @@ class Search {
 
   constructor(partition: Partition) {
     this.#partition = partition
+    this.#hasHints = partition.completed.some(({ hint }) => hint !== undefined)
     this.#hasRevisions = partition.completed.every(({ outcome }) => outcome.revision > 0)
     this.#completed = partition.completed
       .map((operation) => ({ operation, rank: this.#hasRevisions ? rankOf(operation) : 0 }))
@@ -229,7 +232,18 @@ class Search {
       while (this.#isTaken[this.#first]) this.#first += 1
     } else if (move) this.#used.add(move.taken)
     if (this.#isKnownDeadEnd()) this.#leave()
-    else frame.untried = this.#completedMoves()
+    else frame.untried = this.#inHintedOrder(this.#completedMoves())
+  }
+
+  /** Adds the unknown writes that come next by their hints. That order affects only the search's speed. */
+  #inHintedOrder(completed: Move[]): Move[] {
+    const hintOf = (move: Move | undefined): number =>
+      (typeof move?.taken === 'number' ? this.#completed[move.taken] : move?.taken.operation)?.hint ?? 0
+    if (!this.#hasHints || this.#takenCount === this.#completed.length) return completed
+    if (completed.some(({ changes }) => changes.length === 0)) return completed
+    const last = hintOf(this.#path.findLast(({ move }) => hintOf(move) > 0)?.move)
+    const later = this.#unknownMoves().filter((move) => hintOf(move) > last)
+    return [...completed, ...later].sort((a, b) => hintOf(b) - hintOf(a))
   }
 
   #leave(): void {

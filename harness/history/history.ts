@@ -89,6 +89,8 @@ export interface Operation {
   readonly returnMs: number
   readonly request: Request
   readonly outcome: Outcome
+  /** A write's likely position among the others. A search tries that order first, and does not trust it. */
+  readonly hint?: number
 }
 
 /**

@@ -57,7 +57,9 @@ export class ApiHistory {
    * controller's, is entered as a write with an unknown outcome.
    */
   operations(log: ObjectLog): readonly Operation[] {
-    const writes = log.changesOf(configMaps).map((change) => this.#writeOf(change))
+    const writes = log
+      .changesOf(configMaps)
+      .map((change) => ({ ...this.#writeOf(change), hint: change.revision }))
     return [...this.#reads, ...writes]
       .sort((one, other) => one.callMs - other.callMs)
       .map((operation, id) => ({ id, ...operation }))
