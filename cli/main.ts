@@ -9,6 +9,7 @@ import type { Shell } from '../cluster/host/shell.ts'
 import { fullDiskError } from '../cluster/messages/full-disk.ts'
 import { version } from '../cluster/version.ts'
 import { messageOf } from '../platform/assert.ts'
+import { createNodeFiles } from '../platform/node/files.ts'
 import { catalog } from './catalog.ts'
 import { commandOf } from './command-line.ts'
 import { escapeOutput } from './output/terminal.ts'
@@ -101,6 +102,13 @@ function report(shell: Shell, error: unknown): number {
   const isJson = shell.args.includes('--json')
   if (isJson) shell.stdout.write(`${JSON.stringify(errorObject(shown))}\n`)
   else shell.stderr.write(formatError(shown))
+  const copy = shell.env['SKEDIA_ERROR_COPY']
+  try {
+    if (copy)
+      createNodeFiles().write(copy, `skedia ${shell.args[0]}: ${formatError(shown)}`, { append: true })
+  } catch {
+    // There is no terminal.
+  }
   return shown.exitCode
 }
 

@@ -47,10 +47,17 @@ function writePrograms(shell: Shell, dir: string, flags: Flags): number {
   const assetsDir = dir.startsWith('/') ? dir : `${shell.cwd}/${dir}`
   files.makeDirectory(assetsDir)
   const script = (command: string) => `#!/bin/sh\nexec ${command} "$@"\n`
+  // envtest discards the output of its programs, so an error also goes to the test that has started them.
+  const loudScript = (command: string) =>
+    script(command).replace(
+      'exec',
+      () =>
+        'export SKEDIA_ERROR_COPY=/proc/$PPID/fd/2\n[ -w "$SKEDIA_ERROR_COPY" ] || SKEDIA_ERROR_COPY=/dev/tty\nexec',
+    )
   for (const [name, subcommand] of Object.entries(programs))
     files.write(
       `${assetsDir}/${name}`,
-      script(`${quoted(shell.nodePath)} ${quoted(shell.entry)} ${subcommand}`),
+      loudScript(`${quoted(shell.nodePath)} ${quoted(shell.entry)} ${subcommand}`),
       {
         mode: 0o755,
       },

@@ -26,6 +26,7 @@ import {
   featuresOf,
   parseRuntimeConfig,
   runtimeConfigOf,
+  unservedVersionsOf,
   type Switches,
 } from './feature-flags.ts'
 import { liveIdentity } from '../../cluster/pki/live-identity.ts'
@@ -195,6 +196,8 @@ async function runApiserver(shell: Shell, given: ApiserverFlags): Promise<number
     start: async (platform) => {
       if (flags.kubeletCertificateAuthority === undefined)
         platform.log.warn("kubelets' certificates are not verified; set --kubelet-certificate-authority")
+      for (const version of unservedVersionsOf(flags))
+        platform.log.warn('--runtime-config turns on an API that Skedia does not serve', { version })
       const side = createSideThread(flags)
       const config: ApiserverConfig = {
         ...configOf(platform, flags, credentials),

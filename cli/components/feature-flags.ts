@@ -1,6 +1,6 @@
 /** `--emulated-version` and `--feature-gates` of every component, and the apiserver's `--runtime-config`. */
 import { type Command, InvalidArgumentError, Option } from 'commander'
-import { prereleaseKinds } from '../../api/catalog.ts'
+import { commonKinds, prereleaseKinds, servedKinds } from '../../api/catalog.ts'
 import {
   type Features,
   isKubernetesVersion,
@@ -71,11 +71,28 @@ export function parseRuntimeConfig(text: string, before?: Switches): Switches {
   if (all === false)
     throw new InvalidArgumentError('api/all=false is not supported: stable APIs are always served.')
   const switches = all ? { 'api/alpha': true, 'api/beta': true, ...named } : named
-  const versions = new Set(prereleaseKinds.map(({ group, version }) => `${group}/${version}`))
-  const known = [...versions, 'api/alpha', 'api/beta']
-  const unknown = Object.keys(switches).find((name) => !known.includes(name))
-  if (unknown) throw new InvalidArgumentError(`only ${known.join(', ')} can be set, found ${unknown}.`)
+  const stable = new Set(commonKinds.map(({ group, version }) => `${group || 'api'}/${version}`))
+  for (const [name, isOn] of Object.entries(switches)) {
+    if (!/^(api\/(alpha|beta|ga)|([a-z0-9.-]+\/)?v\d\w*(\/[a-z]+)?)$/.test(name))
+      throw new InvalidArgumentError(`expected group/version, api/alpha or api/beta, found ${name}.`)
+    if (!isOn && (/^(v1|api\/ga)\b/.test(name) || stable.has(name.split('/', 2).join('/'))))
+      throw new InvalidArgumentError(`${name}=false is not supported: stable APIs are always served.`)
+  }
   return switches
+}
+
+/** The versions that are turned on and not served. Many test suites turn on more than they use. */
+export function unservedVersionsOf(
+  flags: FeatureFlags & { readonly runtimeConfig?: Switches },
+): readonly string[] {
+  const { runtimeConfig = {} } = flags
+  const served = servedKinds(featuresOf(flags), runtimeConfig).map(
+    ({ group, version, resource }) => `${group}/${version}/${resource}/`,
+  )
+  return Object.keys(runtimeConfig).filter(
+    (name) =>
+      runtimeConfig[name] && !/^(api\/|v1\b)/.test(name) && !served.some((one) => one.startsWith(`${name}/`)),
+  )
 }
 
 /** @throws CliError if an API is enabled without its feature gate, since its objects would have no effect */

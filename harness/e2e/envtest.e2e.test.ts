@@ -85,7 +85,7 @@ const server = start('kube-apiserver', [
   '--disable-admission-plugins=ServiceAccount',
   '--allow-privileged=false',
   '--feature-gates=MutatingAdmissionPolicy=true',
-  '--runtime-config=admissionregistration.k8s.io/v1alpha1=true',
+  '--runtime-config=admissionregistration.k8s.io/v1alpha1=true,resource.k8s.io/v1beta2=true',
 ])
 await timed('the API server is ready', () => untilServed('/readyz'))
 
@@ -104,6 +104,15 @@ void t.test("envtest's flags take effect", async (t) => {
   t.match(await create(true), { status: 422, text: /disallowed by cluster policy/ })
   t.equal((await create(false)).status, 201)
 })
+
+void t.test(
+  'the reason for a refused start reaches the test, although envtest discards the output',
+  async (t) => {
+    if (process.platform !== 'linux') return skip(t, 'needs Linux')
+    const test = `(${dir}/kube-apiserver --runtime-config=apps/v1=false > /dev/null 2>&1) & wait`
+    t.match(String(execFileSync('sh', ['-c', `sh -c '${test}' 2>&1 | cat`])), /stable APIs are always served/)
+  },
+)
 
 void t.test('tokens can be verified with the published keys', async (t) => {
   const accounts = '/api/v1/namespaces/default/serviceaccounts'
