@@ -135,7 +135,7 @@ export const implementedGates: readonly UpstreamGate[] = [
 ]
 
 /**
- * Skedia does not implement these, and most concern only the internals of Kubernetes' programs. Earlier
+ * Setting one of these changes nothing. Most concern only the internals of Kubernetes' programs. Earlier
  * releases accepted their default, so a setting is not refused.
  */
 export const ignoredGates: readonly UpstreamGate[] = [

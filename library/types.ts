@@ -31,7 +31,7 @@ export interface ClusterOptions {
   readonly from?: SnapshotSource
   /**
    * The release to behave exactly like. By default the cluster is the latest one, but only warns about
-   * requests that Skedia 0.3.0 accepted.
+   * some requests that Kubernetes refuses.
    */
   readonly kubernetesVersion?: KubernetesVersion
   /** Kubernetes' feature gates, such as `{ EnvFiles: true }`. */

@@ -32,7 +32,7 @@ export function addVersionFlags(command: Command, flag = '--kubernetes-version')
   return command
     .option(
       `${flag} <version>`,
-      `behave exactly like Kubernetes ${kubernetesVersions.join(', ')} (default: ${latestVersion}, with warnings for what Skedia 0.3.0 accepted)`,
+      `behave exactly like Kubernetes ${kubernetesVersions.join(', ')} (default: ${latestVersion}, with warnings in place of some refusals)`,
       parseKubernetesVersion,
     )
     .option('--feature-gates <name=bool,…>', 'feature gates to set', parseFeatureGates)
