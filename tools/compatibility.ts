@@ -62,10 +62,33 @@ function featureRow({ name, test, missing }: Feature): readonly string[] {
 export function compatibilityPage(): string {
   return `# Compatibility with Kubernetes
 
-This page lists what Skedia implements of Kubernetes ${latestVersion}. [Differences from Kubernetes](differences.md) lists what is
-missing or behaves otherwise, and [Kubernetes versions](versions.md) covers earlier releases.
-\`npm run generate:docs\` generates the tables of resources, plugins and
-controllers from the code. Each entry that works names its test.
+This page lists what Skedia implements of Kubernetes ${latestVersion}, and how to choose an earlier release.
+[Differences from Kubernetes](differences.md) lists what is missing or behaves otherwise. \`npm run generate:docs\` generates the
+page from the code.
+
+## Kubernetes versions
+
+Skedia acts as Kubernetes 1.33, 1.34, 1.35 or 1.36. The release decides which APIs are served, which fields are kept,
+which controllers run, and what \`/version\` and the nodes report.
+
+| Where | Release | Feature gates |
+| --- | --- | --- |
+| \`skedia up\`, \`envtest\`, \`test-controller\` | \`--kubernetes-version 1.34\` | \`--feature-gates Name=true\` |
+| \`startCluster\` | \`kubernetesVersion: '1.34'\` | \`featureGates: { Name: true }\` |
+| A single component | \`--emulated-version 1.34\` | \`--feature-gates Name=true\` |
+
+Give all components of a cluster the same values.
+
+### Naming a release
+
+If you name a release, the cluster refuses what that release refuses, and drops the fields that it drops. The items of a built-in
+list then have no \`apiVersion\` and \`kind\`, so a typed Go client leaves their \`TypeMeta\` empty, as it does on Kubernetes.
+
+If you name no release, the cluster acts as 1.36 but is more lenient, so that programs written for earlier versions of Skedia keep
+working. It accepts some requests that Kubernetes refuses, and returns a warning for them. It stores some fields whose feature gates
+are off. It also turns on \`ContainerStopSignals\`, \`HPAConfigurableTolerance\`, \`MaxUnavailableStatefulSet\`, \`PodLevelResources\` and \`WatchList\`.
+
+The built-in roles, the OpenAPI schemas and CEL's functions are those of 1.36 in every release.
 
 ## Resources
 
@@ -76,11 +99,17 @@ ${table(['group and version', 'resource', 'namespaced', 'verbs', 'subresources']
 
 ## Feature gates
 
+Gates have Kubernetes' names and defaults. You can switch the gates in this table, which shows where each is on by default.
+
 ${table(['gate', ...kubernetesVersions], switchableGates.map(gateRow))}
 
 These features are implemented, and cannot be turned off: ${implementedGates.join(', ')}.
 
-Skedia [lacks the other features](differences.md#feature-gates).
+Of the other gates, [some are accepted without effect](differences.md#feature-gates). Any other setting that Skedia cannot honour
+stops the command:
+
+    $ skedia envtest --feature-gates GangScheduling=true
+    cannot set the feature gate GangScheduling to true: Skedia does not implement it
 
 ## Admission
 
