@@ -62,7 +62,7 @@ await step('a backup, and the kubeconfig', async (t) => {
   await reader.follow('docs/operations.md', 'Backup and restore')
   t.match(await reader.run('kubectl get deployments -o name'), /web/)
   await reader.run('skedia down --purge')
-  await reader.follow('docs/everyday-commands.md', 'Add the cluster to your kubeconfig')
+  await reader.follow('docs/configuration.md', 'Add the cluster to your kubeconfig')
   t.match(await reader.run('unset KUBECONFIG; kubectl get nodes'), /n1 +Ready/)
 })
 

@@ -23,7 +23,7 @@ t.test('checks, profiles and changes of members', { timeout: 3 * testTimeoutMs }
   t.match(await reader.follow('docs/profiling.md', 'Targets and load'), /\.html/)
   await reader.follow('docs/operations.md', 'Members and nodes')
   await reader.follow('docs/troubleshooting.md', 'Pods are simulated')
-  await reader.follow('docs/everyday-commands.md', 'Shell completion')
+  await reader.follow('docs/configuration.md', 'Shell completion')
   await reader.run('skedia down')
   await reader.follow('docs/kind-and-k3d.md', 'Names')
   cpSync('examples', `${reader.terminal.directory}/examples`, { recursive: true })
