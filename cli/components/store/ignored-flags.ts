@@ -1,7 +1,7 @@
 /**
  * Flags of etcd 3.4 to 3.6 that Skedia does not implement. A flag is ignored with a warning if that is
  * harmless, and rejected with a reason if the user would rely on its effect.
- * See `docs/decisions/etcd-flags.md`.
+ * See "Flags" in `docs/etcd.md`.
  */
 import { type Command, InvalidArgumentError, Option } from 'commander'
 
