@@ -2,7 +2,7 @@
  * Works around slow object spread in the V8 of Node 20. A literal that starts with a spread, `{ ...a, b }`, is
  * cloned into a hidden class without transitions, so each added property allocates a new hidden class in the old
  * generation. That is ten times slower than copying, defeats inline caches and forces full collections.
- * `{ ...null, ...a, b }` has the same value and takes the ordinary path. docs/performance.md gives the gain.
+ * `{ ...null, ...a, b }` has the same value and takes the ordinary path.
  */
 import { readFileSync } from 'node:fs'
 
