@@ -11,7 +11,13 @@ import { parseIpAddress } from '../../api/meta/ip-address.ts'
 import { CliError, exitCodes } from '../../cluster/messages/cli-error.ts'
 import { clusterPaths, type EtcdEngine } from '../../cluster/definition/cluster-file.ts'
 import { apiserversMax, fakeNodesMax, nodesMax } from '../../cluster/definition/cluster-plan.ts'
-import { absolute, defaultName, dirForUp, requireAccess } from '../../cluster/directory/location.ts'
+import {
+  absolute,
+  defaultName,
+  dirForUp,
+  requireAccess,
+  requireMountedDisk,
+} from '../../cluster/directory/location.ts'
 import { addNodeSettingsFlags, type NodeSettings } from '../../cluster/definition/node-settings.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import type { StoreServers } from '../../cluster/store/store-connection.ts'
@@ -222,6 +228,7 @@ async function runConfigured(shell: Shell, given: UpFlags): Promise<number> {
   const form = outputForm(shell, flags)
   // A bad backup is refused before the directory is touched.
   const backup = await backupOf(shell, flags)
+  if (flags.restore === undefined) requireMountedDisk(shell, createNodeFiles(), dir)
   if (flags.detach)
     return detach(shell, { dir, form, name: flags.name ?? defaultName, isQuiet: flags.quiet === true })
   const stay = (): Promise<number> => runInForeground(shell, { ...flags, backup }, dir, form)

@@ -1,6 +1,7 @@
 /** Locates the clusters on this machine, and selects the one that a command refers to. */
 import { canonicalPath } from '../../platform/canonical-path.ts'
 import type { Files } from '../../platform/files.ts'
+import { mountPointsUnder } from '../../platform/mounts.ts'
 import { CliError } from '../messages/cli-error.ts'
 import { type ClusterFile, clusterPaths, readClusterFile } from '../definition/cluster-file.ts'
 import { quoted } from '../messages/hints.ts'
@@ -62,7 +63,10 @@ export function requireAccess(shell: Shell, files: Files, dir: string): void {
   })
 }
 
-/** The index of clusters created with `--dir`: one file per cluster id, containing the directory. */
+/**
+ * The index of clusters created with `--dir`. The file `<id>` contains the directory, and `<id>.mount` the
+ * mount point of its disk.
+ */
 function elsewhere(shell: Shell, files: Files): string {
   return `${stateHome(shell, files)}/elsewhere`
 }
@@ -72,11 +76,37 @@ export function rememberCluster(shell: Shell, files: Files, { dir, cluster }: Fo
   if (dir === canonicalPath(files, `${stateHome(shell, files)}/${cluster.name}`)) return
   files.makeDirectory(elsewhere(shell, files))
   files.write(`${elsewhere(shell, files)}/${cluster.id}`, dir)
+  const mounts = mountPointsUnder(files, '/').filter((path) => `${dir}/`.startsWith(`${path}/`))
+  const [mount] = mounts.toSorted((one, other) => other.length - one.length)
+  const record = `${elsewhere(shell, files)}/${cluster.id}.mount`
+  if (mount === undefined) files.remove(record)
+  else files.write(record, mount)
+}
+
+/** A new cluster would be created in the mount point, and hidden when the disk returns. @throws CliError */
+export function requireMountedDisk(shell: Shell, files: Files, dir: string): void {
+  const index = elsewhere(shell, files)
+  if (files.exists(clusterPaths(dir).clusterFile) || !files.exists(index)) return
+  for (const record of files.list(index).map((name) => `${index}/${name}`)) {
+    if (!files.exists(`${record}.mount`) || files.readText(record) !== dir) continue
+    const mount = files.readText(`${record}.mount`)
+    if (mount === '' || mountPointsUnder(files, '/').includes(mount)) continue
+    throw new CliError({
+      code: 'E_DATA',
+      message: `the cluster in ${dir} is missing`,
+      found: `it was on a disk that is not mounted at ${mount} now; nothing has changed`,
+      fixes: [
+        { command: `mount ${quoted(mount)}`, why: 'then start the cluster again' },
+        { command: `skedia up --restore FILE --dir ${quoted(dir)}`, why: 'or return to a backup' },
+        { command: `rm ${quoted(`${record}.mount`)}`, why: 'or forget that cluster, and start afresh' },
+      ],
+    })
+  }
 }
 
 /** Reverts `rememberCluster`. */
 export function forgetCluster(shell: Shell, files: Files, { cluster }: FoundCluster): void {
-  files.remove(`${elsewhere(shell, files)}/${cluster.id}`)
+  for (const name of [cluster.id, `${cluster.id}.mount`]) files.remove(`${elsewhere(shell, files)}/${name}`)
 }
 
 /**
@@ -173,7 +203,9 @@ export function allClusters(shell: Shell, files: Files): readonly FoundCluster[]
   const dirs = new Set(
     [
       ...files.list(home).map((name) => `${home}/${name}`),
-      ...others.map((id) => files.readText(`${elsewhere(shell, files)}/${id}`)),
+      ...others
+        .filter((name) => !name.endsWith('.mount'))
+        .map((id) => files.readText(`${elsewhere(shell, files)}/${id}`)),
     ].map((dir) => canonicalPath(files, dir)),
   )
   return [...dirs].flatMap((dir) => {

@@ -39,3 +39,18 @@ void t.test('a backup leaves the store the space that it needs', { timeout: test
   t.match(await skedia('backup', `${disk}/backup.tar`), { code: 0 }, 'so does this one, with free space')
   t.ok(existsSync(`${disk}/backup.tar`))
 })
+
+void t.test('no new cluster is created while the disk of the old one is not mounted', async (t) => {
+  const aside = `${scratch}/aside`
+  await skedia('down')
+  mkdirSync(aside)
+  execFileSync('mount', ['--bind', disk, aside])
+  execFileSync('umount', [disk])
+  const refusal = await skedia('up', '--detach')
+  const created = readdirSync(disk)
+  execFileSync('mount', ['--bind', aside, disk])
+  execFileSync('umount', [aside])
+  t.match(refusal, { code: 73, stderr: `mount ${disk}` })
+  t.same(created, [])
+  t.match(await skedia('up', '--detach'), { code: 0 })
+})
