@@ -12,7 +12,7 @@ import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.t
 import { pods } from '../../api/core/pod.ts'
 import { deepEqual } from '../../api/meta/json.ts'
 import { controllerOf, ownerReferenceFor } from '../../api/meta/owner.ts'
-import { serviceUnavailable } from '../../api/meta/status.ts'
+import { conflict } from '../../api/meta/status.ts'
 import type { Named, Pod, StatefulSet } from '../../api/persisted.ts'
 import type { OwnerReference, PersistentVolumeClaim } from '../../api/types.ts'
 import { keyOf, type WorkQueue } from '../../client/index.ts'
@@ -136,6 +136,6 @@ export async function ensureClaims(
         claims.create(wanted, { signal }),
       )
     } else if (known.metadata.deletionTimestamp !== undefined)
-      throw serviceUnavailable(`pvc ${name} is being deleted`)
+      throw conflict(persistentVolumeClaims, name, `pvc ${name} is being deleted`)
   }
 }
