@@ -242,7 +242,7 @@ t.test('hints end the search among many concurrent blind writes, and do not chan
     const reads = values.map((value, at) => ({
       ...{ client: 'reader', callMs: 300 + 10 * at, returnMs: 305 + 10 * at },
       request: steps({ type: 'get', key: 'a' }),
-      outcome: { ...done, results: [[{ key: 'a', value, modRevision: 0 }]] },
+      outcome: { ...done, results: [[{ key: 'a', value, modRevision: 0, createRevision: 0, version: 0 }]] },
     }))
     const writes = Array.from({ length: values.length === 1 ? 30 : 5 }, (_, at) => write(at + 1)).reverse()
     return [...writes, ...reads].map((operation, id) => ({ id, ...operation }))

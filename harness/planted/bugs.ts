@@ -1,16 +1,18 @@
 /** All planted bugs. `mutants/` generates many more, but no nightly run checks those. */
+import { lifeBugs } from './life-bugs.ts'
 import { operationsBugs } from './operations-bugs.ts'
 import type { Bug, Patch } from './patch.ts'
 import { planeBugs } from './plane-bugs.ts'
 import { raftBugs } from './raft-bugs.ts'
 import { storeBugs } from './store-bugs.ts'
 
-export const bugs: readonly Bug[] = [...raftBugs, ...storeBugs, ...planeBugs, ...operationsBugs].map(
-  (patch) => ({
+export const bugs: readonly Bug[] = [
+  ...[...raftBugs, ...storeBugs, ...planeBugs, ...operationsBugs].map((patch) => ({
     ...patch,
     layers: layersOf(patch),
-  }),
-)
+  })),
+  ...lifeBugs.map((patch) => ({ ...patch, layers: ['life'] })),
+]
 
 function layersOf({ file }: Patch): readonly string[] {
   if (file.startsWith('cluster/')) return ['operations']

@@ -22,13 +22,16 @@ import {
 import type { HostProcess } from '../../sim/operations/host.ts'
 import type { SimKernel } from './kernel.ts'
 
+/** A short log, which reaches its full size within a run. */
+const raftTuning = { walSegmentBytes: 64 * 1024, snapshotEntries: 400, catchUpEntries: 200 }
+
 export function realComponents(
   kernel: SimKernel,
   quotaBackendBytes: number,
   changes: ChangeObserver,
 ): Starters {
   return {
-    store: (process, flag) => runMember(process, flag, { quotaBackendBytes }),
+    store: (process, flag) => runMember(process, flag, { quotaBackendBytes, raftTuning }),
     apiserver: (process, flag) => runApiserver(process, flag, changes),
     'controller-manager': runControllerManager,
     scheduler: runScheduler,
