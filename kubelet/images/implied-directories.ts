@@ -10,34 +10,40 @@
  *
  * Source: containerd `pkg/archive/tar.go` (mkparent).
  */
+import { canonicalPath } from '../../platform/canonical-path.ts'
 import { type Clock, sleep } from '../../platform/clock.ts'
-import type { Files, FileStat } from '../../platform/files.ts'
+import { type Files, FilesError, type FileStat } from '../../platform/files.ts'
 
 /** How many directories are handled between two turns of the event loop. */
 const batchSize = 200
 const opaqueMarker = '.wh..wh..opq'
+const earlyMarker = '.wh..wh.early'
 
 /** An unpacked layer, and the directories in it that its archive implies. */
 export interface UnpackedLayer {
   readonly directory: string
-  /** Also has `PATH/.wh..wh..opq` for each opaque directory. */
+  /**
+   * Also has `PATH/.wh..wh..opq` for each opaque directory, and `PATH/.wh..wh.early` for an implied one whose
+   * parent has an entry only later in the archive.
+   */
   readonly implied: ReadonlySet<string>
 }
 
+type Reader = Pick<Files, 'stat' | 'readLink'>
 type Attributes = Pick<FileStat, 'uid' | 'gid' | 'mode'>
 
 /**
  * Returns the directories whose attributes would be wrong in the overlay, with the right ones, parents first.
  */
 export async function corrections(
-  { files, clock }: { readonly files: Pick<Files, 'stat'>; readonly clock: Clock },
+  { files, clock }: { readonly files: Reader; readonly clock: Clock },
   layers: readonly UnpackedLayer[],
 ): Promise<ReadonlyMap<string, Attributes>> {
   const wrong = new Map<string, Attributes>()
   for (const [index, path] of [...new Set(layers.flatMap((layer) => [...layer.implied]))].entries()) {
     if (index % batchSize === batchSize - 1) await sleep(clock, 0)
-    const seen = attributesOf(files, layers, path, false)
-    const intended = intendedOf(files, layers, path)
+    const seen = seenOf(files, layers, path)
+    const intended = seen && intendedOf(files, layers, path)
     if (seen === undefined || intended === undefined || isSame(seen, intended)) continue
     // The top layer also shadows the directory's parents, so it must repeat their attributes.
     for (const parent of withParents(path)) {
@@ -48,39 +54,53 @@ export async function corrections(
   return new Map([...wrong].sort(([a], [b]) => (a < b ? -1 : 1)))
 }
 
-/** A directory that no layer names takes the group of a setgid parent. */
-function intendedOf(
-  files: Pick<Files, 'stat'>,
-  layers: readonly UnpackedLayer[],
-  path: string,
-): Attributes | undefined {
-  const named = attributesOf(files, layers, path, true)
-  if (named !== undefined) return named
-  const seen = attributesOf(files, layers, path, false)
-  const parent = attributesOf(files, layers, path.replace(/\/?[^/]*$/, ''), true)
-  return seen && parent && parent.mode & 0o2000 ? { ...seen, gid: parent.gid } : seen
-}
-
-/**
- * The attributes from the topmost layer that contains the directory or, with `isNamed`, has an entry for it.
- * The search stops at a whiteout, and for the former below an opaque parent.
- */
-function attributesOf(
-  files: Pick<Files, 'stat'>,
-  layers: readonly UnpackedLayer[],
-  path: string,
-  isNamed: boolean,
-): Attributes | undefined {
-  for (const { directory, implied } of [...layers].reverse()) {
-    const stat = statBelow(files, directory, path)
-    if (stat === undefined) {
-      if (!isNamed && withParents(path).some((one) => implied.has(`${one}/${opaqueMarker}`))) return undefined
-      continue
-    }
+/** An implied directory is a copy of the one below. A new one takes the group of a setgid parent. */
+function intendedOf(files: Reader, layers: readonly UnpackedLayer[], name: string): Attributes | undefined {
+  for (const [index, { directory, implied }] of [...layers.entries()].reverse()) {
+    const { path, stat } = followed(files, directory, name)
+    if (stat === undefined) continue
     if (stat.type !== 'directory') return undefined
-    if (!isNamed || !implied.has(path)) return { uid: stat.uid, gid: stat.gid, mode: stat.mode }
+    if (!implied.has(path)) return stat
+    const lower = layers.slice(0, index)
+    const copied = intendedOf(files, lower, path)
+    if (copied !== undefined) return copied
+    const parent = path.replace(/\/?[^/]*$/, '')
+    const wasParentImplied = implied.has(parent) || implied.has(`${path}/${earlyMarker}`)
+    const above = wasParentImplied && parent !== '' ? intendedOf(files, lower, parent) : undefined
+    return above && above.mode & 0o2000 ? { ...stat, gid: above.gid } : stat
   }
   return undefined
+}
+
+/** What the overlay shows: the topmost layer's directory, unless a whiteout or an opaque parent hides it. */
+function seenOf(files: Reader, layers: readonly UnpackedLayer[], path: string): Attributes | undefined {
+  for (const { directory, implied } of layers.toReversed()) {
+    const stat = statBelow(files, directory, path)
+    if (stat !== undefined) return stat.type === 'directory' ? stat : undefined
+    if (withParents(path).some((one) => implied.has(`${one}/${opaqueMarker}`))) return undefined
+  }
+  return undefined
+}
+
+/** Follows symbolic links as if the layer were the root. A loop ends at its first link. */
+function followed(
+  files: Reader,
+  directory: string,
+  name: string,
+): { path: string; stat: FileStat | undefined } {
+  const stat = statBelow(files, directory, name)
+  if (stat?.type !== 'symlink') return { path: name, stat }
+  const inside = {
+    stat: (path: string) => files.stat(`${directory}${path}`),
+    readLink: (path: string) => files.readLink(`${directory}${path}`),
+  }
+  try {
+    const path = canonicalPath(inside, `/${name}`).slice(1)
+    return { path, stat: statBelow(files, directory, path) }
+  } catch (error) {
+    if (error instanceof FilesError) return { path: name, stat }
+    throw error
+  }
 }
 
 /** Returns the entry, or the first of its parents that is not a directory. */

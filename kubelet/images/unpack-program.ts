@@ -173,7 +173,7 @@ sub sparse_map {
 
 const tree = String.raw`
 # Paths are relative, and start with "./". %kind has d for a directory, l for a symbolic link and f otherwise.
-my (%kind, %implied, %directory_times);
+my (%kind, %implied, %early, @directories);
 $kind{'.'} = 'd';
 
 sub parts_of {
@@ -203,18 +203,21 @@ sub locate {
   return $path, $base;
 }
 
+sub parent_of { return substr($_[0], 0, rindex($_[0], '/')) }
+
 sub make_parents {
   my ($path) = @_;
   return if $kind{$path} eq 'd';
   fail(substr($path, 2) . ' is not a directory') if $kind{$path};
-  make_parents(substr($path, 0, rindex($path, '/')));
-  mkdir $path, 0755 or fail("cannot create a parent: $!");
-  ($kind{$path}, $implied{$path}) = ('d', 1);
+  make_parents(parent_of($path));
+  # chmod clears an inherited setgid bit.
+  mkdir $path and chmod 0755, $path or fail("cannot create a parent: $!");
+  ($kind{$path}, $implied{$path}, $early{$path}) = ('d', 1, $implied{parent_of($path)});
 }
 
 sub remove {
   my ($path) = @_;
-  delete $_->{$path} for \%implied, \%directory_times;
+  delete $implied{$path};
   return unlink($path) || fail("cannot replace: $!") if delete($kind{$path}) ne 'd';
   opendir(my $directory, $path) or fail("cannot replace: $!");
   my @names = grep { !/^\.\.?\z/ } readdir $directory;
@@ -300,7 +303,7 @@ sub set_metadata {
       or fail("cannot set $name: $!");
   }
   $kind{$path} eq 'l' or chmod $header->{mode}, $path or fail("cannot change the mode: $!");
-  if ($kind{$path} eq 'd') { $directory_times{$path} = $header->{mtime} }
+  if ($kind{$path} eq 'd') { push @directories, [$entry, $header->{mtime}] }
   else { set_time($path, $header->{mtime}) }
 }
 `
@@ -338,14 +341,21 @@ for (grep { m{/\.wh\.[^/]*\z} } keys %kind) { remove($_) if $kind{$_} }
 for my $path (sort keys %whiteouts) {
   $entry = substr($path, 2);
   if ($kind{$path}) { $opaque{$path} = 1 }
-  elsif ($kind{substr($path, 0, rindex($path, '/'))} eq 'd') { make_node($path, 0020000, 0, 0) }
+  elsif ($kind{parent_of($path)} eq 'd') { make_node($path, 0020000, 0, 0) }
 }
 for my $path (grep { $kind{$_} eq 'd' } keys %opaque) {
   $entry = substr($path, 2);
   set_attribute($path, "$privilege.overlay.opaque", 'y') or fail("cannot mark it as opaque: $!");
   $implied{"$path/.wh..wh..opq"} = 1;
 }
-set_time($_, $directory_times{$_}) for keys %directory_times;
+$implied{"$_/.wh..wh.early"} = 1 for grep { $early{$_} && $implied{$_} && !$implied{parent_of($_)} } keys %early;
+# As in containerd, the time goes to whatever the name of a directory now leads to, which must exist.
+for (grep { $_->[0] !~ m{(^|/)\.wh\.} } @directories) {
+  $entry = $_->[0];
+  my ($path) = locate("$entry/-");
+  $kind{$path} or fail('a later entry has removed this directory');
+  set_time($path, $_->[1]);
+}
 print substr($_, 2), "\n" for grep { !/\n/ } sort keys %implied;
 `
 
