@@ -39,6 +39,7 @@ const testPackages = [
   { program: 'etcd', package: 'etcd-server', why: 'for comparisons with the store' },
   { program: 'etcdctl', package: 'etcd-client', why: 'for the etcd API tests' },
   { program: 'containerd', package: 'containerd', why: 'for the CRI tests' },
+  { program: 'docker-registry', package: 'docker-registry', why: 'for the tests of image pulls' },
   { program: '/usr/lib/python3/dist-packages/etcd3', package: 'python3-etcd3', why: 'for the etcd API tests' },
   { program: '/usr/lib/python3/dist-packages/kubernetes', package: 'python3-kubernetes', why: 'for the client tests' },
   { program: 'slirp4netns', package: 'slirp4netns', why: 'for the rootless tests' },
@@ -122,7 +123,7 @@ function installPackages(packages, consequence) {
 
 /** Runs `install` while no package may start a service, and keeps the new ones from starting at the next boot. */
 function withoutServices(install) {
-  const absent = ['etcd', 'containerd'].filter((program) => !isInstalled({ program }))
+  const absent = ['etcd', 'containerd', 'docker-registry'].filter((program) => !isInstalled({ program }))
   try {
     return withServicesDenied(install)
   } finally {

@@ -33,7 +33,7 @@ interface LineRule {
 const inProduction = (source: Source): boolean => !source.isTest && !source.isGenerated
 const abovePlatform = (source: Source): boolean =>
   inProduction(source) &&
-  !/^(platform|tools|harness\/(bench|conformance|power-cuts|processes|jepsen|planted|spec\/tlc)|harness\/sim\/(main|worker)\.ts)/.test(
+  !/^(platform|tools|harness\/(bench|conformance|containerd|power-cuts|processes|jepsen|planted|spec\/tlc)|harness\/sim\/(main|worker)\.ts)/.test(
     source.path,
   )
 

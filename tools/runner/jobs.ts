@@ -43,7 +43,7 @@ const failoverTest = 'harness/e2e/leader-kills.e2e.test.ts'
 /** Tests of real processes share ports and addresses, so they run one at a time, beside other jobs. */
 const machineLane = { cores: 1, lane: 'machine', timeoutSeconds: 400 }
 /** These start no cluster, and use no fixed port or address. */
-const portlessTests = /^(kubelet\/(images|runtime\/oci)|harness\/(power-cuts|upstream\/node))\//
+const portlessTests = /^(kubelet\/(images|runtime\/oci)|harness\/(containerd|power-cuts|upstream\/node))\//
 
 /** `npm test`, which needs only Node. `times` multiplies the number of seeds and property test runs. */
 export function quickJobs(times: number): readonly Job[] {
@@ -83,7 +83,7 @@ function changedPaths(): readonly string[] {
 /** These measure what a cluster does with its share of the CPU, so nothing may run beside them. */
 const quietTests = /^harness\/e2e\/(overload|starved)\./
 /** These share no ports or addresses with other tests. */
-const independentTests = /^(library|harness\/(checkers|planted|power-cuts|report|spec))\//
+const independentTests = /^(library|harness\/(checkers|containerd|planted|power-cuts|report|spec))\//
 /** These take about half an hour each. They start early, so that no core is idle at the end. */
 const longTests = /\/(controller-test|planted)\.nightly\./
 
@@ -200,7 +200,18 @@ function testFiles(
 /** The prerequisites for real containers that this machine lacks. */
 function missingForKernelTests(): readonly string[] {
   const directories = ['/usr/bin', '/usr/sbin', '/sbin', '/bin', '/usr/local/bin', '/usr/local/sbin']
-  const programs = ['runc', 'containerd', 'ip', 'nft', 'iptables', 'nsenter', 'busybox', 'conntrack', 'bash']
+  const programs = [
+    'runc',
+    'containerd',
+    'docker-registry',
+    'ip',
+    'nft',
+    'iptables',
+    'nsenter',
+    'busybox',
+    'conntrack',
+    'bash',
+  ]
   const missing = programs.filter(
     (program) => !directories.some((directory) => existsSync(`${directory}/${program}`)),
   )

@@ -1,0 +1,17 @@
+import fc from 'fast-check'
+import t from 'tap'
+import { layers } from './generator.ts'
+import { Unpackers } from './unpackers.ts'
+
+t.setTimeout(3_600_000)
+
+t.test('500 fresh images unpack as under containerd', { timeout: 3_600_000 }, async (t) => {
+  const unpackers = new Unpackers()
+  t.teardown(() => unpackers.close())
+  await unpackers.startContainerd()
+  const agrees = fc.asyncProperty(layers, async (one) => {
+    const differences = await unpackers.differences(one, await unpackers.treeOfContainerd(one))
+    if (differences.length > 0) throw new Error(differences.join('\n'))
+  })
+  await t.resolves(fc.assert(agrees, { numRuns: 500, includeErrorInReport: true }))
+})
