@@ -12,7 +12,6 @@ import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.t
 import { pods } from '../../api/core/pod.ts'
 import { deepEqual } from '../../api/meta/json.ts'
 import { controllerOf, ownerReferenceFor } from '../../api/meta/owner.ts'
-import { conflict } from '../../api/meta/status.ts'
 import type { Named, Pod, StatefulSet } from '../../api/persisted.ts'
 import type { OwnerReference, PersistentVolumeClaim } from '../../api/types.ts'
 import { keyOf, type WorkQueue } from '../../client/index.ts'
@@ -22,6 +21,9 @@ import { reported } from './events.ts'
 import { claimName, firstOrdinal, ordinalOf, podName, wantedReplicas } from './identity.ts'
 
 const claimIndex = 'claim'
+
+/** Normal while a namespace is deleted, so it is worth an Event but no warning in the log. */
+export class ClaimBeingDeleted extends Error {}
 
 /** A set waits for a PVC that is being deleted, and can set a PVC's owners only once the cache shows it. */
 export function requeueOnClaimChange(context: ControllerContext, queue: WorkQueue): void {
@@ -136,6 +138,6 @@ export async function ensureClaims(
         claims.create(wanted, { signal }),
       )
     } else if (known.metadata.deletionTimestamp !== undefined)
-      throw conflict(persistentVolumeClaims, name, `pvc ${name} is being deleted`)
+      throw new ClaimBeingDeleted(`pvc ${name} is being deleted`)
   }
 }

@@ -28,10 +28,17 @@ import {
   syncHistory,
   requeueOnRevisionChange,
 } from '../framework/revisions.ts'
+import { conflict } from '../../api/meta/status.ts'
 import { slowStart } from '../framework/slow-start.ts'
 import { templateOf } from '../framework/template-patch.ts'
 import { isSameStatus } from '../framework/status.ts'
-import { ensureClaims, hasStaleClaim, reconcileClaimOwners, requeueOnClaimChange } from './claims.ts'
+import {
+  ClaimBeingDeleted,
+  ensureClaims,
+  hasStaleClaim,
+  reconcileClaimOwners,
+  requeueOnClaimChange,
+} from './claims.ts'
 import { reported } from './events.ts'
 import {
   firstOrdinal,
@@ -201,6 +208,9 @@ async function execute(
       if (next) await reported(context, { set, verb: 'Update', pod }, () => resource.update(next, { signal }))
     }
   })
-  throwIfFailed(errors[0])
+  const [error] = errors
+  throwIfFailed(
+    error instanceof ClaimBeingDeleted ? conflict(statefulSets, set.metadata.name, error.message) : error,
+  )
   for (const pod of toDelete.values()) await remove(pod)
 }
