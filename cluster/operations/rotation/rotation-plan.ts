@@ -66,7 +66,7 @@ export function planRotation(facts: RotationFacts, intent: Rotation, progress: P
       : undefined
   const current = announced ?? (isUnfinished(own) ? own : undefined)
   if (current === undefined) {
-    const hasTakenPart = own?.id === intent.id || progress.completed.some((name) => name.startsWith('drop:'))
+    const hasTakenPart = own?.id === intent.id || progress.completed.some((name) => name.includes('(drop, '))
     return hasTakenPart ? undefined : planMove(facts, { ...intent, stage: 'trust' })
   }
   // A recovery has forgotten the announcement.
@@ -91,18 +91,22 @@ function planMove({ cluster }: RotationFacts, to: RotationGoal | undefined): Nex
   return { kind: 'announce', name, from: cluster.registry.rotation, to: goal }
 }
 
+/** With the id, because an entry of the journal can outlast its rotation and take part in the next. */
+function nameOf({ id, stage }: RotationGoal, step: string): string {
+  return `${step} (${stage}, ${id})`
+}
+
 function installStep(goal: RotationGoal): RotationStep {
-  return { kind: 'install', name: `${goal.stage}: install the keys`, goal }
+  return { kind: 'install', name: nameOf(goal, 'install the keys'), goal }
 }
 
 /** What must be true of the whole cluster before it leaves a stage that every machine has finished. */
-function planExit(
-  { staleObject }: RotationFacts,
-  { subjects, stage }: RotationGoal,
-  progress: Progress,
-): Next {
+function planExit({ staleObject }: RotationFacts, goal: RotationGoal, progress: Progress): Next {
+  const { subjects, stage } = goal
   const step = (kind: 'sign-secrets' | 'pause', name: string) =>
-    subjects.includes('service-account') ? once<RotationStep>(progress, { kind, name }) : undefined
+    subjects.includes('service-account')
+      ? once<RotationStep>(progress, { kind, name: nameOf(goal, name) })
+      : undefined
   if (stage === 'renew') return step('pause', 'give pods a minute to read their new tokens')
   return (
     (stage === 'issue' ? step('sign-secrets', 'ask for new tokens in Secrets') : undefined) ??
@@ -124,14 +128,14 @@ function planStage(facts: RotationFacts, goal: RotationGoal, progress: Progress)
     if (!restartsIn(stage, kind) || !subjects.some((subject) => usersOf[subject].includes(kind))) continue
     const restart = once<RotationStep>(progress, {
       kind: 'restart',
-      name: `${stage}: restart ${process}`,
+      name: nameOf(goal, `restart ${process}`),
       process,
     })
     if (restart) return (kind === 'store' ? planHealthyStore(facts) : undefined) ?? restart
   }
   const behind = facts.processes.find(({ health }) => valueAt(health?.detail, ['hasStaleVolumes']) === true)
   if (behind) return waitFor(`${behind.view.name} to update the volumes of its pods`)
-  return { kind: 'finish', name: `${stage}: record the end of the stage`, goal }
+  return { kind: 'finish', name: nameOf(goal, 'record the end of the stage'), goal }
 }
 
 function planHealthyStore({ status }: RotationFacts): Wait | undefined {
