@@ -200,12 +200,22 @@ function checkPrograms(files: Files, runtime: string): void {
 export function createFileCheckpoints(files: Files, directory: string): PodCheckpoints {
   files.makeDirectory(directory, { mode: 0o700 })
   const saved = new Map<string, string>()
+  const markerOf = (uid: string): string => `${directory}/${uid}.json.evicted`
   const uids = (): readonly string[] => [
     ...new Set(files.list(directory).map((name) => name.replace(/\.json.*/, ''))),
   ]
   return {
     list: async () => uids(),
-    load: async () => uids().flatMap((uid) => readState<Pod>(files, `${directory}/${uid}.json`) ?? []),
+    load: async () =>
+      uids().flatMap(
+        (uid) =>
+          readState<Pod>(files, `${directory}/${uid}.json`) ?? readState<Pod>(files, markerOf(uid)) ?? [],
+      ),
+    // A rename needs no free block and no inode.
+    markEvicted: async (uid) => {
+      if (files.exists(`${directory}/${uid}.json`)) files.rename(`${directory}/${uid}.json`, markerOf(uid))
+    },
+    isEvicted: (uid) => files.exists(markerOf(uid)),
     save: async (pod) => {
       const uid = pod.metadata.uid
       const text = stringifyJson(pod)

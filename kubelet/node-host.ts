@@ -24,6 +24,9 @@ export interface PodCheckpoints {
   list(): Promise<readonly string[]>
   load(): Promise<readonly Pod[]>
   save(pod: Pod): Promise<void>
+  /** Works on a full disk, where neither a checkpoint nor the store may be able to record the eviction. */
+  markEvicted(podUid: string): Promise<void>
+  isEvicted(podUid: string): boolean
   remove(podUid: string): Promise<void>
 }
 

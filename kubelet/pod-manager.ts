@@ -198,6 +198,11 @@ export class PodManager {
       },
     })
     this.#entries.set(uid, { worker, isGone: false, deferred: undefined })
+    // Its emptyDirs may be gone, so it must not run again.
+    if (this.#options.context.host.checkpoints.isEvicted(uid)) {
+      const failure = { reason: 'Evicted', message: 'The pod was evicted before the kubelet restarted.' }
+      worker.terminate({ graceSeconds: 0, failure })
+    }
     worker.update(pod)
     this.#updateQosCgroups()
   }

@@ -211,6 +211,10 @@ export class PodWorker {
     if (current !== undefined && current.startedAtMs + current.graceSeconds * 1000 <= deadlineMs) return
     const kept = current?.failure ?? failure
     this.#termination = { graceSeconds, startedAtMs: nowMs, ...(kept === undefined ? {} : { failure: kept }) }
+    if (failure?.reason === 'Evicted')
+      this.#tasks.run('record the eviction', () =>
+        this.#context.host.checkpoints.markEvicted(this.#pod.metadata.uid),
+      )
     for (const worker of this.#workers.values()) worker.terminateBy(deadlineMs)
     this.notify()
   }

@@ -155,3 +155,19 @@ t.test('a cleanup that fails is reported, and repeated until it succeeds', async
   t.same([await checkpoints.load(), failures()], [[], []])
   await node.stop()
 })
+
+t.test('a pod stays evicted although the API could not record that before the restart', async (t) => {
+  const { node } = await nodeWithVolumes()
+  node.api.isDown = true
+  node.usage = { filesAvailable: 100 }
+  await node.run(20_000)
+  t.same([await node.running(), node.api.get(pods, 'default', 'web')?.status?.phase], [[], 'Running'])
+  await restart(node, () => {
+    node.usage = {}
+    node.api.isDown = false
+  })
+  await node.run(30_000)
+  t.same(await node.running(), [])
+  t.match((await node.pod('web'))?.status, { phase: 'Failed', reason: 'Evicted' })
+  await node.stop()
+})

@@ -252,10 +252,15 @@ const fakeStorage: StorageHost = {
 /** Checkpoints that live as long as the fake machine. */
 function createMemoryCheckpoints(): PodCheckpoints {
   const pods = new Map<string, Pod>()
+  const evicted = new Set<string>()
   return {
     list: async () => [...pods.keys()],
     load: async () => [...pods.values()],
     save: async (pod) => void pods.set(pod.metadata.uid, pod),
-    remove: async (podUid) => void pods.delete(podUid),
+    markEvicted: async (podUid) => void evicted.add(podUid),
+    isEvicted: (podUid) => evicted.has(podUid),
+    remove: async (podUid) => {
+      for (const records of [pods, evicted]) records.delete(podUid)
+    },
   }
 }
