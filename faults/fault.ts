@@ -18,9 +18,6 @@ export const roles: readonly ProcessOrRole[] = [
   'scheduler',
   'standby-controller-manager',
   'standby-scheduler',
-  // Only in the life of a cluster.
-  'machine',
-  'supervisor',
   // The process that fired the fault's trigger.
   'trigger',
 ]
@@ -64,7 +61,8 @@ export function wholeNumber(min: number, max: number, samples: readonly number[]
 export const processOrRole: Parameter<ProcessOrRole> = {
   samples: ['leader'],
   expected: `a process such as m1, or one of ${roles.join(', ')}`,
-  accepts: (value) => typeof value === 'string' && (/^[macsnpf]\d+$/.test(value) || roles.includes(value)),
+  accepts: (value) =>
+    typeof value === 'string' && (/^([macsnpf]\d+|supervisor|machine)$/.test(value) || roles.includes(value)),
 }
 
 const hourMs = 3_600_000
