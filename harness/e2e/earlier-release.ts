@@ -5,6 +5,7 @@ import { mkdirSync, symlinkSync } from 'node:fs'
 export const release020 = 'efd9ecd'
 export const release030 = '36820ac3'
 export const release040 = '67a1087c'
+export const release050 = '7803dcc4'
 
 /** Returns the path of its `bin/skedia.js`; undefined if the clone lacks the commit. */
 export function buildRelease(commit: string, directory: string): string | undefined {
