@@ -64,7 +64,7 @@ for (const timeAdded of [undefined, '2026-01-01T00:00:00Z'])
     t.equal(world.activePods().length, 0)
   })
 
-t.test('a new leader does not begin a toleration anew', async (t) => {
+t.test('a new leader does not restart a toleration', async (t) => {
   const world = await ClusterWorld.start(1n, { controllers: ['taint-eviction-controller'] })
   const tolerations = [{ key: 'k', operator: 'Exists', tolerationSeconds: 300 }]
   world.cluster.set(pods, podOf({ name: 'p', nodeName: 'n3', spec: { tolerations } }))

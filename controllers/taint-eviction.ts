@@ -124,7 +124,7 @@ function datedTaints(
     })
 }
 
-/** Leaders can change within seconds here, and each must not begin the pod's toleration anew. */
+/** Leaders can change within seconds here, and each must not restart the pod's toleration. */
 function dueMs(pod: Pod, taints: readonly SeenTaint[], nowMs: number): number | undefined {
   const times = taints.flatMap((taint) => {
     const bySight = evictionMs(pod, [taint], nowMs)

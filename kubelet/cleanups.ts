@@ -1,6 +1,6 @@
 /**
- * A cleanup that fails is repeated until it succeeds, and is reported
- * meanwhile. Nothing about it is stored: the next kubelet finds the leftovers themselves (`pod-removal.ts`).
+ * A cleanup that fails is repeated until it succeeds, and is reported meanwhile.
+ * Nothing about it is stored: the next kubelet finds the leftovers themselves (`pod-removal.ts`).
  */
 import { messageOf } from '../platform/assert.ts'
 import { sleep } from '../platform/clock.ts'

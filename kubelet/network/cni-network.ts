@@ -3,8 +3,8 @@
  * pause process. `unshare` creates them, and the plugins add an interface.
  *
  * The plugins run in the kubelet's network namespace, which is the node's. A sandbox's record is written
- * first and removed last. Neither it nor the plugins' files are synced, so `collect` repairs what a power cut
- * leaves.
+ * first and removed last. Neither it nor the plugins' files are synced, so `collect` repairs
+ * what a power cut leaves.
  *
  * Source: CNI spec 1.0.0; plugins `bridge`, `host-local`, `portmap`.
  */
@@ -130,8 +130,8 @@ class CniNetwork implements PodNetwork {
     for (const name of files.list(this.#directory))
       if (name.endsWith('.new')) files.remove(`${this.#directory}/${name}`)
       else if (this.#read(idOf(name)) === undefined) await this.tearDown(idOf(name))
-    // The plugin `host-local` reserves an address with a file of that name, whose first line is the sandbox's
-    // id.
+    // The plugin `host-local` reserves an address with a file of that name,
+    // whose first line is the sandbox's id.
     const reservations = `${this.#options.rootDir}/ipam/${networkName}`
     for (const address of files.exists(reservations) ? files.list(reservations) : []) {
       if (!/^[\da-f]*[.:][\da-f.:]*$/.test(address)) continue
@@ -296,8 +296,8 @@ class CniNetwork implements PodNetwork {
         env: {
           CNI_COMMAND: command,
           CNI_CONTAINERID: request.id,
-          // After a reboot the path is an ordinary file, on which DEL would fail before it releases the
-          // address.
+          // After a reboot the path is an ordinary file, on which DEL would fail
+          // before it releases the address.
           CNI_NETNS: isMountPoint(this.#files, networkPath) ? networkPath : '',
           CNI_IFNAME: 'eth0',
           CNI_PATH: this.#options.pluginDirs.join(':'),

@@ -38,7 +38,7 @@ export function countCall(metrics: Metrics, { name, type, operation, seconds, ou
   })
 }
 
-/** Removes the series of all other webhooks of this type, which upstream keeps for ever. */
+/** Removes the series of all other webhooks of this type, which upstream never removes. */
 export function keepSeries(metrics: Metrics, type: WebhookCall['type'], names: readonly string[]): void {
   metrics.prune(({ name = '', type: own }) => own === type && name.includes('.') && !names.includes(name))
 }

@@ -134,7 +134,7 @@ export class RealLifeMachine implements Machine {
 
   async impairDisk(trouble: DiskTrouble): Promise<() => Promise<void>> {
     if (trouble === 'read-only-disk') {
-      // As after an I/O error, ext4 takes writes again only when it has been checked and mounted anew.
+      // As after an I/O error, ext4 takes writes again only when it has been checked and remounted.
       await this.#sh(
         `echo test > /sys/fs/ext4/$(basename $(findmnt -no SOURCE ${diskDirectory}))/trigger_fs_error`,
       )
