@@ -25,9 +25,9 @@ function conformanceSection(): string {
   const paragraphs = [
     '## Conformance',
 
-    "The conformance tests, built from OpenShift's patched copy of Kubernetes, on two runc nodes that act as the suite's release:",
+    "The tests are built from OpenShift's patched copy of Kubernetes. They run on two runc nodes, in a cluster that acts as the suite's release.",
     table(['suite', 'commit', 'images', 'run', ...verdicts], rows.toReversed()),
-    `\`passed-alone\` tests failed at first, and passed when run again with no other test on the cluster. Each row is one run, not a
+    `\`passed-alone\` counts tests that failed, and then passed with no other test running. Each row is one run, not a
 certification. See [how they were made](../harness/conformance/README.md), and the results of [other e2e tests](../harness/conformance/README.md#tests-outside-conformance).`,
   ]
   return paragraphs.join('\n\n')
@@ -92,20 +92,20 @@ The built-in roles, the OpenAPI schemas and CEL's functions are those of 1.36 in
 
 ## Resources
 
-All verbs: create, delete, deletecollection, get, list, patch, update, watch. Custom resources have them too, with
+In this table, "all" means create, delete, deletecollection, get, list, patch, update and watch. Custom resources have all verbs, with
 \`status\` and \`scale\` if their definition enables them. An APIService adds the resources of another server.
 
 ${table(['group and version', 'resource', 'namespaced', 'verbs', 'subresources'], catalog.map(resourceRow))}
 
 ## Feature gates
 
-Gates have Kubernetes' names and defaults. You can switch the gates in this table, which shows where each is on by default.
+Gates have Kubernetes' names and defaults. You can switch the gates in this table, which shows the releases in which each is on by default.
 
 ${table(['gate', ...kubernetesVersions], switchableGates.map(gateRow))}
 
 These features are implemented, and cannot be turned off: ${implementedGates.join(', ')}.
 
-Of the other gates, [some are accepted without effect](differences.md#feature-gates). Any other setting that Skedia cannot honour
+Of the other gates, [some are accepted without effect](differences.md#feature-gates). A setting that Skedia cannot honour
 stops the command:
 
     $ skedia envtest --feature-gates GangScheduling=true

@@ -16,7 +16,7 @@ export const deliberate: readonly Deliberate[] = [
   {
     when: 'The scheduler considers a pod',
     kubernetes: 'It logs the scores',
-    skedia: 'It records them in a `NodesConsidered` Event, so that a placement can be explained later',
+    skedia: 'It records the scores in a `NodesConsidered` Event, so that a placement can be explained later',
     explains: ({ key }) => key.endsWith(' events.NodesConsidered'),
   },
   {
@@ -84,8 +84,8 @@ export const deliberate: readonly Deliberate[] = [
   },
   {
     when: 'A StatefulSet is deleted in the foreground',
-    kubernetes: 'It creates its revision again each time the garbage collector deletes it',
-    skedia: 'It does not, because that only delays the deletion',
+    kubernetes: 'It recreates the ControllerRevision that the garbage collector has deleted',
+    skedia: 'It does not recreate the revision, because that only delays the deletion',
     isRace: true,
     explains: ({ key }, history) =>
       key.startsWith('ControllerRevision/') && /delete StatefulSet.*Foreground/.test(history),
@@ -102,7 +102,7 @@ export const deliberate: readonly Deliberate[] = [
   {
     when: "A Service's Endpoints cannot be created",
     kubernetes: 'It records the Event in the namespace `default`',
-    skedia: "It records it in the Service's namespace, where its owner can read it",
+    skedia: "It records the Event in the Service's namespace, where the owner can read it",
     explains: ({ key }) => key.endsWith(' events.FailedToCreateEndpoint'),
   },
   {

@@ -25,8 +25,11 @@ export interface Mismatch {
 export const deliberate: Readonly<Record<string, (mismatch: Mismatch) => boolean>> = {
   'refuses with 4xx where upstream fails with 500 or drops the connection': ({ upstream, skedia }) =>
     /^(0|500)/.test(upstream) && skedia.startsWith('4'),
-  'reports an undecodable apply before a conflict or a validation error': ({ step, upstream, skedia }) =>
-    step.verb === 'apply' && upstream.startsWith('4') && skedia.startsWith('400'),
+  'returns 400 for an apply that it cannot decode, even if that also conflicts or is invalid': ({
+    step,
+    upstream,
+    skedia,
+  }) => step.verb === 'apply' && upstream.startsWith('4') && skedia.startsWith('400'),
   'refuses an integer overflow in a patch, which upstream wraps around': ({ step, skedia }) =>
     /apply|strategic/.test(step.verb) && /cannot unmarshal number \d{10}/.test(skedia),
   'keeps large integers exact in the paths of managed fields': ({ path }) =>
@@ -42,15 +45,15 @@ export const deliberate: Readonly<Record<string, (mismatch: Mismatch) => boolean
   'accepts an integer as a multiple of a fraction': ({ upstream }) => upstream.includes('factor MultipleOf'),
   'refuses a list in a string field that has a format': ({ skedia }) =>
     skedia.includes('must be of type string: "array"'),
-  'keeps the generation and the owners when a write changes no value': ({ isNoOp, path, step }) =>
+  'keeps the generation and the field managers when a write changes no value': ({ isNoOp, path, step }) =>
     isNoOp && (path.endsWith('.generation') || (step.verb !== 'apply' && path.includes('managedFields'))),
-  "does not count an empty list as a NetworkPolicy's next generation": ({ kind, path }) =>
+  "does not raise a NetworkPolicy's generation for an empty list": ({ kind, path }) =>
     kind === 'NetworkPolicy' && path.endsWith('.generation'),
   "does not repeat an autoscaling/v1 HPA's CPU utilization in an annotation": ({ kind, path, step }) =>
     kind === 'HorizontalPodAutoscaler' &&
     path.includes('.annotations') &&
     step.suffix?.startsWith('/status') === true,
-  'keeps the owners of an atomic list when only an empty value is written into it': writesEmptyIntoAtomic,
+  'keeps the managers of an atomic list when a write only adds an empty value': writesEmptyIntoAtomic,
   'sends no watch event for a write that changes nothing': ({ hasOnlyRepeats }) => hasOnlyRepeats,
   'does not create a missing Service through /status': ({ kind, step, skedia }) =>
     kind === 'Service' &&
@@ -85,7 +88,7 @@ export const deliberate: Readonly<Record<string, (mismatch: Mismatch) => boolean
     /^\d\.NEW\.(spec|status)\./.test(path),
   'calls webhooks once for a deleted pod, and not again when it is terminating': ({ kind, step, path }) =>
     step.verb === 'reviews' && kind === 'Pod' && /^\d\.OLD\.metadata\.(generation|deletion\w+)$/.test(path),
-  'knows the fields that only earlier releases have': ({ path, upstream }) =>
+  'accepts fields that only earlier releases have, such as `workloadRef`': ({ path, upstream }) =>
     (path + upstream).includes('.workloadRef'),
   'sets no legacy AppArmor annotations': ({ path, upstream }) =>
     (path + upstream).includes('container.apparmor.'),
