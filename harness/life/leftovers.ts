@@ -50,7 +50,7 @@ function* leftoversOfMachine(observer: Observer, all: readonly Pod[]): Iterable<
     if (!hasOwner(platform.files.readLink(root + path))) yield path
   // The download of a pull that failed is kept for an hour.
   for (const path of pathsIn(observer, `${dir}/images/tmp`))
-    if (!/^\d+-[0-9a-f]{64}$/.test(nameOf(path))) yield path
+    if (!/-[0-9a-f]{64}$/.test(nameOf(path))) yield path
 }
 
 function* leftoversOfNode(

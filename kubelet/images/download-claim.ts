@@ -1,9 +1,10 @@
 /**
  * Lets the kubelets that share an image store take turns at a layer, so that only the first downloads it. A
- * claim is the file `<pid>-<hex>.claim`. Claims only save work: two downloads of a layer do no harm.
+ * claim is the file `<owner>-<hex>.claim`. Claims only save work: two downloads of a layer do no harm.
  */
 import { sleep } from '../../platform/clock.ts'
 import type { Platform } from '../../platform/platform.ts'
+import { isAbandoned, ownPrefix } from './temporaries.ts'
 
 type ClaimPlatform = Pick<Platform, 'clock' | 'files' | 'processes'>
 
@@ -25,7 +26,7 @@ export async function withClaim(
   work: () => Promise<void>,
 ): Promise<void> {
   const { clock, files, processes } = platform
-  const own = `${directory}/${processes.pid}-${hex}.claim`
+  const own = `${directory}/${ownPrefix(processes)}${hex}.claim`
   const renew = (): void => {
     timer = clock.setTimer(renewMs, renew)
     try {
@@ -57,8 +58,9 @@ function claimants(
 ): readonly number[] {
   return files
     .list(directory)
-    .filter((name) => name.endsWith(`-${hex}.claim`))
-    .filter((name) => clock.wallMs() - (files.stat(`${directory}/${name}`)?.modifiedMs ?? 0) < expiryMs)
+    .filter((name) => name.endsWith(`-${hex}.claim`) && !isAbandoned(processes, name))
+    .filter(
+      (name) => Math.abs(clock.wallMs() - (files.stat(`${directory}/${name}`)?.modifiedMs ?? 0)) < expiryMs,
+    )
     .map((name) => Number.parseInt(name, 10))
-    .filter((pid) => processes.find(pid) !== undefined)
 }

@@ -136,6 +136,19 @@ t.test('removing an image deletes only its unshared layers', async (t) => {
   t.equal(files.list(`${config.directory}/layers`).length, 1)
 })
 
+t.test('temporary files are collected although their pid belongs to another process now', async (t) => {
+  const { config } = setUp(t)
+  const [tmp, hex] = [`${config.directory}/tmp`, 'a'.repeat(64)]
+  const nameOf = (pid: number, ticksLater: number, rest: string) =>
+    `${pid}-${(processes.find(pid)?.startTicks ?? 0) + ticksLater}-${rest}`
+  const inUse = [nameOf(process.ppid, 0, '1'), `${process.ppid}-2`]
+  const abandoned = ['1', hex, `${hex}.claim`].map((rest) => nameOf(process.ppid, 1, rest))
+  files.makeDirectory(tmp)
+  for (const name of [...inUse, ...abandoned]) files.write(`${tmp}/${name}`, '')
+  openImageStore(platform, config)
+  t.same(files.list(tmp).toSorted(), [...inUse, nameOf(process.pid, 0, hex)].sort())
+})
+
 t.test('a damaged layer is rejected and leaves no files', async (t) => {
   const { directory, config } = setUp(t)
   await writeLayout(platform, `${directory}/layout`, [description('skedia.local/a:1', [hello])])

@@ -8,8 +8,7 @@
  *            synced/<16 hex>    an empty file that shows that the layer survives a power cut
  *            images/<64 hex>    image metadata, named by the config digest
  *            names/<name>       the config digest that a name refers to
- *            tmp/<pid>-<64 hex> a layer download, from which a failed pull resumes
- *            tmp/….claim        see `download-claim.ts`
+ *            tmp/               see `temporaries.ts`; a failed pull resumes from its `…-<64 hex>`
  *
  * Content is verified before it is used, and an entry in images/ always has all of its layers. An image is
  * on the disk when `add` returns. Releases before 0.6.0 synced nothing, so their layers can be damaged:
@@ -32,6 +31,7 @@ import { unpackLayer } from './layers.ts'
 import { parseConfigFile } from './manifest.ts'
 import { formatReference, parseReference } from './reference.ts'
 import type { Registry } from './registry.ts'
+import { downloadedLayer, isAbandoned, ownPrefix } from './temporaries.ts'
 
 /** How long the downloads of a failed pull are kept for a retry. */
 const archiveKeptMs = 3_600_000
@@ -73,12 +73,14 @@ export class ImageStore implements ImageService {
   readonly #layerTurns = new Map<string, Semaphore>()
   /** By registry. */
   readonly #downloads = new Map<string, Semaphore>()
+  readonly #prefix: string
   #sequence = 0
 
   /** Creates the directories and cleans up after crashed processes. */
   constructor(options: ImageStoreOptions) {
     this.#options = options
     this.#files = options.files
+    this.#prefix = ownPrefix(options.processes)
     for (const name of ['layers', 'implied', 'synced', 'images', 'names', 'tmp'])
       this.#files.makeDirectory(`${options.directory}/${name}`, { mode: 0o711 })
     this.#clearTemporaries()
@@ -155,7 +157,7 @@ export class ImageStore implements ImageService {
   async removeOrphanLayers(): Promise<void> {
     const { directory } = this.#options
     const layers = this.#files.list(`${directory}/layers`).map((name) => `${directory}/layers/${name}`)
-    if (this.#files.list(`${directory}/tmp`).some((name) => !/^\d+-[0-9a-f]{64}$/.test(name))) return
+    if (this.#files.list(`${directory}/tmp`).some((name) => !downloadedLayer(name))) return
     const used = new Set((await this.list()).flatMap((image) => image.layers))
     await this.#removeLayers(layers.filter((layer) => !used.has(layer) && !this.#isMounted(layer)))
   }
@@ -171,7 +173,7 @@ export class ImageStore implements ImageService {
 
   /** An unused temporary path on the store's filesystem. */
   temporaryPath(): string {
-    const path = () => `${this.#options.directory}/tmp/${this.#options.processes.pid}-${this.#sequence}`
+    const path = () => `${this.#options.directory}/tmp/${this.#prefix}${this.#sequence}`
     do this.#sequence += 1
     while (this.#files.exists(path()))
     return path()
@@ -230,24 +232,23 @@ export class ImageStore implements ImageService {
   #clearTemporaries(): void {
     const { directory, processes } = this.#options
     for (const name of this.#files.list(`${directory}/tmp`)) {
-      const [pid = '', rest = ''] = name.split('-')
-      if (processes.find(Number(pid)) !== undefined) continue
-      const own = `${directory}/tmp/${processes.pid}-${rest}`
-      if (/^\d+-[0-9a-f]{64}$/.test(name) && !this.#files.exists(own))
-        this.#files.rename(`${directory}/tmp/${name}`, own)
+      if (!isAbandoned(processes, name)) continue
+      const hex = downloadedLayer(name)
+      const own = `${directory}/tmp/${this.#prefix}${hex}`
+      if (hex && !this.#files.exists(own)) this.#files.rename(`${directory}/tmp/${name}`, own)
       else this.#files.remove(`${directory}/tmp/${name}`)
     }
   }
 
   /** Deletes expired downloads. */
   #clearArchives(): void {
-    const { directory, processes, clock } = this.#options
+    const { directory, clock } = this.#options
     for (const name of this.#files.list(`${directory}/tmp`)) {
       const path = `${directory}/tmp/${name}`
-      if (!new RegExp(`^${processes.pid}-[0-9a-f]{64}$`).test(name)) continue
-      if (this.#layerTurns.has(`sha256:${name.slice(-64)}`)) continue
+      const hex = downloadedLayer(name)
+      if (!hex || !name.startsWith(this.#prefix) || this.#layerTurns.has(`sha256:${hex}`)) continue
       const ageMs = clock.wallMs() - (this.#files.stat(path)?.modifiedMs ?? 0)
-      if (ageMs > archiveKeptMs) this.#files.remove(path)
+      if (Math.abs(ageMs) > archiveKeptMs) this.#files.remove(path)
     }
   }
 
@@ -265,7 +266,7 @@ export class ImageStore implements ImageService {
     // A layer of an earlier release is trusted if the record that was written after it is intact.
     if (isStored() || (await this.list()).some((image) => image.layers.includes(layer))) return
     const [directory, hex] = [`${this.#options.directory}/tmp`, digest.slice('sha256:'.length)]
-    const path = `${directory}/${this.#options.processes.pid}-${hex}`
+    const path = `${directory}/${this.#prefix}${hex}`
     const store = async (): Promise<void> => {
       if (isStored()) return
       await download(path)

@@ -75,7 +75,10 @@ export class Containers {
       shim.platform.clock.setTimer(0, () => (files.exists(cgroup) ? report(code) : shim.end(0)))
     })
     unlessRefused(() =>
-      files.write(`${directory}/shim.json`, JSON.stringify({ shimPid: shim.pid, shimStartTicks: shim.pid })),
+      files.write(
+        `${directory}/shim.json`,
+        JSON.stringify({ shimPid: shim.pid, shimStartTicks: shim.startTicks }),
+      ),
     )
     return `ok ${process.pid} ${shim.pid}\n`
   }

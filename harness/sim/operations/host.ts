@@ -24,6 +24,7 @@ import { watchedDisk, watchedFiles } from './watched-disk.ts'
 
 export interface HostProcess {
   readonly pid: number
+  readonly startTicks: number
   /** `supervisor`, `cli`, or a name such as `m1`. */
   readonly name: string
   readonly platform: ClusterPlatform
@@ -94,7 +95,8 @@ export class Host {
   readonly #options: HostOptions
   readonly #table = new Map<number, Entry>()
   #address: string
-  #lastPid = 100
+  #lastPid = 0
+  #startCount = 0
 
   constructor(options: HostOptions) {
     this.#options = options
@@ -141,6 +143,8 @@ export class Host {
     { parent, logFile }: { readonly parent?: number; readonly logFile?: string | undefined } = {},
   ): HostProcess {
     const { world, lan, apiserverFor, onChange, kernel } = this.#options
+    // After a boot, the same pids belong to other processes.
+    if (this.#table.size === 0) this.#lastPid = 100
     const pid = ++this.#lastPid
     const exit = deferred<ProcessExit>()
     const onCrash = (error: unknown) => {
@@ -172,9 +176,10 @@ export class Host {
       },
     }
     const process: HostProcess = {
-      ...{ pid, name, platform, exited: exit.promise },
+      ...{ pid, startTicks: ++this.#startCount, name, platform, exited: exit.promise },
       onTerminate: () => this.signal(pid, 'SIGKILL'),
-      end: (code) => this.#end(pid, { code, signal: undefined }),
+      end: (code) =>
+        void (this.#table.get(pid)?.process === process && this.#end(pid, { code, signal: undefined })),
     }
     this.#table.set(pid, { sim, process, parent, exit })
     return process
@@ -226,7 +231,10 @@ export class Host {
         const hasAddress = args.join(' ') === `-4 address show to ${this.#address}`
         return { code: 0, signal: undefined, stdout: hasAddress ? '2: eth0: <UP> mtu 1500' : '', stderr: '' }
       },
-      find: (other) => (this.#table.has(other) ? { startTicks: other } : undefined),
+      find: (other) => {
+        const found = this.#table.get(other)?.process
+        return found && { startTicks: found.startTicks }
+      },
       kill: (other, signal) => owner.isAlive && this.signal(other, signal),
     }
   }
