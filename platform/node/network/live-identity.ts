@@ -1,6 +1,7 @@
 /**
- * Reloads the certificates of a running server or client. Each new connection uses the current ones. An
- * invalid pair, such as a half-written one, is reported once, and the last valid pair stays in use.
+ * Reloads the certificates of a running server or client. Each new connection uses the current ones. While
+ * the pair is invalid, such as a half-written one, the last valid pair stays in use. A server reports that
+ * once.
  */
 import type { Server } from 'node:net'
 import {
