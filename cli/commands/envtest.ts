@@ -3,6 +3,7 @@
  * `kube-apiserver` and `etcd` are wrappers around Skedia; `kubectl` is the installed one.
  */
 
+import { quoted } from '../../platform/shell-words.ts'
 import type { KubernetesVersion, Switches } from '../../api/features.ts'
 import { nodesMax } from '../../cluster/definition/cluster-plan.ts'
 import { exitCodes } from '../../cluster/messages/cli-error.ts'
@@ -70,8 +71,4 @@ function writePrograms(shell: Shell, dir: string, flags: Flags): number {
   else shell.stderr.write('kubectl is not on the PATH, so it was not added to the directory\n')
   shell.stdout.write(`export KUBEBUILDER_ASSETS=${quoted(assetsDir)}\n`)
   return exitCodes.ok
-}
-
-function quoted(text: string): string {
-  return /^[\w./-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`
 }

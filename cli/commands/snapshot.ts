@@ -2,7 +2,7 @@
 import { type Command, Option } from 'commander'
 import { CliError, exitCodes, type Fix } from '../../cluster/messages/cli-error.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
-import { quoted } from '../../cluster/messages/hints.ts'
+import { quoted } from '../../platform/shell-words.ts'
 import { messageOf } from '../../platform/assert.ts'
 import type { DiskFile } from '../../platform/disk.ts'
 import { GrpcError } from '../../platform/grpc.ts'

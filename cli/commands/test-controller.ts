@@ -2,7 +2,7 @@
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { CliError, exitCodes } from '../../cluster/messages/cli-error.ts'
 import { nodesMax } from '../../cluster/definition/cluster-plan.ts'
-import { quoted } from '../../cluster/messages/hints.ts'
+import { quoted } from '../../platform/shell-words.ts'
 import { absolute } from '../../cluster/directory/location.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { type Config, configOf } from '../../library/controller-test/config.ts'

@@ -7,7 +7,7 @@ import { CliError, type ErrorCode, exitCodes, type Fix } from '../../cluster/mes
 import { clusterPaths } from '../../cluster/definition/cluster-file.ts'
 import { lockDirectory, nameAt, prepareDirectory } from '../../cluster/directory/directory.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
-import { quoted } from '../../cluster/messages/hints.ts'
+import { quoted } from '../../platform/shell-words.ts'
 import { type Step } from '../../cluster/lifecycle/bring-up.ts'
 import { version } from '../../cluster/version.ts'
 import { sleep } from '../../platform/clock.ts'

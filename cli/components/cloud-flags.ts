@@ -3,7 +3,7 @@ import { type Command, Option } from 'commander'
 import { type CloudController, cloudControllers, createLocalCloud } from '../../cloud/index.ts'
 import { CliError } from '../../cluster/messages/cli-error.ts'
 import { readFlagFile } from '../../cluster/definition/flag-file.ts'
-import { quoted } from '../../cluster/messages/hints.ts'
+import { quoted } from '../../platform/shell-words.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
 import type { Platform } from '../../platform/platform.ts'
 

@@ -1,7 +1,7 @@
 /** Reports the result of `skedia check` and `skedia replay`. */
 
 import { exitCodes } from '../../cluster/messages/cli-error.ts'
-import { quoted } from '../../cluster/messages/hints.ts'
+import { quoted } from '../../platform/shell-words.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { countOutcomes, type Run, verdictText } from '../../harness/report/index.ts'
 import { FilesError } from '../../platform/files.ts'

@@ -7,7 +7,8 @@ import {
   type RuntimeChoice,
 } from '../../cluster/definition/cluster-file.ts'
 import { endpointOf } from '../../cluster/definition/configuration.ts'
-import { clusterFlag, quoted } from '../../cluster/messages/hints.ts'
+import { quoted } from '../../platform/shell-words.ts'
+import { clusterFlag } from '../../cluster/messages/hints.ts'
 import type { Problem } from '../../cluster/messages/problem.ts'
 import { membersOf } from '../../cluster/store/store-members.ts'
 import type { RunningCluster } from '../../cluster/lifecycle/bring-up.ts'

@@ -6,7 +6,7 @@ import { isKubernetesVersion, type KubernetesVersion, type Switches } from '../.
 import { defined, messageOf } from '../../platform/assert.ts'
 import type { Files } from '../../platform/files.ts'
 import { CliError } from '../messages/cli-error.ts'
-import { quoted } from '../messages/hints.ts'
+import { quoted } from '../../platform/shell-words.ts'
 import type { NodeSettings, Pairs } from './node-settings.ts'
 import type { RotationGoal } from './rotation-goal.ts'
 

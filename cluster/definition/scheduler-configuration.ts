@@ -3,7 +3,7 @@ import { messageOf } from '../../platform/assert.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
 import type { SchedulerConfiguration } from '../../scheduler/index.ts'
 import { CliError } from '../messages/cli-error.ts'
-import { quoted } from '../messages/hints.ts'
+import { quoted } from '../../platform/shell-words.ts'
 
 /**
  * Loads the scheduler lazily, to keep `skedia up` fast.

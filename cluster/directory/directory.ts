@@ -5,7 +5,7 @@ import { type Files, FilesError } from '../../platform/files.ts'
 import type { Processes } from '../../platform/processes.ts'
 import { CliError } from '../messages/cli-error.ts'
 import { clusterPaths, readClusterFile } from '../definition/cluster-file.ts'
-import { quoted } from '../messages/hints.ts'
+import { quoted } from '../../platform/shell-words.ts'
 import { readControlFile } from './control-file.ts'
 
 const markerText = 'Skedia created this directory, and `skedia down --purge` deletes it.\n'

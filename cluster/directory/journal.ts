@@ -7,7 +7,7 @@ import { DiskError } from '../../platform/disk.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
 import { CliError } from '../messages/cli-error.ts'
-import { quoted } from '../messages/hints.ts'
+import { quoted } from '../../platform/shell-words.ts'
 import { type Intent, subjectOf } from './intent.ts'
 
 export interface Progress {

@@ -4,7 +4,7 @@ import type { Files } from '../../platform/files.ts'
 import { mountPointsUnder } from '../../platform/mounts.ts'
 import { CliError } from '../messages/cli-error.ts'
 import { type ClusterFile, clusterPaths, readClusterFile } from '../definition/cluster-file.ts'
-import { quoted } from '../messages/hints.ts'
+import { quoted } from '../../platform/shell-words.ts'
 import type { Shell } from '../host/shell.ts'
 import { requireTrustedDirectory, sudoCommand, sudoUserOf, untrustedAncestorOf } from '../host/sudo-user.ts'
 

@@ -5,7 +5,7 @@ import type { Files } from '../../platform/files.ts'
 import type { UserIds } from '../../platform/node/user-files.ts'
 import { CliError } from '../messages/cli-error.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
-import { quoted } from '../messages/hints.ts'
+import { quoted } from '../../platform/shell-words.ts'
 import type { Shell } from './shell.ts'
 
 const preservedVariables = /^((https?|no)_proxy|XDG_STATE_HOME|NODE_EXTRA_CA_CERTS)$/i

@@ -4,7 +4,7 @@
  */
 import { messageOf } from '../../platform/assert.ts'
 import { scheduleBackups } from './backup-schedule.ts'
-import { quoted } from '../messages/hints.ts'
+import { quoted } from '../../platform/shell-words.ts'
 import type { Problem } from '../messages/problem.ts'
 import { type Change, isChange, subjectOf, titleOf } from '../directory/intent.ts'
 import { type Entry, newEntry } from '../directory/journal.ts'

@@ -1,7 +1,7 @@
 /** A full disk can fail any write of any command, and is not a bug. */
 import { messageOf } from '../../platform/assert.ts'
 import { CliError } from './cli-error.ts'
-import { quoted } from './hints.ts'
+import { quoted } from '../../platform/shell-words.ts'
 
 /** Undefined for any other error. `dir` is on the file system that was written to, if that is known. */
 export function fullDiskError(error: unknown, dir?: string): CliError | undefined {

@@ -1,4 +1,5 @@
 /** Makes suggested commands select the right cluster. */
+import { quoted } from '../../platform/shell-words.ts'
 import type { Fix } from './cli-error.ts'
 
 /** The commands whose `--name` and `--dir` select a cluster. */
@@ -31,11 +32,6 @@ export function withClusterFlag(fixes: readonly Fix[], flag: string): readonly F
     if (!clusterCommands.has(name) || / --(name|dir|all|help)\b/.test(fix.command)) return fix
     return { ...fix, command: fix.command + flag }
   })
-}
-
-/** Quotes one word for a shell. */
-export function quoted(word: string): string {
-  return /^[\w./~-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`
 }
 
 /** The flag that selects this cluster. */

@@ -11,7 +11,7 @@ import { CliError } from '../messages/cli-error.ts'
 import { type ClusterFile, clusterPaths, isWorker } from '../definition/cluster-file.ts'
 import type { ClusterPlatform, X509 } from '../host/cluster-platform.ts'
 import { applyRotation, bundleOf, entriesOf } from './rotation-file.ts'
-import { quoted } from '../messages/hints.ts'
+import { quoted } from '../../platform/shell-words.ts'
 
 export interface CertificateFault {
   readonly name: string

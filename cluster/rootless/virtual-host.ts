@@ -9,7 +9,7 @@ import { sleep } from '../../platform/clock.ts'
 import type { Files } from '../../platform/files.ts'
 import { type Processes, systemDirectories } from '../../platform/processes.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
-import { quoted } from '../messages/hints.ts'
+import { quoted } from '../../platform/shell-words.ts'
 import { type Command, runTool, tryTool } from '../host/network-tools.ts'
 import { holdUserNamespace, type NamespacePlatform } from '../host/user-namespace.ts'
 

@@ -7,7 +7,7 @@
  *     history.edn        the operations in Jepsen's format
  *     report.html
  */
-import { quoted } from '../../cluster/messages/hints.ts'
+import { quoted } from '../../platform/shell-words.ts'
 import { messageOf } from '../../platform/assert.ts'
 import type { Files } from '../../platform/files.ts'
 import type { Run } from '../history/run.ts'

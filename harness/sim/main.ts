@@ -2,7 +2,7 @@
  * `npm run sim`: distributes seeds over worker processes. With `--seeds`, every twentieth is repeated in
  * another process to check determinism. Exit codes: 0 passed, 1 violation, 2 inconclusive, 64 usage.
  */
-import { quoted } from '../../cluster/messages/hints.ts'
+import { quoted } from '../../platform/shell-words.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import { Progress } from '../report/progress.ts'

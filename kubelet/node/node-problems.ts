@@ -1,5 +1,6 @@
 /** What keeps a node from running a new pod, or from cleaning up, in the form that `skedia status` shows. */
 import type { Node } from '../../api/types.ts'
+import { quoted } from '../../platform/shell-words.ts'
 import type { PressureState } from '../eviction/eviction-manager.ts'
 import type { WorkerContext } from '../worker-context.ts'
 
@@ -42,8 +43,8 @@ export function nodeProblems(
   const remedies = {
     memory: 'free -h',
     pids: 'ps -eLf',
-    'ephemeral-storage': `df -h '${rootDir}'`,
-    inodes: `df -i '${rootDir}'`,
+    'ephemeral-storage': `df -h ${quoted(rootDir)}`,
+    inodes: `df -i ${quoted(rootDir)}`,
   }
   // A kubelet that starts again knows of no pressure. Its process is named after its directory.
   const process = rootDir.slice(rootDir.lastIndexOf('/') + 1)

@@ -1,5 +1,5 @@
 /** Findings as plain text, for the terminal and for error messages. */
-import { quoted } from '../../cluster/messages/hints.ts'
+import { quoted } from '../../platform/shell-words.ts'
 import { isBookkeeping, writeVerbs } from '../clients/fault-proxy.ts'
 import type { ClientRequest } from '../clients/types.ts'
 import type { ControllerTestReport, Finding, PerturbationKind, Problem, TraceEntry } from './types.ts'

@@ -6,7 +6,7 @@ import type { Backup } from '../../backup/backup-file.ts'
 import { restoredOf } from '../../backup/rewind-plan.ts'
 import { volumeDirectories } from '../../backup/volumes.ts'
 import { CliError } from '../../messages/cli-error.ts'
-import { quoted } from '../../messages/hints.ts'
+import { quoted } from '../../../platform/shell-words.ts'
 import type { ManagedCluster } from '../managed-cluster.ts'
 
 /** Pod ranges may differ, because Nodes keep theirs and pods get new addresses. @throws CliError E_BACKUP */

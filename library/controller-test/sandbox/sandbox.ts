@@ -7,7 +7,7 @@ import { closeSync, mkdirSync, mkdtempSync, openSync, rmSync, writeFileSync } fr
 import { tmpdir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { quoted } from '../../../cluster/messages/hints.ts'
+import { quoted } from '../../../platform/shell-words.ts'
 import { messageOf } from '../../../platform/assert.ts'
 import { createNodeProcesses } from '../../../platform/node/processes.ts'
 import type { ChildProcess } from '../../../platform/processes.ts'
