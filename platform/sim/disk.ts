@@ -103,6 +103,9 @@ function applied(content: Uint8Array, write: PendingWrite): Uint8Array {
   return next
 }
 
+/** As in a real file system, a full journal makes its oldest change durable. */
+const journalEntriesMax = 2000
+
 type Names = Map<string, Inode>
 
 function parentOf(path: string): string {
@@ -310,6 +313,7 @@ export class SimDisk {
     this.#requireWritable(directory)
     change(this.#names)
     this.#journal.push({ directory, change })
+    if (this.#journal.length > journalEntriesMax) this.#journal.shift()?.change(this.#durableNames)
   }
 
   #charge(path: string, sizeBytes: number): void {
