@@ -1,6 +1,8 @@
 /** Scenarios that do not threaten safety but could stall a cluster indefinitely. */
 import t from 'tap'
 import { defined } from '../../platform/assert.ts'
+import type { Clock } from '../../platform/clock.ts'
+import type { FrameConnection } from '../../platform/network.ts'
 import { RawCluster } from '../raw-cluster.fixture.ts'
 import { toMemberId } from '../types.ts'
 import { SimCluster, type SimMember } from './cluster.fixture.ts'
@@ -178,3 +180,42 @@ void t.test('a leader may pause for longer during bulk work, and only then', asy
     t.equal(cluster.leader() === leader, isKept, `${afterMs} ms after ${bytes} bytes`)
   }
 })
+
+void t.test(
+  'a member that still has frames of a killed leader to read campaigns without a timeout',
+  async (t) => {
+    for (const seed of [1n, 2n, 3n]) {
+      const cluster = new SimCluster({ seed, size: 3, tuning: { electionTimeoutMs: 4000 } })
+      const first = await cluster.awaitLeader(20_000)
+      const behind = defined(others(cluster, first)[0], 'a follower')
+      behind.kill()
+      behind.start()
+      const { network, clock } = defined(behind.process, 'a process').platform
+      const listen = network.listenFrames.bind(network)
+      network.listenFrames = (options) =>
+        listen({
+          ...options,
+          onConnection: (connection) => options.onConnection(readLate(connection, clock)),
+        })
+      await cluster.load(1000, 5)
+      first.kill()
+      t.ok(await cluster.world.runUntil(() => cluster.leader() !== undefined, 1500), cluster.describe())
+    }
+  },
+)
+
+/** Hands over each frame, and the end of the connection, 60 ms late. */
+function readLate(inner: FrameConnection, clock: Clock): FrameConnection {
+  const late: FrameConnection = {
+    peer: inner.peer,
+    remote: inner.remote,
+    onFrame: () => {},
+    onClose: () => {},
+    send: (frame) => inner.send(frame),
+    bufferedBytes: () => inner.bufferedBytes(),
+    close: () => inner.close(),
+  }
+  inner.onFrame = (frame) => clock.setTimer(60, () => late.onFrame(frame))
+  inner.onClose = (reason) => clock.setTimer(60, () => late.onClose(reason))
+  return late
+}

@@ -45,8 +45,8 @@ export interface LinkOptions {
   readonly tls: TlsIdentity | undefined
   readonly rules: HandshakeRules
   readonly peer: LinkPeer
-  /** Called when a previously connected peer refuses connections, which means that its process exited. */
-  readonly onGone: (id: MemberId) => void
+  /** Called for each dial that the peer's machine refuses. */
+  readonly onRefused: (id: MemberId) => void
   /** Called when frames to the peer may have been lost. */
   readonly onLost: (id: MemberId) => void
   /** Called when the peer reports that this member was removed. */
@@ -154,12 +154,11 @@ export class PeerLink {
 
   /** Keeps the link up until the signal aborts. */
   async run(signal: AbortSignal): Promise<void> {
-    const { clock, random, onLost, onGone, onRemoved } = this.#options
+    const { clock, random, onLost, onRefused, onRemoved } = this.#options
     const { id } = this.#peer
     const timeouts = new DialTimeouts(clock)
     let retries = 0
     while (!signal.aborted) {
-      const wasConnected = this.#problems.size === 0
       try {
         const call = { channel: 'raft', timeouts, signal } as const
         const connection = await dialPeer({ ...this.#options, peer: this.peer }, call)
@@ -175,7 +174,7 @@ export class PeerLink {
           retries = Number.POSITIVE_INFINITY
           if (error.isRemoved) onRemoved(error.message)
         }
-        if (wasConnected && error instanceof NetworkError && error.code === 'ECONNREFUSED') onGone(id)
+        if (error instanceof NetworkError && error.code === 'ECONNREFUSED') onRefused(id)
         this.#noteProblem(error instanceof Error ? error.message : String(error))
         this.#turn += 1
       }

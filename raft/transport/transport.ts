@@ -25,7 +25,7 @@ import type { TrafficMetrics } from './traffic-metrics.ts'
 const unknownPeersMax = 8
 const requestTypes = new Set<WireMessage['type']>(['append', 'heartbeat', 'vote', 'read-index', 'forward'])
 
-export interface TransportOptions extends Omit<LinkOptions, 'peer' | 'onLost'> {
+export interface TransportOptions extends Omit<LinkOptions, 'peer' | 'onLost' | 'onRefused'> {
   readonly traffic?: TrafficMetrics
   readonly listenPeer: RaftMember['peerAddress']
   /** A connection with no response for this long is redialed. */
@@ -40,6 +40,8 @@ export interface TransportOptions extends Omit<LinkOptions, 'peer' | 'onLost'> {
   readonly onSnapshotConnection: (from: MemberId, connection: FrameConnection) => void
   /** Called when messages to the peer may have been lost. */
   readonly onLost: (id: MemberId) => void
+  /** Called repeatedly once a peer's process has exited, and only after its last message. */
+  readonly onGone: (id: MemberId) => void
 }
 
 export class Transport {
@@ -106,7 +108,12 @@ export class Transport {
       known.link.moveTo(peer)
       return
     }
-    const link = new PeerLink({ ...this.#options, peer })
+    // A frame that is still unread would make this member follow the dead peer again.
+    const onRefused = (id: MemberId): void => {
+      const incoming = this.#incoming.get(id)
+      if (!incoming || !this.#connections.has(incoming)) this.#options.onGone(id)
+    }
+    const link = new PeerLink({ ...this.#options, peer, onRefused })
     this.#links.set(peer.id, { link, end: new AbortController() })
     if (this.#isStarted) this.#startLink(peer.id)
   }
