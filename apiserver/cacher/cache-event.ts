@@ -28,6 +28,11 @@ export class CacheEvent {
     this.previous = options.previous
   }
 
+  /** The memory that only this event keeps in use. */
+  get retainedBytes(): number {
+    return this.previous?.value.length ?? 0
+  }
+
   /** For a pod: the distinct nodes that it is on before and after the change. */
   get nodeNames(): readonly string[] {
     this.#nodeNames ??= [...new Set([this.previous, this.current].map(nodeNameOf))].filter(

@@ -36,7 +36,7 @@ function isRed(object: StoredObject): boolean {
   return object.object().metadata.labels?.['color'] === 'red'
 }
 
-async function running(store: MemoryStore, ringLimits?: RingLimits) {
+async function running(store: MemoryStore, ringLimits?: Partial<RingLimits>) {
   const world = new SimWorld(1n)
   const { platform } = world.startProcess({ name: 'a1', machine: world.machine('a1') })
   const cacher = new Cacher({
@@ -44,7 +44,7 @@ async function running(store: MemoryStore, ringLimits?: RingLimits) {
     log: silentLog,
     store,
     prefix,
-    limits: { ...defaultCacheLimits, ring: ringLimits ?? defaultCacheLimits.ring },
+    limits: { ...defaultCacheLimits, ring: { ...defaultCacheLimits.ring, ...ringLimits } },
   })
   const tasks = new TaskGroup((error) => {
     throw error
@@ -193,6 +193,55 @@ void t.test('a revision that fell out of the window is too old', async (t) => {
   t.equal((await drain(() => watcher.read(10), 3)).length, 3)
   await stop()
 })
+
+void t.test('the window keeps a limited size of deleted objects', async (t) => {
+  const store = new MemoryStore()
+  for (let i = 0; i < 6; i += 1) store.put(`${prefix}default/a${i}`, pod('a', 'red'))
+  const { cacher, settle, stop } = await running(store, { bytesMax: 2 * pod('a', 'red').length })
+  for (let i = 0; i < 6; i += 1) store.remove(`${prefix}default/a${i}`)
+  await settle()
+  t.throws(() => cacher.watch(startOf({ afterRevision: store.revision - 3 })), RevisionTooOld)
+  t.doesNotThrow(() => cacher.watch(startOf({ afterRevision: store.revision - 2 })))
+  await stop()
+})
+
+void t.test(
+  'a young cache resumes watches from before its load, while the store has the history',
+  async (t) => {
+    const resume = async (prepare: (store: MemoryStore) => unknown, ageMs = 0, limits = {}) => {
+      const store = new MemoryStore()
+      const first = store.put(`${prefix}default/a`, pod('a', 'red'))
+      const second = store.put(`${prefix}default/a`, pod('a', 'blue'))
+      store.put(`${prefix}default/b`, pod('b', 'red'))
+      store.remove(`${prefix}default/b`)
+      store.put('/other', '')
+      await prepare(store)
+      const { cacher, world, stop } = await running(store, limits)
+      store.put(`${prefix}default/c`, pod('c', 'red'))
+      await world.run(ageMs)
+      const extended = Promise.all([second, first, second].map((revision) => cacher.extendWindow(revision)))
+      await world.run(100)
+      await extended
+      try {
+        const watcher = cacher.watch(startOf({ afterRevision: first, matches: isRed }))
+        return (await drain(() => watcher.read(10), 4)).map(textOf).join(', ')
+      } catch (error) {
+        return error instanceof RevisionTooOld && 'too old'
+      } finally {
+        await stop()
+      }
+    }
+    const asIs = () => {}
+    t.equal(
+      await resume(asIs),
+      'DELETED default/a 3, ADDED default/b 4, DELETED default/b 5, ADDED default/c 7',
+    )
+    t.equal(await resume((store) => store.compact(4)), 'too old', 'after a compaction')
+    t.equal(await resume((store) => store.compact(3)), 'too old', 'without the previous state')
+    t.equal(await resume(asIs, 76_000), 'too old', 'in a cache that is no longer young')
+    t.equal(await resume(asIs, 0, { eventsMax: 3 }), 'too old', 'beyond the limit of the window')
+  },
+)
 
 void t.test('a watch lost to compaction reloads the cache and ends every watcher', async (t) => {
   const store = new MemoryStore()

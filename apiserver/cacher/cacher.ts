@@ -16,20 +16,14 @@ import { type Clock, DeadlineExceeded, sleep } from '../../platform/clock.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { sometimes } from '../../platform/coverage.ts'
 import type { Log } from '../../platform/log.ts'
+import { Semaphore } from '../../platform/semaphore.ts'
 import { stretchMs } from '../../platform/slowdown.ts'
-import {
-  prefixEnd,
-  type StoreClient,
-  StoreError,
-  type Watch,
-  type WatchBatch,
-} from '../../store/client/store-client.ts'
+import { prefixEnd, StoreError, type Watch, type WatchBatch } from '../../store/client/store-client.ts'
 import { keyBytes, keyText, kindPrefix } from '../storage/keys.ts'
 import { type CurrentObjects, readPages } from '../storage/current-objects.ts'
 import { fromStore, type StoredObject } from '../storage/stored-object.ts'
-import type { ValueTransformer } from '../storage/value-transformer.ts'
 import { CacheEvent } from './cache-event.ts'
-import type { CacheLimits } from './cache-limits.ts'
+import { type HistorySource, readEarlierEvents } from './earlier-events.ts'
 import { EventRing } from './event-ring.ts'
 import { NodeIndex, nodeNameOf } from './node-index.ts'
 import { SortedMap } from './sorted-map.ts'
@@ -46,15 +40,8 @@ const scansMax = 2
 /** Loading and catching up yield to the event loop after this many objects, or they would delay requests. */
 export const objectsPerIteration = 100
 
-export interface CacherOptions {
-  readonly clock: Clock
+export interface CacherOptions extends HistorySource {
   readonly log: Log
-  readonly store: StoreClient
-  /** `/registry/pods/` */
-  readonly prefix: string
-  readonly limits: CacheLimits
-  /** How objects are encrypted in the store; the cache holds them in plain text. */
-  readonly transformer?: ValueTransformer | undefined
 }
 
 export interface WatchStart {
@@ -105,6 +92,9 @@ export class Cacher {
   #keysByNode: NodeIndex<string> | undefined
   readonly #waiting = new Set<() => void>()
   #ring: EventRing | undefined
+  readonly #extension = new Semaphore(1)
+  /** The window cannot be extended to this revision, or to an older one. */
+  #unreachable = 0
   #revision = 0
   #changes = 0
   #watch: Watch | undefined
@@ -219,6 +209,27 @@ export class Cacher {
     } finally {
       this.#scans -= 1
     }
+  }
+
+  /**
+   * Extends a young window back to `revision`, if the store still has the changes since then.
+   * @throws DeadlineExceeded, StoreError, the signal's reason
+   */
+  async extendWindow(revision: number, signal?: AbortSignal): Promise<void> {
+    const { clock } = this.#options
+    const ring = this.#ring
+    const isNeeded = (): boolean =>
+      ring?.isYoung(clock.monotonicMs()) === true &&
+      revision < ring.oldestResumable &&
+      revision > this.#unreachable
+    if (!ring || !isNeeded()) return
+    await this.#extension.run(async () => {
+      if (!isNeeded()) return
+      const events = await readEarlierEvents(this.#options, revision, ring.oldestResumable)
+      sometimes('cacher: the window is extended from the store', Boolean(events?.length))
+      if (events === undefined) this.#unreachable = revision
+      else if (isNeeded()) ring.prepend(revision, events, clock.monotonicMs())
+    }, signal)
   }
 
   /** @throws RevisionTooOld when `afterRevision` is out of the window */
@@ -350,7 +361,7 @@ export class Cacher {
     this.#keysByNode = keysByNode
     this.#revision = revision
     this.#changes += 1
-    this.#ring = new EventRing(revision, limits.ring)
+    this.#ring = new EventRing(revision, clock.monotonicMs(), limits.ring)
     this.#wakeWaiting()
     return revision
   }

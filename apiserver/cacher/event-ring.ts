@@ -1,6 +1,6 @@
 /**
  * The window of recent changes from which watches resume. The oldest events are evicted if there are more
- * than `eventsMin` and they are older than `freshMs`, or if there are more than `eventsMax`.
+ * than `eventsMin` and they are older than `freshMs`, or if they exceed `eventsMax` or `bytesMax`.
  *
  * Invariant: every change with `oldestResumable < revision <= newest` is in the window, so a watch from any
  * revision >= `oldestResumable` misses nothing.
@@ -11,10 +11,17 @@ import type { CacheEvent } from './cache-event.ts'
 export interface RingLimits {
   readonly eventsMin: number
   readonly eventsMax: number
+  /** Counts the previous states, which only the window keeps in memory. */
+  readonly bytesMax: number
   readonly freshMs: number
 }
 
-export const defaultRingLimits: RingLimits = { eventsMin: 100, eventsMax: 20_000, freshMs: 75_000 }
+export const defaultRingLimits: RingLimits = {
+  eventsMin: 100,
+  eventsMax: 20_000,
+  bytesMax: 96 * 1024 * 1024,
+  freshMs: 75_000,
+}
 
 /**
  * This many of the newest events keep their encodings and decoded states. Only lagging watchers read older
@@ -27,10 +34,14 @@ export class EventRing {
   /** The slots before `#head` are empty. */
   #events: ({ readonly event: CacheEvent; readonly at: number } | undefined)[] = []
   #head = 0
+  #bytes = 0
   #oldestResumable: number
+  readonly #startMs: number
+  #hasEvicted = false
 
-  constructor(startRevision: number, limits: RingLimits = defaultRingLimits) {
+  constructor(startRevision: number, nowMs: number, limits: RingLimits) {
     this.#limits = limits
+    this.#startMs = nowMs
     this.#oldestResumable = startRevision
   }
 
@@ -47,8 +58,22 @@ export class EventRing {
   append(events: readonly CacheEvent[], nowMs: number): void {
     for (const event of events) {
       this.#events.push({ event, at: nowMs })
+      this.#bytes += event.retainedBytes
       this.#events.at(-1 - memoizedMax)?.event.forget()
     }
+    this.#trim(nowMs)
+  }
+
+  /** Whether the window lacks recent events only because it began after them. */
+  isYoung(nowMs: number): boolean {
+    return !this.#hasEvicted && nowMs - this.#startMs < this.#limits.freshMs
+  }
+
+  /** Adds all events with `after < revision <= oldestResumable` to a young window, oldest first. */
+  prepend(after: number, events: readonly CacheEvent[], nowMs: number): void {
+    this.#events = [...events.map((event) => ({ event, at: this.#startMs })), ...this.#events]
+    for (const event of events) this.#bytes += event.retainedBytes
+    this.#oldestResumable = after
     this.#trim(nowMs)
   }
 
@@ -68,11 +93,13 @@ export class EventRing {
     for (;;) {
       const first = this.#events[this.#head]
       if (!first) break
-      const isOver = this.length > this.#limits.eventsMax
+      const isOver = this.length > this.#limits.eventsMax || this.#bytes > this.#limits.bytesMax
       const isOld = this.length > this.#limits.eventsMin && nowMs - first.at > this.#limits.freshMs
       if (!isOver && !isOld) break
       sometimes('cacher: an event leaves the window')
       this.#oldestResumable = first.event.revision
+      this.#hasEvicted = true
+      this.#bytes -= first.event.retainedBytes
       this.#events[this.#head] = undefined
       this.#head += 1
     }

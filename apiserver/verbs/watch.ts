@@ -83,7 +83,7 @@ async function waitUntilFresh(
   revision: number | undefined,
 ): Promise<CurrentObjects | undefined> {
   const { kind, signal, selection, options } = request
-  await waitUntilLoaded(cacher, signal)
+  await waitUntilLoaded(cacher, options.sendInitialEvents ? undefined : revision, signal)
   if (revision !== undefined && !options.sendInitialEvents) return undefined
   const isFresh = await freshObjects(sources, kind, revision, signal)
   sometimes('watch: the initial events come from the store', !isFresh)
@@ -91,9 +91,14 @@ async function waitUntilFresh(
 }
 
 /** @throws ApiError 504 */
-async function waitUntilLoaded(cacher: Cacher, signal: AbortSignal): Promise<void> {
+async function waitUntilLoaded(
+  cacher: Cacher,
+  resumeFrom: number | undefined,
+  signal: AbortSignal,
+): Promise<void> {
   try {
     await cacher.waitFor(0, loadWaitMs, signal)
+    if (resumeFrom) await cacher.extendWindow(resumeFrom, signal)
   } catch (error) {
     if (!(error instanceof DeadlineExceeded) || signal.aborted) throw error
     throw timeout(`the watch cache is behind: ${error.message}`, 1)

@@ -99,7 +99,12 @@ export class ModelStore {
     const changes = this.changes.slice(
       this.changes.findLastIndex((change) => change.revision <= revision) + 1,
     )
-    return changes.flatMap(({ key, event }) => (matches(key) ? [event] : []))
+    return changes
+      .filter(({ key }) => matches(key))
+      .map(({ key, event, revision: at }) => {
+        const prevKv = request.prevKv && at > this.#compactRevision ? this.#get(key, at - 1) : undefined
+        return prevKv ? { ...event, prevKv } : event
+      })
   }
 
   /** Repeats the changes of another store. */

@@ -1,4 +1,5 @@
 /** Buffers, windows and timeouts above the store. Small values make fallback paths run within seconds. */
+import { defaultRingLimits } from '../../../apiserver/cacher/event-ring.ts'
 import type { ApiserverConfig } from '../../../apiserver/index.ts'
 import { pageLimit } from '../../../client/index.ts'
 import type { ApiBackend } from '../../../client/model/api-backend.ts'
@@ -23,9 +24,9 @@ export function apiserverLimits(limits: Limits): Partial<ApiserverConfig> {
   return {
     cacheLimits: {
       ring: {
+        ...defaultRingLimits,
         eventsMin: Math.min(100, limits.windowEvents),
         eventsMax: limits.windowEvents,
-        freshMs: 75_000,
       },
       queuedEventsMax: limits.watcherEvents,
       storePageMax: limits.storePage,
