@@ -65,7 +65,7 @@ export const layers: readonly LayerEntry[] = [
   },
   {
     name: 'progress',
-    summary: 'the work of the whole control plane during one long failure',
+    summary: 'the work of the whole control plane during one failure or two, and after an outage',
     share: 1,
     testSeeds: 1,
     load: async () => (await import('../progress/layer.ts')).progressLayer,

@@ -1,7 +1,11 @@
 /**
- * The control plane with its default timing, during one failure of `matrix.ts` that lasts two minutes. Each
- * kind of work of the progress probe must succeed within a bound: before, during and after the failure.
+ * The control plane with its default timing, during one row of `matrix.ts`. Each kind of work of the progress
+ * probe must succeed within a bound: before, during and after the failures. Work that meets the beginning or
+ * the end of a failure gets the whole bound from then on.
  */
+import { isGone } from '../../../api/meta/status.ts'
+import { defaultRingLimits } from '../../../apiserver/cacher/event-ring.ts'
+import type { ApiClient } from '../../../client/index.ts'
 import {
   createSimNodeHost,
   type Placement,
@@ -11,7 +15,6 @@ import {
 } from '../../../cluster/simulated/components.ts'
 import { ProgressProbe } from '../../../faults/progress/progress-probe.ts'
 import { describeGap, type ProgressKind } from '../../../faults/progress/progress-record.ts'
-import { defined } from '../../../platform/assert.ts'
 import type { Component } from '../../../platform/platform.ts'
 import { seededRandom } from '../../../platform/random.ts'
 import type { Schedule } from '../../../faults/fault.ts'
@@ -19,17 +22,23 @@ import { addApiservers } from '../api/apiservers.ts'
 import { createNemesis } from '../faults/sim-target.ts'
 import type { BaseScenario, Layer, LayerRunOptions, SimResult } from '../layer.ts'
 import { planeNames } from '../scenario.ts'
-import { checkScenario } from '../scenario-rules.ts'
+import { checkScenario, oneOf, optional } from '../scenario-rules.ts'
 import { Simulation } from '../simulation.ts'
 import { Slot } from '../slot.ts'
 import { StoreCluster } from '../store/cluster.ts'
-import { failures, firstLeaders } from './matrix.ts'
+import { firstLeaders, rowOf } from './matrix.ts'
 import { simProbeClient } from './probe-client.ts'
 
-const boundMs = 5000
+interface ProgressScenario extends BaseScenario {
+  /** No work is expected until the faults have ended. */
+  readonly isOutage?: true
+}
+
+/** A process that is killed or returns is noticed at once. Any other failure needs a timeout. */
+const boundsMs = { prompt: 2000, silent: 5000 }
 const standbysStartMs = 3000
 const probesStartMs = 5000
-const failureMs = 120_000
+const idleProbeMs = 10_000
 /**
  * The probe works about once a second for this long after the failure begins or ends. At other times it works
  * every ten seconds, which saves CPU time.
@@ -45,18 +54,16 @@ const controllers = [
   'root-ca-certificate-publisher-controller',
 ]
 
-export const progressLayer: Layer = {
+export const progressLayer: Layer<ProgressScenario> = {
   scenarioOf: (seed) => {
-    // Multiplying by a prime makes consecutive seeds choose unrelated failures. Any `failures.length`
-    // consecutive seeds still choose each failure once.
-    const failure = defined(failures.at(Number((seed * 1009n) % BigInt(failures.length))), 'failure')
-    const atMs = probesStartMs + 1000 + seededRandom(seed).int(2000)
-    const schedule = failure.map((fault) => ({ ...fault, atMs, durationMs: failureMs }))
-    return { scope: 'progress', seed: String(seed), schedule }
+    const { family, scheduleOf } = rowOf(seed)
+    const random = seededRandom(seed)
+    const schedule = scheduleOf(probesStartMs + 1000 + random.int(2000), random)
+    return { scope: 'progress', seed: String(seed), schedule, ...(family === 'outage' && { isOutage: true }) }
   },
   parse: (value) => {
-    checkScenario(value, ['progress'], {})
-    return value as BaseScenario // unsafe: every field was checked above
+    checkScenario(value, ['progress'], { isOutage: optional(oneOf([true])) })
+    return value as ProgressScenario // unsafe: every field was checked above
   },
   run,
   simplerThan: () => [],
@@ -64,15 +71,18 @@ export const progressLayer: Layer = {
   describe: () => [],
 }
 
-async function run(scenario: BaseScenario, options: LayerRunOptions): Promise<SimResult> {
+async function run(
+  scenario: ProgressScenario,
+  options: LayerRunOptions,
+): Promise<SimResult<ProgressScenario>> {
   const { schedule } = scenario
   const endMs = Math.max(probesStartMs, ...transitionsOf(schedule))
   const simulation = new Simulation(BigInt(scenario.seed), endMs)
-  const nemesis = createNemesis({ simulation, store: startCluster(simulation) })
+  const nemesis = createNemesis({ simulation, store: startCluster(simulation, schedule) })
   await simulation.run(
     Promise.all([
       nemesis.run(schedule, { endMs }),
-      ...probed.map((kinds) => requireProgress(simulation, schedule, kinds)),
+      ...probed.map((kinds) => requireProgress(simulation, scenario, kinds)),
     ]),
     options,
   )
@@ -88,12 +98,14 @@ function transitionsOf(schedule: Schedule): readonly number[] {
 
 async function requireProgress(
   simulation: Simulation,
-  schedule: Schedule,
+  { schedule, isOutage }: ProgressScenario,
   kinds: readonly ProgressKind[],
 ): Promise<void> {
   const { world, outside } = simulation
   const random = world.random.fork(`progress ${kinds}`)
   const transitionsMs = transitionsOf(schedule)
+  const isPrompt = isOutage || schedule.every(({ kind }) => kind === 'kill')
+  const boundMs = isPrompt ? boundsMs.prompt : boundsMs.silent
   const probe = new ProgressProbe(outside, {
     connect: () => simProbeClient(outside),
     connections: 1,
@@ -105,18 +117,25 @@ async function requireProgress(
   let longestMs = 0
   for (;;) {
     const startMs = world.nowMs
-    const stalled = await probe.awaitProgress(startMs, boundMs)
+    const countsFromMs = (): number => {
+      const lastMs = Math.max(startMs, ...transitionsMs.filter((atMs) => atMs <= world.nowMs))
+      const endMs = Math.max(...transitionsMs)
+      return isOutage && world.nowMs >= Math.min(...transitionsMs) ? Math.max(lastMs, endMs) : lastMs
+    }
+    const leftMs = (): number => countsFromMs() + boundMs - world.nowMs
+    let stalled = await probe.awaitProgress(startMs, leftMs())
+    while (stalled.length > 0 && leftMs() > 0) stalled = await probe.awaitProgress(startMs, leftMs())
     if (stalled.length > 0) return simulation.violate('progress', stalled.map(describeGap).join(', '))
     if (probe.lostWrites > 0) return simulation.violate('progress', 'an acknowledged write was lost')
-    longestMs = Math.max(longestMs, world.nowMs - startMs)
+    longestMs = Math.max(longestMs, world.nowMs - countsFromMs())
     const aheadMs = transitionsMs.map((atMs) => atMs - world.nowMs).filter((ms) => ms > -transitionMs)
     if (aheadMs.length === 0) break
-    await simulation.sleep(random.int(1200) + Math.max(0, Math.min(2 * boundMs, Math.min(...aheadMs) - 500)))
+    await simulation.sleep(random.int(1200) + Math.max(0, Math.min(idleProbeMs, Math.min(...aheadMs) - 500)))
   }
   world.log('outside', 'info', `${kinds} took at most ${Math.round(longestMs)} ms`)
 }
 
-export function startCluster(simulation: Simulation): StoreCluster {
+function startCluster(simulation: Simulation, schedule: Schedule): StoreCluster {
   const { world, slots, outside } = simulation
   const { apiservers, controllerManagers, schedulers } = planeNames
   const store = new StoreCluster(simulation, {
@@ -136,9 +155,14 @@ export function startCluster(simulation: Simulation): StoreCluster {
   }))
   store.start()
   for (const name of apiservers) slots.get(name)?.start()
+  const mayRelist = schedule.some(({ durationMs }) => durationMs > defaultRingLimits.freshMs)
   const add = (name: string, begin: (placement: Placement) => Promise<Component>): void => {
+    const wrap = (client: ApiClient): ApiClient =>
+      mayRelist
+        ? client
+        : onExpiredWatch(client, (what) => simulation.violate('progress', `${name} must list ${what} again`))
     const start = ({ platform }: Pick<Placement, 'platform'>) =>
-      begin({ platform, name, apiservers, leaderElection: {} })
+      begin({ platform, name, apiservers, leaderElection: {}, wrap })
     const slot = new Slot(world, { name, start, isExpected: () => false })
     slots.set(name, slot)
     outside.clock.setTimer(firstLeaders.includes(name) ? 0 : standbysStartMs, () => slot.start())
@@ -149,4 +173,22 @@ export function startCluster(simulation: Simulation): StoreCluster {
   for (const name of ['n1', 'n2'])
     add(name, (placement) => startSimKubelet(placement, createSimNodeHost(placement.platform, name)))
   return store
+}
+
+function onExpiredWatch(client: ApiClient, report: (resource: string) => void): ApiClient {
+  return {
+    ...client,
+    resource: (resource, namespace) => {
+      const inner = client.resource(resource, namespace)
+      const fail = (error: unknown): never => {
+        if (isGone(error)) report(resource.resource)
+        throw error
+      }
+      const watch: typeof inner.watch = async (options) => {
+        const stream = await inner.watch(options)
+        return { ...stream, read: () => stream.read().catch(fail) }
+      }
+      return { ...inner, watch }
+    },
+  }
 }
