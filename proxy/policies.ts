@@ -29,7 +29,7 @@ export interface PolicyInput {
   readonly apiservers?: readonly NamedPort[]
 }
 
-/** Charts allow this port to reach the API. Apiservers that share an address cannot all listen on it. */
+/** Charts allow this port to reach the API. A cluster with another base port serves it elsewhere. */
 const usualApiPort = 6443
 
 export interface Block {

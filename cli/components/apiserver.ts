@@ -51,6 +51,7 @@ export interface ApiserverFlags
   readonly name?: string
   readonly runtimeConfig?: Switches
   readonly securePort: number
+  readonly advertisePort?: number
   readonly clientCaFile: string
   readonly tlsCertFile?: string
   readonly tlsPrivateKeyFile?: string
@@ -91,6 +92,11 @@ export const apiserver: Subcommand = {
       .option(
         '--advertise-address <ip>',
         'address advertised to the cluster (default: the first bind address)',
+      )
+      .option(
+        '--advertise-port <port>',
+        'port at which pods reach that address (default: --secure-port)',
+        parsePort,
       )
     addStoreFlags(command)
       .requiredOption('--client-ca-file <file>', 'CA that verifies client certificates')
@@ -247,6 +253,7 @@ export function configOf(
     runtimeConfig: flags.runtimeConfig,
     bindAddresses,
     advertiseAddress: { host: advertised, port: flags.securePort },
+    endpointPort: flags.advertisePort,
     tls: liveIdentity(platform, { ...servingFiles(flags), ca: flags.clientCaFile }),
     clientCa: credentials.tls.certificateAuthority,
     store: openStore(platform, flags, credentials.storeTls),

@@ -72,7 +72,7 @@ function uplinkLines(uplink: string): readonly string[] {
 /**
  * slirp4netns maps address 2 to the host's loopback and address 3 to its resolver. The bridge's address
  * stands for both. Nodes may use every loopback port, for registries and proxies; pods only those of the
- * apiservers and the metrics relay. Address 2 itself is `host.skedia.internal`.
+ * API and the metrics relay. Address 2 itself is `host.skedia.internal`.
  */
 function uplinkRules({ bridgeAddress, nodeCidr }: ClusterNetwork, uplink: string, basePort: number): string {
   const toHost = `ip daddr ${bridgeAddress}`
@@ -81,7 +81,7 @@ function uplinkRules({ bridgeAddress, nodeCidr }: ClusterNetwork, uplink: string
     `chain prerouting {
       type nat hook prerouting priority dstnat
       ${toHost} meta l4proto { tcp, udp } th dport 53 dnat to ${uplink}.3
-      ${toHost} tcp dport { ${basePort + 1}-${basePort + apiserversMax}, ${metricsRelayPortOf(basePort)} } dnat to ${uplink}.2
+      ${toHost} tcp dport { ${basePort}-${basePort + apiserversMax}, ${metricsRelayPortOf(basePort)} } dnat to ${uplink}.2
       ${toHost} ip saddr ${nodeCidr} meta l4proto tcp dnat to ${uplink}.2
     }
     chain forward {

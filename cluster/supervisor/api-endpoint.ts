@@ -21,8 +21,11 @@ export async function openApiEndpoint(
   pidOf: (name: string) => number | undefined,
 ): Promise<LoadBalancer> {
   const { basePort: port, machine, network } = cluster
-  const hosts =
-    machine && network ? [network.bridgeAddress, ...(isWorker(cluster) ? [] : [machine.address])] : []
+  const hosts = [
+    // The bridge of a rootless cluster is in another network namespace, and forwards to the loopback.
+    ...(network && !cluster.runtime.rootless ? [network.bridgeAddress] : []),
+    ...(network && machine && !isWorker(cluster) ? [machine.address] : []),
+  ]
   try {
     return await startLoadBalancer(platform, {
       listen: { host: loopback, port },

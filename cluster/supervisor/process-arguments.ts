@@ -162,6 +162,8 @@ function apiserverFlags({ cluster, paths }: ArgumentsInput, spec: ProcessSpec): 
     `--bind-address=${[spec.host, !cluster.runtime.rootless && bridge, cluster.machine?.address].filter(Boolean).join(',')}`,
     `--secure-port=${portOf(spec, 'secure')}`,
     `--advertise-address=${bridge ?? spec.host}`,
+    // Pods use the load balancer, which moves them away from an apiserver that freezes.
+    ...(bridge ? [`--advertise-port=${cluster.basePort}`] : []),
     ...etcdFlags(cluster.etcd ?? ownStore(cluster, pki)),
     `--client-ca-file=${pki}/ca.crt`,
     `--tls-cert-file=${pki}/apiserver.crt`,
