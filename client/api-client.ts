@@ -89,7 +89,11 @@ export interface ListOptions extends CallOptions, CollectionOptions {
 
 export interface WatchOptions extends CollectionOptions, Pick<CallOptions, 'fence'> {
   readonly resourceVersion?: string | undefined
-  readonly resourceVersionMatch?: 'NotOlderThan' | undefined
+  /**
+   * With `CatchUp`, a bookmark with `isInitialEventsEnd` follows the writes that preceded the request. Other
+   * apiservers than Skedia's refuse it with 422.
+   */
+  readonly resourceVersionMatch?: 'NotOlderThan' | 'CatchUp' | undefined
   readonly allowWatchBookmarks?: boolean | undefined
   readonly sendInitialEvents?: boolean | undefined
   /** The server ends the watch after this long. If it does not, the stream fails. Default: 30. */

@@ -57,7 +57,8 @@ export {
   runLeaderElection,
 } from './leadership/leader-election.ts'
 export { type LeaderElectionTimings, leaderElectionTimings } from './leadership/lease-timing.ts'
-export { soleTerm, type LeaderTerm } from './leadership/term.ts'
+export { NextTerm, runReplica } from './leadership/replica.ts'
+export { fencedClient, type LeaderTerm } from './leadership/term.ts'
 export { listAll, pageLimit } from './pages.ts'
 export { type ReflectorTarget, runReflector } from './reflector.ts'
 export { type RateLimit, TokenBucket } from './token-bucket.ts'

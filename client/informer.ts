@@ -33,11 +33,11 @@ export interface Informer<T> {
   byIndex(index: string, value: string): readonly T[]
   /** Adds an index, including already cached objects. Does nothing if the name exists. */
   addIndex(name: string, valuesOf: IndexFunction<T>): void
-  /** True once the first list is in the cache. */
+  /** True once the first list is in the cache, except while it catches up (see `Informers`). */
   hasSynced(): boolean
   /** Registers a handler. Returns a function that removes it. */
   onChange(handler: InformerHandler<T>): () => void
-  /** The last resourceVersion seen, for diagnosis. */
+  /** The last resourceVersion seen. */
   resourceVersion(): string | undefined
 }
 
@@ -129,6 +129,15 @@ export class Cache<T extends ApiObject> implements Informer<T> {
     for (const [key, object] of [...this.#objects]) if (!keys.has(key)) this.#remove(key, object)
     for (const item of items) this.#put(item)
     this.#resourceVersion = resourceVersion
+    this.#markSynced()
+  }
+
+  /** `hasSynced` is false until the next list, or the next bookmark with `isInitialEventsEnd`. */
+  markStale(): void {
+    this.#hasSynced = false
+  }
+
+  #markSynced(): void {
     if (this.#hasSynced) return
     this.#hasSynced = true
     this.#onSynced()
@@ -138,6 +147,7 @@ export class Cache<T extends ApiObject> implements Informer<T> {
   apply(event: WatchEvent<T>): void {
     if (event.type === 'BOOKMARK') {
       this.#resourceVersion = event.resourceVersion
+      if (event.isInitialEventsEnd) this.#markSynced()
       return
     }
     this.#resourceVersion = event.object.metadata.resourceVersion

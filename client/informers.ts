@@ -1,17 +1,16 @@
 /**
  * One shared informer per collection and selector (client-go's SharedInformerFactory).
- *
- * As in kube-controller-manager, cached objects have no `managedFields`, which are nearly half of a pod. An
- * update without them keeps the stored ones.
  */
 import type { Resource } from '../api/kind.ts'
 import type { Persisted } from '../api/persisted.ts'
 import { messageOf } from '../platform/assert.ts'
 import { StallRecord } from '../platform/liveness.ts'
+import { withAnySignal } from '../platform/signals.ts'
 import type { TaskGroup } from '../platform/tasks.ts'
 import type { ApiClient, ApiObject, ClientPlatform, CollectionOptions } from './api-client.ts'
 import { Cache, type Informer } from './informer.ts'
-import { type ReflectorTarget, runReflector } from './reflector.ts'
+import { compacting } from './compacting.ts'
+import { type ReflectorOptions, runReflector } from './reflector.ts'
 import { trusted } from '../api/meta/json.ts'
 
 export interface InformerScope extends CollectionOptions {
@@ -28,6 +27,8 @@ export interface Informers {
   for<T extends ApiObject>(resource: Resource<T>, scope?: InformerScope): Informer<Persisted<T>>
   /** Starts all informers, including those created later. */
   start(): void
+  /** Each started informer counts as not synced until it includes every write that preceded this call. */
+  catchUp(): void
   /** Resolves when `only`, or else all informers, have synced. @throws the signal's reason */
   waitForSync(signal?: AbortSignal, only?: ReadonlySet<Syncing>): Promise<void>
   /** Describes one of `only`, or else of all informers, whose lists or watches keep failing. */
@@ -38,6 +39,7 @@ export type Syncing = Pick<Informer<unknown>, 'hasSynced'>
 
 interface Entry {
   readonly name: string
+  /** Starts the reflector, in place of an earlier one. */
   readonly run: () => void
   readonly cache: Syncing
   readonly progress: StallRecord
@@ -69,24 +71,17 @@ export function createInformers(
     })
     const { namespace, isOptional, ...selectors } = scope
     const progress = new StallRecord(platform.clock)
-    const run = () =>
-      tasks.run(`reflector ${name}`, (signal) =>
-        runReflector<Persisted<T>>(
-          platform,
-          {
-            name,
-            client: client.resource(resource, namespace),
-            selectors,
-            isOptional,
-            progress,
-            target: trimming(cache),
-            resourceVersionOf: (object) => object.metadata.resourceVersion,
-          },
-          signal,
-        ),
-      )
-    started.push({ name, run, cache, progress })
-    if (isStarted) run()
+    const options = {
+      name,
+      client: client.resource(resource, namespace),
+      selectors,
+      isOptional,
+      progress,
+      target: compacting(cache),
+      resourceVersionOf: (object: Persisted<T>) => object.metadata.resourceVersion,
+    }
+    started.push({ name, cache, progress, run: restartable(platform, tasks, cache, options) })
+    if (isStarted) started.at(-1)?.run()
     return cache
   }
   return {
@@ -104,29 +99,39 @@ export function createInformers(
       isStarted = true
       for (const { run } of started) run()
     },
+    catchUp: () => {
+      if (isStarted) for (const { run } of started) run()
+    },
     stall: (only) => among(only).map(stallOf).find(Boolean),
     waitForSync: (signal, only) =>
       waitUntil(() => among(only).every(({ cache }) => cache.hasSynced()), waiters, signal),
   }
 }
 
-function stallOf({ name, progress: { reason } }: Entry): string | undefined {
-  return reason && `cannot list or watch ${name}: ${reason}`
-}
-
-function trimming<T extends ApiObject>(cache: ReflectorTarget<T>): ReflectorTarget<T> {
-  return {
-    replace: (items, version) => cache.replace(items.map(withoutManagedFields), version),
-    apply: (event) =>
-      cache.apply(
-        event.type === 'BOOKMARK' ? event : { ...event, object: withoutManagedFields(event.object) },
+function restartable<T extends ApiObject>(
+  platform: Pick<ClientPlatform, 'clock' | 'random' | 'log'>,
+  tasks: TaskGroup,
+  cache: Cache<T>,
+  options: ReflectorOptions<T>,
+): () => void {
+  let running: AbortController | undefined
+  return () => {
+    running?.abort()
+    running = new AbortController()
+    cache.markStale()
+    options.progress?.succeeded()
+    const ending = running.signal
+    const catchUpFrom = Number(cache.resourceVersion()) === 0 ? undefined : cache.resourceVersion()
+    tasks.run(`reflector ${options.name}`, (signal) =>
+      withAnySignal([signal, ending], (either) =>
+        runReflector(platform, { ...options, catchUpFrom }, either),
       ),
+    )
   }
 }
 
-function withoutManagedFields<T extends ApiObject>(object: T): T {
-  const { managedFields, ...metadata } = object.metadata
-  return managedFields === undefined ? object : { ...object, metadata }
+function stallOf({ name, progress: { reason } }: Entry): string | undefined {
+  return reason && `cannot list or watch ${name}: ${reason}`
 }
 
 /**

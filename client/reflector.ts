@@ -5,7 +5,7 @@
  *    ▲                                 │  end, disconnect, timeout, 5xx: watch again from the last rv
  *    └──────────── 410 ────────────────┘
  *
- * `replace` is called first. Between two `replace` calls, every event is delivered once, in the server's
+ * `replace` is called first, unless there is a `catchUpFrom`. Between two `replace` calls, every event is delivered once, in the server's
  * order. The copy never goes back in time, because lists are consistent and watches resume from the last
  * resourceVersion. A relist skips intermediate states. A partition is detected by the client's probe, or at
  * the latest by the watch timeout.
@@ -35,6 +35,11 @@ export interface ReflectorOptions<T> {
   readonly isOptional?: boolean | undefined
   /** Receives the outcome of each list and watch. */
   readonly progress?: StallRecord
+  /**
+   * The version of a copy that the target already has. The target then gets either the changes since then and
+   * a bookmark with `isInitialEventsEnd`, or a new list. Both include all writes before the reflector's start.
+   */
+  readonly catchUpFrom?: string | undefined
   readonly resourceVersionOf: (object: T) => string
 }
 
@@ -55,11 +60,13 @@ export async function runReflector<T>(
   const { progress = new StallRecord(platform.clock) } = options
   const polling = pollingClock(platform.clock)
   const level = absenceLevel(platform.clock)
-  let resourceVersion: string | undefined
+  let resourceVersion = options.catchUpFrom
+  let isCatchingUp = resourceVersion !== undefined
   const watchOnce = async (from: string) => {
     const stream = await options.client.watch({
       ...options.selectors,
       resourceVersion: from,
+      ...(isCatchingUp && { resourceVersionMatch: 'CatchUp' }),
       allowWatchBookmarks: true,
       timeoutSeconds: watchSecondsMin + random.int(watchSecondsMin),
       signal,
@@ -68,8 +75,9 @@ export async function runReflector<T>(
     const startMs = platform.clock.monotonicMs()
     const hasLasted = (): boolean => platform.clock.monotonicMs() - startMs >= watchMsMin
     try {
-      for (let event = await stream.read(); event !== undefined; event = await stream.read()) {
+      for (let event = await stream.read(); event && !signal.aborted; event = await stream.read()) {
         backoff.reset()
+        if (event.type === 'BOOKMARK' && event.isInitialEventsEnd) isCatchingUp = false
         resourceVersion =
           event.type === 'BOOKMARK' ? event.resourceVersion : options.resourceVersionOf(event.object)
         options.target.apply(event)
@@ -85,12 +93,19 @@ export async function runReflector<T>(
     try {
       if (resourceVersion === undefined) {
         const all = await listAll(options.client, { ...options.selectors, signal })
+        if (signal.aborted) return
         resourceVersion = all.resourceVersion
         options.target.replace(all.items, all.resourceVersion)
       }
       await watchOnce(resourceVersion)
     } catch (error) {
       if (signal.aborted) return
+      if (isCatchingUp && error instanceof ApiError && error.code < 429) {
+        sometimes('reflector: a cache that cannot catch up is listed again')
+        isCatchingUp = false
+        resourceVersion = undefined
+        continue
+      }
       if (resourceVersion === undefined && options.isOptional && isUnserved(error)) {
         progress.succeeded()
         platform.log.debug('the resource is not available', {

@@ -83,3 +83,18 @@ t.test('after close, workers get undefined and adds are ignored', async (t) => {
   await world.run(100)
   t.equal(await queue.next(), undefined)
 })
+
+t.test('a held queue releases its latest keys first, and lets new ones overtake the rest', async (t) => {
+  const world = new SimWorld(1n)
+  const { clock } = world.startProcess({ name: 'c1', machine: world.machine('c1') }).platform
+  const queue = new WorkQueue({ clock, name: 'test', isHeld: true })
+  for (let index = 0; index < 100; index += 1) queue.add(`old ${index}`)
+  queue.add('old 0')
+  t.same([queue.length, queue.isIdle], [0, false])
+  queue.release()
+  for (const key of ['new', 'old 1']) queue.add(key)
+  await world.run(1)
+  const keys = await Promise.all(Array.from({ length: queue.length }, () => queue.next()))
+  t.same([keys.length, new Set(keys).size], [101, 101])
+  t.same(keys.slice(15, 18), ['old 0', 'new', 'old 1'])
+})

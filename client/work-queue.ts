@@ -5,6 +5,8 @@
  * - A key that is added several times before it is taken is returned once.
  * - A key is never processed concurrently. If it is added during processing, it is requeued after `done`.
  * - `addAfter` keeps the earliest time for each key. `addRateLimited` waits base * 2^failures.
+ * - A held queue only collects keys. After `release` they are added a few at a time, the latest first, so that
+ *   they delay no new work.
  * - After `close`, adds are ignored and `next` returns undefined.
  * - Each key appears once, so the length is bounded by the number of objects.
  */
@@ -19,10 +21,13 @@ export interface WorkQueueOptions {
   /** The label of its metrics. */
   readonly name: string
   readonly metrics?: Metrics | undefined
+  readonly isHeld?: boolean
   readonly baseDelayMs?: number | undefined
   readonly maxDelayMs?: number | undefined
 }
 
+/** The number of held keys that are added in one turn of the event loop. */
+const releasedPerTurn = 16
 const durationBuckets = [0.00001, 0.0001, 0.001, 0.01, 0.1, 1, 10]
 
 interface Instruments {
@@ -88,10 +93,14 @@ export class WorkQueue<K extends string = string> {
   readonly #failures = new Map<K, number>()
   #waiters: ((key: K | undefined) => void)[] = []
   readonly #stopMeasuring: () => void
+  /** Keys that were added before `release`, and are not waiting yet. The latest is last. */
+  readonly #held = new Set<K>()
+  #isHeld: boolean
   #isClosed = false
 
   constructor(options: WorkQueueOptions) {
     this.#clock = options.clock
+    this.#isHeld = options.isHeld ?? false
     this.#labels = { name: options.name }
     const metrics = options.metrics ?? silentMetrics
     this.#instruments = instruments(metrics)
@@ -107,11 +116,15 @@ export class WorkQueue<K extends string = string> {
 
   /** True if no key is queued, delayed or being processed. */
   get isIdle(): boolean {
-    return this.#waiting.size + this.#working.size + this.#delayed.size + this.#again.size === 0
+    return (
+      this.#waiting.size + this.#working.size + this.#delayed.size + this.#again.size + this.#held.size === 0
+    )
   }
 
   add(key: K): void {
     if (this.#isClosed) return
+    this.#held.delete(key)
+    if (this.#isHeld) return void this.#held.add(key)
     if (this.#working.has(key)) {
       sometimes('work queue: a key changes while it is being processed')
       this.#again.add(key)
@@ -122,6 +135,16 @@ export class WorkQueue<K extends string = string> {
     this.#waiting.set(key, this.#clock.monotonicMs())
     this.#measureDepth()
     this.#waiters.shift()?.(this.#take())
+  }
+
+  release(): void {
+    this.#isHeld = false
+    const keys = [...this.#held]
+    const addSome = (): void => {
+      for (const key of keys.splice(-releasedPerTurn)) if (this.#held.has(key)) this.add(key)
+      if (this.#held.size > 0) this.#clock.setTimer(0, addSome)
+    }
+    addSome()
   }
 
   /** Adds `key` after `delayMs`, unless it is already due sooner. */
@@ -202,6 +225,7 @@ export class WorkQueue<K extends string = string> {
     this.#delayed.clear()
     this.#waiting.clear()
     this.#again.clear()
+    this.#held.clear()
     const waiters = this.#waiters
     this.#waiters = []
     for (const waiter of waiters) waiter(undefined)

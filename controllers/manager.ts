@@ -1,16 +1,7 @@
-/**
- * The controller-manager. It competes for the Lease and runs all controllers while it leads.
- *
- *   standby ── elected ──► sync new caches, start controllers ── Lease lost or closed ──► stop ──► standby
- *
- * Caches and expectations are never reused across terms, so a manager that was paused during another's term
- * cannot act on stale state.
- */
+/** The controller-manager. It competes for the Lease, and runs all controllers while it leads. */
 import { defaultFeatures } from '../api/features.ts'
-import { runLeaderElection, soleTerm, type LeaderTerm } from '../client/index.ts'
-import { messageOf } from '../platform/assert.ts'
+import { type NextTerm, runReplica } from '../client/index.ts'
 import type { Component } from '../platform/platform.ts'
-import { TaskGroup } from '../platform/tasks.ts'
 import { resolveAlias } from './aliases.ts'
 import { controllers } from './catalog.ts'
 import { createContext, type RunningContext } from './framework/context.ts'
@@ -67,34 +58,29 @@ export async function startControllerManager(
     ({ gate }) => gate === undefined || features.gates[gate],
   )
   poolsOf(config) // validate the cluster CIDR at startup instead of on election
-  let running: RunningContext | undefined
-  const lead = async (term: LeaderTerm): Promise<void> => {
-    await runTerm(platform, config, { chosen, term, onContext: (context) => (running = context) })
-    running = undefined
+  let latest: { readonly term: NextTerm; readonly context: RunningContext } | undefined
+  const serve = (term: NextTerm): Promise<void> => {
+    const context = createContext(platform, config, term)
+    latest = { term, context }
+    term.tasks.signal.addEventListener('abort', () => (latest = undefined), { once: true })
+    for (const controller of chosen) controller.start(context.contextOf(controller))
+    return context.start()
   }
-  const { client, identity, leaderElection: settings } = config
-  const tasks = new TaskGroup((error) => platform.fatal(error))
+  const running = (): RunningContext | undefined => (latest?.term.hasBegun ? latest.context : undefined)
+  const { client, identity, leaderElection: settings, isOnlyReplica: isAlone } = config
   // A new term restarts the controllers that do work, and cures nothing if the stored data is at fault.
   const obstacle = (): string | undefined => {
-    const stalls = [...(running?.stalls().values() ?? [])]
+    const stalls = [...(running()?.stalls().values() ?? [])]
     return stalls.length >= chosen.length * stalledShareMax ? stalls[0] : undefined
   }
-  const election = config.isOnlyReplica
-    ? {
-        isLeading: () => !tasks.isClosed,
-        holder: () => identity,
-        stall: () => undefined,
-        close: () => tasks.close(),
-      }
-    : runLeaderElection(platform, { client, leaseName, identity, settings, obstacle, onStartedLeading: lead })
-  if (config.isOnlyReplica) tasks.run('controllers', (signal) => lead(soleTerm(signal)))
+  const election = runReplica(platform, { client, leaseName, identity, settings, isAlone, obstacle, serve })
   return {
     isLeading: () => election.isLeading(),
-    stall: () => election.stall() ?? describeStalls(running?.stalls()),
+    stall: () => election.stall() ?? describeStalls(running()?.stalls()),
     status: () => ({
       leading: election.isLeading(),
       leader: election.holder(),
-      running: running?.hasStarted() ?? false,
+      running: running()?.hasStarted() ?? false,
       controllers: chosen.map(({ name }) => name),
     }),
     close: () => election.close(),
@@ -104,38 +90,4 @@ export async function startControllerManager(
 function describeStalls(stalls: ReadonlyMap<string, string> | undefined): string | undefined {
   const [first, ...more] = stalls ?? []
   return first && `${first[0]}${more.length > 0 ? ` and ${more.length} more` : ''} ${first[1]}`
-}
-
-/** Runs one leadership term. Resolves when its signal has aborted and all tasks have ended. */
-async function runTerm(
-  platform: ControllerPlatform,
-  config: ControllerManagerConfig,
-  {
-    chosen,
-    term,
-    onContext,
-  }: { chosen: readonly Controller[]; term: LeaderTerm; onContext: (context: RunningContext) => void },
-): Promise<void> {
-  const tasks = new TaskGroup((error, name) => {
-    platform.log.error('a controller task failed', { task: name, error: messageOf(error) })
-    platform.fatal(error)
-  })
-  const running = createContext(platform, config, tasks, term)
-  onContext(running)
-  const ended = new Promise<void>((resolve) => {
-    if (term.signal.aborted) resolve()
-    term.signal.addEventListener('abort', () => resolve(), { once: true })
-  })
-  try {
-    for (const controller of chosen) controller.start(running.contextOf(controller))
-    const started = running.start().then(() => term.started())
-    // A term can end before its caches have synced, in which case startup rejects with the abort reason.
-    started.catch((error: unknown) => {
-      if (!tasks.isClosed) platform.fatal(error instanceof Error ? error : new Error(String(error)))
-    })
-    await ended
-  } finally {
-    // A worker can take long to end, and a former leader must not write its queued events meanwhile.
-    await Promise.all([tasks.close(), running.close()])
-  }
 }

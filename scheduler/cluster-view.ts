@@ -3,7 +3,7 @@ import { nodes } from '../api/core/node.ts'
 import { pods } from '../api/core/pod.ts'
 import { defaultFeatures } from '../api/features.ts'
 import { isConflict } from '../api/meta/status.ts'
-import { type ApiClient, createInformers } from '../client/index.ts'
+import type { ApiClient, Informers } from '../client/index.ts'
 import { messageOf } from '../platform/assert.ts'
 import { pollingClock, sleep } from '../platform/clock.ts'
 import type { TaskGroup } from '../platform/tasks.ts'
@@ -17,10 +17,8 @@ const takeOverRetryMs = 200
 const fencePeriodMs = 2_000
 
 export interface ClusterView {
-  /** Describes a cache whose lists or watches keep failing. */
-  stall(): string | undefined
   /**
-   * Must precede `withCore` in each term as leader. Fences abandoned allocations until `signal` aborts.
+   * Must precede a core's `run` in each term as leader. Fences abandoned allocations until `signal` aborts.
    * @throws the signal's reason
    */
   takeOver(signal: AbortSignal): Promise<void>
@@ -31,13 +29,12 @@ export interface ClusterView {
   withCore<T>(signal: AbortSignal, work: (core: SchedulerCore) => Promise<T>): Promise<T>
 }
 
-/** Starts the informers; they run until `tasks` is closed. */
+/** Starts the informers. Only `takeOver` and a running core use `client`. */
 export function watchCluster(
   client: ApiClient,
-  tasks: TaskGroup,
+  { informers, tasks }: { readonly informers: Informers; readonly tasks: TaskGroup },
   options: Omit<CoreOptions, 'listers' | 'findPod'>,
 ): ClusterView {
-  const informers = createInformers(options.platform, client, tasks)
   const { features = defaultFeatures, platform } = options
   const view = features.gates.DynamicResourceAllocation
     ? new DeviceView(deviceInformers(informers))
@@ -64,7 +61,6 @@ export function watchCluster(
     }
   }
   return {
-    stall: () => informers.stall(),
     async takeOver(signal) {
       if (devices === undefined) return
       for (; ; await sleep(platform.clock, takeOverRetryMs, signal)) {

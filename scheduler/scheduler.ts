@@ -1,18 +1,8 @@
-/**
- * The scheduler component. The Lease holder runs a `SchedulerCore`. Each term fills new caches, so that
- * they include every binding of the term before.
- */
+/** The scheduler component. Each replica keeps a `SchedulerCore` up to date, and the Lease holder runs it. */
 import type { Features } from '../api/features.ts'
-import {
-  type ApiClient,
-  type LeaderElectionSettings,
-  runLeaderElection,
-  soleTerm,
-  type LeaderTerm,
-} from '../client/index.ts'
+import { type ApiClient, type LeaderElectionSettings, type NextTerm, runReplica } from '../client/index.ts'
 import type { Component } from '../platform/platform.ts'
-import { TaskGroup } from '../platform/tasks.ts'
-import { type ClusterView, watchCluster } from './cluster-view.ts'
+import { watchCluster } from './cluster-view.ts'
 import { defaultSettings } from './configuration/plugin-selection.ts'
 import type { SchedulerSettings } from './configuration/settings.ts'
 import { PodEvents } from './pod-events.ts'
@@ -53,47 +43,40 @@ export async function startScheduler(
     leaseNamespace,
     ...timings
   } = config.leaderElection ?? {}
-  const tasks = new TaskGroup((error) => platform.fatal(error))
-  let view: ClusterView | undefined
-  const lead = async (term: LeaderTerm): Promise<void> => {
-    const { signal } = term
-    const fenced = term.fenced(client)
-    const watches = new TaskGroup((error) => platform.fatal(error))
+  let latest: NextTerm | undefined
+  const serve = async (next: NextTerm): Promise<void> => {
+    latest = next
+    const { signal } = next.tasks
+    const fenced = next.fenced(client)
     const events = new PodEvents(platform, fenced, settings)
     const api = createSchedulerApi(fenced, (pod, event) => events.record(pod, event))
-    view = watchCluster(fenced, watches, { platform, api, settings, features: config.features })
+    const view = watchCluster(fenced, next, { platform, api, settings, features: config.features })
     try {
-      await view.takeOver(signal)
-      await view.withCore(signal, (core) => {
+      await view.withCore(signal, async (core) => {
+        const term = await next.begun()
+        await view.takeOver(signal)
+        await next.informers.waitForSync(signal)
         term.started()
         platform.log.info('scheduling', { identity, nodes: core.cache.nodesTotal, ...core.queue.lengths })
-        return core.run(signal).finally(() => events.close())
+        await core.run(signal).finally(() => events.close())
       })
     } finally {
-      view = undefined
-      await Promise.all([events.close(), watches.close()])
+      if (latest === next) latest = undefined
+      await events.close()
     }
   }
+  const stall = (): string | undefined => (latest?.hasBegun ? latest.informers.stall() : undefined)
   // An extender that binds pods does so with its own client, which is not fenced.
   const hasOutsideWriter = settings.extenders.some(({ bindVerb }) => bindVerb !== undefined)
-  const election = isEnabled
-    ? runLeaderElection(platform, {
-        client,
-        leaseName,
-        namespace: leaseNamespace,
-        identity,
-        settings: hasOutsideWriter ? { ...timings, takesOverEarly: false } : timings,
-        obstacle: () => view?.stall(),
-        onStartedLeading: lead,
-      })
-    : undefined
-  if (election === undefined) tasks.run('schedule', (signal) => lead(soleTerm(signal)))
-  return {
-    isLeading: () => election?.isLeading() ?? !tasks.isClosed,
-    stall: () => election?.stall() ?? view?.stall(),
-    async close() {
-      await election?.close()
-      await tasks.close()
-    },
-  }
+  const election = runReplica(platform, {
+    client,
+    leaseName,
+    namespace: leaseNamespace,
+    identity,
+    settings: hasOutsideWriter ? { ...timings, takesOverEarly: false } : timings,
+    isAlone: !isEnabled,
+    obstacle: stall,
+    serve,
+  })
+  return { isLeading: election.isLeading, stall: () => election.stall() ?? stall(), close: election.close }
 }

@@ -2,7 +2,7 @@
 import { events } from '../api/core/event.ts'
 import type { Persisted, Pod } from '../api/persisted.ts'
 import type { Event } from '../api/types.ts'
-import type { ApiClient } from '../client/index.ts'
+import { type ApiClient, createInformers } from '../client/index.ts'
 import { TaskGroup } from '../platform/tasks.ts'
 import { podInfoOf, withNodeName } from './cache/pod-info.ts'
 import { watchCluster } from './cluster-view.ts'
@@ -47,7 +47,12 @@ export async function decideAgain(
   }))
   const tasks = new TaskGroup((error) => platform.fatal(error))
   const api = createSchedulerApi(client, () => {})
-  const view = watchCluster(client, tasks, { platform, api, settings: { profiles, extenders: [] } })
+  const informers = createInformers(platform, client, tasks)
+  const view = watchCluster(
+    client,
+    { informers, tasks },
+    { platform, api, settings: { profiles, extenders: [] } },
+  )
   const unscheduled = withNodeName(podInfoOf({ ...pod, status: {} }), '')
   try {
     return await view.withCore(signal, async (core) => {

@@ -54,7 +54,7 @@ export interface WatchStart {
   readonly withInitial: boolean
   /** The current objects, if they were read from the store because the cache cannot catch up. */
   readonly present?: CurrentObjects | undefined
-  /** Send a bookmark that marks the end of the initial events. */
+  /** Send a bookmark that marks the end of the initial events, or else of the changes from the window. */
   readonly withInitialEnd: boolean
   /** Resume after this revision. If undefined, start at the current one. */
   readonly afterRevision: number | undefined
@@ -93,8 +93,8 @@ export class Cacher {
   readonly #waiting = new Set<() => void>()
   #ring: EventRing | undefined
   readonly #extension = new Semaphore(1)
-  /** The window cannot be extended to this revision, or to an older one. */
-  #unreachable = 0
+  /** The window is not extended to this revision, or to an older one. Tests use 1 to provoke a 410. */
+  #unreachable = 1
   #revision = 0
   #changes = 0
   #watch: Watch | undefined
@@ -253,6 +253,7 @@ export class Cacher {
     const { nodeName = '' } = start
     for (const event of ring.since(afterRevision))
       if (nodeName === '' || event.nodeNames.includes(nodeName)) watcher.push(event)
+    if (start.withInitialEnd && !start.withInitial) watcher.bookmark(this.#revision, true)
     if (watcher.end === 'open') this.#watchers.add(watcher, nodeName)
     return watcher
   }

@@ -12,7 +12,7 @@ import type { ValueTransformer } from '../storage/value-transformer.ts'
 import { CacheEvent } from './cache-event.ts'
 import type { CacheLimits } from './cache-limits.ts'
 
-/** The store ignores a progress request while it replays the history. */
+/** etcd ignores a progress request while it replays the history. */
 const progressIntervalMs = 20
 
 export interface HistorySource {

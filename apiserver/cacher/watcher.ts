@@ -71,10 +71,10 @@ export class Watcher {
   }
 
   /** Queues a bookmark, if the client allows them. */
-  bookmark(revision: number): void {
+  bookmark(revision: number, isInitialEnd = false): void {
     if (this.#end !== 'open' || !this.#options.wantsBookmarks) return
     if (revision < this.#options.afterRevision) return
-    this.#enqueue({ kind: 'bookmark', revision, isInitialEnd: false })
+    this.#enqueue({ kind: 'bookmark', revision, isInitialEnd })
   }
 
   /**

@@ -30,6 +30,8 @@ export interface ListOptions {
   /** '' when absent. */
   readonly resourceVersion: string
   readonly match: '' | 'Exact' | 'NotOlderThan'
+  /** `resourceVersionMatch=CatchUp`, which is Skedia's own; see `watch.ts`. */
+  readonly catchesUp: boolean
   readonly timeoutSeconds: number | undefined
   readonly allowBookmarks: boolean
   readonly sendInitialEvents: boolean | undefined
@@ -38,11 +40,14 @@ export interface ListOptions {
 /** @throws ApiError 400 or 422 */
 export function parseListOptions(query: URLSearchParams, isWatch: boolean): ListOptions {
   const initial = query.get('sendInitialEvents')
+  const match = query.get('resourceVersionMatch') ?? ''
+  const catchesUp = isWatch && match === 'CatchUp' && Number(query.get('resourceVersion')) > 0
   const options: ListOptions = {
     limit: parseCount(query, 'limit', limitMax) ?? 0,
     continueToken: query.get('continue') ?? '',
     resourceVersion: query.get('resourceVersion') ?? '',
-    match: parseMatch(query.get('resourceVersionMatch') ?? ''),
+    match: catchesUp ? '' : parseMatch(match),
+    catchesUp,
     timeoutSeconds: parseCount(query, 'timeoutSeconds', timeoutSecondsMax),
     allowBookmarks: isTrue(query.get('allowWatchBookmarks')),
     sendInitialEvents: initial === null ? undefined : isTrue(initial),

@@ -5,6 +5,9 @@
  *     resourceVersion N           changes after N, or a 410 ERROR event if N is too old
  *     sendInitialEvents=true      existing objects, a `k8s.io/initial-events-end` bookmark, then changes
  *
+ * With `resourceVersionMatch=CatchUp`, a watch from N sends the same bookmark once it has delivered every write
+ * that was acknowledged before the request. A new leader needs that (docs/decisions/fenced-leaders.md).
+ *
  * A watch ends after `timeoutSeconds` (default: 30 to 60 minutes), with a final bookmark if bookmarks were
  * requested. It ends immediately if the client falls too far behind.
  * Source: k8s.io/apiserver pkg/endpoints/handlers/{watch,get}.go; KEP-3157.
@@ -84,6 +87,11 @@ async function waitUntilFresh(
 ): Promise<CurrentObjects | undefined> {
   const { kind, signal, selection, options } = request
   await waitUntilLoaded(cacher, options.sendInitialEvents ? undefined : revision, signal)
+  if (revision !== undefined && options.catchesUp) {
+    const isCurrent = await freshObjects(sources, kind, undefined, signal)
+    // A store that was restored from a backup can be behind the client.
+    if (!isCurrent || cacher.revision < revision) throw new RevisionTooOld(revision, cacher.revision)
+  }
   if (revision !== undefined && !options.sendInitialEvents) return undefined
   const isFresh = await freshObjects(sources, kind, revision, signal)
   sometimes('watch: the initial events come from the store', !isFresh)
@@ -122,7 +130,7 @@ function startWatcher(
     matches: usesConversionWebhook(kind) ? () => true : selection.matches,
     withInitial,
     present,
-    withInitialEnd: options.sendInitialEvents === true && options.allowBookmarks,
+    withInitialEnd: (options.sendInitialEvents === true || options.catchesUp) && options.allowBookmarks,
     afterRevision: revision === undefined || revision === 0 ? undefined : revision,
     wantsBookmarks: options.allowBookmarks,
   })

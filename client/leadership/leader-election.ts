@@ -49,7 +49,7 @@ import {
 import { LeaseView } from './lease-view.ts'
 import { type LeaseWriter, leasesFor, released } from './lease-writes.ts'
 import { awaitSuspicion } from './suspicion.ts'
-import { fencedClient, type LeaderTerm, TermFence } from './term.ts'
+import { type LeaderTerm, TermFence } from './term.ts'
 
 export interface LeaderElectionSettings extends Partial<LeaderElectionTimings> {
   /** Whether to replace a fenced holder early, and to allow the same. Default: unless a timing is given. */
@@ -64,7 +64,7 @@ export interface LeaderElectionOptions {
   /** The Lease's holderIdentity. Must be unique among the candidates. */
   readonly identity: string
   readonly settings?: LeaderElectionSettings | undefined
-  /** Called and awaited on each acquisition. It must write only through `term.fenced`, from new caches. */
+  /** Called and awaited on each acquisition. `replica.ts` has the rules for its work. */
   readonly onStartedLeading: (term: LeaderTerm) => void | Promise<void>
   /** Why the leader cannot do its work, if it cannot. It then releases the Lease to another candidate. */
   readonly obstacle?: () => string | undefined
@@ -78,7 +78,7 @@ export interface LeaderElection extends Component {
   stall(): string | undefined
 }
 
-type ElectionPlatform = Pick<ClientPlatform, 'clock' | 'random' | 'log' | 'metrics'> & {
+export type ElectionPlatform = Pick<ClientPlatform, 'clock' | 'random' | 'log' | 'metrics'> & {
   readonly fatal: (error: Error) => void
 }
 
@@ -298,7 +298,7 @@ class Elector {
     log.info('became leader', { lease: leaseName, identity })
     const term: LeaderTerm = {
       signal: work.signal,
-      fenced: (client) => fencedClient(client, fence),
+      fence,
       exclusiveFromMs:
         exactClock(clock).monotonicMs() + (this.#holder.term.waitsUntilMs - clock.monotonicMs()),
       started: () => {

@@ -7,8 +7,8 @@ import type { ApiClient, ApiObject, Fence, ResourceClient } from '../api-client.
 export interface LeaderTerm {
   /** Aborts when leadership is lost or released. */
   readonly signal: AbortSignal
-  /** Returns a client whose writes are refused once another term has begun. */
-  fenced(client: ApiClient): ApiClient
+  /** With it, a write is refused once another term has begun. Undefined if there is no Lease. */
+  readonly fence: Fence | undefined
   /**
    * The monotonic time from which no predecessor can still be acting. Whatever cannot be fenced, such as a
    * call to a storage driver or a cloud, must wait until then.
@@ -16,11 +16,6 @@ export interface LeaderTerm {
   readonly exclusiveFromMs: number
   /** Call this once the caches are filled. Until then a late renewal is expected, and raises no suspicion. */
   started(): void
-}
-
-/** The term of a replica that runs without a Lease. */
-export function soleTerm(signal: AbortSignal): LeaderTerm {
-  return { signal, fenced: (client) => client, exclusiveFromMs: 0, started: () => {} }
 }
 
 /** Gives the API client the term for each request, and records whether the term's writes could be sent. */
@@ -58,13 +53,13 @@ export class TermFence implements Fence {
 }
 
 /**
- * Adds `fence` to every call. Reads are not conditional on the term. They carry the fence because a
+ * Adds the fence to every call. Reads are not conditional on the term. They carry the fence because a
  * controller's first request of any kind may have to create its ServiceAccount, which is a write.
  */
-export function fencedClient(client: ApiClient, fence: Fence): ApiClient {
+export function fencedClient(client: ApiClient, fenceOf: () => Fence | undefined): ApiClient {
   return {
-    read: (path, options) => client.read(path, { ...options, fence }),
-    raw: (request) => client.raw({ ...request, fence }),
+    read: (path, options) => client.read(path, { ...options, fence: fenceOf() }),
+    raw: (request) => client.raw({ ...request, fence: fenceOf() }),
     close: () => client.close(),
     resource: <T extends ApiObject>(
       resource: Resource<T>,
@@ -72,21 +67,21 @@ export function fencedClient(client: ApiClient, fence: Fence): ApiClient {
     ): ResourceClient<T, Persisted<T>> => {
       const inner = client.resource(resource, namespace)
       return {
-        get: (name, options) => inner.get(name, { ...options, fence }),
-        list: (options) => inner.list({ ...options, fence }),
-        watch: (options) => inner.watch({ ...options, fence }),
+        get: (name, options) => inner.get(name, { ...options, fence: fenceOf() }),
+        list: (options) => inner.list({ ...options, fence: fenceOf() }),
+        watch: (options) => inner.watch({ ...options, fence: fenceOf() }),
         getSubresource: (name, subresource, options) =>
-          inner.getSubresource(name, subresource, { ...options, fence }),
-        create: (object, options) => inner.create(object, { ...options, fence }),
-        update: (object, options) => inner.update(object, { ...options, fence }),
-        updateStatus: (object, options) => inner.updateStatus(object, { ...options, fence }),
-        patch: (name, patch, options) => inner.patch(name, patch, { ...options, fence }),
-        delete: (name, options) => inner.delete(name, { ...options, fence }),
-        deleteCollection: (options) => inner.deleteCollection({ ...options, fence }),
+          inner.getSubresource(name, subresource, { ...options, fence: fenceOf() }),
+        create: (object, options) => inner.create(object, { ...options, fence: fenceOf() }),
+        update: (object, options) => inner.update(object, { ...options, fence: fenceOf() }),
+        updateStatus: (object, options) => inner.updateStatus(object, { ...options, fence: fenceOf() }),
+        patch: (name, patch, options) => inner.patch(name, patch, { ...options, fence: fenceOf() }),
+        delete: (name, options) => inner.delete(name, { ...options, fence: fenceOf() }),
+        deleteCollection: (options) => inner.deleteCollection({ ...options, fence: fenceOf() }),
         createSubresource: (name, subresource, body, options) =>
-          inner.createSubresource(name, subresource, body, { ...options, fence }),
+          inner.createSubresource(name, subresource, body, { ...options, fence: fenceOf() }),
         updateSubresource: (name, subresource, body, options) =>
-          inner.updateSubresource(name, subresource, body, { ...options, fence }),
+          inner.updateSubresource(name, subresource, body, { ...options, fence: fenceOf() }),
       }
     },
   }

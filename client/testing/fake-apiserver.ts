@@ -1,7 +1,7 @@
 /** Serves the model API over HTTP on the simulated network, so that the real client runs unchanged. */
 import type { Kind, KubeObject } from '../../api/kind.ts'
 import { trusted } from '../../api/meta/json.ts'
-import { ApiError, pageNotFound } from '../../api/meta/status.ts'
+import { ApiError, invalid, pageNotFound } from '../../api/meta/status.ts'
 import type { ByteSource, HttpRequest, HttpResponse } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { readAll } from '../../platform/read-all.ts'
@@ -143,6 +143,8 @@ async function read(
     const { items, ...metadata } = await backend.list(target, selectors)
     return json(200, { kind: `${target.kind.kind}List`, metadata, items })
   }
+  if (query.has('resourceVersionMatch'))
+    throw invalid({ group: 'meta.k8s.io', resource: 'ListOptions' }, '', [])
   const stream = await backend.watch(target, { ...selectors, resourceVersion })
   let bookmark: unknown
   const timer = clock.setTimer(Number(timeoutSeconds) * 1000, () => {

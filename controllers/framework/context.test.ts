@@ -1,8 +1,7 @@
 import t from 'tap'
-import { createApiClient, soleTerm } from '../../client/index.ts'
+import { createApiClient, NextTerm } from '../../client/index.ts'
 import { sleep } from '../../platform/clock.ts'
 import { simIdentity, SimWorld } from '../../platform/sim/index.ts'
-import { TaskGroup } from '../../platform/tasks.ts'
 import { createContext } from './context.ts'
 
 function setUp() {
@@ -10,13 +9,10 @@ function setUp() {
   const { platform } = world.startProcess({ name: 'c1', machine: world.machine('c1') })
   const tls = simIdentity('ca', 'c1')
   const client = createApiClient(platform, { servers: ['https://a1:6443'], tls, userAgent: 'test' })
-  const tasks = new TaskGroup((error) => t.fail(error.message))
-  const running = createContext(
-    platform,
-    { identity: 'c1', client, rootCa: 'ca' },
-    tasks,
-    soleTerm(tasks.signal),
-  )
+  const term = new NextTerm(platform, client)
+  const { tasks } = term
+  void term.lead({ signal: tasks.signal, fence: undefined, exclusiveFromMs: 0, started: () => {} })
+  const running = createContext(platform, { identity: 'c1', client, rootCa: 'ca' }, term)
   return { world, platform, tasks, running }
 }
 

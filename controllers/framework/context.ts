@@ -9,11 +9,10 @@ import {
 } from '../../api/meta/status.ts'
 import {
   createEventRecorder,
-  createInformers,
   type EventRecorder,
   type Informers,
   type Syncing,
-  type LeaderTerm,
+  type NextTerm,
   WorkQueue,
 } from '../../client/index.ts'
 import { messageOf } from '../../platform/assert.ts'
@@ -38,15 +37,14 @@ const retryDelayMsMax = 60_000
 export interface RunningContext {
   contextOf(controller: Omit<Controller, 'start'>): ControllerContext
   /**
-   * Starts the informers, and each controller once its own caches have synced. Resolves when all have.
+   * Starts the informers, and each controller once the term has begun and its own caches have synced.
+   * Resolves when all have.
    * @throws the signal's reason
    */
   start(): Promise<void>
   hasStarted(): boolean
   /** By controller, the failure of a cache that it depends on. */
   stalls(): ReadonlyMap<string, string>
-  /** Closes the event recorders. The caller closes the task group. */
-  close(): Promise<void>
 }
 
 /** What one controller has asked for during its setup. */
@@ -60,23 +58,23 @@ interface Setup extends Omit<Controller, 'start'> {
 /** A task with a longer period waits for objects to age, and not for them to change. */
 const pollPeriodMsMax = 60_000
 
-/** A context whose background work runs in `tasks`. */
+/** The controllers' handlers run while the replica stands by, and their keys wait for the term. */
 export function createContext(
   platform: ControllerPlatform,
   config: ControllerManagerConfig,
-  tasks: TaskGroup,
-  term: LeaderTerm,
+  term: NextTerm,
 ): RunningContext {
   const { clock } = platform
-  const informers = createInformers(platform, config.client, tasks)
+  const { informers, tasks } = term
   const recorders = new Map<string, EventRecorder>()
   const setups: Setup[] = []
   let hasStarted = false
   const startWhenReady = async (setup: Setup, signal: AbortSignal): Promise<void> => {
-    const overlapMs = term.exclusiveFromMs - clock.monotonicMs()
+    const overlapMs = (await term.begun()).exclusiveFromMs - clock.monotonicMs()
     if (setup.callsOutside && overlapMs > 0) await sleep(clock, overlapMs, signal)
     await informers.waitForSync(signal, setup.caches)
     setup.isRunning = true
+    for (const queue of setup.queues) queue.release()
     for (const start of setup.starters) start()
   }
   return {
@@ -96,9 +94,9 @@ export function createContext(
         features: config.features ?? defaultFeatures,
         signal: tasks.signal,
         recorder: (component) => {
-          const recorder = recorders.get(component) ?? createEventRecorder(platform, client, { component })
+          const recorder =
+            recorders.get(component) ?? term.during(createEventRecorder(platform, client, { component }))
           recorders.set(component, recorder)
-          if (tasks.isClosed) recorder.close().catch(platform.fatal)
           return recorder
         },
         nowMs: () => clock.wallMs(),
@@ -109,14 +107,13 @@ export function createContext(
       informers.start()
       tasks.run('clock steps', (signal) => followClockSteps(platform, setups, signal))
       for (const setup of setups) tasks.run(setup.name, (signal) => startWhenReady(setup, signal))
+      const { started } = await term.begun()
       await informers.waitForSync(tasks.signal)
       hasStarted = true
+      started()
     },
     hasStarted: () => hasStarted,
     stalls: () => (informers.stall() ? stallsOf(informers, setups) : new Map()),
-    close: async () => {
-      await Promise.all([...recorders.values()].map((recorder) => recorder.close()))
-    },
   }
 }
 
@@ -169,7 +166,7 @@ function loopsOf(
   const { clock, metrics } = platform
   return {
     reconciler: (name, reconciler) => {
-      const queue = new WorkQueue({ clock, name, metrics, maxDelayMs: retryDelayMsMax })
+      const queue = new WorkQueue({ clock, name, metrics, maxDelayMs: retryDelayMsMax, isHeld: true })
       tasks.signal.addEventListener('abort', () => queue.close(), { once: true })
       queues.push(queue)
       starters.push(() => startWorkers({ platform, tasks, name, queue, reconciler }))

@@ -1,6 +1,7 @@
 /**
- * The interface between the manager and a controller: a name and a setup function. Setup runs before the
- * informers start, workers begin once its own caches have synced, and all stops when leadership is lost.
+ * The interface between the manager and a controller: a name and a setup function. Setup and the handlers
+ * of informers also run in a standby, so they must send no request. Workers begin once the replica leads and
+ * their own caches have synced, and all stops when leadership is lost.
  */
 import type { Features } from '../../api/features.ts'
 import type { Gate } from '../../api/gates.ts'

@@ -307,7 +307,11 @@ export class Audit {
   }
 }
 
-function describeRead(verb: string, { kind, namespace }: Collection, options: ListOptions): string {
+function describeRead(
+  verb: string,
+  { kind, namespace }: Collection,
+  options: ListOptions | WatchOptions,
+): string {
   const query = JSON.stringify({ ...options, signal: undefined, timeoutMs: undefined })
   return `a ${verb} of ${kind.resource} in ${namespace ?? 'the cluster'} with ${query}`
 }

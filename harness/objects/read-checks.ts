@@ -71,6 +71,8 @@ export class WatchCheck {
   #cursors: readonly Cursor[]
   #isInitialEndDue: boolean
   readonly #allowsBookmarks: boolean
+  /** The revision that the first bookmark must have reached, if the watch has asked to catch up. */
+  #catchesUpTo: number | undefined
 
   /** A watch without a resourceVersion does not say where it began, so every possible start is followed. */
   constructor(selection: Selection, options: WatchOptions, window: Window) {
@@ -82,6 +84,7 @@ export class WatchCheck {
     this.#selection = selection
     this.#allowsBookmarks = allowWatchBookmarks !== false
     this.#isInitialEndDue = Boolean(sendInitialEvents && allowWatchBookmarks)
+    this.#catchesUpTo = options.resourceVersionMatch === 'CatchUp' ? window.floor : undefined
     this.#cursors = [oldest, ...later.filter((revision) => revision <= window.ceiling)].map((position) => ({
       position,
       initial: new Map((hasInitial ? selection.listAt(position) : []).map((each) => [keyOf(each), each])),
@@ -93,7 +96,7 @@ export class WatchCheck {
     if (event.type === 'BOOKMARK' && !this.#allowsBookmarks) return 'got a bookmark, which it does not allow'
     const last = this.#cursors.at(-1)
     this.#cursors = this.#cursors.filter((cursor) => this.#advance(cursor, event, ceiling))
-    if (event.type === 'BOOKMARK') this.#isInitialEndDue = false
+    if (event.type === 'BOOKMARK') [this.#isInitialEndDue, this.#catchesUpTo] = [false, undefined]
     if (this.#cursors.length > 0 || !last) return undefined
     const found = event.type === 'BOOKMARK' ? event.resourceVersion : describeObject(event.object)
     return `at version ${last.position} got ${event.type} ${found}, expected ${this.#due(last) ?? 'nothing'}`
@@ -124,8 +127,8 @@ export class WatchCheck {
     const at = event.type === 'BOOKMARK' ? Number(event.resourceVersion) : revisionOf(event.object)
     const isValid =
       event.type === 'BOOKMARK'
-        ? event.isInitialEventsEnd === this.#isInitialEndDue &&
-          at >= position &&
+        ? event.isInitialEventsEnd === (this.#isInitialEndDue || this.#catchesUpTo !== undefined) &&
+          at >= Math.max(position, this.#catchesUpTo ?? 0) &&
           at <= ceiling &&
           !(next && revisionOf(next.object) <= at)
         : !this.#isInitialEndDue && deepEqual(event, next)

@@ -119,6 +119,7 @@ function openWatch(
   const notifier = new Notifier()
   let position = Number(options.resourceVersion)
   let arrived: WatchEvent<KubeObject>[] = []
+  let isCatchingUp = options.resourceVersionMatch === 'CatchUp'
   let state: 'open' | 'timed out' | 'ended' = 'open'
   const end = (next: typeof state): void => {
     state = next
@@ -138,11 +139,12 @@ function openWatch(
   signal?.addEventListener('abort', cancel, { once: true })
   const receive = async (): Promise<void> => {
     const events: WatchEvent<KubeObject>[] = [...selection.eventsAfter(position)]
-    if (events.length === 0 && state === 'open') return await notifier.wait()
+    if (events.length === 0 && state === 'open' && !isCatchingUp) return await notifier.wait()
     const isLast = state === 'timed out'
     position = Math.max(position, api.objects.revision)
-    if (allowWatchBookmarks && (isLast || faults.occurs('lag')))
-      events.push({ type: 'BOOKMARK', resourceVersion: String(position), isInitialEventsEnd: false })
+    if (allowWatchBookmarks && (isLast || isCatchingUp || faults.occurs('lag')))
+      events.push({ type: 'BOOKMARK', resourceVersion: String(position), isInitialEventsEnd: isCatchingUp })
+    isCatchingUp = false
     if (faults.occurs('expire')) {
       await sleep(
         process.platform.clock,

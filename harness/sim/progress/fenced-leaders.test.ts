@@ -7,6 +7,7 @@ import { ServerWorld } from '../../../apiserver/server.fixture.ts'
 import {
   type ApiClient,
   createApiClient,
+  fencedClient,
   type LeaderElectionOptions,
   runLeaderElection,
   type LeaderTerm,
@@ -63,7 +64,7 @@ async function setUp(first: Partial<LeaderElectionOptions> = {}) {
       election,
       terms,
       term,
-      maps: () => term().fenced(client).resource(configMaps, 'default'),
+      maps: () => fencedClient(client, () => term().fence).resource(configMaps, 'default'),
     }
   }
   const untilLeads = async ({ election }: ReturnType<typeof candidate>) => {
@@ -152,7 +153,7 @@ t.test('a leader with an explicit timing gets its full duration', async (t) => {
 
 t.test('a holder that knows no terms ends the term, and gets its full duration', async (t) => {
   const { world, servers, c1, c2, allLeases, untilLeads } = await setUp()
-  const maps = c1.term().fenced(c2.client).resource(configMaps, 'default')
+  const maps = fencedClient(c2.client, () => c1.term().fence).resource(configMaps, 'default')
   world.pause(c1.process)
   // An older release under the same identity, which keeps the annotation.
   const spec = { renewTime: formatMicroTime(c2.process.platform.clock.wallMs()) }
@@ -250,7 +251,7 @@ for (const [name, delayMs, isLost] of [
 
 t.test('a term grants no permission', async (t) => {
   const { servers, c1, connect } = await setUp()
-  const guest = c1.term().fenced(connect('guest', 'a1', userIdentity('guest')).client)
+  const guest = fencedClient(connect('guest', 'a1', userIdentity('guest')).client, () => c1.term().fence)
   await t.rejects(servers.settle(guest.resource(configMaps, 'default').create(mapOf('a'))), { code: 403 })
 })
 

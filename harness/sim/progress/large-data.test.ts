@@ -6,6 +6,7 @@ import { secrets } from '../../../api/core/secret.ts'
 import { ServerWorld } from '../../../apiserver/server.fixture.ts'
 import { listAll } from '../../../client/index.ts'
 import { adminIdentity, simApiClient, startSimControllers } from '../../../cluster/simulated/components.ts'
+import type { ControllerManager } from '../../../controllers/index.ts'
 import { type HttpClient, NetworkError } from '../../../platform/network.ts'
 import { SimWorld, simIdentity, simTokenKey } from '../../../platform/sim/index.ts'
 
@@ -115,3 +116,41 @@ t.test('a leader that cannot list pods gives way to one that can', async (t) => 
   t.same([first.isLeading(), second.isLeading(), await podCount()], [false, true, 1])
   t.match(first.stall(), /cannot list or watch .*pods/)
 })
+
+for (const [canCatchUp, claim] of [
+  [true, 'a standby takes over without a list, and first sees what its watch has missed'],
+  [false, 'a standby lists again if the apiserver cannot catch up a watch'],
+] as const)
+  t.test(claim, async (t) => {
+    const { world, servers, client, startManager, podCount } = await setUp()
+    const first = await startManager('c1', (inner) => (call) => inner.request(call))
+    await world.run(1000)
+    let requests: string[] = []
+    const second: ControllerManager = await startManager('c2', (inner) => async (call) => {
+      requests.push(`${call.method} ${call.url}`)
+      const response = await inner.request({
+        ...call,
+        url: canCatchUp ? call.url : call.url.replace('CatchUp', 'X'),
+      })
+      if (!/v1\/pods\?watch=/.test(call.url) || second.isLeading()) return response
+      return {
+        ...response,
+        body: { read: () => new Promise(() => {}), cancel: () => response.body.cancel() },
+      }
+    })
+    await world.run(6000)
+    const scale = (replicas: number) =>
+      servers.settle(
+        client.resource(deployments, 'default').patch('web', { spec: { replicas } }, { type: 'merge' }),
+      )
+    await scale(3)
+    await world.run(1000)
+    const count = (pattern: RegExp) => requests.filter((request) => pattern.test(request)).length
+    t.same([await podCount(), count(/^(?!GET)/), count(/v1\/pods\?limit/)], [3, 0, 1], 'it only reads')
+    requests = []
+    await servers.settle(first.close())
+    await scale(4)
+    await world.run(1000)
+    t.same([second.status().running, await podCount(), count(/^POST .*\/pods\?/)], [true, 4, 1])
+    t.equal(count(/v1\/pods\?limit/), canCatchUp ? 0 : 1)
+  })

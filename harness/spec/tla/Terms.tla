@@ -20,7 +20,9 @@ Rules == {"check-term",        \* An apiserver refuses a write whose term is not
           "bind-record",       \* A record is void once a holder that does not know it has written the Lease.
           "drain-first",       \* A holder promises only when its unfenced writes have ended.
           "withdraw-first",    \* A holder sends unfenced writes only after it has withdrawn its promise.
-          "fresh-caches",      \* A leader fills its caches after it has acquired the Lease.
+          "fresh-caches",      \* A leader asks its caches to catch up only after it has acquired the Lease.
+          "read-revision",     \* The apiserver takes the goal of that from a consistent read, not from its own cache.
+          "await-bookmark",    \* The leader acts only when its caches have reached the goal.
           "defer-calls",       \* After an early takeover, outside calls wait for the predecessor's duration.
           "inherit-overlap"}   \* A leader that is still waiting passes that wait on to its successor.
 
@@ -30,18 +32,21 @@ VARIABLES lease,    \* `holder` is the current term. `record` is the term that i
           mode,     \* By term: "fenced", "unfenced", or "foreign" for a program that knows no terms.
           expired,  \* The terms whose duration has passed, or whose leader has released the Lease.
           waits,    \* By term: the earlier terms that must expire before it makes outside calls.
-          cache,    \* By term: the number of applied writes that its caches include, or -1.
-          requests, \* Writes in flight. `checked` is the Lease's revision when an apiserver checked the term.
+          cache,    \* By term: the number of applied writes that its caches include.
+          goal,     \* By term: the number that they must reach, or -1 before it has asked.
+          requests, \* Writes in flight. `checked` is the Lease's revision when an apiserver checked the term,
+                    \* and `known` is what the sender's caches included.
           sent,
           applied,  \* History: the term of each applied write.
           faults    \* History: what has gone wrong.
 
-vars == <<lease, mode, expired, waits, cache, requests, sent, applied, faults>>
+vars == <<lease, mode, expired, waits, cache, goal, requests, sent, applied, faults>>
 Terms == 1..TermsMax
 
 Init == /\ lease = [holder |-> 0, record |-> 0, promise |-> FALSE, revision |-> 1]
         /\ mode = [t \in Terms |-> "foreign"] /\ expired = {0} /\ waits = [t \in 0..TermsMax |-> {}]
-        /\ cache = [t \in Terms |-> -1] /\ requests = {} /\ sent = 0 /\ applied = {} /\ faults = {}
+        /\ cache = [t \in Terms |-> 0] /\ goal = [t \in Terms |-> -1]
+        /\ requests = {} /\ sent = 0 /\ applied = {} /\ faults = {}
 
 Recorded == IF On("bind-record") /\ lease.record # lease.holder THEN 0 ELSE lease.record
 IsPromised == Recorded # 0 /\ lease.promise
@@ -57,7 +62,7 @@ Acquire(how) ==
                 ELSE [lease EXCEPT !.holder = t, !.record = t, !.promise = (how = "fenced")])
        /\ mode' = [mode EXCEPT ![t] = how]
        /\ waits' = [waits EXCEPT ![t] = IF isEarly /\ On("defer-calls") THEN {lease.holder} ELSE {}]
-       /\ UNCHANGED <<expired, cache, requests, sent, applied, faults>>
+       /\ UNCHANGED <<expired, cache, goal, requests, sent, applied, faults>>
 
 \* A renewal is conditional on the Lease's revision, so only the holder's succeeds.
 Renew(t, promise) ==
@@ -65,35 +70,42 @@ Renew(t, promise) ==
     /\ promise => mode[t] = "fenced" /\ (On("drain-first") => ~HasUnfenced(t))
     /\ Write([lease EXCEPT !.promise = promise])
     /\ mode' \in {[mode EXCEPT ![t] = how] : how \in IF promise THEN {"fenced"} ELSE {"fenced", "unfenced"}}
-    /\ UNCHANGED <<expired, waits, cache, requests, sent, applied, faults>>
+    /\ UNCHANGED <<expired, waits, cache, goal, requests, sent, applied, faults>>
 
 StopFencing(t) ==
     /\ ~On("withdraw-first") /\ mode[t] = "fenced" /\ mode' = [mode EXCEPT ![t] = "unfenced"]
-    /\ UNCHANGED <<lease, expired, waits, cache, requests, sent, applied, faults>>
+    /\ UNCHANGED <<lease, expired, waits, cache, goal, requests, sent, applied, faults>>
 
 \* A leader that is still waiting does not release the Lease, and writes a duration that covers its wait.
 Expire(t) ==
     /\ t <= lease.holder /\ t \notin expired /\ ~HasUnfenced(t)
     /\ On("inherit-overlap") => waits[t] \subseteq expired
     /\ expired' = expired \cup {t}
-    /\ UNCHANGED <<lease, mode, waits, cache, requests, sent, applied, faults>>
+    /\ UNCHANGED <<lease, mode, waits, cache, goal, requests, sent, applied, faults>>
 
-List(t) ==
-    /\ cache[t] = -1 /\ (On("fresh-caches") => t <= lease.holder)
-    /\ cache' = [cache EXCEPT ![t] = Cardinality(applied)]
-    /\ UNCHANGED <<lease, mode, expired, waits, requests, sent, applied, faults>>
+\* A list or a watch event. A standby receives them too.
+Observe(t) ==
+    /\ sent < WritesMax /\ cache[t] < Cardinality(applied) /\ cache' = [cache EXCEPT ![t] = @ + 1]
+    /\ UNCHANGED <<lease, mode, expired, waits, goal, requests, sent, applied, faults>>
+
+CatchUp(t) ==
+    /\ goal[t] = -1 /\ (On("fresh-caches") => t <= lease.holder)
+    /\ goal' = [goal EXCEPT ![t] = IF On("read-revision") THEN Cardinality(applied) ELSE cache[t]]
+    /\ UNCHANGED <<lease, mode, expired, waits, cache, requests, sent, applied, faults>>
 
 Send(t) ==
-    /\ t <= lease.holder /\ cache[t] >= 0 /\ sent < WritesMax /\ (mode[t] # "fenced" => t \notin expired)
+    /\ t <= lease.holder /\ goal[t] >= 0 /\ (On("await-bookmark") => cache[t] >= goal[t])
+    /\ sent < WritesMax /\ (mode[t] # "fenced" => t \notin expired)
     /\ sent' = sent + 1
-    /\ requests' = requests \cup {[id |-> sent, term |-> t, isFenced |-> mode[t] = "fenced", checked |-> 0]}
-    /\ UNCHANGED <<lease, mode, expired, waits, cache, applied, faults>>
+    /\ requests' = requests \cup {[id |-> sent, term |-> t, isFenced |-> mode[t] = "fenced", checked |-> 0,
+                                   known |-> cache[t]]}
+    /\ UNCHANGED <<lease, mode, expired, waits, cache, goal, applied, faults>>
 
 \* An apiserver may remember this result for any time, and repeats it when a comparison has failed.
 Check(r) ==
     /\ r.isFenced /\ (On("check-term") => r.term = Recorded)
     /\ requests' = (requests \ {r}) \cup {[r EXCEPT !.checked = lease.revision]}
-    /\ UNCHANGED <<lease, mode, expired, waits, cache, sent, applied, faults>>
+    /\ UNCHANGED <<lease, mode, expired, waits, cache, goal, sent, applied, faults>>
 
 Apply(r) ==
     /\ \/ ~r.isFenced
@@ -101,11 +113,12 @@ Apply(r) ==
        \/ ~On("fail-closed")
     /\ requests' = requests \ {r} /\ applied' = applied \cup {<<r.id, r.term>>}
     /\ faults' = faults \cup (IF r.term # lease.holder THEN {"deposed"} ELSE {})
-                        \cup (IF cache[r.term] < Cardinality({w \in applied : w[2] < r.term}) THEN {"stale"} ELSE {})
-    /\ UNCHANGED <<lease, mode, expired, waits, cache, sent>>
+                        \cup (IF r.known < Cardinality({w \in applied : w[2] < r.term}) THEN {"stale"} ELSE {})
+    /\ UNCHANGED <<lease, mode, expired, waits, cache, goal, sent>>
 
 Next == \/ \E how \in {"fenced", "unfenced", "foreign"} : Acquire(how)
-        \/ \E t \in Terms : Renew(t, TRUE) \/ Renew(t, FALSE) \/ StopFencing(t) \/ Expire(t) \/ List(t) \/ Send(t)
+        \/ \E t \in Terms : Renew(t, TRUE) \/ Renew(t, FALSE) \/ StopFencing(t) \/ Expire(t)
+        \/ \E t \in Terms : Observe(t) \/ CatchUp(t) \/ Send(t)
         \/ \E r \in requests : Check(r) \/ Apply(r)
 
 Spec == Init /\ [][Next]_vars

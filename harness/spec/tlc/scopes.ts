@@ -158,7 +158,14 @@ export const scopes: readonly Scope[] = [
     },
     shows: [
       ...['check-term', 'compare-lease', 'fail-closed', 'need-promise', 'bind-record', 'drain-first'],
-      ...['withdraw-first', 'fresh-caches', 'defer-calls', 'inherit-overlap'],
+      ...[
+        'withdraw-first',
+        'fresh-caches',
+        'read-revision',
+        'await-bookmark',
+        'defer-calls',
+        'inherit-overlap',
+      ],
     ],
   },
   {

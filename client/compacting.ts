@@ -1,0 +1,73 @@
+/**
+ * Reduces the memory of cached objects.
+ *
+ * As in kube-controller-manager, they have no `managedFields`, which are nearly half of a pod. An update
+ * without them keeps the stored ones. They also share equal parts, because the pods of a workload differ in
+ * little but their names, addresses and times.
+ */
+import { isNumber } from '../api/meta/int64.ts'
+import type { ApiObject } from './api-client.ts'
+import type { Informer } from './informer.ts'
+import type { ReflectorTarget } from './reflector.ts'
+
+type Tree = Record<string, unknown>
+
+/** Takes ownership of the objects that it is given. */
+export function compacting<T extends ApiObject>(
+  cache: ReflectorTarget<T> & Pick<Informer<T>, 'get'>,
+): ReflectorTarget<T> {
+  let last: T | undefined
+  const compact = (object: T): T => {
+    const { managedFields, ...metadata } = object.metadata
+    const trimmed = managedFields === undefined ? object : { ...object, metadata }
+    // A list is in order of names, and changes come in bursts, so the last object is probably a sibling.
+    share(trimmed, last, cache.get(metadata.namespace, metadata.name ?? ''))
+    last = trimmed
+    return trimmed
+  }
+  return {
+    replace: (items, version) => cache.replace(items.map(compact), version),
+    apply: (event) =>
+      cache.apply(event.type === 'BOOKMARK' ? event : { ...event, object: compact(event.object) }),
+  }
+}
+
+/**
+ * Returns `first` or `second` if it equals `value`, including the order of its keys. Otherwise it returns
+ * `value`, after replacing its parts likewise.
+ */
+export function share(value: unknown, first: unknown, second: unknown): unknown {
+  // Equal strings are still separate copies.
+  if (value === first) return first
+  if (value === second) return second
+  if (!isTree(value) || Object.isFrozen(value)) return value
+  const [one, other] = [treeLike(value, first), treeLike(value, second)]
+  if (!one && !other) return value
+  const keys = Object.keys(value)
+  let [isFirst, isSecond] = [hasKeys(one, keys), hasKeys(other, keys)]
+  for (const key of keys) {
+    const part = share(value[key], partOf(one, key), partOf(other, key))
+    value[key] = part
+    isFirst &&= part === one?.[key]
+    isSecond &&= part === other?.[key]
+  }
+  if (isFirst) return first
+  return isSecond ? second : value
+}
+
+function isTree(value: unknown): value is Tree {
+  return typeof value === 'object' && value !== null && !isNumber(value)
+}
+
+function treeLike(value: Tree, candidate: unknown): Tree | undefined {
+  return isTree(candidate) && Array.isArray(candidate) === Array.isArray(value) ? candidate : undefined
+}
+
+function partOf(tree: Tree | undefined, key: string): unknown {
+  return tree && Object.hasOwn(tree, key) ? tree[key] : undefined
+}
+
+function hasKeys(tree: Tree | undefined, keys: readonly string[]): boolean {
+  const own = tree && Object.keys(tree)
+  return own?.length === keys.length && own.every((key, index) => key === keys[index])
+}
