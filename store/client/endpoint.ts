@@ -43,7 +43,7 @@ export interface EndpointEvents {
   /** Called when the member has answered a ping, which updates its `revision`. */
   readonly onRevision: (endpoint: Endpoint) => void
   /** What depends on the connection, and so how soon its failure must be noticed. */
-  readonly use: () => keyof typeof silencesMs
+  readonly use: (endpoint: Endpoint) => keyof typeof silencesMs
   readonly onMessage: (endpoint: Endpoint, message: Message) => void
 }
 
@@ -89,7 +89,7 @@ export class Endpoint {
     this.#events = events
     this.#dialTimeouts = new DialTimeouts(platform.clock)
     this.#detector = new FailureDetector(platform.clock, {
-      silenceMs: () => this.#hello && silencesMs[this.#isAwaited ? 'requests' : events.use()],
+      silenceMs: () => this.#hello && silencesMs[this.#isAwaited ? 'requests' : events.use(this)],
       slowdown: () => this.slowdown,
       ping: () => this.#ping(),
       onSuspect: (silentMs) => this.#down(`no response for ${Math.round(silentMs)} ms`),
@@ -127,6 +127,11 @@ export class Endpoint {
 
   start(): void {
     this.#dial()
+  }
+
+  /** Call this when more begins to depend on the connection. */
+  expect(): void {
+    this.#detector.expect()
   }
 
   close(): void {

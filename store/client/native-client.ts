@@ -1,6 +1,9 @@
 /**
  * The native protocol client. It stays connected to every member, so failover needs no new connection.
  * Members announce a new leader as soon as they learn of it, and waiting writes are sent immediately.
+ *
+ * Watches follow the leader too. It has each change first, and an idle client then depends on one connection,
+ * whose traffic makes most pings unnecessary.
  */
 import { defined } from '../../platform/assert.ts'
 import { type Clock, type Timer, withLivenessClock } from '../../platform/clock.ts'
@@ -76,7 +79,7 @@ class NativeClient implements StoreClient {
   #turn = 0
   #attachTimer: Timer | undefined
   readonly #lagging = new LaggingMembers()
-  /** Counts responses and batches of events. */
+  /** Counts responses and batches of events, but not progress notifications. */
   readonly #traffic = new TrafficGauge()
   #isClosed = false
 
@@ -96,7 +99,7 @@ class NativeClient implements StoreClient {
         this.#updateMembers(hint.term, memberEndpoints)
       },
       onRevision: (endpoint: Endpoint) => this.#checkLag(endpoint),
-      use: () => this.#use(),
+      use: (endpoint: Endpoint) => this.#use(endpoint),
       onMessage: (endpoint: Endpoint, message: Message) => this.#message(endpoint, message),
     }
     this.#newEndpoint = (address) => new Endpoint(platform, { address, tls: options.tls }, events)
@@ -104,19 +107,40 @@ class NativeClient implements StoreClient {
     for (const endpoint of this.#endpoints) endpoint.start()
   }
 
-  #use(): keyof typeof silencesMs {
+  #use(endpoint: Endpoint): keyof typeof silencesMs {
     if (this.#calls.size > 0 || this.#traffic.isBusy(this.#clock.monotonicMs())) return 'requests'
-    return this.#streams.size > 0 ? 'watches' : 'nothing'
+    if (this.#streams.size === 0) return 'nothing'
+    const leader = this.#leaderEndpoint()
+    const isNeeded = !leader || leader === endpoint || [...this.#streams].some(({ at }) => at === endpoint)
+    return isNeeded ? 'watches' : 'nothing'
+  }
+
+  /** Call this when the followers may soon be needed. */
+  #expectAll(): void {
+    for (const endpoint of this.#endpoints) endpoint.expect()
+  }
+
+  #moveWatches(isMisplaced: (at: Endpoint) => boolean): void {
+    for (const stream of this.#streams) {
+      if (!stream.at || !isMisplaced(stream.at)) continue
+      stream.at.send(['unwatch', stream.id])
+      stream.detach()
+    }
+  }
+
+  #followLeader(): void {
+    const leader = this.#leaderEndpoint()
+    if (leader) this.#moveWatches((at) => at !== leader)
+  }
+
+  #watchEndpoint(avoid: Endpoint | undefined): Endpoint | undefined {
+    const leader = this.#leaderEndpoint()
+    return leader && leader !== avoid && !this.#lagging.has(leader) ? leader : this.#anyEndpoint(avoid)
   }
 
   #checkLag(endpoint: Endpoint): void {
     this.#lagging.update(endpoint, this.#endpoints, this.#clock.monotonicMs())
-    if (!this.#lagging.has(endpoint)) return
-    for (const stream of this.#streams) {
-      if (stream.at !== endpoint) continue
-      endpoint.send(['unwatch', stream.id])
-      stream.detach()
-    }
+    if (this.#lagging.has(endpoint)) this.#moveWatches((at) => at === endpoint)
   }
 
   isConnected(): boolean {
@@ -152,7 +176,8 @@ class NativeClient implements StoreClient {
     return choice[this.#turn % Math.max(1, choice.length)]
   }
 
-  #up({ clusterId }: Endpoint): void {
+  #up(up: Endpoint): void {
+    const { clusterId } = up
     // A cluster restored from a snapshot has taken over these addresses, and its terms start over.
     if (clusterId !== this.#clusterId) {
       this.#clusterId = clusterId
@@ -161,6 +186,7 @@ class NativeClient implements StoreClient {
         if (endpoint.clusterId !== clusterId) this.#drop(endpoint)
     }
     if (this.#leaderEndpoint()) this.#missedSinceMs = undefined
+    if (this.#leaderEndpoint() === up) this.#followLeader()
     this.#calls.dispatchWaiting()
     this.#attachAll()
   }
@@ -168,6 +194,7 @@ class NativeClient implements StoreClient {
   #down(endpoint: Endpoint, reason: string): void {
     this.#calls.endpointDown(endpoint, `${endpoint.name}: ${reason}`)
     for (const stream of [...this.#streams]) if (stream.at === endpoint) stream.detach()
+    this.#expectAll()
   }
 
   /** Members learn of a new leader at different times, so trust the hint with the highest term. */
@@ -185,6 +212,7 @@ class NativeClient implements StoreClient {
     if (!isNew) return
     this.#missedSinceMs = undefined
     this.#calls.leaderChanged(hint.term)
+    this.#followLeader()
   }
 
   /** Follows membership changes, so that the client survives the replacement of all configured members. */
@@ -216,7 +244,10 @@ class NativeClient implements StoreClient {
   }
 
   #message(endpoint: Endpoint, message: Message): void {
-    this.#traffic.add(this.#clock.monotonicMs())
+    const [nowMs, events] = [this.#clock.monotonicMs(), message[3]]
+    const wasBusy = this.#traffic.isBusy(nowMs)
+    if (message[0] !== 'events' || !Array.isArray(events) || events.length > 0) this.#traffic.add(nowMs)
+    if (!wasBusy && this.#traffic.isBusy(nowMs)) this.#expectAll()
     const id = message[1]
     const stream = typeof id === 'number' ? this.#attached.get(id) : undefined
     if (stream === undefined) this.#calls.handleResponse(endpoint, message)
@@ -307,7 +338,7 @@ class NativeClient implements StoreClient {
   watch(request: WatchRequest): Watch {
     const stream = new WatchStream(request, {
       newId: (attached) => this.#newStreamId(attached),
-      route: (_id, avoid) => this.#anyEndpoint(avoid),
+      route: (avoid) => this.#watchEndpoint(avoid),
       attachLater: () => this.#attachLater(),
       onEnd: (ended) => {
         this.#attached.delete(ended.id)

@@ -22,8 +22,8 @@ import { WatchQueue } from './watch-queue.ts'
 export interface WatchHost {
   /** Assigns the stream a new wire id. Messages with its old ids are ignored. */
   readonly newId: (stream: WatchStream) => number
-  /** Picks a member to serve watch `id`, other than `avoid` if possible. */
-  readonly route: (id: number, avoid: Endpoint | undefined) => Endpoint | undefined
+  /** Picks a member to serve the watch, other than `avoid` if possible. */
+  readonly route: (avoid: Endpoint | undefined) => Endpoint | undefined
   /** Schedules an attempt to reattach. */
   readonly attachLater: (stream: WatchStream) => void
   readonly onEnd: (stream: WatchStream) => void
@@ -60,7 +60,7 @@ export class WatchStream implements Watch {
   /** Starts the watch on a member. No-op if it is already attached, full or ended. */
   attach(): void {
     if (this.#at || this.#queue.isEnded || this.#queue.isFull) return
-    const endpoint = this.#host.route(this.#id, this.#avoid)
+    const endpoint = this.#host.route(this.#avoid)
     if (!endpoint) return
     this.#at = endpoint
     this.#id = this.#host.newId(this)
