@@ -79,6 +79,7 @@ export class Calls {
   readonly #waiting = new Set<Call>()
   #nextId = 1
   #sweep: Timer | undefined
+  #sweepDueMs = Number.POSITIVE_INFINITY
   #retry: Timer | undefined
   #isClosed = false
 
@@ -108,7 +109,7 @@ export class Calls {
         call.onAbort = () => this.#fail(call, request.signal?.reason)
         request.signal.addEventListener('abort', call.onAbort, { once: true })
       }
-      this.#sweepLater()
+      this.#sweepAt(deadlineMs)
       this.#dispatch(call)
       return undefined
     })
@@ -121,7 +122,7 @@ export class Calls {
     if (!to?.isUp) {
       const forwarder = kind === 'write' && !only ? this.#routes.forwarder() : undefined
       if (forwarder) this.#send(call, forwarder, wrapForwarded(message(call.id)))
-      else this.#waiting.add(call)
+      else this.#wait(call)
       return
     }
     this.#send(call, to, message(call.id))
@@ -172,7 +173,7 @@ export class Calls {
   #again(call: Call): void {
     call.avoid = call.at
     call.at = undefined
-    this.#waiting.add(call)
+    this.#wait(call)
     this.#retry ??= this.#clock.setTimer(stretchMs(retryMs, this.#clock.slowdown()), () => {
       this.#retry = undefined
       this.dispatchWaiting()
@@ -209,14 +210,32 @@ export class Calls {
     }
   }
 
-  #sweepLater(): void {
-    this.#sweep ??= this.#clock.setTimer(stretchMs(sweepMs, this.#clock.slowdown()), () => {
-      this.#sweep = undefined
-      const nowMs = this.#clock.monotonicMs()
-      for (const call of this.#calls.values()) if (call.deadlineMs <= nowMs) this.#expire(call)
-      if (this.#waiting.size > 0 && this.#routes.forwarder()) this.dispatchWaiting()
-      if (this.#calls.size > 0) this.#sweepLater()
-    })
+  #wait(call: Call): void {
+    this.#waiting.add(call)
+    this.#sweepAt(0)
+  }
+
+  /** Sweeps are at least `sweepMs` apart. An idle client's calls need none before their deadlines. */
+  #sweepAt(wantedMs: number): void {
+    if (wantedMs >= this.#sweepDueMs) return
+    const nowMs = this.#clock.monotonicMs()
+    const dueMs = Math.max(wantedMs, nowMs + stretchMs(sweepMs, this.#clock.slowdown()))
+    if (dueMs >= this.#sweepDueMs) return
+    this.#sweepDueMs = dueMs
+    this.#sweep?.cancel()
+    this.#sweep = this.#clock.setTimer(dueMs - nowMs, () => this.#sweepNow())
+  }
+
+  #sweepNow(): void {
+    this.#sweepDueMs = Number.POSITIVE_INFINITY
+    const nowMs = this.#clock.monotonicMs()
+    let nextMs = Number.POSITIVE_INFINITY
+    for (const call of this.#calls.values()) {
+      if (call.deadlineMs <= nowMs) this.#expire(call)
+      else nextMs = Math.min(nextMs, call.deadlineMs)
+    }
+    if (this.#waiting.size > 0 && this.#routes.forwarder()) this.dispatchWaiting()
+    this.#sweepAt(this.#waiting.size > 0 ? 0 : nextMs)
   }
 
   #expire(call: Call): void {

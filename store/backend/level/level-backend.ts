@@ -38,7 +38,7 @@ import { findTableCorruption } from './table-check.ts'
 /** Approximate size limit of a group. Submitting one to LevelDB blocks the event loop. */
 const groupBytesMax = 1024 * 1024
 /** How long batches accumulate. No caller waits for them, and a group costs about as much as one batch. */
-const gatherMs = 50
+const gatherMs = 2000
 const gatherBytesMax = 512 * 1024
 /** The member halts if more than this is buffered while the disk is full. */
 const pendingBytesMax = 256 * 1024 * 1024
