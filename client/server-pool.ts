@@ -8,7 +8,8 @@
  *
  * An *eager* pool with several servers probes readiness, and much sooner. It leaves a server that is unready
  * or late only for one that has just responded promptly, so a cluster that is slow everywhere moves nobody.
- * It also abandons the requests in flight there, which suits only callers that retry.
+ * It also abandons the requests in flight there, which suits only callers that retry. It probes soonest while
+ * a request waits, and latest when its watches have had little traffic.
  */
 import { messageOf } from '../platform/assert.ts'
 import { sometimes } from '../platform/coverage.ts'
@@ -16,10 +17,13 @@ import { absenceLevel, deadlinesMs, FailureDetector, StallRecord, silencesMs } f
 import { NetworkError } from '../platform/network.ts'
 import type { Platform } from '../platform/platform.ts'
 import { toSlowdown } from '../platform/slowdown.ts'
+import { TrafficGauge } from '../platform/traffic-gauge.ts'
 
 /** A probe may take this many times as long as the server's slowest recent one. */
 const probeTolerance = 3
 const halfLifeMs = 5000
+/** Longer than the period of a leader's renewals, so that neither it nor its standby probes an idle server. */
+const idleSilenceMs = 2500
 
 type Fail = (error: NetworkError) => void
 
@@ -52,6 +56,9 @@ export class ServerPool {
   readonly #isEager: boolean
   readonly #byUrl: ReadonlyMap<string, Server>
   readonly #contact: StallRecord
+  readonly #traffic = new TrafficGauge()
+  /** Whether there was traffic at the time of the last response or event. */
+  #wasBusy = false
   #preferred: number
   #isClosed = false
 
@@ -83,7 +90,11 @@ export class ServerPool {
     const server = this.#byUrl.get(url)
     if (server === undefined || !isHealthy) return
     server.isSuspected = false
+    const nowMs = this.#options.clock.monotonicMs()
+    this.#traffic.add(nowMs)
+    this.#wasBusy = this.#traffic.isBusy(nowMs)
     server.detector.heard()
+    if (this.#wasBusy) server.detector.expect()
   }
 
   /** Events keep arriving when only the way to the server is cut, so they excuse no missing response. */
@@ -116,12 +127,14 @@ export class ServerPool {
   }
 
   #newServer(url: string): Server {
-    const { clock, silenceMs = this.#isEager ? silencesMs.watches : silencesMs.nothing } = this.#options
+    const { clock, silenceMs } = this.#options
     const detector = new FailureDetector(clock, {
       silenceMs: () => {
         if (this.#isClosed) return undefined
         if (this.#isEager && server.requests.size > 0) return silencesMs.requests
-        return server.streams.size > 0 ? silenceMs : undefined
+        if (server.streams.size === 0) return undefined
+        if (!this.#isEager) return silenceMs ?? silencesMs.nothing
+        return silenceMs ?? (this.#wasBusy ? silencesMs.watches : idleSilenceMs)
       },
       slowdown: () =>
         Math.max(
