@@ -188,7 +188,8 @@ export class Aggregator {
   async run(signal: AbortSignal): Promise<void> {
     const { clock } = this.#parts.platform
     while (!signal.aborted) {
-      await sleep(pollingClock(clock), pollMs, signal)
+      if (this.#known.size > 0) await sleep(pollingClock(clock), pollMs, signal)
+      else await this.#parts.cachers.for(kind).untilChangedFrom(this.#revision, signal)
       this.#sync()
       const nowMs = clock.monotonicMs()
       const due = [...this.#known.values()].filter(

@@ -59,8 +59,14 @@ export async function bootstrap(parts: Parts): Promise<void> {
 /** Recreates what a user can delete and every node or pod needs. @throws StoreError, ApiError */
 export async function restoreSystemObjects(parts: Parts): Promise<void> {
   const deletable = namespaceObjects().filter(({ metadata }) => metadata.name === 'kube-node-lease')
-  await ensureAll(parts, anyKind(namespaces), deletable)
-  await ensureAll(parts, anyKind(services), [kubernetesService(parts)])
+  const restore = async (kind: Kind, objects: readonly Named<KubeObject>[]): Promise<void> => {
+    const isCached = ({ metadata }: Named<KubeObject>) =>
+      parts.cachers.peek(kind, objectKey(kind, metadata.namespace, metadata.name))
+    // A read of the store would wake all of its members.
+    if (!objects.every(isCached)) await ensureAll(parts, kind, objects)
+  }
+  await restore(anyKind(namespaces), deletable)
+  await restore(anyKind(services), [kubernetesService(parts)])
 }
 
 async function ensureAll(

@@ -194,6 +194,12 @@ export class Cacher {
     }
   }
 
+  /** Resolves when the cache is ready at another revision, or when the signal aborts. It needs no timer. */
+  async untilChangedFrom(revision: number, signal: AbortSignal): Promise<void> {
+    while (!signal.aborted && (!this.isReady || this.#revision === revision))
+      await this.#nextChange(undefined, signal)
+  }
+
   /**
    * Runs a scan of the store, for a request that the cache could not serve in time. Upstream rejects all such
    * requests while the cache loads (KEP-4568).
@@ -423,15 +429,15 @@ export class Cacher {
   }
 
   /** Resolves at the next change of state, after `timeoutMs`, or when the signal aborts. */
-  #nextChange(timeoutMs: number, signal?: AbortSignal): Promise<void> {
+  #nextChange(timeoutMs: number | undefined, signal?: AbortSignal): Promise<void> {
     return new Promise((resolve) => {
       const done = () => {
-        timer.cancel()
+        timer?.cancel()
         this.#waiting.delete(done)
         signal?.removeEventListener('abort', done)
         resolve()
       }
-      const timer = this.#options.clock.setTimer(timeoutMs, done)
+      const timer = timeoutMs === undefined ? undefined : this.#options.clock.setTimer(timeoutMs, done)
       this.#waiting.add(done)
       signal?.addEventListener('abort', done, { once: true })
     })
