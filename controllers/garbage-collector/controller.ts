@@ -6,6 +6,8 @@
  * preconditions, so it fails if an owner reference is added concurrently.
  * Source: Kubernetes pkg/controller/garbagecollector.
  */
+import { customResourceDefinitions } from '../../api/apiextensions/custom-resource-definition.ts'
+import { apiServices } from '../../api/apiregistration/api-service.ts'
 import { commonKinds, findKindByGvk } from '../../api/catalog.ts'
 import type { Kind, KubeObject, Resource } from '../../api/kind.ts'
 import { parseApiVersion } from '../../api/meta/owner.ts'
@@ -54,7 +56,10 @@ interface Collector {
 /** The other kinds share the informers of their controllers, or are small. */
 const bulkyKinds = new Set(['Secret', 'ConfigMap', 'CustomResourceDefinition'])
 const workers = 20
-const discoveryMs = 5_000
+/** As upstream. A change of a CRD or an APIService causes a discovery at once, and another after a delay. */
+const discoveryMs = 30_000
+/** Another apiserver may serve a kind later than the one that has reported it. */
+const rediscoveryMs = 2000
 
 /**
  * The kinds that support list, watch and delete, except Events and alternate versions of the same storage.
@@ -109,6 +114,13 @@ export const garbageCollectorController: Controller = {
         delete: (object) => remove(object.metadata.uid),
       })
     }
+    const rediscover = (): void => {
+      discover()
+      discovery.addAfter('again', rediscoveryMs)
+    }
+    const onChange = { add: rediscover, update: rediscover, delete: rediscover }
+    context.informer(customResourceDefinitions, { isMetadataOnly: true }).onChange(onChange)
+    context.informer(apiServices).onChange(onChange)
     context.every('garbage-collector-discovery', discoveryMs, async () => discover())
   },
 }

@@ -2,7 +2,7 @@
  * Tracks custom and aggregated resources for the garbage collector. Each is watched while it appears in
  * discovery, and only the metadata that the graph needs is kept.
  *
- *   discovery, every few seconds ──► new: watch it and requeue what waited for it ──► removed: stop the watch
+ *   discovery ──► new: watch it and requeue what waited for it ──► removed: stop the watch
  *
  * A removed kind is remembered, so that its objects count as deleted instead of being unresolvable forever.
  */
