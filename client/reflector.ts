@@ -5,10 +5,10 @@
  *    ▲                                 │  end, disconnect, timeout, 5xx: watch again from the last rv
  *    └──────────── 410 ────────────────┘
  *
- * `replace` is called first, unless there is a `catchUpFrom`. Between two `replace` calls, every event is delivered once, in the server's
- * order. The copy never goes back in time, because lists are consistent and watches resume from the last
- * resourceVersion. A relist skips intermediate states. A partition is detected by the client's probe, or at
- * the latest by the watch timeout.
+ * `replace` is called first, unless there is a `catchUpFrom`. Between two `replace` calls, every event is
+ * delivered once, in the server's order. The copy never goes back in time, because lists are consistent and
+ * watches resume from the last resourceVersion. A relist skips intermediate states. A partition is detected
+ * by the client's probe, or at the latest by the watch timeout.
  *
  * Source: client-go `tools/cache/reflector.go`.
  */
@@ -17,7 +17,14 @@ import { messageOf } from '../platform/assert.ts'
 import { pollingClock, sleep } from '../platform/clock.ts'
 import { sometimes } from '../platform/coverage.ts'
 import { absenceLevel, Backoff, backoffs, StallRecord } from '../platform/liveness.ts'
-import type { ClientPlatform, ResourceClient, CollectionOptions, WatchEvent } from './api-client.ts'
+import type { Random } from '../platform/random.ts'
+import type {
+  ClientPlatform,
+  ResourceClient,
+  CollectionOptions,
+  WatchEvent,
+  WatchOptions,
+} from './api-client.ts'
 import { listAll } from './pages.ts'
 
 /** Receives a reflector's lists and events, synchronously and in order. */
@@ -37,7 +44,8 @@ export interface ReflectorOptions<T> {
   readonly progress?: StallRecord
   /**
    * The version of a copy that the target already has. The target then gets either the changes since then and
-   * a bookmark with `isInitialEventsEnd`, or a new list. Both include all writes before the reflector's start.
+   * a bookmark with `isInitialEventsEnd`, or a new list. Both include all writes before the reflector's
+   * start.
    */
   readonly catchUpFrom?: string | undefined
   readonly resourceVersionOf: (object: T) => string
@@ -65,10 +73,7 @@ export async function runReflector<T>(
   const watchOnce = async (from: string) => {
     const stream = await options.client.watch({
       ...options.selectors,
-      resourceVersion: from,
-      ...(isCatchingUp && { resourceVersionMatch: 'CatchUp' }),
-      allowWatchBookmarks: true,
-      timeoutSeconds: watchSecondsMin + random.int(watchSecondsMin),
+      ...resuming(from, isCatchingUp, random),
       signal,
     })
     progress.succeeded()
@@ -100,6 +105,7 @@ export async function runReflector<T>(
       await watchOnce(resourceVersion)
     } catch (error) {
       if (signal.aborted) return
+      const fields = { resource: options.name, error: messageOf(error) }
       if (isCatchingUp && error instanceof ApiError && error.code < 429) {
         sometimes('reflector: a cache that cannot catch up is listed again')
         isCatchingUp = false
@@ -108,10 +114,7 @@ export async function runReflector<T>(
       }
       if (resourceVersion === undefined && options.isOptional && isUnserved(error)) {
         progress.succeeded()
-        platform.log.debug('the resource is not available', {
-          resource: options.name,
-          error: messageOf(error),
-        })
+        platform.log.debug('the resource is not available', fields)
         options.target.replace([], '0')
         await sleep(polling, error.code === 404 ? unservedRetryMs : backoff.nextMs(), signal).catch(() => {})
         continue
@@ -121,11 +124,20 @@ export async function runReflector<T>(
       progress.failed(messageOf(error))
       // A short failure is normal: a CRD is deleted, or the roles of a new cluster do not exist yet.
       const report = progress.reason ? level() : 'debug'
-      platform.log[report]('watch interrupted', { resource: options.name, error: messageOf(error) })
+      platform.log[report]('watch interrupted', fields)
       // A failure that has lasted will not end by itself.
       const clock = progress.reason ? polling : platform.clock
       await sleep(clock, retryAfterMs(error) + backoff.nextMs(), signal).catch(() => {})
     }
+  }
+}
+
+function resuming(from: string, isCatchingUp: boolean, random: Random): WatchOptions {
+  return {
+    resourceVersion: from,
+    ...(isCatchingUp && { resourceVersionMatch: 'CatchUp' }),
+    allowWatchBookmarks: true,
+    timeoutSeconds: watchSecondsMin + random.int(watchSecondsMin),
   }
 }
 

@@ -22,7 +22,9 @@ import { TrafficGauge } from '../platform/traffic-gauge.ts'
 /** A probe may take this many times as long as the server's slowest recent one. */
 const probeTolerance = 3
 const halfLifeMs = 5000
-/** Longer than the period of a leader's renewals, so that neither it nor its standby probes an idle server. */
+/**
+ * Longer than the period of a leader's renewals, so that neither it nor its standby probes an idle server.
+ */
 const idleSilenceMs = 2500
 
 type Fail = (error: NetworkError) => void

@@ -5,8 +5,8 @@
  *     resourceVersion N           changes after N, or a 410 ERROR event if N is too old
  *     sendInitialEvents=true      existing objects, a `k8s.io/initial-events-end` bookmark, then changes
  *
- * With `resourceVersionMatch=CatchUp`, a watch from N sends the same bookmark once it has delivered every write
- * that was acknowledged before the request. A new leader needs that (docs/decisions/fenced-leaders.md).
+ * With `resourceVersionMatch=CatchUp`, a watch from N sends the same bookmark once it has delivered every
+ * write that was acknowledged before the request. A new leader needs that (docs/decisions/fenced-leaders.md).
  *
  * A watch ends after `timeoutSeconds` (default: 30 to 60 minutes), with a final bookmark if bookmarks were
  * requested. It ends immediately if the client falls too far behind.

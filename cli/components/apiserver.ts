@@ -1,5 +1,5 @@
 /** `skedia apiserver`: one API server, with kube-apiserver's flags. */
-import { Option } from 'commander'
+import { type Command, Option } from 'commander'
 import {
   type AdmissionOptions,
   type ApiserverConfig,
@@ -82,23 +82,7 @@ export interface ApiserverFlags
 
 export const apiserver: Subcommand = {
   define: (command, choose) => {
-    command
-      .option('--name <name>', 'unique name of this replica in logs and Leases (default: hostname and port)')
-      .option(
-        '--bind-address <ip,…>',
-        'addresses to listen on (default: 127.0.0.1, or all if --advertise-address is not loopback)',
-      )
-      .option('--secure-port <port>', 'HTTPS port', parsePort, 6443)
-      .option(
-        '--advertise-address <ip>',
-        'address advertised to the cluster (default: the first bind address)',
-      )
-      .option(
-        '--advertise-port <port>',
-        'port at which pods reach that address (default: --secure-port)',
-        parsePort,
-      )
-    addStoreFlags(command)
+    addStoreFlags(addAddressFlags(command))
       .requiredOption('--client-ca-file <file>', 'CA that verifies client certificates')
       .option('--tls-cert-file <file>', 'serving certificate (default: apiserver.crt in --cert-dir)')
       .option('--tls-private-key-file <file>', 'private key for --tls-cert-file')
@@ -156,6 +140,22 @@ export const apiserver: Subcommand = {
       choose((shell) => runApiserver(shell, command.opts<ApiserverFlags>()))
     })
   },
+}
+
+function addAddressFlags(command: Command): Command {
+  return command
+    .option('--name <name>', 'unique name of this replica in logs and Leases (default: hostname and port)')
+    .option(
+      '--bind-address <ip,…>',
+      'addresses to listen on (default: 127.0.0.1, or all if --advertise-address is not loopback)',
+    )
+    .option('--secure-port <port>', 'HTTPS port', parsePort, 6443)
+    .option('--advertise-address <ip>', 'address advertised to the cluster (default: the first bind address)')
+    .option(
+      '--advertise-port <port>',
+      'port at which pods reach that address (default: --secure-port)',
+      parsePort,
+    )
 }
 
 function readEncryption(path: string | undefined): readonly EncryptionRule[] | undefined {
