@@ -30,7 +30,7 @@ const preparationMsMax = 3_600_000
 export interface ReplicaOptions extends Omit<LeaderElectionOptions, 'onStartedLeading'> {
   /** It leads at once, without a Lease. */
   readonly isAlone?: boolean | undefined
-  /** Prepares a term, and works once that has begun. Runs in `term.tasks`. */
+  /** Prepares a term, and works once that has begun. It asks for its informers before its first `await`. */
   readonly serve: (term: NextTerm) => Promise<void>
 }
 
@@ -48,7 +48,12 @@ export function runReplica(platform: ElectionPlatform, options: ReplicaOptions):
   const prepare = (): void => {
     const closing = next?.tasks.close()
     tasks.run('discard', async () => await closing)
-    next = create()
+    const term = create()
+    next = term
+    term.tasks.run('report', async (signal) => {
+      await term.informers.waitForSync(signal)
+      if (!term.hasBegun) platform.log.info('standing by with warm caches')
+    })
     timer = clock.setTimer(preparationMsMax, prepare)
   }
   // A cluster that starts, or recovers from an outage, needs its CPU for the leaders first.

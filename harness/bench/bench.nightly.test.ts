@@ -22,7 +22,8 @@ async function bench(command: string, ...args: readonly string[]): Promise<strin
 const reports = {
   'up --runs 1': /deployment to Running +\d/,
   'lifecycle --rounds 1 --idle-seconds 1': /to Ready, ms \| \d.*10 clients \| \d/s,
-  'failures --rounds 1 --only scheduler:.kill': /scheduler: kill +\d/,
+  'failures --rounds 1 --nodes 2 --pods 4 --only scheduler:.kill|after':
+    /kill +\d.*restart +\d.*outage +\d.*pods +\d/s,
   'scheduler --nodes 50 --pods 100': /\| 50 \| skedia \| \d/,
   'apiserver --seconds 0.5 --clients 2 --formats json --pods 20 --watches 2': /at the end \| \d+ MB/,
 }

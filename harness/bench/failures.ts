@@ -1,4 +1,4 @@
-/** The cost of each single failure: the longest gap in any of the four kinds of progress. */
+/** The cost of each failure: the longest gap in any of the four kinds of progress. */
 import { existsSync, readFileSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { FaultEffect } from '../../faults/fault.ts'
@@ -16,6 +16,8 @@ import {
   watchProgress,
 } from '../../faults/progress/progress-oracle.ts'
 import { end, start, until } from '../processes/children.ts'
+import { upstreamLeaderFlags } from '../processes/upstream-plane.ts'
+import { Workload } from './cluster/workload.ts'
 import { withCleanup, withCluster } from './driver.ts'
 import { median } from './statistics.ts'
 
@@ -25,11 +27,17 @@ export interface FailureBenchOptions {
   readonly only: string
   /** The directory of kube-scheduler and kube-controller-manager. */
   readonly upstream?: string
+  /** Fake nodes. */
+  readonly nodes: number
+  readonly pods: number
   readonly port: number
 }
 
 const leaders = ['scheduler', 'controller-manager'] as const
 const limits = { holdMs: 2000, boundMs: 2 * progressBoundMs }
+/** Longer than a Lease. */
+const outageMs = 20_000
+const deployTimeoutMs = 3_600_000
 const machineTitle = 'machine with all three leaders: lost'
 
 const effects: readonly FaultEffect[] = [
@@ -72,7 +80,7 @@ async function benchMachines(lan: Lan, options: FailureBenchOptions): Promise<vo
 }
 
 async function benchProcesses(cluster: E2eCluster, options: FailureBenchOptions): Promise<void> {
-  await cluster.create('--runtime=fake')
+  await cluster.create('--runtime=fake', `--fake-nodes=${options.nodes}`, '--timeout=300')
   const trials = new FailureTrials(cluster)
   try {
     await trials.probe.start()
@@ -80,13 +88,65 @@ async function benchProcesses(cluster: E2eCluster, options: FailureBenchOptions)
     await measure('no fault', options, () => observe(cluster, trials.probe))
     for (const { title, targets, effects } of rows)
       for (const effect of effects)
-        await measure(`${title}: ${effect.kind}`, options, (round) =>
-          trials.run([{ ...effect, target: `${targets[round % targets.length]}` }], limits),
-        )
+        await measure(`${title}: ${effect.kind}`, options, async (round) => {
+          await untilWarm(cluster, trials)
+          return trials.run([{ ...effect, target: `${targets[round % targets.length]}` }], limits)
+        })
+    await benchSequences(cluster, trials, options)
+    if (options.pods > 0) await benchWithPods(cluster, trials, options)
     for (const kind of options.upstream ? leaders : []) await benchUpstream(cluster, trials, kind, options)
   } finally {
     await trials.close()
   }
+}
+
+async function benchSequences(
+  cluster: E2eCluster,
+  trials: FailureTrials,
+  options: FailureBenchOptions,
+): Promise<void> {
+  const kill = (...targets: readonly string[]) => targets.map((target) => ({ kind: 'kill', target }) as const)
+  await measure('store leader: kill after a restart', options, () =>
+    trials.run(kill('leader'), { ...limits, after: kill('follower') }),
+  )
+  await measure('apiserver: kill after a restart', options, (round) =>
+    trials.run(kill(`a${1 + (round % 2)}`), { ...limits, after: kill(`a${2 - (round % 2)}`) }),
+  )
+  await measure('quorum: returns after an outage', options, async (round) => {
+    await trials.untilWhole()
+    // The outages end at different points of an attempt to acquire a Lease.
+    await trials.inflict(kill('leader', 'follower'), outageMs + 1500 * round)
+    return observe(cluster, trials.probe)
+  })
+}
+
+async function benchWithPods(
+  cluster: E2eCluster,
+  trials: FailureTrials,
+  options: FailureBenchOptions,
+): Promise<void> {
+  const workload = new Workload(cluster)
+  await workload.deploy(options.pods)
+  await until('all pods are ready', async () => (await workload.readyPods()) === options.pods, {
+    timeoutMs: deployTimeoutMs,
+    everyMs: 2000,
+  })
+  for (const target of leaders)
+    await measure(`${target}: kill with pods`, options, async () => {
+      await untilWarm(cluster, trials)
+      return trials.run([{ kind: 'kill', target }], limits)
+    })
+}
+
+/** A replica that has just restarted has yet to fill its caches. */
+async function untilWarm(cluster: E2eCluster, trials: FailureTrials): Promise<void> {
+  await trials.untilWhole()
+  const { processes } = await trials.control.status()
+  for (const { name } of processes.filter(({ name, leading }) => /^[cs]\d/.test(name) && !leading))
+    await until(`${name} has warm caches`, () => {
+      const log = readFileSync(`${cluster.dir}/logs/${name}.log`, 'utf8')
+      return log.lastIndexOf('warm caches') > log.lastIndexOf('became leader')
+    })
 }
 
 /** Two replicas of Kubernetes' own program, with its default timings, take the place of Skedia's. */
@@ -104,12 +164,7 @@ async function benchUpstream(
   ).filter(([title]) => title.match(options.only))
   if (faults.length === 0) return
   const own = [1, 2].map((number) => `${kind[0]}${number}`)
-  const args = [
-    `--kubeconfig=${cluster.kubeconfig}`,
-    '--secure-port=0',
-    '--kube-api-qps=1000',
-    '--kube-api-burst=1000',
-  ]
+  const args = [`--kubeconfig=${cluster.kubeconfig}`, ...upstreamLeaderFlags]
   let count = 0
   const startReplica = async () => {
     count += 1

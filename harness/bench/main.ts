@@ -45,10 +45,10 @@ program
 
 program
   .command('lifecycle')
-  .description('start, idle CPU, first requests and reset of a test cluster')
-  .option('--kube-apiserver <file>', 'also measure this kube-apiserver binary, on etcd')
+  .description('start, idle CPU and memory, first requests and reset of a test cluster')
+  .option('--kube-apiserver <file>', 'also measure this binary, with etcd and the programs beside it')
   .option('--rounds <n>', 'measurements per row', parseNumber, 3)
-  .option('--idle-seconds <s>', 'how long to measure idle CPU', parseNumber, 20)
+  .option('--idle-seconds <s>', 'how long to measure idle CPU', parseNumber, 60)
   .option('--port <p>', 'first of 140 ports', parseNumber, 22_200)
   .action((flags: LifecycleBenchOptions) => withPorts(flags.port, 140, () => benchLifecycle(flags)))
 
@@ -69,9 +69,16 @@ program
 
 program
   .command('failures')
-  .description('the longest gap in writes, watches, scaling and scheduling after each single failure')
+  .description('the longest gap in writes, watches, scaling and scheduling after each failure')
   .option('--rounds <n>', 'faults per row', parseNumber, 10)
   .option('--only <regex>', 'the rows whose title matches', '.')
+  .option('--nodes <n>', 'fake nodes', parseNumber, 0)
+  .option(
+    '--pods <n>',
+    'also kill the scheduler and the controller-manager beside this many pods',
+    parseNumber,
+    0,
+  )
   .option('--upstream <dir>', 'also measure the kube-scheduler and kube-controller-manager there')
   .option('--port <p>', 'first of 140 ports', parseNumber, 22_200)
   .action((flags: FailureBenchOptions) => withPorts(flags.port, 140, () => benchFailures(flags)))

@@ -3,7 +3,7 @@
  * are no controllers, scheduler or kubelets, so objects stay as written.
  */
 import { type ChildProcess, execFile, spawn } from 'node:child_process'
-import { existsSync, mkdirSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import type { IncomingMessage } from 'node:http'
 import { type ClientHttp2Session, connect } from 'node:http2'
 import { request } from 'node:https'
@@ -13,7 +13,7 @@ import { sleep } from '../../platform/clock.ts'
 import { createCa, issueCertificate } from '../../platform/node/certificates.ts'
 import { createTokenKey } from '../../platform/node/token-key.ts'
 import type { Platform } from '../../platform/platform.ts'
-import { end } from '../processes/children.ts'
+import { end, start } from '../processes/children.ts'
 
 const readyTimeoutMs = 120_000
 const commandTimeoutMs = 60_000
@@ -36,8 +36,23 @@ export interface KubeApiserverOptions {
   readonly etcdUrls: readonly string[]
   /** An external signer, in place of a key for ServiceAccount tokens. */
   readonly signerSocket?: string
+  /** For replicas, or for clients that already have certificates. Default: new keys. */
+  readonly keys?: ServerKeys
   /** Further flags. */
   readonly flags?: readonly string[]
+}
+
+export interface ServerKeys {
+  readonly authority: { readonly certificate: string; readonly privateKey: string }
+  /** Signs ServiceAccount tokens. */
+  readonly tokenKey: string
+}
+
+export async function createServerKeys(): Promise<ServerKeys> {
+  return {
+    authority: await createCa({ commonName: 'e2e kube ca' }),
+    tokenKey: (await createTokenKey()).privateKey,
+  }
 }
 
 export interface Answer {
@@ -74,7 +89,7 @@ export class KubeApiserver {
 
   /** Its output so far. */
   get log(): string {
-    return readFileSync(`${this.#options.dir}/log`, 'utf8')
+    return readFileSync(`${this.#options.dir}/apiserver.log`, 'utf8')
   }
 
   /**
@@ -86,7 +101,7 @@ export class KubeApiserver {
     rmSync(dir, { recursive: true, force: true })
     mkdirSync(dir, { recursive: true })
     await this.#makeKeys()
-    const output = openSync(`${dir}/log`, 'a')
+    const hasFlag = (prefix: string): boolean => flags.some((flag) => flag.startsWith(`--${prefix}`))
     const args = [
       ...leadingArgs,
       `--etcd-servers=${etcdUrls.join(',')}`,
@@ -106,17 +121,18 @@ export class KubeApiserver {
             `--service-account-signing-key-file=${dir}/tokens.key`,
           ]),
       // The plugin needs ServiceAccounts, which only controllers create.
-      '--disable-admission-plugins=ServiceAccount',
-      '--authorization-mode=RBAC',
+      ...(hasFlag('enable-admission-plugins=ServiceAccount')
+        ? []
+        : ['--disable-admission-plugins=ServiceAccount']),
+      ...(hasFlag('authorization-mode=') ? [] : ['--authorization-mode=RBAC']),
       ...flags,
     ]
-    this.#child = spawn(binary, args, { stdio: ['ignore', output, output], cwd: dir })
+    this.#child = start({ path: binary, args, name: 'apiserver', directory: dir })
     await this.#untilReady()
   }
 
   async #makeKeys(): Promise<void> {
-    const { dir, port } = this.#options
-    const authority = await createCa({ commonName: 'e2e kube ca' })
+    const { dir, keys: { authority, tokenKey } = await createServerKeys() } = this.#options
     const leaf = await issueCertificate(authority, {
       commonName: 'admin',
       organizations: ['system:masters'],
@@ -128,7 +144,16 @@ export class KubeApiserver {
     writeFileSync(`${dir}/ca.crt`, authority.certificate)
     writeFileSync(`${dir}/leaf.crt`, leaf.certificate)
     writeFileSync(`${dir}/leaf.key`, leaf.privateKey)
-    writeFileSync(`${dir}/tokens.key`, (await createTokenKey()).privateKey)
+    writeFileSync(`${dir}/tokens.key`, tokenKey)
+    this.writeKubeconfig('kubeconfig', leaf)
+  }
+
+  /** Writes a kubeconfig for a client certificate into the server's directory, and returns its path. */
+  writeKubeconfig(
+    name: string,
+    client: { readonly certificate: string; readonly privateKey: string },
+  ): string {
+    const { dir, port } = this.#options
     const kubeconfig = {
       apiVersion: 'v1',
       kind: 'Config',
@@ -143,11 +168,15 @@ export class KubeApiserver {
       users: [
         {
           name: 'admin',
-          user: { 'client-certificate': `${dir}/leaf.crt`, 'client-key': `${dir}/leaf.key` },
+          user: {
+            'client-certificate-data': btoa(client.certificate),
+            'client-key-data': btoa(client.privateKey),
+          },
         },
       ],
     }
-    writeFileSync(`${dir}/kubeconfig`, JSON.stringify(kubeconfig))
+    writeFileSync(`${dir}/${name}`, JSON.stringify(kubeconfig))
+    return `${dir}/${name}`
   }
 
   async #untilReady(): Promise<void> {

@@ -7,9 +7,9 @@ import type { HttpHandler, Listener } from '../../platform/network.ts'
 import { createSelfSigned } from '../../platform/node/certificates.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
-import { findKubeApiserver, KubeApiserver } from '../e2e/kube-apiserver.ts'
-import { StoreCluster } from '../processes/store-cluster.ts'
+import { findKubeApiserver } from '../e2e/kube-apiserver.ts'
 import { hasEtcd } from '../processes/store-tools.ts'
+import { UpstreamPlane } from '../processes/upstream-plane.ts'
 import type { Send } from './trials.ts'
 
 export interface Server extends AsyncDisposable {
@@ -63,7 +63,6 @@ export async function startUpstream(version: KubernetesVersion): Promise<Server>
     throw new Error('this needs etcd, and a kube-apiserver on the PATH or in SKEDIA_KUBE_APISERVER')
   const platform = createNodePlatform({ component: 'upstream', logLevel: 'silent' })
   const dir = `${tmpdir()}/skedia-upstream`
-  const etcd = new StoreCluster({ program: 'etcd', dir: `${dir}-etcd`, basePort: 11_010 })
   const flags = [
     '--allow-privileged',
     `--emulated-version=${version}`,
@@ -72,22 +71,21 @@ export async function startUpstream(version: KubernetesVersion): Promise<Server>
     ...(version === latestVersion ? [] : ['--disable-admission-plugins=MutatingAdmissionPolicy']),
     '--runtime-config=admissionregistration.k8s.io/v1alpha1=true',
   ]
-  const server = new KubeApiserver(platform, {
+  const plane = new UpstreamPlane(platform, {
     binary,
     dir,
-    port: 11_020,
-    etcdUrls: [etcd.clientUrl(0)],
+    ports: [11_020],
+    etcdPort: 11_010,
+    members: 1,
     flags,
   })
   const listeners: Listener[] = []
   const close = async () => {
-    await server.close()
+    await plane.close()
     for (const listener of listeners) await listener.close()
-    await etcd.close()
   }
   try {
-    await etcd.start(1)
-    await server.start()
+    await plane.start()
   } catch (error) {
     await close()
     throw error
@@ -95,7 +93,7 @@ export async function startUpstream(version: KubernetesVersion): Promise<Server>
   return {
     // On a few invalid objects kube-apiserver drops the connection, which is reported as status 0.
     send: (...request) =>
-      server.request(...request).catch(() => ({ status: 0, body: undefined, warnings: [] })),
+      plane.server.request(...request).catch(() => ({ status: 0, body: undefined, warnings: [] })),
     wait: (ms) => sleep(platform.clock, ms),
     serve: async (request) => {
       const host = '127.0.0.1'

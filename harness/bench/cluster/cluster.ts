@@ -2,14 +2,15 @@
  * `npm run bench -- cluster`: the same fake nodes and Deployments on a cluster started by `skedia up`, and
  * then on Kubernetes' own control plane.
  */
-import { existsSync, readFileSync } from 'node:fs'
+import type { ChildProcess } from 'node:child_process'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
+import { mallocEnvironment } from '../../../cluster/definition/memory-settings.ts'
 import { type E2eCluster, parsed } from '../../e2e/cluster.ts'
-import { cpuMicroseconds, until } from '../../processes/children.ts'
+import { cpuMicroseconds, end, pidOf, start, until } from '../../processes/children.ts'
+import { requireUpstreamPrograms, UpstreamPlane } from '../../processes/upstream-plane.ts'
 import { withCluster } from '../driver.ts'
 import { memoryOf } from '../memory.ts'
-import { etcdVersion } from '../store/etcd-cluster.ts'
-import { UpstreamPlane, upstreamPrograms } from './upstream-plane.ts'
 import { Workload } from './workload.ts'
 
 export interface ClusterBenchOptions {
@@ -27,6 +28,12 @@ type Pids = ReadonlyMap<string, number>
 
 const pollMs = 2_000
 const startSecondsMax = 300
+/** Skedia's apiserver lets the fake nodes' certificate impersonate them. Kubernetes needs a policy for it. */
+const fakeNodesPolicy = {
+  apiVersion: 'abac.authorization.kubernetes.io/v1beta1',
+  kind: 'Policy',
+  spec: { group: 'system:simulated-nodes', apiGroup: '*', resource: '*', namespace: '*' },
+}
 const groups = {
   store: /^m\d/,
   apiservers: /^a\d/,
@@ -51,43 +58,58 @@ export async function benchCluster(options: ClusterBenchOptions): Promise<void> 
       .split('\0')
       .slice(0, -1)
     await cluster.mustSkedia('down')
-    const plane = new UpstreamPlane({
-      binaries: upstream,
-      dir: cluster.dir,
-      fakeNodesCommand,
-      etcdPort: options.port + 1,
-    })
-    await measureUpstream(cluster, plane, options).finally(() => plane.close())
+    await measureUpstream(cluster, fakeNodesCommand, options)
   })
 }
 
 function checkOptions({ upstream, nodes }: ClusterBenchOptions): void {
   if (upstream === undefined) return
   if (nodes === 0) throw new Error('--upstream needs fake nodes: set --nodes to 1 or more')
-  const missing = upstreamPrograms.filter((name) => !existsSync(`${upstream}/${name}`))
-  if (missing.length > 0) throw new Error(`${upstream} does not contain ${missing.join(', ')}`)
-  if (etcdVersion() === undefined) throw new Error('--upstream needs etcd on the PATH')
+  requireUpstreamPrograms(`${upstream}/kube-apiserver`)
 }
 
+/** It takes over the CA and the ports of the stopped cluster, so the fake nodes run with the same command. */
 async function measureUpstream(
   cluster: E2eCluster,
-  plane: UpstreamPlane,
+  [path = '', ...args]: readonly string[],
   options: ClusterBenchOptions,
 ): Promise<void> {
-  const workload = new Workload(cluster, plane.servers[0])
-  const startMs = performance.now()
-  await plane.start()
-  const isReady = async (): Promise<boolean> => {
-    await workload.leaderLeases()
-    return (await workload.nodesReadySince(Infinity)) === options.nodes
-  }
-  await until('upstream is Ready', () => isReady().catch(() => false), {
-    timeoutMs: startSecondsMax * 1000,
-    everyMs: 1_000,
+  const { dir, platform } = cluster
+  const servers = args.flatMap((arg) => /^--master=(.*)/.exec(arg)?.[1]?.split(',') ?? [])
+  const read = (name: string): string => readFileSync(`${dir}/pki/${name}`, 'utf8')
+  writeFileSync(`${dir}/policy.jsonl`, JSON.stringify(fakeNodesPolicy))
+  const plane = new UpstreamPlane(platform, {
+    binary: `${options.upstream}/kube-apiserver`,
+    dir: `${dir}/upstream`,
+    ports: servers.map((server) => Number(new URL(server).port)),
+    etcdPort: options.port + 1,
+    members: 3,
+    keys: {
+      authority: { certificate: read('ca.crt'), privateKey: read('ca.key') },
+      tokenKey: read('sa.key'),
+    },
+    flags: [
+      '--authorization-mode=Node,RBAC,ABAC',
+      `--authorization-policy-file=${dir}/policy.jsonl`,
+      '--enable-admission-plugins=ServiceAccount,NodeRestriction',
+    ],
   })
-  process.stdout.write('\nKubernetes\n')
-  report('start to Ready', secondsSince(startMs))
-  await measure(workload, plane.pids(), options)
+  const workload = new Workload(cluster, servers[0])
+  const [startMs, timeoutMs] = [performance.now(), startSecondsMax * 1000]
+  let fake: ChildProcess | undefined
+  try {
+    await plane.startAll(timeoutMs)
+    fake = start({ path, args, env: mallocEnvironment('supervised'), name: 'fake', directory: dir })
+    const areReady = async (): Promise<boolean> =>
+      (await workload.nodesReadySince(Infinity)) === options.nodes
+    await until('the fake nodes are Ready', areReady, { timeoutMs, everyMs: 1_000 })
+    process.stdout.write('\nKubernetes\n')
+    report('start to Ready', secondsSince(startMs))
+    await measure(workload, new Map([...plane.pids(), ['fake', pidOf(fake)]]), options)
+  } finally {
+    if (fake) await end(fake)
+    await plane.close()
+  }
 }
 
 async function measure(workload: Workload, pids: Pids, options: ClusterBenchOptions): Promise<void> {

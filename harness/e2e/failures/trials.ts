@@ -8,12 +8,15 @@ import { Nemesis } from '../../../faults/nemesis.ts'
 import { type ProgressVerdict, watchProgress } from '../../../faults/progress/progress-oracle.ts'
 import { ProgressProbe } from '../../../faults/progress/progress-probe.ts'
 import { assert, defined } from '../../../platform/assert.ts'
+import { sleep } from '../../../platform/clock.ts'
 import { type E2eCluster, testTimeoutMs } from '../cluster.ts'
 import { outsideTarget } from './outside-target.ts'
 
 export interface Limits {
   readonly holdMs: number
   readonly boundMs: number
+  /** A failure that ends just before this one begins. */
+  readonly after?: Failure
   /** Runs while the fault still lasts, with the name of its process. */
   readonly during?: (name: string) => Promise<unknown>
 }
@@ -35,8 +38,9 @@ export class FailureTrials {
   async run(failure: Failure, limits: Limits): Promise<ProgressVerdict> {
     const { probe, control } = this
     const { clock } = this.#cluster.platform
-    const nemesis = new Nemesis({ clock, target: outsideTarget(this.#cluster, supervisorTarget(control)) })
+    const nemesis = this.#newNemesis()
     await this.untilWhole()
+    if (limits.after) await this.inflict(limits.after, limits.holdMs)
     return nemesis.during(failure, async (processes) => {
       assert(processes.length === failure.length, `only ${processes} were hit by ${JSON.stringify(failure)}`)
       const sinceMs = defined(nemesis.injections[0], 'a fault').startMs
@@ -50,6 +54,16 @@ export class FailureTrials {
       if (verdict.violations.length === 0) await limits.during?.(`${processes[0]}`)
       return verdict
     })
+  }
+
+  /** Holds a failure for some time, whatever becomes of the work. */
+  inflict(failure: Failure, durationMs: number): Promise<void> {
+    return this.#newNemesis().during(failure, () => sleep(this.#cluster.platform.clock, durationMs))
+  }
+
+  #newNemesis(): Nemesis {
+    const target = outsideTarget(this.#cluster, supervisorTarget(this.control))
+    return new Nemesis({ clock: this.#cluster.platform.clock, target })
   }
 
   /** Waits until every process is ready and all work goes on. */

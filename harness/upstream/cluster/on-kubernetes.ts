@@ -1,8 +1,7 @@
 /** Plays scenarios on a new etcd, kube-apiserver, kube-controller-manager and kube-scheduler, on loopback. */
 import { execFileSync } from 'node:child_process'
-import { readFileSync, writeFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { dirname } from 'node:path'
 import { replicaSets } from '../../../api/apps/replica-set.ts'
 import { pods } from '../../../api/core/pod.ts'
 import { asKind } from '../../../api/meta/as-kind.ts'
@@ -10,9 +9,8 @@ import { type ApiClient, createApiClient } from '../../../client/index.ts'
 import { sleep, withDeadline } from '../../../platform/clock.ts'
 import { createNodePlatform } from '../../../platform/node/platform.ts'
 import type { Platform } from '../../../platform/platform.ts'
-import { findKubeApiserver, KubeApiserver } from '../../e2e/kube-apiserver.ts'
-import { end, start } from '../../processes/children.ts'
-import { StoreCluster } from '../../processes/store-cluster.ts'
+import { findKubeApiserver } from '../../e2e/kube-apiserver.ts'
+import { UpstreamPlane } from '../../processes/upstream-plane.ts'
 import { createSharedObjects, nodeMonitor, recordedVersion, tickMs } from './control-plane.ts'
 import { edited, resourceOf, sampleOf } from './manifests.ts'
 import { playAll } from './player.ts'
@@ -34,33 +32,23 @@ export async function playOnKubernetes(scenarios: readonly Scenario[]): Promise<
   if (!binary) throw new Error(`this needs etcd and the servers of Kubernetes ${recordedVersion} on the PATH`)
   const platform = createNodePlatform({ component: 'upstream', logLevel: 'silent' })
   const dir = `${tmpdir()}/skedia-scenarios-${port}`
-  const etcd = new StoreCluster({ program: 'etcd', dir: `${dir}-etcd`, basePort: port + 1 })
   const flags = [
     '--enable-priority-and-fairness=false',
     '--max-mutating-requests-inflight=0',
     '--max-requests-inflight=0',
   ]
-  const server = new KubeApiserver(platform, { binary, dir, port, etcdUrls: [etcd.clientUrl(0)], flags })
-  const closers: (() => Promise<unknown> | void)[] = [() => etcd.close(), () => server.close()]
+  const plane = new UpstreamPlane(platform, {
+    binary,
+    dir,
+    ports: [port],
+    etcdPort: port + 1,
+    members: 1,
+    flags,
+  })
+  const closers: (() => Promise<unknown> | void)[] = [() => plane.close()]
   const read = (name: string) => readFileSync(`${dir}/${name}`, 'utf8')
-  const launch = (name: string, ...more: string[]) => {
-    const kubeconfig = JSON.parse(read('kubeconfig'))
-    kubeconfig.users[0].user.as = `system:${name}`
-    writeFileSync(`${dir}/${name}.conf`, JSON.stringify(kubeconfig))
-    const args = [
-      `--kubeconfig=${dir}/${name}.conf`,
-      '--secure-port=0',
-      '--leader-elect=false',
-      '--kube-api-qps=1000',
-      '--kube-api-burst=1000',
-      ...more,
-    ]
-    const child = start({ path: `${dirname(binary)}/${name}`, args, env: {}, name, directory: dir })
-    closers.push(() => end(child, 'SIGKILL'))
-  }
   try {
-    await etcd.start(1)
-    await server.start()
+    await plane.start()
     const tls = {
       certificateAuthority: read('ca.crt'),
       certificate: read('leaf.crt'),
@@ -73,14 +61,11 @@ export async function playOnKubernetes(scenarios: readonly Scenario[]): Promise<
     })
     closers.push(() => client.close())
     await createSharedObjects(client)
-    launch('kube-scheduler')
-    launch(
-      'kube-controller-manager',
-      '--use-service-account-credentials',
+    await plane.launch('scheduler', '--leader-elect=false')
+    await plane.launch(
+      'controller-manager',
+      '--leader-elect=false',
       '--controllers=*,tokencleaner',
-      `--root-ca-file=${dir}/ca.crt`,
-      `--service-account-private-key-file=${dir}/tokens.key`,
-      `--flex-volume-plugin-dir=${dir}/plugins`,
       `--node-monitor-period=${nodeMonitor.periodMs}ms`,
       `--node-monitor-grace-period=${nodeMonitor.graceMs}ms`,
     )
