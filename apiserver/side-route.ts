@@ -7,7 +7,7 @@ import type { Kind } from '../api/kind.ts'
 import { isJson } from '../api/meta/codec.ts'
 import { aliasesMax } from '../api/meta/yaml.ts'
 import { defined } from '../platform/assert.ts'
-import type { SideServer } from './config.ts'
+import type { SideResponse, SideServer } from './config.ts'
 import type { Parts } from './parts.ts'
 import { CelHistory } from './pipeline/cel-history.ts'
 import type { Exchange, Route } from './pipeline/exchange.ts'
@@ -16,8 +16,6 @@ import { negotiate } from './pipeline/negotiation.ts'
 import { readBody, sourceOf } from './pipeline/read-body.ts'
 import { objectKey } from './storage/keys.ts'
 import type { StoredObject } from './storage/stored-object.ts'
-import { parseListOptions, parseSelection } from './verbs/list-options.ts'
-import { listObjects } from './verbs/list.ts'
 
 const objectBytesMax = 64 * 1024
 const yamlBytesMax = 10 * 1024
@@ -44,24 +42,37 @@ export function withOffloading(parts: Parts, side: SideServer, main: Route): Rou
     const body = method === 'GET' ? noBody : await readBody(http.body)
     const { reason, prefetched } = await decide(parts, cel, exchange, body)
     if (reason) offloaded.add(1, { reason })
-    if (reason === 'encoding' && info.verb === 'list') {
-      const toYaml = async (json: Uint8Array): Promise<Uint8Array> =>
-        defined(
-          (await side.serve({ method, url, headers, body: json, user, isConversion: true }, http.signal))
-            ?.body,
-          'YAML',
-        )
-      return await main({ ...exchange, toYaml })
+    const toYaml = async (json: Uint8Array): Promise<Uint8Array> => {
+      const request = { method, url, headers, body: json, user, isConversion: true }
+      return defined((await side.serve(request, http.signal))?.body, 'YAML')
     }
-    const response = reason && (await side.serve({ method, url, headers, body, user }, signal))
-    if (!response) {
-      const onCost = reason ? undefined : cel.listener(info)
-      return await main({ ...exchange, http: { ...http, body: sourceOf(body) }, prefetched, onCost })
+    if (reason === 'encoding' && info.verb === 'list') return await main({ ...exchange, toYaml })
+    const response =
+      reason && merged(exchange, await side.serve({ method, url, headers, body, user }, signal))
+    if (response) return response
+    const onCost = reason ? undefined : cel.listener(info)
+    const here = { ...exchange, http: { ...http, body: sourceOf(body) }, prefetched, onCost }
+    if (info.verb !== 'deletecollection') return await main(here)
+    // To list the collection, the side server would need a second copy of all objects of the kind.
+    const deleteAside: Exchange['deleteAside'] = async (object) => {
+      if (!isLarge(object)) return undefined
+      offloaded.add(1, { reason: 'object' })
+      const name = encodeURIComponent(object.key.slice(object.key.lastIndexOf('/') + 1))
+      const one = {
+        method,
+        url: `${info.path}/${name}?${info.query}`,
+        headers: { ...headers, accept: 'application/json' },
+      }
+      return merged(exchange, await side.serve({ ...one, body, user }, signal))
     }
-    exchange.warnings.push(...response.warnings)
-    Object.assign(exchange.annotations ?? {}, response.annotations)
-    return response
+    return await main({ ...here, toYaml, deleteAside })
   }
+}
+
+function merged(exchange: Exchange, response: SideResponse | undefined): SideResponse | undefined {
+  exchange.warnings.push(...(response?.warnings ?? []))
+  Object.assign(exchange.annotations ?? {}, response?.annotations)
+  return response
 }
 
 async function decide(
@@ -95,13 +106,7 @@ function isExpensiveBody(body: Uint8Array, contentType = ''): boolean {
 }
 
 /** A small request is expensive if it changes a large object. */
-async function decideByTarget(parts: Parts, kind: Kind, { info, signal }: Exchange): Promise<Decision> {
-  if (info.verb === 'deletecollection') {
-    const selection = parseSelection(kind, info.namespace, info.query)
-    const options = parseListOptions(info.query, false)
-    const { objects } = await listObjects(parts, { kind, selection, options, signal })
-    return objects.some(isLarge) ? { reason: 'object' } : {}
-  }
+async function decideByTarget(parts: Parts, kind: Kind, { info }: Exchange): Promise<Decision> {
   if (info.name === '') return {}
   const key = objectKey(kind, info.namespace, info.name)
   const cached = parts.cachers.peek(kind, key)

@@ -124,3 +124,20 @@ void t.test('offloads a resource after its CEL rule or policy ran long', async (
   }
   await close()
 })
+
+void t.test('the side server deletes the large objects of a collection, and never lists it', async (t) => {
+  const { world, received, close } = await started()
+  for (const [name, bytes] of Object.entries({ a: 100_000, b: 10, c: 100_000 }))
+    await world.call('POST', configMaps, configMap(name, bytes))
+  const remove = async (query: string, body?: object) => {
+    received.length = 0
+    const { status, json } = await world.call('DELETE', `${configMaps}${query}`, body)
+    const left = (await world.call('GET', configMaps)).json['items']
+    return [status, ...[json['items'], left].map((items) => Object.keys(items ?? {}).length)]
+  }
+  t.same(await remove('?dryRun=All'), [200, 3, 3])
+  t.same(await remove('', { preconditions: { uid: 'other' } }), [409, 0, 3])
+  t.same(await remove(''), [200, 3, 0])
+  t.same(received, [`DELETE ${configMaps}/a?`, `DELETE ${configMaps}/c?`])
+  await close()
+})

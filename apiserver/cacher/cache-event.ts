@@ -15,6 +15,7 @@ export class CacheEvent {
   #last: StoredObject | undefined
   #nodeNames: readonly string[] | undefined
   #encoded: Map<string, Uint8Array> | undefined
+  #isForgotten = false
 
   constructor(options: {
     revision: number
@@ -26,6 +27,10 @@ export class CacheEvent {
     this.key = options.key
     this.current = options.current
     this.previous = options.previous
+  }
+
+  get sizeBytes(): number {
+    return this.retainedBytes + (this.current?.value.length ?? 0)
   }
 
   /** The memory that only this event keeps in use. */
@@ -52,6 +57,7 @@ export class CacheEvent {
    * the size of its bytes, and most are not read again before their next change.
    */
   forget(): void {
+    this.#isForgotten = true
     this.#encoded = undefined
     this.#last = undefined
     this.previous?.forget()
@@ -60,6 +66,7 @@ export class CacheEvent {
 
   /** Encodes this change once per event type and media type, for all watchers. */
   encoded(form: string, encode: () => Uint8Array): Uint8Array {
+    if (this.#isForgotten) return encode()
     this.#encoded ??= new Map()
     const known = this.#encoded.get(form)
     if (known) return known

@@ -194,6 +194,19 @@ void t.test('a revision that fell out of the window is too old', async (t) => {
   await stop()
 })
 
+void t.test('large objects that a selector has decoded do not stay decoded', async (t) => {
+  const store = new MemoryStore()
+  const large = pod('a', 'x'.repeat(1 << 20))
+  for (let i = 0; i < 8; i += 1) store.put(`${prefix}default/a${i}`, large)
+  const { cacher, settle, stop } = await running(store)
+  const decoded = new Map<StoredObject, unknown>()
+  cacher.watch(startOf({ matches: (stored) => decoded.set(stored, stored.object()) === undefined }))
+  for (let i = 0; i < 8; i += 1) store.remove(`${prefix}default/a${i}`)
+  await settle()
+  t.same([decoded.size, [...decoded].filter(([stored, object]) => stored.object() === object).length], [8, 3])
+  await stop()
+})
+
 void t.test('the window keeps a limited size of deleted objects', async (t) => {
   const store = new MemoryStore()
   for (let i = 0; i < 6; i += 1) store.put(`${prefix}default/a${i}`, pod('a', 'red'))

@@ -257,8 +257,11 @@ export class Cacher {
     })
     if (start.withInitial) watcher.begin(this.#initialItems(start))
     const { nodeName = '' } = start
-    for (const event of ring.since(afterRevision))
+    for (const event of ring.since(afterRevision)) {
       if (nodeName === '' || event.nodeNames.includes(nodeName)) watcher.push(event)
+      event.previous?.forgetIfLarge()
+      event.current?.forgetIfLarge()
+    }
     if (start.withInitialEnd && !start.withInitial) watcher.bookmark(this.#revision, true)
     if (watcher.end === 'open') this.#watchers.add(watcher, nodeName)
     return watcher

@@ -5,6 +5,7 @@
  * Invariant: every change with `oldestResumable < revision <= newest` is in the window, so a watch from any
  * revision >= `oldestResumable` misses nothing.
  */
+import { defined } from '../../platform/assert.ts'
 import { sometimes } from '../../platform/coverage.ts'
 import type { CacheEvent } from './cache-event.ts'
 
@@ -23,11 +24,8 @@ export const defaultRingLimits: RingLimits = {
   freshMs: 75_000,
 }
 
-/**
- * This many of the newest events keep their encodings and decoded states. Only lagging watchers read older
- * ones.
- */
-const memoizedMax = 128
+/** Only the newest events keep their encodings and decoded states. Few watchers read older ones. */
+const memoizedMax = { events: 128, bytes: 4 * 1024 * 1024 }
 
 export class EventRing {
   readonly #limits: RingLimits
@@ -35,6 +33,8 @@ export class EventRing {
   #events: ({ readonly event: CacheEvent; readonly at: number } | undefined)[] = []
   #head = 0
   #bytes = 0
+  readonly #memoized: CacheEvent[] = []
+  #memoizedBytes = 0
   #oldestResumable: number
   readonly #startMs: number
   #hasEvicted = false
@@ -59,7 +59,7 @@ export class EventRing {
     for (const event of events) {
       this.#events.push({ event, at: nowMs })
       this.#bytes += event.retainedBytes
-      this.#events.at(-1 - memoizedMax)?.event.forget()
+      this.#memoize(event)
     }
     this.#trim(nowMs)
   }
@@ -72,7 +72,10 @@ export class EventRing {
   /** Adds all events with `after < revision <= oldestResumable` to a young window, oldest first. */
   prepend(after: number, events: readonly CacheEvent[], nowMs: number): void {
     this.#events = [...events.map((event) => ({ event, at: this.#startMs })), ...this.#events]
-    for (const event of events) this.#bytes += event.retainedBytes
+    for (const event of events) {
+      this.#bytes += event.retainedBytes
+      event.forget()
+    }
     this.#oldestResumable = after
     this.#trim(nowMs)
   }
@@ -87,6 +90,16 @@ export class EventRing {
       else high = middle
     }
     return this.#events.slice(low).flatMap((entry) => entry?.event ?? [])
+  }
+
+  #memoize(event: CacheEvent): void {
+    this.#memoized.push(event)
+    this.#memoizedBytes += event.sizeBytes
+    while (this.#memoized.length > memoizedMax.events || this.#memoizedBytes > memoizedMax.bytes) {
+      const oldest = defined(this.#memoized.shift(), 'a memoized event')
+      this.#memoizedBytes -= oldest.sizeBytes
+      oldest.forget()
+    }
   }
 
   #trim(nowMs: number): void {

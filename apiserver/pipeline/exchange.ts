@@ -20,6 +20,8 @@ export interface Exchange {
   readonly onCost?: CostListener | undefined
   /** Converts JSON on another thread. */
   readonly toYaml?: (json: Uint8Array) => Promise<Uint8Array>
+  /** Deletes one object of a collection on another thread. Undefined if it has left that to the caller. */
+  readonly deleteAside?: (object: StoredObject) => Promise<HttpResponse | undefined>
   /** Set while a latency profile is recorded. */
   readonly lap?: Lap | undefined
   /** The target object, if it was already read from the store during this request. */

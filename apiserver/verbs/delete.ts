@@ -61,6 +61,10 @@ export async function deleteCollectionVerb(
   for (const stored of list.objects) {
     // A client that has given up tries again, and its attempts must not add up.
     signal.throwIfAborted()
+    const response =
+      kind.namespaced && info.namespace === '' ? undefined : await request.deleteAside?.(stored)
+    if (response && response.status >= 400 && response.status !== 404) return response
+    if (response) continue
     const { name, namespace = '' } = fromStorage(kind, stored).metadata
     stored.forgetIfLarge()
     try {
@@ -69,5 +73,5 @@ export async function deleteCollectionVerb(
       if (!isNotFound(error)) throw error
     }
   }
-  return await listResponse(parts.platform.clock, context, list)
+  return await listResponse(parts.platform.clock, context, list, request.toYaml)
 }

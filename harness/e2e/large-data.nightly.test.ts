@@ -159,11 +159,18 @@ disturbsNobody('a compaction that begins with the usual timeouts', async () => {
 disturbsNobody('etcdctl defrag', () => onLeader('etcdctl defrag'))
 
 disturbsNobody('deleting the namespace of the Secrets', async () => {
+  const largestMb = () => Math.max(megabytesOf('a1'), megabytesOf('a2'))
+  const startMb = largestMb()
+  let extraMb = 0
+  const sampling = setInterval(() => (extraMb = Math.max(extraMb, largestMb() - startMb)), 50).unref()
   await api.call('DELETE', `/api/v1/namespaces/${namespace}`)
   await cluster.waitFor(
     'its end',
     testTimeoutMs,
     async () => !(await api.call('GET', '/api/v1/namespaces')).includes(namespace),
   )
-  return `the apiservers have ${megabytesOf('a1')} and ${megabytesOf('a2')} MB`
+  clearInterval(sampling)
+  const remark = `an apiserver needed ${extraMb} MB beyond ${startMb} MB`
+  if (extraMb > 250) throw new Error(remark)
+  return remark
 })
