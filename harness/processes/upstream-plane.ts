@@ -107,7 +107,9 @@ export class UpstreamPlane {
     }
   }
 
-  /** Starts all programs, and waits for what `skedia up` waits for: both leaders, and the first controller. */
+  /**
+   * Starts all programs, and waits for what `skedia up` waits for: both leaders, and the first controller.
+   */
   async startAll(timeoutMs: number): Promise<void> {
     await this.start()
     await Promise.all(leaders.map((kind) => this.launch(kind)))
