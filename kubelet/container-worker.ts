@@ -342,6 +342,7 @@ export class ContainerWorker implements ContainerWork {
       containerId: record.id,
       podIP: this.#parent.sandbox()?.ip || context.config.address,
       startedAtMs: record.startedAtMs ?? record.createdAtMs,
+      delayMsMax: record.probeDelayMsMax,
       // An upgrade must not make the probes of an earlier release's container fail.
       isVerbatim: record.imageName === undefined,
       wasReady: known?.ready === true,

@@ -50,6 +50,13 @@ t.test('simulated pods', async (t) => {
     t.equal((await cluster.client.resource(resources.jobs, 'default').get('job')).status?.succeeded, 1)
   })
 
+  await t.test('probe-delay shortens the initial delay of a probe', async (t) => {
+    const readinessProbe = { tcpSocket: { port: 80 }, initialDelaySeconds: 60 }
+    const spec = { containers: [container('main', { readinessProbe })] }
+    await after(3000, pod('slow', {}, spec), pod('quick', { 'probe-delay': '1s' }, spec))
+    t.same([isPodReady(await pods.get('slow')), isPodReady(await pods.get('quick'))], [false, true])
+  })
+
   await t.test('only a Helm-managed pod starts when the Secret of a variable is missing', async (t) => {
     const env = [{ name: 'PASSWORD', valueFrom: { secretKeyRef: { name: 'from-hook', key: 'auth' } } }]
     const plain = pod('plain', {}, { containers: [container('main', { env })] })

@@ -21,6 +21,8 @@ export interface ContainerProbesOptions {
   readonly containerId: string
   readonly podIP: string
   readonly startedAtMs: number
+  /** Limits `initialDelaySeconds`. */
+  readonly delayMsMax?: number | undefined
   readonly isVerbatim?: boolean
   /** The last reported state, so that an adopted container stays ready across a kubelet restart. */
   readonly wasReady: boolean
@@ -80,7 +82,8 @@ export class ContainerProbes {
     const tally: Tally = { probe, successes: 0, failures: 0, timer: undefined }
     this.#tallies.set(name, tally)
     const ageMs = Math.max(0, this.#options.context.platform.clock.wallMs() - this.#options.startedAtMs)
-    this.#schedule(name, tally, Math.max(0, (probe.initialDelaySeconds ?? 0) * 1000 - ageMs))
+    const delayMs = Math.min((probe.initialDelaySeconds ?? 0) * 1000, this.#options.delayMsMax ?? Infinity)
+    this.#schedule(name, tally, Math.max(0, delayMs - ageMs))
   }
 
   #schedule(name: ProbeName, tally: Tally, delayMs: number): void {

@@ -196,6 +196,8 @@ export interface ContainerRecord extends ContainerOwner {
   readonly hasNotStarted?: boolean
   /** A simulated container that is scripted not to be ready, whatever its probes report. */
   readonly isUnready?: boolean
+  /** A simulated container's limit for the `initialDelaySeconds` of its probes. */
+  readonly probeDelayMsMax?: number
 }
 
 export const execOutputMax = 10 * 1024

@@ -98,6 +98,7 @@ export class FakeRuntime implements OciRuntime {
       id: spec.id,
       state: 'created',
       createdAtMs: this.#options.clock.wallMs(),
+      ...(program.probeDelayMsMax === undefined ? {} : { probeDelayMsMax: program.probeDelayMsMax }),
     }
     const kept = { arguments: spec.arguments, owner: spec.owner }
     this.#containers.set(spec.id, { spec: kept, program, record, log: new Uint8Array(), timer: undefined })

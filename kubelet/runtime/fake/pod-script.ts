@@ -12,7 +12,7 @@ import { type ContainerOwner, type ContainerSpec, RuntimeError } from '../oci-ru
 import { type FakeProgram, fakeProgram } from './fake-program.ts'
 
 export const prefix = 'simulation.skedia.dev/'
-const settings = ['exit-code', 'exit-after', 'ready-after', 'log', 'exec'] as const
+const settings = ['exit-code', 'exit-after', 'ready-after', 'probe-delay', 'log', 'exec'] as const
 const execNestingMax = 10
 type Setting = (typeof settings)[number]
 
@@ -20,6 +20,8 @@ type Setting = (typeof settings)[number]
 export interface ContainerScript extends FakeProgram {
   /** Undefined if it never becomes ready. */
   readonly readyAfterMs: number | undefined
+  /** Limits the `initialDelaySeconds` of its probes. */
+  readonly probeDelayMsMax?: number | undefined
   /** The first one that matches applies. */
   readonly execResults: readonly ScriptedExec[]
 }
@@ -56,6 +58,7 @@ export function containerScript(pod: Pod | undefined, spec: ScriptedSpec): Conta
     exitCode: code === undefined ? program.exitCode : Number(code),
     endsAfterMs: delayMs('exit-after', program.endsAfterMs ?? (code === undefined ? undefined : 0)),
     readyAfterMs: delayMs('ready-after', 0),
+    probeDelayMsMax: delayMs('probe-delay', undefined),
     execResults: parseExecResults(given.get('exec')),
   }
 }
