@@ -112,7 +112,10 @@ export function removalLines(network: ClusterNetwork, only?: string): readonly s
   ]
 }
 
-/** The host's table, which masquerades traffic that leaves the cluster and serves `hostAddressOf`. */
+/**
+ * The host's table, which masquerades traffic that leaves the cluster and serves `hostAddressOf`. It also fits
+ * TCP segments to each route, because the ICMP messages about a VPN's smaller MTU are often lost.
+ */
 export function hostRules(
   network: ClusterNetwork,
   cluster: Pick<ClusterFile, 'basePort' | 'machine'>,
@@ -140,6 +143,11 @@ export function hostRules(
     `chain postrouting {
       type nat hook postrouting priority srcnat
       ip saddr ${inside} ip daddr != ${inside} oifname != "${network.bridge}" masquerade
+    }
+    chain forward {
+      type filter hook forward priority mangle
+      ${fromBridge} tcp flags & (syn | rst) == syn tcp option maxseg size set rt mtu
+      oifname "${network.bridge}" tcp flags & (syn | rst) == syn tcp option maxseg size set rt mtu
     }${cluster.machine ? '' : loopback}`,
   )
 }

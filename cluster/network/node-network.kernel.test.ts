@@ -1,8 +1,10 @@
 /** Needs root, ip and nft: creates a cluster's network, uses it and removes it. */
 import { existsSync, readdirSync } from 'node:fs'
 import t from 'tap'
+import { defined } from '../../platform/assert.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import { planCluster } from '../definition/cluster-plan.ts'
+import { hostRules } from './network-plan.ts'
 import { chooseNetworkIndex, ensureNodeNetwork, removeNodeNetwork } from './node-network.ts'
 
 const platform = createNodePlatform({ component: 'test', logLevel: 'silent' })
@@ -11,8 +13,7 @@ async function output(command: string, args: readonly string[]): Promise<string>
   return (await platform.processes.run({ command, args, timeoutMs: 10_000, allowFailure: true })).stdout
 }
 
-void t.test('two nodes reach each other and the host; afterwards nothing is left', async (t) => {
-  const id = Array.from(platform.random.bytes(3), (byte) => byte.toString(16).padStart(2, '0')).join('')
+function planNetwork(id: string, networkIndex: number) {
   const { network } = planCluster({
     name: 'kernel-test',
     id,
@@ -22,9 +23,42 @@ void t.test('two nodes reach each other and the host; afterwards nothing is left
     shape: { members: 1, apiservers: 1, nodes: 2, fakeNodes: 0 },
     basePort: 6443,
     runtime: { kind: 'runc' },
-    networkIndex: await chooseNetworkIndex(platform, new Set()),
+    networkIndex,
   })
-  if (network === undefined) throw new Error('no network was planned')
+  return defined(network, 'a network')
+}
+
+void t.test('a download arrives over an uplink that silently drops full-sized packets', async (t) => {
+  const network = planNetwork('abcdef', 0)
+  const { bridge, bridgeAddress } = network
+  const { address } = defined(network.nodes[0], 'a node')
+  // The answer fits one packet of the server's link, and that is too large for the host's end.
+  const script = `
+    mount -t tmpfs tmpfs /run
+    ip netns add node; ip netns add server
+    ip link add ${bridge} up type veth peer name eth0 netns node
+    ip link add uplink up mtu 1400 type veth peer name eth0 mtu 1500 netns server
+    ip addr add ${bridgeAddress}/16 dev ${bridge}; ip addr add 192.0.2.1/24 dev uplink
+    ip -n node link set eth0 up; ip -n node addr add ${address}/16 dev eth0
+    ip -n node route add default via ${bridgeAddress}
+    ip -n server link set eth0 up; ip -n server addr add 192.0.2.2/24 dev eth0
+    echo 1 > /proc/sys/net/ipv4/ip_forward
+    echo "$0" | nft -f -
+    ip netns exec server perl -MIO::Socket::INET -e '$| = 1; alarm 20;
+      $server = IO::Socket::INET->new(LocalPort => 80, Listen => 1); print "\\n";
+      print { $server->accept } "x" x 1440' |
+    ip netns exec node perl -MIO::Socket::INET -e 'alarm 20; <STDIN>;
+      print length readline IO::Socket::INET->new("192.0.2.2:80")'`
+  const args = ['--net', '--mount', 'sh', '-ec', script, hostRules(network, { basePort: 6443 })]
+  t.match(await platform.processes.run({ command: 'unshare', args, timeoutMs: 60_000, allowFailure: true }), {
+    stdout: '1440',
+    stderr: /^$/,
+  })
+})
+
+void t.test('two nodes reach each other and the host; afterwards nothing is left', async (t) => {
+  const id = Array.from(platform.random.bytes(3), (byte) => byte.toString(16).padStart(2, '0')).join('')
+  const network = planNetwork(id, await chooseNetworkIndex(platform, new Set()))
   t.teardown(async () => {
     await removeNodeNetwork(platform, network)
   })
