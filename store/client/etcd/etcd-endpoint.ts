@@ -2,6 +2,9 @@
  * A client's connection to one etcd member. It first requests the member's status, to learn its version and
  * to reject a member of another cluster. It repeats that request as a liveness probe when calls are pending
  * and nothing arrives, because a partition or a paused process produces no error.
+ *
+ * Some releases of etcd show the status only to root (etcd 21466). The refusal then serves as the sign of life,
+ * the version counts as unknown, and the cluster is recognized by the header of each response.
  */
 import { messageOf } from '../../../platform/assert.ts'
 import { type Clock, DeadlineExceeded, withDeadline } from '../../../platform/clock.ts'
@@ -14,7 +17,7 @@ import {
 } from '../../../platform/grpc.ts'
 import { deadlinesMs, FailureDetector, silencesMs } from '../../../platform/liveness.ts'
 import { type Address, formatAddress, type Network, type TlsIdentity } from '../../../platform/network.ts'
-import { Empty } from '../../etcd-protocol/header.ts'
+import { Empty, HeaderOnly } from '../../etcd-protocol/header.ts'
 import { StatusResponse } from '../../etcd-protocol/maintenance.ts'
 import { noId } from '../../../platform/protobuf/field.ts'
 import type { Read } from '../../../platform/protobuf/message.ts'
@@ -44,7 +47,7 @@ export class EtcdEndpoint {
   readonly #options: EtcdEndpointOptions
   readonly #streams = new Set<(status: GrpcStatus) => void>()
   #channel: GrpcChannel | undefined
-  #identity: Promise<EndpointStatus> | undefined
+  #identity: Promise<void> | undefined
   #version: string | undefined
   /** Number of pending unary calls. */
   #calls = 0
@@ -68,7 +71,7 @@ export class EtcdEndpoint {
     })
   }
 
-  /** The member's version; undefined until it is reported on this connection. */
+  /** The member's version; undefined until it is reported on this connection, and empty if it is withheld. */
   get version(): string | undefined {
     return this.#version
   }
@@ -92,6 +95,9 @@ export class EtcdEndpoint {
       this.#detector.expect()
       const response = await this.#open().unary(path, message, { ...options, timeoutMs })
       this.#detector.heard()
+      const header = this.#version === '' ? HeaderOnly.decode(response).header : undefined
+      if (header) this.#requireCluster(header.clusterId, true)
+      if (header) this.#options.onTerm(header.raftTerm)
       return response
     } catch (error) {
       if (error instanceof GrpcError) this.#failed(error)
@@ -135,7 +141,7 @@ export class EtcdEndpoint {
    * Fetches the member's status once per connection.
    * @throws GrpcError that marks the caller's request as not sent
    */
-  identify(): Promise<EndpointStatus> {
+  identify(): Promise<void> {
     this.#identity ??= this.#fetchIdentity().catch((error: unknown) => {
       this.#identity = undefined
       throw notSent(messageOf(error))
@@ -155,21 +161,28 @@ export class EtcdEndpoint {
     }
   }
 
-  async #fetchIdentity(): Promise<EndpointStatus> {
-    const status = await this.status(this.#stretchMs(identifyTimeoutMs))
-    const clusterId = status.header?.clusterId ?? noId
-    if (!this.#options.accepts(clusterId)) {
-      throw notSent(
-        `${this.name} belongs to another cluster (${clusterId}); all endpoints must be in the same cluster`,
-      )
-    }
-    this.#version = status.version
-    return status
+  async #fetchIdentity(): Promise<void> {
+    const status = await this.status(this.#stretchMs(identifyTimeoutMs)).catch((error: unknown) => {
+      if (!isRefusal(error)) throw error
+    })
+    if (status) this.#requireCluster(status.header?.clusterId ?? noId, false)
+    this.#version = status?.version ?? ''
+  }
+
+  #requireCluster(clusterId: string, maybeDelivered: boolean): void {
+    if (this.#options.accepts(clusterId)) return
+    const message = `${this.name} belongs to another cluster (${clusterId}); all endpoints must be in the same cluster`
+    throw new GrpcError({ code: grpcCodes.unavailable, message, maybeDelivered })
   }
 
   /** Fetches the member's current status. @throws GrpcError */
   async status(timeoutMs: number): Promise<EndpointStatus> {
-    const response = await this.#open().unary(paths.status, Empty.encode({}), { timeoutMs })
+    const response = await this.#open()
+      .unary(paths.status, Empty.encode({}), { timeoutMs })
+      .catch((error: unknown) => {
+        if (isRefusal(error)) this.#detector.heard()
+        throw error
+      })
     this.#detector.heard()
     const status = StatusResponse.decode(response)
     this.#options.onTerm(status.raftTerm)
@@ -236,6 +249,14 @@ function abortOf(signal: AbortSignal): Promise<never> {
   return new Promise((_resolve, reject) => {
     signal.addEventListener('abort', () => reject(signal.reason), { once: true })
   })
+}
+
+/** etcd does not give this error its own code in every release. */
+function isRefusal(error: unknown): boolean {
+  return (
+    error instanceof GrpcError &&
+    (error.code === grpcCodes.permissionDenied || error.message.endsWith('permission denied'))
+  )
 }
 
 function notSent(message: string): GrpcError {

@@ -33,6 +33,7 @@ export class ScriptedEtcd {
   /** Called for each message of a watch stream. */
   onWatch: (request: Read<typeof WatchRequest>, stream: ScriptedStream) => void = () => {}
   version = '3.5.21'
+  refusesStatus = false
   raftTerm = 2
   clusterIds: Readonly<Record<string, string>> = {}
   readonly processes = new Map<string, SimProcess>()
@@ -69,6 +70,8 @@ export class ScriptedEtcd {
     }
     call.onMessage = (message) => {
       if (path === 'Maintenance/Status') {
+        if (this.refusesStatus)
+          return call.finish({ code: grpcCodes.permissionDenied, message: 'etcdserver: permission denied' })
         const clusterId = this.clusterIds[member] ?? '00000000000000c1'
         call.reply(
           StatusResponse.encode({

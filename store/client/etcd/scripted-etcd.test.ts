@@ -139,6 +139,26 @@ void t.test('with no reachable member, a call fails at its deadline as not writt
   await client.close()
 })
 
+void t.test(
+  'an etcd that shows its status only to root can be used, and is not taken for dead',
+  async (t) => {
+    const etcd = await scripted(['m1'])
+    etcd.refusesStatus = true
+    let clusterId = '00000000000000c1'
+    etcd.onCall = (call, member) =>
+      etcd.processes
+        .get(member)
+        ?.platform.clock.setTimer(3000, () =>
+          call.reply(TxnResponse.encode({ header: { revision: 7, clusterId } })),
+        )
+    const client = etcd.client(['m1'])
+    t.match(await etcd.settle(client.txn(put('a'))), { revision: 7 })
+    clusterId = '00000000000000c2'
+    t.match(await refusal(etcd, client.txn(put('a'))), { message: /another cluster/ })
+    await client.close()
+  },
+)
+
 void t.test('no request is sent to a member of another cluster', async (t) => {
   const etcd = await scripted()
   etcd.clusterIds = { m2: '00000000000000c2' }
