@@ -3,7 +3,7 @@
  * Source: OCI image-spec image-layout.md; Docker image spec v1.2 "Combined Image JSON + Filesystem
  * Changeset".
  */
-import { kindAt } from '../../platform/canonical-path.ts'
+import { canonicalPath, kindAt } from '../../platform/canonical-path.ts'
 import type { Crypto } from '../../platform/crypto.ts'
 import type { Files } from '../../platform/files.ts'
 import type { Processes } from '../../platform/processes.ts'
@@ -41,10 +41,8 @@ export async function loadArchive(
   files.makeDirectory(directory)
   try {
     const source = await open(platform, options.path, directory)
-    if (files.exists(`${source}/index.json`))
-      return await loadLayout(platform, store, source, directory, options)
-    if (files.exists(`${source}/manifest.json`))
-      return await loadDocker(platform, store, source, directory, options)
+    if (files.exists(`${source}/index.json`)) return await loadLayout(platform, store, source, options)
+    if (files.exists(`${source}/manifest.json`)) return await loadDocker(platform, store, source, options)
   } finally {
     await removeLargeTree(platform, directory)
   }
@@ -72,11 +70,9 @@ async function open(platform: LoadPlatform, path: string, directory: string): Pr
   return target
 }
 
-type Loading = readonly [LoadPlatform, ImageStore, string, string, LoadOptions]
+type Loading = readonly [LoadPlatform, ImageStore, string, LoadOptions]
 
-async function loadLayout(
-  ...[platform, store, source, directory, options]: Loading
-): Promise<readonly Image[]> {
+async function loadLayout(...[platform, store, source, options]: Loading): Promise<readonly Image[]> {
   const index = parseManifest(platform.files.readBytes(`${source}/index.json`))
   if (index.kind !== 'index')
     throw new ImageError('ErrImagePull', `cannot load ${options.path}: index.json is not an image index`)
@@ -87,10 +83,7 @@ async function loadLayout(
     const { manifest, digests } = imageManifest(platform, source, entry, options)
     const reference = parseReference(options.name ?? nameOf(entry, options))
     const config = blob(platform, source, manifest.config.digest)
-    const layers: LayerArchive[] = []
-    for (const { digest } of manifest.layers) {
-      layers.push(await copied(platform, store, { digest, path: blobPath(source, digest) }, directory))
-    }
+    const layers = manifest.layers.map(({ digest }) => layerAt(platform, digest, blobPath(source, digest)))
     const loadedDigests = digests.map((digest) => formatReference({ ...reference, digest }))
     images.push(await store.add({ config, layers, names: [formatReference(reference)], loadedDigests }))
   }
@@ -128,9 +121,7 @@ function imageManifest(platform: LoadPlatform, source: string, entry: Descriptor
   return { manifest, digests }
 }
 
-async function loadDocker(
-  ...[platform, store, source, directory, options]: Loading
-): Promise<readonly Image[]> {
+async function loadDocker(...[platform, store, source, options]: Loading): Promise<readonly Image[]> {
   const entries = parseDockerManifest(platform.files.readBytes(`${source}/manifest.json`))
   const existing = (path: string): string => {
     if (kindAt(platform.files, inside(source, path)) === 'file') return inside(source, path)
@@ -146,10 +137,8 @@ async function loadDocker(
       )
     const config = platform.files.readBytes(existing(entry.configPath))
     const layers: LayerArchive[] = []
-    for (const archive of entry.layerPaths.map(existing)) {
-      const digest = await archiveDigest(platform, archive)
-      layers.push(await copied(platform, store, { digest, path: archive }, directory))
-    }
+    for (const archive of entry.layerPaths.map(existing))
+      layers.push(layerAt(platform, await archiveDigest(platform, archive), archive))
     images.push(
       await store.add({ config, layers, names: names.map((name) => formatReference(parseReference(name))) }),
     )
@@ -173,23 +162,10 @@ function inside(source: string, path: string): string {
   return `${source}/${path}`
 }
 
-/** Layers are copied because the store deletes the file after unpacking, and another image may share it. */
-async function copied(
-  platform: LoadPlatform,
-  store: ImageStore,
-  layer: { digest: string; path: string },
-  directory: string,
-): Promise<LayerArchive> {
-  const stat = platform.files.stat(layer.path)
-  if (stat === undefined) throw new ImageError('ErrImagePull', `the archive lacks the layer ${layer.digest}`)
-  const flags = layer.path.startsWith(directory) ? ['--link', '--dereference'] : []
-  const path = store.temporaryPath()
-  await platform.processes.run({
-    command: 'cp',
-    args: [...flags, '--', layer.path, path],
-    timeoutMs: 600_000,
-  })
-  return { digest: layer.digest, path, sizeBytes: stat.sizeBytes }
+function layerAt({ files }: LoadPlatform, digest: string, path: string): LayerArchive {
+  if (kindAt(files, path) !== 'file')
+    throw new ImageError('ErrImagePull', `the archive lacks the layer ${digest}`)
+  return { digest, path, sizeBytes: files.stat(canonicalPath(files, path))?.sizeBytes ?? 0 }
 }
 
 function blobPath(source: string, digest: string): string {

@@ -1,7 +1,9 @@
 /** Tests the image store on a real disk. Needs root, because unpacking preserves ownership. */
+import { gzipSync } from 'node:zlib'
 import t from 'tap'
 import { createNodePlatform } from '../../platform/node/platform.ts'
-import { type RootfsEntry, writeLayout } from './image-build.ts'
+import { digestOf } from './blob.ts'
+import { layerOf, type RootfsEntry, writeLayout } from './image-build.ts'
 import { type ImageStoreConfig, loadImages, openImageStore } from './index.ts'
 
 const platform = createNodePlatform({ component: 'test', logLevel: 'error' })
@@ -245,6 +247,38 @@ t.test('no unpacked layer is deleted on the event loop', async (t) => {
     t.not(files.stat(path)?.type, 'directory', path)
     files.remove(path)
   }
-  await openImageStore({ ...platform, files: { ...files, remove } }, config).remove(image?.id ?? '')
+  // Beyond the kernel's highest process id.
+  files.makeDirectory(`${config.directory}/tmp/9999999-1/half/unpacked`)
+  const store = openImageStore({ ...platform, files: { ...files, remove } }, config)
+  await store.remove(image?.id ?? '')
+  await store.removeOrphanLayers()
   for (const name of ['layers', 'synced', 'tmp']) t.same(files.list(`${config.directory}/${name}`), [])
 })
+
+t.test(
+  "a layer must have the content that the image's config lists, even if it is stored already",
+  async (t) => {
+    const { directory, config } = setUp(t)
+    const store = openImageStore(platform, config)
+    const tar = Buffer.concat([await layerOf([hello]), Buffer.alloc(1 << 20)])
+    for (const [index, bytes] of [tar, gzipSync(tar)].entries()) {
+      const layer = { digest: digestOf(platform.crypto, bytes), path: `${directory}/blob`, sizeBytes: 1 }
+      const add = (name: string, content: Uint8Array) => {
+        const rootfs = { diff_ids: [digestOf(platform.crypto, content)] }
+        files.write(layer.path, bytes)
+        return store.add({
+          config: Buffer.from(JSON.stringify({ name, rootfs })),
+          layers: [layer],
+          names: [name],
+        })
+      }
+      await t.rejects(
+        add('first', tar.subarray(1)),
+        /first is corrupt: the content of layer 1 has the digest/,
+      )
+      await t.resolves(add(`right${index}`, tar))
+      await t.rejects(add('second', tar.subarray(1)), /second is corrupt/)
+    }
+    t.equal((await store.list()).length, 2)
+  },
+)

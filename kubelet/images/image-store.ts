@@ -5,7 +5,7 @@
  *
  *     images/layers/<16 hex>    an unpacked layer, named by its archive's digest
  *            implied/<16 hex>   parent directories without an entry in the layer's archive, and opaque ones
- *            synced/<16 hex>    an empty file that shows that the layer survives a power cut
+ *            synced/<16 hex>    the layer's diff ID; the file shows that the layer survives a power cut
  *            images/<64 hex>    image metadata, named by the config digest
  *            names/<name>       the config digest that a name refers to
  *            tmp/               see `temporaries.ts`; a failed pull resumes from its `…-<64 hex>`
@@ -76,14 +76,18 @@ export class ImageStore implements ImageService {
   readonly #prefix: string
   #sequence = 0
 
-  /** Creates the directories and cleans up after crashed processes. */
+  /** Creates the directories, and adopts the layer downloads of dead processes. */
   constructor(options: ImageStoreOptions) {
     this.#options = options
     this.#files = options.files
     this.#prefix = ownPrefix(options.processes)
     for (const name of ['layers', 'implied', 'synced', 'images', 'names', 'tmp'])
       this.#files.makeDirectory(`${options.directory}/${name}`, { mode: 0o711 })
-    this.#clearTemporaries()
+    for (const name of this.#leftovers()) {
+      const hex = downloadedLayer(name)
+      const own = `${options.directory}/tmp/${this.#prefix}${hex}`
+      if (hex && !this.#files.exists(own)) this.#files.rename(`${options.directory}/tmp/${name}`, own)
+    }
   }
 
   async find(name: string): Promise<Image | undefined> {
@@ -156,6 +160,7 @@ export class ImageStore implements ImageService {
   /** Removes the layers of pulls and loads that failed, unless one may be in progress. */
   async removeOrphanLayers(): Promise<void> {
     const { directory } = this.#options
+    await this.#removeLeftovers()
     const layers = this.#files.list(`${directory}/layers`).map((name) => `${directory}/layers/${name}`)
     if (this.#files.list(`${directory}/tmp`).some((name) => !downloadedLayer(name))) return
     const used = new Set((await this.list()).flatMap((image) => image.layers))
@@ -200,10 +205,18 @@ export class ImageStore implements ImageService {
       )
     }
     const layers: string[] = []
-    try {
-      for (const layer of options.layers) layers.push(await this.#unpack(layer, options.signal))
-    } finally {
-      for (const layer of options.layers) if (layer.path !== '') this.#files.remove(layer.path)
+    await this.#removeLeftovers()
+    for (const [index, archive] of options.layers.entries()) {
+      const layer = await this.#unpack(archive, options.signal)
+      const note = this.#notePath('synced', layer)
+      // The diff ID of a layer from an earlier release is unknown.
+      const diffId = this.#files.exists(note) ? this.#files.readText(note) : ''
+      if (diffId !== '' && diffId !== diffIds[index])
+        throw new ImageError(
+          'ErrImagePull',
+          `image ${options.names.join(', ')} is corrupt: the content of layer ${index + 1} has the digest ${diffId}, but its config lists ${diffIds[index]}`,
+        )
+      layers.push(layer)
     }
     const top = await this.#addCorrectionLayer(id, layers)
     if (top !== undefined) layers.push(top)
@@ -228,27 +241,32 @@ export class ImageStore implements ImageService {
     return image
   }
 
-  /** Adopts the layer downloads of dead processes and deletes their other temporary files. */
-  #clearTemporaries(): void {
+  /** The temporary files of dead processes. */
+  #leftovers(): readonly string[] {
     const { directory, processes } = this.#options
-    for (const name of this.#files.list(`${directory}/tmp`)) {
-      if (!isAbandoned(processes, name)) continue
-      const hex = downloadedLayer(name)
-      const own = `${directory}/tmp/${this.#prefix}${hex}`
-      if (hex && !this.#files.exists(own)) this.#files.rename(`${directory}/tmp/${name}`, own)
-      else this.#files.remove(`${directory}/tmp/${name}`)
-    }
+    return this.#files
+      .list(`${directory}/tmp`)
+      .filter((name) => !name.startsWith(this.#prefix) && isAbandoned(processes, name))
+  }
+
+  async #removeLeftovers(): Promise<void> {
+    for (const name of this.#leftovers())
+      await removeLargeTree(this.#options, `${this.#options.directory}/tmp/${name}`)
   }
 
   /** Deletes expired downloads. */
-  #clearArchives(): void {
+  async #clearArchives(): Promise<void> {
     const { directory, clock } = this.#options
     for (const name of this.#files.list(`${directory}/tmp`)) {
       const path = `${directory}/tmp/${name}`
       const hex = downloadedLayer(name)
       if (!hex || !name.startsWith(this.#prefix) || this.#layerTurns.has(`sha256:${hex}`)) continue
       const ageMs = clock.wallMs() - (this.#files.stat(path)?.modifiedMs ?? 0)
-      if (Math.abs(ageMs) > archiveKeptMs) this.#files.remove(path)
+      if (Math.abs(ageMs) <= archiveKeptMs) continue
+      // Another pull may start on this path while it is being deleted.
+      const aside = this.temporaryPath()
+      if (this.#files.exists(path)) this.#files.rename(path, aside)
+      await removeLargeTree(this.#options, aside)
     }
   }
 
@@ -270,7 +288,9 @@ export class ImageStore implements ImageService {
     const store = async (): Promise<void> => {
       if (isStored()) return
       await download(path)
-      await this.#unpack({ digest, path, sizeBytes: 0 }, signal).finally(() => this.#files.remove(path))
+      await this.#unpack({ digest, path, sizeBytes: 0 }, signal).finally(() =>
+        removeLargeTree(this.#options, path),
+      )
     }
     const turn = this.#layerTurns.get(digest) ?? new Semaphore(1)
     const downloads = this.#downloads.get(registry) ?? new Semaphore(layersAtOnce)
@@ -291,7 +311,7 @@ export class ImageStore implements ImageService {
     options: { readonly credentials?: RegistryCredentials | undefined; readonly signal: AbortSignal },
   ): Promise<Image> {
     const reference = parseReference(name)
-    this.#clearArchives()
+    await this.#clearArchives()
     try {
       const local = await this.find(name)
       const prefix = `${reference.registry}/${reference.repository}@`
@@ -334,9 +354,9 @@ export class ImageStore implements ImageService {
     const directory = this.temporaryPath()
     this.#files.makeDirectory(directory)
     try {
-      const implied = await unpackLayer(this.#options, { archive: layer.path, directory, signal })
+      const { implied, diffId } = await unpackLayer(this.#options, { archive: layer.path, directory, signal })
       if (implied.length > 0) this.#files.write(this.#notePath('implied', target), implied.join('\n'))
-      await this.#publish(directory, target)
+      await this.#publish(directory, target, diffId ?? layer.digest)
     } finally {
       await removeLargeTree(this.#options, directory)
     }
@@ -344,14 +364,14 @@ export class ImageStore implements ImageService {
   }
 
   /** Syncs an unpacked layer and moves it into place, unless another kubelet has, or a container uses it. */
-  async #publish(directory: string, target: string): Promise<void> {
+  async #publish(directory: string, target: string, diffId = ''): Promise<void> {
     // One syncfs(2) costs far less than an fsync for each file.
     await this.#options.processes.run({ command: 'sync', args: ['-f', directory], timeoutMs: syncTimeoutMs })
     if (this.#isSynced(target) || (this.#files.exists(target) && this.#isMounted(target))) return
     const damaged = this.temporaryPath()
     if (this.#files.exists(target)) this.#files.rename(target, damaged)
     this.#files.rename(directory, target)
-    this.#files.write(this.#notePath('synced', target), '', { isDurable: true })
+    this.#files.write(this.#notePath('synced', target), diffId, { isDurable: true })
     await removeLargeTree(this.#options, damaged)
   }
 

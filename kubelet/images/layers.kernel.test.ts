@@ -103,7 +103,7 @@ t.test("an entry below the layer's own symbolic link goes to its target, inside 
     { name: `${name}/x` },
   ])
   const layer = await layerOf(root, entries)
-  t.same(await unpackLayer(platform, layer), ['opt', 'opt/&,', 'outside', 'run', 'var'])
+  t.same((await unpackLayer(platform, layer)).implied, ['opt', 'opt/&,', 'outside', 'run', 'var'])
   for (const target of ['run', 'opt/&,', 'outside'])
     t.equal(files.readText(`${layer.directory}/${target}/x`), 'content')
   t.equal(files.readLink(`${layer.directory}/var/run`), '../run')

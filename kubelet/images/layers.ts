@@ -8,7 +8,8 @@ import { unpackProgram } from './unpack-program.ts'
 const unpackTimeoutMs = 3_600_000
 
 /**
- * Unpacks `archive` into the empty `directory`. Returns the lines of `UnpackedLayer.implied`, sorted.
+ * Unpacks `archive` into the empty `directory`. Returns the lines of `UnpackedLayer.implied`, sorted, and
+ * for a compressed archive the digest of its content.
  * @throws Error that names the entry and the cause. The caller deletes what has been unpacked.
  */
 export async function unpackLayer(
@@ -18,7 +19,7 @@ export async function unpackLayer(
     readonly directory: string
     readonly signal?: AbortSignal | undefined
   },
-): Promise<readonly string[]> {
+): Promise<{ readonly implied: readonly string[]; readonly diffId: string | undefined }> {
   const { archive, directory, signal } = options
   const privilege = isInUserNamespace(files) ? 'user' : 'trusted'
   const { code, stdout, stderr } = await processes.run({
@@ -30,7 +31,11 @@ export async function unpackLayer(
   })
   if (code !== 0)
     throw new Error(`failed to unpack a layer: ${stderr.trim().replaceAll('\n', '; ').slice(-2000)}`)
-  return stdout.split('\n').filter((line) => line !== '')
+  const [sum, ...lines] = stdout.split('\n')
+  return {
+    implied: lines.filter((line) => line !== ''),
+    diffId: sum ? `sha256:${sum.slice(0, 64)}` : undefined,
+  }
 }
 
 /** Concatenates byte arrays. */

@@ -32,13 +32,11 @@ async function publish(content: string): Promise<string> {
   const archive = pack()
   archive.entry({ name: 'file' }, content)
   archive.finalize()
-  const layer = addBlob(
-    mediaTypes.ociLayer,
-    gzipSync((await packed(archive)).subarray(0, 512 + content.length)),
-  )
+  const tar = (await packed(archive)).subarray(0, 512 + content.length)
+  const layer = addBlob(mediaTypes.ociLayer, gzipSync(tar))
   const config = addBlob(
     mediaTypes.ociConfig,
-    Buffer.from(JSON.stringify({ rootfs: { diff_ids: [layer.digest] } })),
+    Buffer.from(JSON.stringify({ rootfs: { diff_ids: [digestOf(platform.crypto, tar)] } })),
   )
   return addBlob(
     mediaTypes.ociManifest,

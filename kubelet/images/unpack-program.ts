@@ -1,6 +1,7 @@
 /**
- * The program that unpacks a layer: `perl -e PROGRAM ARCHIVE DIRECTORY trusted|user`. It prints the implied
- * and the opaque directories.
+ * The program that unpacks a layer: `perl -e PROGRAM ARCHIVE DIRECTORY trusted|user`. Its first line is
+ * what sha256sum makes of the decompressed archive, or empty if that is the file itself. The implied and the
+ * opaque directories follow.
  *
  * A layer is not unpacked as tar(1) would. Names and symbolic links are resolved as if the directory were the
  * root, the last entry of a name wins, and whiteouts take overlayfs's form: a 0/0 character device for a
@@ -37,11 +38,14 @@ my $filter = $magic =~ /^\x1f\x8b\x08/ ? 'gzip'
   : $magic =~ /^(\x28\xb5\x2f\xfd|[\x50-\x5f]\x2a\x4d\x18)/ ? 'zstd'
   : $magic =~ /^BZh\d1AY&SY/ ? 'bzip2'
   : $magic =~ /^\xfd7zXZ\0/ ? 'xz' : undef;
-my $input = \*STDIN;
+my ($input, $hash) = (\*STDIN);
 if ($filter) {
   undef $input;
   open($input, '-|', $filter, '-dc') or fail("it is compressed with $filter: install $filter on the node");
-  binmode $input;
+  open($hash, '|-', 'sha256sum') or fail("cannot run sha256sum: $!");
+  binmode $_ for $input, $hash;
+  # F_SETPIPE_SZ. With the default of 64 KiB, the three processes mostly wait for each other.
+  fcntl($_, 1031, 1 << 20) for $input, $hash;
 }
 chdir $root and chmod 0755, '.' or fail("cannot enter $root: $!");
 umask 022;
@@ -50,14 +54,19 @@ umask 022;
 const reader = String.raw`
 my ($buffer, $offset, $chunk_max) = ('', 0, 1 << 18);
 
+# Drops what has been consumed, and returns the number of new bytes.
+sub fill {
+  ($buffer, $offset) = (substr($buffer, $offset), 0);
+  my $end = length $buffer;
+  my $read = sysread($input, $buffer, $chunk_max, $end) // fail("cannot read: $!");
+  $end += syswrite($hash, $buffer, $chunk_max, $end) || fail('sha256sum failed') while $hash && $end < length $buffer;
+  return $read;
+}
+
 # Returns fewer bytes only at the end of the archive.
 sub take {
   my ($count) = @_;
-  while (length($buffer) - $offset < $count) {
-    ($buffer, $offset) = (substr($buffer, $offset), 0);
-    my $read = sysread($input, $buffer, $chunk_max, length $buffer) // fail("cannot read: $!");
-    $count = length $buffer if !$read;
-  }
+  while (length($buffer) - $offset < $count) { fill() or $count = length $buffer }
   $offset += $count;
   return substr($buffer, $offset - $count, $count);
 }
@@ -72,10 +81,7 @@ sub take_all {
 sub copy {
   my ($count, $file) = @_;
   while ($count > 0) {
-    if ($offset == length $buffer) {
-      $offset = 0;
-      sysread($input, $buffer, $chunk_max) or fail('the archive ends in the middle of this entry');
-    }
+    $offset < length $buffer or fill() or fail('the archive ends in the middle of this entry');
     my $size = length($buffer) - $offset;
     $size = $count if $count < $size;
     $size = syswrite($file, $buffer, $size, $offset) || fail("cannot write: $!") if $file;
@@ -332,9 +338,10 @@ while (my $header = next_header()) {
 }
 undef $entry;
 if ($filter) {
-  1 while sysread($input, $buffer, $chunk_max);
+  $offset = length $buffer while fill();
   close $input or fail("$filter failed");
-}
+  close $hash or fail('sha256sum failed');
+} else { print "\n" }
 
 for (grep { m{/\.wh\.[^/]*\z} } keys %kind) { remove($_) if $kind{$_} }
 # A whiteout hides only what lower layers have. This layer's own entry of that name stays.

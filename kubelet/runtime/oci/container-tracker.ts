@@ -184,9 +184,9 @@ export class ContainerTracker {
   async #removeRootfs(id: string): Promise<void> {
     const directory = this.directory(id)
     await unmountUnder(this.#options, directory)
-    this.#options.files.remove(`${directory}/work`)
     // `open` takes `upper` as the sign of an unfinished release, so it goes last.
-    for (const name of ['volumes', 'upper']) await removeLargeTree(this.#options, `${directory}/${name}`)
+    for (const name of ['work/work', 'work', 'volumes', 'upper'])
+      await removeLargeTree(this.#options, `${directory}/${name}`)
   }
 
   #scheduleRelist(): void {
