@@ -12,6 +12,8 @@ export interface LayerEntry {
   readonly mode?: number
   readonly owner?: number
   readonly sizeBytes?: number
+  /** In place of `sizeBytes`. */
+  readonly body?: Buffer
   /** The name of an extended attribute. */
   readonly attribute?: string
 }
@@ -33,7 +35,7 @@ export function archiveOf(entries: readonly LayerEntry[], content: Uint8Array = 
         : []),
       ...(attribute ? [[`SCHILY.xattr.${attribute}`, value]] : []),
     ].map((pair) => paxRecord(pair.join('=')))
-    const body = Buffer.alloc(type === 'file' ? (entry.sizeBytes ?? 0) : 0, content)
+    const body = entry.body ?? Buffer.alloc(type === 'file' ? (entry.sizeBytes ?? 0) : 0, content)
     const header = { name, target, mode, time: 1_000_000_000 + index }
     return [
       ...(records.length > 0
@@ -73,7 +75,12 @@ function member(
 /** Writes an OCI layout of one image. */
 export function writeImage(
   directory: string,
-  image: { readonly name: string; readonly architecture: string; readonly archives: readonly Buffer[] },
+  image: {
+    readonly name: string
+    readonly architecture: string
+    readonly archives: readonly Buffer[]
+    readonly config?: object
+  },
   gzip?: (archive: Buffer) => Buffer,
 ): void {
   const digestOf = (bytes: Buffer) => `sha256:${createHash('sha256').update(bytes).digest('hex')}`
@@ -89,7 +96,7 @@ export function writeImage(
     gzip ? put(`${mediaTypes.ociLayer}+gzip`, gzip(one)) : put(mediaTypes.ociLayer, one),
   )
   const rootfs = { type: 'layers', diff_ids: archives.map(digestOf) }
-  const config = put(mediaTypes.ociConfig, json({ architecture, os: 'linux', rootfs }))
+  const config = put(mediaTypes.ociConfig, json({ architecture, os: 'linux', rootfs, config: image.config }))
   const mediaType = mediaTypes.ociManifest
   const manifest = put(mediaType, json({ schemaVersion: 2, mediaType, config, layers }))
   const manifests = [{ ...manifest, annotations: { 'io.containerd.image.name': name } }]

@@ -1,9 +1,11 @@
-/** `record` writes what containerd makes of generated images, and `bench` times both unpackers. */
+/** `record` writes what containerd makes of generated images and containers, and `bench` times both unpackers. */
 import { randomBytes } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { monitorEventLoopDelay } from 'node:perf_hooks'
 import { gzipSync } from 'node:zlib'
 import fc from 'fast-check'
+import { podSpecs } from './container-generator.ts'
+import { portable, viewsOf } from './container-views.ts'
 import { layers, regressions } from './generator.ts'
 import { archiveOf, type LayerEntry } from './layer-archive.ts'
 import { Unpackers } from './unpackers.ts'
@@ -13,6 +15,10 @@ async function record(unpackers: Unpackers): Promise<void> {
   for (const one of [...regressions, ...fc.sample(layers, { seed: 1, numRuns: 32 })])
     lines.push(JSON.stringify({ layers: one, tree: await unpackers.treeOfContainerd(one) }))
   writeFileSync('harness/containerd/recorded.txt', `${lines.join('\n')}\n`)
+  const specs = fc.sample(podSpecs, { seed: 1, numRuns: 3 })
+  const views = await viewsOf('containerd', specs)
+  const pods = specs.map((spec, at) => `${JSON.stringify({ spec, views: views[at]?.map(portable) })}\n`)
+  writeFileSync('harness/containerd/recorded-pods.txt', pods.join(''))
 }
 
 async function bench(unpackers: Unpackers): Promise<void> {

@@ -81,7 +81,9 @@ interface ContainerFacts {
 
 /** @throws Error if the spec has a setting that the runtime might silently ignore */
 export function containerConfigOf(spec: ContainerSpec, facts: ContainerFacts): ContainerConfig {
-  const { id, owner, fallsBackToLogs, terminationMessagePath, mounts } = spec
+  const { id, owner, fallsBackToLogs, terminationMessagePath } = spec
+  // The runtime provides the pod's shared memory itself, with mount flags that CRI cannot express.
+  const mounts = spec.mounts.filter(({ destination, flags }) => destination !== '/dev/shm' || !flags)
   if (spec.hasStrictGroups)
     throw new Error('supplementalGroupsPolicy Strict is not passed to CRI runtimes; use Merge')
   const note: ContainerAnnotation = { id, owner, fallsBackToLogs }

@@ -1,0 +1,28 @@
+import fc from 'fast-check'
+import t from 'tap'
+import { containersPerPod, podSpecs } from './container-generator.ts'
+import { differencesOf, viewsOf } from './container-views.ts'
+
+t.setTimeout(3_600_000)
+
+t.test('500 fresh containers see what they see under containerd', { timeout: 3_600_000 }, async (t) => {
+  const specs = fc.sample(podSpecs, 500 / containersPerPod)
+  const [theirs, ours] = [await viewsOf('containerd', specs), await viewsOf('skedia', specs)]
+  const cases = specs.flatMap(({ securityContext, containers }, pod) =>
+    containers.map((container, at) => {
+      const expected = theirs[pod]?.[at] ?? []
+      return {
+        securityContext,
+        container,
+        expected,
+        differences: differencesOf(expected, ours[pod]?.[at] ?? []),
+      }
+    }),
+  )
+  t.strictSame(
+    cases.flatMap(({ expected: _, ...one }) => (one.differences.length > 0 ? one : [])),
+    [],
+  )
+  const count = cases.filter(({ expected }) => expected.length > 1).length
+  t.ok(count > 400, `${count} of them started`)
+})
