@@ -86,11 +86,15 @@ export async function applyObjects(
   objects: readonly NamedObject[],
 ): Promise<void> {
   const { client } = cluster
-  const isFirst = ({ kind }: NamedObject): boolean => firstKinds.includes(kind)
   for (const object of objects.filter(isFirst)) await applyObject(client, object)
   for (const { metadata } of objects.filter(({ kind }) => kind === customResourceDefinitions.kind))
     await cluster.waitFor(`${metadata.name} to be served`, () => assertServed(client, metadata.name))
   for (const object of objects.filter((object) => !isFirst(object))) await applyObject(client, object)
+}
+
+/** Whether other objects may need it to exist. */
+export function isFirst({ kind }: NamedObject): boolean {
+  return firstKinds.includes(kind)
 }
 
 /** Does not wait for finalizers. */

@@ -113,8 +113,8 @@ export function removalLines(network: ClusterNetwork, only?: string): readonly s
 }
 
 /**
- * The host's table, which masquerades traffic that leaves the cluster and serves `hostAddressOf`. It also fits
- * TCP segments to each route, because the ICMP messages about a VPN's smaller MTU are often lost.
+ * The host's table, which masquerades traffic that leaves the cluster and serves `hostAddressOf`. It also
+ * fits TCP segments to each route, because the ICMP messages about a VPN's smaller MTU are often lost.
  */
 export function hostRules(
   network: ClusterNetwork,

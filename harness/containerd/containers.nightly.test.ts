@@ -9,20 +9,16 @@ t.test('500 fresh containers see what they see under containerd', { timeout: 3_6
   const specs = fc.sample(podSpecs, 500 / containersPerPod)
   const [theirs, ours] = [await viewsOf('containerd', specs), await viewsOf('skedia', specs)]
   const cases = specs.flatMap(({ securityContext, containers }, pod) =>
-    containers.map((container, at) => {
-      const expected = theirs[pod]?.[at] ?? []
-      return {
-        securityContext,
-        container,
-        expected,
-        differences: differencesOf(expected, ours[pod]?.[at] ?? []),
-      }
-    }),
+    containers.map((container, at) => ({
+      securityContext,
+      container,
+      differences: differencesOf(theirs[pod]?.[at] ?? [], ours[pod]?.[at] ?? []),
+    })),
   )
   t.strictSame(
-    cases.flatMap(({ expected: _, ...one }) => (one.differences.length > 0 ? one : [])),
+    cases.filter(({ differences }) => differences.length > 0),
     [],
   )
-  const count = cases.filter(({ expected }) => expected.length > 1).length
+  const count = theirs.flat().filter(({ length }) => length > 1).length
   t.ok(count > 400, `${count} of them started`)
 })

@@ -1,4 +1,6 @@
-/** `record` writes what containerd makes of generated images and containers, and `bench` times both unpackers. */
+/**
+ * `record` writes what containerd makes of generated images and containers, and `bench` times both unpackers.
+ */
 import { randomBytes } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { monitorEventLoopDelay } from 'node:perf_hooks'

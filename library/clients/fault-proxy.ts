@@ -31,6 +31,9 @@ export type WriteFaultKind = 'crash' | 'lose' | 'conflict'
 export interface Write {
   readonly verb: string
   readonly resource: string
+  /** Of the object. The response to a deletion may lack the kind. */
+  readonly kind: string | undefined
+  readonly uid: string | undefined
   readonly canConflict: boolean
   readonly resourceVersion: string | undefined
   readonly deletedUids: readonly string[]
@@ -239,6 +242,8 @@ export class FaultProxy {
     this.onWrite({
       verb,
       resource,
+      kind: body.kind,
+      uid: uidsIn(body)[0],
       canConflict,
       deletedUids,
       viewRevision: seenRevision,

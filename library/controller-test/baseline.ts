@@ -1,7 +1,8 @@
 /** The fault-free runs of a controller test, and perturbed runs judged against them. */
 import type { Config } from './config.ts'
 import { describePerturbation, type Perturbation, planPerturbations } from './perturbation.ts'
-import { missingThings } from './project/missing-things.ts'
+import { Precedents } from './precedents.ts'
+import { lacksStub, missingThings } from './project/missing-things.ts'
 import { outputOf } from './report-text.ts'
 import { ignoreRulesOf, type KnownProblems } from './problems.ts'
 import type { Runner } from './runner.ts'
@@ -11,17 +12,19 @@ import type { Finding } from './types.ts'
 import { type Evidence, racesOf, verdictOf } from './verdict.ts'
 
 /** Each purpose has its own seeds, so that random values differ and a replay repeats its run. */
-export const seeds = { references: [2, 3], control: 5, perturbed: 1 }
+export const seeds = { references: [2, 3], control: 5, perturbed: 1 } as const
 const outputLinesMax = 10
+/** Outlasts the common period of 30 s, in a controller that polls too rarely for the first run to notice. */
+const patienceMsMin = 35_000
 
 export class Baseline {
-  readonly references: TrialResult[] = []
+  references: readonly TrialResult[] = []
   readonly config: Config
   readonly runner: Runner
   readonly known: KnownProblems
   /** By the step that was omitted: the expected state after the following one. */
   readonly #alternatives = new Map<number, Promise<readonly Snapshot[]>>()
-  readonly #controls = new Map<number, TrialResult>()
+  readonly #controls = new Map<number, readonly TrialResult[]>()
 
   constructor(config: Config, runner: Runner, known: KnownProblems) {
     this.config = config
@@ -29,28 +32,57 @@ export class Baseline {
     this.known = known
   }
 
-  get #lastGoodStep(): number {
+  /** How long a fault-free run waits before its status counts as final. */
+  get patienceMs(): number {
+    return Math.max(this.config.recoveryMs, this.config.hasDefaultTimes ? patienceMsMin : 0)
+  }
+
+  get lastGoodStep(): number {
     const firstBad = this.config.steps.findIndex(({ isBad }) => isBad)
     return (firstBad === -1 ? this.config.steps.length : firstBad) - 1
   }
 
-  /** Returns the first run that has a problem even without faults. @throws Error if the scenario fails */
-  async record(lastStep = this.#lastGoodStep): Promise<TrialResult | undefined> {
-    const runs = seeds.references.map((seed, index) =>
-      this.#run(`fault-free run ${index + 1} of ${seeds.references.length}`, {
+  get lastRecordedStep(): number {
+    return (this.references[0]?.steps.length ?? 0) - 1
+  }
+
+  /**
+   * Completes the references up to `lastStep`. Returns the first run that has a problem even without faults.
+   * @throws Error if the scenario fails
+   */
+  async record(lastStep = this.lastGoodStep): Promise<TrialResult | undefined> {
+    const precedents = new Precedents(this.references, this.patienceMs)
+    const { steps } = this.config
+    let isBlocked = false
+    const plan: Omit<TrialPlan, 'seed'> = {
+      lastStep,
+      isCold: true,
+      waitMs: (step, monitor) => precedents.waitMs(step, monitor),
+      endsAfter: (step, outcome, trace) => {
+        precedents.add(step, outcome)
+        isBlocked ||=
+          Boolean(steps[step]?.objects) && outcome.writes.length === 0 && lacksStub(outputOf(trace))
+        return isBlocked
+      },
+    }
+    const extent = lastStep < this.lastGoodStep ? `, up to ${steps[lastStep]?.name}` : ''
+    const runs = seeds.references.map(async (seed, index) => {
+      const kept = this.references[index]
+      if (kept?.steps.length === lastStep + 1) return kept
+      return this.#run(`fault-free run ${index + 1} of ${seeds.references.length}${extent}`, {
+        ...plan,
         seed,
-        lastStep,
-        isCold: true,
-      }),
-    )
+      })
+    })
     for (const run of runs) run.catch(() => {}) // Only the first failure is reported.
+    const results: TrialResult[] = []
     for (const run of runs) {
       const result = await run
-      const [problem] = result.problems
       throwIfUnfinished(result)
-      if (problem) return result
-      this.references.push(result)
+      if (result.problems.length > 0) return result
+      results.push(result)
     }
+    this.references = results.sort((a, b) => b.steps.length - a.steps.length)
     return undefined
   }
 
@@ -64,17 +96,21 @@ export class Baseline {
 
   /** The controller cannot reach its pods, so its work stays unfinished. */
   get lacksStub(): boolean {
-    return missingThings(outputOf(this.references[0]?.trace ?? [])).some((text) => text.includes('--stub'))
+    return lacksStub(outputOf(this.references[0]?.trace ?? []))
   }
 
   evidence(step: number): Evidence {
     return { references: snapshotsOf(this.#faultFreeRuns(step), step), lacksStub: this.lacksStub }
   }
 
-  /** A fault-free run, up to `step`, in which a resource settled otherwise than in the first one. */
-  race(step: number): TrialResult | undefined {
-    const evidence = { ...this.evidence(step), references: snapshotsOf(this.references.slice(0, 1), step) }
-    return this.#faultFreeRuns(step)
+  /**
+   * A fault-free run, up to `step`, in which a resource settled otherwise than in another one. Only runs
+   * whose state had lasted for `stableMsMin` are considered.
+   */
+  race(step: number, stableMsMin = 0): TrialResult | undefined {
+    const runs = this.#faultFreeRuns(step).filter(({ steps }) => Number(steps[step]?.stableMs) >= stableMsMin)
+    const evidence = { ...this.evidence(step), references: snapshotsOf(runs.slice(0, 1), step) }
+    return runs
       .slice(1)
       .map((run) => ({
         ...run,
@@ -99,7 +135,7 @@ export class Baseline {
       perturbations,
       seed: plan.seed ?? seeds.perturbed,
       recoveryMs: plan.recoveryMs,
-      lastStep: Math.min(skipped + 1, rolledBack, plan.lastStep ?? this.#lastGoodStep),
+      lastStep: Math.min(skipped + 1, rolledBack, plan.lastStep ?? this.lastRecordedStep),
       oracle: (step) =>
         this.oracle(step, {
           alternatives: step > skipped ? alternative : undefined,
@@ -112,23 +148,41 @@ export class Baseline {
    * Whether a fault-free run that waits just as long explains the differences of `result`. That run becomes
    * a further reference for the step.
    */
-  async explains({ steps }: TrialResult): Promise<boolean> {
+  async explains({ steps, problems }: TrialResult): Promise<boolean> {
     const lastStep = steps.length - 1
-    if (this.#controls.has(lastStep)) return false
-    if (!(await this.control(lastStep))) return true
+    // A restart makes a controller that polls act early, which shows in fields and not in what is missing.
+    const waitMs = problems.every(({ type }) => type === 'different')
+      ? this.patienceMs
+      : this.config.recoveryMs
+    if (this.#controls.get(lastStep)?.some((run) => Number(run.steps[lastStep]?.stableMs) >= waitMs))
+      return false
+    if (!(await this.control(lastStep, waitMs))) return true
     const oracle = this.oracle(lastStep)
     return steps.slice(-1).every(({ snapshot }) => oracle.withoutKnown(oracle.compare(snapshot)).length === 0)
   }
 
-  /**
-   * The fault-free run that waits for the recovery time in `lastStep`. Undefined if it does not get that far.
-   */
-  async control(lastStep: number): Promise<TrialResult | undefined> {
-    const oracle = (step: number): Oracle | undefined => (step < lastStep ? this.oracle(step) : undefined)
-    const plan = { seed: seeds.control, lastStep, lingersIn: lastStep, oracle }
-    const control = this.#controls.get(lastStep) ?? (await this.#run('one more run without faults', plan))
-    if (control.problems.length === 0 && !control.doubt) this.#controls.set(lastStep, control)
-    return this.#controls.get(lastStep)
+  /** Adds a fault-free run that waits for `waitMs` in `lastStep`. Returns whether it got that far. */
+  async control(lastStep: number, waitMs: number): Promise<boolean> {
+    const earlier = this.#controls.get(lastStep) ?? []
+    const control = await this.#run('one more run without faults', {
+      seed: seeds.control + earlier.length,
+      lastStep,
+      waitMs: () => waitMs,
+      oracle: (step) => (step < lastStep ? this.oracle(step) : undefined),
+    })
+    if (control.problems.length > 0 || control.doubt) return false
+    this.#controls.set(lastStep, [...earlier, control])
+    return true
+  }
+
+  /** The longest time after which a fault-free run still changed something in the step. */
+  lateChangeMs(step: number): number {
+    return Math.max(0, ...this.#faultFreeRuns(step).map(({ steps }) => steps[step]?.lateChangeMs ?? 0))
+  }
+
+  settleAdvice(step: number): string {
+    const neededMs = Math.max(2 * this.config.settleMs, this.lateChangeMs(step) + 500)
+    return `raise the settle time, as with --settle ${Math.ceil(neededMs / 1000)}s`
   }
 
   findingOf({ injected, problems, steps, trace }: TrialResult): Finding {
@@ -152,8 +206,7 @@ export class Baseline {
   }
 
   #faultFreeRuns(step: number): readonly TrialResult[] {
-    const control = this.#controls.get(step)
-    return control ? [...this.references, control] : this.references
+    return [...this.references, ...(this.#controls.get(step) ?? [])]
   }
 
   #alternative(omittedStep: number): Promise<readonly Snapshot[]> {

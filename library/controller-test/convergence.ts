@@ -14,7 +14,7 @@ export const notComparedAcrossPaths =
 
 export class Convergence {
   readonly #baseline: Baseline
-  readonly #expectations = new Map<number, Evidence>()
+  readonly #expectations = new Map<number, Evidence | undefined>()
   readonly #lingered = new Set<number>()
 
   constructor(baseline: Baseline) {
@@ -52,10 +52,11 @@ export class Convergence {
    */
   async explains({ steps, problems }: TrialResult): Promise<boolean> {
     const index = steps.length - 1
-    if (!this.#expectations.has(index) || this.#lingered.has(index)) return false
-    const expectation = await this.#record(index, 1)
+    if (!this.#expectations.get(index) || this.#lingered.has(index)) return false
+    const expectation = await this.#record(index, true)
     this.#expectations.set(index, expectation)
     this.#lingered.add(index)
+    if (expectation === undefined) return true
     const remaining = steps.slice(-1).flatMap(({ snapshot }) => verdictOf(expectation, snapshot).problems)
     return !haveCommonProblem(remaining, problems.slice(0, 1))
   }
@@ -64,7 +65,7 @@ export class Convergence {
   notesOf(result: TrialResult): readonly string[] {
     return [...this.#expectations]
       .flatMap(([step, evidence]) =>
-        snapshotsOf([result], step).flatMap((one) => verdictOf(evidence, one).exempted),
+        snapshotsOf([result], step).flatMap((one) => (evidence ? verdictOf(evidence, one).exempted : [])),
       )
       .filter(({ exemption }) => exemption === 'opaqueAnnotation')
       .map(({ id, path }) => `${path} of ${id} depends on earlier steps; as a hash, it was not compared`)
@@ -99,18 +100,20 @@ export class Convergence {
     }
   }
 
-  async #record(index: number, lingersIn?: number): Promise<Evidence> {
+  /** Undefined if the controller refuses the step's values, although the apiserver has accepted them. */
+  async #record(index: number, lingers = false): Promise<Evidence | undefined> {
     const { config, runner, references } = this.#baseline
     const steps = config.steps.filter((_, at) => at === 0 || at === index)
     const [, step] = steps
     const isLikeFirst = step?.objects !== undefined && deepEqual(step.objects, config.steps[1]?.objects)
     const oracle = (at: number): Oracle | undefined => (at === 0 ? this.#baseline.oracle(0) : undefined)
+    const waitMs = (): number | undefined => (lingers ? config.recoveryMs : undefined)
     const runs =
-      isLikeFirst && lingersIn === undefined && references[0]?.steps[1]
+      isLikeFirst && !lingers && references[0]?.steps[1]
         ? references
         : await Promise.all(
             seeds.references.map((seed) =>
-              runner.run(`${step?.name} alone`, { ...config, steps }, { seed, oracle, lingersIn }),
+              runner.run(`${step?.name} alone`, { ...config, steps }, { seed, oracle, waitMs }),
             ),
           )
     for (const run of runs) throwIfStepFailed(run)
@@ -119,6 +122,8 @@ export class Convergence {
       1,
     )
     if (snapshots.length < runs.length) throw new Error(`${step?.name} does not settle as the only step`)
-    return { references: snapshots, isAcrossPaths: true }
+    const creates = ({ steps }: TrialResult) => steps[1]?.writes.some(({ verb }) => verb === 'create')
+    const isRefused = config.samples && references.some(creates) && !runs.some(creates)
+    return isRefused ? undefined : { references: snapshots, isAcrossPaths: true }
   }
 }

@@ -60,7 +60,8 @@ function reasonOf(kind: PerturbationKind, baseline: Baseline, { planned, attempt
   const own = planned?.filter((one) => one.kind === kind)
   if (faults?.includes(kind) === false || (only && !own?.length)) return 'not selected'
   if (own?.some(({ id }) => attempted.has(id))) return 'none took effect'
-  if (own === undefined || own.length > 0) return 'the test ended first'
+  if (own === undefined || own.length > 0 || baseline.lastRecordedStep < baseline.lastGoodStep)
+    return 'the test ended first'
   if (shard && baseline.perturbations().some((one) => one.kind === kind)) return 'in other shards'
   const canBeStale = baseline.references[0]?.steps.some(({ acceptsStaleLists }) => acceptsStaleLists)
   return kind === 'stale' && !canBeStale

@@ -19,21 +19,25 @@ export async function confirm(baseline: Baseline, failed: TrialResult): Promise<
   if (isCertain(failed)) return failed
   const [title, advice] = [titleOf(baseline.findingOf(failed)), timingAdvice(baseline, failed)]
   const [isExplained, again] = await Promise.all([baseline.explains(failed), reproduce(baseline, failed)])
-  if (isExplained) return `fault-free runs disagree (${title}); raise the settle time${advice}`
+  if (isExplained)
+    return `fault-free runs disagree (${title}); ${baseline.settleAdvice(failed.steps.length - 1)}${advice}`
   const ids = failed.injected.map(({ id }) => id).join(',') || 'no faults'
   return again ?? `seen but not reproduced: ${title}, with ${ids}${advice}`
 }
 
-/** Yields confirmed runs with ever fewer of the faults. */
-export async function* minimize(baseline: Baseline, confirmed: TrialResult): AsyncGenerator<TrialResult> {
-  let smallest = confirmed
+/**
+ * Yields the failing run with the fewest faults so far, so that the caller has it if the time ends. The last
+ * one is confirmed, and may be larger than the one before it.
+ */
+export async function* minimize(baseline: Baseline, failed: TrialResult): AsyncGenerator<TrialResult> {
+  let confirmed = failed
   for (const subsetsOf of [promisingSubsets, allButOne]) {
-    const smaller = await shrink(baseline, smallest, subsetsOf)
-    if (smaller === smallest) continue
-    const again = isCertain(smaller) ? smaller : await confirm(baseline, smaller)
-    if (typeof again === 'string') continue
-    smallest = again
-    yield smallest
+    let smallest = confirmed
+    for await (smallest of shrink(baseline, confirmed, subsetsOf)) yield smallest
+    if (smallest === confirmed) continue
+    const again = await confirm(baseline, smallest)
+    if (typeof again !== 'string') confirmed = again
+    yield confirmed
   }
 }
 
@@ -55,25 +59,40 @@ export function labelOf(run: readonly Perturbation[]): string {
   return run.length > 1 ? tally(run.map(groupOf)) : (run[0]?.id ?? 'no faults')
 }
 
-async function reproduce(
-  baseline: Baseline,
-  { injected, steps, problems }: TrialResult,
-): Promise<TrialResult | undefined> {
-  for (let attempt = 0; attempt < reproduceRunsMax; attempt += 1) {
-    const result = await baseline.perturb(`confirming ${labelOf(injected)}`, injected, {
-      lastStep: steps.length - 1,
-    })
+/**
+ * The likeliest faults are tried alone first. If one of them is the cause, there is nothing left to shrink.
+ */
+async function reproduce(baseline: Baseline, failed: TrialResult): Promise<TrialResult | undefined> {
+  const { injected, steps } = failed
+  const problems = failed.problems.filter((one) => !baseline.known.hasAll([one]))
+  const suspects = injected.length > 1 ? suspectsOf(baseline, { ...failed, problems }) : []
+  for (const run of [...suspects.map((one) => [one]), ...Array<Run>(reproduceRunsMax).fill(injected)]) {
+    const result = await baseline.perturb(`confirming ${labelOf(run)}`, run, { lastStep: steps.length - 1 })
     if (haveCommonProblem(result.problems, problems.slice(0, 1))) return result
   }
   return undefined
 }
 
+/** The faults around the first write that a fault-free run makes to an object that is now wrong. */
+function suspectsOf({ references }: Baseline, { injected, steps, problems }: TrialResult): Run {
+  const step = steps.length - 1
+  const { writes = [], idsByUid } = references[0]?.steps[step] ?? {}
+  const subjects = problems.filter(({ type }) => type === problems[0]?.type).map(({ subject }) => subject)
+  const first = writes.findIndex(({ uid }) => subjects.includes(idsByUid?.get(uid) ?? ''))
+  if (first === -1) return []
+  return (problems[0]?.type === 'missing' ? [first - 1, first - 2] : [first, first - 1]).flatMap((at) => {
+    const { verb, resource } = writes[at] ?? {}
+    const nth = writes.slice(0, at + 1).filter((one) => one.verb === verb && one.resource === resource).length
+    return injected.find(({ id }) => id.endsWith(`:${step}:${verb}:${resource}:${nth}`)) ?? []
+  })
+}
+
 /** Delta debugging. These runs wait only briefly for a recovery, because the outcome is confirmed later. */
-async function shrink(
+async function* shrink(
   baseline: Baseline,
   failed: TrialResult,
   subsetsOf: (result: TrialResult) => readonly Run[],
-): Promise<TrialResult> {
+): AsyncGenerator<TrialResult> {
   const tried = new Set<string>()
   const keyOf = (subset: readonly Perturbation[]): string => subset.map(({ id }) => id).join()
   let smallest = failed
@@ -85,9 +104,10 @@ async function shrink(
     tried.add(keyOf(subset))
     const plan = { recoveryMs: baseline.config.settleMs, lastStep: smallest.steps.length - 1 }
     const result = await baseline.perturb(`shrinking: ${labelOf(subset)}`, subset, plan)
-    if (haveCommonProblem(result.problems, failed.problems.slice(0, 1))) smallest = result
+    if (!haveCommonProblem(result.problems, failed.problems.slice(0, 1))) continue
+    smallest = result
+    yield smallest
   }
-  return smallest
 }
 
 /** The faults of the failing step, and both halves. */

@@ -7,14 +7,16 @@
  */
 import { isPodReady } from '../../api/core/pod-conditions.ts'
 import { deepEqual, trusted, valueAt } from '../../api/meta/json.ts'
-import type { Pod } from '../../api/types.ts'
 import { keyOf } from '../../client/index.ts'
+import type { Pod } from '../../kubelet/pod.ts'
+import type { DefaultAnnotations } from '../../kubelet/runtime/fake/pod-script.ts'
 import type { Clock } from '../../platform/clock.ts'
 import { acceptsStaleData, type FaultProxy, isBookkeeping, writeVerbs } from '../clients/fault-proxy.ts'
 import type { ManagedController } from '../clients/managed-controller.ts'
 import type { Change, StateObserver } from '../clients/state-observer.ts'
 import type { ClientRequest } from '../clients/types.ts'
 import type { StepActivity } from './perturbation.ts'
+import { scriptOf } from './pod-rules.ts'
 import { idOf, isCustom, isLock, type Normalizer, type Snapshot } from './snapshot.ts'
 import type { TraceEntry } from './types.ts'
 
@@ -32,6 +34,7 @@ export interface MonitorParts {
   readonly observer: Pick<StateObserver, 'objects' | 'state' | 'revision' | 'failure' | 'onChange'>
   readonly normalizer: Normalizer
   readonly clock: Pick<Clock, 'wallMs'>
+  readonly podRules?: DefaultAnnotations
   onChange(change: Change): void
   /** Receives what the controller prints. */
   onOutput(line: string): void
@@ -65,6 +68,11 @@ export class Monitor {
   quietMs = 0
   /** Like the above, but ignoring changes that comparisons also ignore, such as a heartbeat timestamp. */
   stableMs = 0
+  /**
+   * Like the above, but also ignoring the status and annotations of custom resources, where retries are
+   * noted.
+   */
+  stalledMs = 0
   /** Whether the controller has sent a request since it last started. */
   isConnected = false
   readonly #parts: MonitorParts
@@ -127,6 +135,12 @@ export class Monitor {
     this.#isIdle = false
     this.quietMs = 0
     this.stableMs = 0
+    this.stalledMs = 0
+  }
+
+  watchesAll(resources: ReadonlySet<string>): boolean {
+    const { watchedResources } = this.#parts.proxy.watches
+    return [...resources].every((resource) => watchedResources.has(resource))
   }
 
   note(type: Exclude<TraceEntry['type'], 'request'>, text: string): void {
@@ -142,6 +156,7 @@ export class Monitor {
     if (wasIdle && this.#isIdle) {
       this.quietMs += elapsedMs
       this.stableMs += elapsedMs
+      this.stalledMs += elapsedMs
       this.#silentMs += elapsedMs
       this.#unchangedMs += elapsedMs
     }
@@ -161,7 +176,7 @@ export class Monitor {
 
   /**
    * Undefined unless the cluster is visibly in transition: an object is terminating or has lost its owners,
-   * or a pod is starting or running to completion. Otherwise, the longest delay that probes impose.
+   * or a pod will become ready or complete. Otherwise, the longest time that a pod takes to become ready.
    */
   transitionDelayMs(): number | undefined {
     const { objects } = this.#parts.observer
@@ -169,7 +184,7 @@ export class Monitor {
     const delays = objects.flatMap((object) => {
       const { deletionTimestamp, ownerReferences: owners = [] } = object.metadata
       if (deletionTimestamp || (owners.length > 0 && !owners.some(({ uid }) => uids.has(uid)))) return [0]
-      return object.kind === 'Pod' ? podDelaysMs(trusted<Pod>(object)) : []
+      return object.kind === 'Pod' ? podDelaysMs(trusted<Pod>(object), this.#parts.podRules) : []
     })
     return delays.length === 0 ? undefined : Math.max(...delays)
   }
@@ -239,7 +254,8 @@ export class Monitor {
       if (paths.length === 0) return
       for (const path of paths) if (path.startsWith('status.')) this.#noteTime(after[path])
       last = `updated: ${paths.slice(0, 4).join(', ')}${paths.length > 4 ? ', …' : ''}`
-      if (!deepEqual(normalizer.fields(previous), normalizer.fields(object))) this.#markChanged()
+      const isNote = isCustom(object) && paths.every((path) => /^(status|metadata\.annotations)\./.test(path))
+      if (!deepEqual(normalizer.fields(previous), normalizer.fields(object))) this.#markChanged(isNote)
     } else this.#markChanged()
     if (type === 'created') this.#creations.set(object.metadata.uid, this.#stepIndex)
     this.quietMs = 0
@@ -249,10 +265,12 @@ export class Monitor {
     this.note('change', `${object.kind} ${keyOf(object)} ${last}`)
   }
 
-  #markChanged(): void {
+  #markChanged(isNote = false): void {
+    const { stalledMs } = this
     this.step.lateChangeMs = Math.max(this.step.lateChangeMs, this.#unchangedMs)
     this.#unchangedMs = 0
     this.markActive()
+    if (isNote) this.stalledMs = stalledMs
   }
 
   #noteTime(json = ''): void {
@@ -280,10 +298,17 @@ function newStep(): StepRecord {
   }
 }
 
-function podDelaysMs(pod: Pod): readonly number[] {
+function podDelaysMs(pod: Pod, rules: DefaultAnnotations | undefined): readonly number[] {
   const { spec, status } = pod
   if (!spec?.nodeName || status?.phase === 'Succeeded' || status?.phase === 'Failed') return []
-  if (isPodReady(pod)) return spec.restartPolicy === 'Always' ? [] : [0]
-  const probes = spec.containers.flatMap(({ startupProbe, readinessProbe }) => [startupProbe, readinessProbe])
-  return probes.map((probe) => (probe?.initialDelaySeconds ?? 0) * 1000)
+  if (isPodReady(pod) && spec.restartPolicy === 'Always') return []
+  return spec.containers.flatMap((container) => {
+    const { readyAfterMs, endsAfterMs, probeDelayMsMax = Infinity } = scriptOf(pod, container, rules) ?? {}
+    if (status?.phase !== 'Running') return [0]
+    if (isPodReady(pod) || readyAfterMs === undefined) return endsAfterMs === undefined ? [] : [0]
+    const probeDelaysMs = [container.startupProbe, container.readinessProbe].map((probe) =>
+      Math.min((probe?.initialDelaySeconds ?? 0) * 1000, probeDelayMsMax),
+    )
+    return [readyAfterMs, ...probeDelaysMs]
+  })
 }

@@ -154,11 +154,12 @@ export function planRuns(
   const isOwn = (name: string): boolean =>
     !shard || createHash('sha256').update(name).digest().readUInt32BE() % shard.count === shard.index - 1
   const groups = new Map<string, Perturbation[]>()
-  const rankOf = ({ kind, isDangerous }: Perturbation): number =>
-    kind === 'stale' && isDangerous ? -1 : runOrder.indexOf(kind)
+  const isDeletion = ({ kind, isDangerous }: Perturbation): boolean =>
+    kind === 'stale' && isDangerous === true
+  const rankOf = (one: Perturbation): number => runOrder.indexOf(one.kind) - (isDeletion(one) ? 0.5 : 0)
   for (const one of perturbations.toSorted((a, b) => rankOf(a) - rankOf(b))) {
     const name =
-      one.kind === 'skip' || one.isCustomOnly ? one.id : rankOf(one) < 0 ? 'stale deletion' : groupOf(one)
+      one.kind === 'skip' || one.isCustomOnly ? one.id : isDeletion(one) ? 'stale deletion' : groupOf(one)
     groups.set(name, [...(groups.get(name) ?? []), one])
   }
   const singles = [...groups.values()]
@@ -183,6 +184,15 @@ export function pack(singles: readonly Perturbation[]): Perturbation[][] {
     else runs.push([one])
   }
   return runs.map((run) => run.sort((a, b) => a.step - b.step))
+}
+
+/** Divides a batch into as many runs of about equal size, without dividing a step. */
+export function divide(batch: readonly Perturbation[], count: number): readonly (readonly Perturbation[])[] {
+  const partOf = ({ step }: Perturbation): number => {
+    const [before, own] = [batch.filter((one) => one.step < step), batch.filter((one) => one.step === step)]
+    return Math.floor((count * (before.length + own.length / 2)) / batch.length)
+  }
+  return [...new Set(batch.map(partOf))].map((part) => batch.filter((one) => partOf(one) === part))
 }
 
 export function groupOf(one: Perturbation): string {

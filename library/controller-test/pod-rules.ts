@@ -3,8 +3,14 @@ import { readFileSync } from 'node:fs'
 import { isArray, isObject, trusted } from '../../api/meta/json.ts'
 import { matchesLabels, parseLabelSelector } from '../../api/meta/selector.ts'
 import { parseYaml } from '../../api/meta/yaml.ts'
+import type { Container } from '../../api/types.ts'
 import type { Pod } from '../../kubelet/pod.ts'
-import { containerScript, type DefaultAnnotations, prefix } from '../../kubelet/runtime/fake/pod-script.ts'
+import {
+  type ContainerScript,
+  containerScript,
+  type DefaultAnnotations,
+  prefix,
+} from '../../kubelet/runtime/fake/pod-script.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { decodeText } from '../../platform/text-encoding.ts'
 import type { ControllerTestOptions } from './types.ts'
@@ -23,6 +29,26 @@ export function parsePodRules(text: string): DefaultAnnotations {
 
 export function combinePodRules(all: readonly (DefaultAnnotations | undefined)[]): DefaultAnnotations {
   return (pod) => Object.fromEntries(all.flatMap((rules) => Object.entries(rules?.(pod) ?? {})))
+}
+
+/** A simulated container has nothing to start, so waiting for its probes would only cost time. */
+export const defaultPodRules: DefaultAnnotations = () => ({ [`${prefix}probe-delay`]: '0s' })
+
+/** What the kubelet makes of a container. Undefined if an annotation is invalid. */
+export function scriptOf(
+  pod: Pod,
+  { name, command = ['unknown'], args = [] }: Container,
+  rules: DefaultAnnotations | undefined,
+): ContainerScript | undefined {
+  const annotations = { ...rules?.(pod), ...pod.metadata.annotations }
+  try {
+    return containerScript(
+      { ...pod, metadata: { ...pod.metadata, annotations } },
+      trusted({ arguments: [...command, ...args], owner: { kind: 'main', containerName: name } }),
+    )
+  } catch {
+    return undefined
+  }
 }
 
 function podRulesOf(given: unknown): DefaultAnnotations {

@@ -14,7 +14,7 @@ import { openCluster } from '../start-cluster.ts'
 import type { Cluster } from '../types.ts'
 import type { Config } from './config.ts'
 import type { MonitorParts } from './monitor.ts'
-import { combinePodRules } from './pod-rules.ts'
+import { combinePodRules, defaultPodRules } from './pod-rules.ts'
 import { missingThings, unreachableText } from './project/missing-things.ts'
 import { type Mount, mountsOf } from './project/mounts.ts'
 import { placeholderPod, redirectServices, StandIn, type StandInParts } from './project/stand-in.ts'
@@ -92,10 +92,15 @@ export class Runner {
     const { project } = config
     const isCold = plan.isCold || plan.perturbations?.some(({ step }) => step === 0)
     this.#installed ??= install(config)
+    const podRules = combinePodRules([
+      defaultPodRules,
+      config.steps[0]?.podRules,
+      config.cluster.defaultAnnotations,
+    ])
     const { cluster, backend } = await openCluster({
       ...config.cluster,
       from: (!isCold && this.#initialized) || (await this.#installed),
-      defaultAnnotations: combinePodRules([config.steps[0]?.podRules, config.cluster.defaultAnnotations]),
+      defaultAnnotations: podRules,
       seed: plan.seed,
     })
     const cleanups: (() => unknown)[] = [() => cluster.close()]
@@ -122,6 +127,7 @@ export class Runner {
         observer,
         normalizer: this.#normalizer,
         clock: backend.platform.clock,
+        podRules,
         onChange: ({ object: { kind, metadata } }) => {
           if (/^(Secret|ConfigMap)$/.test(kind) && metadata.namespace === pod?.metadata.namespace)
             standIn?.refresh()

@@ -6,7 +6,7 @@ import type { DefaultAnnotations } from '../../kubelet/runtime/fake/pod-script.t
 import { messageOf } from '../../platform/assert.ts'
 import { startCommand } from '../clients/program.ts'
 import type { ClusterState } from '../clients/types.ts'
-import { deleteObjects, type NamedObject, parseManifests, readManifests } from '../manifests.ts'
+import { deleteObjects, isFirst, type NamedObject, parseManifests, readManifests } from '../manifests.ts'
 import type { Cluster } from '../types.ts'
 import { unmetCondition } from './condition.ts'
 import { parsePodRules, readPodRules } from './pod-rules.ts'
@@ -71,7 +71,11 @@ function manifestStep(name: string, objects: readonly NamedObject[]): Step {
     objects,
     converges: /\.converge\.\w+$/.test(name),
     isBad: /\.bad\.\w+$/.test(name),
-    run: (cluster) => despiteRestarts(cluster, () => cluster.apply(...objects)),
+    // No object is applied twice, which would undo what a webhook has done to it at its creation.
+    run: async (cluster) => {
+      for (const object of objects.toSorted((a, b) => Number(isFirst(b)) - Number(isFirst(a))))
+        await despiteRestarts(cluster, () => cluster.apply(object))
+    },
   }
 }
 

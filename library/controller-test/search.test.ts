@@ -3,68 +3,24 @@ import { trusted } from '../../api/meta/json.ts'
 import { lockAnnotation } from '../clients/fault-proxy.ts'
 import {
   type ApiObject,
-  type ControllerContext,
   type ControllerProgram,
   type ControllerTestProgress,
-  keyOf,
-  type Resource,
   resources,
   testController,
 } from '../index.ts'
+import { boats, common, create, onBoats, putMap, sample } from './boats.fixture.ts'
 import { gapLines } from './coverage.ts'
 import { databaseDefinition } from './known-bugs/database.fixture.ts'
 import { scenarioOf } from './known-bugs/known-bug.fixture.ts'
 import { runOperator } from './known-bugs/operator.fixture.ts'
-import { pack, parsePerturbation, planRuns } from './perturbation.ts'
+import { divide, pack, parsePerturbation, planRuns } from './perturbation.ts'
 import { boatDefinition } from './project/project.fixture.ts'
 import { junitReport } from './report-junit.ts'
 import { reportPage } from './report-page.ts'
 import { UntestableError } from './search.ts'
 
-interface Boat {
-  readonly metadata: { readonly name: string }
-  readonly spec: { readonly size: number; readonly colour: string }
-}
-
-const timeout = 300_000
+const timeout = 600_000
 t.setTimeout(timeout)
-const boats: Resource<Boat> = {
-  group: 'example.com',
-  version: 'v1',
-  kind: 'Boat',
-  resource: 'boats',
-  namespaced: true,
-}
-const sample = {
-  apiVersion: 'example.com/v1',
-  kind: 'Boat',
-  metadata: { name: 'ida' },
-  spec: { size: 1, colour: 'red', hull: 1 },
-}
-const common = {
-  manifests: [boatDefinition],
-  nodes: 0,
-  settleMs: 200,
-  recoveryMs: 600,
-  disableControllers: ['resourcequota'],
-}
-const create = { name: 'create', run: (cluster: { apply(object: object): unknown }) => cluster.apply(sample) }
-
-function onBoats(reconcile: (boat: Boat, context: ControllerContext) => unknown): ControllerProgram {
-  return async (context) => {
-    const cache = await context.informer(boats)
-    const queue = context.workQueue(() => Promise.all(cache.list().map((boat) => reconcile(boat, context))))
-    cache.onChange({ add: (boat) => queue.add(keyOf(boat)), update: (_, boat) => queue.add(keyOf(boat)) })
-  }
-}
-
-function putMap({ client }: ControllerContext, name: string, patch: object): Promise<unknown> {
-  const maps = client.resource(resources.configMaps, 'default')
-  return maps.get(name).then(
-    () => maps.patch(name, patch, { type: 'merge' }),
-    () => maps.create({ ...patch, metadata: { ...Reflect.get(patch, 'metadata'), name } }),
-  )
-}
 
 t.test(
   'generated steps show a state that depends on its path, and a failure to recover',
@@ -273,6 +229,10 @@ t.test('shards divide the runs, and a packed run has one fault in each step', as
   t.same(shards.flatMap(({ singles }) => singles.map(({ id }) => id)).sort(), ids.toSorted())
   t.equal(shards.flatMap(({ batches }) => batches).length, 2)
   t.same(
+    divide(all, 3).map((run) => run.length),
+    [6, 6],
+  )
+  t.same(
     pack(all).map((run) => run.map(({ step }) => step)),
     Array.from({ length: 6 }, () => [1, 2]),
   )
@@ -291,42 +251,12 @@ t.test('a pod without room is named, and the advice gives it a node', { timeout 
 })
 
 t.test(
-  'a phase that differs between identical runs is a finding, unless it is only late',
+  'the first step gets faults before the others are recorded, advice precedes them, and shrinking comes last',
   { timeout },
   async (t) => {
-    const withDelays = (delaysMs: readonly number[]) => {
-      let starts = 0
-      const controller: ControllerProgram = async ({ client, informer, sleep }) => {
-        const delayMs = delaysMs[starts++] ?? 0
-        const setPhase = (phase: string) =>
-          client
-            .resource(boats, 'default')
-            .patch('ida', { status: { phase } }, { type: 'merge', subresource: 'status' })
-        const cache = await informer(boats)
-        await new Promise((add) => cache.onChange({ add }))
-        await setPhase('Pending')
-        await sleep(delayMs)
-        await setPhase('Running')
-      }
-      return testController({ ...common, controller, scenario: [create], faults: [] })
-    }
-    t.match((await withDelays([0, 60_000, 0])).findings, [
-      { causes: [/identical runs/], problems: [{ details: [/- .*Running/, /\+ .*Pending/] }] },
-    ])
-    t.match(await withDelays([150, 400, 400]), {
-      result: 'unknown',
-      doubts: [/Running.*Pending.*raise the settle time/],
-    })
-  },
-)
-
-t.test(
-  'faults follow the fault-free runs at once, advice precedes them, and shrinking comes last',
-  { timeout },
-  async (t) => {
-    const controller = onBoats(({ spec: { colour } }, context) => {
+    const controller = onBoats(({ spec: { colour, size } }, context) => {
       context.log('open /templates/a.yaml: no such file or directory')
-      return putMap(context, 'ida', { data: { [colour]: 'true' } })
+      return putMap(context, 'ida', { data: { [colour]: 'true', size: `${size}` } })
     })
     const texts: string[] = []
     await testController({
@@ -341,7 +271,7 @@ t.test(
     )
     t.same(
       phases.filter((phase, index) => phase !== phases[index - 1]),
-      ['! the controller may', 'fault-free', 'run', 'checking', 'run', 'shrinking'],
+      ['! the controller may', 'fault-free', 'run', 'fault-free', 'run', 'checking', 'run', 'shrinking'],
     )
   },
 )

@@ -1,24 +1,36 @@
 /**
  * The course of a controller test, ordered so that a short time limit is spent where bugs are likeliest:
- * the fault-free runs, the most dangerous faults, the checks without faults, the other faults, and shrinking.
+ *
+ * 1. Two fault-free runs of the first step, and a crash after each of its writes.
+ * 2. Two fault-free runs of all steps, a crash after each other write, and stale views before deletions.
+ * 3. The checks without faults, the other faults, and shrinking.
  */
 import { messageOf } from '../../platform/assert.ts'
 import type { Clock } from '../../platform/clock.ts'
 import { Semaphore } from '../../platform/semaphore.ts'
-import { Baseline } from './baseline.ts'
+import { Baseline, throwIfUnfinished } from './baseline.ts'
 import { type Config, withStartup } from './config.ts'
 import { Convergence } from './convergence.ts'
 import { coverageOf } from './coverage.ts'
+import { firstPlan, timingFor } from './first-run.ts'
 import { confirm, labelOf, minimize, timingAdvice, titleOf } from './investigation.ts'
-import { pack, type Perturbation, parsePerturbation, perturbationKinds, planRuns } from './perturbation.ts'
+import {
+  divide,
+  pack,
+  type Perturbation,
+  parsePerturbation,
+  perturbationKinds,
+  planRuns,
+} from './perturbation.ts'
 import { haveCommonProblem, ignoreRulesOf, KnownProblems } from './problems.ts'
 import { plural, problemTitle, tally } from './report-text.ts'
-import { reviewOf } from './review.ts'
+import { type Review, reviewOf } from './review.ts'
 import { Runner } from './runner.ts'
 import { changeText, type Outline, stepFiles } from './samples/outline.ts'
 import { probeSamples } from './samples/probe.ts'
 import { convergenceOf, shrinkOutline, withSteps } from './samples/shrink.ts'
 import { stepsOfFiles } from './scenario.ts'
+import { TimeBudget, TimeShortage } from './time-budget.ts'
 import type { TrialResult } from './trial.ts'
 import type { ControllerTestProgress, ControllerTestReport, Finding, Problem } from './types.ts'
 import { variationsOf } from './verdict.ts'
@@ -33,8 +45,8 @@ interface Confirmed {
   readonly run?: TrialResult
 }
 
-/** The part of a time limit that is kept for shrinking, once there is a finding. */
-const shrinkingShare = 0.25
+/** Fault-free runs that may be added to tell a race from a step that ended too early. */
+const raceRunsMax = 3
 
 /** The scenario cannot be run. The report has the run that showed this. */
 export class UntestableError extends Error {
@@ -69,13 +81,12 @@ export async function search(config: Config, clock: Clock): Promise<ControllerTe
 }
 
 class Search {
-  readonly #clock: Clock
+  readonly #budget: TimeBudget
   readonly #findings: Finding[] = []
   readonly #doubts = new Set<string>()
   readonly #notes = new Set<string>()
   readonly #confirmed: Confirmed[] = []
   readonly #durationsMs: number[] = []
-  readonly #shrinkFromMs: number
   readonly #attempted = new Set<string>()
   readonly #injected = new Set<string>()
   /** One failure is investigated at a time, so that the next one can be recognized as the same. */
@@ -87,11 +98,13 @@ class Search {
   #planned: Run | undefined
   #runs = { total: 0, started: 0, done: 0 }
   #isStopped = false
+  #reportedLines = 0
+  /** The last step that a finished run with faults was to reach. */
+  #testedStep = -1
 
   constructor(baseline: Baseline, clock: Clock) {
     this.#baseline = baseline
-    this.#clock = clock
-    this.#shrinkFromMs = clock.monotonicMs() + (1 - shrinkingShare) * (baseline.config.timeMs ?? Infinity)
+    this.#budget = new TimeBudget(clock, baseline.config.timeMs)
     baseline.runner.onAdvice = (text) => this.#advise(text)
   }
 
@@ -100,18 +113,19 @@ class Search {
   }
 
   get #mustShrink(): boolean {
-    return this.#confirmed.length > 0 && this.#clock.monotonicMs() >= this.#shrinkFromMs
+    return this.#confirmed.length > 0 && this.#budget.isShrinkingDue
   }
 
   async run(ended: AbortSignal): Promise<ControllerTestReport> {
     try {
       await this.#test()
     } catch (error) {
-      if (!ended.aborted) this.#doubts.add(messageOf(error))
+      const isCutShort = ended.aborted || error instanceof TimeShortage
+      if (!isCutShort) this.#doubts.add(messageOf(error))
       else if (this.#config.signal?.aborted) this.#doubts.add('the test was interrupted')
       else this.#noteTimeLimit()
       for (const { finding, outline } of this.#confirmed) this.#add(finding, outline)
-      if (!ended.aborted && this.#findings.length === 0) throw new UntestableError(error, this.#result())
+      if (!isCutShort && this.#findings.length === 0) throw new UntestableError(error, this.#result())
     }
     return this.#result()
   }
@@ -143,75 +157,158 @@ class Search {
 
   #noteTimeLimit(): void {
     const { done, total } = this.#runs
-    if (this.#injected.size === 0)
-      this.#doubts.add('the time limit ended the test before any fault was tested')
-    else this.#notes.add(`the time limit ended the test after ${done} of ${total} perturbed runs`)
+    const tested = this.#config.steps[this.#testedStep]
+    if (this.#confirmed.some(({ finding }) => finding.perturbations.length > 1))
+      this.#notes.add(
+        'the time limit ended the shrinking, so a finding may list faults that it does not need',
+      )
+    if (tested && this.#testedStep === this.#baseline.lastGoodStep)
+      this.#notes.add(
+        `the time limit ended the test after ${done} of ${total} perturbed runs${this.#timeLeft()}`,
+      )
+    else {
+      const extent = tested ? `the steps after ${tested.name}` : 'any fault'
+      this.#doubts.add(`the time limit is too short to test ${extent}; ${this.#budget.advice}`)
+    }
   }
 
   async #test(): Promise<void> {
-    const { project } = this.#config
+    const { project, only } = this.#config
     for (const note of [...this.#config.notes, ...this.#baseline.runner.placement.notes]) this.#advise(note)
     if (project)
       this.#report({
         text: `the controller runs as ${project.workload.object.kind} ${project.workload.name}`,
       })
-    const failed = (await this.#generate()) ?? (await this.#baseline.record())
-    if (failed) return this.#add(this.#baseline.findingOf(failed), this.#outline)
-    const { lines, doubts, notes, isTestable, obstacle } = reviewOf(this.#baseline)
-    for (const text of lines) this.#report({ text })
-    for (const doubt of doubts) this.#doubts.add(doubt)
-    for (const note of notes) this.#advise(note)
-    if (!isTestable) return
-    for (const step of this.#config.steps.keys()) await this.#checkRace(step)
-    await this.#explore(obstacle)
+    if (!(await this.#runFirst())) return
+    const baseline = this.#baseline
+    const { lastGoodStep, lastRecordedStep } = baseline
+    const isStaged = !only && !baseline.lacksStub && lastRecordedStep > 0 && lastRecordedStep < lastGoodStep
+    if (isStaged && !((await this.#record(lastRecordedStep)) && (await this.#crashFirstSteps())))
+      return this.#shrinkAll()
+    const review = await this.#record(lastGoodStep)
+    if (review) await this.#explore(this.#outline?.holdsPods ? 'the pods are kept unready' : review.obstacle)
     await this.#shrinkAll()
   }
 
-  /** Generates the steps from samples. Returns a run that has a problem with the unchanged samples. */
-  async #generate(): Promise<TrialResult | undefined> {
-    const { config, runner, known } = this.#baseline
-    if (config.samples === undefined) return undefined
-    const { outline, result, settleMs } = await probeSamples(config, runner)
-    const files = stepFiles(outline)
-    const timing = settleMs === undefined ? {} : { settleMs, recoveryMs: 5 * settleMs }
-    this.#outline = outline
-    this.#baseline = new Baseline(
-      { ...config, ...timing, steps: withStartup(stepsOfFiles(files)) },
-      runner,
-      known,
-    )
-    const { changes, badChange, holdsJobs } = outline
-    const count = plural(this.#config.steps.length - 1, 'step')
-    this.#report({ text: `generated ${count} with seed ${config.seed ?? 1}`, steps: files })
-    for (const change of changes) this.#report({ text: `  change     ${changeText(change)}` })
-    if (badChange) this.#report({ text: `  bad value  ${changeText(badChange)}` })
+  /**
+   * Chooses the steps and the settle time, as far as the user has not. Returns whether the test can go on.
+   */
+  async #runFirst(): Promise<boolean> {
+    const { config, runner, known, lastGoodStep } = this.#baseline
+    if (config.only && !config.hasDefaultTimes) return true
+    const probe = config.samples && (await probeSamples(config, runner))
+    const result =
+      probe?.result ??
+      (await runner.run('the first fault-free run', config, { ...firstPlan(config), lastStep: lastGoodStep }))
+    throwIfUnfinished(result)
+    const timing = timingFor(config, result)
+    const settleMs = timing?.settleMs
+    const steps = probe ? withStartup(stepsOfFiles(stepFiles(probe.outline))) : config.steps
+    const baseline = new Baseline({ ...config, ...timing, steps }, runner, known)
+    this.#baseline = baseline
+    this.#outline = probe?.outline
+    if (result.problems.length === 0) baseline.references = [result]
+    const isFutile = !baseline.lacksStub && !reviewOf(baseline).isTestable
+    if (probe) this.#describe(probe.outline, isFutile)
     if (settleMs)
       this.#report({ text: `the controller acts on a timer, so --settle is ${settleMs / 1000}s`, settleMs })
-    if (result.problems.length > 0) return result
+    if (result.problems.length > 0) this.#add(baseline.findingOf(result), this.#outline)
+    else if (isFutile) this.#review()
+    else this.#expect(this.#budget.elapsedMs)
+    return !isFutile && result.problems.length === 0
+  }
+
+  #describe(outline: Outline, isFutile: boolean): void {
+    const { changes, badChange, holdsJobs, holdsPods } = outline
+    const count = plural(this.#config.steps.length - 1, 'step')
+    this.#report({
+      text: `generated ${count} with seed ${this.#config.seed ?? 1}`,
+      steps: stepFiles(outline),
+    })
+    for (const change of changes) this.#report({ text: `  change     ${changeText(change)}` })
+    if (badChange) this.#report({ text: `  bad value  ${changeText(badChange)}` })
+    if (isFutile) return
     if (holdsJobs)
-      this.#notes.add('a sample ends with its Jobs and then ignores changes, so those were kept running')
+      this.#notes.add('the Jobs were kept running, so that every step finds them in the same state')
+    if (holdsPods)
+      this.#advise('without a stub the controller stops working, so its pods are kept from becoming ready')
     if (changes.length === 0)
       this.#notes.add('no change to the samples was accepted, so updates were not tested')
     if (!badChange) this.#notes.add('no bad value for the samples was accepted, so recovery was not tested')
-    return undefined
   }
 
-  /** Returns whether fault-free runs have newly shown a race in the step. */
+  /** Records and checks the references up to a step. Returns their review, if faults can be tested. */
+  async #record(lastStep: number): Promise<Review | undefined> {
+    const baseline = this.#baseline
+    const startMs = this.#budget.elapsedMs
+    const runCount = baseline.lastRecordedStep === lastStep || baseline.runner.placement.jobs > 1 ? 1 : 2
+    const failed = await baseline.record(lastStep)
+    if (failed) this.#add(baseline.findingOf(failed), this.#outline)
+    const review = failed ? undefined : this.#review()
+    if (!review?.isTestable) return undefined
+    this.#expect((this.#budget.elapsedMs - startMs) / runCount)
+    for (let step = 0; step <= lastStep; step += 1) await this.#checkRace(step)
+    return this.#isStopped ? undefined : review
+  }
+
+  /** Revises the estimate, given the duration of the latest fault-free run. @throws TimeShortage */
+  #expect(runMs: number): void {
+    const { lastGoodStep, lastRecordedStep, references, runner } = this.#baseline
+    const wholeMs = (runMs * (lastGoodStep + 1)) / (lastRecordedStep + 1)
+    // Until some have been timed, crashes are taken to double the length of a run.
+    const crashes = this.#baseline
+      .perturbations()
+      .filter(({ id, kind }) => kind === 'crash' && !this.#attempted.has(id))
+    const crashMs = (this.#durationsMs[0] ?? 0) / (this.#attempted.size || 1) / runner.placement.jobs
+    const nextMs = Math.max((references.length < 2 ? 3 : 2) * runMs, crashes.length * crashMs)
+    const laterMs = lastRecordedStep < lastGoodStep ? (runner.placement.jobs > 1 ? 3 : 4) * wholeMs : 0
+    this.#budget.expect(nextMs + laterMs, nextMs)
+  }
+
+  #review(): Review {
+    const review = reviewOf(this.#baseline)
+    for (const text of review.lines.slice(this.#reportedLines)) this.#report({ text })
+    this.#reportedLines = review.lines.length
+    for (const doubt of review.doubts) this.#doubts.add(doubt)
+    for (const note of review.notes) this.#advise(note)
+    return review
+  }
+
+  /** Returns whether the test goes on. */
+  async #crashFirstSteps(): Promise<boolean> {
+    const crashes = this.#baseline.perturbations().filter(({ kind }) => kind === 'crash')
+    const { batches } = planRuns(crashes, this.#config.shard)
+    this.#planned = batches.flat()
+    this.#runs.total = batches.length
+    await this.#drain([...batches], batches)
+    const { name } = this.#config.steps[this.#baseline.lastRecordedStep] ?? {}
+    if (this.#isStopped) this.#notes.add(`the test stopped early; --keep-going tests the steps after ${name}`)
+    return !this.#isStopped
+  }
+
+  /**
+   * Returns whether fault-free runs have newly shown a race in the step. A run may merely have ended before
+   * the controller's next poll, so it takes two that have both waited.
+   */
   async #checkRace(step: number): Promise<boolean> {
     const baseline = this.#baseline
-    const race = baseline.race(step)
-    if (race === undefined) return false
-    const finding = baseline.findingOf(race)
-    const title = `${titleOf(finding)} (${race.problems[0]?.details.join(', ')})`
-    // The control run must get past the same race in earlier steps.
-    baseline.known.add(race.problems)
+    const { patienceMs } = baseline
+    const seen = baseline.race(step)
+    if (seen === undefined) return false
+    const title = `${titleOf(baseline.findingOf(seen))} (${seen.problems[0]?.details.join(', ')})`
     this.#unconfirmed.add(title)
-    const control = await baseline.control(step)
+    const isLate = (): boolean => baseline.lateChangeMs(step) > this.#config.settleMs
+    for (let count = 0; count < raceRunsMax && !baseline.race(step, patienceMs) && !isLate(); count += 1)
+      await baseline.control(step, patienceMs)
     this.#unconfirmed.delete(title)
-    // If the controller acts this late, one of the runs may merely have ended too early.
-    if ((control?.steps[step]?.lateChangeMs ?? 0) > this.#config.settleMs / 2)
-      this.#doubts.add(`fault-free runs disagree: ${title}; raise the settle time`)
-    else this.#add({ ...finding, causes: ['none: two identical runs settled differently'] }, this.#outline)
+    const race = baseline.race(step, patienceMs)
+    const causes = ['none: two identical runs settled differently']
+    if (race) this.#add({ ...baseline.findingOf(race), causes }, this.#outline)
+    else this.#doubts.add(`fault-free runs disagree: ${title}; ${baseline.settleAdvice(step)}`)
+    // Every further run would be judged by a state that was not final.
+    if (!race && isLate()) this.#isStopped = !this.#config.keepGoing
+    // Later runs must get past it.
+    baseline.known.add(seen.problems)
     return true
   }
 
@@ -221,9 +318,11 @@ class Search {
       this.#advise(`paths and recovery were not checked, because ${obstacle}`)
     if (obstacle) return
     await this.#checkConvergence(convergence, this.#outline)
-    if (!this.#outline?.metadataChanges?.length) return
-    const outline = { ...this.#outline, changes: this.#outline.metadataChanges, badChange: undefined }
-    await this.#checkConvergence(convergenceOf(this.#baseline, outline), outline)
+    for (const changes of [this.#outline?.ignoredChanges, this.#outline?.metadataChanges]) {
+      if (!this.#outline || !changes?.length) continue
+      const outline = { ...this.#outline, changes, badChange: undefined }
+      await this.#checkConvergence(convergenceOf(this.#baseline, outline), outline)
+    }
   }
 
   /** Each round gets past the findings of the rounds before it. */
@@ -251,28 +350,33 @@ class Search {
 
   async #explore(obstacle: string | false): Promise<void> {
     const { only, steps, shard } = this.#config
+    const { jobs } = this.#baseline.runner.placement
     const all = only?.map((id) => parsePerturbation(id, steps.length)) ?? this.#baseline.perturbations()
-    const { batches, singles } = only ? { batches: [all], singles: [] } : planRuns(all, shard)
-    const queue = [...batches, ...pack(singles)]
-    const planned = [...new Set(queue.flat())]
+    const plan = only ? { batches: [all], singles: [] } : planRuns(all, shard)
+    const batches = plan.batches
+      .map((batch) => batch.filter(({ id }) => !this.#attempted.has(id)))
+      .filter(({ length }) => length > 0)
+      .flatMap((batch) => (!only && batch[0]?.kind === 'crash' ? divide(batch, jobs) : [batch]))
+    const queue = [...batches, ...pack(plan.singles)]
+    const byId = new Map([...(this.#planned ?? []), ...queue.flat()].map((one) => [one.id, one]))
+    const planned = [...byId.values()]
     const kinds = tally(
       perturbationKinds.flatMap((kind) => planned.flatMap((one) => (one.kind === kind ? kind : []))),
     )
     this.#planned = planned
-    this.#runs.total = queue.length
+    this.#runs.total += queue.length
     this.#report({
-      text: `${plural(planned.length, 'perturbation')} in ${plural(queue.length, 'run')}: ${kinds}`,
+      text: `${plural(planned.length, 'perturbation')} in ${plural(this.#runs.total, 'run')}: ${kinds}`,
     })
-    const dangerous = batches.filter((batch) => batch.some(({ isDangerous }) => isDangerous))
-    await this.#drain(
-      queue.splice(0, Math.max(dangerous.length, this.#baseline.runner.placement.jobs)),
-      batches,
+    const dangerous = batches.filter((batch) =>
+      batch.some(({ kind, isDangerous }) => isDangerous || kind === 'crash'),
     )
+    await this.#drain(queue.splice(0, Math.max(dangerous.length, jobs)), batches)
     if (!only && (shard?.index ?? 1) === 1) await this.#checkPaths(obstacle)
     await this.#drain(queue, batches)
     const left = this.#runs.total - this.#runs.done
     if (left > 0 && this.#isStopped)
-      this.#notes.add(`the test stopped at a finding, with ${plural(left, 'run')} left for --keep-going`)
+      this.#notes.add(`the test stopped early, with ${plural(left, 'run')} left for --keep-going`)
     else if (left > 0) this.#noteTimeLimit()
     if (this.#injected.size === 0 && (planned.length > 0 || all.length === 0))
       this.#doubts.add('no perturbation took effect, so nothing was tested')
@@ -309,12 +413,13 @@ class Search {
   /** A run that led to a finding is repeated, to get past that finding. */
   async #try(label: string, run: Run, lastStep?: number): Promise<{ durationMs: number; unreached: Run }> {
     for (;;) {
-      const startMs = this.#clock.monotonicMs()
+      const startMs = this.#budget.elapsedMs
       const result = await this.#baseline.perturb(label, run, { lastStep })
       const unreached = run.filter(({ step }) => step >= result.steps.length)
-      const outcome = { durationMs: this.#clock.monotonicMs() - startMs, unreached }
+      const outcome = { durationMs: this.#budget.elapsedMs - startMs, unreached }
       for (const one of run) if (!unreached.includes(one)) this.#attempted.add(one.id)
       for (const { id } of result.injected) this.#injected.add(id)
+      this.#testedStep = this.#baseline.lastRecordedStep
       if (result.doubt) this.#doubts.add(`with ${labelOf(run)}, ${result.doubt}`)
       if (this.#baseline.known.hasAll(result.problems)) return outcome
       const title = `${titleOf(this.#baseline.findingOf(result))}, with ${labelOf(result.injected)}`

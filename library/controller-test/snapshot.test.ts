@@ -31,6 +31,13 @@ t.test('fields that only share their name with metadata are compared', async (t)
   })
 })
 
+t.test("a quantity in a custom resource's spec is compared by its value", async (t) => {
+  const fields = (...spec: unknown[]) =>
+    new Normalizer().fields(objectOf('example.com/v1', 'Thing', { spec: { spec } }))
+  t.same(fields(9, '1000m', '1024Mi'), fields('9', '1', '1Gi'))
+  t.notSame(fields('1G'), fields('1Gi'))
+})
+
 t.test('observedGeneration is compared by whether it has caught up, not by its value', async (t) => {
   const fields = (generation: number, observedGeneration?: number) => {
     const status = { observedGeneration, conditions: [{ type: 'Ready', observedGeneration }] }

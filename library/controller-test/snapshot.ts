@@ -2,6 +2,7 @@
 import { createHash } from 'node:crypto'
 import { isPodReady } from '../../api/core/pod-conditions.ts'
 import { canonicalJson, fieldOf, isArray, isObject, trusted } from '../../api/meta/json.ts'
+import { parseQuantity, toNumber } from '../../api/meta/quantity.ts'
 import type { Pod } from '../../api/types.ts'
 import { localPortAnnotation } from '../../apiserver/webhooks/service-address.ts'
 import { type ApiObject, objectKey } from '../../client/index.ts'
@@ -157,6 +158,9 @@ export class Normalizer {
         fields[text(path)] = value === object.metadata.generation ? '"<current>"' : '"<outdated>"'
       else if (isArray(value))
         for (const [key, item] of keyedItems(value, path)) visit(item, `${path}[${key}]`)
+      // A Go program writes 9 back as "9", and "1000m" as "1".
+      else if (isNormalized && isCustom(object) && path.startsWith('spec.') && isQuantity(value))
+        fields[text(path)] = `${toNumber(parseQuantity(value))}`
       else if (!isObject(value))
         fields[text(path)] = text(JSON.stringify(isNormalized ? withSortedKeys(value) : value))
       else for (const [key, item] of Object.entries(value)) visit(item, path === '' ? key : `${path}.${key}`)
@@ -175,6 +179,13 @@ function withoutNodeDetails(object: ApiObject): object {
   const annotations = { ...pod.metadata.annotations, 'skedia.dev/nodes-considered': undefined }
   const status = { phase: pod.status?.phase, ready: isPodReady(pod) }
   return { metadata: { ...pod.metadata, annotations }, spec: { ...pod.spec, nodeName: undefined }, status }
+}
+
+function isQuantity(value: unknown): value is string | number {
+  return (
+    (typeof value === 'number' || typeof value === 'string') &&
+    /^\d{1,15}(\.\d+)?(m|k|[KMGT]i|[MGT])?$/.test(`${value}`)
+  )
 }
 
 /** Findings end up in CI logs. */

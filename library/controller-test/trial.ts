@@ -33,8 +33,18 @@ export interface TrialPlan {
   readonly omittedStep?: number
   /** Runs the controller's first start, although a snapshot of its outcome may exist. */
   readonly isCold?: boolean
-  /** Waits for `recoveryMs` in this step, as a failing run does. */
-  readonly lingersIn?: number
+  /** For a step without an oracle: how long its present state must last, if the usual rule does not apply. */
+  readonly waitMs?: (step: number, monitor: Monitor) => number | undefined
+  /** Told of each finished step. The run ends if it returns true. */
+  readonly endsAfter?: (step: number, outcome: StepOutcome, trace: readonly TraceEntry[]) => boolean
+}
+
+export interface StepOutcome extends StepRecord, StepActivity {
+  /** How long its final state had lasted when the step ended. */
+  readonly stableMs: number
+  readonly watched: ReadonlySet<string>
+  readonly unobserved: readonly string[]
+  readonly unplaced: readonly string[]
 }
 
 export interface Oracle {
@@ -45,12 +55,7 @@ export interface Oracle {
 }
 
 export interface TrialResult {
-  readonly steps: readonly (StepRecord &
-    StepActivity & {
-      readonly watched: ReadonlySet<string>
-      readonly unobserved: readonly string[]
-      readonly unplaced: readonly string[]
-    })[]
+  readonly steps: readonly StepOutcome[]
   readonly injected: readonly Perturbation[]
   /** Found in the last of `steps`. */
   readonly problems: readonly Problem[]
@@ -64,7 +69,7 @@ export class Trial {
   readonly #plan: TrialPlan
   readonly #parts: MonitorParts
   readonly #monitor: Monitor
-  readonly #steps: TrialResult['steps'][number][] = []
+  readonly #steps: StepOutcome[] = []
   readonly #armed = new Map<Perturbation, ArmedFault>()
   readonly #ended = new AbortController()
   /** The perturbations that are holding back watch events. */
@@ -110,16 +115,18 @@ export class Trial {
     try {
       for (const [index, step] of this.#config.steps.entries()) {
         await this.#runStep(cluster, step, index)
-        const watched = this.#parts.proxy.watches.watchedResources
-        this.#steps.push({
+        const outcome = {
           ...monitor.step,
           snapshot: monitor.snapshot(),
           idsByUid: monitor.idsByUid,
-          watched,
+          stableMs: monitor.stableMs,
+          watched: this.#parts.proxy.watches.watchedResources,
           unobserved: monitor.unobserved(),
           unplaced: step.isBad ? [] : monitor.unplaced(),
-        })
-        if (this.#isOver || index === this.#plan.lastStep) break
+        }
+        this.#steps.push(outcome)
+        if (this.#isOver || this.#plan.endsAfter?.(index, outcome, monitor.trace)) break
+        if (index === this.#plan.lastStep) break
         if (index === 0) await onStarted(monitor.step)
       }
     } finally {
@@ -254,33 +261,48 @@ export class Trial {
       this.#monitor.step.churn.clear()
       if (!this.#parts.controller.isBusy()) waitedMs += tickMs
       return (
-        this.#watchesAll(resources) ||
+        this.#monitor.watchesAll(resources) ||
         waitedMs >= Math.min(this.#config.recoveryMs, this.#config.timeoutMs / 2)
       )
     })
-  }
-
-  #watchesAll(resources: ReadonlySet<string>): boolean {
-    const { watchedResources } = this.#parts.proxy.watches
-    return [...resources].every((resource) => watchedResources.has(resource))
   }
 
   async #settle(index: number, isPerturbed: boolean): Promise<void> {
     const oracle = this.#plan.oracle?.(index)
     if (oracle)
       await this.#awaitExpected(index, oracle, isPerturbed ? holdShare.perturbed : holdShare.faultFree)
-    else await this.#until(() => this.#isQuiet && (!this.#mayContinue(index) || this.#hasOutlastedRecovery()))
+    else await this.#until(() => this.#isIdle(index))
+  }
+
+  #isIdle(index: number): boolean {
+    const { settleMs, recoveryMs } = this.#config
+    if (this.#isActing || this.#monitor.quietMs < holdShare.perturbed * settleMs) return false
+    const waitMs = this.#plan.waitMs?.(index, this.#monitor)
+    if (waitMs !== undefined) return waitMs === 0 || (this.#isQuiet && this.#hasLasted(waitMs))
+    return this.#isQuiet && (!this.#mayContinue(index) || this.#hasLasted(recoveryMs))
   }
 
   /** A step ends soon after it reaches the expected state. Only a wrong state is given the full time. */
   async #awaitExpected(index: number, oracle: Oracle, share: number): Promise<void> {
     const [monitor, { proxy }] = [this.#monitor, this.#parts]
+    const { recoveryMs = this.#config.recoveryMs } = this.#plan
     let compared: { readonly snapshot: Snapshot; readonly problems: readonly Problem[] } | undefined
+    const wrongObjects = (): readonly Problem[] =>
+      oracle.withoutKnown(oracle.compare(monitor.snapshot())).filter(({ type }) => type !== 'different')
     await this.#until(() => {
+      // A controller that notes each of its futile retries never comes to rest.
+      const stalledMsMax = Math.max(this.#config.timeoutMs, recoveryMs + this.#graceMs)
+      if (
+        !this.#isActing &&
+        monitor.stalledMs >= stalledMsMax &&
+        monitor.stableMs < recoveryMs + this.#graceMs
+      )
+        this.#problems = wrongObjects()
+      if (this.#isOver) return true
       if (this.#isActing || monitor.quietMs < share * this.#config.settleMs) return false
       const snapshot = monitor.snapshot()
       if (compared?.snapshot !== snapshot) compared = { snapshot, problems: oracle.compare(snapshot) }
-      const isWatching = this.#watchesAll(oracle.watched)
+      const isWatching = monitor.watchesAll(oracle.watched)
       const hasExpired = this.#injected.some(({ kind }) => kind === 'expire' || kind === 'skip')
       this.#relistDelayMs = hasExpired && !isWatching ? relistDelayMsMax : 0
       if (!this.#isQuiet) return isWatching && compared.problems.length === 0
@@ -289,14 +311,14 @@ export class Trial {
       if (this.#injected.some(({ step }) => step === index)) proxy.disarmWrites()
       const problems = oracle.withoutKnown(compared.problems)
       const isIrreparable = problems.some(({ type }) => type === 'wrongly deleted')
-      if (isIrreparable || this.#hasOutlastedRecovery(this.#graceMs)) this.#problems = problems
+      if (isIrreparable || this.#hasLasted(recoveryMs, this.#graceMs)) this.#problems = problems
       return problems.length === 0
     })
+    if (this.#problems[0]?.type === 'never settles') this.#problems = [...this.#problems, ...wrongObjects()]
   }
 
-  #hasOutlastedRecovery(graceMs = 0): boolean {
-    const { recoveryMs = this.#config.recoveryMs } = this.#plan
-    const extraMs = this.#monitor.stableMs - recoveryMs
+  #hasLasted(durationMs: number, graceMs = 0): boolean {
+    const extraMs = this.#monitor.stableMs - durationMs
     return extraMs >= graceMs && extraMs >= (this.#monitor.transitionDelayMs() ?? 0)
   }
 
@@ -306,7 +328,7 @@ export class Trial {
   #mayContinue(index: number): boolean {
     const [monitor, step] = [this.#monitor, this.#config.steps[index]]
     if (step?.isBad) return false
-    if (index === this.#plan.lingersIn || monitor.transitionDelayMs() !== undefined) return true
+    if (monitor.transitionDelayMs() !== undefined) return true
     return (
       (step?.objects !== undefined && monitor.step.writes.length === 0) || monitor.unobserved().length > 0
     )
@@ -321,12 +343,18 @@ export class Trial {
       this.#config.signal?.throwIfAborted()
       this.#checkHealth()
       if (this.#isOver || (this.#parts.controller.isRunning && isDone(tickMs))) return
-      // The timeout starts again with each fault, and does not cut short the wait for a recovery.
-      waitedMs = this.#injected.length > injectedCount ? 0 : waitedMs + tickMs
-      injectedCount = this.#injected.length
+      waitedMs += tickMs
+      // Each fault causes work of its own, so the limits start again.
+      if (this.#injected.length > injectedCount) {
+        injectedCount = this.#injected.length
+        waitedMs = 0
+        monitor.step.churn.clear()
+      }
+      // The timeout does not cut short the wait for a recovery, or for a retry that was announced.
       const recoveringMs = Math.max(
         monitor.quietMs,
-        Math.min(monitor.stableMs, this.#config.recoveryMs + this.#graceMs),
+        Math.min(monitor.stalledMs, this.#config.recoveryMs + this.#graceMs),
+        monitor.step.announcedDelayMs,
       )
       if (waitedMs - (this.#isActing ? 0 : recoveringMs) > this.#config.timeoutMs) this.#timeOut()
     }

@@ -52,6 +52,11 @@ export function unreachableText({ host, port, isByName }: Unreachable, services:
   return `[cannot reach Service ${service.metadata.name} on port ${ports}]`
 }
 
+/** Whether the controller has failed to connect to a pod or Service. */
+export function lacksStub(output: readonly string[]): boolean {
+  return missingThings(output).some((text) => text.includes('--stub'))
+}
+
 export function missingThings(output: readonly string[]): readonly string[] {
   const things = output.flatMap((line) =>
     patterns.flatMap(([pattern, describe]) => {

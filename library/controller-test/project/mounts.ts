@@ -34,7 +34,9 @@ export function mountsOf({
     return existsSync(path) && !path.startsWith('/tmp/') ? [] : [{ path, isFile: false, files: () => ({}) }]
   })
   const defaults: Mount[] = [{ path: accountPath, isFile: false, files: ({ account }) => account }]
-  if (webhookPorts.length > 0)
+  // A controller may write its own certificates there, which parallel runs must not share.
+  const hasUserFiles = existsSync(certificatePath) && readdirSync(certificatePath).length > 0
+  if (webhookPorts.length > 0 || !hasUserFiles)
     defaults.push({ path: certificatePath, isFile: false, files: () => certificateFiles })
   return [...defaults.filter(({ path }) => !mounts.some((mount) => mount.path === path)), ...mounts]
 }

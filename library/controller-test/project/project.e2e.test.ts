@@ -56,6 +56,7 @@ t.test(
       require('https').get('https://kubernetes.default.svc/api/v1/namespaces/boats', options, () => {
         for (const host of ['10.244.1.9', 'webhook.boats.svc']) require('net').connect(5432, host).on('error', () => {})
       })
+      require('dns').lookup(require('os').hostname(), (_, address) => console.log('I am at', address))
       setInterval(() => {}, 1000)`
     const directory = t.testdir({
       'all.yaml': operatorManifests(9443),
@@ -70,6 +71,7 @@ t.test(
       'main.cjs',
     ])
     t.equal(status, 2, 'it never serves its webhook', { output })
+    t.match(output, /I am at 127.0.0.1/)
     t.match(output, /! the controller may need a server on port 5432/)
     t.match(output, /! the controller may need to connect to Service webhook on port 443/)
     t.match(readFileSync(new URL(/file:\S+/.exec(output)?.[0] ?? ''), 'utf8'), /get namespaces boats → 200/)

@@ -2,6 +2,7 @@
 import { basename } from 'node:path'
 import { trusted } from '../../../api/meta/json.ts'
 import type { Container, Deployment, PodTemplateSpec } from '../../../api/types.ts'
+import { prefix } from '../../../kubelet/runtime/fake/pod-script.ts'
 import type { NamedObject } from '../../manifests.ts'
 
 export interface Workload {
@@ -78,7 +79,10 @@ export function placeholderOf({ object, template }: Workload): NamedObject {
       env: env?.filter(({ valueFrom }) => valueFrom === undefined),
     })),
   }
-  const whole = { ...trusted<Deployment>(object).spec, replicas: 1, template: { ...template, spec } }
+  // The scenario's rules for pods do not apply to it.
+  const annotations = { ...template.metadata?.annotations, [`${prefix}ready-after`]: '0s' }
+  const metadata = { ...template.metadata, annotations }
+  const whole = { ...trusted<Deployment>(object).spec, replicas: 1, template: { metadata, spec } }
   return trusted<NamedObject>({ ...object, spec: whole })
 }
 

@@ -14,6 +14,8 @@ interface Field {
   readonly path: Change['path']
   readonly schema: JSONSchemaProps
   readonly value: unknown
+  /** Below 1 for a field that is worth more than its name says. */
+  readonly weight?: number
 }
 
 /** Changing them would test Kubernetes' own types, or an identity, more than the controller. */
@@ -21,14 +23,18 @@ const avoidedFields =
   /^(securityContext|\w*[pP]robe|lifecycle|ports|host\w+|tty|stdin\w*|\w*[sS]elector|affinity)$/
 const metadataDepthMax = 5
 
-/** In a seeded order that favours sizes and images, fields which the sample sets, and shallow fields. */
+/**
+ * In a seeded order that favours switches, sizes and images, fields which the sample sets, and shallow
+ * fields. The best switch comes first, because it makes a controller both create and delete objects.
+ */
 export function proposeChanges(sample: object, schema: JSONSchemaProps, random: Random): readonly Change[] {
   // Not every kind has a spec.
-  return fieldsOf({ path: [], schema, value: sample })
+  const changes = fieldsOf({ path: [], schema, value: sample })
     .filter(({ path }) => !/^(apiVersion|kind|metadata|status)$/.test(String(path[0])))
     .flatMap((field) => {
-      const isTypical = /replicas$|size$|image$/i.test(String(field.path.at(-1)))
-      const weight = field.path.length * (field.value === undefined ? 3 : 1) * (isTypical ? 0.4 : 1)
+      const isTypical = isSwitch(field) || /replicas$|size$|image$/i.test(String(field.path.at(-1)))
+      const weight =
+        field.path.length * (field.value === undefined ? 3 : 1) * (isTypical ? 0.4 : 1) * (field.weight ?? 1)
       const rank = (0.5 + random.float()) * weight
       const proposals = [goodValue(field, random), badValue(field)]
       return proposals.flatMap((value, index) =>
@@ -37,6 +43,12 @@ export function proposeChanges(sample: object, schema: JSONSchemaProps, random: 
     })
     .sort((a, b) => a.rank - b.rank)
     .map(({ change }) => change)
+  const best = changes.find((change) => !change.isBad && isSwitch(change))
+  return best ? [best, ...changes.filter((change) => change !== best)] : changes
+}
+
+function isSwitch({ path }: Pick<Change, 'path'>): boolean {
+  return /^(enable|disable)|(Enabled|Disabled)$/.test(String(path.at(-1)))
 }
 
 /**
@@ -77,12 +89,17 @@ function fieldsOf(field: Field): readonly Field[] {
   }
   if (!isObject(value)) return [field]
   const names = new Set([...Object.keys(schema.properties ?? {}), ...Object.keys(value)])
+  const valueOf = (name: string): unknown => value[name] ?? schema.properties?.[name]?.default
+  // Nothing in a part that is turned off has an effect, except its switch.
+  const isOff = valueOf('enabled') === false || valueOf('enable') === false || valueOf('disabled') === true
+  const hasPods = 'size' in value || 'replicas' in value
   const children = [...names]
-    .filter((name) => !avoidedFields.test(name))
+    .filter((name) => !avoidedFields.test(name) && (!isOff || isSwitch({ path: [name] })))
     .sort()
-    .flatMap((name) =>
-      fieldsOf({ path: [...path, name], schema: schema.properties?.[name] ?? {}, value: value[name] }),
-    )
+    .flatMap((name) => {
+      const child = { path: [...path, name], schema: schema.properties?.[name] ?? {}, value: value[name] }
+      return fieldsOf({ ...child, weight: hasPods && isSwitch(child) ? 0.3 : 1 })
+    })
   return [field, ...children]
 }
 
@@ -123,7 +140,8 @@ function repositoryOf(image: string): string {
 }
 
 export function withChange<T>(object: T, { path, value }: Change): T {
-  const copy: T = structuredClone(object)
+  // structuredClone would keep two fields that share an object, as YAML's aliases do, tied together.
+  const copy: T = JSON.parse(JSON.stringify(object))
   let parent: unknown = copy
   for (const [index, key] of path.entries()) {
     if (!isObject(parent) && !isArray(parent)) break

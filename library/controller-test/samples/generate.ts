@@ -10,7 +10,8 @@ import type { Snapshot } from '../snapshot.ts'
 import { type Change, proposeChanges, proposeMetadataChanges } from './changes.ts'
 import { changed, type Outline, type SampleChange } from './outline.ts'
 
-const changesMax = 3
+/** The controller is tried with each, until enough of them have had an effect. */
+export const candidatesMax = 6
 const metadataChangesMax = 16
 const attemptsMax = 60
 
@@ -75,7 +76,7 @@ export async function chooseOutline(
   const [good, bad] = [proposals.filter(({ isBad }) => !isBad), proposals.filter(({ isBad }) => isBad)]
   return {
     samples,
-    changes: await choose(good, changesMax),
+    changes: await choose(good, candidatesMax),
     badChange: (await choose(bad, 1))[0],
     metadataChanges: await choose(propose(proposeMetadataChanges), metadataChangesMax),
   }

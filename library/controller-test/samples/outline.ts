@@ -13,8 +13,12 @@ export interface Outline {
   readonly badChange: SampleChange | undefined
   /** Made and undone in a scenario of their own, without faults. */
   readonly metadataChanges?: readonly SampleChange[]
+  /** Likewise. The controller did not act on them, which is a bug if it would on a fresh cluster. */
+  readonly ignoredChanges?: readonly SampleChange[]
   /** Keeps the pods of Jobs from completing. */
   readonly holdsJobs?: boolean
+  /** Keeps pods from becoming ready. */
+  readonly holdsPods?: boolean
 }
 
 const heldJobs = '- { selector: batch.kubernetes.io/job-name, exit-after: never }\n'
@@ -25,6 +29,7 @@ export function stepFiles({
   changes,
   badChange,
   holdsJobs,
+  holdsPods,
 }: Outline): Readonly<Record<string, string>> {
   const steps: (readonly [string, string])[] = [['create', textOf(samples, [])]]
   if (changes.length > 0)
@@ -39,6 +44,7 @@ export function stepFiles({
     steps.push(['break.bad', textOf(samples, [badChange])], ['correct.converge', textOf(samples, [])])
   return {
     ...(holdsJobs ? { '0-jobs.pods.yaml': heldJobs } : {}),
+    ...(holdsPods ? { '0-unready.pods.yaml': '- { ready-after: never }\n' } : {}),
     ...Object.fromEntries(steps.map(([name, text], index) => [`${index + 1}-${name}.yaml`, text])),
   }
 }

@@ -43,7 +43,7 @@ export function convergenceOf(
     runner,
     known,
   )
-  baseline.references.push(...references.map((run) => ({ ...run, steps: run.steps.slice(0, 2) })))
+  baseline.references = references.map((run) => ({ ...run, steps: run.steps.slice(0, 2) }))
   return new Convergence(baseline)
 }
 

@@ -3,7 +3,16 @@
  * the paths of its volumes and a network of its own, so that parallel runs can listen on the same ports. This
  * is not a security boundary: the process still sees the user's files.
  */
-import { closeSync, mkdirSync, mkdtempSync, openSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  closeSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  openSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -32,6 +41,7 @@ const innerApiPort = 16_443
 /** Where `kubernetes.default.svc` leads. */
 const apiService = { host: '10.96.0.1', port: 443 }
 const resolverFile = { path: '/etc/resolv.conf', isFile: true }
+const hostsFile = { path: '/etc/hosts', isFile: true }
 /** A webhook call's default timeout. */
 const restartMsMax = 10_000
 const probeTimeoutMs = 30_000
@@ -114,8 +124,10 @@ export class Sandbox {
       '--root',
       '--wd',
     ]
-    const rename =
-      hostname === undefined ? [] : ['sh', '-c', 'hostname "$0"; exec "$@"', hostname.slice(0, 63)]
+    const name = hostname?.slice(0, 63)
+    const rename = name === undefined ? [] : ['sh', '-c', 'hostname "$0"; exec "$@"', name]
+    const hosts = existsSync(hostsFile.path) ? readFileSync(hostsFile.path, 'utf8') : `${loopback} localhost`
+    writeFileSync(join(this.filesRoot, hostsFile.path), name ? `${hosts}\n${loopback} ${name}\n` : hosts)
     return { ...launch, wrapper: [...enter, ...rename] }
   }
 
@@ -128,7 +140,7 @@ export class Sandbox {
   }
 
   async #start(): Promise<void> {
-    const mounts = [...this.#options.mounts, ...(this.#hasNetwork ? [resolverFile] : [])]
+    const mounts = [...this.#options.mounts, hostsFile, ...(this.#hasNetwork ? [resolverFile] : [])]
     mkdirSync(join(this.filesRoot, 'tmp'), { recursive: true })
     for (const { path, isFile } of mounts) {
       const source = join(this.filesRoot, path)

@@ -3,8 +3,8 @@
  * to reject a member of another cluster. It repeats that request as a liveness probe when calls are pending
  * and nothing arrives, because a partition or a paused process produces no error.
  *
- * Some releases of etcd show the status only to root (etcd 21466). The refusal then serves as the sign of life,
- * the version counts as unknown, and the cluster is recognized by the header of each response.
+ * Some releases of etcd show the status only to root (etcd 21466). The refusal then serves as the sign of
+ * life, the version counts as unknown, and the cluster is recognized by the header of each response.
  */
 import { messageOf } from '../../../platform/assert.ts'
 import { type Clock, DeadlineExceeded, withDeadline } from '../../../platform/clock.ts'

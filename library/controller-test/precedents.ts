@@ -1,0 +1,61 @@
+/**
+ * Tells a fault-free run how long to wait in a step that another one has finished. It can move on as soon as
+ * it has the same state, and must be patient if it seems unfinished.
+ */
+import { differencesOf } from './differences.ts'
+import type { Monitor } from './monitor.ts'
+import type { Snapshot } from './snapshot.ts'
+import type { StepOutcome, TrialResult } from './trial.ts'
+import { racesOf, variationsOf } from './verdict.ts'
+
+/** `unfinished`: other objects exist, or a custom resource reports another phase. */
+type Likeness = 'same' | 'different' | 'unfinished'
+
+export class Precedents {
+  readonly #outcomes = new Map<number, StepOutcome>()
+  /** The kinds and paths of fields that have differed between finished steps, such as a password. */
+  readonly #varying = new Set<string>()
+  readonly #judged = new WeakMap<Snapshot, Map<number, Likeness>>()
+  readonly #patienceMs: number
+  /** Until two runs have been compared in full, it is not known what varies. */
+  readonly #mayHurry: boolean
+
+  constructor(earlier: readonly TrialResult[], patienceMs: number) {
+    this.#patienceMs = patienceMs
+    this.#mayHurry = earlier.length > 1
+    for (const { steps } of earlier) for (const [step, outcome] of steps.entries()) this.add(step, outcome)
+  }
+
+  add(step: number, outcome: StepOutcome): void {
+    const first = this.#outcomes.get(step) ?? outcome
+    this.#outcomes.set(step, first)
+    for (const field of variationsOf([first.snapshot, outcome.snapshot]).fields)
+      this.#varying.add(byKind(field))
+  }
+
+  waitMs(step: number, monitor: Monitor): number | undefined {
+    const precedent = this.#outcomes.get(step)
+    if (precedent === undefined) return undefined
+    const snapshot = monitor.snapshot()
+    const judged = this.#judged.get(snapshot) ?? new Map()
+    const result = judged.get(step) ?? this.#judge(precedent.snapshot, snapshot)
+    this.#judged.set(snapshot, judged.set(step, result))
+    if (result === 'unfinished') return this.#patienceMs
+    const mayHurry = step === 0 ? precedent.watched.size > 0 : this.#mayHurry
+    return result === 'same' && mayHurry && monitor.watchesAll(precedent.watched) ? 0 : undefined
+  }
+
+  #judge(precedent: Snapshot, snapshot: Snapshot): Likeness {
+    const { counts, fields } = variationsOf([precedent, snapshot])
+    if (counts.length > 0 || racesOf({ references: [precedent] }, snapshot).length > 0) return 'unfinished'
+    const isSame =
+      fields.every((field) => this.#varying.has(byKind(field))) &&
+      differencesOf([precedent], snapshot).every(({ aspect }) => aspect !== 'survival')
+    return isSame ? 'same' : 'different'
+  }
+}
+
+/** Drops the name from `Kind name path`. */
+function byKind(field: string): string {
+  return field.replace(/ \S+/, '')
+}
