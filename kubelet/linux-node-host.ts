@@ -97,19 +97,21 @@ export async function createLinuxNodeHost(
     cgroupRoot: options.cgroupRoot,
     architecture: facts.architecture,
   })
+  const images = openImageStore(platform, {
+    directory: imagesDir,
+    architecture: facts.architecture,
+    registryMirrors: options.registryMirrors,
+    certificateAuthority: options.registryCa,
+    environment: options.environment,
+    hostGateway: options.hostGateway,
+    hostLoopback: options.hostLoopback,
+    loginFiles: [`${rootDir}/config.json`, `${imagesDir}/config.json`],
+  })
+  await images.removeLeftovers()
   return {
     runtime,
     pullRecords: new PullRecords(platform, `${imagesDir}/pulled-with`),
-    images: openImageStore(platform, {
-      directory: imagesDir,
-      architecture: facts.architecture,
-      registryMirrors: options.registryMirrors,
-      certificateAuthority: options.registryCa,
-      environment: options.environment,
-      hostGateway: options.hostGateway,
-      hostLoopback: options.hostLoopback,
-      loginFiles: [`${rootDir}/config.json`, `${imagesDir}/config.json`],
-    }),
+    images,
     network: createCniNetwork({
       clock,
       files,

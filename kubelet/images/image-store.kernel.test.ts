@@ -147,7 +147,7 @@ t.test('temporary files are collected although their pid belongs to another proc
   const abandoned = ['1', hex, `${hex}.claim`].map((rest) => nameOf(process.ppid, 1, rest))
   files.makeDirectory(tmp)
   for (const name of [...inUse, ...abandoned]) files.write(`${tmp}/${name}`, '')
-  openImageStore(platform, config)
+  await openImageStore(platform, config).removeLeftovers()
   t.same(files.list(tmp).toSorted(), [...inUse, nameOf(process.pid, 0, hex)].sort())
 })
 

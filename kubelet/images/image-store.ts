@@ -160,7 +160,7 @@ export class ImageStore implements ImageService {
   /** Removes the layers of pulls and loads that failed, unless one may be in progress. */
   async removeOrphanLayers(): Promise<void> {
     const { directory } = this.#options
-    await this.#removeLeftovers()
+    await this.removeLeftovers()
     const layers = this.#files.list(`${directory}/layers`).map((name) => `${directory}/layers/${name}`)
     if (this.#files.list(`${directory}/tmp`).some((name) => !downloadedLayer(name))) return
     const used = new Set((await this.list()).flatMap((image) => image.layers))
@@ -205,7 +205,7 @@ export class ImageStore implements ImageService {
       )
     }
     const layers: string[] = []
-    await this.#removeLeftovers()
+    await this.removeLeftovers()
     for (const [index, archive] of options.layers.entries()) {
       const layer = await this.#unpack(archive, options.signal)
       const note = this.#notePath('synced', layer)
@@ -249,7 +249,8 @@ export class ImageStore implements ImageService {
       .filter((name) => !name.startsWith(this.#prefix) && isAbandoned(processes, name))
   }
 
-  async #removeLeftovers(): Promise<void> {
+  /** Deletes what crashed processes have left, which may be a half-unpacked layer. */
+  async removeLeftovers(): Promise<void> {
     for (const name of this.#leftovers())
       await removeLargeTree(this.#options, `${this.#options.directory}/tmp/${name}`)
   }
