@@ -80,11 +80,15 @@ function suspectsOf({ references }: Baseline, { injected, steps, problems }: Tri
   const subjects = problems.filter(({ type }) => type === problems[0]?.type).map(({ subject }) => subject)
   const first = writes.findIndex(({ uid }) => subjects.includes(idsByUid?.get(uid) ?? ''))
   if (first === -1) return []
-  return (problems[0]?.type === 'missing' ? [first - 1, first - 2] : [first, first - 1]).flatMap((at) => {
+  const faultOn = (at: number, shift = 0): Perturbation | undefined => {
     const { verb, resource } = writes[at] ?? {}
     const nth = writes.slice(0, at + 1).filter((one) => one.verb === verb && one.resource === resource).length
-    return injected.find(({ id }) => id.endsWith(`:${step}:${verb}:${resource}:${nth}`)) ?? []
-  })
+    return injected.find(({ id }) => id.endsWith(`:${step}:${verb}:${resource}:${nth + shift}`))
+  }
+  const likeliest = problems[0]?.type === 'missing' ? first - 1 : first
+  // The order of writes varies between runs, so the same write may have a neighbouring number.
+  const suspects = [faultOn(likeliest), faultOn(likeliest, 1), faultOn(likeliest, -1), faultOn(likeliest - 1)]
+  return [...new Set(suspects)].filter((one) => one !== undefined)
 }
 
 /** Delta debugging. These runs wait only briefly for a recovery, because the outcome is confirmed later. */

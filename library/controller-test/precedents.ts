@@ -1,6 +1,6 @@
 /**
  * Tells a fault-free run how long to wait in a step that another one has finished. It can move on as soon as
- * it has the same state, and must be patient if it seems unfinished.
+ * it has the same state, and must be patient if a custom resource reports another phase.
  */
 import { differencesOf } from './differences.ts'
 import type { Monitor } from './monitor.ts'
@@ -8,8 +8,7 @@ import type { Snapshot } from './snapshot.ts'
 import type { StepOutcome, TrialResult } from './trial.ts'
 import { racesOf, variationsOf } from './verdict.ts'
 
-/** `unfinished`: other objects exist, or a custom resource reports another phase. */
-type Likeness = 'same' | 'different' | 'unfinished'
+type Likeness = 'same' | 'different' | 'other phase'
 
 export class Precedents {
   readonly #outcomes = new Map<number, StepOutcome>()
@@ -40,15 +39,16 @@ export class Precedents {
     const judged = this.#judged.get(snapshot) ?? new Map()
     const result = judged.get(step) ?? this.#judge(precedent.snapshot, snapshot)
     this.#judged.set(snapshot, judged.set(step, result))
-    if (result === 'unfinished') return this.#patienceMs
+    if (result === 'other phase') return this.#patienceMs
     const mayHurry = step === 0 ? precedent.watched.size > 0 : this.#mayHurry
     return result === 'same' && mayHurry && monitor.watchesAll(precedent.watched) ? 0 : undefined
   }
 
   #judge(precedent: Snapshot, snapshot: Snapshot): Likeness {
+    if (racesOf({ references: [precedent] }, snapshot).length > 0) return 'other phase'
     const { counts, fields } = variationsOf([precedent, snapshot])
-    if (counts.length > 0 || racesOf({ references: [precedent] }, snapshot).length > 0) return 'unfinished'
     const isSame =
+      counts.length === 0 &&
       fields.every((field) => this.#varying.has(byKind(field))) &&
       differencesOf([precedent], snapshot).every(({ aspect }) => aspect !== 'survival')
     return isSame ? 'same' : 'different'

@@ -31,7 +31,9 @@ export function reviewOf(baseline: Baseline): Review {
     const summary = tally(writes.map(({ verb, resource }) => `${verb} ${resource}`))
     if (index > 0 || writes.length > 0) lines.push(`${name.padEnd(width)}  ${summary || 'no writes'}`)
     for (const id of variationsOf(baseline.evidence(index).references).counts)
-      doubts.push(`after ${name}, the number of ${id} differs between fault-free runs`)
+      (isRevision(id) ? notes : doubts).push(
+        `after ${name}, the number of ${id} differs between fault-free runs`,
+      )
     for (const reason of exits) notes.push(`in ${name}, the controller ${reason} without faults`)
     if (!mayBeSlow) continue
     if (objects && writes.length === 0) notes.push(`the controller did not react to ${name}; ${advice}`)
@@ -62,6 +64,11 @@ export function reviewOf(baseline: Baseline): Review {
     isTestable: hasWrites && !isBlocked && !ignoresSamples,
     obstacle: lacksStub ? 'the controller cannot reach its pods' : unplaced.length > 0 && 'a pod has no node',
   }
+}
+
+/** Kubernetes may or may not see a pod template that the controller replaces at once. */
+function isRevision(id: string): boolean {
+  return /^(ControllerRevision|ReplicaSet) /.test(id)
 }
 
 function forbiddenText({ verb, resource, url }: ClientRequest): string {

@@ -162,6 +162,7 @@ class Search {
       this.#notes.add(
         'the time limit ended the shrinking, so a finding may list faults that it does not need',
       )
+    if (this.#isStopped) return
     if (tested && this.#testedStep === this.#baseline.lastGoodStep)
       this.#notes.add(
         `the time limit ended the test after ${done} of ${total} perturbed runs${this.#timeLeft()}`,

@@ -135,6 +135,28 @@ t.test('the crash before the missing write is tried first, as the only fault', {
   t.equal(runs, 5, 'two references, all crashes, a control, and that crash')
 })
 
+t.test(
+  'the cause is found at once although its number differs from that in the first run',
+  { timeout },
+  async (t) => {
+    let starts = 0
+    const inner = mapMaker(8, 4)
+    const controller: ControllerProgram = async (context) => {
+      // Only the first run creates the last map last.
+      if (starts++ > 0)
+        await context
+          .informer(boats)
+          .then((cache) => cache.onChange({ add: () => void putMap(context, 'm8', {}).catch(() => {}) }))
+      if (typeof inner === 'function') await inner(context)
+    }
+    const texts: string[] = []
+    const onProgress = ({ text }: ControllerTestProgress): void => void texts.push(text)
+    const { findings } = await testController({ ...common, controller, scenario: [create], onProgress })
+    t.match(findings, [{ perturbations: { 0: 'crash:1:create:configmaps:5', length: 1 } }])
+    t.notMatch(texts.join(), /shrinking/)
+  },
+)
+
 t.test('a test that ends while shrinking keeps the smallest case', { timeout }, async (t) => {
   // No write of the fault-free runs points to the cause.
   const controller = onBoats(async (_, context) => {
