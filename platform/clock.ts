@@ -73,6 +73,23 @@ export function withLivenessClock<P extends { readonly clock: Clock }>(platform:
   return { ...platform, clock: livenessClock(platform.clock) }
 }
 
+/**
+ * A clock whose long timers end together, at the next multiple of `slackMs`. Waking a process costs more than
+ * the work of a heartbeat. Timers shorter than five times the slack are exact.
+ */
+export function coalescingClock(clock: Clock, slackMs: number): Clock {
+  return {
+    wallMs: () => clock.wallMs(),
+    monotonicMs: () => clock.monotonicMs(),
+    slowdown: () => clock.slowdown(),
+    setTimer: (delayMs, callback) => {
+      if (delayMs < 5 * slackMs) return clock.setTimer(delayMs, callback)
+      const nowMs = clock.monotonicMs()
+      return clock.setTimer(Math.ceil((nowMs + delayMs) / slackMs) * slackMs - nowMs, callback)
+    },
+  }
+}
+
 /** The monotonic time of a past event that has a timestamp. One from the future counts as now. */
 export function monotonicTimeOf(clock: Clock, wallMs: number): number {
   return clock.monotonicMs() - Math.max(0, clock.wallMs() - wallMs)

@@ -7,7 +7,7 @@
  */
 import { createInformers } from '../../client/index.ts'
 import { createFakeNodeHost, type KubeletConfig, startKubelet } from '../../kubelet/index.ts'
-import { sleep } from '../../platform/clock.ts'
+import { coalescingClock, sleep } from '../../platform/clock.ts'
 import { deadlinesMs } from '../../platform/liveness.ts'
 import type { HttpClient, TlsIdentity } from '../../platform/network.ts'
 import type { Component, Platform } from '../../platform/platform.ts'
@@ -75,9 +75,16 @@ function nameOf(index: number): string {
   return `fake-${index + 1}`
 }
 
-/** With one random stream, all nodes would pick the same apiserver and retry in step. */
+/**
+ * With one random stream, all nodes would pick the same apiserver and retry in step. Their heartbeats do go out
+ * together once a second, so that the store commits them in a few batches.
+ */
 function platformOf(platform: Platform, index: number): Platform {
-  return { ...platform, random: platform.random.fork(`node/${index}`) }
+  return {
+    ...platform,
+    clock: coalescingClock(platform.clock, 1000),
+    random: platform.random.fork(`node/${index}`),
+  }
 }
 
 function impersonating(http: HttpClient, nodeName: string): HttpClient {
