@@ -1,6 +1,7 @@
 import fc from 'fast-check'
 import t from 'tap'
 import { jsonInteger } from '../api/meta/int64.ts'
+import { defined } from '../platform/assert.ts'
 import { runs } from '../platform/testing/runs.ts'
 import { compacting, share } from './compacting.ts'
 import { Cache } from './informer.ts'
@@ -37,12 +38,21 @@ t.test(
       spec: { common: { image: 'web' }, own: { name } },
     })
     const cache = new Cache<ReturnType<typeof objectOf>>()
-    const target = compacting(cache)
-    target.replace([objectOf('a', '1'), objectOf('b', '2')], '2')
+    const source = compacting(
+      {
+        list: async () => ({ resourceVersion: '2', items: [objectOf('a', '1'), objectOf('b', '2')] }),
+        watch: async () => ({
+          read: async () => ({ type: 'MODIFIED', object: objectOf('a', '3') }),
+          cancel: () => {},
+        }),
+      },
+      cache,
+    )
+    cache.replace((await source.list()).items, '2')
     const [a, b] = cache.list()
     t.same(b, { ...type, metadata: { name: 'b', resourceVersion: '2' }, spec: objectOf('b', '2').spec })
     t.equal(a?.spec.common, b?.spec.common)
-    target.apply({ type: 'MODIFIED', object: objectOf('a', '3') })
+    cache.apply(defined(await (await source.watch({})).read(), 'an event'))
     t.equal(cache.get(undefined, 'a')?.spec, a?.spec)
   },
 )

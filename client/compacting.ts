@@ -6,16 +6,19 @@
  * little but their names, addresses and times.
  */
 import { isNumber } from '../api/meta/int64.ts'
-import type { ApiObject } from './api-client.ts'
+import type { ApiObject, WatchEvent } from './api-client.ts'
 import type { Informer } from './informer.ts'
-import type { ReflectorTarget } from './reflector.ts'
+import type { ReflectorOptions } from './reflector.ts'
 
 type Tree = Record<string, unknown>
 
-/** Takes ownership of the objects that it is given. */
+type Source<T> = ReflectorOptions<T>['client']
+
+/** Compacts each page as it arrives, so that a long list never exists in full size. */
 export function compacting<T extends ApiObject>(
-  cache: ReflectorTarget<T> & Pick<Informer<T>, 'get'>,
-): ReflectorTarget<T> {
+  source: Source<T>,
+  cache: Pick<Informer<T>, 'get'>,
+): Source<T> {
   let last: T | undefined
   const compact = (object: T): T => {
     const { managedFields, ...metadata } = object.metadata
@@ -26,9 +29,18 @@ export function compacting<T extends ApiObject>(
     return trimmed
   }
   return {
-    replace: (items, version) => cache.replace(items.map(compact), version),
-    apply: (event) =>
-      cache.apply(event.type === 'BOOKMARK' ? event : { ...event, object: compact(event.object) }),
+    list: async (options) => {
+      const page = await source.list(options)
+      return { ...page, items: page.items.map(compact) }
+    },
+    watch: async (options) => {
+      const stream = await source.watch(options)
+      const read = async (): Promise<WatchEvent<T> | undefined> => {
+        const event = await stream.read()
+        return event && event.type !== 'BOOKMARK' ? { ...event, object: compact(event.object) } : event
+      }
+      return { read, cancel: () => stream.cancel() }
+    },
   }
 }
 

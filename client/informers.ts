@@ -73,11 +73,11 @@ export function createInformers(
     const progress = new StallRecord(platform.clock)
     const options = {
       name,
-      client: client.resource(resource, namespace),
+      client: compacting<Persisted<T>>(client.resource(resource, namespace), cache),
       selectors,
       isOptional,
       progress,
-      target: compacting(cache),
+      target: cache,
       resourceVersionOf: (object: Persisted<T>) => object.metadata.resourceVersion,
     }
     started.push({ name, cache, progress, run: restartable(platform, tasks, cache, options) })
