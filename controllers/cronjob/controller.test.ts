@@ -56,3 +56,23 @@ t.test(
     t.equal(world.cluster.get(cronJobs, 'default', 'cj')?.status?.active, undefined)
   },
 )
+
+for (const end of ['finishes', 'is deleted'])
+  t.test(`a Job that has lost its owner reference forbids other runs only until it ${end}`, async (t) => {
+    const world = await ClusterWorld.start(1n, { controllers: ['cronjob-controller', 'job-controller'] })
+    const { cluster } = world
+    cluster.set(cronJobs, { ...minutely, spec: { ...minutely.spec, concurrencyPolicy: 'Forbid' } } as CronJob)
+    await world.base.world.run(65_000)
+    const name = cluster.all(jobs)[0]?.metadata.name ?? ''
+    const others = () => cluster.all(jobs).filter(({ metadata }) => metadata.name !== name)
+    cluster.change(jobs, 'default', name, (job) => ({
+      ...job,
+      metadata: { ...job.metadata, ownerReferences: [] },
+    }))
+    await world.base.world.run(120_000)
+    t.same(others(), [])
+    if (end === 'is deleted') cluster.remove(jobs, 'default', name)
+    world.outcomeOf = ({ metadata }) => (metadata.name?.startsWith(name) ? 'Succeeded' : undefined)
+    await world.base.world.run(120_000)
+    t.equal(others().length, 1)
+  })

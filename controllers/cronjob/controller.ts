@@ -23,7 +23,7 @@ import {
 import { ignoreNotFound, refusalOf, throwIfFailed } from '../framework/errors.ts'
 import { ownerKeyIn } from '../framework/owned.ts'
 import { isSameStatus } from '../framework/status.ts'
-import { completionEvent, type CronEvent, type CronJobPlan, planCronJob } from './plan.ts'
+import { completionEvent, type CronEvent, type CronJobPlan, isJobFinished, planCronJob } from './plan.ts'
 
 const component = 'cronjob-controller'
 
@@ -56,7 +56,11 @@ export const cronJobController: Controller = {
       const key = ownerKey(job)
       if (key !== undefined) queue.add(key)
     }
-    jobs.onChange({ add: syncContext, update: (_, job) => syncContext(job), delete: syncContext })
+    jobs.onChange({
+      add: syncContext,
+      update: (old, job) => [old, job].forEach(syncContext),
+      delete: syncContext,
+    })
   },
 }
 
@@ -71,6 +75,7 @@ async function reconcile(
   const first = await plan(context, cached, signal)
   if (isQuiet(first, cached)) return { requeueAfterMs: first.requeueAfterMs }
   const live = await ignoreNotFound(context.client.resource(cronJobs, namespace).get(name, { signal }))
+  sometimes('cronjob: a live read finds the CronJob gone', live?.metadata.uid !== cached.metadata.uid)
   if (!live || live.metadata.uid !== cached.metadata.uid) return undefined
   const isSame = live.metadata.resourceVersion === cached.metadata.resourceVersion
   sometimes('cronjob: the cached CronJob is out of date', !isSame)
@@ -92,7 +97,10 @@ async function plan(context: ControllerContext, cronJob: CronJob, signal: AbortS
   for (const { name = '', uid: active = '' } of cronJob.status?.active ?? []) {
     if (jobs.some(({ metadata }) => metadata.uid === active)) continue
     const live = await ignoreNotFound(context.client.resource(jobResource, namespace).get(name, { signal }))
-    if (live?.metadata.uid === active) hasUncached = true
+    // A Job that has lost its owner reference never reaches the index, and is followed until it finishes.
+    const isActive = live?.metadata.uid === active && (isControlledBy(live, cronJob) || !isJobFinished(live))
+    sometimes('cronjob: a live read finds a Job that the cache lacks', isActive)
+    if (isActive) hasUncached = true
     else missing.add(active)
   }
   const planned = planCronJob({ cronJob, jobs, missing, nowMs: context.nowMs() })

@@ -166,7 +166,7 @@ function zonedTime(ms: number, offsetMs: number): string {
   return formatTime(ms + offsetMs).replace('Z', distance)
 }
 
-function isJobFinished({ status }: Job): boolean {
+export function isJobFinished({ status }: Job): boolean {
   return isConditionTrue(status?.conditions, 'Complete') || isConditionTrue(status?.conditions, 'Failed')
 }
 

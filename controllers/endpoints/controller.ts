@@ -11,6 +11,7 @@ import { deepEqual } from '../../api/meta/json.ts'
 import { serviceNameLabel } from '../../api/meta/labels.ts'
 import type { Endpoints, EndpointSlice, Pod, Service } from '../../api/persisted.ts'
 import { keyOf, objectKey, splitKey, type WorkQueue } from '../../client/index.ts'
+import { sometimes } from '../../platform/coverage.ts'
 import { messageOf } from '../../platform/assert.ts'
 import {
   afterCacheMiss,
@@ -46,7 +47,11 @@ export const endpointSliceController: Controller = {
       const name = ownService(slice)
       if (name !== undefined) queue.add(name)
     }
-    slices.onChange({ add: syncContext, update: (_, slice) => syncContext(slice), delete: syncContext })
+    slices.onChange({
+      add: syncContext,
+      update: (old, slice) => [old, slice].forEach(syncContext),
+      delete: syncContext,
+    })
     watchZones(context, queue)
   },
 }
@@ -209,8 +214,9 @@ async function reconcileEndpoints(
     // Endpoints have no owner reference, so this controller deletes them with their Service.
     const isServiceGone = !context.informer(services).get(namespace, name)
     if (!existing || !isServiceGone) return
-    if (await ignoreNotFound(context.client.resource(services, namespace).get(name, { signal })))
-      return afterCacheMiss
+    const live = await ignoreNotFound(context.client.resource(services, namespace).get(name, { signal }))
+    sometimes('endpoints: a live read finds a Service that the cache lacks', live !== undefined)
+    if (live) return afterCacheMiss
     const preconditions = { uid: existing.metadata.uid }
     await ignoreNotFound(resource.delete(name, { preconditions, signal }))
     return

@@ -36,7 +36,7 @@ export const endpointSliceMirroringController: Controller = {
     }
     slices.onChange({
       add: enqueueForSlice,
-      update: (_, slice) => enqueueForSlice(slice),
+      update: (old, slice) => [old, slice].forEach(enqueueForSlice),
       delete: enqueueForSlice,
     })
     for (const informer of [context.informer(endpoints), context.informer(services)]) {

@@ -22,6 +22,7 @@ import type {
 } from '../../api/persisted.ts'
 import type { PodTemplateSpec } from '../../api/types.ts'
 import { type ApiClient, type ApiObject, objectKey, type WorkQueue } from '../../client/index.ts'
+import { sometimes } from '../../platform/coverage.ts'
 import { adoptAndRelease, candidatesFor, compareTexts } from './adoption.ts'
 import type { ControllerContext } from './controller.ts'
 import { ignoreNotFound } from './errors.ts'
@@ -145,6 +146,7 @@ export async function syncHistory(
     return await resource.create(plan.revision, { signal })
   } catch (error) {
     if (!isAlreadyExists(error)) throw error
+    sometimes('revisions: the name of a new revision is taken')
     const found = await resource.get(plan.revision.metadata.name, { signal })
     return isSameData(found, plan.revision) ? found : undefined
   }
@@ -184,5 +186,5 @@ export function requeueOnRevisionChange(context: ControllerContext, kind: string
   }
   context
     .informer(controllerRevisions)
-    .onChange({ add: requeue, update: (_, next) => requeue(next), delete: requeue })
+    .onChange({ add: requeue, update: (old, next) => [old, next].forEach(requeue), delete: requeue })
 }
