@@ -6,6 +6,7 @@
 import { nodes } from '../api/core/node.ts'
 import { formatIpAddress, type IpBlock, parseIpBlock, sizeOfBlock } from '../api/meta/ip-address.ts'
 import { keyOf } from '../client/index.ts'
+import { sometimes } from '../platform/coverage.ts'
 import type { Controller, ControllerContext, ControllerManagerConfig } from './framework/controller.ts'
 import { ignoreNotFound } from './framework/errors.ts'
 
@@ -93,6 +94,7 @@ async function assign(
     ...given.values(),
     ...all.list().map(({ spec }) => spec?.podCIDRs ?? spec?.podCIDR ?? []),
   ].flat()
+  sometimes('node ipam: a node has a range that the cache does not show', given.has(name))
   const ranges = given.get(name) ?? freeRanges(pools, taken)
   if (ranges === undefined) {
     const message = `Node ${name} status is now: CIDRNotAvailable`

@@ -111,6 +111,7 @@ async function findGoneNodes(
     if (nowMs - sinceMs < quarantineMs) continue
     const live = await ignoreNotFound(context.client.resource(nodes).get(name, { signal: options.signal }))
     sometimes('pod collector: a node is confirmed missing', !live)
+    sometimes('pod collector: a live read finds a node that the cache lacks', live !== undefined)
     if (!live) gone.add(name)
   }
   return gone

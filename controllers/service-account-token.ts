@@ -7,6 +7,7 @@ import { secrets } from '../api/core/secret.ts'
 import { serviceAccounts } from '../api/core/service-account.ts'
 import type { Secret, ServiceAccount } from '../api/persisted.ts'
 import { keyOf, splitKey } from '../client/index.ts'
+import { sometimes } from '../platform/coverage.ts'
 import { accountTokenMethodOf, keyIdOf, signJwt } from '../platform/jwt.ts'
 import {
   afterCacheMiss,
@@ -121,6 +122,7 @@ async function reconcile(
   if (action.type === 'delete') {
     await ignoreNotFound(resource.delete(name, { preconditions: { uid, resourceVersion }, signal }))
   }
+  sometimes('tokens: a live read finds an account that the cache lacks', Boolean(account && !cached))
   if (account && !cached) return afterCacheMiss
 }
 

@@ -6,6 +6,7 @@ import { jobs } from '../api/batch/job.ts'
 import { parseTime } from '../api/meta/time.ts'
 import type { Job } from '../api/persisted.ts'
 import { keyOf, splitKey } from '../client/index.ts'
+import { sometimes } from '../platform/coverage.ts'
 import type { Controller, ControllerContext, ReconcileResult } from './framework/controller.ts'
 import { ignoreNotFound } from './framework/errors.ts'
 
@@ -52,6 +53,10 @@ async function reconcile(
   // The TTL may have changed, so check the live object before deleting.
   const live = await ignoreNotFound(resource.get(name, { signal }))
   const liveExpiryMs = live && expiryMs(live)
+  sometimes(
+    'ttl: a live read spares a Job',
+    live !== undefined && (liveExpiryMs ?? Infinity) > context.nowMs(),
+  )
   if (!live || liveExpiryMs === undefined) return undefined
   if (liveExpiryMs > context.nowMs()) return { requeueAfterMs: liveExpiryMs - context.nowMs() }
   const { uid, resourceVersion } = live.metadata

@@ -272,6 +272,7 @@ export class PodManager {
       try {
         const rejection = this.#rejectionOf(pod, await fetchNode(signal))
         if (!this.#awaitingNode.has(uid) || this.#entries.has(uid)) return
+        sometimes('kubelet: a live read of its node admits a pod', rejection === undefined)
         if (rejection === undefined) this.#accept(pod)
         else this.#reject(pod, rejection)
       } finally {

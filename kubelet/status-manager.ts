@@ -162,6 +162,10 @@ export class StatusManager {
         if (!deepEqual(next.status, entry.pod.status)) {
           const stored = await client.updateStatus(next, { signal })
           // The watch was faster and shows a later write, which may have undone this one.
+          sometimes(
+            'kubelet: the watch overtakes the response to a status',
+            versionOf(stored) < versionOf(entry.pod),
+          )
           if (versionOf(stored) < versionOf(entry.pod)) return
           if (versionOf(stored) > versionOf(entry.pod)) entry.pod = stored
         }

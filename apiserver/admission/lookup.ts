@@ -1,6 +1,7 @@
 /** Object lookups for admission plugins. */
 import type { KubeObject } from '../../api/kind.ts'
 import type { Persisted } from '../../api/persisted.ts'
+import { sometimes } from '../../platform/coverage.ts'
 import type { CacherSet } from '../cacher/cacher-set.ts'
 import { objectKey, type StoredKind } from '../storage/keys.ts'
 import type { ObjectStorage } from '../storage/object-storage.ts'
@@ -23,6 +24,7 @@ export async function findObject<T>(
   const cacher = lookup.cachers.for(kind)
   const cached = cacher.isReady ? cacher.get(key) : undefined
   const stored = cached ?? (await lookup.storage.get(key))
+  sometimes('admission: the store has an object that the cache lacks', cacher.isReady && stored !== cached)
   return stored?.objectOf(kind)
 }
 

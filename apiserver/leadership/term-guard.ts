@@ -40,7 +40,10 @@ export class TermGuard {
   async confirm(term: TermId): Promise<number> {
     const key = objectKey(leases, term.namespace, term.leaseName)
     const lease = await this.#read(key)
-    if (!lease || termRecordOf(lease.objectOf(leases))?.id !== term.id) throw new TermEnded(term)
+    if (!lease || termRecordOf(lease.objectOf(leases))?.id !== term.id) {
+      sometimes('storage: the write of a deposed leader is refused')
+      throw new TermEnded(term)
+    }
     if (this.#seen.size >= rememberedMax) this.#seen.clear()
     this.#seen.set(key, { id: term.id, revision: lease.revision })
     return lease.revision

@@ -13,6 +13,7 @@ import { isAlreadyExists, isNamespaceTerminating } from '../../api/meta/status.t
 import type { Deployment, Named } from '../../api/persisted.ts'
 import type { DeploymentStatus, ReplicaSet } from '../../api/types.ts'
 import { keyOf, splitKey } from '../../client/index.ts'
+import { sometimes } from '../../platform/coverage.ts'
 import { messageOf, unreachable } from '../../platform/assert.ts'
 import {
   addOwnerIndexes,
@@ -114,7 +115,9 @@ async function reconcile(
 async function isCollisionCountCurrent({ context, deployment, signal }: Performing): Promise<boolean> {
   const { namespace, name } = deployment.metadata
   const live = await ignoreNotFound(context.client.resource(deployments, namespace).get(name, { signal }))
-  return live !== undefined && live.status?.collisionCount === deployment.status?.collisionCount
+  const isCurrent = live !== undefined && live.status?.collisionCount === deployment.status?.collisionCount
+  sometimes('deployment: a live read stops the creation of a ReplicaSet', !isCurrent)
+  return isCurrent
 }
 
 /**
@@ -219,6 +222,7 @@ async function createSet(
   } catch (error) {
     if (!isAlreadyExists(error)) throw error
   }
+  sometimes('deployment: the name of a new ReplicaSet is taken')
   const found = await sets.get(replicaSet.metadata.name, { signal })
   const { owned, adopt } = planAdoption(deployment, labelSelectorFrom(deployment.spec?.selector), [found])
   if ([...owned, ...adopt].some(({ spec }) => isSameTemplate(spec?.template, deployment.spec?.template))) {

@@ -14,6 +14,7 @@ import { resourceClaimTemplates } from '../../api/resource/resource-claim-templa
 import { resourceClaims } from '../../api/resource/resource-claim.ts'
 import type { PodResourceClaim } from '../../api/types.ts'
 import { keyOf, objectKey, splitKey } from '../../client/index.ts'
+import { sometimes } from '../../platform/coverage.ts'
 import { messageOf } from '../../platform/assert.ts'
 import {
   afterCacheMiss,
@@ -177,6 +178,10 @@ async function reconcileClaim(
     if (isPod && pod?.metadata.uid !== consumer.uid) {
       pod = await ignoreNotFound(
         context.client.resource(podResource, namespace).get(consumer.name, { signal }),
+      )
+      sometimes(
+        'claims: a live read finds a consumer that the cache lacks',
+        pod?.metadata.uid === consumer.uid,
       )
       result = afterCacheMiss
     }

@@ -13,6 +13,7 @@ import { failedValidation, isNotFound } from '../../api/meta/status.ts'
 import type { Persisted } from '../../api/persisted.ts'
 import type { ApiClient, ApiObject, Informer } from '../../client/index.ts'
 import { sometimes } from '../../platform/coverage.ts'
+import { ignoreNotFound } from './errors.ts'
 
 /** Index of objects by the uid of their controller. */
 export const controllerIndex = 'controller-uid'
@@ -144,16 +145,14 @@ async function canAdopt<O extends ApiObject, T extends ApiObject>(
   options: AdoptionOptions<O, T>,
 ): Promise<boolean> {
   const { client, owner, ownerResource, signal } = options
-  try {
-    const live = await client
-      .resource(ownerResource, owner.metadata.namespace)
-      .get(owner.metadata.name, { signal })
-    sometimes('controllers: a live read stops an adoption', live.metadata.deletionTimestamp !== undefined)
-    return live.metadata.uid === owner.metadata.uid && live.metadata.deletionTimestamp === undefined
-  } catch (error) {
-    if (isNotFound(error)) return false
-    throw error
-  }
+  const owners = client.resource(ownerResource, owner.metadata.namespace)
+  const live = await ignoreNotFound(owners.get(owner.metadata.name, { signal }))
+  const isReplaced = live !== undefined && live.metadata.uid !== owner.metadata.uid
+  const isLeaving = live?.metadata.deletionTimestamp !== undefined
+  sometimes('adoption: a live read finds the owner gone', !live)
+  sometimes('adoption: a live read finds the owner replaced', isReplaced)
+  sometimes('adoption: a live read finds the owner terminating', isLeaving)
+  return live !== undefined && !isReplaced && !isLeaving
 }
 
 /** Ignores 404 (the object was deleted) and a failed validation (it was recreated with another uid). */

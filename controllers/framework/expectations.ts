@@ -49,7 +49,8 @@ export class Expectations {
       found.creations -= 1
     }
     if (found.creations > 0 || found.deletions.size > 0) {
-      sometimes('expectations: a controller waits for its cache')
+      sometimes('expectations: a controller waits to see its creations', found.creations > 0)
+      sometimes('expectations: a controller waits to see its deletions', found.deletions.size > 0)
       if (nowMs - found.sinceMs < expectationsTimeoutMs) return false
     }
     this.#byKey.delete(key)

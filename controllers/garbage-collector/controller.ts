@@ -180,6 +180,7 @@ async function collect(
     if (current && isSameIdentity(current.identity, identity)) removeNode(collector, uid)
     return
   }
+  sometimes('garbage collector: a live read finds an owner that the cache lacks', node.isVirtual)
   if (node.isVirtual) return afterCacheMiss
   if (node.isWaiting) {
     await finishForeground(collector, { node, kind, live, signal })

@@ -77,6 +77,10 @@ async function reconcile(
   const watched = await watch(state, quotaSubjects(cached), signal)
   if (watched.some(({ informer }) => !informer.hasSynced())) return { requeueAfterMs: cachePollMs }
   const quota = await ignoreNotFound(context.client.resource(resourceQuotas, namespace).get(name, { signal }))
+  sometimes(
+    'quota: a live read finds a newer quota',
+    quota?.metadata.resourceVersion !== cached.metadata.resourceVersion,
+  )
   if (!quota || quota.metadata.uid !== cached.metadata.uid) return undefined
   const objects = () => objectsOf(watched, namespace)
   const record = records.get(key) ?? {
@@ -201,6 +205,8 @@ async function isCurrent(
   return watched.every(({ informer }, index) => {
     const versions = (objects: readonly KubeObject[]) =>
       objects.map(({ metadata }) => `${metadata.uid} ${metadata.resourceVersion}`).sort()
-    return deepEqual(versions(lists[index] ?? []), versions(informer.list(namespace)))
+    const isSame = deepEqual(versions(lists[index] ?? []), versions(informer.list(namespace)))
+    sometimes('quota: a live list stops a recount', !isSame)
+    return isSame
   })
 }

@@ -16,6 +16,7 @@ import { volumeAttachments } from '../../api/storage/volume-attachment.ts'
 import type { Named, PersistentVolume, Pod, Unsaved, VolumeAttachment } from '../../api/persisted.ts'
 import type { CSIDriver } from '../../api/types.ts'
 import { keyOf, objectKey, splitKey, type WorkQueue } from '../../client/index.ts'
+import { sometimes } from '../../platform/coverage.ts'
 import { toHex } from '../../platform/hex.ts'
 import {
   afterCreate,
@@ -222,6 +223,7 @@ async function attachmentsOf(
     const found = isCached ? undefined : await ignoreNotFound(resource.get(name, { signal }))
     if (found) live.push(found)
   }
+  sometimes('volumes: a live read finds an attachment that the cache lacks', live.length > 0)
   if (live.length === 0) unseen.delete(volume)
   else unseen.set(volume, live.map(keyOf))
   return [...cached, ...live]

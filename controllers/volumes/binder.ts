@@ -15,6 +15,7 @@ import { isConflict, isNotFound } from '../../api/meta/status.ts'
 import { defaultStorageClassOf, storageClasses } from '../../api/storage/storage-class.ts'
 import type { PersistentVolume, PersistentVolumeClaim } from '../../api/persisted.ts'
 import { keyOf, objectKey, splitKey, type WorkQueue } from '../../client/index.ts'
+import { sometimes } from '../../platform/coverage.ts'
 import { messageOf, unreachable } from '../../platform/assert.ts'
 import {
   afterCacheMiss,
@@ -249,6 +250,7 @@ async function claimOf(
   if (cached?.metadata.uid === uid) return cached
   try {
     const live = await context.client.resource(persistentVolumeClaims, namespace).get(name, { signal })
+    sometimes('volumes: a live read finds a claim that the cache lacks', live.metadata.uid === uid)
     return live.metadata.uid === uid ? live : undefined
   } catch (error) {
     if (isNotFound(error)) return undefined

@@ -91,7 +91,7 @@ async function reconcileClaim(
     ? await listAll(context.client.resource(podResource, namespace), { signal })
     : undefined
   const finalizers = planProtection(claim.metadata, claimProtection, live?.items.some(isUser) ?? false)
-  sometimes('volumes: a claim in use is being deleted', isLeaving)
+  sometimes('volumes: a live list finds a pod that uses a deleted claim', finalizers === undefined)
   // If the pod is gone before a broken watch resumes, no event reports its deletion.
   if (finalizers === undefined) return afterCacheMiss
   const next = { ...claim, metadata: { ...claim.metadata, finalizers } }

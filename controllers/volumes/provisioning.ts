@@ -22,6 +22,7 @@ import { withFields } from '../../api/meta/json.ts'
 import { storageClasses } from '../../api/storage/storage-class.ts'
 import type { PersistentVolume, PersistentVolumeClaim, StorageClass, Unsaved } from '../../api/persisted.ts'
 import { splitKey } from '../../client/index.ts'
+import { sometimes } from '../../platform/coverage.ts'
 import { messageOf } from '../../platform/assert.ts'
 import type { ControllerContext } from '../framework/controller.ts'
 import { createOnce, ignoreNotFound } from '../framework/errors.ts'
@@ -99,7 +100,9 @@ async function makeVolume(context: ControllerContext, work: Work, signal: AbortS
   const node = nodeName === undefined ? undefined : context.informer(nodes).get(undefined, nodeName)
   const request: ProvisionRequest = { name: `pvc-${claim.metadata.uid}`, claim, storageClass, node }
   // A live read, because the cache may not show the PV from the previous sync.
-  if (await ignoreNotFound(context.client.resource(persistentVolumes).get(request.name, { signal }))) return
+  const live = await ignoreNotFound(context.client.resource(persistentVolumes).get(request.name, { signal }))
+  sometimes('volumes: a live read finds a volume already provisioned', live !== undefined)
+  if (live) return
   const describe = (problem: string) =>
     `Failed to provision volume with StorageClass "${storageClass.metadata.name}": ${problem}`
   const refusal =
@@ -194,6 +197,7 @@ export async function removeStorage(
   const { name, uid } = volume.metadata
   // A live read, because the cache may not show the deletion from the previous sync.
   const live = await ignoreNotFound(volumes.get(name, { signal }))
+  sometimes('volumes: a live read finds a volume already deleted', live?.metadata.uid !== uid)
   if (live === undefined || live.metadata.uid !== uid) return undefined
   const { finalizers = [], deletionTimestamp } = live.metadata
   const isHeld = finalizers.includes(storageFinalizer)
