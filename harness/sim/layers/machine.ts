@@ -101,7 +101,7 @@ class MachinePlayer implements Player<ActionKind> {
     }
     switch (kind) {
       case 'apply':
-        return replica.apply(pick(random, [1, 3, 30]))
+        return replica.apply(pick(random, [1, 3, 30]), () => random.int(8) === 0 && this.#checkpoint(replica))
       case 'read':
       case 'watch':
       case 'pump':

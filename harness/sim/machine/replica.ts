@@ -5,7 +5,6 @@ import { defined } from '../../../platform/assert.ts'
 import { crc32c } from '../../../platform/crc32c.ts'
 import { pick, type Random } from '../../../platform/random.ts'
 import type { SimProcess } from '../../../platform/sim/index.ts'
-import { complete } from '../../../platform/slices.ts'
 import { type CollectorState, GarbageCollector } from '../../../store/compaction/collector.ts'
 import { BackendError, Refusal } from '../../../store/errors.ts'
 import { MemoryBackendHost } from '../../../store/index.ts'
@@ -154,11 +153,12 @@ export class Replica {
   }
 
   /** Applies up to `countMax` entries as one batch. */
-  apply(countMax: number): void {
+  apply(countMax: number, betweenSlices: () => void = () => {}): void {
     const first = this.machine.state.index + 1
     const entries = this.#parts.log.entries.slice(first, first + countMax)
     if (entries.length === 0 || this.isInstalling) return
-    complete(this.machine.apply(entries.map(({ applied }) => applied)))
+    const work = this.machine.apply(entries.map(({ applied }) => applied))
+    while (!work.next().done) betweenSlices()
     this.checkState()
   }
 
