@@ -11,9 +11,17 @@
 
 let counts: Map<string, number> | undefined
 
-/** Counts one occurrence if `condition` holds. Outside the simulation this costs one comparison. */
+/**
+ * Counts one occurrence if `condition` holds, and otherwise notes that the run came close. Outside the
+ * simulation this costs one comparison.
+ */
 export function sometimes(name: string, condition: boolean = true): void {
-  if (counts !== undefined && condition) counts.set(name, (counts.get(name) ?? 0) + 1)
+  counts?.set(name, (counts.get(name) ?? 0) + Number(condition))
+}
+
+/** For a name that is known only at run time. The first call declares it. */
+export function sometimesAt(name: string, condition: boolean): void {
+  sometimes(name, condition)
 }
 
 /** Starts counting from zero in this process. The returned map is updated until the next call. */

@@ -42,16 +42,6 @@ import { effectOf, stepsOf } from './write-model.ts'
 
 const systemNamespaces = ['default', 'kube-system', 'kube-public', 'kube-node-lease']
 const toleratedTaints = ['node.kubernetes.io/not-ready', 'node.kubernetes.io/unreachable']
-const applicationKinds = [
-  'Pod',
-  'ReplicaSet',
-  'Deployment',
-  'StatefulSet',
-  'DaemonSet',
-  'Job',
-  'CronJob',
-  'ConfigMap',
-]
 
 export class ModelApi {
   readonly objects: ObjectLog
@@ -124,39 +114,6 @@ export class ModelApi {
     const [result] = names.flatMap((name) => stepsOf(write, name)).map((step) => this.#apply(step, write))
     if (result && subresource === 'scale') return scaleOf(kind, result)
     return verb === 'create' && subresource !== '' ? success() : result
-  }
-
-  /** Rewrites an object unchanged, as a storage migration does. Conditional writes then conflict. */
-  touch(write: Write): void {
-    const { kind, namespace, name } = write
-    const object = this.objects.get(kind, objectKey(namespace, name))
-    if (object)
-      this.#store(kind, object, object, [
-        { ...write, verb: 'update', subresource: '', origin: { author: 'user', process: 'migration' } },
-      ])
-  }
-
-  /** Deletes an application's object at once, as a user can just before a component's request for it. */
-  deleteNow({ kind, namespace }: Collection, name: string): void {
-    if (
-      !applicationKinds.includes(kind.kind) ||
-      namespace?.startsWith('kube-') ||
-      !this.objects.get(kind, objectKey(namespace, name))
-    )
-      return
-    const options = { propagationPolicy: 'Background', gracePeriodSeconds: 0 } as const
-    const origin = { author: 'user', process: 'user' }
-    this.write({
-      kind,
-      namespace,
-      name,
-      verb: 'delete',
-      subresource: '',
-      body: undefined,
-      options,
-      origin,
-      outcome: 'succeeded',
-    })
   }
 
   #apply(step: Write, cause: Write): KubeObject {

@@ -36,12 +36,15 @@ function belongsTo({ metadata }: Secret, account: ServiceAccount | undefined): b
 
 export const accountTokenInvariant: Invariant = {
   safety: [
-    on(secrets, ({ before, after }, view) => {
+    on(secrets, (change, view) => {
+      const { before, after } = change
       if (before?.type !== accountType) return 'is not a token'
       const accounts = view.states(serviceAccounts, before.metadata.namespace, accountNameOf(before))
       if (!after)
         return unless(
-          !accounts.every((account) => belongsTo(before, account)),
+          // A cached account with another uid also ends a token.
+          view.statesSince(change, serviceAccounts, accountNameOf(before)).includes(undefined) ||
+            accounts.some((account) => account && !belongsTo(before, account)),
           'was deleted while its account exists',
         )
       return unless(

@@ -138,6 +138,20 @@ export class View {
     return this.objects.states(kind, objectKey(namespace, name), this.horizon)
   }
 
+  /**
+   * The states that a live read can have found if it followed the creation of `seen`. Unlike a cache, such a
+   * read is never older than an object that its sender has seen.
+   */
+  statesSince<T extends ApiObject>(
+    seen: ObjectChange<ApiObject>,
+    kind: Storage<T>,
+    name: string,
+  ): (Stored<T> | undefined)[] {
+    const creation = this.objects.history(seen.kind, seen.key).findLast(({ before }) => !before)
+    const key = objectKey(seen.before?.metadata.namespace, name)
+    return this.objects.states(kind, key, Math.max(this.horizon, creation?.revision ?? 0))
+  }
+
   /** The recent versions of one object. */
   versionsOf<T extends ApiObject>(kind: Storage<T>, { metadata }: Identified<object>): Stored<T>[] {
     const { namespace, name, uid } = metadata

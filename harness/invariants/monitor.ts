@@ -44,10 +44,12 @@ const componentRule: Rule = {
   },
 }
 
-function hasPrecondition({ body, options }: Write): boolean {
-  return ['uid', 'resourceVersion'].some(
-    (field) => valueAt(body, ['metadata', field]) ?? valueAt(options, ['preconditions', field]),
-  )
+export function hasPrecondition(write: Write): boolean {
+  return Boolean(preconditionOf(write, 'uid') ?? preconditionOf(write, 'resourceVersion'))
+}
+
+export function preconditionOf({ body, options }: Write, field: 'uid' | 'resourceVersion'): unknown {
+  return valueAt(body, ['metadata', field]) ?? valueAt(options, ['preconditions', field])
 }
 
 export function monitorInvariants(options: MonitorOptions): void {

@@ -9,9 +9,11 @@ import { findUntoleratedTaint, isTaintTolerated, toleratesTaint } from '../../ap
 import { claimNamesOf } from '../../api/core/volume-claims.ts'
 import { findCondition, isConditionTrue } from '../../api/meta/conditions.ts'
 import { deepEqual } from '../../api/meta/json.ts'
+import { controllerOf } from '../../api/meta/owner.ts'
 import { parseQuantity, toMilli } from '../../api/meta/quantity.ts'
 import type { Persisted } from '../../api/persisted.ts'
 import { podDisruptionBudgets } from '../../api/policy/pod-disruption-budget.ts'
+import { resourceClaims } from '../../api/resource/resource-claim.ts'
 import type { Node, Pod, Taint } from '../../api/types.ts'
 import { keyOf } from '../../client/index.ts'
 import type { ObjectChange, ObjectLog } from '../../client/model/object-log.ts'
@@ -70,6 +72,14 @@ function hasUsableClaims(objects: ObjectLog, pod: Persisted<Pod>): boolean {
   return claimNamesOf(pod).every((name) => {
     const claim = objects.get(persistentVolumeClaims, `${pod.metadata.namespace}/${name}`)
     return isLive(claim) && claim?.status?.phase === 'Bound'
+  })
+}
+
+/** As in Kubernetes, a pod cannot use the claim that was generated for it unless it owns that claim. */
+function hasForeignClaim(objects: ObjectLog, { metadata, status }: Persisted<Pod>): boolean {
+  return (status?.resourceClaimStatuses ?? []).some(({ resourceClaimName }) => {
+    const claim = objects.get(resourceClaims, `${metadata.namespace}/${resourceClaimName}`)
+    return claim !== undefined && controllerOf(claim)?.uid !== metadata.uid
   })
 }
 
@@ -138,7 +148,8 @@ export const schedulerInvariant: Invariant = {
   findWork: (objects) => {
     const active = objects.list(pods).filter(isPodActive)
     return firstProblem(active, (pod) => {
-      if (nodeOf(pod) !== '' || pod.spec?.schedulingGates?.length) return undefined
+      if (nodeOf(pod) !== '' || pod.spec?.schedulingGates?.length || hasForeignClaim(objects, pod))
+        return undefined
       const condition = findCondition(pod.status?.conditions, 'PodScheduled')
       if (!condition) return 'does not say why it is pending'
       if (condition.reason === 'SchedulerError') return 'has not been tried again after an error'

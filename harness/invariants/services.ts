@@ -69,11 +69,12 @@ const selecting = (objects: ObjectLog): Service[] =>
 
 export const endpointsInvariant: Invariant = {
   safety: [
-    on(endpoints, ({ key, after }, view) => {
+    on(endpoints, (change, view) => {
+      const { key, after } = change
       const { namespace, name } = splitKey(key)
       if (!after)
         return unless(
-          view.states(services, namespace, name).includes(undefined),
+          view.statesSince(change, services, name).includes(undefined),
           'was deleted while its Service exists',
         )
       return unknownAddressProblem(readyIn(after), recentBackends(view, namespace, name))

@@ -7,6 +7,7 @@ import { leases } from '../../api/coordination/lease.ts'
 import { namespaces } from '../../api/core/namespace.ts'
 import { pods } from '../../api/core/pod.ts'
 import { resourceQuotas } from '../../api/core/resource-quota.ts'
+import { serviceAccounts } from '../../api/core/service-account.ts'
 import type { KubeObject } from '../../api/kind.ts'
 import { deepEqual, fieldOf, isArray, isObject, trusted, valueAt } from '../../api/meta/json.ts'
 import { ApiError, isNamespaceTerminating } from '../../api/meta/status.ts'
@@ -93,7 +94,7 @@ export function refusalProblem(objects: ObjectLog, write: Write, window: Window,
     return isRight ? undefined : `was refused, although its namespace was active: ${error.message}`
   }
   const states = objects.states(kind, objectKey(namespace, name), floor, ceiling)
-  if (!mayBeForbidden(objects, write, error) || !mayBeDisruptive(objects, write, window, error))
+  if (!mayBeForbidden(objects, write, window, error) || !mayBeDisruptive(objects, write, window, error))
     return `was refused without a reason: ${error.message}`
   // The other refusals depend on load or allocations.
   const isAboutObject =
@@ -111,9 +112,16 @@ export function refusalProblem(objects: ObjectLog, write: Write, window: Window,
   return `was refused while the object was ${states.map(describeObject).join(', ')}: ${error.message}`
 }
 
-/** Users are administrators, so only a quota can forbid their writes. */
-function mayBeForbidden(objects: ObjectLog, { origin, namespace }: Write, error: ApiError): boolean {
+/** Users are administrators, so only a quota or a missing ServiceAccount can forbid their writes. */
+function mayBeForbidden(
+  objects: ObjectLog,
+  { origin, namespace }: Write,
+  { floor }: Window,
+  error: ApiError,
+): boolean {
   if (error.code !== 403 || origin.author !== 'user') return true
+  if (error.message.includes('error looking up service account'))
+    return objects.states(serviceAccounts, objectKey(namespace, 'default'), floor).includes(undefined)
   return objects.versions(resourceQuotas, namespace, 0).length > 0 && error.message.includes('quota')
 }
 

@@ -1,4 +1,4 @@
-/** Plants one bug and runs seeds 1, 2, 3 … until one fails or the time runs out. */
+/** Plants one bug and runs consecutive seeds until one fails or the time runs out. */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { createNodePlatform } from '../../platform/node/platform.ts'
@@ -19,13 +19,17 @@ export interface Hunt {
  */
 export async function hunt(
   bug: Bug,
-  { seconds, shrinks }: { readonly seconds: number; readonly shrinks: boolean },
+  {
+    seconds,
+    shrinks,
+    base = 1,
+  }: { readonly seconds: number; readonly shrinks: boolean; readonly base?: number },
 ): Promise<Hunt> {
-  const layers = bug.layers.map((name) => ({ name, base: '1', stride: 1 }))
+  const layers = bug.layers.map((name) => ({ name, base: String(base), stride: 1 }))
   const outcomes = await runWith(bug, { layers, cpuMs: seconds * 1000 }, shrinks)
   const failed = outcomes.find(({ result }) => result === 'violated')
-  if (failed) {
-    const items = [{ layer: failed.layer, seed: failed.seed }]
+  if (failed?.run) {
+    const items = [{ scenario: failed.run.scenario }]
     for (const control of await runWith(undefined, { items }, false)) requireHeld(control)
   }
   return {

@@ -9,10 +9,11 @@ import { bugs } from './bugs.ts'
 import { hunt } from './hunt.ts'
 import type { Bug } from './patch.ts'
 
-const usage = `usage: npm run planted -- [--seconds S] [--jobs J] [--quick] [--write] [PATTERN…]
+const usage = `usage: npm run planted -- [--seconds S] [--base N] [--jobs J] [--quick] [--write] [PATTERN…]
 
   PATTERN    only the bugs whose name or file contains it
   --seconds  CPU time for each bug (default 60)
+  --base     the first seed (default 1)
   --jobs     bugs to test in parallel (default 2)
   --quick    skip shrinking, which takes longer than detection
   --write    save each shrunk schedule in harness/corpus
@@ -21,6 +22,7 @@ const usage = `usage: npm run planted -- [--seconds S] [--jobs J] [--quick] [--w
 interface Options {
   readonly chosen: readonly Bug[]
   readonly seconds: number
+  readonly base: number
   readonly jobs: number
   readonly shrinks: boolean
   readonly writes: boolean
@@ -34,12 +36,13 @@ function parseOptions(): Options {
     allowPositionals: true,
     options: {
       seconds: { type: 'string', default: '60' },
+      base: { type: 'string', default: '1' },
       jobs: { type: 'string', default: '2' },
       quick: { type: 'boolean', default: false },
       write: { type: 'boolean', default: false },
     },
   })
-  for (const flag of ['seconds', 'jobs'] as const)
+  for (const flag of ['seconds', 'base', 'jobs'] as const)
     if (!/^[1-9]\d{0,4}$/.test(values[flag]))
       throw new Error(`--${flag} must be from 1 to 99999, found "${values[flag]}"`)
   const matches = positionals.flatMap((pattern) => {
@@ -51,6 +54,7 @@ function parseOptions(): Options {
   return {
     chosen: matches.length > 0 ? [...new Set(matches)] : bugs,
     seconds: Number(values.seconds),
+    base: Number(values.base),
     jobs: Number(values.jobs),
     shrinks: !values.quick,
     writes: values.write,

@@ -6,7 +6,8 @@ import type { Schedule } from '../../faults/fault.ts'
 import { type Action, actionsRule, describeAction, simplerActions } from '../workloads/actions.ts'
 import { describeRates, type RequestFaultRates, ratesRule, simplerRates } from './faults/request-faults.ts'
 import type { BaseScenario, Layer } from './layer.ts'
-import { checkScenario, oneOf, record, time } from './scenario-rules.ts'
+import type { Aim } from './races/races.ts'
+import { between, checkScenario, matching, oneOf, optional, record, time } from './scenario-rules.ts'
 
 /** The values of each setting. The first is the default of production, or the simplest. */
 export type Choices = Readonly<Record<string, readonly (number | boolean)[]>>
@@ -18,6 +19,7 @@ export interface ActionScenario<C extends Choices> extends BaseScenario {
   readonly rates: RequestFaultRates
   readonly faultsEndMs: number
   readonly actions: readonly Action[]
+  readonly aim?: Aim
 }
 
 export function drawSettings<C extends Choices>(choices: C, random: Random): SettingsOf<C> {
@@ -44,7 +46,13 @@ export function actionLayer<C extends Choices>(
   )
   return {
     parse: (value) => {
-      checkScenario(value, [scope], { settings, rates: ratesRule, faultsEndMs: time, actions: actionsRule })
+      checkScenario(value, [scope], {
+        settings,
+        rates: ratesRule,
+        faultsEndMs: time,
+        actions: actionsRule,
+        aim: optional(record({ counter: matching('a text', /./), attempt: between(0, 2 ** 31) })),
+      })
       return value as ActionScenario<C> // unsafe: every field was checked above
     },
     *simplerThan(scenario, failedAtMs) {

@@ -37,8 +37,11 @@ export interface Outcome extends Omit<SimResult, 'run'> {
   readonly workerCpuMs: number
   readonly faults: number
   readonly operations: number
-  /** The coverage counters that no earlier seed of this worker had reached. */
-  readonly reached: readonly string[]
+  /**
+   * For each coverage counter that this seed declared or reached first in its worker, whether it did reach
+   * it.
+   */
+  readonly counters: Readonly<Record<string, boolean>>
   readonly run: SimResult['run'] | undefined
   /** The layer's description of the scenario of `run`. */
   readonly description: readonly string[]

@@ -94,11 +94,9 @@ async function runAll(options: Options, tally: Tally, traces: Traces): Promise<v
 
 /** Prints the coverage, and returns whether every counter was reached. */
 function showCoverage({ work, requiresCoverage }: Options, tally: Tally): boolean {
-  const counters = declaredCounters(files, pathOf('../../..'))
-  const unreached = tally.unreached(counters)
-  print(`${counters.length - unreached.length} of ${counters.length} coverage counters were reached\n`)
-  if (requiresCoverage || !('items' in work))
-    for (const { name, path } of unreached) print(`  not reached: ${name} (${path})\n`)
+  const { count, unreached } = tally.coverage(declaredCounters(files, pathOf('../../..')))
+  print(`${count - unreached.length} of ${count} coverage counters were reached\n`)
+  if (requiresCoverage || !('items' in work)) for (const name of unreached) print(`  not reached: ${name}\n`)
   return unreached.length === 0
 }
 

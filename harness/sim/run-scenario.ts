@@ -79,7 +79,12 @@ async function assemble(scenario: Scenario, { task, trace }: RunOptions): Promis
   // Loaded on demand, because loading takes as long as dozens of store runs.
   const plane =
     scope === 'plane'
-      ? new (await import('./plane/plane.ts')).Plane(simulation, store, scenario, () => nemesis.injections)
+      ? (await import('./plane/plane.ts')).planeOnMembers(
+          simulation,
+          store,
+          scenario,
+          () => nemesis.injections,
+        )
       : undefined
   const nemesis: Nemesis = createNemesis({ simulation, store, operator, watchGates: plane?.watchGates })
   const workload = new Workload({

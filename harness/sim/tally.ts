@@ -12,7 +12,8 @@ interface Totals {
 export class Tally {
   readonly results = { held: 0, violated: 0, unknown: 0 }
   readonly #layers = new Map<string, Totals>()
-  readonly #reached = new Set<string>()
+  /** By name, whether a counter has been reached. */
+  readonly #counters = new Map<string, boolean>()
 
   get count(): number {
     return this.results.held + this.results.violated + this.results.unknown
@@ -24,11 +25,16 @@ export class Tally {
     totals.seeds += 1
     for (const field of ['faults', 'virtualMs', 'cpuMs'] as const) totals[field] += outcome[field]
     this.results[outcome.result] += 1
-    for (const name of outcome.reached) this.#reached.add(name)
+    for (const [name, isReached] of Object.entries(outcome.counters))
+      if (!this.#counters.get(name)) this.#counters.set(name, isReached)
   }
 
-  unreached(counters: readonly Counter[]): readonly Counter[] {
-    return counters.filter(({ name }) => !this.#reached.has(name))
+  /** Takes the counters of the source, and adds those that were declared at run time. */
+  coverage(inSource: readonly Counter[]): { readonly count: number; readonly unreached: readonly string[] } {
+    const paths = new Map(inSource.map(({ name, path }) => [name, ` (${path})`]))
+    const names = [...new Set([...paths.keys(), ...this.#counters.keys()])]
+    const unreached = names.filter((name) => !this.#counters.get(name))
+    return { count: names.length, unreached: unreached.map((name) => name + (paths.get(name) ?? '')) }
   }
 
   table(): string {

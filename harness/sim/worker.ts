@@ -6,6 +6,7 @@
 import { startCounting } from '../../platform/coverage.ts'
 import { watchParent } from '../../platform/node/parent.ts'
 import type { Batch, Item, Outcome, Search } from './batch.ts'
+import type { BaseScenario, Layer } from './layer.ts'
 import { layerNamed } from './layers/catalog.ts'
 import { shrink } from './shrink.ts'
 
@@ -14,16 +15,59 @@ function cpuMs(): number {
   return (user + system) / 1000
 }
 
+/** Each item of this many repeats an earlier seed of its layer, aimed at a counter that the seed missed. */
+const aimEvery = 4
+
+/** By layer and counter. */
+const aims = new Map<string, Map<string, BaseScenario>>()
+
 /** Always continues with the layer that is furthest below its share. */
 function* search({ layers, wallMs = Infinity, cpuMs: cpuMsMax = Infinity }: Search): Generator<Item> {
-  const turns = layers.map(({ name, base, stride }) => ({ name, stride, seed: BigInt(base), used: 0 }))
+  const turns = layers.map(({ name, base, stride }) => ({
+    name,
+    stride,
+    seed: BigInt(base),
+    count: 0,
+    used: 0,
+  }))
   for (let turn = turns[0]; turn; turn = turns.sort((a, b) => a.used - b.used)[0]) {
     const startMs = cpuMs()
     if (turn.used > 0 && (startMs >= cpuMsMax || process.uptime() * 1000 >= wallMs)) return
-    yield { layer: turn.name, seed: String(turn.seed) }
-    turn.seed += BigInt(turn.stride)
+    turn.count += 1
+    const [counter = '', scenario] = [...(aims.get(turn.name) ?? [])][0] ?? []
+    if (scenario && turn.count % aimEvery === 0) {
+      aims.get(turn.name)?.delete(counter)
+      yield { scenario }
+    } else {
+      yield { layer: turn.name, seed: String(turn.seed) }
+      turn.seed += BigInt(turn.stride)
+    }
     turn.used += (cpuMs() - startMs + 1) / layerNamed(turn.name).share
   }
+}
+
+/** By name, whether a counter has been reached in this process. */
+const counters = new Map<string, boolean>()
+
+/** Takes the counts of one run, and returns what is new. */
+function learn(
+  layer: Layer,
+  scenario: BaseScenario,
+  counts: ReadonlyMap<string, number>,
+): Outcome['counters'] {
+  const own = aims.get(scenario.scope) ?? new Map<string, BaseScenario>()
+  const news = [...counts].filter(([name, count]) =>
+    // An aimed run can do what no seed does, so it declares nothing.
+    count > 0 ? !counters.get(name) : !counters.has(name) && !('aim' in scenario),
+  )
+  aims.set(scenario.scope, own)
+  for (const [name, count] of news) counters.set(name, count > 0)
+  for (const name of counts.keys()) {
+    const aimed = counters.get(name) === false && layer.aimAt?.(scenario, name)
+    if (aimed) own.set(name, aimed)
+    else if (counters.get(name)) own.delete(name)
+  }
+  return Object.fromEntries(news.map(([name, count]) => [name, count > 0]))
 }
 
 async function work(batch: Batch): Promise<void> {
@@ -34,8 +78,6 @@ async function work(batch: Batch): Promise<void> {
   const onStart = (failRun: typeof fail): void => {
     fail = failRun
   }
-  const counts = startCounting()
-  let reported = 0
   // One bug fails many seeds, and shrinking costs dozens of runs.
   let mayShrink = batch.shrinks
   for (const item of 'items' in batch.work ? batch.work.items : search(batch.work)) {
@@ -43,6 +85,7 @@ async function work(batch: Batch): Promise<void> {
     const startMs = cpuMs()
     const { scenario, untilMs } =
       'layer' in item ? { scenario: layer.scenarioOf(BigInt(item.seed)), untilMs: undefined } : item
+    const counts = startCounting()
     const result = await layer.run(scenario, { untilMs, onStart })
     const workerCpuMs = cpuMs()
     const { verdict, strikes, history } = result.run
@@ -58,11 +101,10 @@ async function work(batch: Batch): Promise<void> {
       workerCpuMs,
       faults: strikes.length,
       operations: history.operations.length,
-      reached: counts.size > reported ? [...counts.keys()].slice(reported) : [],
+      counters: learn(layer, scenario, counts),
       run,
       description: run ? layer.describe(run.scenario) : [],
     }
-    reported = counts.size
     process.stdout.write(`${JSON.stringify(outcome)}\n`)
     mayShrink &&= !isViolated
     if (isViolated && batch.bails) return

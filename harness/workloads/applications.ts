@@ -11,6 +11,7 @@ import { nodes } from '../../api/core/node.ts'
 import { pods } from '../../api/core/pod.ts'
 import { replicationControllers } from '../../api/core/replication-controller.ts'
 import type { Kind } from '../../api/kind.ts'
+import { anyKind } from '../../api/meta/kind-definition.ts'
 import type { ApiObject } from '../../client/index.ts'
 import { imageOf, replicated, templateOf, versions } from './manifests.ts'
 import { flag, rarely, type Verb, verb, type Workload } from './workload.ts'
@@ -179,8 +180,20 @@ export function withStuckRollouts(workload: Workload): Workload {
       ),
     },
     finish: async (user) => {
-      for (const { metadata } of user.all(deployments))
-        if (metadata.name.startsWith('stuck-')) await user.delete(deployments, metadata.name)
+      // Races can leave parts of a stuck rollout without an owner, and stale controllers can create more.
+      const kinds = [anyKind(deployments), anyKind(replicaSets), anyKind(pods)]
+      const findStuck = () =>
+        kinds.flatMap((kind) =>
+          user
+            .all(kind)
+            .flatMap(({ metadata: { labels, name } }) =>
+              (labels?.['app'] ?? name).startsWith('stuck-') ? { kind, name } : [],
+            ),
+        )
+      for (let stuck = findStuck(); stuck.length > 0; stuck = findStuck()) {
+        for (const { kind, name } of stuck) await user.delete(kind, name)
+        await user.sleep(8000)
+      }
     },
   }
 }

@@ -50,4 +50,9 @@ export const csiWorkload: Workload = {
     ),
     'delete-claim': verb({ name: names }, (user, { name }) => user.delete(persistentVolumeClaims, name)),
   },
+  // No kubelet ends a graceful deletion.
+  finish: async (user) => {
+    for (const { metadata } of user.all(pods))
+      if (metadata.deletionTimestamp) await user.delete(pods, metadata.name, { gracePeriodSeconds: 0 })
+  },
 }

@@ -254,7 +254,10 @@ export const volumesWorkload: Workload = {
     ),
     'delete-claim': verb({ name: names }, (user, { name }) => user.delete(persistentVolumeClaims, name)),
     'delete-volume': verb({ index: indexes }, (user, { index }) =>
-      user.withOne(persistentVolumes, index, ({ metadata }) => user.delete(persistentVolumes, metadata.name)),
+      user.withOne(persistentVolumes, index, async ({ metadata, spec, status }) => {
+        // As in Kubernetes, a provisioned volume that is deleted before its binding blocks its claim.
+        if (!spec?.csi || status?.phase === 'Bound') await user.delete(persistentVolumes, metadata.name)
+      }),
     ),
     'delete-pod': deletePod,
   },

@@ -26,7 +26,7 @@ export interface Trial {
 }
 
 /** A seed of these costs as much as dozens of others, so they are the last resort, in this order. */
-const slowLayers = ['operations', 'plane', 'progress']
+const slowLayers = ['components', 'operations', 'life', 'plane', 'progress']
 
 /** Runs the unmodified code, and records which guards it reaches. @throws if it has a violation */
 export async function surveyLayer(build: Build, { name, testSeeds }: LayerEntry): Promise<LayerSurvey> {
@@ -87,7 +87,7 @@ export async function continueTrial(
       { mutant: { number, values: mutant.values } },
       { layers: next, cpuMs: cpuMsMax - before.cpuMs },
       (outcome) => {
-        seeds[outcome.layer] = Number(outcome.seed)
+        seeds[outcome.layer] = Math.max(seeds[outcome.layer] ?? 0, Number(outcome.seed))
         last = outcome
       },
     )
@@ -98,8 +98,8 @@ export async function continueTrial(
     return { cpuMs: spentMs(), seeds, caught: { by, message: error.message.slice(0, 500) } }
   }
   const violation = last?.run?.verdict.violations[0]
-  if (!last || !violation || spentMs() > cpuMsMax) return { cpuMs: spentMs(), seeds }
-  await run(build, `${name}-control`, {}, { items: [{ layer: last.layer, seed: last.seed }] }, requireHeld)
+  if (!last?.run || !violation || spentMs() > cpuMsMax) return { cpuMs: spentMs(), seeds }
+  await run(build, `${name}-control`, {}, { items: [{ scenario: last.run.scenario }] }, requireHeld)
   const by = `${violation.checker} in ${last.layer} seed ${last.seed}`
   return { cpuMs: spentMs(), seeds, caught: { by, message: violation.message.slice(0, 500) } }
 }

@@ -179,7 +179,7 @@ export function assemble(
 let bootstrapped: Promise<ModelStore['changes']> | undefined
 
 /** What one apiserver writes to an empty store. It depends on nothing, so it is computed once. */
-function bootstrapChanges(): Promise<ModelStore['changes']> {
+export function bootstrapChanges(): Promise<ModelStore['changes']> {
   const compute = async (): Promise<ModelStore['changes']> => {
     const simulation = new Simulation(0n)
     const { store } = assemble(simulation, { hasProgress: true, rates: noRequestFaults, faultsEndMs: 0 })

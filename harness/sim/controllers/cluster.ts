@@ -6,7 +6,7 @@ import { leases } from '../../../api/coordination/lease.ts'
 import { resourceQuotas } from '../../../api/core/resource-quota.ts'
 import { fieldOf, isArray } from '../../../api/meta/json.ts'
 import type { ApiClient } from '../../../client/index.ts'
-import type { Origin } from '../../../client/model/api-backend.ts'
+import type { ApiBackend, Origin } from '../../../client/model/api-backend.ts'
 import type { ObjectChange, ObjectLog } from '../../../client/model/object-log.ts'
 import {
   type Placement,
@@ -15,13 +15,16 @@ import {
   startSimScheduler,
 } from '../../../cluster/simulated/components.ts'
 import { controllerManagerLeaseName } from '../../../controllers/index.ts'
+import { defined } from '../../../platform/assert.ts'
 import type { Component, Platform } from '../../../platform/platform.ts'
 import { type SimProcess, simTokenKey } from '../../../platform/sim/index.ts'
 import { guardService } from '../../../platform/sim/zombie-guard.ts'
 import { describeDifference, isAlike } from '../../objects/write-checks.ts'
 import { type Action, workloadsOf } from '../../workloads/actions.ts'
+import { collector } from '../../workloads/applications.ts'
 import type { RequestFaults } from '../faults/request-faults.ts'
 import { failingOnErrors, Playback } from '../playback.ts'
+import { type RaceOptions, Races } from '../races/races.ts'
 import { planeNames } from '../scenario.ts'
 import type { Simulation } from '../simulation.ts'
 import { Slot } from '../slot.ts'
@@ -40,9 +43,15 @@ export interface ClusterOptions {
   readonly objects: ObjectLog
   readonly actions: readonly Action[]
   readonly userClients: readonly ApiClient[]
-  /** Wraps or replaces a component's client of the real apiservers. */
-  readonly connect: (process: SimProcess, client: ApiClient, originOf: () => Origin) => ApiClient
+  /** Wraps or replaces a component's client of the real apiservers, and puts `adjust` around its backend. */
+  readonly connect: (
+    process: SimProcess,
+    client: ApiClient,
+    originOf: () => Origin,
+    adjust: (backend: ApiBackend) => ApiBackend,
+  ) => ApiClient
   readonly faults: RequestFaults
+  readonly aim?: RaceOptions['aim']
   readonly terminateMs: number
   /** Enabled whatever the actions are. */
   readonly controllers?: readonly string[]
@@ -50,6 +59,7 @@ export interface ClusterOptions {
 
 export class Cluster {
   readonly leaseHolders: LeaseHolders
+  readonly races: Races
   readonly #simulation: Simulation
   readonly #options: ClusterOptions
   readonly #containers: Containers
@@ -63,6 +73,13 @@ export class Cluster {
     this.#simulation = simulation
     this.#options = options
     this.leaseHolders = new LeaseHolders(simulation, objects)
+    this.races = new Races(simulation, {
+      objects,
+      faults,
+      api: defined(clients.at(-1), 'a client'),
+      aim: options.aim,
+      hasCollector: controllers.includes(collector),
+    })
     this.#containers = new Containers(simulation, objects, options.terminateMs)
     const components = [...controllers, 'scheduler', 'kubelet']
     this.#playback = new Playback(simulation, {
@@ -151,11 +168,16 @@ export class Cluster {
     const placementOf = (process: SimProcess): Placement => {
       const platform: Platform = lease ? this.leaseHolders.watch(process, lease) : process.platform
       const wrap: Placement['wrap'] = (client, author = role) =>
-        this.#options.connect(process, client, () => ({
-          author,
-          process: name,
-          term: this.leaseHolders.termOf(process),
-        }))
+        this.#options.connect(
+          process,
+          client,
+          () => ({
+            author,
+            process: name,
+            term: this.leaseHolders.termOf(process),
+          }),
+          (backend) => this.races.wrap(backend, { process, role, author }),
+        )
       return {
         platform: failingOnErrors(this.#simulation, platform, process),
         name,

@@ -19,6 +19,7 @@ import { drawRates, noRequestFaults, RequestFaults } from '../faults/request-fau
 import { createNemesis } from '../faults/sim-target.ts'
 import type { Layer, LayerRunOptions, SimResult } from '../layer.ts'
 import { ModelLink } from '../model-link.ts'
+import { nextAim } from '../races/races.ts'
 import { planeNames } from '../scenario.ts'
 import { Simulation } from '../simulation.ts'
 import { Slot } from '../slot.ts'
@@ -45,25 +46,25 @@ export const controllersLayer: Layer<ControllersScenario> = {
   scenarioOf,
   run,
   shrinkRunsMax: 150,
+  aimAt: (scenario, counter) => {
+    const aim = nextAim(scenario.aim, counter)
+    return aim && { ...scenario, aim, ...(aim.attempt > 0 && { rates: { ...scenario.rates, race: 100 } }) }
+  },
 }
 
 function scenarioOf(seed: bigint): ControllersScenario {
   const random = seededRandom(seed).fork('scenario')
+  // Without faults that delay caches, the invariants are at their strictest.
+  const others = ['restarts', 'requests', 'requests', 'everything', 'everything', 'takeover'] as const
+  const profile = random.int(2) === 0 ? 'races' : pick(random, others)
   const count = BigInt(modelWorkloads.length)
-  const second = random.int(3) === 0 ? pick(random, modelWorkloads) : undefined
+  // Races are local to a namespace, so several workloads can share the cost of a cluster.
+  const moreCount = profile === 'races' ? 2 : Number(random.int(3) === 0)
+  const more = Array.from({ length: moreCount }, () => pick(random, modelWorkloads))
   const workloads = modelWorkloads.filter(
-    (each, index) => BigInt(index) === ((seed % count) + count) % count || each === second,
+    (each, index) => BigInt(index) === ((seed % count) + count) % count || more.includes(each),
   )
   const actionsEndMs = 12_000
-  // Without faults that delay caches, the invariants are at their strictest.
-  const profile = pick(random, [
-    'restarts',
-    'requests',
-    'requests',
-    'everything',
-    'everything',
-    'takeover',
-  ] as const)
   const names = workloads.map(({ name }) => name)
   const schedule = [
     ...scheduleOf(profile, random, actionsEndMs),
@@ -74,7 +75,10 @@ function scenarioOf(seed: bigint): ControllersScenario {
     scope: 'controllers',
     seed: String(seed),
     settings: drawSettings(choices, random),
-    rates: profile === 'restarts' ? noRequestFaults : drawRates(random),
+    rates: {
+      ...(profile === 'restarts' || profile === 'races' ? noRequestFaults : drawRates(random)),
+      race: pick(random, profile === 'races' ? [40, 100] : [0, 0, 40]),
+    },
     faultsEndMs: Math.max(actionsEndMs, ...schedule.map(({ atMs, durationMs }) => atMs + durationMs)),
     actions: sampleActions(
       { workloads, startMs, endMs: actionsEndMs, bursts: 14, burstMax: 3 },
@@ -85,7 +89,7 @@ function scenarioOf(seed: bigint): ControllersScenario {
 }
 
 function scheduleOf(
-  profile: 'restarts' | 'requests' | 'everything' | 'takeover',
+  profile: 'restarts' | 'races' | 'requests' | 'everything' | 'takeover',
   random: Random,
   endMs: number,
 ): Schedule {
@@ -101,6 +105,7 @@ function scheduleOf(
   } as const
   const profiles = {
     restarts: { kinds: ['kill', 'stop'], countMax: 4, durationsMs: [5, 400] },
+    races: { kinds: ['kill', 'stop'], countMax: 1, durationsMs: [5] },
     requests: { kinds: ['stale-apiserver'], countMax: 2, durationsMs: [150, 700, 2000] },
     everything: {
       kinds: ['kill', 'stop', 'pause', 'isolate', 'drop', 'delay', 'stale-apiserver'],
@@ -164,8 +169,9 @@ async function run(
     actions,
     userClients: [clientOf(reliable, () => ({ author: 'user', process: user.name }), emptyClient)],
     faults,
+    aim: scenario.aim,
     terminateMs: settings.terminateMs,
-    connect: (process, _client, originOf) => {
+    connect: (process, _client, originOf, adjust) => {
       const backend = checkingOwnWrites(simulation, withClientLimits(backendOf(process, faults), settings))
       const write: ApiBackend['write'] = (request) => {
         const {
@@ -185,7 +191,7 @@ async function run(
         if (problem) simulation.violate('volume data', problem)
         return backend.write(request)
       }
-      return clientOf({ ...backend, write }, originOf, emptyClient)
+      return clientOf(adjust({ ...backend, write }), originOf, emptyClient)
     },
   })
   // The slot lets faults find the model's links and its gate.

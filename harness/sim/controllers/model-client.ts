@@ -51,9 +51,6 @@ export function modelBackend(
         faults.noteDelay(reconnectMs)
       throw error
     })
-  const raceWithDeletion = (collection: Collection, name: string, oneIn: number): void => {
-    if (faults.occurs('refuse') && faults.random.int(oneIn) === 0) api.deleteNow(collection, name)
-  }
   /** A read that is not consistent can come from a cache that is behind by any amount. */
   const revisionOf = ({ resourceVersion, resourceVersionMatch }: ListOptions): number => {
     const newest = api.objects.revision
@@ -65,7 +62,6 @@ export function modelBackend(
   return {
     get: (collection, name, options) =>
       call(options, () => {
-        raceWithDeletion(collection, name, 2)
         refuseSometimes(faults)
         const revision = faults.occurs('lag') ? revisionOf(options) : undefined
         return api.get(collection, name, { subresource: options.subresource, revision })
@@ -91,11 +87,7 @@ export function modelBackend(
     },
     write: (write) =>
       call(write.options, () => {
-        // Status writes are so frequent that few objects would last.
-        if (write.verb !== 'create')
-          raceWithDeletion(write, write.name, write.subresource === 'status' ? 12 : 2)
-        if (faults.random.int(2) === 0) refuseSometimes(faults)
-        else if (faults.occurs('refuse')) api.touch(write)
+        refuseSometimes(faults)
         const response = isLogged(write.kind) || write.kind.isAction ? api.write(write) : write.body
         // The apiserver has lost the store's response, and could not find out in time what became of it.
         if (faults.occurs('lose')) throw timeout('the outcome of the write is unknown')

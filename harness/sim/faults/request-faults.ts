@@ -4,7 +4,7 @@
  */
 import { pick, type Random } from '../../../platform/random.ts'
 import type { Injection } from '../../../faults/fault.ts'
-import { between, type Rule, record } from '../scenario-rules.ts'
+import { between, optional, type Rule, record } from '../scenario-rules.ts'
 import type { Simulation } from '../simulation.ts'
 
 /** The percentage of requests or events that each fault affects. */
@@ -17,17 +17,22 @@ export interface RequestFaultRates {
   readonly lag: number
   /** A watch breaks, or its history expires. */
   readonly expire: number
-  /** The server refuses the request, or another writer changes or deletes the object first. */
+  /** The server refuses the request. */
   readonly refuse: number
+  /** A rival changes objects around a component's request; see `races/races.ts`. */
+  readonly race?: number
 }
 
 type Name = keyof RequestFaultRates
 
-const names: readonly Name[] = ['lose', 'hold', 'lag', 'expire', 'refuse']
+const names: readonly Name[] = ['lose', 'hold', 'lag', 'expire', 'refuse', 'race']
 
 export const noRequestFaults: RequestFaultRates = { lose: 0, hold: 0, lag: 0, expire: 0, refuse: 0 }
 
-export const ratesRule: Rule = record(Object.fromEntries(names.map((name) => [name, between(0, 100)])))
+export const ratesRule: Rule = record({
+  ...Object.fromEntries(names.map((name) => [name, between(0, 100)])),
+  race: optional(between(0, 100)),
+})
 
 export function drawRates(random: Random): RequestFaultRates {
   const draw = (): number => pick(random, [0, 0, 3, 15])
@@ -35,11 +40,11 @@ export function drawRates(random: Random): RequestFaultRates {
 }
 
 export function* simplerRates(rates: RequestFaultRates): Generator<RequestFaultRates> {
-  for (const name of names) if (rates[name] > 0) yield { ...rates, [name]: 0 }
+  for (const name of names) if (rates[name]) yield { ...rates, [name]: 0 }
 }
 
 export function describeRates(rates: RequestFaultRates): string {
-  const active = names.filter((name) => rates[name] > 0).map((name) => `${name} ${rates[name]} %`)
+  const active = names.filter((name) => rates[name]).map((name) => `${name} ${rates[name]} %`)
   return `faults of single requests: ${active.join(', ') || 'none'}`
 }
 
@@ -74,12 +79,12 @@ export class RequestFaults {
   isActive(name: Name): boolean {
     const { rates, startMs, endMs } = this.#options
     const { nowMs } = this.#simulation.world
-    return rates[name] > 0 && nowMs >= startMs && nowMs < endMs
+    return Boolean(rates[name]) && nowMs >= startMs && nowMs < endMs
   }
 
   /** Decides whether the fault affects the next request. */
   occurs(name: Name): boolean {
-    return this.isActive(name) && this.random.int(100) < this.#options.rates[name]
+    return this.isActive(name) && this.random.int(100) < (this.#options.rates[name] ?? 0)
   }
 
   /**
@@ -89,6 +94,11 @@ export class RequestFaults {
     const { nowMs } = this.#simulation.world
     this.#delays.push({ startMs: nowMs, endMs: nowMs + durationMs })
     return durationMs
+  }
+
+  /** Records that a process still acts on the state that it saw at `startMs`. */
+  noteDelaySince(startMs: number): void {
+    this.#delays.push({ startMs, endMs: this.#simulation.world.nowMs })
   }
 
   /** The time before which every change has reached every cache. Overlapping delays add up. */

@@ -57,6 +57,13 @@ export const layers: readonly LayerEntry[] = [
     load: async () => (await import('../controllers/layer.ts')).controllersLayer,
   },
   {
+    name: 'components',
+    summary: 'apiservers, controllers, schedulers and kubelets on a model store',
+    share: 4,
+    testSeeds: 10,
+    load: async () => (await import('../plane/components-layer.ts')).componentsLayer,
+  },
+  {
     name: 'plane',
     summary: 'the whole control plane on the store',
     share: 1,

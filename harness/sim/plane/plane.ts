@@ -5,6 +5,8 @@
 import type { ApiBackend } from '../../../client/model/api-backend.ts'
 import { ObjectLog } from '../../../client/model/object-log.ts'
 import { pick, seededRandom } from '../../../platform/random.ts'
+import type { SimProcess } from '../../../platform/sim/index.ts'
+import type { KeyValue, StoreClient } from '../../../store/client/index.ts'
 import type { Injection } from '../../../faults/fault.ts'
 import { type Action, sampleActions } from '../../workloads/actions.ts'
 import { clusterWorkloads } from '../../workloads/catalog.ts'
@@ -64,48 +66,38 @@ function notingBrokenWatches(backend: ApiBackend, faults: RequestFaults): ApiBac
   }
 }
 
+/** A store, real or modelled. */
+export interface PlaneStore {
+  onChange(listener: (kv: KeyValue, isDeleted: boolean) => void): void
+  /** A client whose watches deliver nothing while `gate` is closed. */
+  connect(process: SimProcess, gate: Gate): StoreClient
+}
+
 export class Plane {
   readonly watchGates: ReadonlyMap<string, Gate>
   readonly #simulation: Simulation
   readonly #cluster: Cluster
 
-  constructor(
-    simulation: Simulation,
-    store: StoreCluster,
-    scenario: Scenario,
-    strikes: () => readonly Injection[],
-  ) {
+  constructor(simulation: Simulation, store: PlaneStore, actions: readonly Action[], faults: RequestFaults) {
     const { world } = simulation
     const objects = new ObjectLog(() => world.nowMs)
     const audit = auditOf(simulation, objects)
     const limits = drawSettings(choices, world.random.fork('limits'))
     const hasSmallQueues = limits.watcherEvents < limitChoices.watcherEvents[0]
-    const faults = new RequestFaults(simulation, {
-      rates: noRequestFaults,
-      startMs,
-      endMs: 0,
-      usualLagMs: 1000,
-      recoveryMs: 30_000,
-      strikes,
-    })
-    store.replicas.onChange((kv, isDeleted) => objects.recordKey(kv, isDeleted))
+    store.onChange((kv, isDeleted) => objects.recordKey(kv, isDeleted))
     this.#simulation = simulation
-    // One apiserver uses the native protocol and the other etcd's gRPC. Their results must agree.
-    this.watchGates = addApiservers(simulation, ({ name, platform }, gate) => {
-      const client =
-        name === planeNames.apiservers[0]
-          ? store.nativeClient(platform)
-          : store.etcdClient(platform, store.names)
-      gateWatches(client, gate, platform)
+    this.watchGates = addApiservers(simulation, (process, gate) => {
+      const client = store.connect(process, gate)
+      this.#cluster.races.holdCommits(client, process)
       return { ...apiserverLimits(limits), store: client }
     })
     this.#cluster = new Cluster(simulation, {
       objects,
-      actions: actionsOf(scenario),
+      actions,
       userClients: userClients(simulation, audit, (backend) => withClientLimits(backend, limits)),
-      connect: (_process, client, originOf) =>
+      connect: (_process, client, originOf, adjust) =>
         audit.client(client, originOf, (backend) =>
-          hasSmallQueues ? notingBrokenWatches(backend, faults) : backend,
+          adjust(hasSmallQueues ? notingBrokenWatches(backend, faults) : backend),
         ),
       faults,
       terminateMs: 50,
@@ -123,4 +115,25 @@ export class Plane {
   settle(): Promise<void> {
     return this.#cluster.settle()
   }
+}
+
+export function planeOnMembers(
+  simulation: Simulation,
+  members: StoreCluster,
+  scenario: Scenario,
+  strikes: () => readonly Injection[],
+): Plane {
+  const store: PlaneStore = {
+    onChange: (listener) => members.replicas.onChange(listener),
+    // One apiserver uses the native protocol and the other etcd's gRPC. Their results must agree.
+    connect: ({ name, platform }, gate) => {
+      const isNative = name === planeNames.apiservers[0]
+      const client = isNative ? members.nativeClient(platform) : members.etcdClient(platform, members.names)
+      gateWatches(client, gate, platform)
+      return client
+    },
+  }
+  const timing = { startMs, endMs: 0, usualLagMs: 1000, recoveryMs: 30_000, strikes }
+  const faults = new RequestFaults(simulation, { ...timing, rates: noRequestFaults })
+  return new Plane(simulation, store, actionsOf(scenario), faults)
 }
