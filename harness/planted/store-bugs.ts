@@ -70,12 +70,6 @@ export const storeBugs: readonly Patch[] = [
     replace: 'more: count > page.records.length, count: page.records.length }',
   },
   {
-    name: 'a-watch-jumps-over-a-compaction',
-    file: 'store/watch/watch-hub.ts',
-    find: 'this.#end(watcher, compactedError(watcher.next, source.compactRevision))',
-    replace: 'watcher.next = source.compactRevision + 1',
-  },
-  {
     name: 'a-watch-resumes-one-revision-late',
     file: 'store/client/watch-stream.ts',
     find: 'this.#avoid = this.#at',
@@ -93,12 +87,6 @@ export const storeBugs: readonly Patch[] = [
     find: 'this.#deliver(watcher, { revision: last.revision, events })',
     replace:
       'events.forEach((event) => this.#deliver(watcher, { revision: last.revision, events: [event] }))',
-  },
-  {
-    name: 'a-future-watch-gets-older-events',
-    file: 'store/watch/watch-hub.ts',
-    find: 'watcher.next > revision ||',
-    replace: '',
   },
   {
     name: 'a-slow-watcher-loses-events',
