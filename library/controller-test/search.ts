@@ -131,7 +131,8 @@ class Search {
   }
 
   #result(): ControllerTestReport {
-    for (const title of this.#unconfirmed) this.#doubts.add(`seen but not yet confirmed: ${title}`)
+    for (const title of this.#unconfirmed)
+      this.#doubts.add(`seen but not yet confirmed: ${title}; that needs more time`)
     const baseline = this.#baseline
     const varying = this.#config.steps.flatMap(
       (_, step) => variationsOf(baseline.evidence(step).references).fields,
@@ -425,7 +426,12 @@ class Search {
       if (this.#baseline.known.hasAll(result.problems)) return outcome
       const title = `${titleOf(this.#baseline.findingOf(result))}, with ${labelOf(result.injected)}`
       this.#unconfirmed.add(title)
-      const isExplained = await this.#investigating.run(() => this.#investigate(result, title))
+      const isExplained = await this.#investigating
+        .run(() => this.#investigate(result, title))
+        .catch((error: unknown) => {
+          this.#baseline.runner.inconclusiveTrace = result.trace
+          throw error
+        })
       this.#unconfirmed.delete(title)
       if (!isExplained || this.#isStopped) return outcome
     }

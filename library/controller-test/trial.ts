@@ -307,8 +307,9 @@ export class Trial {
       this.#relistDelayMs = hasExpired && !isWatching ? relistDelayMsMax : 0
       if (!this.#isQuiet) return isWatching && compared.problems.length === 0
 
-      // Each further failure would double the controller's backoff, until no wait is long enough.
-      if (this.#injected.some(({ step }) => step === index)) proxy.disarmWrites()
+      // Each further failure would double the controller's backoff, until no wait is long enough. A crash
+      // resets it.
+      if (this.#injected.some(({ step, kind }) => step === index && kind !== 'crash')) proxy.disarmWrites()
       const problems = oracle.withoutKnown(compared.problems)
       const isIrreparable = problems.some(({ type }) => type === 'wrongly deleted')
       if (isIrreparable || this.#hasLasted(recoveryMs, this.#graceMs)) this.#problems = problems

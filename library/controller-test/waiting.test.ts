@@ -157,6 +157,20 @@ t.test(
   },
 )
 
+t.test('a controller that pauses when it starts is still killed after each write', { timeout }, async (t) => {
+  const inner = mapMaker(3, 0)
+  const controller: ControllerProgram = async (context) => {
+    await context.informer(resources.secrets)
+    await context.sleep((await context.client.resource(boats).list()).items.length * 300)
+    if (typeof inner === 'function') await inner(context)
+  }
+  const only = [1, 2, 3].map((nth) => `crash:1:create:configmaps:${nth}`)
+  t.match(await testController({ ...common, controller, scenario: [create], only }), {
+    result: 'held',
+    perturbations: { injected: 3 },
+  })
+})
+
 t.test('a test that ends while shrinking keeps the smallest case', { timeout }, async (t) => {
   // No write of the fault-free runs points to the cause.
   const controller = onBoats(async (_, context) => {
