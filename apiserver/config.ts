@@ -72,8 +72,6 @@ export interface ApiserverConfig {
   readonly bindAddresses: readonly Address[]
   /** The address published as an endpoint of the `kubernetes` Service. */
   readonly advertiseAddress: Address
-  /** Replaces the port in that endpoint, so that pods use a load balancer on the same host. */
-  readonly endpointPort?: number | undefined
   /** The serving certificate and the client CA. */
   readonly tls: TlsIdentity
   /** The client CA in PEM, as published to pods in `kube-root-ca.crt`. */

@@ -29,6 +29,8 @@ export interface NetworkPoliciesConfig {
   readonly kernel: KernelRules
   /** The node's DNS address. Policies that allow egress to `k8s-app: kube-dns` also allow it. */
   readonly dnsAddress: string | undefined
+  /** See `api-balancer.ts`. */
+  readonly apiBalancerPort?: number | undefined
 }
 
 type PolicyPlatform = Pick<Platform, 'clock' | 'crypto' | 'log' | 'fatal'>
@@ -188,6 +190,7 @@ class PolicyWorker {
         ]),
       ),
       nodeName,
+      apiBalancerPort: this.#config.apiBalancerPort,
       apiservers: (this.#watches?.api.list() ?? []).flatMap(({ endpoints, ports = [] }) =>
         (endpoints ?? [])
           .flatMap(({ addresses }) => addresses)

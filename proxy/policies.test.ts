@@ -34,6 +34,7 @@ const facts = {
   ]),
   nodeName: 'n1',
   apiservers: [{ address: '10.0.0.1', protocol: 'TCP', port: 6444 }],
+  apiBalancerPort: 7000,
 }
 
 /** The resulting chains and sets, one per line. */
@@ -64,7 +65,8 @@ void t.test('egress to port 6443 reaches the apiservers on their own ports', asy
       policyOf('api', { podSelector: {}, policyTypes: ['Egress'], egress: [{ ports: [{ port }] }] }),
     ).join()
   t.match(rulesFor(6443), '10.0.0.1 . tcp . 6444')
-  t.notMatch(rulesFor(443), '6444')
+  for (const port of [6443, 6444]) t.match(rulesFor(port), '10.0.0.1 . tcp . 7000', 'and their load balancer')
+  t.notMatch(rulesFor(443), /6444|7000/)
 })
 
 void t.test('a policy without rules isolates the local pods that it selects', async (t) => {

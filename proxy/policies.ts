@@ -27,9 +27,11 @@ export interface PolicyInput {
   readonly nodeName: string
   /** The endpoints of the `kubernetes` Service. */
   readonly apiservers?: readonly NamedPort[]
+  /** See `api-balancer.ts`. */
+  readonly apiBalancerPort?: number | undefined
 }
 
-/** Charts allow this port to reach the API. A cluster with another base port serves it elsewhere. */
+/** Charts allow this port to reach the API. Apiservers that share an address cannot all listen on it. */
 const usualApiPort = 6443
 
 export interface Block {
@@ -145,14 +147,9 @@ function allowRuleOf(rule: {
   // A named port refers to the destination pod.
   const destinations = direction === 'ingress' ? selected : peers.length === 0 ? facts.pods : pods
   const ranges = ports.flatMap(rangeOf)
-  const allowsApi =
-    direction === 'egress' &&
-    ranges.some(
-      ({ protocol, first, last }) => protocol === 'TCP' && first <= usualApiPort && usualApiPort <= last,
-    )
   const named = [
     ...ports.flatMap((port) => namedPorts(port, destinations)),
-    ...((allowsApi && facts.apiservers) || []),
+    ...(direction === 'egress' ? apiPortsOf(facts, ranges) : []),
   ]
   return {
     peers:
@@ -166,6 +163,19 @@ function allowRuleOf(rule: {
           },
     ports: ports.length === 0 ? undefined : { ranges, named },
   }
+}
+
+/** A rule that allows the usual port or an apiserver's own also allows the load balancer on that host. */
+function apiPortsOf(
+  { apiservers = [], apiBalancerPort }: PolicyInput,
+  ranges: readonly PortRange[],
+): readonly NamedPort[] {
+  const allows = (port: number): boolean =>
+    ranges.some(({ protocol, first, last }) => protocol === 'TCP' && first <= port && port <= last)
+  const allowed = apiservers.filter(({ port }) => allows(usualApiPort) || allows(port))
+  if (apiBalancerPort === undefined) return allowed
+  const hosts = new Set(allowed.map(({ address }) => address))
+  return [...allowed, ...[...hosts].map((address) => ({ address, protocol: 'TCP', port: apiBalancerPort }))]
 }
 
 function podsOf(

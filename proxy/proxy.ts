@@ -16,6 +16,7 @@ import type { Crypto } from '../platform/crypto.ts'
 import type { Address, HttpResponse, Listener } from '../platform/network.ts'
 import type { Component, Platform } from '../platform/platform.ts'
 import { TaskGroup } from '../platform/tasks.ts'
+import { throughBalancer } from './api-balancer.ts'
 import { type Backend, type Digest, iptablesBackend, ipvsBackend, nftablesBackend } from './backends.ts'
 import { FamilyRules, zoneOf } from './family-rules.ts'
 import { HealthPorts, healthPorts } from './health-ports.ts'
@@ -28,6 +29,8 @@ import { SyncLoop } from './sync-loop.ts'
 export type ProxyMode = 'nftables' | 'iptables' | 'ipvs' | 'none'
 
 export interface ProxyConfig {
+  /** See `api-balancer.ts`. */
+  readonly apiBalancerPort?: number | undefined
   readonly nodeName: string
   /** Default: `defaultFeatures`. */
   readonly features?: Features | undefined
@@ -261,7 +264,8 @@ class ProxyWorker {
   async #sync(isPeriodic: boolean): Promise<void> {
     if (this.#sources === undefined || this.#families.length === 0) return
     const { nodeName, clusterCidr, ownAddresses = [] } = this.#config
-    const [all, slices] = [this.#sources.services.list(), this.#sources.slices.list()]
+    const all = this.#sources.services.list()
+    const slices = throughBalancer(this.#sources.slices.list(), this.#config.apiBalancerPort)
     const node = this.#sources.node.get(undefined, nodeName)
     for (const family of this.#families) {
       await family.apply({ nodeName, node, services: all, slices, clusterCidr, ownAddresses, isPeriodic })

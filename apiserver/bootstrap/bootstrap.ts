@@ -181,7 +181,7 @@ function kubernetesService(parts: Parts): Named<KubeObject> {
           name: 'https',
           protocol: 'TCP',
           port: 443,
-          targetPort: parts.config.endpointPort ?? parts.config.advertiseAddress.port,
+          targetPort: parts.config.advertiseAddress.port,
         },
       ],
     },

@@ -46,9 +46,9 @@ export async function runIdentity(parts: Parts, signal: AbortSignal): Promise<vo
   while (!signal.aborted) {
     try {
       await renew(parts)
-      const { addresses, revision, replicaCount, canAllFence } = await liveReplicas(parts, renewals)
+      const { addresses, revision, canAllFence } = await liveReplicas(parts, renewals)
       parts.peers.canAllFence = canAllFence
-      warmCaches({ revision, replicaCount })
+      warmCaches({ revision, replicaCount: addresses.length })
       await reconcileEndpoints(parts, addresses)
       await restoreSystemObjects(parts)
     } catch (error) {
@@ -88,7 +88,7 @@ function leaseName(parts: Parts): string {
 }
 
 async function renew(parts: Parts): Promise<void> {
-  const { advertiseAddress, endpointPort = advertiseAddress.port } = parts.config
+  const { advertiseAddress } = parts.config
   const fresh = {
     apiVersion: 'coordination.k8s.io/v1',
     kind: 'Lease',
@@ -97,7 +97,7 @@ async function renew(parts: Parts): Promise<void> {
       namespace,
       labels: { [identityLabel]: 'kube-apiserver', 'kubernetes.io/hostname': parts.config.name },
       annotations: {
-        [addressAnnotation]: `${advertiseAddress.host}:${endpointPort}`,
+        [addressAnnotation]: `${advertiseAddress.host}:${advertiseAddress.port}`,
         [fencingAnnotation]: 'true',
       },
     },
@@ -124,14 +124,13 @@ async function liveReplicas(
 ): Promise<{
   readonly addresses: readonly Address[]
   readonly revision: number
-  readonly replicaCount: number
   readonly canAllFence: boolean
 }> {
   const { objects, revision } = await parts.storage.list({ prefix: collectionPrefix(leases, namespace) })
   const live = renewals.liveAmong(objects.map((stored) => stored.object()))
   const replicas = live.filter((lease) => lease.metadata.labels?.[identityLabel] === 'kube-apiserver')
   const canAllFence = replicas.every(({ metadata }) => metadata.annotations?.[fencingAnnotation] === 'true')
-  return { addresses: addressesOf(live), revision, replicaCount: replicas.length, canAllFence }
+  return { addresses: addressesOf(live), revision, canAllFence }
 }
 
 /**

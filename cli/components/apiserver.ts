@@ -51,7 +51,6 @@ export interface ApiserverFlags
   readonly name?: string
   readonly runtimeConfig?: Switches
   readonly securePort: number
-  readonly advertisePort?: number
   readonly clientCaFile: string
   readonly tlsCertFile?: string
   readonly tlsPrivateKeyFile?: string
@@ -151,11 +150,6 @@ function addAddressFlags(command: Command): Command {
     )
     .option('--secure-port <port>', 'HTTPS port', parsePort, 6443)
     .option('--advertise-address <ip>', 'address advertised to the cluster (default: the first bind address)')
-    .option(
-      '--advertise-port <port>',
-      'port at which pods reach that address (default: --secure-port)',
-      parsePort,
-    )
 }
 
 function readEncryption(path: string | undefined): readonly EncryptionRule[] | undefined {
@@ -253,7 +247,6 @@ export function configOf(
     runtimeConfig: flags.runtimeConfig,
     bindAddresses,
     advertiseAddress: { host: advertised, port: flags.securePort },
-    endpointPort: flags.advertisePort,
     tls: liveIdentity(platform, { ...servingFiles(flags), ca: flags.clientCaFile }),
     clientCa: credentials.tls.certificateAuthority,
     store: openStore(platform, flags, credentials.storeTls),

@@ -15,7 +15,7 @@ import { TaskGroup } from '../../platform/tasks.ts'
 import { createKernelRules, startNetworkPolicies, startProxy } from '../../proxy/index.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { type ApiAccessFlags, addApiAccessFlags, apiClientFrom } from './api-access.ts'
-import { addComponentFlags, type ComponentFlags } from './component-flags.ts'
+import { addComponentFlags, type ComponentFlags, parsePort } from './component-flags.ts'
 import { startDnsWith } from './dns.ts'
 import { addDnsFlags, type DnsFlags, dnsPort } from './dns-flags.ts'
 import { addFeatureFlags, type FeatureFlags, featuresOf } from './feature-flags.ts'
@@ -27,6 +27,7 @@ interface ProxyFlags extends ComponentFlags, FeatureFlags, ApiAccessFlags, DnsFl
   readonly proxyMode: 'nftables' | 'iptables' | 'ipvs' | 'none'
   readonly clusterCidr?: string
   readonly clusterDns?: string
+  readonly apiBalancerPort?: number
 }
 
 export const proxy: Subcommand = {
@@ -40,6 +41,11 @@ export const proxy: Subcommand = {
           .default('nftables'),
       )
       .option('--cluster-cidr <cidr>', 'pod address range; Service traffic from other sources is masqueraded')
+      .option(
+        '--api-balancer-port <port>',
+        "send the kubernetes Service to this port of its endpoints' addresses",
+        parsePort,
+      )
       .option('--cluster-dns <ip>', 'local address on which to serve cluster DNS')
       .option('--cluster-domain <domain>', "the cluster's DNS domain", 'cluster.local')
     addComponentFlags(addFeatureFlags(addDnsFlags(command))).action(() =>
@@ -93,7 +99,7 @@ async function applyConfiguration(shell: Shell, command: Command): Promise<reado
 }
 
 async function start(platform: Platform, flags: ProxyFlags): Promise<RunningComponent> {
-  const { clusterDns } = flags
+  const { clusterDns, apiBalancerPort } = flags
   const client = await apiClientFrom(platform, flags, 'skedia-proxy')
   const tasks = new TaskGroup((error) => platform.fatal(error))
   const informers = createInformers(platform, client, tasks)
@@ -105,6 +111,7 @@ async function start(platform: Platform, flags: ProxyFlags): Promise<RunningComp
     mode: flags.proxyMode,
     clusterCidr: flags.clusterCidr ?? '',
     ownAddresses: clusterDns === undefined ? [] : [clusterDns],
+    apiBalancerPort,
     kernel,
   })
   const dns =
@@ -123,6 +130,7 @@ async function start(platform: Platform, flags: ProxyFlags): Promise<RunningComp
           informers,
           kernel,
           dnsAddress: clusterDns,
+          apiBalancerPort,
         })
   informers.start()
   return {

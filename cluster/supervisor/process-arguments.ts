@@ -162,8 +162,6 @@ function apiserverFlags({ cluster, paths }: ArgumentsInput, spec: ProcessSpec): 
     `--bind-address=${[spec.host, !cluster.runtime.rootless && bridge, cluster.machine?.address].filter(Boolean).join(',')}`,
     `--secure-port=${portOf(spec, 'secure')}`,
     `--advertise-address=${bridge ?? spec.host}`,
-    // Pods use the load balancer, which moves them away from an apiserver that freezes.
-    ...(bridge ? [`--advertise-port=${cluster.basePort}`] : []),
     ...etcdFlags(cluster.etcd ?? ownStore(cluster, pki)),
     `--client-ca-file=${pki}/ca.crt`,
     `--tls-cert-file=${pki}/apiserver.crt`,
@@ -275,7 +273,10 @@ function proxyFlags(input: ArgumentsInput, spec: ProcessSpec): readonly string[]
     `--hostname-override=${nodeNameOf(cluster, spec.node ?? spec.name)}`,
     `--proxy-mode=${cluster.network ? 'nftables' : 'none'}`,
     ...(cluster.network
-      ? [`--cluster-cidr=${both(cluster.network.podCidr, cluster.network.ipv6?.podCidr)}`]
+      ? [
+          `--cluster-cidr=${both(cluster.network.podCidr, cluster.network.ipv6?.podCidr)}`,
+          `--api-balancer-port=${cluster.basePort}`,
+        ]
       : []),
     ...dnsFlags(input, spec),
   ]

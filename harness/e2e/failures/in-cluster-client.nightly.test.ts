@@ -1,8 +1,12 @@
-/** A pod that watches through the `kubernetes` Service, while each apiserver freezes in turn. */
+/**
+ * A pod that watches through the `kubernetes` Service, while each apiserver freezes in turn. A NetworkPolicy
+ * allows it only the ports of that Service's endpoints.
+ */
 import { existsSync } from 'node:fs'
 import t from 'tap'
 import { configMaps } from '../../../api/core/config-map.ts'
 import { pods } from '../../../api/core/pod.ts'
+import { networkPolicies } from '../../../api/networking/network-policy.ts'
 import { defined } from '../../../platform/assert.ts'
 import { readText } from '../../../platform/http-text.ts'
 import { stretchMs } from '../../../platform/slowdown.ts'
@@ -46,6 +50,13 @@ void t.test('a pod leaves a frozen apiserver within 5 s', { timeout: 2 * testTim
   t.teardown(() => Object.values(clients).forEach((client) => client.close()))
   const binding = 'create rolebinding view --clusterrole=view --serviceaccount=default:default'
   t.equal((await cluster.run('kubectl', binding.split(' '))).code, 0)
+  const ports = [1, 2].map((number) => ({ port: basePort + number }))
+  await clients.a1.resource(networkPolicies, 'default').create({
+    apiVersion: 'networking.k8s.io/v1',
+    kind: 'NetworkPolicy',
+    metadata: { name: 'only-the-endpoints' },
+    spec: { podSelector: {}, policyTypes: ['Egress'], egress: [{ ports }] },
+  })
   await clients.a1
     .resource(pods, 'default')
     .create({ apiVersion: 'v1', kind: 'Pod', metadata: { name: 'watcher' }, spec })

@@ -1,0 +1,19 @@
+/**
+ * Sends the `kubernetes` Service through a load balancer beside the apiservers, which moves its clients away
+ * from one that freezes. The API still lists the apiservers as the endpoints, for scrapers and for
+ * NetworkPolicies.
+ */
+import type { EndpointSlice } from '../api/types.ts'
+
+/** Returns the slices, with `port` in place of the apiservers' own. */
+export function throughBalancer(
+  slices: readonly EndpointSlice[],
+  port: number | undefined,
+): readonly EndpointSlice[] {
+  if (port === undefined) return slices
+  const isApi = ({ metadata }: EndpointSlice): boolean =>
+    metadata.namespace === 'default' && metadata.labels?.['kubernetes.io/service-name'] === 'kubernetes'
+  return slices.map((slice) =>
+    isApi(slice) ? { ...slice, ports: (slice.ports ?? []).map((each) => ({ ...each, port })) } : slice,
+  )
+}
