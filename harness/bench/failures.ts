@@ -115,7 +115,8 @@ async function benchSequences(
   await measure('quorum: returns after an outage', options, async (round) => {
     await trials.untilWhole()
     // The outages end at different points of an attempt to acquire a Lease.
-    await trials.inflict(kill('leader', 'follower'), outageMs + 1500 * round)
+    const quorum = ['leader', 'follower'].map((target) => ({ kind: 'pause', target }) as const)
+    await trials.inflict(quorum, outageMs + 1500 * round)
     return observe(cluster, trials.probe)
   })
 }

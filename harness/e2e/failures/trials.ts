@@ -15,7 +15,7 @@ import { outsideTarget } from './outside-target.ts'
 export interface Limits {
   readonly holdMs: number
   readonly boundMs: number
-  /** A failure that ends just before this one begins. */
+  /** An earlier failure. This one begins as soon as those processes respond again. */
   readonly after?: Failure
   /** Runs while the fault still lasts, with the name of its process. */
   readonly during?: (name: string) => Promise<unknown>
@@ -40,7 +40,13 @@ export class FailureTrials {
     const { clock } = this.#cluster.platform
     const nemesis = this.#newNemesis()
     await this.untilWhole()
-    if (limits.after) await this.inflict(limits.after, limits.holdMs)
+    if (limits.after) {
+      await this.inflict(limits.after, limits.holdMs)
+      await this.#cluster.waitFor('the processes to respond', testTimeoutMs / 3, async () => {
+        const { processes, members } = await control.status()
+        return processes.every(({ ready }) => ready) && members.every(({ term }) => typeof term === 'number')
+      })
+    }
     return nemesis.during(failure, async (processes) => {
       assert(processes.length === failure.length, `only ${processes} were hit by ${JSON.stringify(failure)}`)
       const sinceMs = defined(nemesis.injections[0], 'a fault').startMs
