@@ -76,8 +76,8 @@ function nameOf(index: number): string {
 }
 
 /**
- * With one random stream, all nodes would pick the same apiserver and retry in step. Their heartbeats do go out
- * together once a second, so that the store commits them in a few batches.
+ * With one random stream, all nodes would pick the same apiserver and retry in step. Their heartbeats do go
+ * out together once a second, so that the store commits them in a few batches.
  */
 function platformOf(platform: Platform, index: number): Platform {
   return {
