@@ -1,6 +1,5 @@
 /** Returns a running cluster to a snapshot. */
 import { rewind } from '../cluster/backup/rewind.ts'
-import { uuid } from '../platform/random.ts'
 import type { Backend } from './backend.ts'
 import type { Snapshot } from './snapshot.ts'
 
@@ -9,7 +8,7 @@ export async function resetCluster(backend: Backend, { objects }: Snapshot): Pro
   const writers = (await backend.status()).map(({ name }) => name).filter((name) => /^[cs]\d+$/.test(name))
   await Promise.all(writers.map((name) => backend.act('kill', name)))
   try {
-    await backend.track(rewind(backend.store(), objects, () => uuid(backend.platform.random)))
+    await backend.track(rewind(backend.platform, backend.store(), objects))
   } finally {
     await Promise.all(writers.map((name) => backend.act('start', name)))
   }

@@ -4,6 +4,7 @@
  */
 import { trusted } from '../../api/meta/json.ts'
 import type { Node, Pod } from '../../api/types.ts'
+import { Slice, type Sliced } from '../../platform/slices.ts'
 import type { KeyValues } from '../../store/index.ts'
 
 /** Without a value, it deletes the key. */
@@ -33,10 +34,24 @@ export function restoredOf(saved: KeyValues): Map<string, Uint8Array> {
 }
 
 /** The same objects without the pods that mount a claim. */
-export function withoutClaimUsers(objects: KeyValues): KeyValues {
+export function* withoutClaimUsers(objects: KeyValues): Sliced<KeyValues> {
   const mountsClaim = (value: Uint8Array) =>
     parse<Pod>(value)?.spec?.volumes?.some((volume) => volume.persistentVolumeClaim ?? volume.ephemeral)
-  return new Map([...objects].filter(([key, value]) => !key.startsWith(podPrefix) || !mountsClaim(value)))
+  const others = new Map(objects)
+  yield* forEach(
+    objects,
+    (key, value) => key.startsWith(podPrefix) && mountsClaim(value) && others.delete(key),
+  )
+  return others
+}
+
+/** The supervisor is also the load balancer, so it must not parse a whole cluster in one turn. */
+function* forEach(objects: KeyValues, visit: (key: string, value: Uint8Array) => unknown): Sliced {
+  const slice = new Slice()
+  for (const [key, value] of objects) {
+    visit(key, value)
+    if (slice.isSpent(value.length)) yield
+  }
 }
 
 function isIgnored(key: string, value: Uint8Array): boolean {
@@ -45,12 +60,12 @@ function isIgnored(key: string, value: Uint8Array): boolean {
 }
 
 /** Returns rounds of writes. Those of one round are independent, and one round follows the other. */
-export function planRewind(
+export function* planRewind(
   current: KeyValues,
   saved: KeyValues,
   newUid: () => string,
-): readonly (readonly Write[])[] {
-  const wanted = withRunningParts(current, saved, newUid)
+): Sliced<readonly (readonly Write[])[]> {
+  const wanted = yield* withRunningParts(current, saved, newUid)
   const isKept = (key: string, value: Uint8Array) => {
     if (isIgnored(key, value)) return true
     if (volatile.test(key)) return saved.has(key) && !elections.test(key)
@@ -59,11 +74,13 @@ export function planRewind(
     if (other === undefined) return false
     return published.test(key) || Buffer.compare(other, value) === 0 || uidOf(other) === uidOf(value)
   }
-  const deletes = [...current].flatMap(([key, value]) => (isKept(key, value) ? [] : { key }))
+  const deletes: Write[] = []
+  yield* forEach(current, (key, value) => isKept(key, value) || deletes.push({ key }))
   const deleted = new Set(deletes.map(({ key }) => key))
-  const puts = [...wanted].flatMap(([key, value]) => {
+  const puts: Write[] = []
+  yield* forEach(wanted, (key, value) => {
     const found = deleted.has(key) ? undefined : current.get(key)
-    return found && (published.test(key) || Buffer.compare(found, value) === 0) ? [] : { key, value }
+    if (!found || (!published.test(key) && Buffer.compare(found, value) !== 0)) puts.push({ key, value })
   })
   const isFoundation = ({ key }: Write) => foundation.test(key)
   return [
@@ -75,7 +92,7 @@ export function planRewind(
 }
 
 /** The saved objects, with what the kubelets know about their Nodes and pods. */
-function withRunningParts(current: KeyValues, saved: KeyValues, newUid: () => string): KeyValues {
+function* withRunningParts(current: KeyValues, saved: KeyValues, newUid: () => string): Sliced<KeyValues> {
   const wanted = restoredOf(saved)
   for (const [key, value] of current) {
     if (!key.startsWith(nodePrefix) || !current.has(nodeLeasePrefix + key.slice(nodePrefix.length))) continue
@@ -83,17 +100,18 @@ function withRunningParts(current: KeyValues, saved: KeyValues, newUid: () => st
     wanted.set(key, live && old ? encode(nodeAfterReset(live, old)) : value)
   }
   const renamed = new Map<string, string>()
-  for (const [key, value] of wanted) {
+  yield* forEach(wanted, (key, value) => {
     const old = key.startsWith(podPrefix) ? parse<Pod>(value) : undefined
-    if (old === undefined) continue
+    if (old === undefined) return
     const pod = podAfterReset(parse<Pod>(current.get(key)), old, newUid)
     wanted.set(key, encode(pod))
     if (pod.metadata?.uid !== old.metadata?.uid) renamed.set(`${old.metadata?.uid}`, `${pod.metadata?.uid}`)
-  }
+  })
   // Claims and EndpointSlices refer to pods by uid.
   const rename = (value: Uint8Array) =>
     Buffer.from(textOf(value).replace(/(?<="uid":")[^"]+/g, (uid) => renamed.get(uid) ?? uid))
-  if (renamed.size > 0) for (const [key, value] of wanted) if (isJson(value)) wanted.set(key, rename(value))
+  if (renamed.size > 0)
+    yield* forEach(wanted, (key, value) => isJson(value) && wanted.set(key, rename(value)))
   return wanted
 }
 

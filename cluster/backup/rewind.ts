@@ -1,4 +1,7 @@
 /** Reads and replaces the objects in a running store. */
+import type { Platform } from '../../platform/platform.ts'
+import { uuid } from '../../platform/random.ts'
+import { completeInTurns } from '../../platform/slices.ts'
 import { prefixEnd, type StoreClient } from '../../store/client/index.ts'
 import type { KeyValues } from '../../store/index.ts'
 import { planRewind, type Write } from './rewind-plan.ts'
@@ -25,9 +28,15 @@ export async function readObjects(store: StoreClient): Promise<KeyValues> {
  * second pass removes what their last requests have written meanwhile. Repeating it is safe.
  * @throws StoreError
  */
-export async function rewind(store: StoreClient, saved: KeyValues, newUid: () => string): Promise<void> {
-  for (let pass = 0; pass < 2; pass += 1)
-    for (const round of planRewind(await readObjects(store), saved, newUid)) await writeAll(store, round)
+export async function rewind(
+  { clock, random }: Pick<Platform, 'clock' | 'random'>,
+  store: StoreClient,
+  saved: KeyValues,
+): Promise<void> {
+  for (let pass = 0; pass < 2; pass += 1) {
+    const plan = planRewind(await readObjects(store), saved, () => uuid(random))
+    for (const round of await completeInTurns(clock, plan)) await writeAll(store, round)
+  }
 }
 
 /** Each write has its own revision, because a Kubernetes watch can resume only between revisions. */

@@ -7,7 +7,6 @@
  *     nodes/n1/volumes.old       the replaced ones, which terminating pods may still use
  */
 import { unreachable } from '../../../platform/assert.ts'
-import { uuid } from '../../../platform/random.ts'
 import { completeInTurns } from '../../../platform/slices.ts'
 import { type ByteSource, readSnapshotKeys } from '../../../store/index.ts'
 import { chunksOf, readBackup } from '../../backup/backup-file.ts'
@@ -116,11 +115,12 @@ function pruneUndoBackups({ platform: { files }, paths }: ManagedCluster, { path
 /** A container keeps the directory that it has mounted, so each pod with a claim must start again. */
 async function replace(managed: ManagedCluster): Promise<void> {
   const { platform } = managed
-  const { files, disk, random } = platform
+  const { files, disk, clock } = platform
   const { snapshot, volumes } = await readBackup(platform, stagedPath(managed))
   const store = openStoreOf(platform, managed)
   try {
-    if (volumes?.size) await rewind(store, withoutClaimUsers(await readObjects(store)), () => uuid(random))
+    if (volumes?.size)
+      await rewind(platform, store, await completeInTurns(clock, withoutClaimUsers(await readObjects(store))))
     for (const directory of volumeDirectories(managed).values()) {
       if (!files.exists(`${directory}.next`)) continue
       if (files.exists(directory) && !files.exists(`${directory}.old`))
@@ -129,7 +129,7 @@ async function replace(managed: ManagedCluster): Promise<void> {
       disk.rename(`${directory}.next`, directory)
       disk.syncDirectory(directory.slice(0, directory.lastIndexOf('/')))
     }
-    await rewind(store, await completeInTurns(platform.clock, readSnapshotKeys(snapshot)), () => uuid(random))
+    await rewind(platform, store, await completeInTurns(clock, readSnapshotKeys(snapshot)))
   } finally {
     await store.close()
   }
