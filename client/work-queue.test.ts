@@ -98,3 +98,11 @@ t.test('a held queue releases its latest keys first, and lets new ones overtake 
   t.same([keys.length, new Set(keys).size], [101, 101])
   t.same(keys.slice(15, 18), ['old 0', 'new', 'old 1'])
 })
+
+t.test('a cancelled delay never adds its key', async (t) => {
+  const { world, queue } = newQueue()
+  for (const key of ['deleted', 'kept']) queue.addAfter(key, 10)
+  queue.cancelDelay('deleted')
+  await world.run(100)
+  t.same([queue.length, await queue.next()], [1, 'kept'])
+})

@@ -1,5 +1,6 @@
 /** Tests admission webhooks through the API, against a test webhook server. */
 import t from 'tap'
+import { createNodeMetrics } from '../../../platform/node/metrics.ts'
 import { simIdentity, simTokenKey, SimWorld } from '../../../platform/sim/index.ts'
 import { readBody } from '../../pipeline/read-body.ts'
 import { definitionOf } from '../../custom-resources/definitions.fixture.ts'
@@ -23,7 +24,9 @@ type Respond = (request: Body, path: string) => HookResponse | Promise<HookRespo
 /** Starts an API server, and a webhook server at `hook:8443` that records its requests. */
 async function started(respond: Respond): Promise<{ world: ServerWorld; received: Body[] }> {
   const simulation = { world: new SimWorld(3n), identity: simIdentity, tokenKey: simTokenKey }
-  const world = await new ServerWorld(simulation).start()
+  const world = new ServerWorld(simulation)
+  world.metrics = createNodeMetrics()
+  await world.start()
   const received: Body[] = []
   await world.settle(
     world.platformOn('hook').network.listenHttp({
@@ -279,6 +282,18 @@ void t.test('webhooks match by selector, condition and equivalent version', asyn
     version: 'v1',
     kind: 'HorizontalPodAutoscaler',
   })
+  await world.close()
+})
+
+void t.test('the metric series of a webhook are removed with it', async (t) => {
+  const { world } = await started(() => ({ allowed: true }))
+  const hasSeries = async () => (await world.call('GET', '/metrics')).text.includes('name="brief.')
+  await configure(world, 'Validating', [webhook('brief')])
+  await world.call('POST', `${core}/configmaps`, configMap('first'))
+  t.ok(await hasSeries())
+  await world.call('DELETE', `${configurations}/validatingwebhookconfigurations/c`)
+  await world.call('POST', `${core}/configmaps`, configMap('second'))
+  t.notOk(await hasSeries())
   await world.close()
 })
 
