@@ -56,7 +56,8 @@ export async function live(
     await life.begin()
     await story(life, machine)
   } catch (error) {
-    if (error instanceof LifeViolation) simulation.violate(error.oracle, error.message)
+    if (error instanceof LifeViolation)
+      simulation.violate(error.oracle, error.message.slice(error.oracle.length + 2))
     else simulation.violate('crash', (error instanceof Error && error.stack) || messageOf(error))
   }
 }

@@ -131,8 +131,8 @@ export class Races {
     }
   }
 
-  #get({ role, author }: Sender, request: Request, send: () => Promise<unknown>): Promise<unknown> {
-    const site = siteOf(author, 'get', request)
+  #get(sender: Sender, request: Request, send: () => Promise<unknown>): Promise<unknown> {
+    const site = siteOf(sender.author, 'get', request)
     const counter = sitePrefixes.get + site
     const isGone = this.#rival.canRestore(subjectOf(request))
     const hold: Hold = (meanwhile) => meanwhile().then(send)
@@ -142,7 +142,7 @@ export class Races {
     const response =
       (isGone && this.#aim === counter
         ? this.#raceOnAim('replace', request, hold).finally(removeAgain)
-        : this.#race(role, site, request, hold)) ?? send()
+        : this.#race(sender, site, request, hold)) ?? send()
     if (isGone)
       count(
         counter,
@@ -151,15 +151,15 @@ export class Races {
     return response
   }
 
-  #write({ role, author }: Sender, write: Write, send: () => Promise<unknown>): Promise<unknown> {
-    const site = siteOf(author, write.verb, write)
+  #write(sender: Sender, write: Write, send: () => Promise<unknown>): Promise<unknown> {
+    const site = siteOf(sender.author, write.verb, write)
     const counter = sitePrefixes.write + site
     const isGuarded = isLogged(write.kind) && write.verb !== 'create' && hasPrecondition(write)
     const hold: Hold = (meanwhile) => this.#holdWrite(write, send, meanwhile)
     const response =
       (isGuarded && this.#aim === counter
         ? this.#raceOnAim(preconditionOf(write, 'resourceVersion') ? 'touch' : 'replace', write, hold)
-        : this.#race(role, site, write, hold)) ?? send()
+        : this.#race(sender, site, write, hold)) ?? send()
     // A patch that names another uid fails validation.
     const isStopped = (error: unknown): boolean => isConflict(error) || failedValidation(error)
     if (isGuarded)
@@ -191,7 +191,7 @@ export class Races {
   }
 
   /** Undefined if this request has no race. */
-  #race(role: string, site: string, request: Request, hold: Hold): Promise<unknown> | undefined {
+  #race({ role, process }: Sender, site: string, request: Request, hold: Hold): Promise<unknown> | undefined {
     const { kind, namespace, body } = request
     // A delay in kube-system would cost a leader its Lease, which other faults do.
     if (!isLogged(kind) || namespace?.startsWith('kube-') || !this.#hasRace(site)) return undefined
@@ -203,6 +203,8 @@ export class Races {
       this.#stepOf(pick(random, firstChanges), subject),
       this.#stepOf(pick(random, secondChanges), relative),
     ]
+    // Its successor inherits the stale view, and does not know what it has written.
+    if (random.int(10) === 0) steps.push(() => this.#depose(process.name))
     const position = pick(random, [0, 1, 1, 2])
     const run = async (some: typeof steps): Promise<void> => {
       for (const step of some) await step()
@@ -273,11 +275,12 @@ export class Races {
     }
   }
 
-  /** Resolves when another process has taken the Lease. */
+  /** If the process leads, resolves when another has taken its Lease. */
   async #depose(name: string): Promise<void> {
     const { world, slots, roles } = this.#simulation
     const leaders = (): readonly string[] => roles.get('lease-holders')?.() ?? []
     const [before, slot, startMs] = [leaders(), slots.get(name), world.nowMs]
+    if (!before.includes(name) || !this.#options.faults.isActive('race')) return
     const how = pick(this.#random, ['stop', 'stop', 'kill', 'pause'] as const)
     world.log('world', 'race', `${how} ${name}`)
     const undo = how === 'pause' ? slot?.pause() : slot?.takeDown(how)
