@@ -75,11 +75,11 @@ function hasUsableClaims(objects: ObjectLog, pod: Persisted<Pod>): boolean {
   })
 }
 
-/** As in Kubernetes, a pod cannot use the claim that was generated for it unless it owns that claim. */
-function hasForeignClaim(objects: ObjectLog, { metadata, status }: Persisted<Pod>): boolean {
+/** As in Kubernetes, a pod waits while its generated claim is terminating or has another owner. */
+function hasUnusableDeviceClaim(objects: ObjectLog, { metadata, status }: Persisted<Pod>): boolean {
   return (status?.resourceClaimStatuses ?? []).some(({ resourceClaimName }) => {
     const claim = objects.get(resourceClaims, `${metadata.namespace}/${resourceClaimName}`)
-    return claim !== undefined && controllerOf(claim)?.uid !== metadata.uid
+    return claim !== undefined && (!isLive(claim) || controllerOf(claim)?.uid !== metadata.uid)
   })
 }
 
@@ -148,7 +148,7 @@ export const schedulerInvariant: Invariant = {
   findWork: (objects) => {
     const active = objects.list(pods).filter(isPodActive)
     return firstProblem(active, (pod) => {
-      if (nodeOf(pod) !== '' || pod.spec?.schedulingGates?.length || hasForeignClaim(objects, pod))
+      if (nodeOf(pod) !== '' || pod.spec?.schedulingGates?.length || hasUnusableDeviceClaim(objects, pod))
         return undefined
       const condition = findCondition(pod.status?.conditions, 'PodScheduled')
       if (!condition) return 'does not say why it is pending'
