@@ -23,6 +23,8 @@ import type { TraceEntry } from './types.ts'
 const tickMs = 25
 /** A tick that was stretched by a stall of this process counts as no more than this. */
 const tickMsMax = 100
+/** How many times longer than its counted ticks a pause is believed to be. */
+const pauseStretchMax = 1.5
 const announcedDelayMsMax = 120_000
 const traceEntriesMax = 20_000
 const crowding =
@@ -85,6 +87,8 @@ export class Monitor {
   #isIdle = false
   /** Idle time since the controller's last request, apart from bookkeeping. */
   #silentMs = 0
+  /** When that request arrived, or an object last changed. */
+  #lastEventMs = 0
   /** Idle time in this step since a compared field changed. */
   #unchangedMs = 0
   #snapshot: Snapshot | undefined
@@ -228,8 +232,14 @@ export class Monitor {
     this.isConnected = true
     this.#append({ type: 'request', request })
     if (!isBookkeeping(resource) && !request.isLock && verb !== 'watch') {
-      this.step.pauseMs = Math.max(this.step.pauseMs, Math.min(this.#silentMs, this.quietMs))
+      // A timer also runs while a busy machine keeps ticks from counting.
+      const pauseMs = Math.min(
+        request.atMs - this.#lastEventMs,
+        pauseStretchMax * Math.min(this.#silentMs, this.quietMs),
+      )
+      this.step.pauseMs = Math.max(this.step.pauseMs, pauseMs)
       this.#silentMs = 0
+      this.#lastEventMs = request.atMs
     }
     const key = `${verb} ${isBookkeeping(resource) ? resource : url.split('?')[0]}`
     if (!this.#seenRequests.has(key)) this.markActive()
@@ -259,6 +269,7 @@ export class Monitor {
     } else this.#markChanged()
     if (type === 'created') this.#creations.set(object.metadata.uid, this.#stepIndex)
     this.quietMs = 0
+    this.#lastEventMs = this.#parts.proxy.elapsedMs
     this.#snapshot = undefined
     this.idsByUid.set(object.metadata.uid, id)
     this.step.churn.set(id, { count: (this.step.churn.get(id)?.count ?? 0) + 1, last })
