@@ -130,10 +130,10 @@ function securityContextOf(
   const [user = '', imageGroup = ''] = spec.user.split(':')
   const group = spec.group ?? (/^\d+$/.test(imageGroup) ? Number(imageGroup) : undefined)
   const types = { 'runtime-default': 'RuntimeDefault', unconfined: 'Unconfined' } as const
-  // The runtime puts CAP_ in front of each name.
-  const bare = (names: readonly string[]) => names.map((name) => name.replace(/^CAP_/i, ''))
+  // The runtime puts CAP_ in front of each name. One that has it already grants nothing, but must still drop.
+  const drop = security.droppedCapabilities.map((name) => name.replace(/^CAP_/i, ''))
   return {
-    capabilities: { add: bare(security.addedCapabilities), drop: bare(security.droppedCapabilities) },
+    capabilities: { add: security.addedCapabilities, drop },
     privileged: security.isPrivileged,
     namespaces: {
       ...sandbox.linux?.securityContext?.namespaces,
