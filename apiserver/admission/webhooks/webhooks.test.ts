@@ -288,7 +288,7 @@ void t.test('webhooks match by selector, condition and equivalent version', asyn
 void t.test('the metric series of a webhook are removed with it', async (t) => {
   const { world } = await started(() => ({ allowed: true }))
   const hasSeries = async () => (await world.call('GET', '/metrics')).text.includes('name="brief.')
-  await configure(world, 'Validating', [webhook('brief')])
+  await configure(world, 'Validating', [webhook('brief', {})])
   await world.call('POST', `${core}/configmaps`, configMap('first'))
   t.ok(await hasSeries())
   await world.call('DELETE', `${configurations}/validatingwebhookconfigurations/c`)
