@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { layers } from './generator.ts'
+import { type Layers, layers } from './generator.ts'
 import { Unpackers } from './unpackers.ts'
 
 t.setTimeout(3_600_000)
@@ -13,5 +13,8 @@ t.test('500 fresh images unpack as under containerd', { timeout: 3_600_000 }, as
     const differences = await unpackers.differences(one, await unpackers.treeOfContainerd(one))
     if (differences.length > 0) throw new Error(differences.join('\n'))
   })
-  await t.resolves(fc.assert(agrees, { numRuns: 500, includeErrorInReport: true }))
+  // Two of the deliberate differences meet in this image.
+  const opaque = { type: 'file', name: 'a/.wh..wh..opq' } as const
+  const both: Layers = [[{ type: 'file', name: 'a' }], [{ type: 'directory', name: 'a/a/a' }, opaque]]
+  await t.resolves(fc.assert(agrees, { numRuns: 501, examples: [[both]], includeErrorInReport: true }))
 })

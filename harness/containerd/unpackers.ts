@@ -17,6 +17,7 @@ export type Tree = readonly string[]
 const refused: Tree = ['refused']
 /** containerd accepts each layer alone. Skedia must accept the image, and there is no tree to compare. */
 const refusedTogether: Tree = ['refused together']
+const unrelatedLayer: Layers[number] = [{ type: 'file', name: 'unrelated' }]
 const startTimeoutMs = 60_000
 
 export class Unpackers {
@@ -48,7 +49,10 @@ export class Unpackers {
   async treeOfContainerd(layers: Layers): Promise<Tree> {
     const name = await this.#tryContainerd(layers)
     if (name !== undefined) return this.#list(`ctr --address containerd.sock images mount ${name} "$0" >&2`)
-    for (const one of layers) if ((await this.#tryContainerd([one])) === undefined) return refused
+    // An upper layer must stay one, because containerd unpacks the first layer by other rules.
+    for (const [index, one] of layers.entries())
+      if ((await this.#tryContainerd(index === 0 ? [one] : [unrelatedLayer, one])) === undefined)
+        return refused
     return refusedTogether
   }
 
