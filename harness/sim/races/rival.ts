@@ -108,7 +108,8 @@ export class Rival {
       return client.delete(name, { propagationPolicy: pick(this.#random, this.#policies) })
     if (change === 'disown') return patch({ ownerReferences: null })
     if (change === 'copy') {
-      // The copy is an orphan that the owner could adopt.
+      // The copy is an orphan that the owner could adopt. As in Kubernetes, a revision's would roll out.
+      if (subject.kind.kind === 'ControllerRevision') return undefined
       const { labels, annotations = {} } = original.metadata
       const own = { name: `copy-${this.#changeCount}`, annotations, ...(labels && { labels }) }
       return client.create({ ...original, metadata: own })
