@@ -299,6 +299,13 @@ export const statefulSetInvariant: Invariant = {
           'has an outdated pod',
         ) ??
         unless(
+          objects.get(
+            controllerRevisions,
+            objectKey(set.metadata.namespace, set.status?.updateRevision ?? ''),
+          ),
+          'lacks its revision',
+        ) ??
+        unless(
           observedGeneration === set.metadata.generation && availableReplicas === wanted,
           'has an outdated status',
         )

@@ -235,7 +235,8 @@ export class Host {
         const found = this.#table.get(other)?.process
         return found && { startTicks: found.startTicks }
       },
-      kill: (other, signal) => owner.isAlive && this.signal(other, signal),
+      // Each process leads a group of its own, which a negative pid names.
+      kill: (other, signal) => owner.isAlive && this.signal(Math.abs(other), signal),
     }
   }
 
