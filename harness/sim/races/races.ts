@@ -30,8 +30,8 @@ import type { Simulation } from '../simulation.ts'
 import { type Change, Rival, type RivalOptions, type Subject } from './rival.ts'
 
 const hiddenMs = [30, 30, 300, 300, 1500, 1500, 4000, 7000]
-/** Only for an aimed run, because it triples the cost of a run. Some guards act after half a minute. */
-const longHiddenMs = [...hiddenMs, 45_000]
+/** Only for an aimed run, because it triples the cost of a run. Some guards act after a minute. */
+const longHiddenMs = [...hiddenMs, 100_000]
 /** Longer than a Lease of the simulation. */
 const deposeWithinMs = 4000
 const pollMs = 20
