@@ -85,6 +85,7 @@ export class Monitor {
   readonly #creations = new Map<unknown, number>()
   #stepIndex = -1
   #isIdle = false
+  #leaseUid: string | undefined
   /** Idle time since the controller's last request, apart from bookkeeping. */
   #silentMs = 0
   /** When that request arrived, or an object last changed. */
@@ -102,6 +103,7 @@ export class Monitor {
     }
     proxy.onRequest = (request) => this.#onRequest(request)
     proxy.onWrite = (write) => {
+      if (write.resource === 'leases') this.#leaseUid = write.uid
       if (isBookkeeping(write.resource)) return
       this.step.writes.push(write)
       for (const uid of write.deletedUids) this.#deleteRequests.add(uid)
@@ -191,6 +193,15 @@ export class Monitor {
       return object.kind === 'Pod' ? podDelaysMs(trusted<Pod>(object), this.#parts.podRules) : []
     })
     return delays.length === 0 ? undefined : Math.max(...delays)
+  }
+
+  /** Of the Lease that the controller has written last. 0 if it uses no leader election. */
+  leaseDurationMs(): number {
+    const lease = this.#parts.observer.objects.find(
+      ({ kind, metadata }) => kind === 'Lease' && metadata.uid === this.#leaseUid,
+    )
+    const seconds = Number(valueAt(lease, ['spec', 'leaseDurationSeconds']) ?? 0)
+    return Math.min(seconds * 1000, announcedDelayMsMax)
   }
 
   /** The custom resources whose status says that the controller has not seen their latest spec. */

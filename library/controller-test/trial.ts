@@ -103,7 +103,11 @@ export class Trial {
 
   /** How much longer than usual the controller may take to recover. */
   get #graceMs(): number {
-    return Math.max(this.#monitor.step.announcedDelayMs, this.#relistDelayMs)
+    // A new process may put off what it sees before its election for the duration of the Lease, as Kueue
+    // does.
+    const hasRestarted = this.#injected.some(({ kind }) => kind === 'crash' || kind === 'stale')
+    const electionMs = hasRestarted ? this.#monitor.leaseDurationMs() : 0
+    return Math.max(this.#monitor.step.announcedDelayMs, this.#relistDelayMs, electionMs)
   }
 
   get #injected(): readonly Perturbation[] {

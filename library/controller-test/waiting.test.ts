@@ -171,6 +171,24 @@ t.test('a controller that pauses when it starts is still killed after each write
   })
 })
 
+t.test(
+  'a restarted controller may put off its work for the duration of its Lease',
+  { timeout },
+  async (t) => {
+    const inner = mapMaker(2, 0)
+    const controller: ControllerProgram = async (context) => {
+      const lease = { metadata: { name: 'lock' }, spec: { leaseDurationSeconds: 2 } }
+      await context.client
+        .resource(resources.leases, 'default')
+        .create(lease)
+        .catch(() => context.sleep(2000))
+      if (typeof inner === 'function') await inner(context)
+    }
+    const only = ['crash:1:create:configmaps:1']
+    t.equal((await testController({ ...common, controller, scenario: [create], only })).result, 'held')
+  },
+)
+
 t.test('a test that ends while shrinking keeps the smallest case', { timeout }, async (t) => {
   // No write of the fault-free runs points to the cause.
   const controller = onBoats(async (_, context) => {
