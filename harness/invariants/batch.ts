@@ -43,12 +43,18 @@ function countingProblem(before: Job, after: Job, objects: ObjectLog): Problem {
     (status?.[outcome] ?? 0) + (status?.uncountedTerminatedPods?.[outcome]?.length ?? 0)
   const ever = ownedBy(objects.versions(pods, after.metadata.namespace, 0), after.metadata.uid)
   const [succeeded, failed] = [total(after, 'succeeded'), total(after, 'failed')]
-  const failedMax = countUids(
-    isEnding(after) ? ever : ever.filter((pod) => pod.status?.phase === 'Failed' || !isLive(pod)),
-  )
+  // As in Kubernetes, an adoption restores the tracking finalizer, so a pod that was counted counts again.
+  const readopted = objects
+    .changesOf(pods)
+    .flatMap(({ before: orphan, after: pod }) =>
+      orphan && !controllerOf(orphan) && pod && isPodTerminal(pod) && isControlledBy(pod, after) ? [pod] : [],
+    )
+  const failedMax =
+    readopted.filter((pod) => !isSucceeded(pod)).length +
+    countUids(isEnding(after) ? ever : ever.filter((pod) => pod.status?.phase === 'Failed' || !isLive(pod)))
   return (
     unless(
-      succeeded <= countUids(ever.filter(isSucceeded)),
+      succeeded <= countUids(ever.filter(isSucceeded)) + readopted.filter(isSucceeded).length,
       `counts ${succeeded} succeeded pods, which it never had`,
     ) ??
     unless(failed <= failedMax, `counts ${failed} failed pods, which it never had`) ??
