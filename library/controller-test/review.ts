@@ -57,16 +57,12 @@ export function reviewOf(baseline: Baseline): Review {
   else if (ignoresSamples) doubts.push('the controller did not react to the samples, so nothing was tested')
   if (!hasWrites && requests.some(({ resource }) => resource === 'leases'))
     notes.push('the controller uses leader election; check that no other process holds its Lease')
-  const hasJob = baseline.config.samples?.some(({ kind }) => kind === 'Job') ?? false
   return {
     lines,
     doubts,
     notes,
     isTestable: hasWrites && !isBlocked && !ignoresSamples,
-    obstacle:
-      (lacksStub && 'the controller cannot reach its pods') ||
-      (unplaced.length > 0 && 'a pod has no node') ||
-      (hasJob && 'a Job among the samples keeps running under settings that would not let it start'),
+    obstacle: lacksStub ? 'the controller cannot reach its pods' : unplaced.length > 0 && 'a pod has no node',
   }
 }
 

@@ -188,7 +188,10 @@ class Search {
     if (isStaged && !((await this.#record(lastRecordedStep)) && (await this.#crashFirstSteps())))
       return this.#shrinkAll()
     const review = await this.#record(lastGoodStep)
-    if (review) await this.#explore(this.#outline?.holdsPods ? 'the pods are kept unready' : review.obstacle)
+    // A Job that was kept running also runs under settings that would not have let it start.
+    const { holdsPods, holdsJobs } = this.#outline ?? {}
+    const hold = (holdsPods && 'the pods are kept unready') || (holdsJobs && 'the Jobs are kept running')
+    if (review) await this.#explore(hold || review.obstacle)
     await this.#shrinkAll()
   }
 

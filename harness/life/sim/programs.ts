@@ -60,10 +60,6 @@ export const models: Readonly<Record<string, Model>> = {
     if (!disk.faults.isReadOnly) disk.syncAll()
   },
   sha256sum: ({ files, crypto }, { args }) => toHex(crypto.digest(files.readBytes(args[1] ?? ''))),
-  cp: ({ files }, call) => {
-    const [from = '', to = ''] = operands(call)
-    files.write(to, files.readBytes(from))
-  },
   rm: ({ files }, call) => files.remove(operands(call)[0] ?? ''),
   du: ({ disk }, call) => {
     const sizeOf = (path: string) =>
