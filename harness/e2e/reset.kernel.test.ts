@@ -91,7 +91,9 @@ void t.test('a reset that is killed is undone or finished', options, async (t) =
 })
 
 void t.test('a backup refuses volumes that keep changing', options, async (t) => {
-  await inPod('(while :; do echo x >> /data/log; done) >/dev/null 2>&1 &')
+  // Two copies of a small volume can both fall into one moment in which the writer has no CPU.
+  await inPod('dd if=/dev/zero of=/data/filler bs=1M count=64')
+  await inPod('(while :; do echo x >> /data/log; done) >/dev/null 2>&1 & until [ -s /data/log ]; do :; done')
   t.match(await cluster.skedia('backup', `${backup}.2`, '--volumes'), { stderr: /a pod keeps writing/ })
   t.notOk(existsSync(`${backup}.2`))
   t.match(await cluster.skedia('reset', backup), { code: 0 }, 'but they do not prevent a reset')
