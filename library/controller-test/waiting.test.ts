@@ -96,7 +96,7 @@ t.test(
   },
 )
 
-t.test('a handler that fails for ever is judged by what it leaves missing', { timeout }, async (t) => {
+t.test('a handler that keeps failing is judged by what it leaves missing', { timeout }, async (t) => {
   const controller = onBoats(async (_, context) => {
     const maps = context.client.resource(resources.configMaps, 'default')
     for (let retries = 1; ; retries += 1) {
