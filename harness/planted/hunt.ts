@@ -2,6 +2,8 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { createNodePlatform } from '../../platform/node/platform.ts'
+import { quoted } from '../../platform/shell-words.ts'
+import { writeRun } from '../report/run-directory.ts'
 import { type Batch, type Outcome, runBatch } from '../sim/batch.ts'
 import { type Bug, buildMutant } from './patch.ts'
 
@@ -42,7 +44,11 @@ export async function hunt(
 /** @throws if this outcome of unmodified code is a violation */
 export function requireHeld({ result, layer, seed, run }: Outcome): void {
   if (result !== 'violated') return
-  const command = `npm run sim -- --layer ${layer} --seeds 1 --base ${seed}`
+  const { files } = createNodePlatform({ component: 'planted', logLevel: 'error' })
+  // An aimed or shrunk scenario is not the one of its seed.
+  const command = run
+    ? `npm run sim -- --scenario ${quoted(writeRun(files, resolve('runs'), `sim-${layer}-${seed}`, run))}/run.json`
+    : `npm run sim -- --layer ${layer} --seeds 1 --base ${seed}`
   throw new Error(`the unmodified code fails: ${command}\n${run?.verdict.violations[0]?.message ?? ''}`)
 }
 
