@@ -7,10 +7,11 @@
  *     steps     the rival changes the subject, and then a relative of the subject
  *     request   goes before, between or after the steps
  *
- * A change by a user, or by the rival, can also be hidden from one component.
- * On a real apiserver a write waits between its checks and its commit, and its sender may be deposed
- * meanwhile. Rare requests are preferred: the chance of a race falls with each request of the same *site*,
- * which is its author, verb and resource.
+ * A change by a user, or by the rival, can also be hidden from one component. On a real apiserver a write
+ * waits between its checks and its commit, and its sender may be deposed meanwhile.
+ *
+ * Rare requests are preferred: the chance of a race falls with each request of the same *site*, which is its
+ * author, verb and resource.
  */
 import type { Kind } from '../../../api/kind.ts'
 import { failedValidation, isConflict } from '../../../api/meta/status.ts'
@@ -30,7 +31,7 @@ import type { Simulation } from '../simulation.ts'
 import { type Change, Rival, type RivalOptions, type Subject } from './rival.ts'
 
 const hiddenMs = [30, 30, 300, 300, 1500, 1500, 4000, 7000]
-/** Only for an aimed run, because it triples the cost of a run. Some guards act after a minute. */
+/** Only for an aimed run, because it makes a run much longer. Some guards act only after a minute. */
 const longHiddenMs = [...hiddenMs, 100_000]
 /** Longer than a Lease of the simulation. */
 const deposeWithinMs = 4000
