@@ -31,6 +31,7 @@ export type WriteFaultKind = 'crash' | 'lose' | 'conflict'
 export interface Write {
   readonly verb: string
   readonly resource: string
+  readonly name: string
   /** Of the object. The response to a deletion may lack the kind. */
   readonly kind: string | undefined
   readonly uid: string | undefined
@@ -41,9 +42,12 @@ export interface Write {
   readonly viewRevision: number
 }
 
+/** With a `name`, only the writes to that object count. */
+type NamedSelector = WriteSelector & { readonly name?: string | undefined }
+
 interface WriteFault {
   readonly kind: WriteFaultKind
-  readonly selector: WriteSelector
+  readonly selector: NamedSelector
   /** Matching writes still to come, including the one that is hit. */
   remaining: number
   hasFired: boolean
@@ -117,7 +121,7 @@ export class FaultProxy {
     return this.#inFlight > 0
   }
 
-  arm(kind: WriteFaultKind, selector: WriteSelector = {}): ArmedFault {
+  arm(kind: WriteFaultKind, selector: NamedSelector = {}): ArmedFault {
     const { verb, resource, nth = 1 } = selector
     if (resource !== undefined) checkResource(resource)
     if (verb !== undefined && !writeVerbs.includes(verb))
@@ -242,6 +246,7 @@ export class FaultProxy {
     this.onWrite({
       verb,
       resource,
+      name: record.name,
       kind: body.kind,
       uid: uidsIn(body)[0],
       canConflict,
@@ -254,8 +259,10 @@ export class FaultProxy {
 
   /** Counts a write against the faults that match it. Returns true if the client must not see its result. */
   #fire(matching: readonly WriteFault[], record: RequestRecord): boolean {
-    for (const fault of matching) fault.remaining -= 1
-    const due = matching.filter(
+    // Only the response to a creation has told the name.
+    const counted = matching.filter(({ selector: { name = record.name } }) => name === record.name)
+    for (const fault of counted) fault.remaining -= 1
+    const due = counted.filter(
       (fault) => fault.kind !== 'conflict' && fault.remaining === 0 && this.#armed.delete(fault),
     )
     if (due.length === 0) return false

@@ -2,8 +2,9 @@
  * Turns a failing run into a finding: it is reproduced, compared with one more fault-free run, and then
  * shrunk. A failure that does not survive the first two makes the result inconclusive.
  */
+import type { Write } from '../clients/fault-proxy.ts'
 import type { Baseline } from './baseline.ts'
-import { groupOf, type Perturbation } from './perturbation.ts'
+import { groupOf, parsePerturbation, type Perturbation } from './perturbation.ts'
 import { haveCommonProblem } from './problems.ts'
 import { ignoreFlags, problemTitle, tally } from './report-text.ts'
 import type { TrialResult } from './trial.ts'
@@ -15,7 +16,8 @@ const reproduceRunsMax = 3
 const shrinkRunsMax = 12
 
 /** Returns the confirming run, or the reason for doubt. */
-export async function confirm(baseline: Baseline, failed: TrialResult): Promise<TrialResult | string> {
+export async function confirm(baseline: Baseline, result: TrialResult): Promise<TrialResult | string> {
+  const failed = { ...result, injected: result.injected.map((one) => withName(baseline, result, one)) }
   if (isCertain(failed)) return failed
   const [title, advice] = [titleOf(baseline.findingOf(failed)), timingAdvice(baseline, failed)]
   const [isExplained, again] = await Promise.all([baseline.explains(failed), reproduce(baseline, failed)])
@@ -73,22 +75,45 @@ async function reproduce(baseline: Baseline, failed: TrialResult): Promise<Trial
   return undefined
 }
 
+/** The order of writes varies between runs, so a fault is tied to the object that it hit. */
+function withName(baseline: Baseline, { steps }: TrialResult, one: Perturbation): Perturbation {
+  if ((one.kind !== 'crash' && one.kind !== 'lose') || one.name) return one
+  const { writes = [] } = steps[one.step] ?? {}
+  const hit = writes.filter((write) => isAlike(write, one))[one.nth - 1]
+  const id = hit && `${one.kind}:${selectorOf(baseline, one.step, writes, hit)}`
+  return id ? parsePerturbation(id, baseline.config.steps.length) : one
+}
+
+/** The part of a perturbation's id that selects a write. It omits a name that is generated or obvious. */
+function selectorOf({ references }: Baseline, step: number, writes: readonly Write[], write: Write): string {
+  const { verb, resource, name } = write
+  const isNamed = references.every(({ steps }) => {
+    const names = new Set(steps[step]?.writes.flatMap((other) => (isAlike(other, write) ? other.name : [])))
+    return names.size > 1 && names.has(name)
+  })
+  const counted = writes.filter((other) => isAlike(other, write) && (!isNamed || other.name === name))
+  return [step, verb, resource, counted.indexOf(write) + 1, ...(isNamed ? [name] : [])].join(':')
+}
+
+function isAlike(write: Write, { verb, resource }: Pick<Write, 'verb' | 'resource'>): boolean {
+  return write.verb === verb && write.resource === resource
+}
+
 /** The faults around the first write that a fault-free run makes to an object that is now wrong. */
-function suspectsOf({ references }: Baseline, { injected, steps, problems }: TrialResult): Run {
+function suspectsOf(baseline: Baseline, { injected, steps, problems }: TrialResult): Run {
   const step = steps.length - 1
-  const { writes = [], idsByUid } = references[0]?.steps[step] ?? {}
   const subjects = problems.filter(({ type }) => type === problems[0]?.type).map(({ subject }) => subject)
-  const first = writes.findIndex(({ uid }) => subjects.includes(idsByUid?.get(uid) ?? ''))
-  if (first === -1) return []
-  const faultOn = (at: number, shift = 0): Perturbation | undefined => {
-    const { verb, resource } = writes[at] ?? {}
-    const nth = writes.slice(0, at + 1).filter((one) => one.verb === verb && one.resource === resource).length
-    return injected.find(({ id }) => id.endsWith(`:${step}:${verb}:${resource}:${nth + shift}`))
-  }
-  const likeliest = problems[0]?.type === 'missing' ? first - 1 : first
-  // The order of writes varies between runs, so the same write may have a neighbouring number.
-  const suspects = [faultOn(likeliest), faultOn(likeliest, 1), faultOn(likeliest, -1), faultOn(likeliest - 1)]
-  return [...new Set(suspects)].filter((one) => one !== undefined)
+  const distances = problems[0]?.type === 'missing' ? [1, 2] : [0, 1]
+  const suspects = distances.flatMap((distance) =>
+    baseline.references.flatMap((reference) => {
+      const { writes = [], idsByUid } = reference.steps[step] ?? {}
+      const first = writes.findIndex(({ uid }) => subjects.includes(idsByUid?.get(uid) ?? ''))
+      const write = writes[first - distance]
+      const selector = write && selectorOf(baseline, step, writes, write)
+      return injected.find(({ id, kind }) => id === `${kind}:${selector}`) ?? []
+    }),
+  )
+  return [...new Set(suspects)]
 }
 
 /** Delta debugging. These runs wait only briefly for a recovery, because the outcome is confirmed later. */

@@ -2,6 +2,7 @@
  * Derives perturbations from what a controller did in a fault-free run. Their ids appear in replay commands:
  *
  *     crash:2:create:secrets:1     also lose, conflict: step, verb, resource, nth such write in the step
+ *     crash:2:create:secrets:1:tls also lose: the nth such write to the object of that name
  *     delay:2:pods                 also expire, skip: step, resource
  *     stale:4:3                    restart after step 4 with the view of step 3, before its first write
  *     stale:4:3:secrets:1          the same, before its nth deletion of that resource
@@ -32,7 +33,13 @@ export type Perturbation = {
   /** For `stale`. Such a run is judged only by its deletions, so it has no other faults. */
   readonly isCustomOnly?: boolean
 } & (
-  | { readonly kind: WriteFaultKind; readonly verb: string; readonly resource: string; readonly nth: number }
+  | {
+      readonly kind: WriteFaultKind
+      readonly verb: string
+      readonly resource: string
+      readonly nth: number
+      readonly name?: string
+    }
   | { readonly kind: 'delay' | 'expire' | 'skip'; readonly resource: string }
   | {
       readonly kind: 'stale'
@@ -202,13 +209,14 @@ export function groupOf(one: Perturbation): string {
 export function parsePerturbation(id: string, stepCount: number): Perturbation {
   const isCustomOnly = /^stale:.*:custom$/.test(id)
   const [kind, stepText = '', ...rest] = id.split(':').slice(0, isCustomOnly ? -1 : undefined)
-  const [first = '', resource = '', nth = ''] = rest
+  const [first = '', resource = '', nth = '', ...nameParts] = rest
   const step = Number(stepText)
   if (/^\d+$/.test(stepText) && step < stepCount - (kind === 'skip' ? 1 : 0)) {
+    const name = nameParts.join(':')
+    const isWrite = /^[1-9]\d*$/.test(nth) && writeVerbs.includes(first)
     const hasNth = rest.length === 3 && /^[1-9]\d*$/.test(nth)
-    const isWrite = hasNth && writeVerbs.includes(first)
-    if (isWrite && (kind === 'crash' || kind === 'lose' || kind === 'conflict'))
-      return { id, kind, step, verb: first, resource, nth: Number(nth) }
+    if (isWrite && (kind === 'crash' || kind === 'lose' || (kind === 'conflict' && hasNth)))
+      return { id, kind, step, verb: first, resource, nth: Number(nth), ...(name && { name }) }
     if (rest.length === 1 && (kind === 'delay' || kind === 'expire' || kind === 'skip'))
       return { id, kind, step, resource: first }
     const deletion = hasNth ? { resource, nth: Number(nth) } : undefined
@@ -221,7 +229,9 @@ export function parsePerturbation(id: string, stepCount: number): Perturbation {
 export function describePerturbation(one: Perturbation, steps: readonly ScenarioStep[]): string {
   const step = steps[one.step]?.name
   const write =
-    'verb' in one ? `"${one.verb} ${one.resource}"${one.nth > 1 ? ` number ${one.nth}` : ''} in ${step}` : ''
+    'verb' in one
+      ? `"${one.verb} ${one.resource}${one.name ? ` ${one.name}` : ''}"${one.nth > 1 ? ` number ${one.nth}` : ''} in ${step}`
+      : ''
   switch (one.kind) {
     case 'crash':
       return `the controller was killed right after ${write}, and restarted`

@@ -86,7 +86,8 @@ class Search {
   readonly #doubts = new Set<string>()
   readonly #notes = new Set<string>()
   readonly #confirmed: Confirmed[] = []
-  readonly #durationsMs: number[] = []
+  /** Without the runs that crash the controller many times, which take much longer than the rest. */
+  readonly #usualDurationsMs: number[] = []
   readonly #attempted = new Set<string>()
   readonly #injected = new Set<string>()
   /** One failure is investigated at a time, so that the next one can be recognized as the same. */
@@ -98,6 +99,8 @@ class Search {
   #planned: Run | undefined
   #runs = { total: 0, started: 0, done: 0 }
   #isStopped = false
+  /** The duration of the first run with faults. */
+  #firstRunMs: number | undefined
   #reportedLines = 0
   /** The last step that a finished run with faults was to reach. */
   #testedStep = -1
@@ -264,7 +267,7 @@ class Search {
     const crashes = this.#baseline
       .perturbations()
       .filter(({ id, kind }) => kind === 'crash' && !this.#attempted.has(id))
-    const crashMs = (this.#durationsMs[0] ?? 0) / (this.#attempted.size || 1) / runner.placement.jobs
+    const crashMs = (this.#firstRunMs ?? 0) / (this.#attempted.size || 1) / runner.placement.jobs
     const nextMs = Math.max((references.length < 2 ? 3 : 2) * runMs, crashes.length * crashMs)
     const laterMs = lastRecordedStep < lastGoodStep ? (runner.placement.jobs > 1 ? 3 : 4) * wholeMs : 0
     this.#budget.expect(nextMs + laterMs, nextMs)
@@ -394,7 +397,8 @@ class Search {
         const label = `run ${this.#runs.started} of ${this.#runs.total}${this.#timeLeft()}: ${labelOf(run)}`
         const isBatch = batches.includes(run)
         const { durationMs, unreached } = await this.#try(label, run, isBatch ? undefined : run.at(-1)?.step)
-        this.#durationsMs.push(durationMs)
+        this.#firstRunMs ??= durationMs
+        if (!isBatch || run[0]?.kind !== 'crash') this.#usualDurationsMs.push(durationMs)
         this.#runs.done += 1
         if (!isBatch && unreached.length > 0 && unreached.length < run.length) {
           queue.push(unreached)
@@ -405,9 +409,9 @@ class Search {
     await Promise.all(Array.from({ length: this.#baseline.runner.placement.jobs }, work))
   }
 
-  /** From the median, because the few runs with many faults or a failure take much longer than the rest. */
+  /** From the median, because the few runs with a failure take much longer than the rest. */
   #timeLeft(): string {
-    const durationsMs = this.#durationsMs
+    const durationsMs = this.#usualDurationsMs
     const medianMs = durationsMs.toSorted((a, b) => a - b)[Math.floor((durationsMs.length - 1) / 2)]
     if (medianMs === undefined) return ''
     const seconds =

@@ -131,31 +131,30 @@ t.test('the crash before the missing write is tried first, as the only fault', {
     controller: mapMaker(20, 13),
     scenario: [create],
   })
-  t.match(findings, [{ perturbations: { 0: 'crash:1:create:configmaps:13', length: 1 } }])
+  t.match(findings, [{ perturbations: { 0: 'crash:1:create:configmaps:1:m13', length: 1 } }])
   t.equal(runs, 5, 'two references, all crashes, a control, and that crash')
 })
 
-t.test(
-  'the cause is found at once although its number differs from that in the first run',
-  { timeout },
-  async (t) => {
-    let starts = 0
-    const inner = mapMaker(8, 4)
-    const controller: ControllerProgram = async (context) => {
-      // Only the first run creates the last map last.
-      if (starts++ > 0)
-        await context
-          .informer(boats)
-          .then((cache) => cache.onChange({ add: () => void putMap(context, 'm8', {}).catch(() => {}) }))
-      if (typeof inner === 'function') await inner(context)
-    }
-    const texts: string[] = []
-    const onProgress = ({ text }: ControllerTestProgress): void => void texts.push(text)
-    const { findings } = await testController({ ...common, controller, scenario: [create], onProgress })
-    t.match(findings, [{ perturbations: { 0: 'crash:1:create:configmaps:5', length: 1 } }])
-    t.notMatch(texts.join(), /shrinking/)
-  },
-)
+t.test('the cause is found at once although the order of writes varies', { timeout }, async (t) => {
+  let starts = 0
+  const inner = mapMaker(8, 4)
+  const controller: ControllerProgram = async (context) => {
+    // Each start creates another number of the last maps first.
+    const early = ['m8', 'm7'].slice(0, starts++ % 3)
+    const add = () => early.map((name) => putMap(context, name, {}).catch(() => {}))
+    await context.informer(boats).then((cache) => cache.onChange({ add }))
+    if (typeof inner === 'function') await inner(context)
+  }
+  const texts: string[] = []
+  const onProgress = ({ text }: ControllerTestProgress): void => void texts.push(text)
+  const options = { ...common, controller, scenario: [create] }
+  const only = ['crash:1:create:configmaps:1:m4']
+  const { findings } = await testController({ ...options, onProgress })
+  t.same(findings[0]?.perturbations, only)
+  t.match(findings[0]?.causes, [/right after "create configmaps m4" in/])
+  t.notMatch(texts.join(), /shrinking/)
+  t.equal((await testController({ ...options, only })).result, 'violated', 'the replay hits the same write')
+})
 
 t.test('a controller that pauses when it starts is still killed after each write', { timeout }, async (t) => {
   const inner = mapMaker(3, 0)
