@@ -53,11 +53,9 @@ async function reconcile(
   // The TTL may have changed, so check the live object before deleting.
   const live = await ignoreNotFound(resource.get(name, { signal }))
   const liveExpiryMs = live && expiryMs(live)
-  sometimes(
-    'ttl: a live read spares a Job',
-    live !== undefined && (liveExpiryMs ?? Infinity) > context.nowMs(),
-  )
+  sometimes('ttl: a live read finds a Job that does not expire', live !== undefined && !liveExpiryMs)
   if (!live || liveExpiryMs === undefined) return undefined
+  sometimes('ttl: a live read finds a longer TTL', liveExpiryMs > context.nowMs())
   if (liveExpiryMs > context.nowMs()) return { requeueAfterMs: liveExpiryMs - context.nowMs() }
   const { uid, resourceVersion } = live.metadata
   const preconditions = { uid, resourceVersion }

@@ -205,8 +205,8 @@ async function isCurrent(
   return watched.every(({ informer }, index) => {
     const versions = (objects: readonly KubeObject[]) =>
       objects.map(({ metadata }) => `${metadata.uid} ${metadata.resourceVersion}`).sort()
-    const isSame = deepEqual(versions(lists[index] ?? []), versions(informer.list(namespace)))
-    sometimes('quota: a live list stops a recount', !isSame)
-    return isSame
+    const [live, cached] = [versions(lists[index] ?? []), versions(informer.list(namespace))]
+    sometimes('quota: a live list finds more objects than the cache has', live.length > cached.length)
+    return deepEqual(live, cached)
   })
 }

@@ -160,6 +160,11 @@ async function reconcile(
     nodeOf: (nodeName) => context.informer(nodes).get(undefined, nodeName),
     waitedMs: (nodeName) => nowMs - sinceMs(nodeName),
   })
+  if (unseen.has(name))
+    sometimes(
+      'volumes: an attachment that the cache lacks must end first',
+      plan.detach.length > 0 && plan.blocked.length > 0,
+    )
   const leaving = [...plan.awaited, ...plan.detach.map(({ spec }) => spec.nodeName)]
   if (leaving.length > 0) waits.set(name, new Map(leaving.map((nodeName) => [nodeName, sinceMs(nodeName)])))
   const resource = context.client.resource(volumeAttachments)
@@ -223,7 +228,6 @@ async function attachmentsOf(
     const found = isCached ? undefined : await ignoreNotFound(resource.get(name, { signal }))
     if (found) live.push(found)
   }
-  sometimes('volumes: a live read finds an attachment that the cache lacks', live.length > 0)
   if (live.length === 0) unseen.delete(volume)
   else unseen.set(volume, live.map(keyOf))
   return [...cached, ...live]

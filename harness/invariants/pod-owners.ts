@@ -249,12 +249,16 @@ function unreadyProblem(view: View, set: StatefulSet, count: number, except?: nu
 }
 
 /** As in Kubernetes, a revision that is created again after a collision has a new hash, and rolls out. */
-function hasLostRevision({ metadata }: Pod, { status }: StatefulSet | DaemonSet, view: View): boolean {
+function hasLostRevision({ metadata }: Pod, set: StatefulSet | DaemonSet, view: View): boolean {
   const hash = metadata.labels?.['controller-revision-hash'] ?? ''
   const isLost = view.objects
     .changesOf(controllerRevisions)
     .some(({ key, after }) => !after && key.endsWith(hash))
-  return isLost && Boolean(status?.collisionCount)
+  // A successor of the same name adopts the revision, but not the count.
+  const versions = [statefulSets, daemonSets].flatMap((kind) =>
+    view.objects.history<ApiObject>(kind, objectKey(metadata.namespace, set.metadata?.name ?? '')),
+  )
+  return isLost && versions.some(({ after }) => valueAt(after, ['status', 'collisionCount']))
 }
 
 export const statefulSetInvariant: Invariant = {

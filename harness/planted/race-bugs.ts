@@ -90,7 +90,7 @@ export const raceBugs: readonly Patch[] = [
   {
     name: 'a-quota-is-recounted-from-stale-caches',
     file: 'controllers/resource-quota/controller.ts',
-    find: 'return isSame',
+    find: 'return deepEqual(live, cached)',
     replace: 'return true',
   },
   {

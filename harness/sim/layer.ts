@@ -42,8 +42,11 @@ export interface Layer<S extends BaseScenario = BaseScenario> {
   simplerThan(scenario: S, failedAtMs: number): Iterable<S>
   /** Bounds shrinking by runs instead of time, so that it gives the same result on every machine. */
   readonly shrinkRunsMax: number
-  /** Changes a scenario that came close to a coverage counter, so that it has a better chance to reach it. */
-  aimAt?(scenario: S, counter: string): S | undefined
+  /**
+   * Changes a scenario that came close to a coverage counter, so that it has a better chance to reach it.
+   * `runs` is the number of runs that have reached it so far.
+   */
+  aimAt?(scenario: S, counter: string, runs: number): S | undefined
   /** Lines that describe a failing scenario apart from its schedule, such as the user's actions. */
   describe(scenario: S): readonly string[]
 }

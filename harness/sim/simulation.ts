@@ -107,7 +107,11 @@ export class Simulation {
     return {
       run: {
         title: `${subject}, seed ${scenario.seed}`,
-        command: `npm run sim -- --layer ${scenario.scope} --seeds 1 --base ${scenario.seed}`,
+        // The seed alone does not have the aim.
+        command:
+          'aim' in scenario
+            ? 'npm run sim -- --scenario run.json'
+            : `npm run sim -- --layer ${scenario.scope} --seeds 1 --base ${scenario.seed}`,
         scenario,
         history: { operations: [], watches: [], startRevision: 0, isShared: true, stalls: [] },
         checkOptions: { isTimeVirtual: true },

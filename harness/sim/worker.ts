@@ -46,8 +46,8 @@ function* search({ layers, wallMs = Infinity, cpuMs: cpuMsMax = Infinity }: Sear
   }
 }
 
-/** By name, whether a counter has been reached in this process. */
-const counters = new Map<string, boolean>()
+/** By name, how many runs of this process have reached a counter. */
+const counters = new Map<string, number>()
 
 /** Takes the counts of one run, and returns what is new. */
 function learn(
@@ -56,18 +56,20 @@ function learn(
   counts: ReadonlyMap<string, number>,
 ): Outcome['counters'] {
   const own = aims.get(scenario.scope) ?? new Map<string, BaseScenario>()
-  const news = [...counts].filter(([name, count]) =>
-    // An aimed run can do what no seed does, so it declares nothing.
-    count > 0 ? !counters.get(name) : !counters.has(name) && !('aim' in scenario),
-  )
   aims.set(scenario.scope, own)
-  for (const [name, count] of news) counters.set(name, count > 0)
-  for (const name of counts.keys()) {
-    const aimed = counters.get(name) === false && layer.aimAt?.(scenario, name)
+  const news: Record<string, boolean> = {}
+  for (const [name, count] of counts) {
+    const before = counters.get(name)
+    // An aimed run can do what no seed does, so it declares nothing.
+    if (before === undefined && count === 0 && 'aim' in scenario) continue
+    if (before === undefined || (before === 0 && count > 0)) news[name] = count > 0
+    const runs = (before ?? 0) + Number(count > 0)
+    counters.set(name, runs)
+    const aimed = layer.aimAt?.(scenario, name, runs)
     if (aimed) own.set(name, aimed)
-    else if (counters.get(name)) own.delete(name)
+    else if (count > 0) own.delete(name)
   }
-  return Object.fromEntries(news.map(([name, count]) => [name, count > 0]))
+  return news
 }
 
 async function work(batch: Batch): Promise<void> {

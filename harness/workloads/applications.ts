@@ -335,4 +335,13 @@ export const cronJobsWorkload: Workload = {
       ),
     ),
   },
+  // As in Kubernetes, a run stays due if its Job is taken from the CronJob before the run is recorded.
+  finish: async (user) => {
+    for (const { metadata, status } of user.all(cronJobs)) {
+      const firstRun = Math.floor(user.context.platform.clock.wallMs() / 86_400_000) * 1440 + 1
+      const job = user.recall(jobs, `${metadata.name}-${firstRun}`)
+      if (job && !job.metadata.ownerReferences && !status?.lastScheduleTime)
+        await user.patch(cronJobs, metadata.name, { spec: { suspend: true } })
+    }
+  },
 }

@@ -202,6 +202,15 @@ export const nodesWorkload: Workload = {
 
 const classes = ['immediate', 'delayed'] as const
 
+function volumeSpec(storageClassName: string, storage: string): object {
+  return {
+    storageClassName,
+    accessModes: ['ReadWriteOnce'],
+    capacity: { storage },
+    hostPath: { path: '/data' },
+  }
+}
+
 export const volumesWorkload: Workload = {
   name: 'volumes',
   controllers: [
@@ -222,12 +231,7 @@ export const volumesWorkload: Workload = {
     'create-volumes': verb(
       { storageClassName: classes, storage: ['1Gi', '2Gi'], count: [2, 1] },
       (user, { storageClassName, storage, count }) => {
-        const spec = {
-          storageClassName,
-          accessModes: ['ReadWriteOnce'],
-          capacity: { storage },
-          hostPath: { path: '/data' },
-        }
+        const spec = volumeSpec(storageClassName, storage)
         return Promise.all(Array.from({ length: count }, () => user.create(persistentVolumes, '', { spec })))
       },
     ),
@@ -242,6 +246,13 @@ export const volumesWorkload: Workload = {
             ),
         ),
     ),
+    // As an external provisioner does, this reserves the new volume by the claim's uid.
+    provision: verb({}, async (user) => {
+      const spec = claimSpec('external', '1Gi')
+      const { name, namespace, uid } = (await user.create(persistentVolumeClaims, '', { spec })).metadata
+      const claimRef = { apiVersion: 'v1', kind: 'PersistentVolumeClaim', name, namespace, uid }
+      await user.create(persistentVolumes, '', { spec: { ...volumeSpec('external', '1Gi'), claimRef } })
+    }),
     'create-pod': verb(
       { claimName: [...names, ''], storageClass: classes },
       (user, { claimName, storageClass }) => {

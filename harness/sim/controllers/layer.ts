@@ -46,8 +46,8 @@ export const controllersLayer: Layer<ControllersScenario> = {
   scenarioOf,
   run,
   shrinkRunsMax: 150,
-  aimAt: (scenario, counter) => {
-    const aim = nextAim(scenario.aim, counter)
+  aimAt: (scenario, counter, runs) => {
+    const aim = nextAim(scenario.aim, counter, runs)
     return aim && { ...scenario, aim, ...(aim.attempt > 0 && { rates: { ...scenario.rates, race: 100 } }) }
   },
 }

@@ -31,12 +31,19 @@ import type { Simulation } from '../simulation.ts'
 import { type Change, Rival, type RivalOptions, type Subject } from './rival.ts'
 
 const hiddenMs = [30, 30, 300, 300, 1500, 1500, 4000, 7000]
-/** Only for an aimed run, because it makes a run much longer. Some guards act only after a minute. */
-const longHiddenMs = [...hiddenMs, 100_000]
+/** Some guards act only after a long wait. That stalls much of a run, so only half the aimed runs have it. */
+const longHiddenMs = [...hiddenMs, 45_000, 45_000, 100_000]
 /** Longer than a Lease of the simulation. */
 const deposeWithinMs = 4000
 const pollMs = 20
-const firstChanges: readonly (Change | undefined)[] = [undefined, 'touch', 'delete', 'replace', 'replace']
+const firstChanges: readonly (Change | undefined)[] = [
+  undefined,
+  'touch',
+  'raise',
+  'delete',
+  'replace',
+  'replace',
+]
 const secondChanges: readonly (Change | undefined)[] = [undefined, 'touch', 'delete', 'disown', 'copy']
 
 const text = new TextDecoder()
@@ -61,12 +68,22 @@ export interface Aim {
   readonly attempt: number
 }
 
-const sitePrefixes = { get: 'an object returns just before ', write: 'a precondition stops ' }
+const sitePrefixes = {
+  return: 'an object returns just before ',
+  edit: 'a spec is edited just before ',
+  write: 'a precondition stops ',
+}
+/** A rare state need not do harm when it is reached, so the search aims at it until this many runs have. */
+const reachedEnough = 3
 
-/** A site's counter needs the same run up to its request. Any other counter needs other races. */
-export function nextAim(last: Aim | undefined, counter: string): Aim | undefined {
+/**
+ * A site's counter needs the same run up to its request. Any other counter needs other races. `runs` is the
+ * number of runs that have reached the counter.
+ */
+export function nextAim(last: Aim | undefined, counter: string, runs: number): Aim | undefined {
+  if (runs >= reachedEnough) return undefined
   const isSite = Object.values(sitePrefixes).some((prefix) => counter.startsWith(prefix))
-  if (isSite) return last ? undefined : { counter, attempt: 0 }
+  if (isSite) return last || runs > 0 ? undefined : { counter, attempt: 0 }
   return !last || last.counter === counter ? { counter, attempt: (last?.attempt ?? 0) + 1 } : undefined
 }
 
@@ -134,9 +151,14 @@ export class Races {
 
   #get(sender: Sender, request: Request, send: () => Promise<unknown>): Promise<unknown> {
     const site = siteOf(sender.author, 'get', request)
-    const counter = sitePrefixes.get + site
+    const counter = sitePrefixes.return + site
     const isGone = this.#rival.canRestore(subjectOf(request))
     const hold: Hold = (meanwhile) => meanwhile().then(send)
+    if (this.#options.faults.isActive('race') && this.#rival.canRaise(subjectOf(request))) {
+      const isAimed = this.#aim === sitePrefixes.edit + site
+      sometimesAt(sitePrefixes.edit + site, isAimed)
+      if (isAimed) return this.#raceOnAim('raise', request, hold)
+    }
     // The users may have cleaned up already.
     const removeAgain = () =>
       this.#simulation.background('races', this.#rival.force('delete', subjectOf(request)))
@@ -249,7 +271,7 @@ export class Races {
   #hide(role: string, kind: Kind): void {
     const { world } = this.#simulation
     const durationMs = this.#options.faults.noteDelay(
-      pick(this.#random, this.#options.aim?.attempt ? longHiddenMs : hiddenMs),
+      pick(this.#random, (this.#options.aim?.attempt ?? 0) % 2 === 1 ? longHiddenMs : hiddenMs),
     )
     world.log('world', 'race', `the ${role} sees no change of ${kind.resource} for ${durationMs} ms`)
     const key = `${role} ${kind.storagePath}`

@@ -4,7 +4,7 @@
  * again by repeating the request that created it.
  */
 import type { Kind, KubeObject } from '../../../api/kind.ts'
-import { trusted } from '../../../api/meta/json.ts'
+import { trusted, valueAt } from '../../../api/meta/json.ts'
 import { ApiError } from '../../../api/meta/status.ts'
 import { type ApiClient, type DeleteCallOptions, splitKey } from '../../../client/index.ts'
 import type { Write } from '../../../client/model/api-backend.ts'
@@ -21,7 +21,7 @@ export interface Subject {
   readonly key: string
 }
 
-export type Change = 'touch' | 'delete' | 'replace' | 'disown' | 'copy'
+export type Change = 'touch' | 'raise' | 'delete' | 'replace' | 'disown' | 'copy'
 
 export interface RivalOptions {
   readonly objects: ObjectLog
@@ -81,6 +81,11 @@ export class Rival {
     return !this.#objects.get(subject.kind, subject.key) && this.#isExpendable(subject)
   }
 
+  /** Whether the object has a number to which `raise` would add one. */
+  canRaise(subject: Subject): boolean {
+    return this.#isExpendable(subject) && this.#numbersOf(subject).length > 0
+  }
+
   /** Only touches an object that the run depends on. */
   apply(change: Change, subject: Subject): Promise<void> {
     return this.force(this.#isExpendable(subject) ? change : 'touch', subject)
@@ -91,9 +96,7 @@ export class Rival {
     const object = this.#objects.get(subject.kind, subject.key)
     if (!object && change !== 'replace') return
     this.#changeCount += 1
-    await (object ? this.#send(change, subject, object) : this.#restore(subject)).catch((error: unknown) => {
-      if (!(error instanceof ApiError || error instanceof NetworkError)) throw error
-    })
+    await (object ? this.#send(change, subject, object) : this.#restore(subject)).catch(ignoreRefusal)
   }
 
   async #send(change: Change, subject: Subject, { metadata }: Stored): Promise<unknown> {
@@ -104,6 +107,7 @@ export class Rival {
     const needsOwner = change === 'disown' || change === 'copy'
     if (!original || change === 'touch' || (needsOwner && !metadata.ownerReferences))
       return patch({ annotations: { rival: String(this.#changeCount) } })
+    if (change === 'raise') return this.#raise(subject)
     if (change === 'delete')
       return client.delete(name, { propagationPolicy: pick(this.#random, this.#policies) })
     if (change === 'disown') return patch({ ownerReferences: null })
@@ -119,6 +123,21 @@ export class Rival {
     const isHeld = this.#objects.get(subject.kind, subject.key) !== undefined
     await sleep(this.#clock, isHeld ? 20 : pick(this.#random, [0, 0, 5]))
     return this.#restore(subject)
+  }
+
+  async #raise(subject: Subject): Promise<void> {
+    const { name, namespace } = splitKey(subject.key)
+    const client = this.#api.resource(subject.kind, namespace)
+    // One at a time, because some are immutable.
+    for (const [field, value] of this.#numbersOf(subject))
+      await client.patch(name, { spec: { [field]: value + 1 } }, { type: 'merge' }).catch(ignoreRefusal)
+  }
+
+  /** The numbers at the top of the spec, if a user has created the object. */
+  #numbersOf(subject: Subject): readonly (readonly [field: string, value: number])[] {
+    if (this.#creationOf(subject)?.origin.author !== 'user') return []
+    const spec = valueAt(this.#objects.get(subject.kind, subject.key), ['spec']) ?? {}
+    return Object.entries(spec).filter(([, value]) => typeof value === 'number')
   }
 
   async #restore(subject: Subject): Promise<unknown> {
@@ -144,4 +163,8 @@ export class Rival {
     // As in Kubernetes, a provisioned volume that is deleted before its binding blocks its claim.
     return subject.kind.kind === 'PersistentVolume' ? author === 'user' : author !== 'kubelet'
   }
+}
+
+function ignoreRefusal(error: unknown): void {
+  if (!(error instanceof ApiError || error instanceof NetworkError)) throw error
 }
