@@ -133,10 +133,6 @@ export function replicaController<O extends ApiObject>(kind: ReplicaKind<O>): Co
       sets.onChange({
         add: (set) => queue.add(keyOf(set)),
         update: (_, set) => queue.add(keyOf(set)),
-        delete: (set) => {
-          expectations.forget(keyOf(set))
-          queue.add(keyOf(set))
-        },
       })
       handleOwned({
         owners: sets,
@@ -172,11 +168,8 @@ async function reconcile<O extends ApiObject>(
   const { context, kind, expectations, key, signal } = syncContext
   const { namespace, name } = splitKey(key)
   const object = context.informer(kind.resource).get(namespace, name)
-  if (!object) {
-    expectations.forget(key)
-    return undefined
-  }
-  const mayAct = expectations.isSatisfied(key)
+  if (!object) return undefined
+  const mayAct = expectations.isSatisfied(object.metadata.uid)
   const observed = await observe(syncContext, object)
   const failure = mayAct ? await act(syncContext, object, observed) : undefined
   const computed = replicaSetStatus(observed, failure, context.now())
@@ -187,7 +180,7 @@ async function reconcile<O extends ApiObject>(
     await context.client.resource(kind.resource, namespace).updateStatus({ ...object, status }, { signal })
   }
   if (!isNamespaceTerminating(failure)) throwIfFailed(failure)
-  const retryAfterMs = expectations.retryAfterMs(key)
+  const retryAfterMs = expectations.retryAfterMs(object.metadata.uid)
   if (retryAfterMs !== undefined) return { requeueAfterMs: retryAfterMs }
   const { readyReplicas: ready, availableReplicas: available } = status
   return { requeueAfterMs: untilAvailableMs(observed.replicaSet.spec?.minReadySeconds, { ready, available }) }
@@ -230,7 +223,7 @@ async function observe<O extends ApiObject>(
 }
 
 async function act<O extends ApiObject>(
-  { context, kind, expectations, key, signal }: SyncContext<O>,
+  { context, kind, expectations, signal }: SyncContext<O>,
   owner: Persisted<O>,
   observed: ObservedReplicaSet,
 ): Promise<unknown> {
@@ -241,10 +234,10 @@ async function act<O extends ApiObject>(
     case 'create': {
       const pod = podFromTemplate(observed.replicaSet.spec?.template, owner, kind.resource)
       const pods = Array.from({ length: action.count }, () => pod)
-      return createPods(control, { owner, key, pods, signal })
+      return createPods(control, { owner, pods, signal })
     }
     case 'delete':
-      return deletePods(control, { owner, key, pods: action.pods, signal })
+      return deletePods(control, { owner, pods: action.pods, signal })
     case 'none':
       return undefined
   }

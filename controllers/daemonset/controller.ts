@@ -52,7 +52,6 @@ export const daemonSetController: Controller = {
     sets.onChange({
       add: (set) => queue.add(keyOf(set)),
       update: (_, set) => queue.add(keyOf(set)),
-      delete: (set) => state.expectations.forget(keyOf(set)),
     })
     const enqueueAll = () => sets.list().forEach((set) => queue.add(keyOf(set)))
     context.informer(nodeResource).onChange({
@@ -86,11 +85,8 @@ async function reconcile(
   const { context, expectations, failures } = state
   const { namespace, name } = splitKey(key)
   const set = context.informer(daemonSets).get(namespace, name)
-  if (!set) {
-    expectations.forget(key)
-    return undefined
-  }
-  const mayAct = expectations.isSatisfied(key)
+  if (!set) return undefined
+  const mayAct = expectations.isSatisfied(set.metadata.uid)
   const revisions = await ownedRevisions(context, daemonSets, set)
   const hash = await currentHash(context, set, revisions, signal)
   if (hash === undefined) return undefined
@@ -125,7 +121,7 @@ async function reconcile(
     signal,
   })
   throwIfFailed(refusal)
-  const requeueAfterMs = nextSyncMs(state, key) ?? expectations.retryAfterMs(key)
+  const requeueAfterMs = nextSyncMs(state, key) ?? expectations.retryAfterMs(set.metadata.uid)
   const waitMs = untilAllAvailableMs(pods, set.spec?.minReadySeconds ?? 0, context.nowMs())
   return {
     requeueAfterMs: waitMs === undefined ? requeueAfterMs : Math.min(waitMs, requeueAfterMs ?? waitMs),
@@ -195,9 +191,9 @@ async function execute(
     recorder.event(set, 'Normal', 'SucceededDaemonPod', message)
   }
   const control = { client: context.client, recorder, expectations, random: context.platform.random }
-  const deleteError = await deletePods(control, { owner: set, key, pods: plan.delete, signal })
+  const deleteError = await deletePods(control, { owner: set, pods: plan.delete, signal })
   const pods = plan.create.map((nodeName) => daemonPod(set, { nodeName, hash }))
-  throwIfFailed((await createPods(control, { owner: set, key, pods, signal })) ?? deleteError)
+  throwIfFailed((await createPods(control, { owner: set, pods, signal })) ?? deleteError)
 }
 
 /** When the DaemonSet's earliest backoff expires. Also drops old entries. */

@@ -2,7 +2,7 @@
  * Tracks a controller's writes that its cache does not reflect yet.
  *
  * A controller that creates pods and immediately counts its cache would create them again. It therefore
- * records the creations (a count) and deletions (by uid) that it expects, and does not act on the key until
+ * records the creations (a count) and deletions (by uid) that it expects, and does not act for the owner until
  * it has observed them or they have expired.
  *
  *   expectCreations(3) ─ create ✓ ✓ ✗(rejected: creationFailed) ─ informer: add, add ─► satisfied
@@ -29,18 +29,18 @@ interface Expectation {
   sinceMs: number
 }
 
-/** The expectations of one controller, by key. */
+/** The expectations of one controller, by the owner's uid, so that a successor of the same name does not inherit them. */
 export class Expectations {
   readonly #clock: Clock
-  readonly #byKey = new Map<string, Expectation>()
+  readonly #byOwner = new Map<string, Expectation>()
 
   constructor(clock: Clock) {
     this.#clock = clock
   }
 
-  /** True if all expectations for `key` have been observed or have expired. */
-  isSatisfied(key: string): boolean {
-    const found = this.#byKey.get(key)
+  /** True if all expectations of the owner have been observed or have expired. */
+  isSatisfied(ownerUid: string): boolean {
+    const found = this.#byOwner.get(ownerUid)
     if (!found) return true
     const nowMs = this.#clock.monotonicMs()
     while (found.uncertainUntilMs[0] !== undefined && found.uncertainUntilMs[0] <= nowMs) {
@@ -53,66 +53,71 @@ export class Expectations {
       sometimes('expectations: a controller waits to see its deletions', found.deletions.size > 0)
       if (nowMs - found.sinceMs < expectationsTimeoutMs) return false
     }
-    this.#byKey.delete(key)
+    this.#byOwner.delete(ownerUid)
     return true
   }
 
-  /** When to requeue an unsatisfied key if no event arrives; undefined if it is satisfied. */
-  retryAfterMs(key: string): number | undefined {
-    const found = this.#byKey.get(key)
+  /** When to requeue an unsatisfied owner if no event arrives; undefined if it is satisfied. */
+  retryAfterMs(ownerUid: string): number | undefined {
+    const found = this.#byOwner.get(ownerUid)
     if (!found) return undefined
     const nowMs = this.#clock.monotonicMs()
     const untilMs = found.uncertainUntilMs[0] ?? found.sinceMs + expectationsTimeoutMs
     return Math.max(untilMs - nowMs, 1)
   }
 
-  expectCreations(key: string, count: number): void {
-    this.#of(key).creations += count
+  expectCreations(ownerUid: string, count: number): void {
+    this.#of(ownerUid).creations += count
   }
 
-  expectDeletions(key: string, uids: readonly string[]): void {
-    const { deletions } = this.#of(key)
+  expectDeletions(ownerUid: string, uids: readonly string[]): void {
+    const { deletions } = this.#of(ownerUid)
     for (const uid of uids) deletions.add(uid)
   }
 
-  creationObserved(key: string): void {
-    const found = this.#byKey.get(key)
+  creationObserved(ownerUid: string): void {
+    const found = this.#byOwner.get(ownerUid)
     if (found && found.creations > 0) found.creations -= 1
     if (found && found.uncertainUntilMs.length > Math.max(found.creations, 0)) found.uncertainUntilMs.shift()
   }
 
   /** A create was rejected, so it will never be observed. */
-  creationFailed(key: string): void {
-    this.creationObserved(key)
+  creationFailed(ownerUid: string): void {
+    this.creationObserved(ownerUid)
   }
 
   /** A create's response was lost. It remains expected for the grace period. */
-  creationUncertain(key: string): void {
-    const found = this.#byKey.get(key)
+  creationUncertain(ownerUid: string): void {
+    const found = this.#byOwner.get(ownerUid)
     // The object was observed while the request was still in flight.
     if (!found || found.uncertainUntilMs.length >= found.creations) return
     found.uncertainUntilMs.push(this.#clock.monotonicMs() + uncertainGraceMs)
   }
 
   /** A deletion was observed or rejected. */
-  deletionObserved(key: string, uid: string): void {
-    this.#byKey.get(key)?.deletions.delete(uid)
+  deletionObserved(ownerUid: string, uid: string): void {
+    this.#byOwner.get(ownerUid)?.deletions.delete(uid)
   }
 
-  /** Called when the owner is deleted. */
-  forget(key: string): void {
-    this.#byKey.delete(key)
+  /**
+   * Called when the owner is deleted. A reconcile that is under way can still add expectations for it, so this
+   * also drops all that have expired.
+   */
+  forget(ownerUid: string): void {
+    const expiredMs = this.#clock.monotonicMs() - expectationsTimeoutMs
+    for (const [uid, { sinceMs }] of this.#byOwner)
+      if (uid === ownerUid || sinceMs <= expiredMs) this.#byOwner.delete(uid)
   }
 
-  #of(key: string): Expectation {
+  #of(ownerUid: string): Expectation {
     const nowMs = this.#clock.monotonicMs()
-    const known = this.#byKey.get(key)
+    const known = this.#byOwner.get(ownerUid)
     if (known) {
       known.sinceMs = nowMs
       return known
     }
     const fresh = { creations: 0, uncertainUntilMs: [], deletions: new Set<string>(), sinceMs: nowMs }
-    this.#byKey.set(key, fresh)
+    this.#byOwner.set(ownerUid, fresh)
     return fresh
   }
 }

@@ -29,17 +29,18 @@ export function handleOwned<O extends ApiObject, T extends Persisted<ApiObject>>
 ): void {
   const { owners, owned, queue, expectations } = options
   const ownerKey = ownerKeyIn(owners, options.kind)
-  const adoptersOf = (object: T): readonly string[] =>
+  const adoptersOf = (object: T): readonly O[] =>
     controllerOf(object) === undefined
       ? owners
           .list(object.metadata.namespace)
           .filter((owner) => matchesLabels(options.selectorOf(owner), object.metadata.labels))
-          .map(keyOf)
       : []
   const enqueueOrphan = (object: T) => {
-    for (const key of adoptersOf(object)) queue.add(key)
+    for (const owner of adoptersOf(object)) queue.add(keyOf(owner))
   }
-  const markDeleted = (object: T, key: string) => expectations?.deletionObserved(key, object.metadata.uid)
+  const markDeleted = (object: T, ownerUid = controllerOf(object)?.uid ?? '') =>
+    expectations?.deletionObserved(ownerUid, object.metadata.uid)
+  owners.onChange({ delete: ({ metadata }) => expectations?.forget(metadata.uid ?? '') })
   owned.onChange({
     add: (object) => {
       const key = ownerKey(object)
@@ -47,8 +48,8 @@ export function handleOwned<O extends ApiObject, T extends Persisted<ApiObject>>
         if (!isTerminating(object)) enqueueOrphan(object)
         return
       }
-      if (isTerminating(object)) markDeleted(object, key)
-      else expectations?.creationObserved(key)
+      if (isTerminating(object)) markDeleted(object)
+      else expectations?.creationObserved(controllerOf(object)?.uid ?? '')
       queue.add(key)
     },
     update: (previous, next) => {
@@ -59,16 +60,16 @@ export function handleOwned<O extends ApiObject, T extends Persisted<ApiObject>>
         enqueueOrphan(next)
         return
       }
-      if (isTerminating(next)) markDeleted(next, key)
+      if (isTerminating(next)) markDeleted(next)
       queue.add(key)
     },
     delete: (object) => {
-      const owner = ownerKey(object)
+      markDeleted(object)
       // After a new list, the last cached version can predate the object's adoption.
-      for (const key of owner === undefined ? adoptersOf(object) : [owner]) {
-        markDeleted(object, key)
-        queue.add(key)
-      }
+      for (const { metadata } of adoptersOf(object)) markDeleted(object, metadata.uid)
+      const key = ownerKey(object)
+      if (key === undefined) enqueueOrphan(object)
+      else queue.add(key)
     },
   })
 }

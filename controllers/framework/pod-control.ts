@@ -64,9 +64,7 @@ export interface PodControl {
 }
 
 export interface CreatePodsOptions {
-  readonly owner: ApiObject
-  /** The key of its expectations. */
-  readonly key: string
+  readonly owner: Persisted<ApiObject>
   readonly pods: readonly Unsaved<Pod>[]
   readonly signal: AbortSignal
 }
@@ -74,9 +72,10 @@ export interface CreatePodsOptions {
 /** Creates pods in slow-start batches. Returns the first error, after adjusting the expectations. */
 export async function createPods(control: PodControl, options: CreatePodsOptions): Promise<unknown> {
   const { client, recorder, expectations, random } = control
-  const { owner, key, pods, signal } = options
+  const { owner, pods, signal } = options
+  const ownerUid = owner.metadata.uid
   if (pods.length === 0) return undefined
-  expectations.expectCreations(key, pods.length)
+  expectations.expectCreations(ownerUid, pods.length)
   const resource = client.resource(podResource, owner.metadata.namespace)
   const result = await slowStart(pods.length, async (index) => {
     const pod = pods[index]
@@ -87,15 +86,15 @@ export async function createPods(control: PodControl, options: CreatePodsOptions
       recorder.event(owner, 'Normal', 'SuccessfulCreate', `Created pod: ${name}`)
     } catch (error) {
       sometimes('controllers: the response to a pod creation is lost', isUncertain(error))
-      if (isUncertain(error)) expectations.creationUncertain(key)
-      else expectations.creationFailed(key)
+      if (isUncertain(error)) expectations.creationUncertain(ownerUid)
+      else expectations.creationFailed(ownerUid)
       if (!isNamespaceTerminating(error) && !isAlreadyExists(error)) {
         recorder.event(owner, 'Warning', 'FailedCreate', `Error creating: ${messageOf(error)}`)
       }
       throw error
     }
   })
-  for (let index = 0; index < result.skipped; index += 1) expectations.creationFailed(key)
+  for (let index = 0; index < result.skipped; index += 1) expectations.creationFailed(ownerUid)
   return result.errors.find((error) => !isNamespaceTerminating(error))
 }
 
@@ -115,8 +114,7 @@ async function createNamed(create: () => Promise<unknown>): Promise<void> {
 }
 
 export interface DeletePodsOptions {
-  readonly owner: ApiObject
-  readonly key: string
+  readonly owner: Persisted<ApiObject>
   readonly pods: readonly Pod[]
   readonly signal: AbortSignal
 }
@@ -124,10 +122,11 @@ export interface DeletePodsOptions {
 /** Deletes pods with uid preconditions. Returns the first error other than NotFound. */
 export async function deletePods(control: PodControl, options: DeletePodsOptions): Promise<unknown> {
   const { client, recorder, expectations } = control
-  const { owner, key, pods, signal } = options
+  const { owner, pods, signal } = options
+  const ownerUid = owner.metadata.uid
   if (pods.length === 0) return undefined
   expectations.expectDeletions(
-    key,
+    ownerUid,
     pods.map((pod) => pod.metadata.uid),
   )
   const resource = client.resource(podResource, owner.metadata.namespace)
@@ -137,7 +136,7 @@ export async function deletePods(control: PodControl, options: DeletePodsOptions
       await resource.delete(name, { preconditions: { uid }, signal })
       recorder.event(owner, 'Normal', 'SuccessfulDelete', `Deleted pod: ${name}`)
     } catch (error) {
-      expectations.deletionObserved(key, uid)
+      expectations.deletionObserved(ownerUid, uid)
       if (isNotFound(error)) return
       recorder.event(owner, 'Warning', 'FailedDelete', `Error deleting: ${messageOf(error)}`)
       throw error

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { jobs } from '../../api/batch/job.ts'
 import { pods } from '../../api/core/pod.ts'
 import { ApiError, invalid } from '../../api/meta/status.ts'
 import { ClusterWorld } from '../testing/cluster-world.ts'
@@ -47,4 +48,31 @@ void t.test('a pod that its release has deleted is not counted again while the c
   t.notOk(showsRelease(at('7', ['batch.kubernetes.io/job-tracking']), 7))
   t.ok(showsRelease(at('8', ['batch.kubernetes.io/job-tracking']), 7))
   t.ok(showsRelease(at('7', []), 7))
+})
+
+void t.test('a Job does not wait for a pod that its predecessor of the same name has created', async (t) => {
+  const world = await ClusterWorld.start(1n, { controllers: ['job-controller'] })
+  const { cluster } = world
+  const jobOf = (run: string) => {
+    const labels = { run }
+    const template = { metadata: { labels }, spec: { containers: [{ name: 'c', image: 'c:1' }] } }
+    const spec = { completions: 1, parallelism: 1, selector: { matchLabels: labels }, template }
+    return { metadata: { name: 'a', namespace: 'default' }, spec }
+  }
+  cluster.intercept = ({ method, target }) => {
+    if (method !== 'POST' || target.kind.resource !== 'pods') return undefined
+    cluster.intercept = () => undefined
+    cluster.remove(jobs, 'default', 'a')
+    cluster.set(jobs, jobOf('second'))
+    return undefined
+  }
+  cluster.set(jobs, jobOf('first'))
+  await world.base.world.run(5_000)
+  t.same(
+    cluster
+      .all(pods)
+      .map(({ metadata }) => metadata.labels?.['run'])
+      .sort(),
+    ['first', 'second'],
+  )
 })

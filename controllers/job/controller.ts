@@ -150,13 +150,10 @@ async function reconcile(
   const { context, expectations, released } = state
   const { namespace, name } = splitKey(key)
   const job = context.informer(jobs).get(namespace, name)
-  if (!job) {
-    expectations.forget(key)
-    return undefined
-  }
+  if (!job) return undefined
   if (job.spec?.managedBy !== undefined && job.spec.managedBy !== 'kubernetes.io/job-controller')
     return undefined
-  const mayAct = expectations.isSatisfied(key)
+  const mayAct = expectations.isSatisfied(job.metadata.uid)
   const candidates = candidatesFor(context.informer(podResource), job)
   // Read together with the pods: during the await, the cache can catch up and `released` forget a pod.
   const releasedUids = new Set(
@@ -184,13 +181,13 @@ async function reconcile(
   const plan = planJob(observed)
   if (context.informer(jobs).get(namespace, name))
     state.failuresMs.set(job.metadata.uid, recentFailuresMs(observed))
-  await execute(state, { key, job, plan, signal })
-  return { requeueAfterMs: plan.requeueAfterMs ?? expectations.retryAfterMs(key) }
+  await execute(state, { job, plan, signal })
+  return { requeueAfterMs: plan.requeueAfterMs ?? expectations.retryAfterMs(job.metadata.uid) }
 }
 
 async function execute(
   state: JobState,
-  { key, job, plan, signal }: { key: string; job: Job; plan: JobPlan; signal: AbortSignal },
+  { job, plan, signal }: { job: Job; plan: JobPlan; signal: AbortSignal },
 ): Promise<void> {
   const { context, expectations } = state
   const recorder = context.recorder('job-controller')
@@ -198,9 +195,9 @@ async function execute(
   for (const pod of plan.discard) await release(state, pod, signal)
   const control = { client: context.client, recorder, expectations, random: context.platform.random }
   const gone = [...plan.discard, ...plan.end]
-  const deleteError = await deletePods(control, { owner: job, key, pods: gone, signal })
+  const deleteError = await deletePods(control, { owner: job, pods: gone, signal })
   const pods = plan.create.map(({ index, annotations }) => newJobPod(job, index, annotations))
-  throwIfFailed(deleteError ?? (await createPods(control, { owner: job, key, pods, signal })) ?? refusal)
+  throwIfFailed(deleteError ?? (await createPods(control, { owner: job, pods, signal })) ?? refusal)
 }
 
 /** Writes the status, and then lets go of the pods that it accounts for. */

@@ -66,7 +66,7 @@ export const planeBugs: readonly Patch[] = [
   {
     name: 'a-replicaset-ignores-its-expectations',
     file: 'controllers/replicaset.ts',
-    find: 'expectations.isSatisfied(key)',
+    find: 'expectations.isSatisfied(object.metadata.uid)',
     replace: 'true',
   },
   {

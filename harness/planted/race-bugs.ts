@@ -48,13 +48,13 @@ export const raceBugs: readonly Patch[] = [
   {
     name: 'a-job-ignores-its-expectations',
     file: 'controllers/job/controller.ts',
-    find: 'expectations.isSatisfied(key)',
+    find: 'expectations.isSatisfied(job.metadata.uid)',
     replace: 'true',
   },
   {
     name: 'a-daemonset-ignores-its-expectations',
     file: 'controllers/daemonset/controller.ts',
-    find: 'expectations.isSatisfied(key)',
+    find: 'expectations.isSatisfied(set.metadata.uid)',
     replace: 'true',
   },
   {
