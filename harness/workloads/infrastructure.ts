@@ -63,6 +63,12 @@ export const schedulingWorkload: Workload = {
         )
       },
     ),
+    // The scheduler can see the new label before the kubelet does.
+    'label-and-select': verb({ node: laterNodes }, async (user, { node }) => {
+      const nodeSelector = { [`example.com/label-${user.serial}`]: 'yes' }
+      await user.patch(nodes, node, { metadata: { labels: nodeSelector } })
+      await user.create(pods, '', { ...templateOf('any', 1, { nodeSelector }) })
+    }),
     ungate: verb({ index: indexes }, (user, { index }) =>
       user.withOne(pods, index, ({ metadata }) =>
         user.patch(pods, metadata.name, { spec: { schedulingGates: null } }),

@@ -70,7 +70,8 @@ export interface Aim {
 
 const sitePrefixes = {
   return: 'an object returns just before ',
-  edit: 'a spec is edited just before ',
+  raise: 'a spec is edited just before ',
+  replace: 'an object is replaced just before ',
   write: 'a precondition stops ',
 }
 /** A rare state need not do harm when it is reached, so the search aims at it until this many runs have. */
@@ -154,10 +155,12 @@ export class Races {
     const counter = sitePrefixes.return + site
     const isGone = this.#rival.canRestore(subjectOf(request))
     const hold: Hold = (meanwhile) => meanwhile().then(send)
-    if (this.#options.faults.isActive('race') && this.#rival.canRaise(subjectOf(request))) {
-      const isAimed = this.#aim === sitePrefixes.edit + site
-      sometimesAt(sitePrefixes.edit + site, isAimed)
-      if (isAimed) return this.#raceOnAim('raise', request, hold)
+    for (const change of this.#options.faults.isActive('race')
+      ? this.#rival.upsets(subjectOf(request))
+      : []) {
+      const isAimed = this.#aim === sitePrefixes[change] + site
+      sometimesAt(sitePrefixes[change] + site, isAimed)
+      if (isAimed) return this.#raceOnAim(change, request, hold)
     }
     // The users may have cleaned up already.
     const removeAgain = () =>

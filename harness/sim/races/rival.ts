@@ -81,9 +81,10 @@ export class Rival {
     return !this.#objects.get(subject.kind, subject.key) && this.#isExpendable(subject)
   }
 
-  /** Whether the object has a number to which `raise` would add one. */
-  canRaise(subject: Subject): boolean {
-    return this.#isExpendable(subject) && this.#numbersOf(subject).length > 0
+  /** The changes that are possible now, and that a reader of the object must notice. */
+  upsets(subject: Subject): readonly ('raise' | 'replace')[] {
+    if (!this.#objects.get(subject.kind, subject.key) || !this.#isExpendable(subject)) return []
+    return this.#numbersOf(subject).length > 0 ? ['raise', 'replace'] : ['replace']
   }
 
   /** Only touches an object that the run depends on. */
