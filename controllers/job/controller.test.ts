@@ -57,22 +57,21 @@ void t.test('a Job does not wait for a pod that its predecessor of the same name
     const labels = { run }
     const template = { metadata: { labels }, spec: { containers: [{ name: 'c', image: 'c:1' }] } }
     const spec = { completions: 1, parallelism: 1, selector: { matchLabels: labels }, template }
-    return { metadata: { name: 'a', namespace: 'default' }, spec }
+    return {
+      apiVersion: 'batch/v1',
+      kind: 'Job',
+      metadata: { name: 'a', namespace: 'default' },
+      spec,
+    } as const
   }
-  cluster.intercept = ({ method, target }) => {
+  cluster.intercept = ({ method, target, body }) => {
     if (method !== 'POST' || target.kind.resource !== 'pods') return undefined
     cluster.intercept = () => undefined
     cluster.remove(jobs, 'default', 'a')
     cluster.set(jobs, jobOf('second'))
-    return undefined
+    return { type: 'respond', body }
   }
   cluster.set(jobs, jobOf('first'))
   await world.base.world.run(5_000)
-  t.same(
-    cluster
-      .all(pods)
-      .map(({ metadata }) => metadata.labels?.['run'])
-      .sort(),
-    ['first', 'second'],
-  )
+  t.match(cluster.all(pods), [{ metadata: { labels: { run: 'second' } } }])
 })
