@@ -161,10 +161,7 @@ async function reconcile(
     waitedMs: (nodeName) => nowMs - sinceMs(nodeName),
   })
   if (unseen.has(name))
-    sometimes(
-      'volumes: an attachment that the cache lacks must end first',
-      plan.detach.length > 0 && plan.blocked.length > 0,
-    )
+    sometimes('volumes: an attachment that the cache lacks keeps a pod waiting', plan.blocked.length > 0)
   const leaving = [...plan.awaited, ...plan.detach.map(({ spec }) => spec.nodeName)]
   if (leaving.length > 0) waits.set(name, new Map(leaving.map((nodeName) => [nodeName, sinceMs(nodeName)])))
   const resource = context.client.resource(volumeAttachments)

@@ -16,10 +16,19 @@ function cpuMs(): number {
 }
 
 /** Each item of this many repeats an earlier seed of its layer, aimed at a counter that the seed missed. */
-const aimEvery = 4
+const aimEvery = 3
 
 /** By layer and counter. */
 const aims = new Map<string, Map<string, BaseScenario>>()
+
+/** By name, how many runs of this process have reached a counter, and how many were aimed at it. */
+const counters = new Map<string, number>()
+const attempts = new Map<string, number>()
+
+/** The lowest is aimed at next, so a counter that no run has reached gets the most attempts. */
+function rankOf(counter: string): number {
+  return ((attempts.get(counter) ?? 0) + 1) * ((counters.get(counter) ?? 0) + 1) ** 2
+}
 
 /** Always continues with the layer that is furthest below its share. */
 function* search({ layers, wallMs = Infinity, cpuMs: cpuMsMax = Infinity }: Search): Generator<Item> {
@@ -34,9 +43,11 @@ function* search({ layers, wallMs = Infinity, cpuMs: cpuMsMax = Infinity }: Sear
     const startMs = cpuMs()
     if (turn.used > 0 && (startMs >= cpuMsMax || process.uptime() * 1000 >= wallMs)) return
     turn.count += 1
-    const [counter = '', scenario] = [...(aims.get(turn.name) ?? [])][0] ?? []
+    const [counter = '', scenario] =
+      [...(aims.get(turn.name) ?? [])].sort(([a], [b]) => rankOf(a) - rankOf(b))[0] ?? []
     if (scenario && turn.count % aimEvery === 0) {
       aims.get(turn.name)?.delete(counter)
+      attempts.set(counter, (attempts.get(counter) ?? 0) + 1)
       yield { scenario }
     } else {
       yield { layer: turn.name, seed: String(turn.seed) }
@@ -45,9 +56,6 @@ function* search({ layers, wallMs = Infinity, cpuMs: cpuMsMax = Infinity }: Sear
     turn.used += (cpuMs() - startMs + 1) / layerNamed(turn.name).share
   }
 }
-
-/** By name, how many runs of this process have reached a counter. */
-const counters = new Map<string, number>()
 
 /** Takes the counts of one run, and returns what is new. */
 function learn(

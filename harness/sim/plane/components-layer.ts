@@ -15,6 +15,7 @@ import { noRequestFaults, RequestFaults } from '../faults/request-faults.ts'
 import { createNemesis } from '../faults/sim-target.ts'
 import type { Layer, LayerRunOptions, SimResult } from '../layer.ts'
 import { ModelLink } from '../model-link.ts'
+import { nextAim } from '../races/races.ts'
 import { Simulation } from '../simulation.ts'
 import { Plane, type PlaneStore } from './plane.ts'
 
@@ -29,6 +30,11 @@ export const componentsLayer: Layer<ComponentsScenario> = {
   scenarioOf,
   run,
   shrinkRunsMax: 80,
+  // Other races are cheaper to try in the `controllers` layer.
+  aimAt: (scenario, counter, runs) => {
+    const aim = nextAim(scenario.aim, counter, runs)
+    return aim?.attempt === 0 ? { ...scenario, aim } : undefined
+  },
 }
 
 function scenarioOf(seed: bigint): ComponentsScenario {
@@ -49,7 +55,7 @@ async function run(
   scenario: ComponentsScenario,
   options: LayerRunOptions,
 ): Promise<SimResult<ComponentsScenario>> {
-  const { rates, faultsEndMs, actions } = scenario
+  const { rates, faultsEndMs } = scenario
   const initial = await bootstrapChanges()
   const simulation = new Simulation(BigInt(scenario.seed), faultsEndMs)
   const strikes = () => nemesis.injections
@@ -61,7 +67,7 @@ async function run(
     connect: (process, gate) =>
       modelStoreClient(model, new ModelLink(simulation, faults, process, 'm1'), { gate, hasProgress: true }),
   }
-  const plane = new Plane(simulation, store, actions, faults)
+  const plane = new Plane(simulation, store, scenario, faults)
   const nemesis: Nemesis = createNemesis({ simulation, watchGates: plane.watchGates })
   model.load(initial)
   const play = async (): Promise<void> => {

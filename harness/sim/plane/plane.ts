@@ -17,6 +17,7 @@ import { apiserverLimits, limitChoices, withClientLimits } from '../api/limits.t
 import { Cluster } from '../controllers/cluster.ts'
 import { noRequestFaults, RequestFaults } from '../faults/request-faults.ts'
 import { planeNames, type Scenario } from '../scenario.ts'
+import type { Aim } from '../races/races.ts'
 import type { Simulation } from '../simulation.ts'
 import type { StoreCluster } from '../store/cluster.ts'
 import { gateWatches } from './watch-gate.ts'
@@ -78,7 +79,12 @@ export class Plane {
   readonly #simulation: Simulation
   readonly #cluster: Cluster
 
-  constructor(simulation: Simulation, store: PlaneStore, actions: readonly Action[], faults: RequestFaults) {
+  constructor(
+    simulation: Simulation,
+    store: PlaneStore,
+    { actions, aim }: { readonly actions: readonly Action[]; readonly aim?: Aim },
+    faults: RequestFaults,
+  ) {
     const { world } = simulation
     const objects = new ObjectLog(() => world.nowMs)
     const audit = auditOf(simulation, objects)
@@ -100,6 +106,7 @@ export class Plane {
           adjust(hasSmallQueues ? notingBrokenWatches(backend, faults) : backend),
         ),
       faults,
+      aim,
       terminateMs: 50,
       // The real apiserver mounts the CA's ConfigMap into every pod.
       controllers: ['root-ca-certificate-publisher-controller'],
@@ -135,5 +142,5 @@ export function planeOnMembers(
   }
   const timing = { startMs, endMs: 0, usualLagMs: 1000, recoveryMs: 30_000, strikes }
   const faults = new RequestFaults(simulation, { ...timing, rates: noRequestFaults })
-  return new Plane(simulation, store, actionsOf(scenario), faults)
+  return new Plane(simulation, store, { actions: actionsOf(scenario) }, faults)
 }

@@ -31,8 +31,8 @@ import type { Simulation } from '../simulation.ts'
 import { type Change, Rival, type RivalOptions, type Subject } from './rival.ts'
 
 const hiddenMs = [30, 30, 300, 300, 1500, 1500, 4000, 7000]
-/** Some guards act only after a long wait. That stalls much of a run, so only half the aimed runs have it. */
-const longHiddenMs = [...hiddenMs, 45_000, 45_000, 100_000]
+/** Some guards act only after a minute. That makes a run much longer, so only aimed runs have it. */
+const longHiddenMs = 100_000
 /** Longer than a Lease of the simulation. */
 const deposeWithinMs = 4000
 const pollMs = 20
@@ -273,11 +273,12 @@ export class Races {
 
   #hide(role: string, kind: Kind): void {
     const { world } = this.#simulation
-    const durationMs = this.#options.faults.noteDelay(
-      pick(this.#random, (this.#options.aim?.attempt ?? 0) % 2 === 1 ? longHiddenMs : hiddenMs),
-    )
-    world.log('world', 'race', `the ${role} sees no change of ${kind.resource} for ${durationMs} ms`)
     const key = `${role} ${kind.storagePath}`
+    const { attempt = 0 } = this.#options.aim ?? {}
+    // A component does nothing if all of its watches are that late, so an attempt has the same few.
+    const isLong = attempt % 2 === 1 && world.random.fork(`${attempt} ${key}`).int(3) === 0
+    const durationMs = this.#options.faults.noteDelay(isLong ? longHiddenMs : pick(this.#random, hiddenMs))
+    world.log('world', 'race', `the ${role} sees no change of ${kind.resource} for ${durationMs} ms`)
     this.#hiddenUntilMs.set(key, Math.max(this.#hiddenUntilMs.get(key) ?? 0, world.nowMs + durationMs))
   }
 
