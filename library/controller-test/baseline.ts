@@ -4,12 +4,15 @@ import { describePerturbation, type Perturbation, planPerturbations } from './pe
 import { Precedents } from './precedents.ts'
 import { lacksStub, missingThings } from './project/missing-things.ts'
 import { outputOf } from './report-text.ts'
-import { ignoreRulesOf, type KnownProblems } from './problems.ts'
+import { haveCommonProblem, ignoreRulesOf, type KnownProblems } from './problems.ts'
 import type { Runner } from './runner.ts'
 import type { Snapshot } from './snapshot.ts'
 import type { Oracle, TrialPlan, TrialResult } from './trial.ts'
-import type { Finding } from './types.ts'
+import type { Finding, Problem } from './types.ts'
 import { type Evidence, racesOf, verdictOf } from './verdict.ts'
+
+/** The problems that come from comparing a state with those of fault-free runs. */
+const comparedTypes: readonly Problem['type'][] = ['missing', 'leaked', 'duplicated', 'different']
 
 /** Each purpose has its own seeds, so that random values differ and a replay repeats its run. */
 export const seeds = { references: [2, 3], control: 5, perturbed: 1 } as const
@@ -159,6 +162,12 @@ export class Baseline {
     if (!(await this.control(lastStep, waitMs))) return true
     const oracle = this.oracle(lastStep)
     return steps.slice(-1).every(({ snapshot }) => oracle.withoutKnown(oracle.compare(snapshot)).length === 0)
+  }
+
+  /** The problems of `result` that fault-free runs since then have not shown to be normal. */
+  unexplained({ steps, problems }: TrialResult): readonly Problem[] {
+    const now = steps.slice(-1).flatMap(({ snapshot }) => this.oracle(steps.length - 1).compare(snapshot))
+    return problems.filter((one) => !comparedTypes.includes(one.type) || haveCommonProblem(now, [one]))
   }
 
   /** Adds a fault-free run that waits for `waitMs` in `lastStep`. Returns whether it got that far. */

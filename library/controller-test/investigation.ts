@@ -66,10 +66,18 @@ export function labelOf(run: readonly Perturbation[]): string {
  */
 async function reproduce(baseline: Baseline, failed: TrialResult): Promise<TrialResult | undefined> {
   const { injected, steps } = failed
-  const problems = failed.problems.filter((one) => !baseline.known.hasAll([one]))
-  const suspects = injected.length > 1 ? suspectsOf(baseline, { ...failed, problems }) : []
-  for (const run of [...suspects.map((one) => [one]), ...Array<Run>(reproduceRunsMax).fill(injected)]) {
+  // The fault-free run beside this one may explain some of them at any time.
+  const problemsNow = () => baseline.unexplained(failed).filter((one) => !baseline.known.hasAll([one]))
+  const suspects = new Set<Perturbation>()
+  for (let fullRuns = 0; fullRuns < reproduceRunsMax; ) {
+    const untried = injected.length > 1 ? suspectsOf(baseline, { ...failed, problems: problemsNow() }) : []
+    const suspect = untried.find((one) => !suspects.has(one))
+    if (suspect) suspects.add(suspect)
+    else fullRuns += 1
+    const run = suspect ? [suspect] : injected
     const result = await baseline.perturb(`confirming ${labelOf(run)}`, run, { lastStep: steps.length - 1 })
+    const problems = problemsNow()
+    if (problems.length === 0) break
     if (haveCommonProblem(result.problems, problems.slice(0, 1))) return result
   }
   return undefined

@@ -156,6 +156,21 @@ t.test('the cause is found at once although the order of writes varies', { timeo
   t.equal((await testController({ ...options, only })).result, 'violated', 'the replay hits the same write')
 })
 
+t.test('a finding is confirmed although its first difference turns out to vary', { timeout }, async (t) => {
+  let starts = 0
+  const inner = mapMaker(3, 2)
+  const controller: ControllerProgram = async (context) => {
+    // Only the first two fault-free runs have this map.
+    const add = starts++ < 2 ? () => void putMap(context, 'a', {}) : () => {}
+    await context.informer(boats).then((cache) => cache.onChange({ add }))
+    if (typeof inner === 'function') await inner(context)
+  }
+  const { findings } = await testController({ ...common, controller, scenario: [create] })
+  t.match(findings, [
+    { perturbations: ['crash:1:create:configmaps:1:m2'], problems: [{ subject: 'ConfigMap default/m3' }] },
+  ])
+})
+
 t.test('a controller that pauses when it starts is still killed after each write', { timeout }, async (t) => {
   const inner = mapMaker(3, 0)
   const controller: ControllerProgram = async (context) => {
