@@ -6,7 +6,11 @@ import { Worker } from 'node:worker_threads'
 
 export interface Switch {
   readonly guardCount: number
-  readonly mutant?: { readonly number: number; readonly values: readonly [boolean, boolean] }
+  readonly mutant?: {
+    readonly number: number
+    readonly values: readonly [boolean, boolean]
+    readonly cpuMsMax: number
+  }
   /** Receives one byte per guard: bit 0 if its condition was ever false, and bit 1 if it was ever true. */
   readonly surveyPath?: string
 }
@@ -21,11 +25,14 @@ const guardsPerTurnMax = 30_000_000
 export const hangSignal = 'SIGALRM'
 const blockedCpuMsMax = 10_000
 
+/** Ends a worker whose time is up in the middle of a seed, which a mutant can make arbitrarily long. */
+export const overtimeSignal = 'SIGVTALRM'
+
 export function installSwitch({ guardCount, mutant, surveyPath }: Switch): void {
   const seen = new Uint8Array(guardCount)
   let left = guardsPerTurnMax
   setInterval(() => (left = guardsPerTurnMax), 100).unref()
-  if (mutant) startWatchdog()
+  if (mutant) startWatchdog(mutant.cpuMsMax)
   if (surveyPath) process.on('exit', () => writeFileSync(surveyPath, seen))
   const guard = (number: number, condition: unknown): unknown => {
     left -= 1
@@ -37,7 +44,7 @@ export function installSwitch({ guardCount, mutant, surveyPath }: Switch): void 
 }
 
 /** Runs in another thread, because this one may never yield again. */
-function startWatchdog(): void {
+function startWatchdog(cpuMsMax: number): void {
   const turns = new Int32Array(new SharedArrayBuffer(4))
   setInterval(() => Atomics.add(turns, 0, 1), 100).unref()
   const source = `
@@ -45,6 +52,7 @@ function startWatchdog(): void {
     let last = { turn: -1 }
     setInterval(() => {
       const now = { turn: Atomics.load(turns, 0), cpuMs: process.cpuUsage().user / 1000 }
+      if (now.cpuMs > ${cpuMsMax + blockedCpuMsMax}) process.kill(process.pid, '${overtimeSignal}')
       if (now.turn !== last.turn) last = now
       else if (now.cpuMs - last.cpuMs > ${blockedCpuMsMax}) process.kill(process.pid, '${hangSignal}')
     }, 500)`

@@ -5,7 +5,7 @@ import { type Batch, type Outcome, runBatch, WorkerError } from '../../sim/batch
 import { type LayerEntry, layers } from '../../sim/layers/catalog.ts'
 import { requireHeld } from '../hunt.ts'
 import { writeEntry } from './build.ts'
-import { hangExitCode, hangSignal, type Switch } from './guard-switch.ts'
+import { hangExitCode, hangSignal, overtimeSignal, type Switch } from './guard-switch.ts'
 import type { Guard, Mutant } from './guards.ts'
 
 export interface Build {
@@ -84,7 +84,7 @@ export async function continueTrial(
     await run(
       build,
       name,
-      { mutant: { number, values: mutant.values } },
+      { mutant: { number, values: mutant.values, cpuMsMax: cpuMsMax - before.cpuMs } },
       { layers: next, cpuMs: cpuMsMax - before.cpuMs },
       (outcome) => {
         seeds[outcome.layer] = Math.max(seeds[outcome.layer] ?? 0, Number(outcome.seed))
@@ -93,6 +93,7 @@ export async function continueTrial(
     )
   } catch (error) {
     if (!(error instanceof WorkerError)) throw error
+    if (error.signal === overtimeSignal) return { cpuMs: cpuMsMax, seeds }
     const by =
       error.exitCode === hangExitCode || error.signal === hangSignal ? 'endless loop' : 'worker crash'
     return { cpuMs: spentMs(), seeds, caught: { by, message: error.message.slice(0, 500) } }
