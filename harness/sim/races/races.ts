@@ -162,12 +162,9 @@ export class Races {
       sometimesAt(sitePrefixes[change] + site, isAimed)
       if (isAimed) return this.#raceOnAim(change, request, hold)
     }
-    // The users may have cleaned up already.
-    const removeAgain = () =>
-      this.#simulation.background('races', this.#rival.force('delete', subjectOf(request)))
     const response =
       (isGone && this.#aim === counter
-        ? this.#raceOnAim('replace', request, hold).finally(removeAgain)
+        ? this.#raceOnAim('replace', request, hold)
         : this.#race(sender, site, request, hold)) ?? send()
     if (isGone)
       count(
@@ -245,7 +242,12 @@ export class Races {
 
   #raceOnAim(change: Change, request: Request, hold: Hold): Promise<unknown> {
     this.#aim = undefined
-    return hold(() => this.#delaying(this.#rival.force(change, subjectOf(request))))
+    const subject = subjectOf(request)
+    return hold(() => this.#delaying(this.#rival.force(change, subject))).finally(() => {
+      // The users may have cleaned up already, and would not look after a new object.
+      if (change === 'replace' && !this.#options.faults.isActive('race'))
+        this.#simulation.background('races', this.#rival.apply('delete', subject))
+    })
   }
 
   /** Tells the invariants that a request has waited for `work`. */
