@@ -2,8 +2,8 @@
  * Tracks a controller's writes that its cache does not reflect yet.
  *
  * A controller that creates pods and immediately counts its cache would create them again. It therefore
- * records the creations (a count) and deletions (by uid) that it expects, and does not act for the owner until
- * it has observed them or they have expired.
+ * records the creations (a count) and deletions (by uid) that it expects, and does not act for their owner
+ * until it has observed them or they have expired.
  *
  *   expectCreations(3) ─ create ✓ ✓ ✗(rejected: creationFailed) ─ informer: add, add ─► satisfied
  *
@@ -29,7 +29,7 @@ interface Expectation {
   sinceMs: number
 }
 
-/** The expectations of one controller, by the owner's uid, so that a successor of the same name does not inherit them. */
+/** The expectations of one controller, by the owner's uid. A successor of the same name starts afresh. */
 export class Expectations {
   readonly #clock: Clock
   readonly #byOwner = new Map<string, Expectation>()
@@ -100,8 +100,8 @@ export class Expectations {
   }
 
   /**
-   * Called when the owner is deleted. A reconcile that is under way can still add expectations for it, so this
-   * also drops all that have expired.
+   * Called when the owner is deleted. A reconcile that is under way can still add expectations for it, so
+   * this also drops all that have expired.
    */
   forget(ownerUid: string): void {
     const expiredMs = this.#clock.monotonicMs() - expectationsTimeoutMs
