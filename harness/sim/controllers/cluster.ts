@@ -33,6 +33,8 @@ import { LeaseHolders } from './lease-holders.ts'
 
 /** Longer than any `minReadySeconds` of the workloads. */
 const quietMs = 1500
+/** Several times more than any run needs. Components that undo each other's work would go on for hours. */
+const changesMax = 5000
 /** The least that the API accepts: two empty sequences and a signature. */
 const certificate = '-----BEGIN CERTIFICATE-----\nMAcwADAAAwEA\n-----END CERTIFICATE-----\n'
 /** A controller-manager creates the accounts of its controllers, and requests their tokens. */
@@ -111,6 +113,15 @@ export class Cluster {
   start(faultsEndMs: number): void {
     for (const name of [...candidateNames, ...planeNames.nodes]) this.#simulation.slots.get(name)?.start()
     this.#playback.start(faultsEndMs)
+    let count = 0
+    this.#options.objects.onChange((change) => {
+      count += Number(isSignificant(change))
+      if (count > changesMax)
+        this.#simulation.violate(
+          'liveness',
+          `objects keep changing, such as ${change.kind.kind} ${change.key}`,
+        )
+    })
   }
 
   /**
