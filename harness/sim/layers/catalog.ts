@@ -52,7 +52,8 @@ export const layers: readonly LayerEntry[] = [
   {
     name: 'controllers',
     summary: 'controllers, schedulers and kubelets on a model API',
-    share: 4,
+    // It has more than half of all coverage counters, and many need a run that is aimed at them.
+    share: 11,
     testSeeds: 34,
     load: async () => (await import('../controllers/layer.ts')).controllersLayer,
   },
