@@ -255,7 +255,9 @@ export const volumesWorkload: Workload = {
     // As an external provisioner does, this reserves the new volume by the claim's uid.
     provision: verb({}, async (user) => {
       const spec = claimSpec('external', '1Gi')
-      const { name, namespace, uid } = (await user.create(persistentVolumeClaims, '', { spec })).metadata
+      const { name, namespace, uid } = (
+        await user.create(persistentVolumeClaims, `external-${user.serial}`, { spec })
+      ).metadata
       const claimRef = { apiVersion: 'v1', kind: 'PersistentVolumeClaim', name, namespace, uid }
       await user.create(persistentVolumes, '', { spec: { ...volumeSpec('external', '1Gi'), claimRef } })
     }),
