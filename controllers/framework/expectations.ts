@@ -100,7 +100,7 @@ export class Expectations {
   }
 
   /**
-   * Called when the owner is deleted. A reconcile that is under way can still add expectations for it, so
+   * Called when the owner is deleted. A reconcile in progress can still add expectations for it, so
    * this also drops all that have expired.
    */
   forget(ownerUid: string): void {

@@ -259,7 +259,7 @@ export class FaultProxy {
 
   /** Counts a write against the faults that match it. Returns true if the client must not see its result. */
   #fire(matching: readonly WriteFault[], record: RequestRecord): boolean {
-    // Only the response to a creation has told the name.
+    // Names are compared only now, because the URL of a creation does not have one.
     const counted = matching.filter(({ selector: { name = record.name } }) => name === record.name)
     for (const fault of counted) fault.remaining -= 1
     const due = counted.filter(

@@ -33,7 +33,7 @@ import { LeaseHolders } from './lease-holders.ts'
 
 /** Longer than any `minReadySeconds` of the workloads. */
 const quietMs = 1500
-/** Several times more than any run needs. Components that undo each other's work would go on for hours. */
+/** Ends a run in which components keep undoing each other's work, which could take hours to simulate. */
 const changesMax = 5000
 /** The least that the API accepts: two empty sequences and a signature. */
 const certificate = '-----BEGIN CERTIFICATE-----\nMAcwADAAAwEA\n-----END CERTIFICATE-----\n'
