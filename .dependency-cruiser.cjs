@@ -1,5 +1,9 @@
 /** The module dependencies in ARCHITECTURE.md, as rules. Each comment says how to fix a violation. */
-const modules = ['platform', 'raft', 'store', 'api', 'client', 'apiserver', 'controllers', 'scheduler', 'kubelet', 'proxy', 'dns', 'cloud', 'faults', 'cluster', 'cli', 'dashboard', 'harness', 'library']
+const modules = ['platform', 'raft', 'store', 'api', 'client', 'apiserver', 'controllers', 'scheduler', 'kubelet', 'proxy', 'dns', 'cloud', 'faults', 'component', 'cluster', 'cli', 'dashboard', 'harness', 'library']
+
+const components = '(store|apiserver|controllers|scheduler|kubelet|proxy|dns|cloud)'
+/** The code that turns a command line into a running component. */
+const startup = `^${components}/(main\\.ts|startup/)`
 
 /** A module may import itself, npm packages and the allowed modules. */
 function only(name, allowed, comment, options = {}) {
@@ -8,7 +12,7 @@ function only(name, allowed, comment, options = {}) {
     name: `${name}-reaches-only-down`,
     severity: 'error',
     comment,
-    from: { path: `^${name}/`, pathNot: options.exceptFrom },
+    from: { path: `^${name}/`, pathNot: [startup, options.exceptFrom ?? []].flat() },
     to: { path: `^(${forbidden.join('|')})/`, pathNot: options.exceptTo },
   }
 }
@@ -30,7 +34,7 @@ const clusterLayers = [
   ['directory', 'pki'],
   ['host', 'health'],
   ['definition'],
-  ['messages', 'load-balancer'],
+  ['messages', 'load-balancer', 'tunnel'],
 ]
 
 /** A directory may import only itself and the layers below its own, so no two directories form a cycle. */
@@ -62,15 +66,15 @@ module.exports = {
     only('faults', ['platform', 'api'], 'faults/ runs in virtual and in real time. Code that knows a kind of cluster belongs in its adapter of Target.', { exceptFrom: test }),
     ...clusterRules,
     { name: 'cluster-directory-has-a-layer', severity: 'error', comment: 'Add the directory to clusterLayers, and to cluster/README.md.', from: { path: '^cluster/', pathNot: `^cluster/(${clusterLayers.flat().join('|')})/|${test}` }, to: { path: '^cluster/' } },
-    { name: 'cluster-below-its-users', severity: 'error', comment: 'cluster/ is used by the CLI, the harness and the library. Pass in what it needs from them.', from: { path: '^cluster/', pathNot: test }, to: { path: '^(cli|harness|library)/' } },
-    { name: 'nothing-imports-cli', severity: 'error', comment: 'cli/ only parses and prints. Move shared code into cluster/.', from: { pathNot: `^(cli|tools)/|${test}` }, to: { path: '^cli/' } },
-    { name: 'component-entry-points', severity: 'error', comment: 'Import a component through its entry point, index.ts.', from: { path: '^(cli|cluster)/', pathNot: test }, to: { path: '^(raft|store|apiserver|controllers|scheduler|kubelet|proxy|dns|cloud)/', pathNot: '^(store/index\\.ts|store/client/index\\.ts|raft/index\\.ts|(apiserver|controllers|scheduler|kubelet|proxy|dns|cloud)/index\\.ts|kubelet/images/index\\.ts)$' } },
-    { name: 'light-start', severity: 'error', comment: "Every process loads this file. Move what one component needs into that component's command.", from: { path: '^(cli/(main|catalog|components/run-component|components/component-flags)|cluster/(messages/cli-error|health/.*))\\.ts$', pathNot: test }, to: { path: '^(raft|store|apiserver|controllers|scheduler|kubelet|proxy|dns|cloud|harness)/', dependencyTypesNot: ['type-only'] } },
+    { name: 'cluster-below-its-users', severity: 'error', comment: 'cluster/ is used by the CLI, the harness and the library. Pass in what it needs from them.', from: { path: '^cluster/', pathNot: [test, '/main.ts$'] }, to: { path: '^(cli|harness|library)/' } },
+    { name: 'nothing-imports-cli', severity: 'error', comment: 'cli/ only parses and prints. Move shared code into cluster/.', from: { pathNot: `^(cli|tools)/|/main.ts$|${test}` }, to: { path: '^cli/' } },
+    { name: 'component-entry-points', severity: 'error', comment: 'Import a component through its index.ts, main.ts or startup/.', from: { path: '^(cli|cluster)/', pathNot: test }, to: { path: '^(raft|store|apiserver|controllers|scheduler|kubelet|proxy|dns|cloud)/', pathNot: [startup, '^(store/index\\.ts|store/client/index\\.ts|raft/index\\.ts|(apiserver|controllers|scheduler|kubelet|proxy|dns|cloud)/index\\.ts|kubelet/images/index\\.ts)$'] } },
+    { name: 'light-start', severity: 'error', comment: "Every process loads this file. Move what one component needs into that component's main.ts.", from: { path: '^(cli/(main|catalog)|cluster/health/.*)\\.ts$', pathNot: test }, to: { path: '^(raft|store|apiserver|controllers|scheduler|kubelet|proxy|dns|cloud|harness)/', dependencyTypesNot: ['type-only', 'dynamic-import'] } },
     { name: 'cli-alone-imports-harness', severity: 'error', comment: 'Only cli/ and tools/ may import the harness.', from: { pathNot: `^(cli|harness|tools)/|^(cluster|library)/.*(${test})` }, to: { path: '^harness/' } },
     { name: 'node-apis-only-in-platform', severity: 'error', comment: 'Use platform/ for sockets, files, processes and other Node APIs.', from: { pathNot: `^(platform|library|tools|bin|store/backend/level|kubelet/runtime/oci|harness/(conformance|containerd|e2e|bench|life/real|power-cuts|processes|jepsen|planted|spec/tlc|upstream))/|${test}` }, to: { dependencyTypes: ['core'] } },
     { name: 'libraries-behind-platform', severity: 'error', comment: 'ws and level are reached through platform/ and store/backend/level.', from: { pathNot: `^(platform|store/backend/level|harness/bench)/|${test}` }, to: { path: 'node_modules/(ws|level|classic-level)/' } },
     { name: 'no-simulation-in-production', severity: 'error', comment: 'Production code must not depend on the simulation.', from: { pathNot: `^(platform/sim|cluster/simulated|client/model|library|harness|tools)/|${test}` }, to: { path: simulated } },
-    { name: 'real-platform-only-in-entry-points', severity: 'error', comment: 'Only entry points create the real platform. Other modules receive it as an argument.', from: { pathNot: `^(platform|cluster|cli|library|tools|harness|bin)/|${test}` }, to: { path: '^platform/node/' } },
+    { name: 'real-platform-only-in-entry-points', severity: 'error', comment: 'Only entry points create the real platform. Other modules receive it as an argument.', from: { pathNot: `^(platform|component|cluster|cli|library|tools|harness|bin)/|${startup}|${test}` }, to: { path: '^platform/node/' } },
   ],
   options: {
     doNotFollow: { path: 'node_modules' },

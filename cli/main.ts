@@ -1,9 +1,9 @@
 /**
  * The entry point of `skedia`: loads one command, parses its flags and runs it. All errors are printed here,
- * in the format of `cluster/messages/cli-error.ts`.
+ * in the format of `component/cli-error.ts`.
  */
 import { type Command, CommanderError } from 'commander'
-import { CliError, errorObject, exitCodes, formatError } from '../cluster/messages/cli-error.ts'
+import { CliError, errorObject, exitCodes, formatError } from '../component/cli-error.ts'
 import { forSameCluster } from '../cluster/messages/hints.ts'
 import type { Shell } from '../cluster/host/shell.ts'
 import { fullDiskError } from '../cluster/messages/full-disk.ts'

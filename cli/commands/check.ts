@@ -2,7 +2,7 @@
  * `skedia check`: runs clients and faults on real processes, then checks the history. See `docs/checking.md`.
  */
 import { InvalidArgumentError, Option } from 'commander'
-import { CliError, exitCodes } from '../../cluster/messages/cli-error.ts'
+import { CliError, exitCodes } from '../../component/cli-error.ts'
 import { absolute } from '../../cluster/directory/location.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import {
@@ -16,10 +16,10 @@ import { describeInjection, Progress, type Run, timedLine, writeRun } from '../.
 import { formatTime } from '../../platform/clock.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import type { Platform } from '../../platform/platform.ts'
-import { parseDurationFlag } from '../components/component-flags.ts'
+import { parseDurationFlag } from '../../component/component-flags.ts'
 import { chooseTarget, defaultCheckPort, type TargetFlags } from '../faults/check-target.ts'
 import { concludeRun } from '../faults/run-outcome.ts'
-import { integer } from '../integer-flag.ts'
+import { integer } from '../../component/integer-flag.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { addClusterFlags } from './cluster-flags.ts'
 import { eraseLine } from '../output/terminal.ts'

@@ -3,7 +3,7 @@
  * candidates come from the command definitions. If there are none, the shell completes file names.
  */
 import type { Command } from 'commander'
-import { exitCodes } from '../../cluster/messages/cli-error.ts'
+import { exitCodes } from '../../component/cli-error.ts'
 import { allClusters } from '../../cluster/directory/location.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'

@@ -3,7 +3,7 @@
  * routes and files.
  */
 
-import { exitCodes } from '../../cluster/messages/cli-error.ts'
+import { exitCodes } from '../../component/cli-error.ts'
 import { allClusters, type FoundCluster, requireAccess } from '../../cluster/directory/location.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { purge, stopCluster } from '../../cluster/lifecycle/teardown.ts'

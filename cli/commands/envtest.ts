@@ -6,11 +6,11 @@
 import { quoted } from '../../platform/shell-words.ts'
 import type { KubernetesVersion, Switches } from '../../api/features.ts'
 import { nodesMax } from '../../cluster/definition/cluster-plan.ts'
-import { exitCodes } from '../../cluster/messages/cli-error.ts'
+import { exitCodes } from '../../component/cli-error.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
-import { addVersionFlags, featuresOf } from '../components/feature-flags.ts'
-import { integer } from '../integer-flag.ts'
+import { addVersionFlags, featuresOf } from '../../component/feature-flags.ts'
+import { integer } from '../../component/integer-flag.ts'
 import type { Subcommand } from '../subcommand.ts'
 
 interface Flags {

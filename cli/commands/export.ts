@@ -1,6 +1,6 @@
 /** `skedia export`: collects a cluster's logs, status and versions in one archive for a bug report. */
 import { pack } from 'tar-stream'
-import { CliError, exitCodes } from '../../cluster/messages/cli-error.ts'
+import { CliError, exitCodes } from '../../component/cli-error.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { formatTime } from '../../platform/clock.ts'
 import { FilesError } from '../../platform/files.ts'

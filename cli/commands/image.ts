@@ -11,7 +11,7 @@ import {
 import { importImage } from '../../cluster/images/image-import.ts'
 import { pruneImages, removeImages } from '../../cluster/images/image-removal.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
-import { CliError, exitCodes } from '../../cluster/messages/cli-error.ts'
+import { CliError, exitCodes } from '../../component/cli-error.ts'
 import { type Image, openImageStore } from '../../kubelet/images/index.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { formatTime } from '../../platform/clock.ts'

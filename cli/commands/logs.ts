@@ -1,6 +1,6 @@
 /** `skedia logs [-f] [process]`: prints process logs, merged by time. */
 
-import { exitCodes } from '../../cluster/messages/cli-error.ts'
+import { exitCodes } from '../../component/cli-error.ts'
 import { clusterPaths, processNamed } from '../../cluster/definition/cluster-file.ts'
 import type { FoundCluster } from '../../cluster/directory/location.ts'
 import type { Shell } from '../../cluster/host/shell.ts'

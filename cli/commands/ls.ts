@@ -1,6 +1,6 @@
 /** `skedia ls`: lists the clusters on this machine. */
 import { Option } from 'commander'
-import { exitCodes } from '../../cluster/messages/cli-error.ts'
+import { exitCodes } from '../../component/cli-error.ts'
 import { clusterPaths } from '../../cluster/definition/cluster-file.ts'
 import { endpointOf } from '../../cluster/definition/configuration.ts'
 import { allClusters, type FoundCluster } from '../../cluster/directory/location.ts'

@@ -1,5 +1,5 @@
 /** `skedia machine list|remove`: the machines of a cluster that spans several. */
-import { exitCodes } from '../../cluster/messages/cli-error.ts'
+import { exitCodes } from '../../component/cli-error.ts'
 import { machinesTable } from '../output/status-text.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { addOperationFlags, defineOperation, type OperationFlags, withControl } from './operation.ts'

@@ -2,7 +2,7 @@
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import type { GrpcChannel } from '../../platform/grpc.ts'
 import type { Platform } from '../../platform/platform.ts'
-import { parseStoreUrl, type StoreUrl } from '../components/store/flags.ts'
+import { parseStoreUrl, type StoreUrl } from '../../store/startup/flags.ts'
 
 export interface EndpointFlags {
   readonly endpoints: StoreUrl

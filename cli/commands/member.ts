@@ -1,12 +1,12 @@
 /** `skedia member list|add|remove|replace`: the store members of a running cluster. */
 
-import { CliError, exitCodes } from '../../cluster/messages/cli-error.ts'
+import { CliError, exitCodes } from '../../component/cli-error.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { GrpcError } from '../../platform/grpc.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import { replaceMember } from '../../store/index.ts'
-import { parseUrls, type StoreUrl } from '../components/store/flags.ts'
+import { parseUrls, type StoreUrl } from '../../store/startup/flags.ts'
 import { membersTable } from '../output/status-text.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { addEndpointFlags, type EndpointFlags, openChannel } from './member-endpoint.ts'

@@ -1,6 +1,6 @@
 /** `skedia profile`: a clinic report for one process, or the latency of writes. See `docs/profiling.md`. */
 import { InvalidArgumentError, Option } from 'commander'
-import { CliError, exitCodes } from '../../cluster/messages/cli-error.ts'
+import { CliError, exitCodes } from '../../component/cli-error.ts'
 import { type ProcessSpec, processNamed } from '../../cluster/definition/cluster-file.ts'
 import { healthUrl } from '../../cluster/health/health-client.ts'
 import { absolute } from '../../cluster/directory/location.ts'
@@ -19,8 +19,8 @@ import {
   type Recording,
 } from '../../platform/node/profiling/recorder.ts'
 import { SourceNames } from '../../platform/node/profiling/source-names.ts'
-import { parseDurationFlag } from '../components/component-flags.ts'
-import { integer } from '../integer-flag.ts'
+import { parseDurationFlag } from '../../component/component-flags.ts'
+import { integer } from '../../component/integer-flag.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { addClusterFlags, openCluster } from './cluster-flags.ts'
 import { profileLatency } from './profile-latency.ts'

@@ -1,5 +1,5 @@
 /** `skedia recover`: shows what a recovery from quorum loss would keep, and runs it after confirmation. */
-import { CliError } from '../../cluster/messages/cli-error.ts'
+import { CliError } from '../../component/cli-error.ts'
 import { describeRecovery } from '../../cluster/supervisor/operation-requests.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { readTerminalLine } from '../../platform/node/prompt.ts'

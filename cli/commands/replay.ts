@@ -1,6 +1,6 @@
 /** `skedia replay`: replays a saved run step by step. See `docs/checking.md`. */
 
-import { CliError } from '../../cluster/messages/cli-error.ts'
+import { CliError } from '../../component/cli-error.ts'
 import { absolute } from '../../cluster/directory/location.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { RunDirectoryError, readRun, replayRun, stepsText } from '../../harness/report/index.ts'

@@ -1,5 +1,5 @@
 /** `skedia service install`: writes a systemd unit that starts the cluster at boot. */
-import { CliError, exitCodes } from '../../cluster/messages/cli-error.ts'
+import { CliError, exitCodes } from '../../component/cli-error.ts'
 import { nameFlag } from '../../cluster/messages/hints.ts'
 import { absolute } from '../../cluster/directory/location.ts'
 import type { Shell } from '../../cluster/host/shell.ts'

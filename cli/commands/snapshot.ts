@@ -1,6 +1,6 @@
 /** `skedia snapshot save|status|restore`: store snapshots in the format of etcd's tools. */
 import { type Command, Option } from 'commander'
-import { CliError, exitCodes, type Fix } from '../../cluster/messages/cli-error.ts'
+import { CliError, exitCodes, type Fix } from '../../component/cli-error.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { quoted } from '../../platform/shell-words.ts'
 import { messageOf } from '../../platform/assert.ts'
@@ -20,8 +20,8 @@ import {
   SnapshotRefused,
   type SnapshotStatus,
 } from '../../store/index.ts'
-import { parseMembers, parseUrls, type StoreUrl } from '../components/store/flags.ts'
-import { integer } from '../integer-flag.ts'
+import { parseMembers, parseUrls, type StoreUrl } from '../../store/startup/flags.ts'
+import { integer } from '../../component/integer-flag.ts'
 import { renderTable } from '../output/table.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { addEndpointFlags, type EndpointFlags, openChannel } from './member-endpoint.ts'

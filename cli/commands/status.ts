@@ -1,6 +1,6 @@
 /** `skedia status`. Exits with 69 if there is no quorum or the cluster is stopped. */
 import { Option } from 'commander'
-import { CliError, exitCodes } from '../../cluster/messages/cli-error.ts'
+import { CliError, exitCodes } from '../../component/cli-error.ts'
 import { clusterPaths } from '../../cluster/definition/cluster-file.ts'
 import { nameFlag } from '../../cluster/messages/hints.ts'
 import { limitationsOf } from '../../cluster/lifecycle/limitations.ts'

@@ -1,6 +1,6 @@
 /** `skedia top`: shows the dashboard's event stream in a terminal, or prints it as JSON. */
 
-import { exitCodes } from '../../cluster/messages/cli-error.ts'
+import { exitCodes } from '../../component/cli-error.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { requireControl, notRunning } from '../../cluster/supervisor/control-client.ts'
 import { toneSigns } from '../../dashboard/phrases.ts'

@@ -3,7 +3,7 @@
  * Ready. Progress is read from `logs/supervisor.log`, so no pipe connects the two processes afterwards.
  */
 
-import { CliError, type ErrorCode, exitCodes, type Fix } from '../../cluster/messages/cli-error.ts'
+import { CliError, type ErrorCode, exitCodes, type Fix } from '../../component/cli-error.ts'
 import { clusterPaths } from '../../cluster/definition/cluster-file.ts'
 import { lockDirectory, nameAt, prepareDirectory } from '../../cluster/directory/directory.ts'
 import type { Shell } from '../../cluster/host/shell.ts'

@@ -1,6 +1,6 @@
 /** `skedia up --ephemeral`: a cluster for one test, deleted even if the test crashes. */
 import { Option } from 'commander'
-import { CliError } from '../../cluster/messages/cli-error.ts'
+import { CliError } from '../../component/cli-error.ts'
 import { readClusterFile } from '../../cluster/definition/cluster-file.ts'
 import { lockDirectory } from '../../cluster/directory/directory.ts'
 import type { Shell } from '../../cluster/host/shell.ts'

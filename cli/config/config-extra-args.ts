@@ -21,15 +21,15 @@ import {
 } from './config-values.ts'
 
 const components: Readonly<Record<string, readonly [ProcessKind, () => Promise<Subcommand>]>> = {
-  store: ['store', async () => (await import('../components/store/command.ts')).store],
-  apiserver: ['apiserver', async () => (await import('../components/apiserver.ts')).apiserver],
+  store: ['store', async () => (await import('../../store/main.ts')).store],
+  apiserver: ['apiserver', async () => (await import('../../apiserver/main.ts')).apiserver],
   controllerManager: [
     'controller-manager',
-    async () => (await import('../components/controller-manager.ts')).controllerManager,
+    async () => (await import('../../controllers/main.ts')).controllerManager,
   ],
-  scheduler: ['scheduler', async () => (await import('../components/scheduler.ts')).scheduler],
-  kubelet: ['kubelet', async () => (await import('../components/kubelet.ts')).kubelet],
-  proxy: ['proxy', async () => (await import('../components/proxy.ts')).proxy],
+  scheduler: ['scheduler', async () => (await import('../../scheduler/main.ts')).scheduler],
+  kubelet: ['kubelet', async () => (await import('../../kubelet/main.ts')).kubelet],
+  proxy: ['proxy', async () => (await import('../../proxy/main.ts')).proxy],
 }
 
 /** `skedia up` passes these too, but works with other values. */
@@ -97,7 +97,7 @@ export function checkOwnPorts(
 
 /** Reads the apiserver's policies and keys as it would. @throws CliError */
 export async function checkApiserverArgs(args: readonly string[]): Promise<void> {
-  const { apiserver, readPolicies } = await import('../components/apiserver.ts')
+  const { apiserver, readPolicies } = await import('../../apiserver/main.ts')
   const command = parserOf(apiserver)
   command.parseOptions([...args])
   await readPolicies(command.opts())

@@ -1,6 +1,6 @@
 /** Selects the target of `skedia check` and the faults that it supports on this machine. */
 
-import { CliError, type Fix } from '../../cluster/messages/cli-error.ts'
+import { CliError, type Fix } from '../../component/cli-error.ts'
 import { processesOfKind } from '../../cluster/definition/cluster-file.ts'
 import { nameFlag } from '../../cluster/messages/hints.ts'
 import { type FoundCluster, findCluster } from '../../cluster/directory/location.ts'

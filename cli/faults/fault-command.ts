@@ -1,6 +1,6 @@
 /** The implementation of `kill`, `pause` and `cut`: injects a fault and measures its effect on clients. */
 import type { Command } from 'commander'
-import { CliError, exitCodes } from '../../cluster/messages/cli-error.ts'
+import { CliError, exitCodes } from '../../component/cli-error.ts'
 import { isWorker, processNamed } from '../../cluster/definition/cluster-file.ts'
 import { nodeNameOf } from '../../cluster/definition/node-identity.ts'
 import { isRole, resolveTarget } from '../../cluster/supervisor/roles.ts'

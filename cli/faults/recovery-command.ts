@@ -2,7 +2,7 @@
  * The implementation of `start`, `resume` and `heal`: undoes a fault and waits until the process is ready.
  */
 
-import { CliError, exitCodes } from '../../cluster/messages/cli-error.ts'
+import { CliError, exitCodes } from '../../component/cli-error.ts'
 import { clusterPaths } from '../../cluster/definition/cluster-file.ts'
 import { nameFlag } from '../../cluster/messages/hints.ts'
 import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
@@ -12,7 +12,7 @@ import type { Action } from '../../faults/actions.ts'
 import { sleep } from '../../platform/clock.ts'
 import { stretchMs } from '../../platform/slowdown.ts'
 import { addClusterFlags, type ClusterFlags, openCluster } from '../commands/cluster-flags.ts'
-import { integer } from '../integer-flag.ts'
+import { integer } from '../../component/integer-flag.ts'
 import type { Subcommand } from '../subcommand.ts'
 
 const readyTimeoutMs = 15_000

@@ -1,6 +1,6 @@
 /** Reports the result of `skedia check` and `skedia replay`. */
 
-import { exitCodes } from '../../cluster/messages/cli-error.ts'
+import { exitCodes } from '../../component/cli-error.ts'
 import { quoted } from '../../platform/shell-words.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { countOutcomes, type Run, verdictText } from '../../harness/report/index.ts'

@@ -9,7 +9,7 @@ import {
 import { endpointOf } from '../../cluster/definition/configuration.ts'
 import { quoted } from '../../platform/shell-words.ts'
 import { clusterFlag } from '../../cluster/messages/hints.ts'
-import type { Problem } from '../../cluster/messages/problem.ts'
+import type { Problem } from '../../component/problem.ts'
 import { membersOf } from '../../cluster/store/store-members.ts'
 import type { RunningCluster } from '../../cluster/lifecycle/bring-up.ts'
 import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'

@@ -1,6 +1,6 @@
 /** The text output of `skedia status`. */
 import type { Impairment } from '../../faults/impairments/impairment.ts'
-import type { Problem } from '../../cluster/messages/problem.ts'
+import type { Problem } from '../../component/problem.ts'
 import type { ClusterStatus, MemberRow, ProcessRow } from '../../cluster/supervisor/cluster-status.ts'
 import type { MachineRow } from '../../cluster/supervisor/remote-machines.ts'
 import { formatAge, renderTable } from './table.ts'

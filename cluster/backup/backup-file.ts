@@ -19,7 +19,7 @@ import { toHex } from '../../platform/hex.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { completeInTurns } from '../../platform/slices.ts'
 import { type ByteSource, readSnapshotStatus } from '../../store/index.ts'
-import { CliError } from '../messages/cli-error.ts'
+import { CliError } from '../../component/cli-error.ts'
 import { type ClusterFile, parseClusterFile } from '../definition/cluster-file.ts'
 
 export interface Backup {

@@ -5,9 +5,9 @@
 import { isKubernetesVersion, type KubernetesVersion, type Switches } from '../../api/features.ts'
 import { defined, messageOf } from '../../platform/assert.ts'
 import type { Files } from '../../platform/files.ts'
-import { CliError } from '../messages/cli-error.ts'
+import { CliError } from '../../component/cli-error.ts'
 import { quoted } from '../../platform/shell-words.ts'
-import type { NodeSettings, Pairs } from './node-settings.ts'
+import type { NodeSettings, Pairs } from '../../kubelet/startup/node-settings.ts'
 import type { RotationGoal } from './rotation-goal.ts'
 
 /** Any other format version is refused. */

@@ -5,7 +5,7 @@
 import type { Crypto } from '../../platform/crypto.ts'
 import { toHex } from '../../platform/hex.ts'
 import type { StoreClient } from '../../store/client/index.ts'
-import { CliError } from '../messages/cli-error.ts'
+import { CliError } from '../../component/cli-error.ts'
 import {
   type ClusterFile,
   type MachineRecord,

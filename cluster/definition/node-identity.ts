@@ -3,7 +3,7 @@
  * node's id, such as `n1`. Only the Node object can have another name.
  */
 import { dns1123SubdomainProblems, labelValueProblems } from '../../api/meta/names.ts'
-import { CliError } from '../messages/cli-error.ts'
+import { CliError } from '../../component/cli-error.ts'
 import type { ClusterDraft, ClusterSettings, NodeIdentity } from './cluster-file.ts'
 
 type Named = Pick<ClusterDraft, 'nodeIdentities' | 'machine' | 'registry'>

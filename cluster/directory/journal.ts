@@ -6,7 +6,7 @@ import { messageOf } from '../../platform/assert.ts'
 import { DiskError } from '../../platform/disk.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
-import { CliError } from '../messages/cli-error.ts'
+import { CliError } from '../../component/cli-error.ts'
 import { quoted } from '../../platform/shell-words.ts'
 import { type Intent, subjectOf } from './intent.ts'
 

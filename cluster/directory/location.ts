@@ -2,7 +2,7 @@
 import { canonicalPath } from '../../platform/canonical-path.ts'
 import type { Files } from '../../platform/files.ts'
 import { mountPointsUnder } from '../../platform/mounts.ts'
-import { CliError } from '../messages/cli-error.ts'
+import { CliError } from '../../component/cli-error.ts'
 import { type ClusterFile, clusterPaths, readClusterFile } from '../definition/cluster-file.ts'
 import { quoted } from '../../platform/shell-words.ts'
 import type { Shell } from '../host/shell.ts'

@@ -5,7 +5,7 @@
 
 import { toHex } from '../../platform/hex.ts'
 import type { Platform } from '../../platform/platform.ts'
-import { CliError } from '../messages/cli-error.ts'
+import { CliError } from '../../component/cli-error.ts'
 import type { FoundCluster } from '../directory/location.ts'
 import type { Acted } from '../supervisor/supervisor.ts'
 import { apiWriter, storeWriter, type Writer } from './probes.ts'

@@ -3,7 +3,7 @@ import type { Clock } from '../../platform/clock.ts'
 import { formatAddress, type HttpClient } from '../../platform/network.ts'
 import { stretched } from '../../platform/slowdown.ts'
 import { type ProcessSpec, portOf } from '../definition/cluster-file.ts'
-import type { HealthStatus } from './health-server.ts'
+import type { HealthStatus } from '../../component/health-server.ts'
 import { fetchText } from '../../platform/http-text.ts'
 
 /** On a busy machine, a healthy process can take half a second. */

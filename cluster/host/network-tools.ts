@@ -2,7 +2,7 @@
 import { messageOf } from '../../platform/assert.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { ProcessError, type ProcessResult } from '../../platform/processes.ts'
-import { CliError } from '../messages/cli-error.ts'
+import { CliError } from '../../component/cli-error.ts'
 
 export type NetworkPlatform = Pick<Platform, 'files' | 'processes'>
 export type Command = readonly [string, ...string[]]

@@ -8,7 +8,7 @@ import { sleep } from '../../platform/clock.ts'
 import type { Files } from '../../platform/files.ts'
 import type { Processes } from '../../platform/processes.ts'
 import { stretchMs } from '../../platform/slowdown.ts'
-import { CliError } from '../messages/cli-error.ts'
+import { CliError } from '../../component/cli-error.ts'
 
 /** An entry of `run/processes.json`. */
 export interface RecordedChild {

@@ -6,7 +6,7 @@ import type { Files } from '../../platform/files.ts'
 import type { Listener, Network } from '../../platform/network.ts'
 import { NetworkError } from '../../platform/network.ts'
 import type { Processes } from '../../platform/processes.ts'
-import { CliError } from '../messages/cli-error.ts'
+import { CliError } from '../../component/cli-error.ts'
 import { portBlockSize } from '../definition/cluster-plan.ts'
 
 export const defaultBasePort = 6443

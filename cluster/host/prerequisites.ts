@@ -2,7 +2,7 @@
 import { canonicalPath } from '../../platform/canonical-path.ts'
 import type { Files } from '../../platform/files.ts'
 import { systemDirectories } from '../../platform/processes.ts'
-import { CliError } from '../messages/cli-error.ts'
+import { CliError } from '../../component/cli-error.ts'
 import type { ClusterFile, RuntimeChoice } from '../definition/cluster-file.ts'
 import { type NetworkPlatform, tryTool } from './network-tools.ts'
 import { installCommand, type Prerequisite } from './packages.ts'

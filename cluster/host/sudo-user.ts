@@ -3,7 +3,7 @@
  */
 import type { Files } from '../../platform/files.ts'
 import type { UserIds } from '../../platform/node/user-files.ts'
-import { CliError } from '../messages/cli-error.ts'
+import { CliError } from '../../component/cli-error.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
 import { quoted } from '../../platform/shell-words.ts'
 import type { Shell } from './shell.ts'

@@ -5,7 +5,7 @@ import type { FoundCluster } from '../directory/location.ts'
 import { findStaticBusybox, isStaticExecutable } from '../host/prerequisites.ts'
 import { runInUserNamespace } from '../host/user-namespace.ts'
 import { findVirtualHost, insideVirtualHost } from '../rootless/virtual-host.ts'
-import { CliError, type Fix } from '../messages/cli-error.ts'
+import { CliError, type Fix } from '../../component/cli-error.ts'
 import type { Shell } from '../host/shell.ts'
 
 /** The machine's architecture as OCI names it. */

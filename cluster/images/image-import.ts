@@ -1,7 +1,7 @@
 /** Imports images into a cluster with `docker save` or `podman save`. */
 import { openImageStore } from '../../kubelet/images/index.ts'
 import type { Platform } from '../../platform/platform.ts'
-import { CliError, describeError } from '../messages/cli-error.ts'
+import { CliError, describeError } from '../../component/cli-error.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
 import { loadClusterImages, ociArchitecture } from './image-directory.ts'
 import type { FoundCluster } from '../directory/location.ts'

@@ -4,7 +4,7 @@ import { messageOf } from '../../platform/assert.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
 import type { Shell } from '../host/shell.ts'
-import { CliError } from '../messages/cli-error.ts'
+import { CliError } from '../../component/cli-error.ts'
 import { ociArchitecture, sampleMarkerOf } from './image-directory.ts'
 import type { FoundCluster } from '../directory/location.ts'
 

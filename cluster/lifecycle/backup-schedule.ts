@@ -3,7 +3,7 @@ import { messageOf } from '../../platform/assert.ts'
 import { Backoff } from '../../platform/liveness.ts'
 import { pollingClock } from '../../platform/clock.ts'
 import { ManagedCluster } from '../operations/managed-cluster.ts'
-import type { Problem } from '../messages/problem.ts'
+import type { Problem } from '../../component/problem.ts'
 import { fileTimestamp } from '../store/member-data.ts'
 
 const checkMs = 10_000

@@ -2,7 +2,7 @@
 import { sleep } from '../../platform/clock.ts'
 import { type Files, FilesError } from '../../platform/files.ts'
 import type { Platform } from '../../platform/platform.ts'
-import { CliError } from '../messages/cli-error.ts'
+import { CliError } from '../../component/cli-error.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
 import { type FoundCluster, forgetCluster, originOf } from '../directory/location.ts'
 import { endPods, removeNodes, stopPods } from '../network/node-cleanup.ts'

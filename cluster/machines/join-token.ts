@@ -10,7 +10,7 @@ import { formatTime } from '../../platform/clock.ts'
 import type { Crypto } from '../../platform/crypto.ts'
 import { toHex } from '../../platform/hex.ts'
 import type { Platform } from '../../platform/platform.ts'
-import { CliError } from '../messages/cli-error.ts'
+import { CliError } from '../../component/cli-error.ts'
 import {
   type ClusterFile,
   clusterPaths,

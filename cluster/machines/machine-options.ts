@@ -1,6 +1,6 @@
 /** Validates `--advertise-address` and what it implies for the other options of `up`. */
 import type { Platform } from '../../platform/platform.ts'
-import { CliError } from '../messages/cli-error.ts'
+import { CliError } from '../../component/cli-error.ts'
 import {
   type ClusterFile,
   type ClusterShape,

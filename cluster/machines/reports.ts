@@ -1,6 +1,6 @@
 /** The latest heartbeat of each other machine, and its part of the cluster's status. */
 import type { Clock } from '../../platform/clock.ts'
-import type { Fix } from '../messages/cli-error.ts'
+import type { Fix } from '../../component/cli-error.ts'
 import {
   type ClusterFile,
   isWorker,
@@ -8,7 +8,7 @@ import {
   type ProcessKind,
 } from '../definition/cluster-file.ts'
 import type { EtcdEndpointView } from '../store/etcd-engine.ts'
-import type { Problem } from '../messages/problem.ts'
+import type { Problem } from '../../component/problem.ts'
 import type { Observation } from '../supervisor/observation.ts'
 import type { RemoteState } from '../supervisor/remote-machines.ts'
 import { clockSkewProblems } from '../supervisor/status-problems.ts'

@@ -12,7 +12,7 @@ import {
 } from '../definition/cluster-file.ts'
 import type { FoundCluster } from '../directory/location.ts'
 import { openStoreOf } from '../store/open-store.ts'
-import { CliError } from '../messages/cli-error.ts'
+import { CliError } from '../../component/cli-error.ts'
 import { createJoinToken, joinCommand, recordOf, withTokens } from './join-token.ts'
 import { removedError, updateRegistry } from '../definition/machine-list.ts'
 

@@ -1,6 +1,6 @@
 /** A full disk can fail any write of any command, and is not a bug. */
 import { messageOf } from '../../platform/assert.ts'
-import { CliError } from './cli-error.ts'
+import { CliError } from '../../component/cli-error.ts'
 import { quoted } from '../../platform/shell-words.ts'
 
 /** Undefined for any other error. `dir` is on the file system that was written to, if that is known. */

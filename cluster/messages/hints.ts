@@ -1,6 +1,6 @@
 /** Makes suggested commands select the right cluster. */
 import { quoted } from '../../platform/shell-words.ts'
-import type { Fix } from './cli-error.ts'
+import type { Fix } from '../../component/cli-error.ts'
 
 /** The commands whose `--name` and `--dir` select a cluster. */
 const clusterCommands = new Set(

@@ -1,7 +1,7 @@
 /** Turns a command into a change, or refuses it before anything has happened. */
 import { type MachineRole, numbersOfKind } from '../definition/cluster-file.ts'
 import { firstUnused, nodesMax } from '../definition/cluster-plan.ts'
-import { CliError } from '../messages/cli-error.ts'
+import { CliError } from '../../component/cli-error.ts'
 import { newAsidePath } from '../store/member-data.ts'
 import { requireSafe } from './changes/member-safety.ts'
 import { type Change, isChange } from '../directory/intent.ts'

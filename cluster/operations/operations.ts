@@ -5,7 +5,7 @@
 import { valueAt } from '../../api/meta/json.ts'
 import { sometimes } from '../../platform/coverage.ts'
 import { removedError } from '../definition/machine-list.ts'
-import { CliError } from '../messages/cli-error.ts'
+import { CliError } from '../../component/cli-error.ts'
 import { quoted } from '../../platform/shell-words.ts'
 import { nameFlag } from '../messages/hints.ts'
 import { admit } from './admission.ts'

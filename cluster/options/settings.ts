@@ -9,13 +9,13 @@ import {
 import type { Files } from '../../platform/files.ts'
 import { absolute } from '../directory/location.ts'
 import type { Shell } from '../host/shell.ts'
-import { CliError } from '../messages/cli-error.ts'
+import { CliError } from '../../component/cli-error.ts'
 import { defaultServiceCidr } from '../definition/address-ranges.ts'
 import type { AddressRanges, ClusterFile, ClusterSettings, NodeIdentity } from '../definition/cluster-file.ts'
 import { mapInputFiles } from '../definition/extra-args.ts'
 import { assignIdentities } from '../definition/node-identity.ts'
-import { type NodeSettings, type Pairs, resolveNodeSettings } from '../definition/node-settings.ts'
-import { schedulerConfigurationAt } from '../definition/scheduler-configuration.ts'
+import { type NodeSettings, type Pairs, resolveNodeSettings } from '../../kubelet/startup/node-settings.ts'
+import { schedulerConfigurationAt } from '../../scheduler/startup/configuration-file.ts'
 
 /** An undefined option keeps its previous value, or gets the default. */
 export interface SettingOptions

@@ -5,7 +5,7 @@ import { formatTime, sleep } from '../../platform/clock.ts'
 import { toHex } from '../../platform/hex.ts'
 import { NetworkError } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
-import { CliError } from '../messages/cli-error.ts'
+import { CliError } from '../../component/cli-error.ts'
 import {
   type BackupSchedule,
   type ClusterFile,

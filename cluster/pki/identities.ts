@@ -4,7 +4,7 @@ import type { TlsIdentity } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
 import type { CaName } from './certificate-plan.ts'
 import { type ClusterFile, clusterPaths, isWorker } from '../definition/cluster-file.ts'
-import { liveIdentity } from './live-identity.ts'
+import { liveIdentity } from '../../component/live-identity.ts'
 
 export function readIdentity(
   files: Files,

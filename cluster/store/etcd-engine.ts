@@ -7,7 +7,12 @@ import type { Address, TlsIdentity } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
 import type { MemberStatus, StoreClient } from '../../store/client/index.ts'
 import type { EtcdEngine } from '../definition/cluster-file.ts'
-import { openStore, readStoreTls, type StoreFlags, type StoreServers } from './store-connection.ts'
+import {
+  openStore,
+  readStoreTls,
+  type StoreFlags,
+  type StoreServers,
+} from '../../apiserver/startup/store-connection.ts'
 
 /** The status that one endpoint reports. */
 export interface EtcdEndpointView {

@@ -12,7 +12,7 @@ import type { Platform } from '../../platform/platform.ts'
 import { isWorker } from '../definition/cluster-file.ts'
 import { endpointOf } from '../definition/configuration.ts'
 import type { FoundCluster } from '../directory/location.ts'
-import type { Problem } from '../messages/problem.ts'
+import type { Problem } from '../../component/problem.ts'
 import { clusterIdentity } from '../pki/identities.ts'
 import type { ClusterStatus } from './cluster-status.ts'
 

@@ -3,7 +3,7 @@ import { type Action, actions } from '../../faults/actions.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { readText } from '../../platform/http-text.ts'
 import type { HttpRequest, HttpResponse } from '../../platform/network.ts'
-import { CliError } from '../messages/cli-error.ts'
+import { CliError } from '../../component/cli-error.ts'
 
 const requestBytesMax = 64 * 1024
 

@@ -2,7 +2,7 @@
 import type { RaftActivity } from '../../raft/index.ts'
 import type { MemberStatus } from '../../store/client/index.ts'
 import type { StoreMember } from '../../store/index.ts'
-import type { HealthStatus } from '../health/health-server.ts'
+import type { HealthStatus } from '../../component/health-server.ts'
 import type { ProcessView } from '../host/supervised-process.ts'
 
 export interface Observation {

@@ -1,5 +1,5 @@
 /** Resolves the target of a fault: a process, or a role that stands for its current leader. Pure. */
-import { CliError } from '../messages/cli-error.ts'
+import { CliError } from '../../component/cli-error.ts'
 import type { ClusterStatus } from './cluster-status.ts'
 
 /** The roles that commands accept. */

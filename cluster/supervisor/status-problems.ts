@@ -1,7 +1,7 @@
 /** Derives the problems of a cluster from the state of its processes. Pure. */
-import type { Fix } from '../messages/cli-error.ts'
+import type { Fix } from '../../component/cli-error.ts'
 import type { ActiveImpairment } from '../../faults/impairments/impairment.ts'
-import type { Problem } from '../messages/problem.ts'
+import type { Problem } from '../../component/problem.ts'
 import { isStalled, isWorking, memberStatusOf, type Observation } from './observation.ts'
 import { diagnoseQuorum, isHeldDown, lossOf } from './quorum-diagnosis.ts'
 

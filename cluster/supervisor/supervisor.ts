@@ -8,7 +8,7 @@ import type { Platform } from '../../platform/platform.ts'
 import type { ChildProcess } from '../../platform/processes.ts'
 import { slowdownMax, stretchMs } from '../../platform/slowdown.ts'
 import type { StoreClient } from '../../store/client/index.ts'
-import { CliError } from '../messages/cli-error.ts'
+import { CliError } from '../../component/cli-error.ts'
 import {
   type ClusterFile,
   clusterPaths,
@@ -28,7 +28,7 @@ import { actOn, fetchHealth, healthTimeoutMs, healthUrl } from '../health/health
 import { clusterFlag } from '../messages/hints.ts'
 import { hostProcessesOf } from './host-processes.ts'
 import { machineOf, removedError } from '../definition/machine-list.ts'
-import type { Problem } from '../messages/problem.ts'
+import type { Problem } from '../../component/problem.ts'
 import { commandLineOf, environmentOf, serversOf } from './process-arguments.ts'
 import { killContainers } from '../network/node-cleanup.ts'
 import { isChange } from '../directory/intent.ts'

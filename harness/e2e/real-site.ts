@@ -1,5 +1,5 @@
 /** Real clusters as the operator of `operator/advice.ts` reaches them: through the `skedia` command alone. */
-import type { Fix } from '../../cluster/messages/cli-error.ts'
+import type { Fix } from '../../component/cli-error.ts'
 import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
 import { type Outcome, type Site, tendOnce } from '../operator/advice.ts'
 import { type CommandResult, type E2eCluster, parsed } from './cluster.ts'

@@ -1,7 +1,7 @@
 /**
  * Runs one check on real processes: starts the clients, injects and removes faults, then runs the checkers.
  */
-import { CliError } from '../../cluster/messages/cli-error.ts'
+import { CliError } from '../../component/cli-error.ts'
 import { lastLines } from '../../cluster/supervisor/log-files.ts'
 import { describeFault, type Fault, type Injection } from '../../faults/fault.ts'
 import { Nemesis } from '../../faults/nemesis.ts'

@@ -1,5 +1,5 @@
 /** The store of a cluster that `skedia up` runs. Its supervisor injects the faults. */
-import { CliError } from '../../cluster/messages/cli-error.ts'
+import { CliError } from '../../component/cli-error.ts'
 import { clusterPaths, portOf, processesOfKind } from '../../cluster/definition/cluster-file.ts'
 import { nameFlag } from '../../cluster/messages/hints.ts'
 import type { FoundCluster } from '../../cluster/directory/location.ts'

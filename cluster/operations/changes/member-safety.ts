@@ -1,6 +1,6 @@
 /** Refuses membership changes that would endanger the quorum, and names the safe step. */
 import { type Clock, sleep } from '../../../platform/clock.ts'
-import { CliError, type ErrorCode, type Fix } from '../../messages/cli-error.ts'
+import { CliError, type ErrorCode, type Fix } from '../../../component/cli-error.ts'
 import { membersMax } from '../../definition/cluster-plan.ts'
 import type { ClusterStatus, MemberRow } from '../../supervisor/cluster-status.ts'
 

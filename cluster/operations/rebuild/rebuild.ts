@@ -30,7 +30,7 @@ import { replan } from '../../definition/cluster-plan.ts'
 import type { ClusterPlatform } from '../../host/cluster-platform.ts'
 import { machineClientOf } from '../../machines/machine-client.ts'
 import { controlPlaneOf } from '../../definition/machine-list.ts'
-import { CliError, describeError } from '../../messages/cli-error.ts'
+import { CliError, describeError } from '../../../component/cli-error.ts'
 import {
   copyMember,
   createPrivateFile,

@@ -5,7 +5,7 @@ import { readSnapshotKeys } from '../../../store/index.ts'
 import type { Backup } from '../../backup/backup-file.ts'
 import { restoredOf } from '../../backup/rewind-plan.ts'
 import { volumeDirectories } from '../../backup/volumes.ts'
-import { CliError } from '../../messages/cli-error.ts'
+import { CliError } from '../../../component/cli-error.ts'
 import { quoted } from '../../../platform/shell-words.ts'
 import type { ManagedCluster } from '../managed-cluster.ts'
 

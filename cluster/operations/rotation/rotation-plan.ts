@@ -22,7 +22,7 @@ import {
 } from '../../definition/rotation-goal.ts'
 import type { Rotation } from '../../directory/intent.ts'
 import type { Progress } from '../../directory/journal.ts'
-import type { Fix } from '../../messages/cli-error.ts'
+import type { Fix } from '../../../component/cli-error.ts'
 import { type ChangeStep, type Facts, planReady } from '../changes/change-step.ts'
 import { defaultStepTimeoutMs, once, type Step, type Wait, waitFor } from '../step.ts'
 

@@ -6,7 +6,7 @@
  *     check ─ back up ─ prepare ─ (release ─ start) for each process ═ commit ═ retire the old supervisor
  */
 import type { ProcessKind, ProcessSpec } from '../../definition/cluster-file.ts'
-import { CliError } from '../../messages/cli-error.ts'
+import { CliError } from '../../../component/cli-error.ts'
 import type { ClusterStatus } from '../../supervisor/cluster-status.ts'
 import type { Observation } from '../../supervisor/observation.ts'
 import { planReady, processOf } from '../changes/change-step.ts'

@@ -3,10 +3,10 @@
  * real. An apiserver is only a store client that writes continuously, and other components only report
  * health.
  */
-import { listenHealth } from '../../../cluster/health/health-server.ts'
-import type { Problem } from '../../../cluster/messages/problem.ts'
+import { listenHealth } from '../../../component/health-server.ts'
+import type { Problem } from '../../../component/problem.ts'
 import { readIdentity } from '../../../cluster/pki/identities.ts'
-import { liveIdentity } from '../../../cluster/pki/live-identity.ts'
+import { liveIdentity } from '../../../component/live-identity.ts'
 import { detailOf } from '../../../cluster/supervisor/observation.ts'
 import { defined } from '../../../platform/assert.ts'
 import { sleep } from '../../../platform/clock.ts'

@@ -1,0 +1,363 @@
+/** `skedia apiserver`: one API server, with kube-apiserver's flags. */
+import { type Command, Option } from 'commander'
+import {
+  type AdmissionOptions,
+  type ApiserverConfig,
+  type DescriptionTable,
+  type EncryptionRule,
+  parseEncryptionConfiguration,
+  startApiserver,
+} from './index.ts'
+import { CliError } from '../component/cli-error.ts'
+import { readFlagFile } from '../component/flag-file.ts'
+import { readIdentity } from '../cluster/pki/identities.ts'
+import type { Problem } from '../component/problem.ts'
+import type { Shell } from '../cluster/host/shell.ts'
+import { openStore, readStoreTls, type StoreFlags } from './startup/store-connection.ts'
+import { createNodeFiles } from '../platform/node/files.ts'
+import type { Platform } from '../platform/platform.ts'
+import type { Subcommand } from '../cli/subcommand.ts'
+import {
+  type AccessFlags,
+  type AccessOptions,
+  addAccessFlags,
+  parsed,
+  readAccess,
+} from './startup/access-flags.ts'
+import { type AdmissionFlags, addAdmissionFlags, readAdmission } from './startup/admission-flags.ts'
+import {
+  addComponentFlags,
+  type ComponentFlags,
+  parseBoolean,
+  parsePort,
+} from '../component/component-flags.ts'
+import {
+  addFeatureFlags,
+  type FeatureFlags,
+  featuresOf,
+  parseRuntimeConfig,
+  runtimeConfigOf,
+  unservedVersionsOf,
+  type Switches,
+} from '../component/feature-flags.ts'
+import { liveIdentity } from '../component/live-identity.ts'
+import { readAccountKeys, checkAccountKeyFlags, type AccountKeyFlags } from './startup/account-key-flags.ts'
+import { addNetworkFlags, bindHostsOf, type NetworkFlags } from './startup/network-flags.ts'
+import { defaultApiserverName } from '../component/replica-names.ts'
+import { addRevokedGroupsFlag, revokedGroupsOf } from './startup/revoked-groups.ts'
+import { runComponent, startError } from '../component/run-component.ts'
+import { addServingFlags, readServing, type ServingFlags } from './startup/serving-flags.ts'
+import { createSideThread } from './startup/side-thread.ts'
+import { addStoreFlags, describeStore } from './startup/store-access.ts'
+
+export interface ApiserverFlags
+  extends AccountKeyFlags,
+    ComponentFlags,
+    StoreFlags,
+    AccessFlags,
+    AdmissionFlags,
+    FeatureFlags,
+    NetworkFlags,
+    ServingFlags {
+  readonly name?: string
+  readonly runtimeConfig?: Switches
+  readonly securePort: number
+  readonly clientCaFile: string
+  readonly tlsCertFile?: string
+  readonly tlsPrivateKeyFile?: string
+  readonly allowPrivileged?: boolean
+  readonly certDir?: string
+  readonly kubeletCertificateAuthority?: string
+  readonly kubeletClientCertificate?: string
+  readonly kubeletClientKey?: string
+  readonly proxyClientCertFile?: string
+  readonly proxyClientKeyFile?: string
+  readonly serviceAccountIssuer: string
+  readonly serviceAccountExtendTokenExpiration: boolean
+  readonly apiAudiences?: readonly string[]
+  readonly serviceClusterIpRange: string
+  readonly clusterDomain: string
+  /** The parsed authentication and authorization configuration. */
+  readonly access?: AccessOptions
+  readonly admission?: AdmissionOptions
+  /** Path of the field descriptions that the build generates. */
+  readonly descriptionsFile?: string
+  readonly encryptionProviderConfig?: string
+  readonly revokedGroupsFile?: string
+  /** Set by `skedia envtest --controllers`. */
+  readonly envtestNodes?: number
+  /** The parsed encryption configuration. */
+  readonly encryption?: readonly EncryptionRule[] | undefined
+}
+
+export const apiserver: Subcommand = {
+  define: (command, choose) => {
+    addStoreFlags(addAddressFlags(command))
+      .requiredOption('--client-ca-file <file>', 'CA that verifies client certificates')
+      .option('--tls-cert-file <file>', 'serving certificate (default: apiserver.crt in --cert-dir)')
+      .option('--tls-private-key-file <file>', 'private key for --tls-cert-file')
+      .option('--cert-dir <dir>', 'directory for a self-signed serving certificate, if none is given')
+      .option(
+        '--kubelet-certificate-authority <file>',
+        "CA that verifies kubelets' serving certificates (default: not verified)",
+      )
+      .option(
+        '--kubelet-client-certificate <file>',
+        'client certificate for kubelets (default: the serving certificate)',
+      )
+      .option('--kubelet-client-key <file>', 'private key for --kubelet-client-certificate')
+      .option('--allow-privileged [bool]', 'allow privileged containers (default: true)', parseBoolean)
+      .option('--proxy-client-cert-file <file>', 'client certificate for aggregated API servers')
+      .option('--proxy-client-key-file <file>', 'private key for --proxy-client-cert-file')
+      .option(
+        '--service-account-key-file <file>',
+        'public key that verifies ServiceAccount tokens; repeatable',
+        collect,
+      )
+      .option('--service-account-signing-key-file <file>', 'private key that signs ServiceAccount tokens')
+      .option(
+        '--service-account-signing-endpoint <path>',
+        'Unix socket of a signer, in place of those two keys',
+      )
+      .option(
+        '--service-account-issuer <url>',
+        'issuer of ServiceAccount tokens',
+        'https://kubernetes.default.svc.cluster.local',
+      )
+      .option(
+        '--api-audiences <name,…>',
+        'token audiences that identify this API (default: the issuer)',
+        (text: string) => text.split(','),
+      )
+      .option(
+        '--service-account-extend-token-expiration [true|false]',
+        "keep pods' default tokens valid for a year",
+        parseBoolean,
+        true,
+      )
+      .option('--service-cluster-ip-range <cidr>', 'range of Service cluster IPs', '10.96.0.0/16')
+      .option('--cluster-domain <domain>', "the cluster's DNS domain", 'cluster.local')
+      .option(
+        '--runtime-config <version=bool,…>',
+        'alpha and beta API versions to enable or disable',
+        parseRuntimeConfig,
+      )
+      .option('--encryption-provider-config <file>', 'EncryptionConfiguration file for encryption at rest')
+      .addOption(new Option('--envtest-nodes <count>').argParser(Number).hideHelp())
+    addServingFlags(addAdmissionFlags(addFeatureFlags(addAccessFlags(addNetworkFlags(command)))))
+    addComponentFlags(addRevokedGroupsFlag(command)).action(() => {
+      checkAccountKeyFlags(command)
+      choose((shell) => runApiserver(shell, command.opts<ApiserverFlags>()))
+    })
+  },
+}
+
+function addAddressFlags(command: Command): Command {
+  return command
+    .option('--name <name>', 'unique name of this replica in logs and Leases (default: hostname and port)')
+    .option(
+      '--bind-address <ip,…>',
+      'addresses to listen on (default: 127.0.0.1, or all if --advertise-address is not loopback)',
+    )
+    .option('--secure-port <port>', 'HTTPS port', parsePort, 6443)
+    .option('--advertise-address <ip>', 'address advertised to the cluster (default: the first bind address)')
+}
+
+function readEncryption(path: string | undefined): readonly EncryptionRule[] | undefined {
+  if (path === undefined) return undefined
+  const flag = '--encryption-provider-config'
+  const text = readFlagFile(createNodeFiles(), flag, path)
+  return parsed(flag, () => parseEncryptionConfiguration(text))
+}
+
+function collect(value: string, before: readonly string[] = []): readonly string[] {
+  return [...before, value]
+}
+
+/** Reads the files that configure access, admission, encryption and auditing. @throws CliError */
+export async function readPolicies(given: ApiserverFlags) {
+  const files = createNodeFiles()
+  return {
+    access: await readAccess(files, given, given.serviceAccountIssuer),
+    admission: {
+      ...readAdmission(files, given),
+      allowsPrivileged: given.allowPrivileged,
+      notReadyTolerationSeconds: given.defaultNotReadyTolerationSeconds,
+      unreachableTolerationSeconds: given.defaultUnreachableTolerationSeconds,
+    },
+    encryption: readEncryption(given.encryptionProviderConfig),
+    serving: await readServing(files, given, featuresOf(given).minor),
+  }
+}
+
+async function runApiserver(shell: Shell, given: ApiserverFlags): Promise<number> {
+  await ensureServingCertificate(given)
+  const credentials = readCredentials(given)
+  const { serving, ...policies } = await readPolicies(given)
+  const flags = {
+    ...given,
+    ...policies,
+    runtimeConfig: runtimeConfigOf(given),
+    descriptionsFile: `${shell.root}/dist/descriptions.json`,
+  }
+  return runComponent({
+    shell,
+    name: nameOf(flags),
+    flags,
+    start: async (platform) => {
+      if (flags.kubeletCertificateAuthority === undefined)
+        platform.log.warn("kubelets' certificates are not verified; set --kubelet-certificate-authority")
+      for (const version of unservedVersionsOf(flags))
+        platform.log.warn('--runtime-config turns on an API that Skedia does not serve', { version })
+      const side = createSideThread(flags)
+      const config: ApiserverConfig = {
+        ...configOf(platform, flags, credentials),
+        ...serving,
+        side,
+        args: shell.args,
+      }
+      const running =
+        flags.envtestNodes === undefined
+          ? await startApiserver(platform, config)
+          : await (await import('./startup/envtest-additions.ts')).startWithAdditions(
+              platform,
+              config,
+              flags.envtestNodes,
+            )
+      return {
+        isReady: () => running.isReady(),
+        stall: () => running.stall(),
+        problems: () => (running.isOverloaded() ? [overloadProblem(nameOf(flags))] : []),
+        detail: () => ({ store: describeStore(flags) }),
+        close: async () => {
+          await running.close()
+          await side.close()
+          await config.store.close()
+        },
+      }
+    },
+  })
+}
+
+function readDescriptions(path: string): DescriptionTable {
+  return JSON.parse(createNodeFiles().readText(path)) as DescriptionTable // unsafe: tools/descriptions.mjs writes it
+}
+
+/** Builds the configuration and opens a store client. */
+export function configOf(
+  platform: Platform,
+  flags: ApiserverFlags,
+  credentials = readCredentials(flags),
+): ApiserverConfig {
+  const bindAddresses = bindHostsOf(flags).map((host) => ({ host, port: flags.securePort }))
+  const advertised = flags.advertiseAddress ?? bindAddresses[0]?.host ?? '127.0.0.1'
+  const { descriptionsFile } = flags
+  return {
+    name: nameOf(flags),
+    features: featuresOf(flags),
+    runtimeConfig: flags.runtimeConfig,
+    bindAddresses,
+    advertiseAddress: { host: advertised, port: flags.securePort },
+    tls: liveIdentity(platform, { ...servingFiles(flags), ca: flags.clientCaFile }),
+    clientCa: credentials.tls.certificateAuthority,
+    store: openStore(platform, flags, credentials.storeTls),
+    serviceAccountKey: credentials.serviceAccountKey,
+    serviceAccountIssuer: flags.serviceAccountIssuer,
+    extendsTokenExpiration: flags.serviceAccountExtendTokenExpiration,
+    apiAudiences: flags.apiAudiences,
+    kubeletClientTls: credentials.kubeletTls,
+    kubeletAddressTypes: flags.kubeletPreferredAddressTypes,
+    nodePortRange: flags.serviceNodePortRange,
+    proxyClientTls: credentials.proxyTls,
+    serviceCidr: flags.serviceClusterIpRange,
+    clusterDomain: flags.clusterDomain,
+    ...(descriptionsFile === undefined ? {} : { descriptions: () => readDescriptions(descriptionsFile) }),
+    encryption: flags.encryption,
+    ...flags.access,
+    authentication: {
+      ...flags.access?.authentication,
+      isRevokedGroup: revokedGroupsOf(platform, flags.revokedGroupsFile),
+    },
+    admission: flags.admission,
+  }
+}
+
+/** Paths of the serving certificate and key. @throws CliError if no flag specifies them */
+function servingFiles(flags: ApiserverFlags): { readonly certificate: string; readonly key: string } {
+  const { tlsCertFile, tlsPrivateKeyFile, certDir } = flags
+  if (tlsCertFile !== undefined && tlsPrivateKeyFile !== undefined)
+    return { certificate: tlsCertFile, key: tlsPrivateKeyFile }
+  if (certDir !== undefined)
+    return { certificate: `${certDir}/apiserver.crt`, key: `${certDir}/apiserver.key` }
+  throw new CliError({
+    code: 'E_USAGE',
+    message: 'an API server needs a certificate: --tls-cert-file with --tls-private-key-file, or --cert-dir',
+    fixes: [{ command: 'skedia apiserver --help' }],
+  })
+}
+
+/** Creates a self-signed certificate in `--cert-dir` unless one exists. */
+async function ensureServingCertificate(flags: ApiserverFlags): Promise<void> {
+  const { certificate, key } = servingFiles(flags)
+  const files = createNodeFiles()
+  if (flags.certDir === undefined || (files.exists(certificate) && files.exists(key))) return
+  const { createSelfSigned } = await import('../platform/node/certificates.ts')
+  const pair = await createSelfSigned({
+    commonName: 'kube-apiserver',
+    dnsNames: ['localhost', 'kubernetes', 'kubernetes.default', 'kubernetes.default.svc'],
+    ipAddresses: [
+      ...new Set(['127.0.0.1', ...bindHostsOf(flags), ...(flags.advertiseAddress?.split(',') ?? [])]),
+    ],
+    days: 365,
+  })
+  files.makeDirectory(flags.certDir, { mode: 0o700 })
+  files.write(key, pair.privateKey, { mode: 0o600 })
+  files.write(certificate, pair.certificate)
+}
+
+function readCredentials(flags: ApiserverFlags) {
+  const files = createNodeFiles()
+  try {
+    const serving = servingFiles(flags)
+    return {
+      tls: readIdentity(files, { ca: flags.clientCaFile, ...serving }),
+      storeTls: readStoreTls(files, flags),
+      kubeletTls: {
+        ...readIdentity(files, {
+          ca: flags.kubeletCertificateAuthority ?? flags.clientCaFile,
+          certificate: flags.kubeletClientCertificate ?? serving.certificate,
+          key: flags.kubeletClientKey ?? serving.key,
+        }),
+        isUnverified: flags.kubeletCertificateAuthority === undefined,
+      },
+      proxyTls:
+        flags.proxyClientCertFile === undefined || flags.proxyClientKeyFile === undefined
+          ? undefined
+          : {
+              certificate: readFlagFile(files, '--proxy-client-cert-file', flags.proxyClientCertFile),
+              privateKey: readFlagFile(files, '--proxy-client-key-file', flags.proxyClientKeyFile),
+            },
+      serviceAccountKey: readAccountKeys(flags),
+    }
+  } catch (error) {
+    throw startError(nameOf(flags), error)
+  }
+}
+
+function nameOf(flags: ApiserverFlags): string {
+  return flags.name ?? defaultApiserverName(flags.securePort)
+}
+
+function overloadProblem(name: string): Problem {
+  return {
+    code: 'apiserver-overloaded',
+    severity: 'warning',
+    message: `${name} is overloaded: requests are queued, and events and excess requests get 429`,
+    fixes: [
+      {
+        command: 'kubectl get --raw /metrics | grep flowcontrol_dispatched',
+        why: 'shows which clients cause the load',
+      },
+    ],
+  }
+}

@@ -1,0 +1,49 @@
+/** The apiserver's flags for the keys of ServiceAccount tokens. */
+import type { Command } from 'commander'
+import type { ApiserverConfig } from '../index.ts'
+import { readFlagFile } from '../../component/flag-file.ts'
+import { createNodeFiles } from '../../platform/node/files.ts'
+import { featuresOf } from '../../component/feature-flags.ts'
+
+export interface AccountKeyFlags {
+  readonly serviceAccountKeyFile?: readonly string[]
+  readonly serviceAccountSigningKeyFile?: string
+  readonly serviceAccountSigningEndpoint?: string
+}
+
+/** Ends with a usage error unless the flags name both keys, or else a signer. */
+export function checkAccountKeyFlags(command: Command): void {
+  const flags = command.opts<AccountKeyFlags>()
+  const keys = [flags.serviceAccountKeyFile, flags.serviceAccountSigningKeyFile].filter(Boolean)
+  const names = '--service-account-key-file and --service-account-signing-key-file'
+  if (flags.serviceAccountSigningEndpoint === undefined) {
+    if (keys.length < 2) command.error(`${names} are required, or else --service-account-signing-endpoint`)
+  } else if (keys.length > 0) command.error(`--service-account-signing-endpoint excludes ${names}`)
+  else if (!flags.serviceAccountSigningEndpoint.startsWith('/'))
+    command.error(
+      '--service-account-signing-endpoint must be an absolute path; abstract sockets are not supported',
+    )
+  else if (!featuresOf(command.opts()).gates.ExternalServiceAccountTokenSigner)
+    command.error(
+      '--service-account-signing-endpoint needs the feature gate ExternalServiceAccountTokenSigner',
+    )
+}
+
+/** @throws Error if a file cannot be read */
+export function readAccountKeys(flags: AccountKeyFlags): ApiserverConfig['serviceAccountKey'] {
+  const { serviceAccountSigningEndpoint: signerSocket, serviceAccountKeyFile = [] } = flags
+  if (signerSocket !== undefined) return { signerSocket }
+  const files = createNodeFiles()
+  return {
+    privateKey: readFlagFile(
+      files,
+      '--service-account-signing-key-file',
+      flags.serviceAccountSigningKeyFile ?? '',
+    ),
+    // As upstream allows, a file can hold several keys.
+    publicKeys: serviceAccountKeyFile.flatMap((path) => {
+      const text = readFlagFile(files, '--service-account-key-file', path)
+      return text.match(/-----BEGIN [A-Z ]*(KEY|CERTIFICATE)-----[^]+?-----END [A-Z ]+-----/g) ?? text
+    }),
+  }
+}

@@ -1,0 +1,48 @@
+/** kube-apiserver's flags for node addresses and NodePorts, and the default of `--bind-address`. */
+import { type Command, InvalidArgumentError } from 'commander'
+import type { ApiserverConfig } from '../index.ts'
+
+export interface NetworkFlags {
+  readonly bindAddress?: string
+  readonly advertiseAddress?: string
+  readonly kubeletPreferredAddressTypes?: readonly string[]
+  readonly serviceNodePortRange?: ApiserverConfig['nodePortRange']
+}
+
+const addressTypes = ['InternalIP', 'ExternalIP', 'Hostname', 'InternalDNS', 'ExternalDNS']
+
+export function addNetworkFlags(command: Command): Command {
+  return command
+    .option(
+      '--kubelet-preferred-address-types <type,…>',
+      `node address types for reaching kubelets (default: ${addressTypes.join(', ')})`,
+      parseAddressTypes,
+    )
+    .option(
+      '--service-node-port-range <min-max>',
+      'ports for NodePort Services (default: 30000-32767)',
+      parsePortRange,
+    )
+}
+
+/** A server that advertises an address must be reachable there, possibly through NAT. */
+export function bindHostsOf({
+  bindAddress,
+  advertiseAddress = '127.0.0.1',
+}: NetworkFlags): readonly string[] {
+  if (bindAddress !== undefined) return bindAddress.split(',')
+  if (/^(127\.|::1$)/.test(advertiseAddress)) return [...new Set(['127.0.0.1', advertiseAddress])]
+  return [advertiseAddress.includes(':') ? '::' : '0.0.0.0']
+}
+
+function parseAddressTypes(text: string): readonly string[] {
+  const types = text.split(',')
+  if (types.every((type) => addressTypes.includes(type))) return types
+  throw new InvalidArgumentError(`expected one or more of ${addressTypes.join(', ')}.`)
+}
+
+function parsePortRange(text: string): ApiserverConfig['nodePortRange'] {
+  const [, min = 0, max = 0] = /^(\d+)-(\d+)$/.exec(text)?.map(Number) ?? []
+  if (min >= 1 && min <= max && max <= 65_535) return { min, max }
+  throw new InvalidArgumentError('expected a port range such as 30000-32767.')
+}

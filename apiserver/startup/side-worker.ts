@@ -1,0 +1,10 @@
+/** The thread that `side-thread.ts` starts: a side server with the flags of its apiserver. */
+import { type SideRequest, type SideResponse, startSideServer } from '../index.ts'
+import { createNodePlatform } from '../../platform/node/platform.ts'
+import { serveTasks, workerDataOf } from '../../platform/node/worker-thread.ts'
+import { type ApiserverFlags, configOf } from '../main.ts'
+
+const flags = workerDataOf<ApiserverFlags>()
+const platform = createNodePlatform({ component: flags.name ?? 'apiserver', logLevel: flags.logLevel })
+const server = startSideServer(platform, configOf(platform, flags))
+serveTasks<SideRequest, SideResponse | undefined>((request, signal) => server.serve(request, signal))

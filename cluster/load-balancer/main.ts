@@ -1,0 +1,157 @@
+/**
+ * `skedia front`: a TCP load balancer for several apiservers (`--listen-address`), a publisher of the
+ * cluster's ports (`--kubeconfig`) and a DNS relay (`--dns-relay`). Each part is optional.
+ */
+
+import { CliError } from '../../component/cli-error.ts'
+import { readFlagFile } from '../../component/flag-file.ts'
+import { type LoadBalancer, type LoadBalancerConfig, startLoadBalancer } from './load-balancer.ts'
+import { messageOf } from '../../platform/assert.ts'
+import { sleep } from '../../platform/clock.ts'
+import type { Address } from '../../platform/network.ts'
+import { createNodeFiles } from '../../platform/node/files.ts'
+import type { Component, Platform } from '../../platform/platform.ts'
+import { TaskGroup } from '../../platform/tasks.ts'
+import type { Subcommand } from '../../cli/subcommand.ts'
+import { addComponentFlags, type ComponentFlags, parseAddress } from '../../component/component-flags.ts'
+import { dnsPort } from '../../dns/startup/flags.ts'
+import { runComponent } from '../../component/run-component.ts'
+
+const readyPollMs = 100
+
+interface FrontFlags extends ComponentFlags {
+  readonly listenAddress?: Address
+  readonly listenDescriptor?: number
+  readonly backends?: readonly Address[]
+  readonly caFile?: string
+  readonly certFile?: string
+  readonly keyFile?: string
+  readonly kubeconfig?: string
+  readonly master?: readonly string[]
+  readonly dnsRelay?: string
+  readonly publishAddress: string
+  readonly nodeName?: string
+}
+
+export const front: Subcommand = {
+  define: (command, choose) => {
+    command
+      .option('--listen-address <ip:port>', 'address to listen on', parseAddress)
+      .option(
+        '--listen-descriptor <n>',
+        'file descriptor of a listening socket shared with the parent process',
+        (text: string) => Number(text),
+      )
+      .option('--backends <ip:port,…>', 'addresses of the apiservers', (text: string) =>
+        text.split(',').map(parseAddress),
+      )
+      .option('--ca-file <file>', 'CA that verifies the apiservers in /readyz checks')
+      .option('--cert-file <file>', 'client certificate for /readyz checks')
+      .option('--key-file <file>', 'private key for --cert-file')
+      .option('--dns-relay <ip>', "address on which to relay DNS queries to the host's loopback resolver")
+      .option('--kubeconfig <file>', 'kubeconfig for watching Services and pods, whose ports it publishes')
+      .option('--publish-address <ip>', 'address on which to publish them', '127.0.0.1')
+      .option('--node-name <name>', "publish only this node's hostPorts, and prefer it for Services")
+      .option('--master <url,…>', 'apiservers to use for watching Services', (text: string) =>
+        text.split(','),
+      )
+    addComponentFlags(command).action(() =>
+      choose((shell) => {
+        const flags = command.opts<FrontFlags>()
+        const config = loadBalancerConfigOf(flags)
+        return runComponent({
+          shell,
+          name: 'front',
+          flags,
+          start: async (platform) => {
+            const running = config && (await startLoadBalancer(platform, config))
+            const closing = new AbortController()
+            const hostServices = untilReady(platform, running, closing.signal)
+              .then(() => startHostServices(platform, flags))
+              .catch((error: unknown) => {
+                if (!closing.signal.aborted)
+                  platform.log.error('cannot publish ports or start the DNS relay', {
+                    error: messageOf(error),
+                  })
+              })
+            return {
+              close: async () => {
+                closing.abort(new Error('the load balancer is shutting down'))
+                await (await hostServices)?.close()
+                await running?.close()
+              },
+              isReady: () => running?.isReady() ?? true,
+              detail: () => running?.describe(),
+            }
+          },
+        })
+      }),
+    )
+  },
+}
+
+/** Undefined if the flags enable only the other parts. @throws CliError */
+function loadBalancerConfigOf(flags: FrontFlags): LoadBalancerConfig | undefined {
+  const { listenAddress: listen, backends, caFile, certFile, keyFile } = flags
+  if (!listen && !backends && (flags.kubeconfig ?? flags.dnsRelay ?? flags.healthzBindAddress))
+    return undefined
+  if (!listen || !backends || !caFile || !certFile || !keyFile)
+    throw new CliError({
+      code: 'E_USAGE',
+      message:
+        'skedia front: a load balancer requires --listen-address, --backends, --ca-file, --cert-file and --key-file',
+      fixes: [{ command: 'skedia front --help' }],
+    })
+  const files = createNodeFiles()
+  const tls = {
+    certificateAuthority: readFlagFile(files, '--ca-file', caFile),
+    certificate: readFlagFile(files, '--cert-file', certFile),
+    privateKey: readFlagFile(files, '--key-file', keyFile),
+  }
+  return { listen, descriptor: flags.listenDescriptor, backends, tls }
+}
+
+async function untilReady(
+  platform: Platform,
+  running: LoadBalancer | undefined,
+  signal: AbortSignal,
+): Promise<void> {
+  while (running?.isReady() === false) await sleep(platform.clock, readyPollMs, signal)
+}
+
+/** Started only after an apiserver is ready, so that it does not delay the load balancer. */
+async function startHostServices(platform: Platform, flags: FrontFlags): Promise<Component> {
+  const started = [await relayNames(platform, flags), await publishPorts(platform, flags)]
+  return {
+    close: async () => {
+      for (const service of started) await service?.close()
+    },
+  }
+}
+
+async function relayNames(platform: Platform, { dnsRelay }: FrontFlags): Promise<Component | undefined> {
+  if (dnsRelay === undefined) return undefined
+  const { startRelay } = await import('../../dns/index.ts')
+  return startRelay(platform, { host: dnsRelay, port: dnsPort })
+}
+
+async function publishPorts(platform: Platform, flags: FrontFlags): Promise<Component | undefined> {
+  const { kubeconfig, master, publishAddress, nodeName } = flags
+  if (kubeconfig === undefined) return undefined
+  const { apiClientFrom } = await import('../../component/api-access.ts')
+  const { createEventRecorder, createInformers } = await import('../../client/index.ts')
+  const { startPortPublisher } = await import('./port-publisher.ts')
+  const client = await apiClientFrom(platform, { kubeconfig, ...(master ? { master } : {}) }, 'skedia-front')
+  const tasks = new TaskGroup((error) => platform.log.warn('ports are no longer published', { error }))
+  const informers = createInformers(platform, client, tasks)
+  const events = createEventRecorder(platform, client, { component: 'front' })
+  const running = startPortPublisher(platform, { informers, events, host: publishAddress, nodeName })
+  informers.start()
+  return {
+    close: async () => {
+      await running.close()
+      await Promise.all([events.close(), tasks.close()])
+      client.close()
+    },
+  }
+}

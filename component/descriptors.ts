@@ -1,0 +1,26 @@
+/** A process without a free file descriptor keeps its connections, so only it can tell. */
+import { messageOf } from '../platform/assert.ts'
+import type { Platform } from '../platform/platform.ts'
+import type { Problem } from './problem.ts'
+
+export function canOpenFiles({ files }: Pick<Platform, 'files'>): boolean {
+  try {
+    files.readText('/dev/null')
+    return true
+  } catch (error) {
+    return !/EMFILE|ENFILE/.test(messageOf(error))
+  }
+}
+
+export function descriptorProblems(platform: Pick<Platform, 'files'>, name: string): readonly Problem[] {
+  if (canOpenFiles(platform)) return []
+  const fixes = [{ command: `skedia kill ${name} --no-measure` }, { command: `skedia start ${name}` }]
+  return [
+    {
+      code: 'descriptors-exhausted',
+      severity: 'warning',
+      message: `${name} is out of file descriptors`,
+      fixes,
+    },
+  ]
+}

@@ -1,0 +1,239 @@
+/**
+ * Runs one component in the foreground: creates its platform, opens the health endpoint, starts it, and shuts
+ * it down on SIGTERM or SIGINT. A supervised component also exits when its supervisor does, which it detects
+ * by standard input closing, unless a watchdog adopts it.
+ */
+
+import { CliError, type ErrorCode, exitCodes } from './cli-error.ts'
+import { type HealthAction, listenHealth, listenMetrics } from './health-server.ts'
+import type { Problem } from './problem.ts'
+import type { Shell } from '../cluster/host/shell.ts'
+import { messageOf } from '../platform/assert.ts'
+import { DiskError } from '../platform/disk.ts'
+import { FilesError } from '../platform/files.ts'
+import { type Listener, NetworkError } from '../platform/network.ts'
+import { watchParent } from '../platform/node/parent.ts'
+import { createNodePlatform, installFatalHandlers } from '../platform/node/platform.ts'
+import type { Component, Platform } from '../platform/platform.ts'
+import type { ComponentFlags } from './component-flags.ts'
+import { readFlagFile } from './flag-file.ts'
+import { FaultPort } from '../faults/impairments/fault-port.ts'
+import { untilAbandoned } from '../cluster/supervisor/adoption.ts'
+import { descriptorProblems } from './descriptors.ts'
+
+/** The state that a running component reports to the health endpoint. */
+export interface RunningComponent extends Component {
+  isReady?(): boolean
+  /** Why the component makes no progress although it runs. It is unready while there is a reason. */
+  stall?(): string | undefined
+  isLeading?(): boolean
+  /** Resolves with the reason if the component shuts down by itself. */
+  readonly ended?: Promise<Error>
+  /** Extra fields for `/status`. */
+  detail?(): unknown
+  /** Shown by `skedia status` and the dashboard. */
+  problems?(): readonly Problem[]
+}
+
+export interface ComponentRun<C extends RunningComponent> {
+  readonly shell: Shell
+  /** The process's name: `m1`, `a1`, … */
+  readonly name: string
+  readonly flags: ComponentFlags
+  readonly start: (platform: Platform) => Promise<C>
+  /** Actions of the health endpoint. Called after `wrap`. Default: those of a link port. */
+  readonly actions?: () => ReadonlyMap<string, HealthAction> | undefined
+  /** What the metrics address also serves. */
+  readonly pages?: (platform: Platform) => Parameters<typeof listenMetrics>[2]
+  /** Decorates the platform before the component receives it. */
+  readonly wrap?: (platform: Platform) => Platform
+}
+
+/** After this time the process exits without finishing its shutdown. */
+const closeTimeoutMs = 8_000
+
+/** Resolves with the exit code after shutdown. @throws CliError if the component cannot start */
+export async function runComponent<C extends RunningComponent>(run: ComponentRun<C>): Promise<number> {
+  const base = await platformOf(run.name, run.flags)
+  installFatalHandlers(base.fatal)
+  const links = run.flags.faultTokenFile && !run.actions ? new FaultPort(base) : undefined
+  const platform = run.wrap?.(base) ?? { ...base, network: (links?.platform ?? base).network }
+  const stopped = stopRequest(run.shell, base)
+  let component: C | undefined
+  const health = await openHealth({ actions: () => links?.actions, ...run }, base, () => component)
+  exposeHealth(platform, run.name, () => component)
+  const { metricsBindAddress } = run.flags
+  let metrics: Listener | undefined
+  try {
+    metrics = metricsBindAddress && (await listenMetrics(platform, metricsBindAddress, run.pages?.(platform)))
+    if (run.flags.profiling) platform.log.warn('--profiling has no effect; see docs/profiling.md')
+    const starting = run.start(platform)
+    starting.catch(() => {}) // awaited below, unless a signal arrives first
+    component = await Promise.race([starting, stopped])
+    if (component === undefined) return exitCodes.ok // stopped during startup
+    platform.log.info(`${run.name} serves`)
+    const ended = await Promise.race([stopped, component.ended ?? stopped])
+    await closeInTime(platform, component)
+    if (ended) throw ended
+    return exitCodes.ok
+  } catch (error) {
+    const shown = startError(run.name, error)
+    platform.log.error(shown.message, { found: shown.found, code: shown.code })
+    throw shown
+  } finally {
+    await metrics?.close()
+    await health?.close()
+  }
+}
+
+async function platformOf(component: string, flags: ComponentFlags): Promise<Platform> {
+  const { logLevel, tunnelSocket: socketPath, tunnelCidrs: cidrs = [] } = flags
+  const platform = createNodePlatform({ component, logLevel })
+  if (socketPath === undefined) return platform
+  const { withTunnel } = await import('../platform/node/network/tunnel.ts')
+  return { ...platform, network: withTunnel(platform.network, { socketPath, cidrs }) }
+}
+
+function stopRequest(shell: Shell, platform: Platform): Promise<undefined> {
+  return new Promise((resolve) => {
+    const stop = () => resolve(undefined)
+    shell.onSignal('SIGTERM', stop)
+    shell.onSignal('SIGINT', stop)
+    // Only under a supervisor does the end of standard input mean that the parent has exited.
+    if (shell.env['SKEDIA_SUPERVISED'] !== '1') return
+    const [dir, exit] = [shell.env['SKEDIA_ADOPTABLE'], () => shell.exit(exitCodes.ok)]
+    watchParent(dir ? () => void untilAbandoned(platform, dir).finally(exit) : exit)
+  })
+}
+
+function isReady(component: RunningComponent | undefined): boolean {
+  return component !== undefined && (component.isReady?.() ?? true) && component.stall?.() === undefined
+}
+
+function exposeHealth(
+  platform: Platform,
+  process: string,
+  component: () => RunningComponent | undefined,
+): void {
+  const { metrics } = platform
+  const ready = metrics.gauge({
+    name: 'skedia_process_ready',
+    help: '1 if the process can do its job.',
+    labels: ['process'],
+  })
+  const problems = metrics.gauge({
+    name: 'skedia_process_problem',
+    help: '1 for each problem that the process reports.',
+    labels: ['process', 'code', 'severity'],
+  })
+  metrics.collect(() => {
+    ready.set(Number(isReady(component())), { process })
+    problems.clear()
+    for (const { code, severity } of problemsOf(platform, process, component()))
+      problems.set(1, { process, code, severity })
+  })
+}
+
+async function openHealth<C extends RunningComponent>(
+  run: ComponentRun<C>,
+  platform: Platform,
+  component: () => C | undefined,
+): Promise<Listener | undefined> {
+  const { healthzBindAddress: address, profilingTokenFile, faultTokenFile } = run.flags
+  if (address === undefined) return undefined
+  try {
+    return await listenHealth(platform, address, {
+      name: run.name,
+      detailClients: run.flags.metricsClients,
+      isReady: () => isReady(component()),
+      isLeading: () => component()?.isLeading?.(),
+      detail: () => component()?.detail?.(),
+      problems: () => problemsOf(platform, run.name, component()),
+      actions: run.actions?.() ?? new Map(),
+      actionToken: faultTokenFile && readFlagFile(platform.files, '--fault-token-file', faultTokenFile),
+      profilingToken:
+        profilingTokenFile &&
+        readFlagFile(platform.files, '--profiling-token-file', profilingTokenFile).trim(),
+    })
+  } catch (error) {
+    throw startError(run.name, error)
+  }
+}
+
+function problemsOf(
+  platform: Platform,
+  name: string,
+  component: RunningComponent | undefined,
+): readonly Problem[] {
+  const stall = component?.stall?.()
+  const others = [...(component?.problems?.() ?? []), ...descriptorProblems(platform, name)]
+  if (stall === undefined) return others
+  const message = `${name} runs but cannot do its job: ${stall}`
+  const fixes = [{ command: `skedia logs ${name}`, why: 'see what it has tried' }]
+  return [{ code: 'process-stalled', severity: 'warning', message, fixes }, ...others]
+}
+
+async function closeInTime(platform: Platform, component: Component): Promise<void> {
+  let timer: { cancel(): void } | undefined
+  const late = new Promise<'late'>((resolve) => {
+    timer = platform.clock.setTimer(closeTimeoutMs, () => resolve('late'))
+  })
+  const outcome = await Promise.race([component.close().then(() => 'closed' as const), late])
+  timer?.cancel()
+  if (outcome === 'late') platform.log.warn('shutdown timed out; exiting', { closeTimeoutMs })
+}
+
+/** Converts a startup failure into a CliError with suggested fixes. */
+export function startError(name: string, error: unknown): CliError {
+  if (error instanceof CliError) return error
+  const found = messageOf(error)
+  const { code, fixes } = diagnose(error)
+  return new CliError({ code, message: `${name} cannot start`, found, fixes, cause: error })
+}
+
+function diagnose(error: unknown): { code: ErrorCode; fixes: readonly { command: string; why?: string }[] } {
+  switch (codeOf(error)) {
+    case 'EADDRINUSE':
+      return {
+        code: 'E_PORT_IN_USE',
+        fixes: [{ command: 'ss -ltnp', why: 'find the process that uses the port' }],
+      }
+    case 'EACCES':
+    case 'EPERM':
+    case 'EROFS':
+    case 'unwritable':
+      return {
+        code: 'E_DIR_UNWRITABLE',
+        fixes: [{ command: 'ls -ld <the path above>', why: 'check owner and permissions' }],
+      }
+    case 'ENOSPC':
+    case 'EDQUOT':
+    case 'no-space':
+      return { code: 'E_DISK_FULL', fixes: [{ command: 'df -h', why: 'free disk space, then start again' }] }
+    case 'ELOCKED':
+    case 'locked':
+      return {
+        code: 'E_ALREADY_RUNNING',
+        fixes: [{ command: 'skedia ls', why: 'list the clusters on this machine' }],
+      }
+    default:
+      return isDataError(error)
+        ? {
+            code: 'E_DATA',
+            fixes: [{ command: 'skedia status', why: 'check whether the other members have a quorum' }],
+          }
+        : { code: 'E_COMPONENT', fixes: [] }
+  }
+}
+
+/** The errno name, or the code of a store error. */
+function codeOf(error: unknown): string {
+  if (error instanceof NetworkError || error instanceof DiskError || error instanceof FilesError)
+    return error.code
+  return isDataError(error) && error instanceof Error && 'code' in error ? String(error.code) : ''
+}
+
+/** Recognizes Raft and store errors about on-disk data by name, which avoids importing those modules. */
+function isDataError(error: unknown): boolean {
+  return error instanceof Error && ['WalError', 'DataDirectoryError', 'BackendError'].includes(error.name)
+}

@@ -1,0 +1,69 @@
+/** Starts a cluster DNS server: in the proxy, as a standby in the kubelet, or alone as `skedia dns`. */
+import { createInformers, type Informers } from '../client/index.ts'
+import { type Dns, startDns } from './index.ts'
+import type { Address } from '../platform/network.ts'
+import type { Platform } from '../platform/platform.ts'
+import { TaskGroup } from '../platform/tasks.ts'
+import type { Subcommand } from '../cli/subcommand.ts'
+import { type ApiAccessFlags, addApiAccessFlags, apiClientFrom } from '../component/api-access.ts'
+import { addComponentFlags, type ComponentFlags, parseAddress } from '../component/component-flags.ts'
+import { addDnsFlags, type DnsFlags } from './startup/flags.ts'
+import { runComponent } from '../component/run-component.ts'
+
+/** Without informers, the server runs as a standby. */
+export function startDnsWith(
+  platform: Platform,
+  flags: DnsFlags & { readonly servesNodeNames?: boolean },
+  address: Address,
+  informers: Informers | undefined,
+): Dns {
+  return startDns(platform, {
+    address,
+    domain: flags.clusterDomain,
+    upstreams: flags.dnsUpstream,
+    relay: flags.dnsRelay,
+    aliases: flags.hostAlias,
+    servesNodeNames: flags.servesNodeNames,
+    stateFile: flags.dnsStateFile,
+    informers,
+  })
+}
+
+interface DnsCommandFlags extends ComponentFlags, ApiAccessFlags, DnsFlags {
+  readonly listenAddress: Address
+}
+
+export const dns: Subcommand = {
+  define: (command, choose) => {
+    addApiAccessFlags(command)
+      .option('--listen-address <ip:port>', 'address to listen on, over UDP and TCP', parseAddress, {
+        host: '127.0.0.1',
+        port: 5353,
+      })
+      .option('--cluster-domain <domain>', "the cluster's DNS domain", 'cluster.local')
+    addComponentFlags(addDnsFlags(command)).action(() =>
+      choose((shell) => {
+        const flags = command.opts<DnsCommandFlags>()
+        return runComponent({
+          shell,
+          name: 'dns',
+          flags,
+          start: async (platform) => {
+            const client = await apiClientFrom(platform, flags, 'skedia-dns')
+            const tasks = new TaskGroup((error) => platform.fatal(error))
+            const informers = createInformers(platform, client, tasks)
+            const running = startDnsWith(platform, flags, flags.listenAddress, informers)
+            informers.start()
+            return {
+              isReady: () => running.isServing(),
+              close: async () => {
+                await Promise.all([running.close(), tasks.close()])
+                client.close()
+              },
+            }
+          },
+        })
+      }),
+    )
+  },
+}

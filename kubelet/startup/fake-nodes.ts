@@ -1,0 +1,115 @@
+/**
+ * Many simulated nodes in one process. `--kubeconfig` names a directory of credentials:
+ *
+ * - With `fake.kubeconfig` and `fake-server.crt`, all nodes share those and a few connections, and
+ *   impersonate their own users. Certificates and handshakes would otherwise take half of their start time.
+ * - Without, node N has `fake-N.kubeconfig`, `fake-N-server.crt` and a connection of its own.
+ */
+import { createInformers } from '../../client/index.ts'
+import { createFakeNodeHost, type KubeletConfig, startKubelet } from '../index.ts'
+import { coalescingClock, sleep } from '../../platform/clock.ts'
+import { deadlinesMs } from '../../platform/liveness.ts'
+import type { HttpClient, TlsIdentity } from '../../platform/network.ts'
+import type { Component, Platform } from '../../platform/platform.ts'
+import { Semaphore } from '../../platform/semaphore.ts'
+import { TaskGroup } from '../../platform/tasks.ts'
+import { type ApiAccess, clientOf, readApiAccess } from '../../component/api-access.ts'
+import type { KubeletFlags } from './flags.ts'
+
+/** Hundreds of simultaneous starts in one process would all time out. */
+const startsMax = 32
+/** Bounds the responses that one event loop iteration handles, so that all nodes renew their Leases. */
+const requestsMax = 128
+/** Each has two watches, and an apiserver allows a connection 1,000 streams. */
+const nodesPerConnection = 100
+
+interface Credentials {
+  readonly access: ApiAccess
+  readonly serverTls: TlsIdentity
+}
+
+/** `readServerTls` takes the path of a certificate and its key, without their extensions. */
+export async function startFakeNodes(
+  platform: Platform,
+  flags: KubeletFlags,
+  common: Omit<KubeletConfig, 'client' | 'serverTls'>,
+  readServerTls: (prefix: string) => TlsIdentity,
+): Promise<Component> {
+  const read = async (name: string): Promise<Credentials> => ({
+    access: await readApiAccess({ ...flags, kubeconfig: `${flags.kubeconfig}/${name}.kubeconfig` }),
+    serverTls: readServerTls(`${flags.kubeconfig}/${name}-server`),
+  })
+  const shared = platform.files.exists(`${flags.kubeconfig}/fake.kubeconfig`) ? await read('fake') : undefined
+  const connections: HttpClient[] = []
+  const [starting, sharedInFlight] = [new Semaphore(startsMax), new Semaphore(requestsMax)]
+  const connect = async (index: number): Promise<Pick<KubeletConfig, 'client' | 'serverTls'>> => {
+    const { access, serverTls } = shared ?? (await read(nameOf(index)))
+    const options = { tls: access.context.tls, connectTimeoutMs: deadlinesMs.handshake, prefersHttp2: true }
+    const at = shared ? Math.floor(index / nodesPerConnection) : index
+    const connection = (connections[at] ??= platform.network.httpClient(options))
+    const http = shared ? impersonating(connection, nameOf(index)) : connection
+    // The Lease renewal every 10 s already shows whether the apiserver is alive.
+    const tuning = { http, inFlightMax: 1, sharedInFlight, probeAfterMs: 15_000, isEager: false }
+    return { client: clientOf(platformOf(platform, index), access, 'skedia-kubelet', tuning), serverTls }
+  }
+  const tasks = new TaskGroup((error) => platform.fatal(error))
+  const { client } = await connect(0)
+  const sharedInformers = createInformers(platform, client, tasks)
+  sharedInformers.start()
+  const started = await Promise.all(
+    Array.from({ length: flags.fakeNodes ?? 0 }, (_, index) =>
+      starting.run(async () =>
+        startNode(platform, index, { ...common, sharedInformers, ...(await connect(index)) }),
+      ),
+    ),
+  )
+  return {
+    close: async () => {
+      await Promise.all([...started, tasks].map((one) => one.close()))
+      for (const one of [client, ...connections]) one.close()
+    },
+  }
+}
+
+function nameOf(index: number): string {
+  return `fake-${index + 1}`
+}
+
+/**
+ * With one random stream, all nodes would pick the same apiserver and retry in step. Their heartbeats do go
+ * out together once a second, so that the store commits them in a few batches.
+ */
+function platformOf(platform: Platform, index: number): Platform {
+  return {
+    ...platform,
+    clock: coalescingClock(platform.clock, 1000),
+    random: platform.random.fork(`node/${index}`),
+  }
+}
+
+function impersonating(http: HttpClient, nodeName: string): HttpClient {
+  const user = { 'impersonate-user': `system:node:${nodeName}`, 'impersonate-group': 'system:nodes' }
+  return { ...http, request: (call) => http.request({ ...call, headers: { ...call.headers, ...user } }) }
+}
+
+/** Resolves when the node has registered, or after two seconds. */
+async function startNode(platform: Platform, index: number, config: KubeletConfig): Promise<Component> {
+  const [own, nodeName] = [platformOf(platform, index), nameOf(index)]
+  const podCidr = `10.${200 + Math.floor(index / 256)}.${index % 256}.0/24`
+  const running = await startKubelet(
+    own,
+    {
+      ...config,
+      nodeName,
+      podCidr,
+      rootDir: `${config.rootDir}/${nodeName}`,
+      port: 0,
+      pendingStatusDelayMs: 3_000,
+      syncPeriodMs: 300_000,
+      skipsTokens: true,
+    },
+    createFakeNodeHost(own, { podCidr }),
+  )
+  for (let polls = 0; polls < 20 && !running.isRegistered(); polls += 1) await sleep(platform.clock, 100)
+  return { close: () => running.close().then(() => config.client.close()) }
+}
