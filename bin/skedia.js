@@ -70,11 +70,17 @@ if (!existsSync(built)) {
   )
   process.exit(70)
 }
+// The command that started a cluster has already checked for all of its processes.
+const warning =
+  built === bundle && !process.env.SKEDIA_SUPERVISED && (await import('./outdated-build.js')).outdatedBuildWarning(root)
+if (warning) process.stderr.write(` ! ${warning}\n`)
 // Imported only now, because it needs a Node of the version that was checked above.
 const { main } =
   built === bundle
     ? (await import('./code-cache.js')).loadBundle(dirname(bundle), shell.args[0])
     : await import(pathToFileURL(built).href)
-// Flush both streams, then exit even if a detached child would keep the event loop alive.
 const code = await main(shell)
+// These commands end a long output with a verdict, which is often all that a user reads.
+if (warning && ['check', 'replay', 'test-controller'].includes(shell.args[0])) process.stderr.write(` ! ${warning}\n`)
+// Flush both streams, then exit even if a detached child would keep the event loop alive.
 process.stdout.write('', () => process.stderr.write('', () => process.exit(code)))

@@ -6,9 +6,10 @@
  *     bundle    what the `skedia` command and the package's exports run
  *     package   the type declarations
  */
-import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join, relative } from 'node:path'
 import { transform } from 'esbuild'
+import { versionOf } from '../bin/outdated-build.js'
 import { bundle } from './bundle.mjs'
 import { writeDeclarations } from './declarations.mjs'
 import { writeDescriptions } from './descriptions.mjs'
@@ -52,11 +53,6 @@ async function update(root, stage, paths, run) {
   await run(changed)
   writeFileSync(`${record}.${process.pid}`, JSON.stringify(now))
   renameSync(`${record}.${process.pid}`, record)
-}
-
-function versionOf(path) {
-  const { mtimeMs, size } = statSync(path)
-  return `${Math.round(mtimeMs)} ${size}`
 }
 
 /** Strips the types from a source file, copies a data file, or removes the output of a deleted file. */

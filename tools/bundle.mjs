@@ -71,6 +71,9 @@ function writeExports(outdir, metafile) {
     const lines = [
       "import { fileURLToPath } from 'node:url'",
       "import { loadBundle } from '../../bin/code-cache.js'",
+      "import { outdatedBuildWarning } from '../../bin/outdated-build.js'",
+      "const warning = outdatedBuildWarning(fileURLToPath(new URL('../..', import.meta.url)).slice(0, -1))",
+      "if (warning) process.emitWarning(warning, 'SkediaWarning')",
       "const directory = fileURLToPath(new URL('.', import.meta.url)).slice(0, -1)",
       `export const { ${exports.join(', ')} } = loadBundle(directory, 'library', '${name}')`,
     ]
