@@ -2,6 +2,7 @@
 import { readObjects } from '../cluster/backup/rewind.ts'
 import { isRole } from '../cluster/supervisor/roles.ts'
 import { messageOf } from '../platform/assert.ts'
+import { warn, warnOfUnknownOptions } from '../platform/node/warnings.ts'
 import type { Backend, ProcessAction } from './backend.ts'
 import { Attachments } from './clients/attachments.ts'
 import { publicClient } from './clients/object-client.ts'
@@ -37,12 +38,13 @@ export function createCluster(base: Backend, settings: Settings): Cluster {
   settings.signal?.addEventListener('abort', onAbort)
   const waitFor = createWait(open, settings)
   const leader: Cluster['leader'] = (options = {}) => {
-    const what = options.not === undefined ? 'a leader' : `a leader other than ${options.not}`
+    const { not, timeoutMs, signal } = warnOfUnknownOptions('leader', options, ['not', 'timeoutMs', 'signal'])
+    const what = not === undefined ? 'a leader' : `a leader other than ${not}`
     const probe = async (): Promise<string | undefined> => {
       const name = leaderOf(await backend.status())
-      return name === options.not ? undefined : name
+      return name === not ? undefined : name
     }
-    return waitFor(what, probe, options)
+    return waitFor(what, probe, { timeoutMs, signal })
   }
   const faults = createFaults(open, leader, waitFor)
   const client = publicClient(backend.client)
@@ -77,7 +79,9 @@ export function createCluster(base: Backend, settings: Settings): Cluster {
 }
 
 function createWait(open: () => Backend, settings: Settings): Cluster['waitFor'] {
-  return async (what, probe, { timeoutMs = settings.timeoutMs, signal } = {}) => {
+  return async (what, probe, options = {}) => {
+    warnOfUnknownOptions('waitFor', options, ['timeoutMs', 'signal'])
+    const { timeoutMs = settings.timeoutMs, signal } = options
     const { clock } = open()
     const deadlineMs = clock.monotonicMs() + timeoutMs
     let lastError: unknown
@@ -119,6 +123,11 @@ function leaderOf(processes: readonly ProcessState[]): string | undefined {
   return processes.find(({ state, term }) => state === 'leader' && term === latestTerm)?.name
 }
 
+function changesNothing(action: ProcessAction, state: string): boolean {
+  if (action === 'pause') return state === 'down' || state === 'paused'
+  return action === 'kill' && state === 'down'
+}
+
 function createFaults(open: () => Backend, leader: Cluster['leader'], waitFor: Cluster['waitFor']): Faults {
   const names = async (): Promise<readonly string[]> => (await open().status()).map(({ name }) => name)
   const resolve = async (verb: string, target: string, known: readonly string[]): Promise<string> => {
@@ -134,13 +143,17 @@ function createFaults(open: () => Backend, leader: Cluster['leader'], waitFor: C
     throw new Error(`cannot ${verb} ${target}: expected "leader" or one of ${known.join(', ')}`)
   }
   const act = async (action: ProcessAction, target: string): Promise<string> => {
-    const known = await names()
+    const before = await open().status()
+    const known = before.map(({ name }) => name)
     if (isRole(target) && !known.includes(target) && (action === 'start' || action === 'resume'))
       throw new Error(
         `cannot ${action} the ${target}, which is already running: pass the name that kill or pause returned`,
       )
     const name = await resolve(action, target, known)
     await open().act(action, name)
+    const state = before.find((process) => process.name === target)?.state
+    if (state !== undefined && changesNothing(action, state))
+      warn(`faults.${action} changed nothing, because the state of ${name} was "${state}"`)
     return name
   }
   return {

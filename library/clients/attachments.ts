@@ -1,10 +1,20 @@
 /** The connections, controllers and invariants that a test has added to its cluster. */
+import { messageOf } from '../../platform/assert.ts'
+import { warn, warnOfUnknownOptions } from '../../platform/node/warnings.ts'
 import type { Backend, ProcessAction } from '../backend.ts'
 import type { ProcessState } from '../types.ts'
 import { type OpenConnection, openConnection } from './connection.ts'
 import { ManagedController } from './managed-controller.ts'
 import { StateObserver } from './state-observer.ts'
-import type { ConnectOptions, Controller, ControllerProgram, Invariant } from './types.ts'
+import type {
+  ArmedFault,
+  ClientFaults,
+  ConnectOptions,
+  Controller,
+  ControllerProgram,
+  Invariant,
+  WriteSelector,
+} from './types.ts'
 
 const catchUpTimeoutMs = 5000
 
@@ -12,6 +22,8 @@ export class Attachments {
   readonly #backend: Backend
   readonly #connections: OpenConnection[] = []
   readonly #controllers = new Map<string, ManagedController>()
+  /** Each fault that waits for a request, with the call that armed it. */
+  readonly #armed = new Map<ArmedFault, string>()
   #observer: StateObserver | undefined
   #observerStarted: Promise<void> | undefined
   #isFailureReported = false
@@ -36,7 +48,16 @@ export class Attachments {
   }
 
   async connect(options: ConnectOptions = {}): Promise<OpenConnection> {
+    warnOfUnknownOptions('a connection', options, ['serviceAccount'])
     const connection = await openConnection(this.#backend, options)
+    const { handle, proxy } = connection
+    const faults: ClientFaults = {
+      ...proxy.faults,
+      loseResponse: (write) => this.#expectHit('loseResponse', write, proxy.faults.loseResponse(write)),
+      conflict: (write) => this.#expectHit('conflict', write, proxy.faults.conflict(write)),
+      staleCache: (version) => this.#expectHit('staleCache', version, proxy.faults.staleCache(version)),
+    }
+    Object.assign(handle, { faults })
     this.#connections.push(connection)
     return connection
   }
@@ -55,7 +76,7 @@ export class Attachments {
     const { handle, proxy } = connection
     const faults: Controller['faults'] = {
       ...handle.faults,
-      crashAfter: (write) => proxy.arm('crash', write),
+      crashAfter: (write) => this.#expectHit('crashAfter', write, proxy.arm('crash', write)),
     }
     return Object.assign(handle, { faults, output: controller.output })
   }
@@ -90,11 +111,19 @@ export class Attachments {
     throw this.#observer.failure
   }
 
+  #expectHit(name: string, argument: WriteSelector | string | undefined, fault: ArmedFault): ArmedFault {
+    if (typeof argument === 'object') warnOfUnknownOptions(name, argument, ['verb', 'resource', 'nth'])
+    this.#armed.set(fault, `${name}(${JSON.stringify(argument) ?? ''})`)
+    return fault
+  }
+
   async #catchUp(observer: StateObserver): Promise<void> {
     const { clock, track, sleep } = this.#backend
     const revision = await track(observer.storeRevision())
     const deadlineMs = clock.monotonicMs() + catchUpTimeoutMs
     while (observer.revision < revision && clock.monotonicMs() < deadlineMs) await sleep(5)
+    if (observer.revision < revision)
+      warn(`the invariants were checked only up to revision ${observer.revision} of ${revision}`)
   }
 
   async #status(): Promise<readonly ProcessState[]> {
@@ -115,8 +144,12 @@ export class Attachments {
 
   async #close(): Promise<void> {
     for (const controller of this.#controllers.values()) await controller.stop()
+    for (const [{ hasFired }, call] of this.#armed) if (!hasFired) warn(`${call} hit no request`)
     // The test may have left the store without a quorum.
-    if (this.#observer) await this.#catchUp(this.#observer).catch(() => {})
+    if (this.#observer)
+      await this.#catchUp(this.#observer).catch((error: unknown) =>
+        warn(`the invariants may have missed the last writes: ${messageOf(error)}`),
+      )
     this.#observer?.close()
     for (const connection of this.#connections) await connection.close()
     await this.#backend.close()

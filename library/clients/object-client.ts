@@ -7,8 +7,15 @@ import type {
   ResourceClient,
   WatchOptions,
 } from '../../client/api-client.ts'
+import { warnOfUnknownOptions } from '../../platform/node/warnings.ts'
 import { toApiFields } from '../foreign-objects.ts'
 import type { ApiClient, ObjectClient, ObjectEvent, ObjectWatch } from './types.ts'
+
+const calling = ['signal', 'timeoutMs', 'onHeaders'] as const
+const selecting = ['labelSelector', 'fieldSelector'] as const
+const reading = [...selecting, 'resourceVersion', 'resourceVersionMatch', 'isMetadataOnly'] as const
+const writing = ['fieldManager', 'fieldValidation', 'dryRun', ...calling] as const
+const deleting = ['propagationPolicy', 'gracePeriodSeconds', 'preconditions', 'dryRun', ...calling] as const
 
 export function publicClient(client: InternalClient): ApiClient {
   return {
@@ -31,10 +38,35 @@ function objectClient(
   }
   return {
     ...objects,
-    create: (object, options) => objects.create(complete(object), options),
-    update: (object, options) => objects.update(complete(object), options),
-    updateStatus: (object, options) => objects.updateStatus(complete(object), options),
+    get: (name, options) =>
+      objects.get(name, warnOfUnknownOptions('get', options, ['resourceVersion', ...calling])),
+    list: (options) =>
+      objects.list(warnOfUnknownOptions('list', options, [...reading, 'limit', 'continue', ...calling])),
+    create: (object, options) =>
+      objects.create(complete(object), warnOfUnknownOptions('create', options, writing)),
+    update: (object, options) =>
+      objects.update(complete(object), warnOfUnknownOptions('update', options, writing)),
+    updateStatus: (object, options) =>
+      objects.updateStatus(complete(object), warnOfUnknownOptions('updateStatus', options, writing)),
+    patch: (name, patch, options) =>
+      objects.patch(
+        name,
+        patch,
+        warnOfUnknownOptions('patch', options, ['type', 'subresource', 'force', ...writing]),
+      ),
+    delete: (name, options) => objects.delete(name, warnOfUnknownOptions('delete', options, deleting)),
+    deleteCollection: (options) =>
+      objects.deleteCollection(
+        warnOfUnknownOptions('deleteCollection', options, [...selecting, ...deleting]),
+      ),
     watch: (options = {}) => {
+      warnOfUnknownOptions('watch', options, [
+        ...reading,
+        'allowWatchBookmarks',
+        'sendInitialEvents',
+        'timeoutSeconds',
+        'signal',
+      ])
       const opening = openWatch(objects, options)
       return Object.assign(opening, {
         async *[Symbol.asyncIterator]() {
