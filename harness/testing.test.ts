@@ -3,7 +3,9 @@ import { tmpdir } from 'node:os'
 import fc from 'fast-check'
 import t from 'tap'
 import { createNodeFiles } from '../platform/node/files.ts'
-import { readRun, replayRun } from './report/index.ts'
+import { warningsOf } from '../platform/testing/warnings.ts'
+import { layerNamed } from './sim/layers/catalog.ts'
+import { changeOfVerdict, readRun, replayRun } from './report/index.ts'
 import { faults, keep, linearizable, type RegisterOperation, simulate, type TaskContext } from './testing.ts'
 
 t.test('a simulated run passes and replays identically from its directory', async (t) => {
@@ -17,6 +19,59 @@ t.test('a simulated run passes and replays identically from its directory', asyn
     name: 'RunDirectoryError',
     message: /scenario.scope/,
   })
+})
+
+t.test(
+  'a replay tells when its events or its verdict differ, also in a layer without operations',
+  async (t) => {
+    const layer = await layerNamed('raft').load()
+    const { run } = await layer.run(layer.scenarioOf(9n), {})
+    t.match(await replayRun(JSON.parse(JSON.stringify(run))), { note: /same history/ })
+    t.equal(changeOfVerdict(run, run), undefined)
+    t.match(await replayRun({ ...run, traceHash: '0' }), { note: /another history/ })
+    const violations = [{ checker: 'commit', message: '', atMs: 1, operations: [] }]
+    const failed = {
+      ...run,
+      traceHash: undefined,
+      verdict: { result: 'violated' as const, violations, doubts: [] },
+    }
+    t.match(await replayRun(failed), { note: /another history/ })
+    t.equal(
+      changeOfVerdict(failed, run),
+      'the verdict has changed: it was saved as violated (commit), and is now held',
+    )
+  },
+)
+
+t.test('unknown options and faults that hit nothing give warnings, and the run still passes', async (t) => {
+  const schedule = [
+    { kind: 'kill', target: 'm5', atMs: 500, durationMs: 100 },
+    { kind: 'cut', target: 'm1', to: 'm4', atMs: 500, durationMs: 100 },
+    { kind: 'kill', target: 'scheduler', atMs: 600, durationMs: 100 },
+    { kind: 'kill', target: 'm1', atMs: 700, durationMs: 100 },
+  ] as const
+  const options = { seed: 1, read: 'serializable' }
+  t.same(await warningsOf(async () => linearizable(await simulate(schedule, options))), [
+    'simulate ignores the unknown option "read"; its options are scope, members, seed, reads, task',
+    'simulate: the faults that name m5 hit nothing, because the processes are m1, m2, m3',
+    'simulate: the faults that name m4 hit nothing, because the processes are m1, m2, m3',
+    'simulate: this fault hit nothing: at 0.600 s: kill scheduler for 100 ms',
+  ])
+})
+
+t.test('a generated fault that misses by chance is recorded without a warning', async (t) => {
+  const [schedule = []] = fc.sample(
+    faults({ from: [{ kind: 'kill', target: 'scheduler', atMs: 0, durationMs: 1 }] }),
+    1,
+  )
+  t.same(await warningsOf(async () => t.match((await simulate(schedule)).misses, [{ isMistake: false }])), [])
+})
+
+t.test('a run names the fields of its scenario that the layer ignores', async (t) => {
+  const layer = await layerNamed('api').load()
+  const scenario = layer.parse({ ...layer.scenarioOf(1n), schedule: [], aim: { counter: 'a', attempt: 0 } })
+  const { run } = await layer.run(scenario, { untilMs: 1 })
+  t.same(run.misses, [{ message: 'the layer api ignores scenario.aim', isMistake: true }])
 })
 
 t.test('a failed assertion in a task fails the property', async (t) => {

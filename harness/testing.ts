@@ -9,6 +9,7 @@ import { UnsupportedFault } from '../faults/target.ts'
 import { sleep } from '../platform/clock.ts'
 import { createNodeClock } from '../platform/node/clock.ts'
 import { createNodeFiles } from '../platform/node/files.ts'
+import { warn, warnOfUnknownOptions } from '../platform/node/warnings.ts'
 import type { StoreClient } from '../store/client/store-client.ts'
 import { checkLinearizable } from './checkers/linearizable.ts'
 import { checkAgainstModel, type SearchLimits } from './checkers/user-model/check.ts'
@@ -20,7 +21,7 @@ import type { Run } from './history/run.ts'
 import { readRun, writeRun } from './report/run-directory.ts'
 import { findingsText } from './report/run-text.ts'
 import { schedules, shrinkable } from '../faults/arbitraries.ts'
-import type { FaultKind, Schedule } from '../faults/fault.ts'
+import type { Fault, FaultKind, Schedule } from '../faults/fault.ts'
 import { parseScenario, runScenario, scenarioOf } from './sim/index.ts'
 import { storeKinds, storeTriggers } from './sim/profiles.ts'
 import { memberNames } from './sim/scenario.ts'
@@ -47,14 +48,26 @@ export interface FaultsOptions {
 }
 
 /** Schedules of faults. A failing one shrinks to the faults that matter. @throws RangeError */
-export function faults({
+export function faults(options: FaultsOptions = {}): fc.Arbitrary<Schedule> {
+  const { from } = options
+  if (from) warnOfUnknownOptions('faults({ from })', options, ['from'])
+  else warnOfUnknownOptions('faults', options, ['kinds', 'members', 'timeMs', 'countMax', 'from'])
+  const remember = (schedule: Schedule): Schedule => {
+    for (const fault of schedule) generated.add(fault)
+    return schedule
+  }
+  return (from ? shrinkable(fc.constant(from)) : storeSchedules(options)).map(remember, trusted<Schedule>)
+}
+
+/** Some generated faults miss by chance, for example when there is no leader. That deserves no warning. */
+const generated = new WeakSet<Fault>()
+
+function storeSchedules({
   kinds = storeKinds,
   members = 3,
   timeMs = 3_000,
   countMax,
-  from,
-}: FaultsOptions = {}): fc.Arbitrary<Schedule> {
-  if (from) return shrinkable(fc.constant(from))
+}: FaultsOptions): fc.Arbitrary<Schedule> {
   const unknown = kinds.find((kind) => !storeKinds.includes(kind))
   if (unknown !== undefined)
     throw new RangeError(
@@ -103,10 +116,9 @@ const staleReadLoad = {
  * Runs the store under a schedule with clients, oracles and checkers. Equal arguments give equal runs.
  * @throws RangeError
  */
-export async function simulate(
-  schedule: Schedule,
-  { scope = 'store', members = 3, seed = 1, reads, task }: SimulateOptions = {},
-): Promise<Run> {
+export async function simulate(schedule: Schedule, options: SimulateOptions = {}): Promise<Run> {
+  warnOfUnknownOptions('simulate', options, ['scope', 'members', 'seed', 'reads', 'task'])
+  const { scope = 'store', members = 3, seed = 1, reads, task } = options
   const blank = scenarioOf(scope, BigInt(seed), { members, reads, schedule: [] })
   const scenario = scenarioOf(scope, BigInt(seed), {
     members,
@@ -123,6 +135,9 @@ export async function simulate(
       (({ store, clock }) =>
         task({ store, sleep: (ms) => sleep(clock, ms), nowMs: () => clock.monotonicMs() })),
   })
+  const isGenerated = schedule.every((fault) => generated.has(fault))
+  for (const { message, isMistake } of run.misses ?? [])
+    if (isMistake || !isGenerated) warn(`simulate: ${message}`)
   const command = `simulate(${JSON.stringify(schedule)}, { ${scope === 'plane' ? "scope: 'plane', " : ''}members: ${members}, seed: ${seed}${reads ? `, reads: '${reads}'` : ''}${task ? ', task' : ''} })`
   // A task cannot be saved, and without it the scenario would produce a different run.
   return { ...run, command, scenario: task ? undefined : scenario }
@@ -151,7 +166,7 @@ export function linearizable(
     model === undefined || typeof model === 'number'
       ? checkRun(trusted(subject))
       : checkAgainstModel(trusted<ModelOperation<unknown, unknown>[]>(subject), model, {
-          ...limits,
+          ...warnOfUnknownOptions('linearizable', limits, ['timeoutMs', 'memoryBytes']),
           nowMs: () => clock.monotonicMs(),
         })
   if (result === 'held') return true

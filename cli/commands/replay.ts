@@ -3,7 +3,13 @@
 import { CliError } from '../../component/cli-error.ts'
 import { absolute } from '../../cluster/directory/location.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
-import { RunDirectoryError, readRun, replayRun, stepsText } from '../../harness/report/index.ts'
+import {
+  changeOfVerdict,
+  RunDirectoryError,
+  readRun,
+  replayRun,
+  stepsText,
+} from '../../harness/report/index.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
 import { installFatalHandlers } from '../../platform/node/platform.ts'
 import { concludeRun } from '../faults/run-outcome.ts'
@@ -29,12 +35,16 @@ export const replay: Subcommand = {
 async function runReplay(shell: Shell, directory: string, flags: ReplayFlags): Promise<number> {
   const files = createNodeFiles()
   try {
-    const { run, note } = await replayRun(readRun(files, directory), { onStart: installFatalHandlers })
+    const kept = readRun(files, directory)
+    const { run, note } = await replayRun(kept, { onStart: installFatalHandlers })
     if (!flags.json)
       shell.stdout.write(
         `   ${run.title}\n${stepsText(run, flags.operations ? 'all' : 'conflicting')}   ${note}\n`,
       )
-    return concludeRun(shell, run, { json: flags.json, keep: () => directory })
+    const exitCode = concludeRun(shell, run, { json: flags.json, keep: () => directory })
+    const change = changeOfVerdict(kept, run)
+    if (change) shell.stderr.write(` ! ${change}; the report shows the saved run\n`)
+    return exitCode
   } catch (cause) {
     if (!(cause instanceof RunDirectoryError)) throw cause
     const fixes = [{ command: 'skedia check', why: 'run a check and save it' }]

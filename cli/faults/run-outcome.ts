@@ -30,6 +30,7 @@ export function concludeRun(
       ...verdict,
       operations: run.requests ?? countOutcomes(history),
       faults: strikes,
+      warnings: run.misses?.map(({ message }) => message) ?? [],
       command,
       folder: directory ?? null,
     }

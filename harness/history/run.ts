@@ -2,6 +2,7 @@
 import type { CheckOptions } from '../checkers/check-history.ts'
 import type { Verdict } from '../checkers/verdict.ts'
 import type { Injection } from '../../faults/fault.ts'
+import type { Miss } from '../../faults/misses.ts'
 import type { History } from './history.ts'
 
 /** A member's state from `atMs` until its next sample. */
@@ -34,12 +35,16 @@ export interface Run {
   readonly command: string
   /** For a simulated run, the JSON that reproduces it exactly. */
   readonly scenario?: unknown
+  /** For a simulated run, a digest of all its events. Releases before 0.7.0 did not save it. */
+  readonly traceHash?: string
   readonly history: History
   readonly checkOptions: CheckOptions
   /** Set for a check of the Kubernetes API, whose requests are not in `history`. */
   readonly requests?: RequestCounts
   /** Saved runs have this field name. */
   readonly strikes: readonly Injection[]
+  /** The faults that hit nothing, and the fields of the scenario that have no effect. */
+  readonly misses?: readonly Miss[]
   /** In order of time. */
   readonly samples: readonly MemberSample[]
   /** For a simulated run, the Raft messages around its first violation. */

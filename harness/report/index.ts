@@ -1,6 +1,6 @@
 /** The entry point for commands that print, save and load runs. */
 export type { Run } from '../history/run.ts'
 export { Progress } from './progress.ts'
-export { replayRun } from './replay.ts'
+export { changeOfVerdict, replayRun } from './replay.ts'
 export { RunDirectoryError, readRun, writeRun } from './run-directory.ts'
 export { countOutcomes, describeInjection, stepsText, timedLine, verdictText } from './run-text.ts'

@@ -24,9 +24,24 @@ export async function replayRun(kept: Run, options: Pick<LayerRunOptions, 'onSta
     throw new RunDirectoryError(`run.json: ${messageOf(cause)}`, { cause })
   })
   const { run } = await layer.run(scenario, options)
-  const isSame = JSON.stringify(run.history.operations) === JSON.stringify(kept.history.operations)
+  const isSame =
+    observationsOf(run) === observationsOf(kept) && (kept.traceHash ?? run.traceHash) === run.traceHash
   const note = `the simulation ran again and gave ${isSame ? 'the same history' : 'another history: the code or the scenario has changed'}`
   return { run: { ...run, command: kept.command }, note }
+}
+
+/** A warning if the replay ended with another result, or with the violation of another checker. */
+export function changeOfVerdict(kept: Run, replayed: Run): string | undefined {
+  const [before, now] = [kept, replayed].map(({ verdict: { result, violations } }) =>
+    violations[0] ? `${result} (${violations[0].checker})` : result === 'held' ? result : 'inconclusive',
+  )
+  return before === now ? undefined : `the verdict has changed: it was saved as ${before}, and is now ${now}`
+}
+
+/** Most layers record no operations, so those alone would make all of their runs look the same. */
+function observationsOf({ history, strikes, samples, verdict }: Run): string {
+  const violations = verdict.violations.map(({ checker, atMs }) => [checker, atMs])
+  return JSON.stringify([history.operations, strikes, samples, violations])
 }
 
 function recheck(kept: Run): Replay {

@@ -81,8 +81,12 @@ export function findingsText(
   return [...found, ...doubts.map((doubt) => `   ? ${doubt}\n`)].join('')
 }
 
+export function missesText({ misses = [] }: Run): string {
+  return misses.map(({ message }) => ` ! ${message}\n`).join('')
+}
+
 export function verdictText(run: Run): string {
-  return ` ${headlineOf(run)}\n${findingsText(run.verdict, run.history)}   ${summaryOf(run)}\n`
+  return ` ${headlineOf(run)}\n${findingsText(run.verdict, run.history)}   ${summaryOf(run)}\n${missesText(run)}`
 }
 
 /** Faults, role changes and violations in time order, with all operations or only the violating ones. */

@@ -37,6 +37,8 @@ export interface Outcome extends Omit<SimResult, 'run'> {
   readonly workerCpuMs: number
   readonly faults: number
   readonly operations: number
+  /** For a scenario that was given and not generated, the text of its misses. */
+  readonly warnings: string
   /**
    * For each coverage counter that this seed declared or reached first in its worker, whether it did reach
    * it.

@@ -48,6 +48,7 @@ function show(outcome: Outcome, options: Options, isListed: boolean): void {
       `seed ${column(seed, 6)}  held  trace ${traceHash}  ${column(events, 7)} events  ${column((virtualMs / 1000).toFixed(1), 5)} s virtual  ${column(faults, 2)} faults  ${column(operations, 4)} operations\n`,
     )
   }
+  print(outcome.warnings)
   if (!run || (result === 'held' && !options.keepsRuns)) return
   const directory = writeRun(files, `${process.cwd()}/runs`, `sim-${layer}-${seed}`, run)
   print(

@@ -8,6 +8,7 @@ import { overrideTunables } from '../../platform/tunable.ts'
 import { verdictOf, type Violation } from '../checkers/verdict.ts'
 import type { Run } from '../history/run.ts'
 import type { ProcessOrRole, Trigger } from '../../faults/fault.ts'
+import { missesOf } from '../../faults/misses.ts'
 import type { BaseScenario, LayerRunOptions, SimResult } from './layer.ts'
 import type { Slot } from './slot.ts'
 
@@ -22,6 +23,8 @@ export interface Observations
   extends Partial<Pick<Run, 'history' | 'checkOptions' | 'strikes' | 'samples' | 'verdict'>> {
   /** What was simulated, such as `3 simulated members`. */
   readonly subject: string
+  /** By their paths, the values of the fields that the layer accepts and does not use. */
+  readonly ignored?: Readonly<Record<string, unknown>>
 }
 
 /** A description of what is still wrong, or undefined. */
@@ -100,10 +103,21 @@ export class Simulation {
 
   resultOf<S extends BaseScenario>(
     scenario: S,
-    { subject, verdict, strikes = [], ...seen }: Observations,
+    { subject, verdict, strikes = [], ignored = {}, ...seen }: Observations,
   ): SimResult<S> {
     const { world } = this
     const violations = [...this.violations, ...(verdict?.violations ?? [])]
+    const processes = this.slots.size > 0 ? [...this.slots.keys()] : undefined
+    const misses = [
+      ...Object.keys(ignored)
+        .filter((path) => ignored[path])
+        .map((path) => ({
+          message: `the layer ${scenario.scope} ignores scenario.${path}`,
+          isMistake: true,
+        })),
+      // A violation ends the run before its later faults.
+      ...(violations.length > 0 ? [] : missesOf(scenario.schedule, strikes, processes)),
+    ]
     return {
       run: {
         title: `${subject}, seed ${scenario.seed}`,
@@ -113,9 +127,11 @@ export class Simulation {
             ? 'npm run sim -- --scenario run.json'
             : `npm run sim -- --layer ${scenario.scope} --seeds 1 --base ${scenario.seed}`,
         scenario,
+        traceHash: world.loop.traceHash,
         history: { operations: [], watches: [], startRevision: 0, isShared: true, stalls: [] },
         checkOptions: { isTimeVirtual: true },
         strikes: strikes.map((one) => ({ ...one, evidence: `injected into ${one.targets.join(', ')}` })),
+        misses,
         samples: [],
         ...seen,
         // Doubts explain why a run proves nothing, so they do not apply to one that found a violation.

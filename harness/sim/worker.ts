@@ -5,6 +5,7 @@
  */
 import { startCounting } from '../../platform/coverage.ts'
 import { watchParent } from '../../platform/node/parent.ts'
+import { missesText } from '../report/run-text.ts'
 import type { Batch, Item, Outcome, Search } from './batch.ts'
 import type { BaseScenario, Layer } from './layer.ts'
 import { layerNamed } from './layers/catalog.ts'
@@ -111,6 +112,7 @@ async function work(batch: Batch): Promise<void> {
       workerCpuMs,
       faults: strikes.length,
       operations: history.operations.length,
+      warnings: 'items' in batch.work && 'scenario' in item ? missesText(result.run) : '',
       counters: learn(layer, scenario, counts),
       run,
       description: run ? layer.describe(run.scenario) : [],
