@@ -84,14 +84,14 @@ export class MemoryCluster {
         )
       })
     }
-    for (const name of ['c1', 'c2'])
+    for (const name of numbered('c', settings.machines ?? 2))
       addCandidate(name, ({ platform }) =>
         components.startSimControllers(
           { platform, name, apiservers, features },
           { controllers: settings.controllers },
         ),
       )
-    for (const name of ['s1', 's2'])
+    for (const name of numbered('s', settings.machines ?? 2))
       addCandidate(name, ({ platform }) =>
         components.startSimScheduler({ platform, name, apiservers, features }),
       )

@@ -51,6 +51,7 @@ export async function startProcessBackend(settings: Settings): Promise<Backend> 
       'base-port': ports.basePort,
     }
     const flags = Object.entries(values).map(([flag, value]) => `--${flag}=${value}`)
+    if (settings.machines) flags.push(`--machines=${settings.machines}`)
     if (settings.kubernetesVersion) flags.push(`--kubernetes-version=${settings.kubernetesVersion}`)
     for (const [gate, isOn] of Object.entries(settings.featureGates))
       flags.push(`--feature-gates=${gate}=${isOn}`)

@@ -11,7 +11,10 @@ import type { DefaultAnnotations } from '../kubelet/runtime/fake/pod-script.ts'
 import { requireCompatible, type Snapshot } from './snapshot.ts'
 import type { ClusterOptions } from './types.ts'
 
-export type Settings = Required<Omit<ClusterOptions, 'signal' | 'kubernetesVersion' | 'from'>> & {
+export type Settings = Required<
+  Omit<ClusterOptions, 'signal' | 'kubernetesVersion' | 'from' | 'machines'>
+> & {
+  readonly machines: ClusterOptions['machines']
   readonly from: Snapshot | undefined
   readonly kubernetesVersion: KubernetesVersion | undefined
   readonly signal: AbortSignal | undefined
@@ -26,6 +29,7 @@ const defaults: Settings = {
   kubernetesVersion: undefined,
   featureGates: {},
   isolation: 'process',
+  machines: undefined,
   members: 3,
   apiservers: 1,
   nodes: 1,
@@ -47,7 +51,9 @@ export function settingsOf(
         `startCluster has no option ${name}; valid options are ${Object.keys(defaults).join(', ')}`,
       )
   }
-  const settings: Settings = { ...defaults, ...options.from?.origin, ...Object.fromEntries(given) }
+  const { machines } = options
+  const layout = machines && { members: machines, apiservers: machines, nodes: machines }
+  const settings: Settings = { ...defaults, ...options.from?.origin, ...layout, ...Object.fromEntries(given) }
   const check = (name: keyof Settings, holds: boolean, expected: string): void => {
     if (!holds) throw new TypeError(`startCluster: ${name} must be ${expected}, found ${settings[name]}`)
   }
@@ -61,6 +67,9 @@ export function settingsOf(
   }
   const { isolation, members, runtime, manifests } = settings
   check('isolation', ['process', 'inproc', 'sim'].includes(isolation), 'process, inproc or sim')
+  check('machines', [undefined, 3, 5].includes(machines), '3 or 5')
+  for (const name of ['members', 'apiservers', 'nodes'] as const)
+    check(name, !machines || settings[name] === machines, `${machines} or omitted, as each machine runs one`)
   check('members', [1, 3, 5].includes(members), '1, 3 or 5')
   check(
     'runtime',

@@ -42,6 +42,11 @@ export interface ClusterOptions {
    * - `sim`: the same in virtual time, which passes only while a call to the cluster is pending.
    */
   readonly isolation?: 'process' | 'inproc' | 'sim'
+  /**
+   * Local machines `n1`…, each with a node, a store member, an apiserver, a controller-manager and a
+   * scheduler. It sets `members`, `apiservers` and `nodes`.
+   */
+  readonly machines?: 3 | 5
   /** Store members `m1`…; default 3. */
   readonly members?: 1 | 3 | 5
   /** The number of apiservers, named `a1`…. Default 1. */

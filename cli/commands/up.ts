@@ -23,6 +23,7 @@ import type { Shell } from '../../cluster/host/shell.ts'
 import type { StoreServers } from '../../apiserver/startup/store-connection.ts'
 import { bringUp, type BringUpOptions, type RunningCluster } from '../../cluster/lifecycle/bring-up.ts'
 import { awaitSupervisorExit, keepWatchdog } from '../../cluster/supervisor/watchdog.ts'
+import { requireMachineLayout } from '../../cluster/options/shape.ts'
 import type { UpOptions } from '../../cluster/options/up-options.ts'
 import { createClusterPlatform } from '../../cluster/host/cluster-platform.ts'
 import { version } from '../../cluster/version.ts'
@@ -45,7 +46,7 @@ import { ephemeralOption, runEphemeral } from './up-ephemeral.ts'
 
 interface UpFlags
   extends NodeSettings,
-    Pick<UpOptions, 'kubernetesVersion' | 'minimal' | 'heartbeatInterval' | 'electionTimeout'> {
+    Pick<UpOptions, 'kubernetesVersion' | 'machines' | 'minimal' | 'heartbeatInterval' | 'electionTimeout'> {
   readonly config?: string
   readonly name?: string
   readonly dir?: string
@@ -85,17 +86,7 @@ export const up: Subcommand = {
       .option('--config <file>', 'a YAML file with these options and more, or -; flags override it')
       .option('--name <name>', `the cluster's name (default: ${defaultName})`)
       .option('--dir <path>', 'state directory (default: $XDG_STATE_HOME/skedia/<name>)')
-      .addOption(
-        new Option('--members <n>', 'store members: 1, 3 or 5 (default: 3)').argParser(membersNumber),
-      )
-      .option('--minimal', 'the smallest cluster: one of each component')
-      .option('--apiservers <n>', 'apiservers (default: 2)', integer(1, apiserversMax))
-      .option('--nodes <n>', 'number of nodes (default: 1)', integer(0, nodesMax))
-      .option(
-        '--fake-nodes <n>',
-        'additional nodes with simulated pods (default: 0)',
-        integer(0, fakeNodesMax),
-      )
+    addShapeFlags(command)
       .option(
         '--base-port <port>',
         'first of 120 ports (default: the first free range from 6443)',
@@ -143,6 +134,21 @@ export const up: Subcommand = {
       .action(() => choose((shell) => runUp(shell, command.opts<UpFlags>())))
     addOperationsFlags(addHostAliasFlag(addNodeSettingsFlags(addVersionFlags(command))))
   },
+}
+
+function addShapeFlags(command: Command): Command {
+  return command
+    .option(
+      '--machines <n>',
+      'local machines, each with a node and one of each control-plane component: 3 or 5',
+      machinesNumber,
+    )
+    .addOption(new Option('--default-machines <n>', 'used by npm start').argParser(machinesNumber).hideHelp())
+    .addOption(new Option('--members <n>', 'store members: 1, 3 or 5 (default: 3)').argParser(membersNumber))
+    .option('--minimal', 'the smallest cluster: one of each component')
+    .option('--apiservers <n>', 'apiservers (default: 2)', integer(1, apiserversMax))
+    .option('--nodes <n>', 'number of nodes (default: 1)', integer(0, nodesMax))
+    .option('--fake-nodes <n>', 'additional nodes with simulated pods (default: 0)', integer(0, fakeNodesMax))
 }
 
 function addOperationsFlags(command: Command): void {
@@ -203,6 +209,13 @@ function membersNumber(text: string): number {
   )
 }
 
+function machinesNumber(text: string): number {
+  if (text === '3' || text === '5') return Number(text)
+  throw new InvalidArgumentError(
+    'expected 3 or 5; fewer tolerate no failure, and an even number adds no tolerance.',
+  )
+}
+
 function runUp(shell: Shell, given: UpFlags): Promise<number> {
   if (given.config === undefined) return runConfigured(shell, given)
   // A detached supervisor reads the file again.
@@ -223,6 +236,7 @@ async function runConfigured(shell: Shell, given: UpFlags): Promise<number> {
     config === undefined
       ? given
       : await (await import('../config/apply-config.ts')).applyConfig<UpFlags>(shell, up, { config })
+  if (flags.machines) requireMachineLayout(flags.machines, requestedOf(shell, flags))
   const dir = dirForUp(shell, createNodeFiles(), flags)
   requireAccess(shell, createNodeFiles(), dir)
   const form = outputForm(shell, flags)

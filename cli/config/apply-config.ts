@@ -30,6 +30,7 @@ export type Configured = Pick<
 
 /** Options that the cluster decides for a machine that joins it. */
 export const clusterWideKeys = [
+  'machines',
   'members',
   'minimal',
   'kubernetesVersion',
@@ -83,8 +84,9 @@ export async function applyConfig<Flags extends OptionValues>(
     const address: string | undefined = flags['advertiseAddress']
     if (extraArgs && !(role ?? address ?? existing?.machine ?? file.nodes?.[0]?.address))
       checkOwnPorts(extraArgs, {
-        members: flags['members'] ?? (flags['minimal'] ? 1 : (existing?.shape?.members ?? 3)),
-        replicas: flags['minimal'] ? 1 : (existing?.shape?.replicas ?? 2),
+        members:
+          flags['machines'] ?? flags['members'] ?? (flags['minimal'] ? 1 : (existing?.shape?.members ?? 3)),
+        replicas: flags['machines'] ?? (flags['minimal'] ? 1 : (existing?.shape?.replicas ?? 2)),
       })
     const nodes =
       file.nodes &&

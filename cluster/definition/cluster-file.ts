@@ -91,6 +91,11 @@ export interface ClusterShape {
   readonly replicas?: number | undefined
   readonly nodes: number
   readonly fakeNodes: number
+  /**
+   * Each node is a local machine; see `machines.ts`. Every member then has a node, an apiserver, a
+   * controller-manager and a scheduler with its number, whatever the counts above ask for.
+   */
+  readonly hasMachines?: true | undefined
 }
 
 /** The store's membership history. Absent until every founding member has started once. */

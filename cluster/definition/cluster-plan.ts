@@ -11,6 +11,7 @@ import {
   type ClusterFile,
   clusterFileVersion,
   type ClusterNetwork,
+  type ClusterShape,
   isWorker,
   type NodeNetworkSpec,
   numbersOfKind,
@@ -32,6 +33,7 @@ export const networksMax = 32
 const kubeletPort = 10250
 const kubeletHealthPort = 10248
 const proxyHealthPort = 10256
+export const defaultShape: ClusterShape = { members: 3, apiservers: 2, nodes: 1, fakeNodes: 0 }
 const loopback = '127.0.0.1'
 
 export interface PlanOptions
@@ -51,6 +53,7 @@ export interface PlanOptions
 
 export function planCluster(options: PlanOptions): ClusterFile {
   const network = options.networkIndex === undefined ? undefined : planNetwork(options, options.networkIndex)
+  const members = memberNumbersOf(options).length
   return toClusterFile({
     version: clusterFileVersion,
     name: options.name,
@@ -60,7 +63,8 @@ export function planCluster(options: PlanOptions): ClusterFile {
     skediaVersion: options.skediaVersion,
     shape: {
       ...options.shape,
-      members: memberNumbersOf(options).length,
+      ...(options.shape.hasMachines && { apiservers: members, replicas: members }),
+      members,
       nodes: nodeNumbersOf(options).length,
     },
     basePort: options.basePort,
@@ -164,7 +168,7 @@ function planNetwork(options: PlanOptions, index: number): ClusterNetwork {
 
 function planProcesses(options: PlanOptions, network: ClusterNetwork | undefined): readonly ProcessSpec[] {
   const { shape, basePort, machine } = options
-  const take = portAllocator(options)
+  const take = portAllocator(basePort, earlierProcesses(options, network))
   const spec = (name: string, kind: ProcessKind, ports: Record<string, number>): ProcessSpec => ({
     name,
     kind,
@@ -174,10 +178,11 @@ function planProcesses(options: PlanOptions, network: ClusterNetwork | undefined
   const members = memberNumbersOf(options).map((i) =>
     spec(`m${i}`, 'store', memberPorts(basePort, machine ? 1 : i)),
   )
-  const apiservers = numbers(shape.apiservers).map((i) =>
+  const controlPlane = (count: number) => (shape.hasMachines ? memberNumbersOf(options) : numbers(count))
+  const apiservers = controlPlane(shape.apiservers).map((i) =>
     spec(`a${machine?.number ?? i}`, 'apiserver', { secure: basePort + i }),
   )
-  const replicas = isWorker(options) ? [] : machine ? [machine.number] : numbers(shape.replicas ?? 2)
+  const replicas = isWorker(options) ? [] : machine ? [machine.number] : controlPlane(shape.replicas ?? 2)
   const managers = [
     ...replicas.map((i) => spec(`c${i}`, 'controller-manager', {})),
     ...replicas.map((i) => spec(`s${i}`, 'scheduler', {})),
@@ -208,10 +213,20 @@ function planNode(
 
 type PortAllocator = (process: string, purpose?: string) => number
 
-/** A process keeps its previous port, so that others can be added and removed while it runs. */
-function portAllocator({ previous, basePort }: PlanOptions): PortAllocator {
-  const known =
-    previous?.basePort === basePort ? previous.processes.filter(({ host }) => host === loopback) : []
+/**
+ * A process keeps its previous port, so that others can be added and removed while it runs. On new local
+ * machines it gets the port that it has in the default cluster, which scripts may know.
+ */
+function earlierProcesses(options: PlanOptions, network: ClusterNetwork | undefined): readonly ProcessSpec[] {
+  const { previous, basePort, shape } = options
+  if (previous?.basePort === basePort) return previous.processes
+  return shape.hasMachines
+    ? planProcesses({ ...options, shape: defaultShape, nodeNumbers: undefined }, network)
+    : []
+}
+
+function portAllocator(basePort: number, earlier: readonly ProcessSpec[]): PortAllocator {
+  const known = earlier.filter(({ host }) => host === loopback)
   const used = known.flatMap(({ ports }) => Object.values(ports))
   return (process, purpose = 'health') => {
     const port =
@@ -221,20 +236,26 @@ function portAllocator({ previous, basePort }: PlanOptions): PortAllocator {
   }
 }
 
-function memberNumbersOf({ memberNumbers, shape, previous, machine }: PlanOptions): readonly number[] {
+function memberNumbersOf(options: PlanOptions): readonly number[] {
+  const { memberNumbers, nodeNumbers = [], shape, previous, machine } = options
   if (machine) return numbers(shape.members, [machine.number])
+  // A restore puts the members on the machines of the backup.
+  const restored = shape.hasMachines ? nodeNumbers.filter((number) => number <= membersMax) : []
   return numbers(
     memberNumbers?.length ?? shape.members,
-    memberNumbers ?? (previous && numbersOfKind(previous, 'store')),
+    memberNumbers ?? (previous ? numbersOfKind(previous, 'store') : restored),
   )
 }
 
-function nodeNumbersOf({ nodeNumbers, shape, previous, machine }: PlanOptions): readonly number[] {
+function nodeNumbersOf(options: PlanOptions): readonly number[] {
+  const { nodeNumbers, shape, previous, machine } = options
   if (machine) return [machine.number]
-  return numbers(
-    nodeNumbers?.length ?? shape.nodes,
-    nodeNumbers ?? (previous && numbersOfKind(previous, 'proxy')),
-  )
+  const required = new Set([...(shape.hasMachines ? memberNumbersOf(options) : []), ...(nodeNumbers ?? [])])
+  const before = previous ? numbersOfKind(previous, 'proxy') : []
+  const preferred = [...new Set([...required, ...before])]
+  // Only a lower count drops a node. The node of a new member does not displace another.
+  const count = shape.nodes < before.length ? shape.nodes : Math.max(shape.nodes, preferred.length)
+  return numbers(nodeNumbers ? required.size : Math.max(count, required.size), preferred)
 }
 
 /** `count` numbers in ascending order: the preferred ones, then the lowest others. */

@@ -14,7 +14,8 @@ import { digestOf, withMachine } from '../definition/machine-list.ts'
 import { machineSecret } from './machine-client.ts'
 import { mtuAt } from '../network/overlay.ts'
 
-interface MachineRequest extends Readonly<Partial<Record<keyof ClusterShape, number | undefined>>> {
+interface MachineRequest
+  extends Readonly<Partial<Record<Exclude<keyof ClusterShape, 'hasMachines'>, number | undefined>>> {
   readonly advertiseAddress?: string | undefined
   readonly ipFamily?: string | undefined
   readonly etcd?: EtcdEngine | undefined

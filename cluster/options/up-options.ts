@@ -10,8 +10,6 @@ import {
   type BackupSchedule,
   type ClusterFile,
   type ClusterSettings,
-  type ClusterShape,
-  type EtcdEngine,
   isWorker,
   type RuntimeChoice,
 } from '../definition/cluster-file.ts'
@@ -21,35 +19,25 @@ import { resolveMachine } from '../machines/machine-options.ts'
 import { chooseNetworkIndex } from '../network/node-network.ts'
 import { busyPorts, chooseBasePort, holderOf, type NamedPort, type PortHolder } from '../host/ports.ts'
 import { resolveSettings, type SettingOptions } from './settings.ts'
+import { requireMachineLayout, resolveShape, type ShapeOptions } from './shape.ts'
 import type { Shell } from '../host/shell.ts'
 import { version } from '../version.ts'
 
-export interface UpOptions extends SettingOptions {
+export interface UpOptions extends SettingOptions, ShapeOptions {
   readonly name: string
-  /** One of each component, unless another option says otherwise. */
-  readonly minimal?: boolean | undefined
-  readonly replicas?: number | undefined
-  readonly members?: number | undefined
-  readonly apiservers?: number | undefined
-  readonly nodes?: number | undefined
   /** A restore keeps the nodes' names. */
   readonly nodeNumbers?: readonly number[] | undefined
-  readonly fakeNodes?: number | undefined
   readonly basePort?: number | undefined
-  readonly etcd?: EtcdEngine | undefined
   readonly ipFamily?: 'ipv4' | 'dual' | undefined
   /** In milliseconds; 0 turns scheduled backups off. */
   readonly backupEvery?: number
   readonly backupKeep?: number
   readonly backupDir?: string
   readonly backupHook?: string
-  readonly advertiseAddress?: string
 }
 
 /** How long the ports of an earlier run may take to become free. */
 const settleTimeoutMs = 1_000
-
-const defaultShape: ClusterShape = { members: 3, apiservers: 2, nodes: 1, fakeNodes: 0 }
 
 /** Returns the cluster to start, and the port conflict that moved it, if any. @throws CliError */
 export async function resolveCluster(
@@ -72,6 +60,8 @@ export async function resolveCluster(
     options.settings ?? existing,
     existing,
   )
+  if (requested.advertiseAddress && existing?.shape.hasMachines)
+    requireMachineLayout(existing.shape.members, requested)
   const machine = await resolveMachine(platform, {
     ...options,
     nodeName: settings.nodeIdentities?.['n1']?.name,
@@ -83,6 +73,7 @@ export async function resolveCluster(
       message: 'backup and etcd flags apply only to control-plane machines',
     })
   const others = allClusters(shell, platform.files).filter((found) => found.dir !== options.dir)
+  const shape = resolveShape(requested, existing)
   const taken = new Set(others.flatMap(({ cluster }) => cluster.network?.index ?? []))
   const networkIndex =
     runtime.kind === 'fake'
@@ -95,7 +86,7 @@ export async function resolveCluster(
     token: existing?.token ?? toHex(platform.random.bytes(16)),
     createdAt: existing?.createdAt ?? formatTime(platform.clock.wallMs()),
     skediaVersion: version,
-    shape: resolveShape(requested, existing),
+    shape,
     ...machine,
     ...settings,
     basePort,
@@ -214,46 +205,4 @@ async function stillBusy(platform: Platform, ports: readonly NamedPort[]): Promi
     if (busy === undefined || platform.clock.monotonicMs() > deadlineMs) return busy
     await sleep(platform.clock, 20)
   }
-}
-
-/** `up` can change every count except that of members, which needs `skedia member`. */
-function resolveShape(requested: UpOptions, existing: ClusterFile | undefined): ClusterShape {
-  const before = existing?.shape ?? (requested.etcd ? { ...defaultShape, members: 0 } : defaultShape)
-  if (existing !== undefined && requested.etcd !== undefined && existing.etcd === undefined)
-    throw hasOwnStore(existing)
-  const shape = {
-    members: requested.members ?? (requested.minimal && before.members > 0 ? 1 : before.members),
-    apiservers: requested.apiservers ?? (requested.minimal ? 1 : before.apiservers),
-    replicas: requested.minimal ? 1 : (requested.replicas ?? before.replicas),
-    nodes: requested.nodes ?? before.nodes,
-    fakeNodes: requested.fakeNodes ?? before.fakeNodes,
-  }
-  if (existing === undefined || existing.shape.members === shape.members) return shape
-  throw new CliError({
-    code: 'E_MEMBERS_FIXED',
-    message: `up cannot resize cluster ${existing.name} to ${shape.members} members`,
-    found: `it has ${existing.shape.members}, and members can change only while it runs`,
-    fixes: [
-      { command: 'skedia up', why: 'start it unchanged' },
-      {
-        command: `skedia member ${shape.members > before.members ? 'add' : 'remove NAME'}`,
-        why: 'then change them one at a time',
-      },
-    ],
-  })
-}
-
-function hasOwnStore(existing: ClusterFile): CliError {
-  return new CliError({
-    code: 'E_MEMBERS_FIXED',
-    message: `cluster ${existing.name} cannot switch to an external etcd directly`,
-    found: 'its data is in the built-in store',
-    fixes: [
-      { command: 'skedia up', why: 'keep the built-in store' },
-      {
-        command: 'skedia up --restore FILE --etcd-servers …',
-        why: 'move it with a backup; see docs/operations.md',
-      },
-    ],
-  })
 }

@@ -11,11 +11,17 @@ import {
 } from '../definition/cluster-file.ts'
 import { type RelaySource, scrapeAnnotationsOf } from './metrics-relay.ts'
 import type { ProcessView } from '../host/supervised-process.ts'
+import { machinesOf, machineWith } from '../definition/machines.ts'
 import { nodeNameOf } from '../definition/node-identity.ts'
 
-/** The node of a process's mirror pod: a proxy's own, otherwise the first. Kubelets have no pod. */
+/** The node of a process's mirror pod: that of its machine, otherwise the first. Kubelets have no pod. */
 export function mirrorNodeOf(cluster: ClusterFile, spec: ProcessSpec): string | undefined {
-  return spec.kind === 'kubelet' ? undefined : (spec.node ?? processesOfKind(cluster, 'proxy')[0]?.node)
+  if (spec.kind === 'kubelet') return undefined
+  return (
+    spec.node ??
+    machineWith(machinesOf(cluster), spec.name)?.name ??
+    processesOfKind(cluster, 'proxy')[0]?.node
+  )
 }
 
 /** `epochMs` is the wall time at which the monotonic clock was zero. */

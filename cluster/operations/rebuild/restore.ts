@@ -16,6 +16,7 @@ import {
 } from '../../definition/cluster-file.ts'
 import { planNodeNetwork, replan } from '../../definition/cluster-plan.ts'
 import { nodeIdOf } from '../../definition/node-identity.ts'
+import { machineConflictOf } from '../../options/shape.ts'
 import type { UpOptions } from '../../options/up-options.ts'
 import type { ClusterPlatform } from '../../host/cluster-platform.ts'
 import { registryAfterReset, withRevocationsOf } from '../../definition/machine-list.ts'
@@ -105,8 +106,13 @@ function define(
   const isSingle = spansMachines || requested.minimal
   const members = requested.etcd
     ? 0
-    : (requested.members ?? (isSingle ? 1 : (existing ?? saved).shape.members || 3))
-  if (existing === undefined) return resolve({ ...withShapeOf(saved, requested), members }, undefined, saved)
+    : (requested.machines ?? requested.members ?? (isSingle ? 1 : (existing ?? saved).shape.members || 3))
+  // Options that choose other components give up the local machines.
+  const keepsMachines = machineConflictOf(members, requested) === undefined
+  const hasMachines =
+    ((requested.machines ?? (existing ?? saved).shape.hasMachines) && keepsMachines) || undefined
+  if (existing === undefined)
+    return resolve({ ...withShapeOf(saved, { ...requested, hasMachines }), members }, undefined, saved)
   const reset = toClusterFile({
     ...existing,
     // A new token means a new cluster id, which locks out members of the old store.
@@ -115,7 +121,7 @@ function define(
     registry: registryAfterReset(existing, platform.clock.wallMs()),
     isRemoved: undefined,
     etcd: requested.etcd,
-    shape: { ...existing.shape, members },
+    shape: { ...existing.shape, members, hasMachines },
   })
   // The objects return to the backup's release, so a restore also reverts an upgrade.
   const { kubernetesVersion, isVersionNamed, featureGates, ranges } = saved
@@ -161,8 +167,9 @@ export async function readdressNodes(managed: ManagedCluster): Promise<void> {
 }
 
 function withShapeOf(cluster: ClusterFile, requested: UpOptions): UpOptions {
+  const shape = requested.hasMachines ? { fakeNodes: cluster.shape.fakeNodes } : cluster.shape
   return {
-    ...(requested.advertiseAddress || requested.minimal ? {} : cluster.shape),
+    ...(requested.advertiseAddress || requested.minimal ? {} : shape),
     nodeNumbers: requested.nodes === undefined ? numbersOfKind(cluster, 'proxy') : undefined,
     ipFamily: cluster.network?.ipv6 ? 'dual' : 'ipv4',
     ...requested,

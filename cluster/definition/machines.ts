@@ -1,0 +1,47 @@
+/**
+ * Which processes share a machine, and therefore fail together. Pure.
+ *
+ * A machine is either a host that has joined, or a local machine of `skedia up --machines`. Both have the
+ * same layout, and each of their processes has the machine's number.
+ */
+import { type ClusterFile, type MachineRole, numberOf } from './cluster-file.ts'
+
+export interface Machine {
+  /** The id of its node, such as `n2`. */
+  readonly name: string
+  readonly role: MachineRole
+  /** Such as `m2`, `a2`, `c2`, `s2`, `n2` and `p2`. */
+  readonly processes: readonly string[]
+}
+
+/** In the order of their numbers. Empty if the cluster's control plane is not divided into machines. */
+export function machinesOf({ registry, shape, processes, etcd }: ClusterFile): readonly Machine[] {
+  if (registry === undefined)
+    return shape.hasMachines ? localMachinesOf(processes.map(({ name }) => name)) : []
+  const prefixes = {
+    worker: ['f', 'n', 'p'],
+    'control-plane': [...(etcd ? [] : ['m']), 'a', 'c', 's', 'f', 'n', 'p'],
+  }
+  return groupByNumber(
+    registry.machines.flatMap(({ role, number }) => prefixes[role].map((prefix) => `${prefix}${number}`)),
+  )
+}
+
+/** The host's own processes, `f1` and `fake`, are on none of its local machines. */
+export function localMachinesOf(processes: readonly string[]): readonly Machine[] {
+  return groupByNumber(processes.filter((name) => name !== 'f1' && name !== 'fake'))
+}
+
+export function machineWith(machines: readonly Machine[], process: string): Machine | undefined {
+  return machines.find(({ processes }) => processes.includes(process))
+}
+
+function groupByNumber(names: readonly string[]): readonly Machine[] {
+  return [...new Set(names.map(numberOf))]
+    .sort((one, other) => one - other)
+    .map((number) => ({
+      name: `n${number}`,
+      role: names.includes(`a${number}`) ? 'control-plane' : 'worker',
+      processes: names.filter((name) => numberOf(name) === number),
+    }))
+}
