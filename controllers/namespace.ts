@@ -21,7 +21,7 @@ import { messageOf } from '../platform/assert.ts'
 import { sometimes } from '../platform/coverage.ts'
 import type { Controller, ControllerContext, ReconcileResult } from './framework/controller.ts'
 import { inBatches } from './framework/slow-start.ts'
-import { discoverResources } from './framework/discovered-resources.ts'
+import { discoverStoredResources } from './framework/discovered-resources.ts'
 import { ignoreNotFound } from './framework/errors.ts'
 
 export const namespaceFinalizer = 'kubernetes'
@@ -182,7 +182,7 @@ async function deleteContent(client: ApiClient, namespace: string, signal: Abort
   }
   await deleteCollection(client, podResource, { namespace, remains, signal })
   if (isLeft(remains)) return remains
-  const { resources, unknown } = await discoverResources(client, signal)
+  const { resources, unknown } = await discoverStoredResources(client, signal)
   const rest = [
     ...namespacedContent(commonKinds).filter(({ resource }) => resource !== 'pods'),
     ...resources.filter(({ namespaced, verbs }) => namespaced && verbs.includes('deletecollection')),

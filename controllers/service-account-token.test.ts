@@ -1,7 +1,10 @@
 import t from 'tap'
+import { secrets } from '../api/core/secret.ts'
+import { serviceAccounts } from '../api/core/service-account.ts'
 import type { Secret, ServiceAccount } from '../api/persisted.ts'
 import { persistedMeta } from '../api/testing/persisted-meta.ts'
 import { planTokenSecret, tokenSecretType } from './service-account-token.ts'
+import { ClusterWorld } from './testing/cluster-world.ts'
 
 const account: ServiceAccount = {
   apiVersion: 'v1',
@@ -33,4 +36,16 @@ t.test('a token Secret is populated once and deleted with its ServiceAccount', (
   t.equal(plan({ secret: filled.secret, account: another }).type, 'delete')
   t.equal(plan({ secret: { ...secret, type: 'Opaque' }, account: undefined }).type, 'none')
   t.end()
+})
+
+t.test('the token of a recreated ServiceAccount is kept while the cache shows the earlier one', async (t) => {
+  const { cluster, base } = await ClusterWorld.start(1n, { controllers: ['serviceaccount-token-controller'] })
+  cluster.set(serviceAccounts, account)
+  await base.world.run(3000)
+  const recreated = { ...account, metadata: { ...account.metadata, uid: 'uid-new' } }
+  cluster.serve = (path) => (path.endsWith('/serviceaccounts/robot') ? recreated : undefined)
+  const annotations = { ...secret.metadata.annotations, 'kubernetes.io/service-account.uid': 'uid-new' }
+  cluster.set(secrets, { ...secret, metadata: { ...secret.metadata, annotations } })
+  await base.world.run(3000)
+  t.ok(cluster.get(secrets, 'default', 'tok')?.data?.['token'])
 })

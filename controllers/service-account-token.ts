@@ -104,9 +104,11 @@ async function reconcile(
   const secret = context.informer(secrets, tokenSecrets).get(namespace, name)
   if (!secret) return
   const accountName = secret.metadata.annotations?.[accountNameAnnotation] ?? ''
-  const cached = context.informer(serviceAccounts).get(namespace, accountName)
+  const accountUid = secret.metadata.annotations?.[accountUidAnnotation]
+  const named = context.informer(serviceAccounts).get(namespace, accountName)
+  const cached = accountUid === undefined || named?.metadata.uid === accountUid ? named : undefined
   const accounts = context.client.resource(serviceAccounts, namespace)
-  // Confirm a missing ServiceAccount with a live read before deleting its token.
+  // Confirm a missing or replaced ServiceAccount with a live read before deleting its token.
   const account =
     cached ?? (accountName === '' ? undefined : await ignoreNotFound(accounts.get(accountName, { signal })))
   const { crypto } = context.platform

@@ -6,7 +6,7 @@
  *
  * Nothing is reused across terms, so a leader that was paused during another's term has no stale state.
  */
-import { defined } from '../../platform/assert.ts'
+import { assert, defined } from '../../platform/assert.ts'
 import { livenessClock, type Timer } from '../../platform/clock.ts'
 import { sometimes } from '../../platform/coverage.ts'
 import { deferred } from '../../platform/deferred.ts'
@@ -112,9 +112,15 @@ export class NextTerm {
     return untilAborted(this.#begun.promise, this.tasks.signal)
   }
 
-  /** Returns a client whose writes are refused after the term. It must not be used before the term. */
-  fenced(client: ApiClient): ApiClient {
-    return fencedClient(client, () => defined(this.#term, 'the term of a request').fence)
+  /**
+   * Returns a client whose writes are refused after the term. It must not be used before the term, nor before
+   * `hasSynced`, because a cache that has not synced looks as if its objects had been deleted.
+   */
+  fenced(client: ApiClient, hasSynced: () => boolean = () => true): ApiClient {
+    return fencedClient(client, () => {
+      assert(hasSynced(), 'a request precedes the sync of the caches that it is based on')
+      return defined(this.#term, 'the term of a request').fence
+    })
   }
 
   /** Returns a recorder that ignores events before the term, and drops those that are queued at its end. */

@@ -1,9 +1,12 @@
 /** What the model API serves besides objects. */
+import { customResourceDefinitions } from '../../api/apiextensions/custom-resource-definition.ts'
 import { catalog, commonKinds } from '../../api/catalog.ts'
 import type { Kind } from '../../api/kind.ts'
 import { trusted } from '../../api/meta/json.ts'
 import { pageNotFound } from '../../api/meta/status.ts'
 import type { ApiClient } from '../index.ts'
+import type { ObjectLog } from './object-log.ts'
+import { widgets } from './widgets.ts'
 
 /** An APIGroupDiscoveryList without the common kinds, which clients know. Each kind is in its own group. */
 export function discoveryOf(kinds: readonly Kind[]): unknown {
@@ -28,4 +31,17 @@ export const emptyClient: ApiClient = {
   },
   raw: () => Promise.reject(pageNotFound()),
   close: () => {},
+}
+
+/**
+ * Like `emptyClient`, but its discovery lists widgets once their CRD has been created. The model keeps the
+ * objects of a deleted CRD, so it also keeps their kind.
+ */
+export function discoveryClientOf(objects: ObjectLog): ApiClient {
+  const hasWidgets = () => objects.changesOf(customResourceDefinitions).length > 0
+  return {
+    ...emptyClient,
+    read: async (path) =>
+      path === '/apis' && hasWidgets() ? discoveryOf([...catalog, widgets]) : await emptyClient.read(path),
+  }
 }

@@ -15,7 +15,7 @@ import {
   type NextTerm,
   WorkQueue,
 } from '../../client/index.ts'
-import { messageOf } from '../../platform/assert.ts'
+import { assert, messageOf } from '../../platform/assert.ts'
 import { formatTime, pollingClock, sleep } from '../../platform/clock.ts'
 import { NetworkError } from '../../platform/network.ts'
 import type { TaskGroup } from '../../platform/tasks.ts'
@@ -82,20 +82,19 @@ export function createContext(
       const setup: Setup = { ...controller, caches: new Set(), starters: [], queues: [], isRunning: false }
       setups.push(setup)
       const account = accountOf(controller.name)
-      const client = term.fenced(
-        (account === undefined ? undefined : config.clientOf?.(account)) ?? config.client,
-      )
+      const client = (account === undefined ? undefined : config.clientOf?.(account)) ?? config.client
       return {
         ...loopsOf(platform, tasks, setup),
         ...cachesOf(informers, setup),
         platform,
         config,
-        client,
+        client: term.fenced(client, () => setup.isRunning),
         features: config.features ?? defaultFeatures,
         signal: tasks.signal,
         recorder: (component) => {
           const recorder =
-            recorders.get(component) ?? term.during(createEventRecorder(platform, client, { component }))
+            recorders.get(component) ??
+            term.during(createEventRecorder(platform, term.fenced(client), { component }))
           recorders.set(component, recorder)
           return recorder
         },
@@ -150,8 +149,11 @@ function cachesOf(informers: Informers, setup: Setup): Pick<ControllerContext, '
       const informer = informers.for(resource, scope)
       if (!setup.isRunning) setup.caches.add(informer)
       // An empty cache would look as if every object had been deleted.
-      else if (!informer.hasSynced())
-        throw new Error(`${setup.name} reads ${resource.resource} without having waited for them`)
+      else
+        assert(
+          informer.hasSynced(),
+          () => `${setup.name} reads ${resource.resource} without having waited for them`,
+        )
       return informer
     },
     lateInformer: (resource) => informers.for(resource),

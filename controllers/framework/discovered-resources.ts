@@ -1,8 +1,13 @@
-/** Lists the resources outside `commonKinds` with one aggregated discovery request. */
+/** Finds the resources outside `commonKinds`. */
+import { customResourceDefinitions } from '../../api/apiextensions/custom-resource-definition.ts'
+import { apiServices } from '../../api/apiregistration/api-service.ts'
 import { commonKinds } from '../../api/catalog.ts'
 import type { Resource } from '../../api/kind.ts'
+import { isConditionTrue } from '../../api/meta/conditions.ts'
 import { isArray, isObject, valueAt } from '../../api/meta/json.ts'
-import type { ApiClient } from '../../client/index.ts'
+import type { APIService } from '../../api/types.ts'
+import { type ApiClient, type ApiObject, keyOf, listAll } from '../../client/index.ts'
+import { ignoreNotFound } from './errors.ts'
 
 export interface DiscoveredResource extends Resource {
   readonly verbs: readonly string[]
@@ -20,9 +25,57 @@ export interface Discovered {
 const accept = 'application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList,application/json'
 
 /** @throws ApiError, NetworkError */
-export async function discoverResources(client: ApiClient, signal: AbortSignal): Promise<Discovered> {
+async function discoverResources(client: ApiClient, signal: AbortSignal): Promise<Discovered> {
   return discoveredIn(await client.read('/apis', { accept, signal }))
 }
+
+/** The metadata of the CRDs, and the APIServices. */
+type Registrations = readonly [readonly ApiObject[], readonly APIService[]]
+
+/**
+ * For a caller that must overlook no object. Discovery alone does not suffice: it omits an extension server
+ * that is down, and a CRD that serves no version or that this apiserver has not seen yet.
+ * @param cached replaces the live lists of CRDs and APIServices
+ * @throws ApiError, NetworkError
+ */
+export async function discoverStoredResources(
+  client: ApiClient,
+  signal: AbortSignal,
+  cached?: () => Registrations,
+): Promise<Discovered> {
+  const discovered = await discoverResources(client, signal)
+  const [definitions, services] = cached?.() ?? [
+    (await listAll(client.resource(customResourceDefinitions), { isMetadataOnly: true, signal })).items,
+    (await listAll(client.resource(apiServices), { signal })).items,
+  ]
+  const resources = [...discovered.resources]
+  const apis = new Set(discovered.versions)
+  const listed = new Set([...builtIn, ...resources.map(({ group, resource }) => `${resource}.${group}`)])
+  for (const name of definitions.map(keyOf).filter((each) => !listed.has(each))) {
+    const definition = await ignoreNotFound(client.resource(customResourceDefinitions).get(name, { signal }))
+    if (!definition || !isConditionTrue(definition.status?.conditions, 'Established')) continue
+    const { group, names, scope, versions } = definition.spec
+    const version = (versions.find(({ served }) => served) ?? versions[0])?.name ?? ''
+    apis.add(`${group}/${version}`)
+    const verbs = ['list', 'watch', 'delete', 'deletecollection']
+    resources.push({
+      group,
+      version,
+      resource: names.plural,
+      kind: names.kind,
+      namespaced: scope === 'Namespaced',
+      verbs,
+    })
+  }
+  const omitted = services
+    .flatMap(({ spec }) => (spec?.service ? `${spec.group}/${spec.version}` : []))
+    .filter((api) => !discovered.versions.has(api))
+  const unknown = [...discovered.unknown, ...omitted].filter((api) => !metricsApi.test(api))
+  return { resources, versions: apis, unknown }
+}
+
+/** These APIs store no objects, and are the ones that are most often unavailable. */
+const metricsApi = /^(custom\.|external\.)?metrics\.k8s\.io\//
 
 /** Parses an APIGroupDiscoveryList. Pure. */
 export function discoveredIn(document: unknown): Discovered {

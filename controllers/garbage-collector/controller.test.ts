@@ -7,7 +7,7 @@ import { seededRandom } from '../../platform/random.ts'
 import { ClusterWorld } from '../testing/cluster-world.ts'
 import { untilEvent } from '../testing/events.ts'
 import { nodeOf, widgets } from '../testing/objects.ts'
-import { collectedKinds } from './controller.ts'
+import { collectedKinds } from './live-reads.ts'
 
 // A wall-clock limit for the whole file, allowing for a busy machine.
 t.setTimeout(240_000)

@@ -4,18 +4,22 @@
  *
  * Every deletion is based on live reads of the object and each of its owners. It has uid and resourceVersion
  * preconditions, so it fails if an owner reference is added concurrently.
+ *
+ * The graph cannot show that an owner has no further dependents. One that is not orphaned would be deleted,
+ * so orphaning lists every kind, and waits for as long as one is unreadable. A foreground deletion risks only
+ * the order of deletions, and is frequent, so it relies on the graph once every kind has been listed.
  * Source: Kubernetes pkg/controller/garbagecollector.
  */
 import { customResourceDefinitions } from '../../api/apiextensions/custom-resource-definition.ts'
 import { apiServices } from '../../api/apiregistration/api-service.ts'
 import { commonKinds, findKindByGvk } from '../../api/catalog.ts'
-import type { Kind, KubeObject, Resource } from '../../api/kind.ts'
+import type { KubeObject, Resource } from '../../api/kind.ts'
 import { parseApiVersion } from '../../api/meta/owner.ts'
-import { isConflict, isNotFound } from '../../api/meta/status.ts'
+import { isConflict } from '../../api/meta/status.ts'
 import type { Persisted } from '../../api/persisted.ts'
 import type { OwnerReference } from '../../api/types.ts'
 import type { ApiObject, WorkQueue } from '../../client/index.ts'
-import { unreachable } from '../../platform/assert.ts'
+import { assert, messageOf, unreachable } from '../../platform/assert.ts'
 import { sometimes } from '../../platform/coverage.ts'
 import {
   afterCacheMiss,
@@ -43,6 +47,8 @@ import {
   orphanFinalizer,
   ownerIdentity,
 } from './graph.ts'
+import { collectedKinds, type Dependent, isObjectNotFound, listDependents, readLive } from './live-reads.ts'
+import { coalesceReads } from './coalesced-reads.ts'
 
 interface Collector {
   readonly context: ControllerContext
@@ -51,6 +57,9 @@ interface Collector {
   readonly deletions: WorkQueue
   readonly orphans: WorkQueue
   readonly found: FoundKinds
+  /** The owners in foreground deletion for which the graph covers every kind that existed when it began. */
+  readonly covered: WeakSet<GraphNode>
+  readonly listDependents: (namespace: string | undefined) => ReturnType<typeof listDependents>
 }
 
 /** The other kinds share the informers of their controllers, or are small. */
@@ -61,19 +70,6 @@ const discoveryMs = 30_000
 /** Another apiserver may serve a kind later than the one that has reported it. */
 const rediscoveryMs = 2000
 
-/**
- * The kinds that support list, watch and delete, except Events and alternate versions of the same storage.
- */
-export function collectedKinds(kinds: readonly Kind[]): readonly Kind[] {
-  const seen = new Set<string>(['events'])
-  return kinds.filter(({ verbs, storagePath }) => {
-    const isCollectable = verbs.includes('list') && verbs.includes('watch') && verbs.includes('delete')
-    if (!isCollectable || seen.has(storagePath)) return false
-    seen.add(storagePath)
-    return true
-  })
-}
-
 export const garbageCollectorController: Controller = {
   name: 'garbage-collector-controller',
   start: (context) => {
@@ -82,7 +78,7 @@ export const garbageCollectorController: Controller = {
     const put = (object: Persisted<ApiObject>) => enqueue(collector, graph.put(object))
     const remove = (uid: string) => removeNode(collector, uid)
     const discovery: WorkQueue = context.reconciler('garbage-collector-discovery', {
-      reconcile: (_, signal) => found.refresh(signal),
+      reconcile: () => found.refresh(),
       workers: 1,
     })
     const discover = (): void => discovery.add('kinds')
@@ -98,6 +94,8 @@ export const garbageCollectorController: Controller = {
       graph,
       absent,
       found,
+      covered: new WeakSet(),
+      listDependents: coalesceReads((namespace) => listDependents(context.client, namespace, context.signal)),
       deletions: context.reconciler('garbage-collector-delete', {
         reconcile: (uid, signal) => collect(collector, uid, signal),
         workers,
@@ -143,24 +141,6 @@ function kindOf({ found }: Collector, identity: Identity, uid: string): Resource
   return builtIn?.verbs.includes('get') ? builtIn : found.find(identity, uid)
 }
 
-/** Reads the live object; undefined if it was deleted or recreated with another uid. */
-async function readLive(
-  { context }: Collector,
-  kind: Resource,
-  identity: Identity,
-  signal: AbortSignal,
-): Promise<Persisted<KubeObject> | undefined> {
-  const namespace = kind.namespaced ? identity.namespace : undefined
-  try {
-    const live = await context.client.resource(kind, namespace).get(identity.name, { signal })
-    sometimes('garbage collector: a name belongs to a successor', live.metadata.uid !== identity.uid)
-    return live.metadata.uid === identity.uid ? live : undefined
-  } catch (error) {
-    if (isNotFound(error)) return undefined
-    throw error
-  }
-}
-
 async function collect(
   collector: Collector,
   uid: string,
@@ -173,7 +153,7 @@ async function collect(
   // The kind is unknown, so the object's existence cannot be checked.
   if (!kind) return
   const { identity } = node
-  const live = await readLive(collector, kind, identity, signal)
+  const live = await readLive(collector.context.client, kind, identity, signal)
   if (!live) {
     // Meanwhile the object may have been observed, under another name than a wrong reference gave it.
     const current = graph.get(uid)
@@ -182,16 +162,36 @@ async function collect(
   }
   sometimes('garbage collector: a live read finds an owner that the cache lacks', node.isVirtual)
   if (node.isVirtual) return afterCacheMiss
-  if (node.isWaiting) {
-    await finishForeground(collector, { node, kind, live, signal })
-    return
-  }
+  if (node.isWaiting)
+    return (
+      (await coverKinds(collector, node, uid)) ??
+      (await finishForeground(collector, { node, kind, live, signal }))
+    )
   const owners: OwnerFinding[] = []
   for (const reference of live.metadata.ownerReferences ?? []) {
     owners.push({ reference, state: await enqueueOwner(collector, { reference, live, signal }) })
   }
+  // The object's own dependents decide whether a foreground deletion cascades.
+  for (const { reference } of owners.filter(({ state }) => state === 'waiting')) {
+    const delay = await coverKinds(collector, graph.get(reference.uid), uid)
+    if (delay) return delay
+  }
   const action = decide({ live, owners, dependents: graph.dependentsOf(uid) })
   await execute(collector, { kind, live, action, signal })
+}
+
+/** Returns a delay for `uid` while the graph lacks a kind that the dependents of `owner` could have. */
+async function coverKinds(
+  { found, covered }: Collector,
+  owner: GraphNode | undefined,
+  uid: string,
+): Promise<ReconcileResult | undefined> {
+  if (owner && covered.has(owner)) return undefined
+  await found.refresh()
+  const requeueAfterMs = found.syncWaitMs(uid)
+  if (requeueAfterMs > 0) return { requeueAfterMs }
+  if (owner) covered.add(owner)
+  return undefined
 }
 
 interface Enqueue {
@@ -210,7 +210,9 @@ async function enqueueOwner(collector: Collector, { reference, live, signal }: E
     return 'unknown'
   }
   const scoped = kind.namespaced ? identity : { ...identity, namespace: undefined }
-  const owner = collector.absent.has(scoped) ? undefined : await readLive(collector, kind, scoped, signal)
+  const owner = collector.absent.has(scoped)
+    ? undefined
+    : await readLive(collector.context.client, kind, scoped, signal)
   if (!owner) {
     collector.absent.add(scoped)
     if (kind.namespaced && collector.graph.get(reference.uid)?.isVirtual === false)
@@ -221,15 +223,19 @@ async function enqueueOwner(collector: Collector, { reference, live, signal }: E
   return isTerminating && owner.metadata.finalizers?.includes(foregroundFinalizer) ? 'waiting' : 'solid'
 }
 
-function reportUnknownKind({ context, graph }: Collector, uid: string, unknown: string): void {
+function reportUnknownKind(collector: Collector, uid: string, unknown: string): void {
+  const { graph } = collector
   const node = graph.get(uid)
   const message = `an ownerRef has the kind ${unknown.replace(/\.$/, '')}, which the cluster does not serve; until the reference is corrected, this object is not collected and may block its owner's deletion`
-  for (const { identity } of node?.isVirtual === false ? [node] : graph.dependentsOf(uid)) {
-    const { apiVersion, kind, ...metadata } = identity
-    context
-      .recorder('garbage-collector-controller')
-      .event({ apiVersion, kind, metadata }, 'Warning', 'OwnerRefUnknownKind', message)
-  }
+  for (const { identity } of node?.isVirtual === false ? [node] : graph.dependentsOf(uid))
+    warn(collector, identity, 'OwnerRefUnknownKind', message)
+}
+
+function warn({ context }: Collector, identity: Identity, reason: string, message: string): void {
+  const { apiVersion, kind, ...metadata } = identity
+  context
+    .recorder('garbage-collector-controller')
+    .event({ apiVersion, kind, metadata }, 'Warning', reason, message)
 }
 
 /** Records an event if a reference points to an object in another namespace. */
@@ -287,7 +293,7 @@ async function deleteLive(
   try {
     await context.client.resource(kind, namespace).delete(name, { propagationPolicy, preconditions, signal })
   } catch (error) {
-    if (!isNotFound(error)) throw error
+    if (!isObjectNotFound(error)) throw error
   }
 }
 
@@ -302,7 +308,7 @@ async function patchMetadata(
   try {
     return await context.client.resource(kind, namespace).patch(name, patch, { type: 'merge', signal })
   } catch (error) {
-    if (isNotFound(error)) return undefined
+    if (isObjectNotFound(error)) return undefined
     throw error
   }
 }
@@ -332,6 +338,7 @@ async function finishForeground(
   { node, kind, live, signal }: Target & { readonly node: GraphNode },
 ): Promise<void> {
   const { uid } = node.identity
+  assert(collector.covered.has(node), `the dependents of ${uid} are counted before their kinds are known`)
   const blocking = blockingDependents(uid, collector.graph.dependentsOf(uid))
   if (blocking.length > 0) {
     sometimes('garbage collector: a foreground deletion waits for a dependent')
@@ -357,14 +364,25 @@ async function orphan(collector: Collector, uid: string, signal: AbortSignal): P
   const node = collector.graph.get(uid)
   const kind = node && kindOf(collector, node.identity, uid)
   if (!node || !kind) return
-  for (const dependent of collector.graph.dependentsOf(uid)) {
-    const dependentKind = kindOf(collector, dependent.identity, dependent.identity.uid)
-    if (!dependentKind) continue
-    const live = await readLive(collector, dependentKind, dependent.identity, signal)
-    if (!live?.metadata.ownerReferences?.some((owner) => owner.uid === uid)) continue
-    await patchMetadata(collector, { kind: dependentKind, live, signal }, withoutOwners(live, [uid]))
+  const release = async (dependent: Dependent): Promise<void> => {
+    const live = await readLive(collector.context.client, dependent.kind, dependent.identity, signal)
+    if (!live?.metadata.ownerReferences?.some((owner) => owner.uid === uid)) return
+    await patchMetadata(collector, { kind: dependent.kind, live, signal }, withoutOwners(live, [uid]))
   }
-  const live = await readLive(collector, kind, node.identity, signal)
+  const byOwner = await collector.listDependents(node.identity.namespace).catch((error: unknown) => {
+    const message = `the deletion waits until its dependents can be orphaned: ${messageOf(error)}`
+    if (!signal.aborted) warn(collector, node.identity, 'DependentsUnknown', message)
+    throw error
+  })
+  const listed = byOwner.get(uid) ?? []
+  for (const dependent of listed) await release(dependent)
+  // A controller that had not seen the deletion may have created more since the lists.
+  const released = new Set(listed.map(({ identity }) => identity.uid))
+  for (const { identity } of collector.graph.dependentsOf(uid)) {
+    const later = released.has(identity.uid) ? undefined : kindOf(collector, identity, identity.uid)
+    if (later) await release({ kind: later, identity })
+  }
+  const live = await readLive(collector.context.client, kind, node.identity, signal)
   if (!live?.metadata.finalizers?.includes(orphanFinalizer)) return
   await patchMetadata(collector, { kind, live, signal }, withoutFinalizer(live, orphanFinalizer)).catch(
     (error: unknown) => {

@@ -6,14 +6,21 @@
  *
  * A removed kind is remembered, so that its objects count as deleted instead of being unresolvable forever.
  */
+import { customResourceDefinitions } from '../../api/apiextensions/custom-resource-definition.ts'
+import { apiServices } from '../../api/apiregistration/api-service.ts'
 import type { Resource } from '../../api/kind.ts'
 import { parseApiVersion } from '../../api/meta/owner.ts'
 import type { Persisted } from '../../api/persisted.ts'
 import { type ApiObject, type ReflectorTarget, runReflector } from '../../client/index.ts'
 import { withAnySignal } from '../../platform/signals.ts'
 import type { ControllerContext } from '../framework/controller.ts'
-import { type DiscoveredResource, discoverResources } from '../framework/discovered-resources.ts'
+import { discoverStoredResources } from '../framework/discovered-resources.ts'
 import type { Identity } from './graph.ts'
+import { isCollectable } from './live-reads.ts'
+import { coalesceReads } from './coalesced-reads.ts'
+
+/** As upstream: after this long, a kind that cannot be listed no longer delays foreground deletions. */
+const syncMsMax = 30_000
 
 export interface ObjectSink {
   put(object: Persisted<ApiObject>): void
@@ -36,6 +43,11 @@ export class FoundKinds {
   readonly #watches = new Map<string, AbortController>()
   readonly #unreported: (readonly [uid: string, kind: string])[] = []
   readonly #waiting = new Map<string, Set<string>>()
+  /** The kinds without a first list, and the unavailable APIs, each with the end of the wait for it. */
+  readonly #unsynced = new Map<string, number>()
+  readonly #waitingForSync = new Set<string>()
+  /** Syncs the watches with a discovery that begins after the call. @throws ApiError, NetworkError */
+  readonly refresh: () => Promise<void> = coalesceReads<void, void>(() => this.#refresh())
 
   constructor(context: ControllerContext, sink: ObjectSink) {
     this.#context = context
@@ -55,10 +67,32 @@ export class FoundKinds {
     return undefined
   }
 
-  /** Syncs the watches with discovery. @throws ApiError, NetworkError */
-  async refresh(signal: AbortSignal): Promise<void> {
+  /** How much longer to wait for the first lists, or 0. If they arrive sooner, `uid` is requeued. */
+  syncWaitMs(uid: string): number {
+    const nowMs = this.#context.platform.clock.monotonicMs()
+    const waitMs = Math.max(nowMs, ...this.#unsynced.values()) - nowMs
+    if (waitMs > 0) this.#waitingForSync.add(uid)
+    return waitMs
+  }
+
+  #markUnsynced(name: string): void {
+    if (!this.#unsynced.has(name))
+      this.#unsynced.set(name, this.#context.platform.clock.monotonicMs() + syncMsMax)
+  }
+
+  #markSynced(name: string): void {
+    if (!this.#unsynced.delete(name)) return
+    for (const uid of this.#waitingForSync) this.#sink.lookAgain(uid)
+    this.#waitingForSync.clear()
+  }
+
+  async #refresh(): Promise<void> {
+    const { client, signal, informer } = this.#context
     const askedCount = this.#unreported.length
-    const { resources, versions, unknown } = await discoverResources(this.#context.client, signal)
+    const { resources, versions, unknown } = await discoverStoredResources(client, signal, () => [
+      informer(customResourceDefinitions, { isMetadataOnly: true }).list(),
+      informer(apiServices).list(),
+    ])
     const hasNewVersion = [...versions].some((version) => !this.#versions.has(version))
     for (const version of versions) this.#versions.add(version)
     const served = new Map(resources.filter(isCollectable).map((resource) => [nameOf(resource), resource]))
@@ -81,17 +115,21 @@ export class FoundKinds {
       watch.abort()
       this.#watches.delete(name)
     }
+    for (const api of unknown) this.#markUnsynced(api)
+    for (const name of this.#unsynced.keys())
+      if (!this.#watches.has(name) && !unknown.includes(name)) this.#markSynced(name)
   }
 
   #watch(name: string, resource: Resource): void {
     const { platform, client, signal } = this.#context
     const ending = new AbortController()
     this.#watches.set(name, ending)
+    this.#markUnsynced(name)
     const options = {
       name,
       client: client.resource(resource),
       selectors: { isMetadataOnly: true },
-      target: targetOf(this.#sink),
+      target: targetOf(this.#sink, () => this.#markSynced(name)),
       resourceVersionOf: ({ metadata }: Persisted<ApiObject>) => metadata.resourceVersion,
     }
     void withAnySignal([signal, ending.signal], (either) => runReflector(platform, options, either))
@@ -99,7 +137,7 @@ export class FoundKinds {
 }
 
 /** Forwards objects to the sink. Only uids are stored, to detect deletions after a relist. */
-function targetOf(sink: ObjectSink): ReflectorTarget<Persisted<ApiObject>> {
+function targetOf(sink: ObjectSink, onListed: () => void): ReflectorTarget<Persisted<ApiObject>> {
   const uids = new Set<string>()
   const put = (object: Persisted<ApiObject>) => {
     uids.add(object.metadata.uid)
@@ -113,6 +151,7 @@ function targetOf(sink: ObjectSink): ReflectorTarget<Persisted<ApiObject>> {
       const present = new Set(items.map(({ metadata }) => metadata.uid))
       for (const uid of [...uids]) if (!present.has(uid)) remove(uid)
       for (const item of items) put(item)
+      onListed()
     },
     apply: (event) => {
       if (event.type === 'BOOKMARK') return
@@ -120,10 +159,6 @@ function targetOf(sink: ObjectSink): ReflectorTarget<Persisted<ApiObject>> {
       else put(event.object)
     },
   }
-}
-
-function isCollectable({ verbs }: DiscoveredResource): boolean {
-  return ['list', 'watch', 'delete'].every((verb) => verbs.includes(verb))
 }
 
 function nameOf({ group, kind }: Resource): string {

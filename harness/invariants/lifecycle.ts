@@ -17,6 +17,7 @@ import { podDisruptionBudgets } from '../../api/policy/pod-disruption-budget.ts'
 import type { OwnerReference, Pod, PodDisruptionBudget } from '../../api/types.ts'
 import { type ApiObject, objectKey } from '../../client/index.ts'
 import type { ObjectChange, ObjectLog, Stored } from '../../client/model/object-log.ts'
+import { widgets } from '../../client/model/widgets.ts'
 import { usageOf, usageProblem } from './api-rules.ts'
 import {
   beginsDeletion,
@@ -29,7 +30,7 @@ import {
   type Problem,
   removesFinalizer,
   unless,
-  type View,
+  View,
 } from './invariant.ts'
 
 const kindsIn = ({ changes }: ObjectLog): Kind[] => [...new Set(changes.map(({ kind }) => kind))]
@@ -43,7 +44,7 @@ function ownerStates(
   from: number,
 ): (Stored | undefined)[] {
   const { group, version } = parseApiVersion(reference.apiVersion)
-  const kind = findKindByGvk(group, version, reference.kind)
+  const kind = group === widgets.group ? widgets : findKindByGvk(group, version, reference.kind)
   if (!kind) return []
   const states = objects.states(
     kind,
@@ -99,7 +100,10 @@ function collectionProblem(change: ObjectChange, view: View): Problem {
   if (!isOrphaning && !removesFinalizer(change, 'foregroundDeletion')) return undefined
   const isDependent = ({ metadata }: ApiObject): unknown =>
     metadata.ownerReferences?.some((each) => each.uid === uid && (isOrphaning || each.blockOwnerDeletion))
-  const [left] = kindsIn(view.objects).flatMap((kind) => view.lasting(kind, namespace, isDependent))
+  // A dependent that is not orphaned gets deleted, so no stale cache excuses one that predates the request.
+  const deletedAt = view.objects.history(change.kind, change.key).findLast(beginsDeletion)?.revision ?? 0
+  const known = isOrphaning ? new View(view.objects, view.wallMs, () => Math.max(view.horizon, deletedAt)) : view
+  const [left] = kindsIn(view.objects).flatMap((kind) => known.lasting(kind, namespace, isDependent))
   return left && `was released before its dependent ${left.metadata.name}`
 }
 

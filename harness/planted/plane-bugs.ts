@@ -77,7 +77,7 @@ export const planeBugs: readonly Patch[] = [
   },
   {
     name: 'the-collector-finds-owners-by-name',
-    file: 'controllers/garbage-collector/controller.ts',
+    file: 'controllers/garbage-collector/live-reads.ts',
     find: 'live.metadata.uid === identity.uid ? live : undefined',
     replace: 'live',
   },
@@ -86,6 +86,18 @@ export const planeBugs: readonly Patch[] = [
     file: 'controllers/garbage-collector/controller.ts',
     find: 'collector.absent.has(scoped) ?',
     replace: 'collector.graph.get(scoped.uid)?.isVirtual !== false ?',
+  },
+  {
+    name: 'the-collector-orphans-only-cached-dependents',
+    file: 'controllers/garbage-collector/controller.ts',
+    find: 'listDependents(context.client, namespace, context.signal)',
+    replace: 'Promise.resolve(new Map())',
+  },
+  {
+    name: 'the-collector-does-not-wait-for-discovered-kinds',
+    file: 'controllers/garbage-collector/controller.ts',
+    find: 'found.syncWaitMs(uid)',
+    replace: '0',
   },
   {
     name: 'a-rollout-counts-pods-that-it-has-given-up',

@@ -11,6 +11,7 @@ import {
   statefulSetsWorkload,
 } from './applications.ts'
 import { csiWorkload } from './csi.ts'
+import { customOwnersWorkload } from './custom-owners.ts'
 import { attributesWorkload, devicesWorkload } from './devices.ts'
 import {
   containersWorkload,
@@ -80,6 +81,7 @@ export const modelWorkloads: readonly Workload[] = [
   csiWorkload,
   outagesWorkload,
   preemptionWorkload,
+  customOwnersWorkload,
 ]
 
 export const workloads: readonly Workload[] = [...requestWorkloads, ...modelWorkloads]

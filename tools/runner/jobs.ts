@@ -25,6 +25,7 @@ export interface Job extends PoolJob {
 /** Unit tests that search for ten CPU seconds or more, or that need another program. */
 const slowTests = new Set([
   'cluster/pki/certificate-store.test.ts',
+  'controllers/garbage-collector/unseen-dependents.test.ts',
   'dashboard/page.test.ts',
   'harness/corpus/corpus.test.ts',
   'harness/sim/controllers/model-faults.test.ts',

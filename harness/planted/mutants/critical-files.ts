@@ -68,6 +68,7 @@ export const criticalFiles: readonly string[] = [
   'controllers/framework/pod-control.ts',
   'controllers/garbage-collector/controller.ts',
   'controllers/garbage-collector/decide.ts',
+  'controllers/garbage-collector/live-reads.ts',
   'controllers/job/controller.ts',
   'controllers/namespace.ts',
   'controllers/node-lifecycle/controller.ts',

@@ -3,7 +3,7 @@
  * lost, held back and refused, and they crash and lose their Leases, while users keep changing their minds.
  */
 import { type ApiBackend, clientOf } from '../../../client/model/api-backend.ts'
-import { emptyClient } from '../../../client/model/discovery.ts'
+import { discoveryClientOf, emptyClient } from '../../../client/model/discovery.ts'
 import { ModelApi } from '../../../client/model/model-api.ts'
 import { driverCallProblem } from '../../../client/model/model-driver.ts'
 import { ObjectLog } from '../../../client/model/object-log.ts'
@@ -191,7 +191,7 @@ async function run(
         if (problem) simulation.violate('volume data', problem)
         return backend.write(request)
       }
-      return clientOf(adjust({ ...backend, write }), originOf, emptyClient)
+      return clientOf(adjust({ ...backend, write }), originOf, discoveryClientOf(objects))
     },
   })
   // The slot lets faults find the model's links and its gate.

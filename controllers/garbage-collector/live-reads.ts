@@ -1,0 +1,108 @@
+/** The reads that prove an absence to the garbage collector: of an owner, or of further dependents. */
+import { customResourceDefinitions } from '../../api/apiextensions/custom-resource-definition.ts'
+import { apiServices } from '../../api/apiregistration/api-service.ts'
+import { commonKinds, findKind } from '../../api/catalog.ts'
+import type { Kind, KubeObject, Resource } from '../../api/kind.ts'
+import { ApiError, isNotFound, serviceUnavailable } from '../../api/meta/status.ts'
+import type { Persisted } from '../../api/persisted.ts'
+import { type ApiClient, listAll } from '../../client/index.ts'
+import { messageOf } from '../../platform/assert.ts'
+import { sometimes } from '../../platform/coverage.ts'
+import { discoverStoredResources } from '../framework/discovered-resources.ts'
+import { ignoreNotFound } from '../framework/errors.ts'
+import { inBatches } from '../framework/slow-start.ts'
+import { type Identity, identityOf } from './graph.ts'
+
+/** Reads the live object; undefined if it was deleted or recreated with another uid. */
+export async function readLive(
+  client: ApiClient,
+  kind: Resource,
+  identity: Identity,
+  signal: AbortSignal,
+): Promise<Persisted<KubeObject> | undefined> {
+  const namespace = kind.namespaced ? identity.namespace : undefined
+  try {
+    const live = await client.resource(kind, namespace).get(identity.name, { signal })
+    sometimes('garbage collector: a name belongs to a successor', live.metadata.uid !== identity.uid)
+    return live.metadata.uid === identity.uid ? live : undefined
+  } catch (error) {
+    if (!isNotFound(error)) throw error
+    if (isObjectNotFound(error) || (await isKindRemoved(client, kind, signal))) return undefined
+    throw error
+  }
+}
+
+/** A 404 that names no object says only that the path is not served, as after a CRD has dropped a version. */
+export function isObjectNotFound(error: unknown): boolean {
+  return error instanceof ApiError && isNotFound(error) && Boolean(error.status.details?.name)
+}
+
+async function isKindRemoved(
+  client: ApiClient,
+  { group, version, resource }: Resource,
+  signal: AbortSignal,
+): Promise<boolean> {
+  if (findKind(group, version, resource)) return false
+  if (
+    await ignoreNotFound(client.resource(customResourceDefinitions).get(`${resource}.${group}`, { signal }))
+  )
+    return false
+  const { items } = await listAll(client.resource(apiServices), { signal })
+  return !items.some(({ spec }) => spec?.service && spec.group === group)
+}
+
+export interface Dependent {
+  readonly kind: Resource
+  readonly identity: Identity
+}
+
+/**
+ * Lists every kind in a namespace, or else in the cluster, and returns the dependents by their owner's uid.
+ * @throws ApiError or NetworkError, unless the result is complete
+ */
+export async function listDependents(
+  client: ApiClient,
+  namespace: string | undefined,
+  signal: AbortSignal,
+): Promise<ReadonlyMap<string, readonly Dependent[]>> {
+  const { resources, unknown } = await discoverStoredResources(client, signal)
+  if (unknown.length > 0) throw serviceUnavailable(`the API ${unknown.join(', ')} is unavailable`)
+  const kinds: readonly Resource[] = [
+    ...collectedKinds(commonKinds),
+    ...resources.filter(isCollectable),
+  ].filter(({ namespaced }) => namespaced || namespace === undefined)
+  const byOwner = new Map<string, Dependent[]>()
+  const errors = await inBatches(kinds.length, async (index) => {
+    const kind = kinds[index]
+    if (!kind) return
+    const { items } = await listAll(client.resource(kind, namespace), { isMetadataOnly: true, signal }).catch(
+      (error: unknown) => {
+        throw serviceUnavailable(
+          `cannot list ${[kind.resource, kind.group].filter(Boolean).join('.')}: ${messageOf(error)}`,
+        )
+      },
+    )
+    for (const item of items)
+      for (const { uid } of item.metadata.ownerReferences ?? []) {
+        const dependents = byOwner.get(uid) ?? []
+        dependents.push({ kind, identity: identityOf(item) })
+        byOwner.set(uid, dependents)
+      }
+  })
+  if (errors.length > 0) throw errors[0]
+  return byOwner
+}
+
+/** The collectable kinds, except Events and alternate versions of the same storage. */
+export function collectedKinds(kinds: readonly Kind[]): readonly Kind[] {
+  const seen = new Set<string>(['events'])
+  return kinds.filter((kind) => {
+    if (!isCollectable(kind) || seen.has(kind.storagePath)) return false
+    seen.add(kind.storagePath)
+    return true
+  })
+}
+
+export function isCollectable({ verbs }: { readonly verbs: readonly string[] }): boolean {
+  return ['list', 'watch', 'delete'].every((verb) => verbs.includes(verb))
+}

@@ -1,0 +1,193 @@
+import t from 'tap'
+import { customResourceDefinitions } from '../../api/apiextensions/custom-resource-definition.ts'
+import { apiServices } from '../../api/apiregistration/api-service.ts'
+import { catalog } from '../../api/catalog.ts'
+import { configMaps } from '../../api/core/config-map.ts'
+import { namespaces } from '../../api/core/namespace.ts'
+import type { Kind } from '../../api/kind.ts'
+import { anyKind } from '../../api/meta/kind-definition.ts'
+import { apiVersionOf } from '../../api/meta/owner.ts'
+import { internalError, pageNotFound } from '../../api/meta/status.ts'
+import type { ApiObject } from '../../client/index.ts'
+import { widgetDefinition, widgets } from '../../client/model/widgets.ts'
+import { ClusterWorld } from '../testing/cluster-world.ts'
+import { untilEvent } from '../testing/events.ts'
+
+const maps = anyKind(configMaps)
+
+async function started(managers = 1, controller = 'garbage-collector-controller'): Promise<ClusterWorld> {
+  const world = await ClusterWorld.start(1n, { controllers: [controller], nodes: 0, managers })
+  await world.base.world.run(5000)
+  return world
+}
+
+function define({ cluster }: ClusterWorld): void {
+  cluster.kinds = [...catalog, widgets]
+  const status = { conditions: [{ type: 'Established', status: 'True' }] }
+  cluster.set(customResourceDefinitions, { ...widgetDefinition, status })
+}
+
+function put({ cluster }: ClusterWorld, kind: Kind, name: string, ...owners: ApiObject[]): ApiObject {
+  const ownerReferences = owners.map(({ apiVersion, kind, metadata: { name = '', uid = '' } }) => {
+    return { apiVersion, kind, name, uid, blockOwnerDeletion: true }
+  })
+  return cluster.set(kind, {
+    apiVersion: apiVersionOf(kind),
+    kind: kind.kind,
+    metadata: { name, ownerReferences },
+  })
+}
+
+const failing =
+  (pattern: RegExp, error: Error = internalError('broken')) =>
+  (path: string): undefined => {
+    if (pattern.test(path)) throw error
+  }
+const discovering =
+  (...staleGroups: string[]) =>
+  (path: string): unknown => {
+    const versions = [{ version: 'v1', freshness: 'Stale' }]
+    return path === '/apis'
+      ? { items: staleGroups.map((name) => ({ metadata: { name }, versions })) }
+      : undefined
+  }
+
+const faults: Readonly<Record<string, (path: string) => unknown>> = {
+  'nothing else fails': () => undefined,
+  'its list fails': failing(/\/widgets\?/),
+  'its list is not found': failing(/\/widgets\?/, pageNotFound()),
+  'discovery fails': failing(/^\/apis$/),
+  'its API is unavailable': discovering('example.com'),
+  'discovery is out of date': discovering(),
+}
+
+for (const [fault, serve] of Object.entries(faults))
+  for (const propagationPolicy of ['Orphan', 'Foreground'] as const)
+    for (const occasion of ['of a new kind', 'at a takeover'])
+      t.test(`${propagationPolicy} deletion finds a dependent ${occasion} when ${fault}`, async (t) => {
+        const world = await started(occasion === 'at a takeover' ? 2 : 1)
+        const { cluster } = world
+        define(world)
+        const owner = put(world, maps, 'owner')
+        put(world, widgets, 'child', owner)
+        put(world, widgets, 'grandchild', put(world, maps, 'middle', owner))
+        if (occasion === 'at a takeover') {
+          await world.base.world.run(3000)
+          for (const each of world.managers.filter(({ manager }) => manager.isLeading())) world.kill(each)
+        }
+        cluster.serve = serve
+        cluster.delete(maps, 'default', 'owner', { propagationPolicy })
+        await world.base.world.run(10_000)
+        cluster.serve = () => undefined
+        await world.until(() => !cluster.get(maps, 'default', 'owner'), 'the deletion', 60_000)
+        await world.base.world.run(35_000)
+        const deleted = cluster.objects.changes
+          .filter(({ after }) => !after)
+          .map(({ before }) => before?.metadata.name)
+        if (propagationPolicy === 'Orphan') t.same(deleted, ['owner'])
+        else {
+          t.equal(deleted.indexOf('owner'), 3)
+          t.same(
+            deleted.filter((name) => name !== 'child'),
+            ['grandchild', 'middle', 'owner'],
+          )
+        }
+      })
+
+t.test('orphaning finds a dependent that a broken watch has not delivered', async (t) => {
+  const world = await started()
+  world.cluster.serve = failing(/\/widgets\?watch/)
+  define(world)
+  await world.base.world.run(3000)
+  put(world, widgets, 'child', put(world, maps, 'owner'))
+  world.cluster.delete(maps, 'default', 'owner', { propagationPolicy: 'Orphan' })
+  await world.until(() => world.cluster.all(maps).length === 0, 'the deletion')
+  t.same(
+    world.cluster.all(widgets).map(({ metadata }) => metadata.ownerReferences),
+    [undefined],
+  )
+})
+
+t.test('a kind that stays unreadable holds up only orphaning, and an Event names it', async (t) => {
+  const world = await started()
+  const names = () =>
+    world.cluster
+      .all(maps)
+      .map(({ metadata }) => metadata.name)
+      .toSorted()
+  world.cluster.serve = failing(/\/widgets\?/)
+  define(world)
+  for (const propagationPolicy of ['Orphan', 'Foreground', 'Background'] as const) {
+    const name = propagationPolicy.toLowerCase()
+    put(world, maps, `${name}-child`, put(world, maps, name))
+    world.cluster.delete(maps, 'default', name, { propagationPolicy })
+  }
+  await world.base.world.run(1000)
+  t.same(names(), ['foreground', 'foreground-child', 'orphan', 'orphan-child'])
+  await world.base.world.run(31_000)
+  t.same(names(), ['orphan', 'orphan-child'])
+  await untilEvent(
+    world,
+    'Warning DependentsUnknown: the deletion waits until its dependents can be orphaned: cannot list widgets.example.com',
+  )
+})
+
+t.test('an unavailable metrics API holds up nothing', async (t) => {
+  const world = await started()
+  world.cluster.serve = discovering('metrics.k8s.io', 'external.metrics.k8s.io')
+  put(world, maps, 'owner')
+  world.cluster.delete(maps, 'default', 'owner', { propagationPolicy: 'Orphan' })
+  await world.base.world.run(1000)
+  t.same(world.cluster.all(maps), [])
+})
+
+t.test('an owner whose version is not served counts as deleted only once its CRD is', async (t) => {
+  const world = await started()
+  define(world)
+  const owner = put(world, widgets, 'owner')
+  put(world, maps, 'child', owner, put(world, maps, 'other'))
+  await world.base.world.run(3000)
+  world.cluster.kinds = catalog
+  world.cluster.remove(maps, 'default', 'other')
+  await world.base.world.run(40_000)
+  t.equal(world.cluster.all(maps).length, 1)
+  world.cluster.remove(customResourceDefinitions, undefined, 'widgets.example.com')
+  await world.until(() => world.cluster.all(maps).length === 0, 'the collection', 70_000)
+})
+
+t.test('a namespace is not finalized while discovery omits an extension server', async (t) => {
+  const world = await started(1, 'namespace-controller')
+  world.cluster.set(apiServices, {
+    apiVersion: 'apiregistration.k8s.io/v1',
+    kind: 'APIService',
+    metadata: { name: 'v1.example.com' },
+    spec: {
+      group: 'example.com',
+      version: 'v1',
+      service: { name: 'down' },
+      groupPriorityMinimum: 1,
+      versionPriority: 1,
+    },
+  })
+  put(world, widgets, 'content')
+  world.cluster.delete(namespaces, undefined, 'default')
+  await world.base.world.run(5000)
+  t.match(world.cluster.get(namespaces, undefined, 'default')?.status?.conditions, [
+    { reason: 'DiscoveryFailed' },
+  ])
+  world.cluster.kinds = [...catalog, widgets]
+  await world.until(() => !world.cluster.get(namespaces, undefined, 'default'), 'the deletion')
+  t.same(world.cluster.all(widgets), [])
+})
+
+t.test('a namespace is emptied of a kind that discovery does not list yet', async (t) => {
+  const world = await started(1, 'namespace-controller')
+  define(world)
+  put(world, widgets, 'content')
+  world.cluster.serve = discovering()
+  world.cluster.delete(namespaces, undefined, 'default')
+  await world.base.world.run(5000)
+  world.cluster.serve = () => undefined
+  await world.until(() => !world.cluster.get(namespaces, undefined, 'default'), 'the deletion')
+  t.same(world.cluster.all(widgets), [])
+})

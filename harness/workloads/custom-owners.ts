@@ -1,0 +1,44 @@
+/**
+ * Custom resources as owners and dependents. The garbage collector learns of their kind through discovery,
+ * and so later than of a built-in object that owns them.
+ */
+import { customResourceDefinitions } from '../../api/apiextensions/custom-resource-definition.ts'
+import { configMaps } from '../../api/core/config-map.ts'
+import { anyKind } from '../../api/meta/kind-definition.ts'
+import type { OwnerReference } from '../../api/types.ts'
+import { widgetDefinition, widgets } from '../../client/model/widgets.ts'
+import { collector } from './applications.ts'
+import { hold } from './manifests.ts'
+import { flag, rarely, verb, type Workload } from './workload.ts'
+
+const kindOf = (name: string) => (name === 'widget' ? widgets : anyKind(configMaps))
+
+export const customOwnersWorkload: Workload = {
+  name: 'custom-owners',
+  controllers: [collector],
+  verbs: {
+    // Each object of the chain owns the next one, and the first is deleted after `lifeMs`.
+    chain: verb(
+      {
+        kinds: ['map widget', 'widget map', 'widget widget', 'map map widget', 'map widget map'],
+        lifeMs: [0, 300, 2000],
+        propagationPolicy: ['Orphan', 'Foreground', 'Background'],
+        blocks: flag,
+        isHeld: rarely,
+      },
+      async (user, { kinds, lifeMs, propagationPolicy, blocks, isHeld }) => {
+        await user.ensure(customResourceDefinitions, 'widgets.example.com', { spec: widgetDefinition.spec })
+        const chain = kinds.split(' ').map(kindOf)
+        let ownerReferences: OwnerReference[] = []
+        for (const [depth, each] of chain.entries()) {
+          const name = `chain-${user.serial}-${depth}`
+          const finalizers = isHeld && depth === chain.length - 1 ? [hold] : undefined
+          const { apiVersion, kind, metadata } = await user.create(each, name, { metadata: { ownerReferences, finalizers } })
+          ownerReferences = [{ apiVersion, kind, name, uid: metadata.uid, blockOwnerDeletion: blocks }]
+        }
+        await user.sleep(lifeMs)
+        if (chain[0]) await user.delete(chain[0], `chain-${user.serial}-0`, { propagationPolicy })
+      },
+    ),
+  },
+}
