@@ -23,7 +23,7 @@ export function fetchText(
     readonly timeoutMs: number
     readonly signal?: AbortSignal | undefined
   },
-): Promise<TextResponse> {
+): Promise<TextResponse & { readonly headers: Readonly<Record<string, string>> }> {
   const method = request.method ?? 'GET'
   return withDeadline(
     {
@@ -40,7 +40,7 @@ export function fetchText(
         ...(request.body === undefined ? {} : { body: request.body }),
         signal,
       })
-      return { status: response.status, text: await readText(response.body) }
+      return { status: response.status, headers: response.headers, text: await readText(response.body) }
     },
   )
 }

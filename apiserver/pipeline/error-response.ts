@@ -1,4 +1,5 @@
 /** Maps any error to a metav1.Status with Kubernetes' code, reason and headers. */
+import { AdmissionFailed, admissionFailureHeader } from '../../api/admissionregistration/admission-failure.ts'
 import { leases } from '../../api/coordination/lease.ts'
 import {
   ApiError,
@@ -43,6 +44,7 @@ export function errorResponse(error: ApiError, headers: HttpResponse['headers'] 
       ...headers,
       'content-type': 'application/json',
       ...(retryAfter === undefined ? {} : { 'retry-after': String(retryAfter) }),
+      ...(error instanceof AdmissionFailed && { [admissionFailureHeader]: JSON.stringify(error.failure) }),
     },
     body: `${JSON.stringify(error.status)}\n`,
   }

@@ -43,8 +43,12 @@ export interface WebhookCall {
 
 /** The webhook call failed or returned a malformed response. */
 export class WebhookFailure extends Error {
-  constructor(message: string) {
+  /** The request was not delivered. */
+  readonly isUnreachable: boolean
+
+  constructor(message: string, isUnreachable: boolean) {
     super(message)
+    this.isUnreachable = isUnreachable
     this.name = 'WebhookFailure'
   }
 }
@@ -108,7 +112,7 @@ export class WebhookClient {
     try {
       address = await this.#resolve({ namespace, name, port })
     } catch (error) {
-      throw new WebhookFailure(`Post "${withTimeout(url, call.timeoutMs)}": ${messageOf(error)}`)
+      throw new WebhookFailure(`Post "${withTimeout(url, call.timeoutMs)}": ${messageOf(error)}`, true)
     }
     return await this.post({ url, address, tls }, call)
   }
@@ -146,7 +150,10 @@ export class WebhookClient {
       })
     } catch (error) {
       call.signal?.throwIfAborted()
-      throw new WebhookFailure(`Post "${url}": ${failureText(error, dialled.host)}`)
+      throw new WebhookFailure(
+        `Post "${url}": ${failureText(error, dialled.host)}`,
+        error instanceof NetworkError && !error.maybeDelivered,
+      )
     }
   }
 

@@ -1,8 +1,13 @@
 /**
  * Finds out whether a broken webhook or policy keeps pods from being created, by creating one as a dry run.
  * Only `skedia status` does that, because the request reaches the user's webhooks. A denial is a decision,
- * and not a problem.
+ * and not a problem. A deletion is advised only for the object that the apiserver names as the cause,
+ * and only if it fails whatever the pod contains.
  */
+import {
+  type AdmissionFailure,
+  admissionFailureHeader,
+} from '../../api/admissionregistration/admission-failure.ts'
 import { stretched } from '../../platform/slowdown.ts'
 import { DeadlineExceeded } from '../../platform/clock.ts'
 import { fetchText } from '../../platform/http-text.ts'
@@ -16,15 +21,9 @@ import type { Problem } from '../../component/problem.ts'
 import { clusterIdentity } from '../pki/identities.ts'
 import type { ClusterStatus } from './cluster-status.ts'
 
-type Request = (method: string, path: string, body?: object) => Promise<string>
+type Request = (method: string, path: string, body?: object) => ReturnType<typeof fetchText>
 
-interface Listed {
-  readonly items?: readonly {
-    readonly metadata: { readonly name: string }
-    readonly webhooks?: readonly { readonly name: string }[]
-  }[]
-}
-
+const admissionApi = '/apis/admissionregistration.k8s.io/v1'
 const probePod = {
   metadata: { generateName: 'skedia-status-' },
   spec: { containers: [{ name: 'main', image: 'skedia.local/web:1' }] },
@@ -46,7 +45,7 @@ export async function withAdmissionProblem(
   const request: Request = async (method, path, body) => {
     const content = body && { body: JSON.stringify(body), headers: { 'content-type': 'application/json' } }
     const call = { method, url: endpointOf(found.cluster) + path, timeoutMs: deadlinesMs.stall, ...content }
-    return (await fetchText({ clock: stretched(platform.clock) }, client, call)).text
+    return await fetchText({ clock: stretched(platform.clock) }, client, call)
   }
   try {
     return { ...status, problems: [...(await findProblem(request)), ...status.problems] }
@@ -59,55 +58,78 @@ export async function withAdmissionProblem(
   }
 }
 
-async function findProblem(request: Request): Promise<readonly Problem[]> {
-  const problem = (cause: string, command: string, why: string): readonly Problem[] => [
-    {
-      code: 'admission-broken',
-      severity: 'error',
-      message: `no pod can be created: ${cause}`,
-      fixes: [{ command, why }],
-    },
-  ]
+export async function findProblem(request: Request): Promise<readonly Problem[]> {
   const response = await request('POST', '/api/v1/namespaces/default/pods?dryRun=All', probePod).catch(
     (error: unknown) => {
       if (error instanceof DeadlineExceeded) return undefined
       throw error
     },
   )
-  const { message = '' }: { readonly message?: string } = response?.startsWith('{')
-    ? JSON.parse(response)
-    : {}
-  const [, subject, binding] =
-    /(ValidatingAdmissionPolicy|policy) '[^']*' with binding '([^']*)' denied request: .*(resulted in error|compilation|failed to configure)/.exec(
-      message,
-    ) ?? []
-  if (binding !== undefined) {
-    const kind = `${subject === 'policy' ? 'mutating' : 'validating'}admissionpolicybinding`
-    return problem(
-      message.replace(/^.*? is forbidden: /, ''),
-      `kubectl delete ${kind} ${binding}`,
-      'unless you correct the policy',
-    )
+  if (response === undefined) return await suspectWebhooks(request, 'the request timed out')
+  const header = response.headers[admissionFailureHeader]
+  if (header === undefined && response.status !== 500) return []
+  const { message = '', reason }: { readonly message?: string; readonly reason?: string } = JSON.parse(
+    response.text,
+  )
+  if (header !== undefined) return await explain(request, JSON.parse(header), message)
+  // The apiserver of an earlier release does not send the header.
+  return reason === 'InternalError' ? await suspectWebhooks(request, message) : []
+}
+
+async function explain(
+  request: Request,
+  failure: AdmissionFailure,
+  cause: string,
+): Promise<readonly Problem[]> {
+  if ('configuration' in failure) {
+    const object = `${failure.phase}webhookconfiguration ${failure.configuration}`
+    return failure.code === 'webhook-unreachable'
+      ? problem('error', cause, `kubectl delete ${object}`, 'unless its pods are about to start')
+      : problem('error', cause, `kubectl describe ${object}`, 'then read the logs of its pods')
   }
-  const webhook = /failed calling webhook "([^"]*)"/.exec(message)?.[1]
-  if (webhook === undefined && response !== undefined) return []
-  for (const kind of configurations) {
-    const { items = [] }: Listed = JSON.parse(
-      await request('GET', `/apis/admissionregistration.k8s.io/v1/${kind}s`),
-    )
-    if (response === undefined && items.length > 0)
-      return problem(
-        'a webhook does not respond in time',
-        `kubectl get ${configurations.join(',')}`,
-        'check the pods behind each of them',
+  const { code, phase, policy, binding, validation } = failure
+  const describe = `kubectl describe ${phase}admissionpolicy ${policy}`
+  if (code === 'policy-misconfigured')
+    return problem('error', cause, describe, 'correct it, or create its parameters')
+  const defect = validation === undefined ? 'likely' : await readDefect(request, policy, validation)
+  if (defect === 'none') return []
+  return defect === 'proven'
+    ? problem(
+        'error',
+        cause,
+        `kubectl delete ${phase}admissionpolicybinding ${binding}`,
+        'unless you correct the policy, which no pod can satisfy',
       )
-    const owner = items.find(({ webhooks }) => webhooks?.some(({ name }) => name === webhook))
-    if (owner)
+    : problem('warning', cause, describe, 'check the expression; other pods may pass it')
+}
+
+async function readDefect(request: Request, policy: string, validation: number) {
+  const { status, text } = await request('GET', `${admissionApi}/validatingadmissionpolicies/${policy}`)
+  // Loading CEL and the schema would slow down every `status`.
+  const { defectOf } = await import('./policy-defect.ts')
+  return status === 200 ? defectOf(JSON.parse(text), validation) : 'likely'
+}
+
+async function suspectWebhooks(request: Request, cause: string): Promise<readonly Problem[]> {
+  for (const kind of configurations) {
+    const { status, text } = await request('GET', `${admissionApi}/${kind}s?limit=1`)
+    if (status === 200 && JSON.parse(text).items.length > 0)
       return problem(
-        message.replace('Internal error occurred: ', ''),
-        `kubectl delete ${kind} ${owner.metadata.name}`,
-        'unless its pods are about to start',
+        'error',
+        cause,
+        `kubectl get ${configurations.join(',')}`,
+        'check the pods behind each of these webhooks',
       )
   }
   return []
+}
+
+function problem(
+  severity: Problem['severity'],
+  cause: string,
+  command: string,
+  why: string,
+): readonly Problem[] {
+  const message = `a test pod cannot be created in the namespace default: ${cause}`
+  return [{ code: 'admission-broken', severity, message, fixes: [{ command, why }] }]
 }

@@ -102,7 +102,9 @@ function collectionProblem(change: ObjectChange, view: View): Problem {
     metadata.ownerReferences?.some((each) => each.uid === uid && (isOrphaning || each.blockOwnerDeletion))
   // A dependent that is not orphaned gets deleted, so no stale cache excuses one that predates the request.
   const deletedAt = view.objects.history(change.kind, change.key).findLast(beginsDeletion)?.revision ?? 0
-  const known = isOrphaning ? new View(view.objects, view.wallMs, () => Math.max(view.horizon, deletedAt)) : view
+  const known = isOrphaning
+    ? new View(view.objects, view.wallMs, () => Math.max(view.horizon, deletedAt))
+    : view
   const [left] = kindsIn(view.objects).flatMap((kind) => known.lasting(kind, namespace, isDependent))
   return left && `was released before its dependent ${left.metadata.name}`
 }

@@ -33,7 +33,9 @@ export const customOwnersWorkload: Workload = {
         for (const [depth, each] of chain.entries()) {
           const name = `chain-${user.serial}-${depth}`
           const finalizers = isHeld && depth === chain.length - 1 ? [hold] : undefined
-          const { apiVersion, kind, metadata } = await user.create(each, name, { metadata: { ownerReferences, finalizers } })
+          const { apiVersion, kind, metadata } = await user.create(each, name, {
+            metadata: { ownerReferences, finalizers },
+          })
           ownerReferences = [{ apiVersion, kind, name, uid: metadata.uid, blockOwnerDeletion: blocks }]
         }
         await user.sleep(lifeMs)

@@ -22,8 +22,8 @@ const outOfBudgetMessage =
 
 /** A failed validation. */
 interface Violation {
-  /** The index into the policy's `validations`. */
-  readonly index: number
+  /** The index into the policy's `validations`. Absent for an audit annotation. */
+  readonly index?: number
   readonly message: string
   readonly reason: string
 }
@@ -109,7 +109,7 @@ export function evaluatePolicy(
   const annotations: { key: string; value: string }[] = []
   for (const { name, program } of policy.auditAnnotations) {
     const result = budget.evaluate(program, variables)
-    if ('failure' in result) failures.push({ index: 0, message: result.failure, reason: 'Invalid' })
+    if ('failure' in result) failures.push({ message: result.failure, reason: 'Invalid' })
     else if (typeof result.value === 'string' && result.value.trim() !== '') {
       annotations.push({ key: name, value: result.value.trim() })
     }

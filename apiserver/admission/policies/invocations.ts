@@ -3,6 +3,7 @@
  * object of each binding, provided that both the policy and the binding match.
  * Source: k8s.io/apiserver pkg/admission/plugin/policy/generic/policy_dispatcher.go.
  */
+import { AdmissionFailed, type PolicyFailure } from '../../../api/admissionregistration/admission-failure.ts'
 import { namespaceType } from '../../../api/admissionregistration/expressions.ts'
 import type { AdmissionPolicy, PolicyBinding } from '../../../api/admissionregistration/policy-validation.ts'
 import type { Variables } from '../../../api/cel/evaluator.ts'
@@ -45,6 +46,8 @@ export interface PolicyDenial {
   readonly binding?: string | undefined
   readonly message: string
   readonly reason: string
+  /** Absent if the denial is the policy's decision. */
+  readonly failure?: PolicyFailure | undefined
 }
 
 const codes: Readonly<Record<string, number>> = {
@@ -62,7 +65,9 @@ export async function* invocationsOf<B extends PolicyBinding, Compiled extends o
   const kind = await matchedBy(parts, policy.spec?.matchConstraints, attributes)
   if (kind === undefined) return
   if (typeof program === 'string') {
-    yield* failureOf(policy, undefined, `failed to configure policy: ${program}`)
+    yield* failureOf(policy, undefined, `failed to configure policy: ${program}`, {
+      code: 'policy-misconfigured',
+    })
     return
   }
   for (const binding of bindings) {
@@ -76,7 +81,12 @@ export async function* invocationsOf<B extends PolicyBinding, Compiled extends o
       for (const params of await collectParameters(parts, wanted)) yield { binding, program, kind, params }
     } catch (error) {
       if (!(error instanceof ParameterError)) throw error
-      yield* failureOf(policy, binding, `failed to configure binding: ${error.message}`)
+      yield* failureOf(
+        policy,
+        binding,
+        `failed to configure binding: ${error.message}`,
+        error.isDecision ? undefined : { code: 'policy-misconfigured' },
+      )
     }
   }
 }
@@ -86,9 +96,12 @@ export function failureOf(
   policy: Named<AdmissionPolicy>,
   binding: PolicyBinding | undefined,
   message: string,
+  failure: PolicyFailure | undefined,
 ): readonly PolicyDenial[] {
   if (policy.spec?.failurePolicy === 'Ignore') return []
-  return [{ policy: policy.metadata.name, binding: binding?.metadata.name, message, reason: 'Invalid' }]
+  return [
+    { policy: policy.metadata.name, binding: binding?.metadata.name, message, reason: 'Invalid', failure },
+  ]
 }
 
 /** Converts the object to the matched version and builds the CEL variables. */
@@ -110,17 +123,18 @@ export async function inputsOf(
   return { object, variables: (name) => (own.has(name) ? own.get(name) : request(name)) }
 }
 
-/** @param subject how the message refers to the policy */
 export function denial(
   attributes: Attributes,
-  subject: string,
-  { policy, binding, message, reason }: PolicyDenial,
+  phase: 'mutating' | 'validating',
+  { policy, binding, message, reason, failure }: PolicyDenial,
 ): ApiError {
+  const subject = phase === 'mutating' ? 'policy' : 'ValidatingAdmissionPolicy'
   const by = binding === undefined ? '' : ` with binding '${binding}'`
   const text = `${subject} '${policy}'${by} denied request: ${message}`
   const { status } = forbidden(attributes.kind, attributes.name, text)
   const details = { ...status.details, causes: [{ message: text }] }
-  return new ApiError({ ...status, reason, code: codes[reason] ?? 422, details })
+  const error = new ApiError({ ...status, reason, code: codes[reason] ?? 422, details })
+  return failure ? new AdmissionFailed(error, { ...failure, phase, policy, binding }) : error
 }
 
 /** Returns the kind that the constraints match, or undefined. */

@@ -60,7 +60,7 @@ export function mutatingPolicies(parts: PolicyParts): AdmissionPlugin {
       for (const bound of await listPolicies()) {
         const { policy } = bound
         for await (const next of invocationsOf(parts, bound, attributes)) {
-          if ('message' in next) throw denial(attributes, 'policy', next)
+          if ('message' in next) throw denial(attributes, 'mutating', next)
           mutators.push({
             id: `${next.binding.metadata.name}/${next.params?.metadata.name}`,
             reinvocationPolicy: policy.spec?.reinvocationPolicy,
@@ -81,8 +81,8 @@ async function invoke(
 ): Promise<KubeObject | undefined> {
   const { policy, binding, program, kind } = invocation
   const fail = (message: string): void => {
-    const [failure] = failureOf(policy, binding, message)
-    if (failure) throw denial(attributes, 'policy', failure)
+    const [failure] = failureOf(policy, binding, message, { code: 'expression-failed' })
+    if (failure) throw denial(attributes, 'mutating', failure)
     parts.log.warn('mutating policy failed, failing open', { policy: policy.metadata.name, message })
   }
   const decisions = new AuthorizationCache(parts.authorizer, attributes.user)

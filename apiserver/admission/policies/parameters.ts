@@ -15,8 +15,12 @@ const loadWaitMs = 1_000
 
 /** A binding's parameters could not be resolved. The messages match upstream. */
 export class ParameterError extends Error {
-  constructor(message: string) {
+  /** The binding denies the requests of any namespace that has no parameters of its own. */
+  readonly isDecision: boolean
+
+  constructor(message: string, isDecision: boolean = false) {
     super(message)
+    this.isDecision = isDecision
     this.name = 'ParameterError'
   }
 }
@@ -83,7 +87,10 @@ export async function collectParameters(
   const kind = kindOf(parts.kinds, paramKind)
   const found = await find(parts, kind, namespaceOf(kind, paramRef, namespace), paramRef)
   if (found.length === 0 && paramRef.parameterNotFoundAction === 'Deny') {
-    throw new ParameterError('no params found for policy binding with `Deny` parameterNotFoundAction')
+    throw new ParameterError(
+      'no params found for policy binding with `Deny` parameterNotFoundAction',
+      kind.namespaced && !paramRef.namespace,
+    )
   }
   return found
 }

@@ -49,7 +49,7 @@ export function validatingPolicies(parts: PolicyParts): AdmissionPlugin {
             )
         }
       }
-      if (denials[0]) throw denial(attributes, pluginName, denials[0])
+      if (denials[0]) throw denial(attributes, 'validating', denials[0])
     },
   }
 }
@@ -67,16 +67,18 @@ async function runValidations(
   if (matching.outcome === 'excluded') return []
   const { violations, failures, annotations } =
     matching.outcome === 'failed'
-      ? { violations: [], annotations: [], failures: [matching] }
+      ? { violations: [], annotations: [], failures: [{ ...matching, index: undefined }] }
       : await decisions.settle(() => evaluatePolicy(program, variables, attributes.onCost))
   const names = { policy: policy.metadata.name, binding: binding.metadata.name }
   const found = [
     ...violations.map(({ message, reason }) => ({ ...names, message, reason })),
-    ...failures.flatMap(({ message }) => failureOf(policy, binding, message)),
+    ...failures.flatMap(({ message, index }) =>
+      failureOf(policy, binding, message, { code: 'expression-failed', validation: index }),
+    ),
   ]
   const foundFor = (action: string): readonly PolicyDenial[] =>
     binding.spec?.validationActions?.includes(action) ? found : []
-  const failed = foundFor('Audit')
+  const failed = foundFor('Audit').map(({ message, reason }) => ({ ...names, message, reason }))
   if (annotations.length > 0 || failed.length > 0) {
     const { operation, name, namespace, user, annotations: audits = {} } = attributes
     for (const { key, value } of annotations) audits[`${names.policy}/${key}`] = value

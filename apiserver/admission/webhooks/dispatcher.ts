@@ -4,6 +4,7 @@
  * Source: k8s.io/apiserver pkg/admission/plugin/webhook/generic/webhook.go (ShouldCallHook),
  * pkg/admission/plugin/webhook/{mutating,validating}/dispatcher.go.
  */
+import { AdmissionFailed } from '../../../api/admissionregistration/admission-failure.ts'
 import type { Kind, KubeObject } from '../../../api/kind.ts'
 import { badRequest, forbidden, internalError } from '../../../api/meta/status.ts'
 import { messageOf } from '../../../platform/assert.ts'
@@ -12,7 +13,7 @@ import type { Log } from '../../../platform/log.ts'
 import type { Metrics } from '../../../platform/metrics.ts'
 import { uuid, type Random } from '../../../platform/random.ts'
 import type { Authorizer } from '../../authz/authorizer.ts'
-import type { WebhookClient } from '../../webhooks/webhook-client.ts'
+import { type WebhookClient, WebhookFailure } from '../../webhooks/webhook-client.ts'
 import type { Lookup } from '../lookup.ts'
 import type { Equivalents } from '../matching/equivalents.ts'
 import { AuthorizationCache } from '../matching/authorization-cache.ts'
@@ -97,7 +98,13 @@ export async function callWebhook(
   })
   if (reply instanceof Error) {
     const message = `failed calling webhook ${JSON.stringify(name)}: ${reply.message}`
-    if (webhook.failurePolicy !== 'Ignore') throw internalError(message)
+    if (webhook.failurePolicy !== 'Ignore')
+      throw new AdmissionFailed(internalError(message), {
+        code:
+          reply instanceof WebhookFailure && reply.isUnreachable ? 'webhook-unreachable' : 'webhook-failed',
+        phase: isMutating ? 'mutating' : 'validating',
+        configuration: invocation.hook.configuration,
+      })
     parts.log.warn('failed calling webhook, failing open', {
       webhook: name,
       error: reply.message,
@@ -136,7 +143,7 @@ async function attempt(
     })
     return readReview(body, { version, uid, isMutating })
   } catch (error) {
-    const isUnreachable = error instanceof Error && error.name === 'WebhookFailure'
-    return new Error(isUnreachable ? `failed to call webhook: ${error.message}` : messageOf(error))
+    if (!(error instanceof WebhookFailure)) return new Error(messageOf(error))
+    return new WebhookFailure(`failed to call webhook: ${error.message}`, error.isUnreachable)
   }
 }

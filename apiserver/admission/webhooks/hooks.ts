@@ -18,6 +18,7 @@ import { keepSeries } from './webhook-metrics.ts'
 export interface Hook {
   /** A unique ID built from the configuration, the index and the name. */
   readonly id: string
+  readonly configuration: string
   readonly webhook: MutatingWebhook
   readonly conditions: readonly CompiledCondition[]
 }
@@ -43,6 +44,7 @@ function conditionsOf({ matchConditions = [] }: MutatingWebhook): readonly Compi
 function hooksOf({ metadata, webhooks = [] }: Persisted<MutatingWebhookConfiguration>): readonly Hook[] {
   return webhooks.map((webhook, index) => ({
     id: `${metadata.name}/${index}/${webhook.name}`,
+    configuration: metadata.name,
     webhook,
     conditions: conditionsOf(webhook),
   }))

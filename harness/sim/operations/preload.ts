@@ -11,4 +11,5 @@ export async function preloadSupervisor(): Promise<void> {
   await import('../../../cluster/operations/rebuild/rebuild.ts')
   await import('../../../cluster/operations/rebuild/recovery.ts')
   await import('../../../cluster/operations/rebuild/restore.ts')
+  await import('../../../cluster/supervisor/policy-defect.ts')
 }

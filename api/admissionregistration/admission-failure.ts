@@ -1,0 +1,32 @@
+/**
+ * Distinguishes a webhook or policy that has failed from one that has denied a request. Kubernetes' Status
+ * does that only in its message, which a denial can choose freely, so Skedia's apiserver adds a header.
+ */
+import { ApiError } from '../meta/status.ts'
+
+/** Its value is an `AdmissionFailure` in JSON. */
+export const admissionFailureHeader = 'skedia-admission-failure'
+
+export type AdmissionFailure = { readonly phase: 'mutating' | 'validating' } & (
+  | {
+      /** An unreachable webhook has not seen the request, so it fails for any other too. */
+      readonly code: 'webhook-unreachable' | 'webhook-failed'
+      readonly configuration: string
+    }
+  | (PolicyFailure & { readonly policy: string; readonly binding?: string | undefined })
+)
+
+export interface PolicyFailure {
+  readonly code: 'policy-misconfigured' | 'expression-failed'
+  /** The index into the policy's `validations`, if one of those has failed. */
+  readonly validation?: number | undefined
+}
+
+export class AdmissionFailed extends ApiError {
+  readonly failure: AdmissionFailure
+
+  constructor({ status }: ApiError, failure: AdmissionFailure) {
+    super(status)
+    this.failure = failure
+  }
+}
