@@ -1,5 +1,6 @@
 import t from 'tap'
-import { trusted } from '../../api/meta/json.ts'
+import { fieldOf, trusted } from '../../api/meta/json.ts'
+import { formatMicroTime } from '../../platform/clock.ts'
 import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
 import { uncovered } from '../authz/cover.ts'
 import { ServerWorld } from '../server.fixture.ts'
@@ -55,6 +56,53 @@ void t.test(
     await world.close()
   },
 )
+
+void t.test('extension servers are given the CAs of all live replicas, and no others', async (t) => {
+  const path = '/api/v1/namespaces/kube-system/configmaps/extension-apiserver-authentication'
+  const pem = (name: string) => `-----BEGIN CERTIFICATE-----\n${name}\n-----END CERTIFICATE-----\n`
+  const trusting = (...names: string[]) => ({
+    authentication: {
+      frontProxy: {
+        authorities: names.map(pem).join(''),
+        allowedNames: names,
+        usernameHeaders: ['X-Remote-User'],
+        uidHeaders: [],
+        groupHeaders: [],
+        extraHeaderPrefixes: [],
+      },
+    },
+  })
+  const world = await worldOf().start('a1')
+  const later = async () => {
+    await world.world.run(11_000)
+    return (await world.call('GET', path)).json
+  }
+  const published = async () =>
+    String(fieldOf((await later())['data'], 'requestheader-client-ca-file')).match(/[a-z]+/g)
+  const old = await world.settle(world.launch('a2', trusting('old', 'both')))
+  await later()
+  await world.start('a3', trusting('new', 'both'))
+  t.same(await published(), ['old', 'both', 'new'])
+  t.same(await later(), await later(), 'replicas with different CAs do not overwrite each other')
+  await world.settle(old.close())
+  t.same(await published(), ['both', 'new'])
+
+  await world.call('POST', '/apis/coordination.k8s.io/v1/namespaces/kube-system/leases', {
+    metadata: { name: 'earlier-release', labels: { 'apiserver.kubernetes.io/identity': 'kube-apiserver' } },
+    spec: { renewTime: formatMicroTime(world.platformOn('clock').clock.wallMs()) },
+  })
+  await world.call('PUT', path, {
+    metadata: { name: 'extension-apiserver-authentication' },
+    data: { 'requestheader-client-ca-file': pem('leaked'), 'requestheader-allowed-names': '[' },
+  })
+  t.same(await published(), ['leaked', 'new', 'both'], 'a replica without claims may need any CA')
+  await world.world.run(30_000)
+  t.same(await published(), ['new', 'both'], 'until its Lease expires')
+  t.match((await later())['data'], { 'requestheader-allowed-names': '["new","both"]' })
+  await world.call('DELETE', path)
+  t.same(await published(), ['new', 'both'])
+  await world.close()
+})
 
 void t.test('a new cluster has a default StorageClass, which is not recreated after deletion', async (t) => {
   const path = '/apis/storage.k8s.io/v1/storageclasses'

@@ -20,6 +20,7 @@ import type { Parts } from '../parts.ts'
 import { firstAddress, parseIpRanges } from '../registry/ip-range.ts'
 import { objectKey } from '../storage/keys.ts'
 import { ensureDefaultStorageClass } from './default-storage-class.ts'
+import { extensionAuthentication } from './extension-authentication.ts'
 import { rbacObjects } from './rbac-objects.ts'
 import { ensureFlowObjects } from './flow-control.ts'
 import { namespaceObjects, priorityClassObjects } from './system-objects.ts'
@@ -129,30 +130,6 @@ function serviceCidr(parts: Parts): Named<KubeObject> {
     kind: 'ServiceCIDR',
     metadata: { name: defaultServiceCidrName },
     spec: { cidrs: parts.config.serviceCidr.split(',') },
-  }
-}
-
-/** The ConfigMap from which extension servers read the client CA. */
-function extensionAuthentication(parts: Parts): Named<KubeObject> {
-  return {
-    apiVersion: 'v1',
-    kind: 'ConfigMap',
-    metadata: { name: 'extension-apiserver-authentication', namespace: 'kube-system' },
-    data: { 'client-ca-file': parts.config.clientCa, ...frontProxyData(parts) },
-  }
-}
-
-/** The settings that extension servers need to authenticate proxied requests. */
-function frontProxyData({ config }: Parts): Readonly<Record<string, string>> {
-  const proxy = config.authentication?.frontProxy
-  if (!proxy) return {}
-  return {
-    'requestheader-allowed-names': JSON.stringify(proxy.allowedNames),
-    'requestheader-client-ca-file': proxy.authorities,
-    'requestheader-extra-headers-prefix': JSON.stringify(proxy.extraHeaderPrefixes),
-    'requestheader-group-headers': JSON.stringify(proxy.groupHeaders),
-    'requestheader-uid-headers': JSON.stringify(proxy.uidHeaders),
-    'requestheader-username-headers': JSON.stringify(proxy.usernameHeaders),
   }
 }
 

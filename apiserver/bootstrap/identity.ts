@@ -27,6 +27,7 @@ import { cacheWarmer } from '../cacher/warm-up.ts'
 import type { Parts } from '../parts.ts'
 import { collectionPrefix } from '../storage/keys.ts'
 import { restoreSystemObjects } from './bootstrap.ts'
+import { authenticationClaims, readExtensionAuthentication, reconcileExtensionAuthentication } from './extension-authentication.ts'
 import { deleteIfPresent, ensureObject } from './writer.ts'
 
 const namespace = 'kube-system'
@@ -46,13 +47,19 @@ export async function runIdentity(parts: Parts, signal: AbortSignal): Promise<vo
   while (!signal.aborted) {
     try {
       await renew(parts)
-      const { addresses, revision, canAllFence } = await liveReplicas(parts, renewals)
+      const authentication = await readExtensionAuthentication(parts)
+      const { addresses, replicas, revision, canAllFence } = await liveReplicas(parts, renewals)
       parts.peers.canAllFence = canAllFence
       warmCaches({ revision, replicaCount: addresses.length })
-      await reconcileEndpoints(parts, addresses)
-      await restoreSystemObjects(parts)
+      // An admission webhook that rejects one of these objects must not hold up the others.
+      const results = await Promise.allSettled([
+        reconcileEndpoints(parts, addresses),
+        restoreSystemObjects(parts),
+        reconcileExtensionAuthentication(parts, authentication, replicas),
+      ])
+      for (const result of results) if (result.status === 'rejected') throw result.reason
     } catch (error) {
-      parts.platform.log.warn('failed to update the identity Lease or the kubernetes Service', {
+      parts.platform.log.warn('failed to update the identity Lease or a system object', {
         error: messageOf(error),
       })
     }
@@ -99,6 +106,7 @@ async function renew(parts: Parts): Promise<void> {
       annotations: {
         [addressAnnotation]: `${advertiseAddress.host}:${advertiseAddress.port}`,
         [fencingAnnotation]: 'true',
+...authenticationClaims(parts),
       },
     },
     spec: {
@@ -123,6 +131,7 @@ async function liveReplicas(
   renewals: Renewals,
 ): Promise<{
   readonly addresses: readonly Address[]
+  readonly replicas: readonly KubeObject[]
   readonly revision: number
   readonly canAllFence: boolean
 }> {
@@ -130,7 +139,7 @@ async function liveReplicas(
   const live = renewals.liveAmong(objects.map((stored) => stored.object()))
   const replicas = live.filter((lease) => lease.metadata.labels?.[identityLabel] === 'kube-apiserver')
   const canAllFence = replicas.every(({ metadata }) => metadata.annotations?.[fencingAnnotation] === 'true')
-  return { addresses: addressesOf(live), revision, canAllFence }
+  return { addresses: addressesOf(live), replicas, revision, canAllFence }
 }
 
 /**

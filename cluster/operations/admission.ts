@@ -10,10 +10,9 @@ import type { ManagedCluster } from './managed-cluster.ts'
 import type { OperationRequest } from '../supervisor/operation-requests.ts'
 import { nodeIdOf } from '../definition/node-identity.ts'
 import { admitReset } from './reset/reset.ts'
-import { admitRotation } from './rotation/rotation.ts'
 
 export interface ChangeRequest {
-  readonly operation: Exclude<OperationRequest['operation'], 'recover'>
+  readonly operation: Exclude<OperationRequest['operation'], 'recover' | 'rotate'>
   readonly target: string
   readonly isForced: boolean
 }
@@ -21,7 +20,6 @@ export interface ChangeRequest {
 /** A repeated command gets the entry of its unfinished change. @throws CliError */
 export async function admit(managed: ManagedCluster, request: ChangeRequest): Promise<Entry<Change>> {
   const { operation, isForced } = withMachines(managed, request)
-  if (operation === 'rotate') return admitRotation(managed, request.target)
   if (operation === 'reset') return newEntry(await admitReset(managed, request.target))
   const target = nodeIdOf(managed.cluster, request.target)
   for (const { intent, ...progress } of managed.journal.entries()) {
@@ -38,7 +36,7 @@ export async function admit(managed: ManagedCluster, request: ChangeRequest): Pr
 /** With several machines, a member or node comes and goes with its machine. */
 function withMachines({ cluster }: ManagedCluster, request: ChangeRequest): ChangeRequest {
   const { operation } = request
-  if (cluster.machine === undefined || ['member replace', 'reset', 'rotate'].includes(operation))
+  if (cluster.machine === undefined || ['member replace', 'reset'].includes(operation))
     return request
   if (operation.endsWith('remove')) return { ...request, operation: 'machine remove' }
   const role: MachineRole = operation === 'member add' ? 'control-plane' : 'worker'

@@ -17,7 +17,7 @@ import { operationNames, operationTimeoutMs } from '../supervisor/operation-requ
 import { rebuildOperation } from './rebuild/rebuild.ts'
 import { recoverStore } from './rebuild/recovery.ts'
 import { resetOperation } from './reset/reset.ts'
-import { rotationOperation } from './rotation/rotation.ts'
+import { rotateKeys, rotationOperation } from './rotation/rotation.ts'
 import { asCliError, type Attempt, runOperation, undoOperation } from './runner.ts'
 import { defaultStepTimeoutMs } from './step.ts'
 import { openStoreLock } from './store-lock.ts'
@@ -40,6 +40,7 @@ export async function runRequest(managed: ManagedCluster, request: unknown): Pro
       const attempt = { platform, dir, signal, timeoutMs }
       await settleLocalOperations(managed, attempt)
       if (operation === 'recover') return recoverStore(managed, attempt, target)
+      if (operation === 'rotate') return outcomeOf(managed, await rotateKeys(managed, attempt, target))
       // A new reset would discard the copy of the backup that an unfinished one needs.
       for (const { intent, ...progress } of managed.journal.entries())
         if (operation === 'reset' && intent.kind === 'reset')

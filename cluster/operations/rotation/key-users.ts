@@ -48,20 +48,35 @@ export async function findUnsignedSecret(api: ApiClient): Promise<string | undef
   return found && `Secret ${keyOf(found)}`
 }
 
-export async function findStaleRootCa(
-  api: ApiClient,
-  isCurrent: (bundle: string) => boolean,
-): Promise<string | undefined> {
-  const { items } = await listAll(api.resource(configMaps), {
-    fieldSelector: 'metadata.name=kube-root-ca.crt',
-  })
+/** A copy of a CA file that the control plane keeps up to date. */
+export interface PublishedBundle {
+  readonly ca: 'ca' | 'front-proxy-ca'
+  /** Its kind, namespace and name. */
+  readonly object: string
+  readonly bundle: string
+}
+
+export async function listPublishedBundles(api: ApiClient): Promise<readonly PublishedBundle[]> {
+  const named = async (name: string, namespace?: string) =>
+    (await listAll(api.resource(configMaps, namespace), { fieldSelector: `metadata.name=${name}` })).items
+  const found: PublishedBundle[] = []
+  const add = (ca: PublishedBundle['ca'], object: string, bundle: string | undefined): void => {
+    if (bundle !== undefined) found.push({ ca, object, bundle })
+  }
   // Nothing is published in a namespace that is being deleted.
   const active = await listAll(api.resource(namespaces), { fieldSelector: 'status.phase=Active' })
-  const names = new Set(active.items.map(({ metadata }) => metadata.name))
-  const found = items.find(
-    ({ metadata, data }) => names.has(metadata.namespace ?? '') && !isCurrent(data?.['ca.crt'] ?? ''),
-  )
-  return found && `ConfigMap ${keyOf(found)}`
+  const names = new Set<string | undefined>(active.items.map(({ metadata }) => metadata.name))
+  for (const map of await named('kube-root-ca.crt'))
+    if (names.has(map.metadata.namespace)) add('ca', `ConfigMap ${keyOf(map)}`, map.data?.['ca.crt'] ?? '')
+  for (const map of await named('extension-apiserver-authentication', 'kube-system')) {
+    add('ca', `ConfigMap ${keyOf(map)}`, map.data?.['client-ca-file'])
+    add('front-proxy-ca', `ConfigMap ${keyOf(map)}`, map.data?.['requestheader-client-ca-file'])
+  }
+  for (const secret of await tokenSecrets(api)) {
+    const encoded = secret.data?.['ca.crt']
+    if (encoded && !secret.immutable) add('ca', `Secret ${keyOf(secret)}`, atob(encoded))
+  }
+  return found
 }
 
 async function tokenSecrets(api: ApiClient): Promise<readonly Secret[]> {

@@ -51,10 +51,13 @@ const usersOf: Readonly<Record<RotationSubject, readonly ProcessKind[]>> = {
   machines: [],
 }
 
-/** Members reload their files, and restart only to close old connections. */
-function restartsIn(stage: RotationStage, kind: ProcessKind): boolean {
-  if (stage === 'drop' || kind === 'store') return stage === 'drop'
-  return (kind === 'kubelet') === (stage === 'publish' || stage === 'renew')
+/** Store members reload their files, so they restart only at the end, to close old connections. */
+const restartedIn: Readonly<Record<RotationStage, readonly ProcessKind[]>> = {
+  trust: ['apiserver', 'controller-manager', 'scheduler', 'front', 'proxy'],
+  publish: ['kubelet'],
+  issue: ['apiserver', 'controller-manager', 'scheduler', 'front', 'proxy'],
+  renew: ['kubelet'],
+  drop: ['store', 'apiserver', 'controller-manager', 'scheduler', 'front', 'kubelet', 'proxy'],
 }
 
 export function planRotation(facts: RotationFacts, intent: Rotation, progress: Progress): Next {
@@ -67,7 +70,7 @@ export function planRotation(facts: RotationFacts, intent: Rotation, progress: P
   const current = announced ?? (isUnfinished(own) ? own : undefined)
   if (current === undefined) {
     const hasTakenPart = own?.id === intent.id || progress.completed.some((name) => name.includes('(drop, '))
-    return hasTakenPart ? undefined : planMove(facts, { ...intent, stage: 'trust' })
+    return hasTakenPart ? planObjects(facts) : planMove(facts, { ...intent, stage: 'trust' })
   }
   // A recovery has forgotten the announcement.
   if (cluster.registry && announced === undefined) return planMove(facts, current)
@@ -101,7 +104,7 @@ function installStep(goal: RotationGoal): RotationStep {
 }
 
 /** What must be true of the whole cluster before it leaves a stage that every machine has finished. */
-function planExit({ staleObject }: RotationFacts, goal: RotationGoal, progress: Progress): Next {
+function planExit(facts: RotationFacts, goal: RotationGoal, progress: Progress): Next {
   const { subjects, stage } = goal
   const step = (kind: 'sign-secrets' | 'pause', name: string) =>
     subjects.includes('service-account')
@@ -110,8 +113,12 @@ function planExit({ staleObject }: RotationFacts, goal: RotationGoal, progress: 
   if (stage === 'renew') return step('pause', 'give pods a minute to read their new tokens')
   return (
     (stage === 'issue' ? step('sign-secrets', 'ask for new tokens in Secrets') : undefined) ??
-    (staleObject ? waitFor('the controllers', { found: `${staleObject} is not up to date` }) : undefined)
+    planObjects(facts)
   )
+}
+
+function planObjects({ staleObject }: RotationFacts): Wait | undefined {
+  return staleObject ? waitFor('the controllers', { found: `${staleObject} is not up to date` }) : undefined
 }
 
 function planStage(facts: RotationFacts, goal: RotationGoal, progress: Progress): Next {
@@ -125,7 +132,7 @@ function planStage(facts: RotationFacts, goal: RotationGoal, progress: Progress)
     if (next) return next
   }
   for (const { name: process, kind } of processes) {
-    if (!restartsIn(stage, kind) || !subjects.some((subject) => usersOf[subject].includes(kind))) continue
+    if (!restartedIn[stage].includes(kind) || !subjects.some((subject) => usersOf[subject].includes(kind))) continue
     const restart = once<RotationStep>(progress, {
       kind: 'restart',
       name: nameOf(goal, `restart ${process}`),

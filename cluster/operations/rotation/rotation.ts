@@ -4,7 +4,7 @@ import { sleep } from '../../../platform/clock.ts'
 import { toHex } from '../../../platform/hex.ts'
 import { isWorker, type Registry } from '../../definition/cluster-file.ts'
 import { digestOf, withRotation } from '../../definition/machine-list.ts'
-import { isUnfinished, type RotationGoal, rotationSubjects } from '../../definition/rotation-goal.ts'
+import { isUnfinished, type RotationGoal, type RotationSubject, rotationSubjects } from '../../definition/rotation-goal.ts'
 import type { Rotation } from '../../directory/intent.ts'
 import { type Entry, newEntry } from '../../directory/journal.ts'
 import { CliError } from '../../../component/cli-error.ts'
@@ -13,8 +13,8 @@ import { withApi } from '../../store/admin-clients.ts'
 import { version } from '../../version.ts'
 import { issueCertificates } from '../changes/change.ts'
 import type { ManagedCluster } from '../managed-cluster.ts'
-import type { Operation } from '../runner.ts'
-import { clearTokenSecrets, findStaleRootCa, findUnsignedSecret, hasPodsWithTokens } from './key-users.ts'
+import { type Attempt, type Operation, runOperation } from '../runner.ts'
+import { clearTokenSecrets, findUnsignedSecret, hasPodsWithTokens, listPublishedBundles, type PublishedBundle } from './key-users.ts'
 import {
   otherMachinesOf,
   planRotation,
@@ -26,8 +26,34 @@ import {
 /** client-go and most other clients read their token file again after a minute. */
 const tokenRereadMs = 60_000
 
-/** Continues an unfinished rotation, whatever `target` says. @throws CliError */
-export function admitRotation(managed: ManagedCluster, target: string): Entry<Rotation> {
+/** The requested rotation, an unfinished one, and one that another machine begins in between. */
+const rotationsMax = 3
+
+/**
+ * Replaces the keys that `target` names. A cluster runs one rotation at a time, so a rotation of other keys is
+ * finished first. An unfinished one of the same keys is taken as the requested one. @throws CliError
+ */
+export async function rotateKeys(managed: ManagedCluster, attempt: Attempt, target: string): Promise<Rotation> {
+  // Join tokens are signed with the key of store-ca.
+  const subjects = rotationSubjects.filter(
+    (one) => target === 'all' || one === target || (one === 'store-ca' && target === 'machines'),
+  )
+  if (subjects.length === 0) throw new CliError({ code: 'E_USAGE', message: `unknown key "${target}"` })
+  for (let count = 0; count < rotationsMax; count += 1) {
+    const entry = admitRotation(managed, subjects)
+    await runOperation(attempt, entry, rotationOperation(managed, entry.intent, attempt.signal))
+    const finished = defined(readRotation(managed.platform.files, managed.dir), 'the rotation')
+    if (finished.subjects.join() === subjects.join()) return { kind: 'rotation', id: finished.id, subjects }
+  }
+  throw new CliError({
+    code: 'E_OPERATION',
+    message: `did not replace ${subjects.join(', ')}`,
+    found: 'other machines kept starting rotations of other keys; run the command again when they have finished',
+  })
+}
+
+/** Returns the unfinished rotation if there is one, and otherwise a new one of `wanted`. @throws CliError */
+function admitRotation(managed: ManagedCluster, wanted: readonly RotationSubject[]): Entry<Rotation> {
   const { platform, dir, cluster, supervisor, journal } = managed
   const refusal = (found: string, fixes: CliError['fixes']) =>
     new CliError({ code: 'E_OPERATION', message: 'cannot rotate the keys', found, fixes })
@@ -50,10 +76,7 @@ export function admitRotation(managed: ManagedCluster, target: string): Entry<Ro
     if (intent.kind === 'rotation') return { intent, ...progress }
   const local = readRotation(platform.files, dir)
   const unfinished = cluster.registry?.rotation ?? (isUnfinished(local) ? local : undefined)
-  // Join tokens are signed with the key of store-ca.
-  const isWanted = (one: string) =>
-    target === 'all' || one === target || (one === 'store-ca' && target === 'machines')
-  const { id = toHex(platform.crypto.randomBytes(4)), subjects = rotationSubjects.filter(isWanted) } =
+  const { id = toHex(platform.crypto.randomBytes(4)), subjects = wanted } =
     unfinished ?? {}
   return { ...newEntry<Rotation>({ kind: 'rotation', id, subjects }), isCommitted: unfinished !== undefined }
 }
@@ -104,17 +127,6 @@ async function observe(managed: ManagedCluster, timeoutMs: number): Promise<Rota
   const own = readRotation(platform.files, dir)
   const isBetweenStages = !isWorker(managed.cluster) && own?.isDone !== false
   if (isBetweenStages) await supervisor.remote?.changeRegistry((registry) => registry, timeoutMs)
-  const ca = own?.roots.find(({ name }) => name === 'ca')
-  const findStale = async (): Promise<string | undefined> => {
-    if (own?.stage === 'issue' && own.subjects.includes('service-account'))
-      return withApi(platform, managed, findUnsignedSecret)
-    if (own?.stage !== 'trust' || ca === undefined) return undefined
-    const { publicKeyIn } = platform.x509
-    const isNew = (entry: string) => publicKeyIn(entry) === publicKeyIn(ca.privateKey)
-    return withApi(platform, managed, (api) =>
-      findStaleRootCa(api, (bundle) => entriesOf(bundle).some(isNew)),
-    )
-  }
   const [processes, remote] = [await supervisor.observe(), supervisor.remote?.state()]
   return {
     own,
@@ -123,8 +135,23 @@ async function observe(managed: ManagedCluster, timeoutMs: number): Promise<Rota
     status: await supervisor.status([...processes, ...(remote?.observations ?? [])]),
     others: remote?.rotations ?? {},
     reachable: supervisor.remote?.reachable() ?? [],
-    staleObject: isBetweenStages ? await findStale() : undefined,
+    staleObject: isBetweenStages && own ? await findStaleObject(managed, own) : undefined,
   }
+}
+
+/** A new CA must be published before it is used, and the old one must be gone before the rotation ends. */
+async function findStaleObject(managed: ManagedCluster, { stage, subjects }: RotationGoal): Promise<string | undefined> {
+  const { platform, paths } = managed
+  if (stage === 'issue' && subjects.includes('service-account')) return withApi(platform, managed, findUnsignedSecret)
+  if (stage !== 'trust' && stage !== 'drop') return undefined
+  if (!subjects.includes('ca') && !subjects.includes('front-proxy-ca')) return undefined
+  const keysIn = (bundle: string) => entriesOf(bundle).map((entry) => platform.x509.publicKeyIn(entry))
+  const isStale = ({ ca, bundle }: PublishedBundle): boolean => {
+    const [published, trusted] = [keysIn(bundle), keysIn(platform.files.readText(`${paths.pki}/${ca}.crt`))]
+    return stage === 'trust' ? trusted.some((key) => !published.includes(key)) : published.some((key) => !trusted.includes(key))
+  }
+  const bundles = await withApi(platform, managed, listPublishedBundles)
+  return bundles.find((one) => subjects.includes(one.ca) && isStale(one))?.object
 }
 
 async function install(managed: ManagedCluster, goal: RotationGoal): Promise<void> {
@@ -150,6 +177,7 @@ async function obtainRoots(managed: ManagedCluster, goal: RotationGoal): Promise
     const roots = await supervisor.remote?.forward<readonly NewRoot[]>(peer, '/rotation', { id: goal.id })
     if (roots?.length) return roots
   }
-  // It is the first machine's turn. Had the keys been used, every control-plane machine would have them.
+  // No other machine has the new keys, so this one creates them. That is safe even if a machine that was lost
+  // had created others: nothing is signed with new keys until every control-plane machine has them.
   return createRoots(platform.x509, cluster.name, goal)
 }
