@@ -72,10 +72,10 @@ export interface ApiserverConfig {
   readonly bindAddresses: readonly Address[]
   /** The address published as an endpoint of the `kubernetes` Service. */
   readonly advertiseAddress: Address
+  /** Published in place of `advertiseAddress`, to which the network must translate it. */
+  readonly advertiseAlias?: Address | undefined
   /** The serving certificate and the client CA. */
   readonly tls: TlsIdentity
-  /** The client CA in PEM, as published to pods in `kube-root-ca.crt`. */
-  readonly clientCa: string
   readonly store: StoreClient
   /** The keys of ServiceAccount tokens, or the Unix socket of a service that holds them. */
   readonly serviceAccountKey: ServiceAccountKey | { readonly signerSocket: string }

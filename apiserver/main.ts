@@ -42,7 +42,7 @@ import {
 } from '../component/feature-flags.ts'
 import { liveIdentity } from '../component/live-identity.ts'
 import { readAccountKeys, checkAccountKeyFlags, type AccountKeyFlags } from './startup/account-key-flags.ts'
-import { addNetworkFlags, bindHostsOf, type NetworkFlags } from './startup/network-flags.ts'
+import { addNetworkFlags, bindHostsOf, parseAlias, type NetworkFlags } from './startup/network-flags.ts'
 import { defaultApiserverName } from '../component/replica-names.ts'
 import { addRevokedGroupsFlag, revokedGroupsOf } from './startup/revoked-groups.ts'
 import { runComponent, startError } from '../component/run-component.ts'
@@ -161,6 +161,11 @@ function addAddressFlags(command: Command): Command {
     )
     .option('--secure-port <port>', 'HTTPS port', parsePort, 6443)
     .option('--advertise-address <ip>', 'address advertised to the cluster (default: the first bind address)')
+    .option(
+      '--advertise-alias <ip:port>',
+      'endpoint to publish instead, which NAT sends to this apiserver',
+      parseAlias,
+    )
 }
 
 function readEncryption(path: string | undefined): readonly EncryptionRule[] | undefined {
@@ -258,8 +263,8 @@ export function configOf(
     runtimeConfig: flags.runtimeConfig,
     bindAddresses,
     advertiseAddress: { host: advertised, port: flags.securePort },
+    advertiseAlias: flags.advertiseAlias,
     tls: liveIdentity(platform, { ...servingFiles(flags), ca: flags.clientCaFile }),
-    clientCa: credentials.tls.certificateAuthority,
     store: openStore(platform, flags, credentials.storeTls),
     serviceAccountKey: credentials.serviceAccountKey,
     serviceAccountIssuer: flags.serviceAccountIssuer,

@@ -73,7 +73,6 @@ async function started() {
     bindAddresses: [{ host: '127.0.0.1', port: 0 }],
     advertiseAddress: { host: '10.0.0.1', port: 6443 },
     tls,
-    clientCa: ca.certificate,
     store: new MemoryStore(),
     serviceAccountKey: { privateKey: key.privateKey, publicKeys: [key.publicKey] },
     serviceAccountIssuer: 'https://kubernetes.default.svc',

@@ -93,7 +93,6 @@ export class ServerWorld {
       bindAddresses: [{ host: name, port: 6443 }],
       advertiseAddress: { host: `10.0.0.${name.slice(1)}`, port: 6443 },
       tls: this.#simulation.identity(ca, `apiserver ${name}`),
-      clientCa: ca,
       store: this.store,
       serviceAccountKey: { privateKey: key.privateKey, publicKeys: [key.publicKey] },
       serviceAccountIssuer: 'https://kubernetes.default.svc',

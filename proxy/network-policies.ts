@@ -4,6 +4,7 @@
 import { namespaces } from '../api/core/namespace.ts'
 import { nodes } from '../api/core/node.ts'
 import { pods } from '../api/core/pod.ts'
+import { apiserversIn } from '../api/discovery/apiserver-aliases.ts'
 import { endpointSlices } from '../api/discovery/endpoint-slice.ts'
 import type { IpFamily } from '../api/meta/ip-address.ts'
 import { networkPolicies } from '../api/networking/network-policy.ts'
@@ -191,11 +192,7 @@ class PolicyWorker {
       ),
       nodeName,
       apiBalancerPort: this.#config.apiBalancerPort,
-      apiservers: (this.#watches?.api.list() ?? []).flatMap(({ endpoints, ports = [] }) =>
-        (endpoints ?? [])
-          .flatMap(({ addresses }) => addresses)
-          .flatMap((address) => ports.map(({ port = 0 }) => ({ address, protocol: 'TCP', port }))),
-      ),
+      apiservers: (this.#watches?.api.list() ?? []).flatMap(apiserversIn),
     })
     const localPods = found.filter((pod) => pod.nodeName === nodeName).flatMap(({ addresses }) => addresses)
     const spec = this.#node.get(undefined, nodeName)?.spec

@@ -33,7 +33,10 @@ const facts = {
     ['other', { team: 'b' }],
   ]),
   nodeName: 'n1',
-  apiservers: [{ address: '10.0.0.1', protocol: 'TCP', port: 6444 }],
+  apiservers: [
+    { published: { host: '10.0.0.1', port: 6444 }, target: { host: '10.0.0.1', port: 6444 } },
+    { published: { host: '10.0.0.2', port: 6444 }, target: { host: '10.0.0.1', port: 6445 } },
+  ],
   apiBalancerPort: 7000,
 }
 
@@ -67,6 +70,18 @@ void t.test('egress to port 6443 reaches the apiservers on their own ports', asy
   t.match(rulesFor(6443), '10.0.0.1 . tcp . 6444')
   for (const port of [6443, 6444]) t.match(rulesFor(port), '10.0.0.1 . tcp . 7000', 'and their load balancer')
   t.notMatch(rulesFor(443), /6444|7000/)
+})
+
+void t.test('a policy can name an apiserver by its alias or by its own address', async (t) => {
+  const opened = (cidr: string, port: number, except: string[] = []) => {
+    const egress = [{ to: [{ ipBlock: { cidr, except } }], ports: [{ port }] }]
+    const rules = rulesOf(policyOf('api', { podSelector: {}, policyTypes: ['Egress'], egress }))
+    return rules.join().match(/(?<=10\.0\.0\.1 \. tcp \. )\d+/g) ?? []
+  }
+  t.same(opened('10.0.0.2/32', 6444), ['6445', '7000'])
+  t.same(opened('10.0.0.1/32', 6445), ['6445', '7000'])
+  t.same(opened('10.0.0.3/32', 6444), [])
+  t.same(opened('0.0.0.0/0', 6444, ['10.0.0.1/32']), [], 'an exception for the host also covers its aliases')
 })
 
 void t.test('a policy without rules isolates the local pods that it selects', async (t) => {

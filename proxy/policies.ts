@@ -5,6 +5,8 @@
  * A pod that no policy selects is not isolated. Policies are additive. hostNetwork pods are neither isolated
  * nor matched by selectors, because they have the node's address. Source: networking.k8s.io/v1 NetworkPolicy.
  */
+import type { ApiserverEndpoint } from '../api/discovery/apiserver-aliases.ts'
+import { isInBlock, parseIpAddress, parseIpBlock } from '../api/meta/ip-address.ts'
 import { matchesLabels, type Selector, tryLabelSelectorFrom } from '../api/meta/selector.ts'
 import type { LabelSelector, NetworkPolicy, NetworkPolicyPeer, NetworkPolicyPort, Pod } from '../api/types.ts'
 
@@ -26,7 +28,7 @@ export interface PolicyInput {
   readonly namespaces: ReadonlyMap<string, Readonly<Record<string, string>>>
   readonly nodeName: string
   /** The endpoints of the `kubernetes` Service. */
-  readonly apiservers?: readonly NamedPort[]
+  readonly apiservers?: readonly ApiserverEndpoint[]
   /** See `api-balancer.ts`. */
   readonly apiBalancerPort?: number | undefined
 }
@@ -125,11 +127,12 @@ function resolvePolicy(
     direction === 'ingress'
       ? (spec?.ingress ?? []).map(({ from, ports }) => ({ peers: from, ports }))
       : (spec?.egress ?? []).map(({ to, ports }) => ({ peers: to, ports }))
+  const allowRules = rules.map((rule) => allowRuleOf({ facts, namespace, selected, direction, ...rule }))
   return {
     policy: `${namespace}/${metadata.name}`,
     direction,
     pods: addressesOf(selected),
-    allowRules: rules.map((rule) => allowRuleOf({ facts, namespace, selected, direction, ...rule })),
+    allowRules: [...allowRules, ...(direction === 'egress' ? apiRulesOf(facts, allowRules) : [])],
   }
 }
 
@@ -147,10 +150,7 @@ function allowRuleOf(rule: {
   // A named port refers to the destination pod.
   const destinations = direction === 'ingress' ? selected : peers.length === 0 ? facts.pods : pods
   const ranges = ports.flatMap(rangeOf)
-  const named = [
-    ...ports.flatMap((port) => namedPorts(port, destinations)),
-    ...(direction === 'egress' ? apiPortsOf(facts, ranges) : []),
-  ]
+  const named = ports.flatMap((port) => namedPorts(port, destinations))
   return {
     peers:
       peers.length === 0
@@ -165,17 +165,44 @@ function allowRuleOf(rule: {
   }
 }
 
-/** A rule that allows the usual port or an apiserver's own also allows the load balancer on that host. */
-function apiPortsOf(
+/**
+ * Policies see a packet after its translation. So a rule that allows an apiserver, at its own address or its
+ * alias, must allow where such packets go: the apiserver's own port, and the load balancer on its host.
+ */
+function apiRulesOf(
   { apiservers = [], apiBalancerPort }: PolicyInput,
-  ranges: readonly PortRange[],
-): readonly NamedPort[] {
-  const allows = (port: number): boolean =>
-    ranges.some(({ protocol, first, last }) => protocol === 'TCP' && first <= port && port <= last)
-  const allowed = apiservers.filter(({ port }) => allows(usualApiPort) || allows(port))
-  if (apiBalancerPort === undefined) return allowed
-  const hosts = new Set(allowed.map(({ address }) => address))
-  return [...allowed, ...[...hosts].map((address) => ({ address, protocol: 'TCP', port: apiBalancerPort }))]
+  rules: readonly AllowRule[],
+): readonly AllowRule[] {
+  const isAllowed = ({ published, target }: ApiserverEndpoint): boolean =>
+    rules.some(
+      (rule) =>
+        allowsHost(rule, [published.host, target.host]) &&
+        [published.port, target.port, usualApiPort].some((port) => allowsPort(rule, port)),
+    )
+  const named = apiservers.filter(isAllowed).flatMap(({ target }) =>
+    [target.port, apiBalancerPort ?? target.port].map((port) => ({
+      address: target.host,
+      protocol: 'TCP',
+      port,
+    })),
+  )
+  return named.length === 0 ? [] : [{ peers: undefined, ports: { ranges: [], named } }]
+}
+
+/** An exception for any address of the host excludes it, so an alias is no way around one. */
+function allowsHost({ peers }: AllowRule, addresses: readonly string[]): boolean {
+  const contains = (cidr: string): boolean => {
+    const block = parseIpBlock(cidr)
+    return addresses.map(parseIpAddress).some((address) => block && address && isInBlock(block, address))
+  }
+  return peers?.blocks.some(({ cidr, except }) => contains(cidr) && !except.some(contains)) ?? true
+}
+
+function allowsPort({ ports }: AllowRule, port: number): boolean {
+  return (
+    ports?.ranges.some(({ protocol, first, last }) => protocol === 'TCP' && first <= port && port <= last) ??
+    true
+  )
 }
 
 function podsOf(

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { aliasTargetOf } from '../../api/discovery/apiserver-aliases.ts'
 import { fieldOf, trusted } from '../../api/meta/json.ts'
 import { formatMicroTime } from '../../platform/clock.ts'
 import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
@@ -115,7 +116,25 @@ void t.test('a new cluster has a default StorageClass, which is not recreated af
   await world.close()
 })
 
-void t.test('replicas on one host get a slice per port', (t) => {
+void t.test('replicas on one host share a subset and a slice through aliases', async (t) => {
+  const target = { host: '10.0.0.1', port: 6444 }
+  const world = await worldOf().start('a1')
+  await world.start('a2', { advertiseAddress: target, advertiseAlias: { host: '10.0.0.2', port: 6443 } })
+  await world.world.run(11_000)
+  t.same((await world.call('GET', '/api/v1/namespaces/default/endpoints/kubernetes')).json['subsets'], [
+    {
+      addresses: [{ ip: '10.0.0.1' }, { ip: '10.0.0.2' }],
+      ports: [{ name: 'https', port: 6443, protocol: 'TCP' }],
+    },
+  ])
+  t.same(
+    aliasTargetOf(trusted((await world.call('GET', `${slicePath}/kubernetes`)).json), '10.0.0.2'),
+    target,
+  )
+  await world.close()
+})
+
+void t.test('without aliases, replicas on one host get a slice per port', (t) => {
   const lease = (address: string, renewTime: string) => ({
     apiVersion: 'coordination.k8s.io/v1',
     kind: 'Lease',
@@ -130,10 +149,13 @@ void t.test('replicas on one host get a slice per port', (t) => {
     lease('10.0.0.9:6443', '2026-01-01T00:00:10.000000Z'),
   ]
   const alive = addressesOf(renewals.liveAmong(leases))
-  t.same(alive, [
-    { host: '10.0.0.1', port: 6443 },
-    { host: '10.0.0.1', port: 6444 },
-  ])
+  t.same(
+    alive.map(({ published }) => published),
+    [
+      { host: '10.0.0.1', port: 6443 },
+      { host: '10.0.0.1', port: 6444 },
+    ],
+  )
   t.same(
     sliceObjects(alive).map((slice) => slice.metadata.name),
     ['kubernetes', 'kubernetes-6444'],

@@ -158,7 +158,7 @@ function kubernetesService(parts: Parts): Named<KubeObject> {
           name: 'https',
           protocol: 'TCP',
           port: 443,
-          targetPort: parts.config.advertiseAddress.port,
+          targetPort: (parts.config.advertiseAlias ?? parts.config.advertiseAddress).port,
         },
       ],
     },

@@ -100,7 +100,9 @@ function entriesOf(key: string, text: unknown): readonly string[] {
   if (typeof text !== 'string') return []
   // A CA file can also hold comments or a private key. Simulated CAs are plain names.
   if (isBundle(key))
-    return text.match(text.includes('-----') ? /-+BEGIN CERTIFICATE-+[^-]+-+END CERTIFICATE-----/g : /.+/g) ?? []
+    return (
+      text.match(text.includes('-----') ? /-+BEGIN CERTIFICATE-+[^-]+-+END CERTIFICATE-----/g : /.+/g) ?? []
+    )
   try {
     const list: unknown = JSON.parse(text)
     return isArray(list) ? list.map(String) : []

@@ -9,6 +9,7 @@ import { untilAborted } from '../../platform/signals.ts'
 import { addressProblem } from '../subresources/proxyable-address.ts'
 import { leases } from '../../api/coordination/lease.ts'
 import { endpoints } from '../../api/core/endpoints.ts'
+import { type ApiserverEndpoint, withAliases } from '../../api/discovery/apiserver-aliases.ts'
 import { endpointSlices } from '../../api/discovery/endpoint-slice.ts'
 import { anyKind } from '../../api/meta/kind-definition.ts'
 import { fieldOf } from '../../api/meta/json.ts'
@@ -27,12 +28,17 @@ import { cacheWarmer } from '../cacher/warm-up.ts'
 import type { Parts } from '../parts.ts'
 import { collectionPrefix } from '../storage/keys.ts'
 import { restoreSystemObjects } from './bootstrap.ts'
-import { authenticationClaims, readExtensionAuthentication, reconcileExtensionAuthentication } from './extension-authentication.ts'
+import {
+  authenticationClaims,
+  readExtensionAuthentication,
+  reconcileExtensionAuthentication,
+} from './extension-authentication.ts'
 import { deleteIfPresent, ensureObject } from './writer.ts'
 
 const namespace = 'kube-system'
 const identityLabel = 'apiserver.kubernetes.io/identity'
 const addressAnnotation = 'apiserver.skedia.dev/advertise-address'
+const aliasAnnotation = 'apiserver.skedia.dev/advertise-alias'
 const fencingAnnotation = 'apiserver.skedia.dev/fences-leaders'
 const renewMs = 10_000
 /** An unresponsive store must not block shutdown. */
@@ -95,7 +101,7 @@ function leaseName(parts: Parts): string {
 }
 
 async function renew(parts: Parts): Promise<void> {
-  const { advertiseAddress } = parts.config
+  const { advertiseAddress, advertiseAlias } = parts.config
   const fresh = {
     apiVersion: 'coordination.k8s.io/v1',
     kind: 'Lease',
@@ -105,8 +111,9 @@ async function renew(parts: Parts): Promise<void> {
       labels: { [identityLabel]: 'kube-apiserver', 'kubernetes.io/hostname': parts.config.name },
       annotations: {
         [addressAnnotation]: `${advertiseAddress.host}:${advertiseAddress.port}`,
+        ...(advertiseAlias && { [aliasAnnotation]: `${advertiseAlias.host}:${advertiseAlias.port}` }),
         [fencingAnnotation]: 'true',
-...authenticationClaims(parts),
+        ...authenticationClaims(parts),
       },
     },
     spec: {
@@ -130,7 +137,7 @@ async function liveReplicas(
   parts: Parts,
   renewals: Renewals,
 ): Promise<{
-  readonly addresses: readonly Address[]
+  readonly addresses: readonly ApiserverEndpoint[]
   readonly replicas: readonly KubeObject[]
   readonly revision: number
   readonly canAllFence: boolean
@@ -174,9 +181,9 @@ export class Renewals {
   }
 }
 
-async function reconcileEndpoints(parts: Parts, addresses: readonly Address[]): Promise<void> {
+async function reconcileEndpoints(parts: Parts, addresses: readonly ApiserverEndpoint[]): Promise<void> {
   // Skip loopback addresses: pods cannot reach them, and endpoint validation rejects them.
-  const alive = addresses.filter(({ host }) => addressProblem(host) === undefined)
+  const alive = addresses.filter(({ published }) => addressProblem(published.host) === undefined)
   if (alive.length === 0) return
   await reconcileSlices(parts, alive)
   const legacy = endpointsObject(alive)
@@ -187,26 +194,30 @@ async function reconcileEndpoints(parts: Parts, addresses: readonly Address[]): 
 }
 
 /** Returns the addresses in the Leases of replicas, sorted by host and port. */
-export function addressesOf(leaseObjects: readonly KubeObject[]): readonly Address[] {
-  const found = leaseObjects.flatMap((lease) => {
-    const text = lease.metadata.annotations?.[addressAnnotation]
-    if (text === undefined) return []
+export function addressesOf(leaseObjects: readonly KubeObject[]): readonly ApiserverEndpoint[] {
+  const parse = (text: string): Address => {
     const colon = text.lastIndexOf(':')
-    return [{ host: text.slice(0, colon), port: Number(text.slice(colon + 1)) }]
+    return { host: text.slice(0, colon), port: Number(text.slice(colon + 1)) }
+  }
+  const found = leaseObjects.flatMap(({ metadata }) => {
+    const { [addressAnnotation]: own, [aliasAnnotation]: alias } = metadata.annotations ?? {}
+    return own === undefined ? [] : [{ published: parse(alias ?? own), target: parse(own) }]
   })
-  const key = (address: Address) => `${address.host}:${String(address.port).padStart(5, '0')}`
+  const key = ({ published }: ApiserverEndpoint) =>
+    `${published.host}:${String(published.port).padStart(5, '0')}`
   return [...new Map(found.map((address) => [key(address), address]))]
     .sort(([a], [b]) => (a < b ? -1 : 1))
     .map(([, address]) => address)
 }
 
-/** A slice has one set of ports, so replicas that share a host need one slice for each port. */
-async function reconcileSlices(parts: Parts, alive: readonly Address[]): Promise<void> {
+/** A slice has one set of ports, so replicas that share a host without aliases need a slice each. */
+async function reconcileSlices(parts: Parts, alive: readonly ApiserverEndpoint[]): Promise<void> {
   const kind = anyKind(endpointSlices)
   const wanted = sliceObjects(alive)
   for (const slice of wanted)
     await ensureObject(parts, kind, slice, (current) => ({
       ...current,
+      metadata: { ...current.metadata, annotations: withAliases(current.metadata.annotations, alive) },
       endpoints: slice['endpoints'],
       ports: slice['ports'],
     }))
@@ -219,7 +230,7 @@ async function reconcileSlices(parts: Parts, alive: readonly Address[]): Promise
 }
 
 /** The slice for the lowest port is named `kubernetes`, and the others `kubernetes-<port>`. */
-export function sliceObjects(alive: readonly Address[]): readonly Named<KubeObject>[] {
+export function sliceObjects(alive: readonly ApiserverEndpoint[]): readonly Named<KubeObject>[] {
   return portsOf(alive).map((port, at) => ({
     apiVersion: 'discovery.k8s.io/v1',
     kind: 'EndpointSlice',
@@ -227,20 +238,23 @@ export function sliceObjects(alive: readonly Address[]): readonly Named<KubeObje
       name: at === 0 ? 'kubernetes' : `kubernetes-${port}`,
       namespace: 'default',
       labels: { 'kubernetes.io/service-name': 'kubernetes' },
+      annotations: withAliases({}, alive),
     },
     addressType: 'IPv4',
-    endpoints: alive
-      .filter((address) => address.port === port)
-      .map(({ host }) => ({ addresses: [host], conditions: { ready: true } })),
+    endpoints: hostsAt(port, alive).map((host) => ({ addresses: [host], conditions: { ready: true } })),
     ports: [{ name: 'https', port, protocol: 'TCP' }],
   }))
 }
 
-function portsOf(alive: readonly Address[]): readonly number[] {
-  return [...new Set(alive.map((address) => address.port))].sort((a, b) => a - b)
+function portsOf(alive: readonly ApiserverEndpoint[]): readonly number[] {
+  return [...new Set(alive.map(({ published }) => published.port))].sort((a, b) => a - b)
 }
 
-function endpointsObject(alive: readonly Address[]): Named<KubeObject> {
+function hostsAt(port: number, alive: readonly ApiserverEndpoint[]): readonly string[] {
+  return alive.flatMap(({ published }) => (published.port === port ? published.host : []))
+}
+
+function endpointsObject(alive: readonly ApiserverEndpoint[]): Named<KubeObject> {
   return {
     apiVersion: 'v1',
     kind: 'Endpoints',
@@ -253,9 +267,9 @@ function endpointsObject(alive: readonly Address[]): Named<KubeObject> {
   }
 }
 
-function subsetsOf(alive: readonly Address[]) {
+function subsetsOf(alive: readonly ApiserverEndpoint[]) {
   return portsOf(alive).map((port) => ({
-    addresses: alive.filter((address) => address.port === port).map((address) => ({ ip: address.host })),
+    addresses: hostsAt(port, alive).map((ip) => ({ ip })),
     ports: [{ name: 'https', port, protocol: 'TCP' }],
   }))
 }

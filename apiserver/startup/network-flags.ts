@@ -1,10 +1,14 @@
 /** kube-apiserver's flags for node addresses and NodePorts, and the default of `--bind-address`. */
 import { type Command, InvalidArgumentError } from 'commander'
+import { parseIpAddress } from '../../api/meta/ip-address.ts'
+import { parseAddress } from '../../component/component-flags.ts'
+import type { Address } from '../../platform/network.ts'
 import type { ApiserverConfig } from '../index.ts'
 
 export interface NetworkFlags {
   readonly bindAddress?: string
   readonly advertiseAddress?: string
+  readonly advertiseAlias?: Address
   readonly kubeletPreferredAddressTypes?: readonly string[]
   readonly serviceNodePortRange?: ApiserverConfig['nodePortRange']
 }
@@ -33,6 +37,12 @@ export function bindHostsOf({
   if (bindAddress !== undefined) return bindAddress.split(',')
   if (/^(127\.|::1$)/.test(advertiseAddress)) return [...new Set(['127.0.0.1', advertiseAddress])]
   return [advertiseAddress.includes(':') ? '::' : '0.0.0.0']
+}
+
+export function parseAlias(text: string): Address {
+  const address = parseAddress(text)
+  if (parseIpAddress(address.host)?.family === 'IPv4' && address.port > 0) return address
+  throw new InvalidArgumentError('expected an IPv4 address and a port, such as 10.0.0.2:6443.')
 }
 
 function parseAddressTypes(text: string): readonly string[] {

@@ -111,6 +111,16 @@ export function bridgeAddressOf(index: number, machineNumber = 1): string {
   return `10.${64 + index}.${machineNumber === 1 ? 0 : 1}.${machineNumber}`
 }
 
+/** The addresses under which a host publishes its apiservers after the first. The nodes' begin at 11. */
+export function apiserverAliasesOf(
+  index: number,
+  count = apiserversMax,
+): readonly { readonly number: number; readonly address: string }[] {
+  return numbers(count)
+    .slice(1)
+    .map((number) => ({ number, address: `10.${64 + index}.0.${number}` }))
+}
+
 export function firstUnused(used: readonly number[], from = 1): number {
   return used.includes(from) ? firstUnused(used, from + 1) : from
 }

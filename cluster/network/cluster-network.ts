@@ -23,10 +23,7 @@ const resyncMs = 10_000
 
 /** @throws CliError E_NETWORK_SETUP */
 export async function startClusterNetwork(
-  options: NetworkOptions & {
-    /** Another supervisor still runs the helper processes of a rootless cluster. */
-    readonly isStandby?: boolean
-  },
+  options: NetworkOptions,
   cluster: ClusterFile,
 ): Promise<RunningNetwork> {
   const { platform, shell, dir } = options
@@ -35,11 +32,10 @@ export async function startClusterNetwork(
   if (cluster.runtime.rootless) {
     // In a rootless cluster, the bridge's address already maps to the host's loopback.
     const kubeletEnv = await proxyEnvironment(shell.env, network, async ({ port }) => port)
-    if (options.isStandby) return { kubeletEnv, close: async () => {} }
     return { kubeletEnv, ...(await startRootlessNetwork(options, network, cluster.basePort)) }
   }
   await loadBridgeNetfilter(platform)
-  await ensureNodeNetwork(platform, network)
+  await ensureNodeNetwork(platform, network, cluster.basePort)
   await writeHostTable(platform, network, cluster)
   await ensureOverlay(platform, cluster)
   await ensureHostRules(platform, network, clusterPaths(dir).run)

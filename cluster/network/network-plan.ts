@@ -9,7 +9,8 @@
  * Service and NetworkPolicy rules exist only in the nodes' namespaces.
  */
 import type { ClusterFile, ClusterNetwork, NodeNetworkSpec } from '../definition/cluster-file.ts'
-import { portBlockSize } from '../definition/cluster-plan.ts'
+import { apiserverAliasesOf, portBlockSize } from '../definition/cluster-plan.ts'
+import { aliasChains } from './apiserver-aliases.ts'
 
 const nodePrefixLength = 16
 
@@ -81,6 +82,9 @@ export function nodeLines(network: ClusterNetwork, node: NodeNetworkSpec): reado
     'link set eth0 up',
     `route replace default via ${network.bridgeAddress}`,
     `route replace ${uplinkOf(network)}.2 via ${network.bridgeAddress}`,
+    ...apiserverAliasesOf(network.index).map(
+      ({ address }) => `route replace ${address} via ${network.bridgeAddress}`,
+    ),
     // Only a Service's ports are translated. Other traffic to a load balancer would loop back to the host.
     `rule add iif eth0 to ${network.balancerCidr} unreachable`,
     ...others.map((other) => `route replace ${other.podCidr} via ${other.address}`),
@@ -137,6 +141,7 @@ export function hostRules(
       type nat hook input priority 100
       ${fromBridge} ip daddr 127.0.0.1 snat to 127.0.0.1
     }`
+  const aliases = aliasChains(network, { ...cluster, target: network.bridgeAddress, from: fromBridge })
   const inside = `{ ${network.nodeCidr}, ${network.podCidr} }`
   return tableReplacement(
     hostTableOf(network),
@@ -148,7 +153,7 @@ export function hostRules(
       type filter hook forward priority mangle
       ${fromBridge} tcp flags & (syn | rst) == syn tcp option maxseg size set rt mtu
       oifname "${network.bridge}" tcp flags & (syn | rst) == syn tcp option maxseg size set rt mtu
-    }${cluster.machine ? '' : loopback}`,
+    }${cluster.machine ? '' : loopback + aliases}`,
   )
 }
 
@@ -166,14 +171,16 @@ export function firewallRules({ bridge }: ClusterNetwork): readonly string[] {
  * A node shares the host's resolv.conf but not its loopback. Queries to a stub resolver such as
  * systemd-resolved's 127.0.0.53 go to the node's DNS server instead, so that the kubelet can find registries.
  */
-export function nodeRules({ dnsAddress }: ClusterNetwork): string {
-  return tableReplacement(
+export function nodeRules(network: ClusterNetwork, basePort: number): string {
+  const { dnsAddress, bridgeAddress } = network
+  const resolver = tableReplacement(
     'stub_resolver',
     `chain output {
       type nat hook output priority -110
       ip daddr 127.0.0.0/8 meta l4proto { tcp, udp } th dport 53 dnat to ${dnsAddress}
     }`,
   )
+  return resolver + tableReplacement('apiservers', aliasChains(network, { basePort, target: bridgeAddress }))
 }
 
 /** An nft script that creates a table, or replaces it atomically. */

@@ -63,8 +63,8 @@ void t.test('two nodes reach each other and the host; afterwards nothing is left
     await removeNodeNetwork(platform, network)
   })
 
-  await ensureNodeNetwork(platform, network)
-  await ensureNodeNetwork(platform, network)
+  await ensureNodeNetwork(platform, network, 6443)
+  await ensureNodeNetwork(platform, network, 6443)
   t.pass('creating it is idempotent')
   const [one, two] = network.nodes
   if (one === undefined || two === undefined) throw new Error('no nodes were planned')

@@ -10,9 +10,13 @@ const alreadyDone = /File exists|already assigned/
 const alreadyGone = /Cannot find device|No such file or directory|No such device|Invalid argument/
 
 /** @throws CliError E_NETWORK_SETUP */
-export async function ensureNodeNetwork(platform: NetworkPlatform, network: ClusterNetwork): Promise<void> {
+export async function ensureNodeNetwork(
+  platform: NetworkPlatform,
+  network: ClusterNetwork,
+  basePort: number,
+): Promise<void> {
   await runIpBatch(platform, ['ip'], hostLines(network), alreadyDone)
-  await Promise.all(network.nodes.map((node) => configureNode(platform, network, node)))
+  await Promise.all(network.nodes.map((node) => configureNode(platform, network, node, basePort)))
 }
 
 /** Processes inside the namespaces must have exited. */
@@ -64,10 +68,11 @@ async function configureNode(
   platform: NetworkPlatform,
   network: ClusterNetwork,
   node: NodeNetworkSpec,
+  basePort: number,
 ): Promise<void> {
   const enter = ['nsenter', `--net=/run/netns/${node.namespace}`] as const
   await runIpBatch(platform, [...enter, 'ip'], nodeLines(network, node), alreadyDone)
   const sysctls = ['ipv4/ip_forward', ...(network.ipv6 ? ['ipv6/conf/all/forwarding'] : [])]
   const script = [...sysctls.map((name) => `echo 1 > /proc/sys/net/${name}`), 'nft -f -'].join(' && ')
-  await runTool(platform, [...enter, 'sh', '-c', script], { input: nodeRules(network) })
+  await runTool(platform, [...enter, 'sh', '-c', script], { input: nodeRules(network, basePort) })
 }

@@ -9,6 +9,7 @@ import type { Component, Platform } from '../../platform/platform.ts'
 import { type ClusterNetwork, clusterPaths } from '../definition/cluster-file.ts'
 import { apiserversMax, metricsRelayPortOf } from '../definition/cluster-plan.ts'
 import { v8Flags } from '../definition/memory-settings.ts'
+import { aliasChains } from './apiserver-aliases.ts'
 import { ownPortsOf, tableReplacement, uplinkOf } from './network-plan.ts'
 import { type Command, runIpBatch, runTool } from '../host/network-tools.ts'
 import { ensureNodeNetwork } from './node-network.ts'
@@ -21,6 +22,8 @@ export interface NetworkOptions {
   readonly shell: Shell
   readonly dir: string
   readonly onNote: (note: string) => void
+  /** Another supervisor still runs the helper processes of a rootless cluster. */
+  readonly isStandby?: boolean
 }
 
 /** `close` stops the two helper processes. @throws CliError E_NETWORK_SETUP */
@@ -33,11 +36,12 @@ export async function startRootlessNetwork(
   const { pid } = await ensureVirtualHost(platform, dir)
   const inside = insideVirtualHost(platform, dir)
   const uplink = uplinkOf(network)
-  await ensureNodeNetwork(inside, network)
+  await ensureNodeNetwork(inside, network, basePort)
   await runIpBatch(inside, ['ip'], uplinkLines(uplink), /busy/)
   await runTool(inside, ['sh', '-c', 'echo 1 > /proc/sys/net/ipv4/ip_forward && nft -f -'], {
     input: uplinkRules(network, uplink, basePort),
   })
+  if (options.isStandby) return { close: async () => {} }
   const { enterScript, tunnelSocket } = clusterPaths(dir)
   const skedia = [shell.nodePath, ...v8Flags('supervised'), shell.entry]
   const helpers = [
@@ -74,7 +78,8 @@ function uplinkLines(uplink: string): readonly string[] {
  * stands for both. Nodes may use every loopback port, for registries and proxies; pods only those of the
  * API and the metrics relay. Address 2 itself is `host.skedia.internal`.
  */
-function uplinkRules({ bridgeAddress, nodeCidr }: ClusterNetwork, uplink: string, basePort: number): string {
+function uplinkRules(network: ClusterNetwork, uplink: string, basePort: number): string {
+  const { bridgeAddress, nodeCidr } = network
   const toHost = `ip daddr ${bridgeAddress}`
   return tableReplacement(
     'uplink',
@@ -93,7 +98,7 @@ function uplinkRules({ bridgeAddress, nodeCidr }: ClusterNetwork, uplink: string
     chain postrouting {
       type nat hook postrouting priority srcnat
       oifname "tap0" snat to ${uplink}.100
-    }`,
+    }${aliasChains(network, { basePort, target: `${uplink}.2` })}`,
   )
 }
 

@@ -36,8 +36,7 @@ export async function admit(managed: ManagedCluster, request: ChangeRequest): Pr
 /** With several machines, a member or node comes and goes with its machine. */
 function withMachines({ cluster }: ManagedCluster, request: ChangeRequest): ChangeRequest {
   const { operation } = request
-  if (cluster.machine === undefined || ['member replace', 'reset'].includes(operation))
-    return request
+  if (cluster.machine === undefined || ['member replace', 'reset'].includes(operation)) return request
   if (operation.endsWith('remove')) return { ...request, operation: 'machine remove' }
   const role: MachineRole = operation === 'member add' ? 'control-plane' : 'worker'
   throw new CliError({

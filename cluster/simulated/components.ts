@@ -73,7 +73,6 @@ export function startSimApiserver(
     // Endpoints must be IP addresses. No simulated client uses the `kubernetes` Service.
     advertiseAddress: { host: `10.0.0.${name.slice(1)}`, port: apiPort },
     tls: simIdentity(clusterCa, `apiserver ${name}`),
-    clientCa: clusterCa,
     serviceAccountKey: { privateKey: key.privateKey, publicKeys: [key.publicKey] },
     serviceAccountIssuer: 'https://kubernetes.default.svc.cluster.local',
     kubeletClientTls: simIdentity(clusterCa, 'kube-apiserver-kubelet-client', ['system:masters']),

@@ -13,6 +13,7 @@ import {
   processesOfKind,
   type ProcessSpec,
 } from '../definition/cluster-file.ts'
+import { apiserverAliasesOf } from '../definition/cluster-plan.ts'
 import { etcdFlags } from '../store/etcd-engine.ts'
 import { mirrorNodeOf } from './host-processes.ts'
 import { subnetOf, podCidrOf } from '../definition/address-ranges.ts'
@@ -162,6 +163,7 @@ function apiserverFlags({ cluster, paths }: ArgumentsInput, spec: ProcessSpec): 
     `--bind-address=${[spec.host, !cluster.runtime.rootless && bridge, cluster.machine?.address].filter(Boolean).join(',')}`,
     `--secure-port=${portOf(spec, 'secure')}`,
     `--advertise-address=${bridge ?? spec.host}`,
+    ...aliasFlags(cluster, spec),
     ...etcdFlags(cluster.etcd ?? ownStore(cluster, pki)),
     `--client-ca-file=${pki}/ca.crt`,
     `--tls-cert-file=${pki}/apiserver.crt`,
@@ -180,6 +182,13 @@ function apiserverFlags({ cluster, paths }: ArgumentsInput, spec: ProcessSpec): 
     '--enable-bootstrap-token-auth=true',
     ...(cluster.machine ? [`--revoked-groups-file=${paths.revokedGroups}`] : []),
   ]
+}
+
+/** See `network/apiserver-aliases.ts`. */
+function aliasFlags({ network, basePort }: ClusterFile, spec: ProcessSpec): readonly string[] {
+  const aliases = network ? apiserverAliasesOf(network.index) : []
+  const alias = aliases.find(({ number }) => basePort + number === portOf(spec, 'secure'))
+  return alias ? [`--advertise-alias=${alias.address}:${basePort + 1}`] : []
 }
 
 function ownStore(cluster: ClusterFile, pki: string): EtcdEngine {

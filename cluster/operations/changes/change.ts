@@ -142,11 +142,11 @@ async function cleanNode(managed: ManagedCluster, node: string): Promise<void> {
 
 async function createNetwork({
   platform,
-  cluster: { network, runtime },
+  cluster: { network, runtime, basePort },
   dir,
 }: ManagedCluster): Promise<void> {
   if (network)
-    await ensureNodeNetwork(runtime.rootless ? insideVirtualHost(platform, dir) : platform, network)
+    await ensureNodeNetwork(runtime.rootless ? insideVirtualHost(platform, dir) : platform, network, basePort)
 }
 
 export async function issueCertificates(managed: ManagedCluster): Promise<void> {

@@ -132,7 +132,8 @@ function planStage(facts: RotationFacts, goal: RotationGoal, progress: Progress)
     if (next) return next
   }
   for (const { name: process, kind } of processes) {
-    if (!restartedIn[stage].includes(kind) || !subjects.some((subject) => usersOf[subject].includes(kind))) continue
+    if (!restartedIn[stage].includes(kind) || !subjects.some((subject) => usersOf[subject].includes(kind)))
+      continue
     const restart = once<RotationStep>(progress, {
       kind: 'restart',
       name: nameOf(goal, `restart ${process}`),

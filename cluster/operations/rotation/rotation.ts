@@ -4,7 +4,12 @@ import { sleep } from '../../../platform/clock.ts'
 import { toHex } from '../../../platform/hex.ts'
 import { isWorker, type Registry } from '../../definition/cluster-file.ts'
 import { digestOf, withRotation } from '../../definition/machine-list.ts'
-import { isUnfinished, type RotationGoal, type RotationSubject, rotationSubjects } from '../../definition/rotation-goal.ts'
+import {
+  isUnfinished,
+  type RotationGoal,
+  type RotationSubject,
+  rotationSubjects,
+} from '../../definition/rotation-goal.ts'
 import type { Rotation } from '../../directory/intent.ts'
 import { type Entry, newEntry } from '../../directory/journal.ts'
 import { CliError } from '../../../component/cli-error.ts'
@@ -14,7 +19,13 @@ import { version } from '../../version.ts'
 import { issueCertificates } from '../changes/change.ts'
 import type { ManagedCluster } from '../managed-cluster.ts'
 import { type Attempt, type Operation, runOperation } from '../runner.ts'
-import { clearTokenSecrets, findUnsignedSecret, hasPodsWithTokens, listPublishedBundles, type PublishedBundle } from './key-users.ts'
+import {
+  clearTokenSecrets,
+  findUnsignedSecret,
+  hasPodsWithTokens,
+  listPublishedBundles,
+  type PublishedBundle,
+} from './key-users.ts'
 import {
   otherMachinesOf,
   planRotation,
@@ -30,10 +41,14 @@ const tokenRereadMs = 60_000
 const rotationsMax = 3
 
 /**
- * Replaces the keys that `target` names. A cluster runs one rotation at a time, so a rotation of other keys is
- * finished first. An unfinished one of the same keys is taken as the requested one. @throws CliError
+ * Replaces the keys that `target` names. A cluster runs one rotation at a time, so a rotation of other keys
+ * is finished first. An unfinished one of the same keys is taken as the requested one. @throws CliError
  */
-export async function rotateKeys(managed: ManagedCluster, attempt: Attempt, target: string): Promise<Rotation> {
+export async function rotateKeys(
+  managed: ManagedCluster,
+  attempt: Attempt,
+  target: string,
+): Promise<Rotation> {
   // Join tokens are signed with the key of store-ca.
   const subjects = rotationSubjects.filter(
     (one) => target === 'all' || one === target || (one === 'store-ca' && target === 'machines'),
@@ -48,7 +63,8 @@ export async function rotateKeys(managed: ManagedCluster, attempt: Attempt, targ
   throw new CliError({
     code: 'E_OPERATION',
     message: `did not replace ${subjects.join(', ')}`,
-    found: 'other machines kept starting rotations of other keys; run the command again when they have finished',
+    found:
+      'other machines kept starting rotations of other keys; run the command again when they have finished',
   })
 }
 
@@ -76,8 +92,7 @@ function admitRotation(managed: ManagedCluster, wanted: readonly RotationSubject
     if (intent.kind === 'rotation') return { intent, ...progress }
   const local = readRotation(platform.files, dir)
   const unfinished = cluster.registry?.rotation ?? (isUnfinished(local) ? local : undefined)
-  const { id = toHex(platform.crypto.randomBytes(4)), subjects = wanted } =
-    unfinished ?? {}
+  const { id = toHex(platform.crypto.randomBytes(4)), subjects = wanted } = unfinished ?? {}
   return { ...newEntry<Rotation>({ kind: 'rotation', id, subjects }), isCommitted: unfinished !== undefined }
 }
 
@@ -140,15 +155,21 @@ async function observe(managed: ManagedCluster, timeoutMs: number): Promise<Rota
 }
 
 /** A new CA must be published before it is used, and the old one must be gone before the rotation ends. */
-async function findStaleObject(managed: ManagedCluster, { stage, subjects }: RotationGoal): Promise<string | undefined> {
+async function findStaleObject(
+  managed: ManagedCluster,
+  { stage, subjects }: RotationGoal,
+): Promise<string | undefined> {
   const { platform, paths } = managed
-  if (stage === 'issue' && subjects.includes('service-account')) return withApi(platform, managed, findUnsignedSecret)
+  if (stage === 'issue' && subjects.includes('service-account'))
+    return withApi(platform, managed, findUnsignedSecret)
   if (stage !== 'trust' && stage !== 'drop') return undefined
   if (!subjects.includes('ca') && !subjects.includes('front-proxy-ca')) return undefined
   const keysIn = (bundle: string) => entriesOf(bundle).map((entry) => platform.x509.publicKeyIn(entry))
   const isStale = ({ ca, bundle }: PublishedBundle): boolean => {
     const [published, trusted] = [keysIn(bundle), keysIn(platform.files.readText(`${paths.pki}/${ca}.crt`))]
-    return stage === 'trust' ? trusted.some((key) => !published.includes(key)) : published.some((key) => !trusted.includes(key))
+    return stage === 'trust'
+      ? trusted.some((key) => !published.includes(key))
+      : published.some((key) => !trusted.includes(key))
   }
   const bundles = await withApi(platform, managed, listPublishedBundles)
   return bundles.find((one) => subjects.includes(one.ca) && isStale(one))?.object

@@ -14,7 +14,7 @@ await t.test('doctor starts a container, resolves a name and sends a packet', li
 })
 
 await t.test('up runs rootless containers and states what it cannot enforce', limits, async (t) => {
-  const banner = await sh(`skedia up ${upFlags}`)
+  const banner = await sh(`skedia up ${upFlags} --apiservers 2`)
   t.match(banner, /real containers \(rootless runc\)/)
   t.match(banner, /limits are not enforced/)
   t.match(await sh('skedia status'), /limits are not enforced/)
@@ -68,6 +68,14 @@ await t.test(
     t.equal(await sh(`kubectl exec client -- sh -c '${script}'`), '0\n0\n1\n')
   },
 )
+
+await t.test('a pod reaches the second apiserver at its alias while the first is down', limits, async (t) => {
+  t.match(await sh('kubectl get endpoints kubernetes'), '10.64.0.1:6444,10.64.0.2:6444')
+  await sh('skedia kill a1 --no-measure')
+  const script = 'for to in 10.64.0.1 10.64.0.2; do nc -w 5 $to 6444 -e true 2> /dev/null; echo $?; done'
+  t.equal(await until(`kubectl exec client -- sh -c '${script}'`), '1\n0\n')
+  await sh('skedia start a1')
+})
 
 await t.test('a privileged pod with a read-only hostPath and a hostPort starts', limits, async (t) => {
   await sh(`echo '---

@@ -75,7 +75,7 @@ async function runApiserver(process: HostProcess, flag: Flag, changes: ChangeObs
   })
   changes.observe(store)
   const apiserver = await startApiserver(platform, {
-    ...{ name, store, tls, clientCa: tls.certificateAuthority, clusterDomain: 'cluster.local' },
+    ...{ name, store, tls, clusterDomain: 'cluster.local' },
     bindAddresses: flag('bind-address')
       .split(',')
       .map((host) => ({ host, port })),
