@@ -10,26 +10,17 @@ import {
 } from './index.ts'
 import { CliError } from '../component/cli-error.ts'
 import { readFlagFile } from '../component/flag-file.ts'
-import { readIdentity } from '../cluster/pki/identities.ts'
 import type { Problem } from '../component/problem.ts'
-import type { Shell } from '../cluster/host/shell.ts'
 import { openStore, readStoreTls, type StoreFlags } from './startup/store-connection.ts'
-import { createNodeFiles } from '../platform/node/files.ts'
 import type { Platform } from '../platform/platform.ts'
-import type { Subcommand } from '../cli/subcommand.ts'
-import {
-  type AccessFlags,
-  type AccessOptions,
-  addAccessFlags,
-  parsed,
-  readAccess,
-} from './startup/access-flags.ts'
+import { type AccessFlags, type AccessOptions, addAccessFlags, readAccess } from './startup/access-flags.ts'
 import { type AdmissionFlags, addAdmissionFlags, readAdmission } from './startup/admission-flags.ts'
 import {
   addComponentFlags,
   type ComponentFlags,
   parseBoolean,
   parsePort,
+  parsed,
 } from '../component/component-flags.ts'
 import {
   addFeatureFlags,
@@ -40,7 +31,7 @@ import {
   unservedVersionsOf,
   type Switches,
 } from '../component/feature-flags.ts'
-import { liveIdentity } from '../component/live-identity.ts'
+import { liveIdentity, readIdentity } from '../component/live-identity.ts'
 import { readAccountKeys, checkAccountKeyFlags, type AccountKeyFlags } from './startup/account-key-flags.ts'
 import { addNetworkFlags, bindHostsOf, parseAlias, type NetworkFlags } from './startup/network-flags.ts'
 import { defaultApiserverName } from '../component/replica-names.ts'
@@ -49,6 +40,8 @@ import { runComponent, startError } from '../component/run-component.ts'
 import { addServingFlags, readServing, type ServingFlags } from './startup/serving-flags.ts'
 import { createSideThread } from './startup/side-thread.ts'
 import { addStoreFlags, describeStore } from './startup/store-access.ts'
+import { type ComponentPlatform, parseFlags } from '../component/entry-point.ts'
+import type { Files } from '../platform/files.ts'
 
 export interface ApiserverFlags
   extends AccountKeyFlags,
@@ -90,66 +83,121 @@ export interface ApiserverFlags
   readonly encryption?: readonly EncryptionRule[] | undefined
 }
 
-export const apiserver: Subcommand = {
-  define: (command, choose) => {
-    addStoreFlags(addAddressFlags(command))
-      .requiredOption('--client-ca-file <file>', 'CA that verifies client certificates')
-      .option('--tls-cert-file <file>', 'serving certificate (default: apiserver.crt in --cert-dir)')
-      .option('--tls-private-key-file <file>', 'private key for --tls-cert-file')
-      .option('--cert-dir <dir>', 'directory for a self-signed serving certificate, if none is given')
-      .option(
-        '--kubelet-certificate-authority <file>',
-        "CA that verifies kubelets' serving certificates (default: not verified)",
-      )
-      .option(
-        '--kubelet-client-certificate <file>',
-        'client certificate for kubelets (default: the serving certificate)',
-      )
-      .option('--kubelet-client-key <file>', 'private key for --kubelet-client-certificate')
-      .option('--allow-privileged [bool]', 'allow privileged containers (default: true)', parseBoolean)
-      .option('--proxy-client-cert-file <file>', 'client certificate for aggregated API servers')
-      .option('--proxy-client-key-file <file>', 'private key for --proxy-client-cert-file')
-      .option(
-        '--service-account-key-file <file>',
-        'public key that verifies ServiceAccount tokens; repeatable',
-        collect,
-      )
-      .option('--service-account-signing-key-file <file>', 'private key that signs ServiceAccount tokens')
-      .option(
-        '--service-account-signing-endpoint <path>',
-        'Unix socket of a signer, in place of those two keys',
-      )
-      .option(
-        '--service-account-issuer <url>',
-        'issuer of ServiceAccount tokens',
-        'https://kubernetes.default.svc.cluster.local',
-      )
-      .option(
-        '--api-audiences <name,…>',
-        'token audiences that identify this API (default: the issuer)',
-        (text: string) => text.split(','),
-      )
-      .option(
-        '--service-account-extend-token-expiration [true|false]',
-        "keep pods' default tokens valid for a year",
-        parseBoolean,
-        true,
-      )
-      .option('--service-cluster-ip-range <cidr>', 'range of Service cluster IPs', '10.96.0.0/16')
-      .option('--cluster-domain <domain>', "the cluster's DNS domain", 'cluster.local')
-      .option(
-        '--runtime-config <version=bool,…>',
-        'alpha and beta API versions to enable or disable',
-        parseRuntimeConfig,
-      )
-      .option('--encryption-provider-config <file>', 'EncryptionConfiguration file for encryption at rest')
-      .addOption(new Option('--envtest-nodes <count>').argParser(Number).hideHelp())
-    addServingFlags(addAdmissionFlags(addFeatureFlags(addAccessFlags(addNetworkFlags(command)))))
-    addComponentFlags(addRevokedGroupsFlag(command)).action(() => {
-      checkAccountKeyFlags(command)
-      choose((shell) => runApiserver(shell, command.opts<ApiserverFlags>()))
-    })
-  },
+/** What an apiserver reaches besides its platform. A simulation observes the store, and has no threads. */
+interface ApiserverIo {
+  readonly openStore: typeof openStore
+  readonly createSideThread?: typeof createSideThread
+}
+
+export async function run(
+  platform: ComponentPlatform,
+  argv: readonly string[],
+  io: ApiserverIo = { openStore, createSideThread },
+): Promise<void> {
+  const { files } = platform
+  const given = parseFlags(defineFlags, argv).opts<ApiserverFlags>()
+  await ensureServingCertificate(files, given)
+  const credentials = readCredentials(files, given)
+  const { serving, ...policies } = await readPolicies(files, given)
+  const flags = {
+    ...given,
+    ...policies,
+    runtimeConfig: runtimeConfigOf(given),
+    descriptionsFile: `${platform.root}/dist/descriptions.json`,
+  }
+  return runComponent(platform, {
+    name: nameOf(flags),
+    flags,
+    start: async (platform) => {
+      if (flags.kubeletCertificateAuthority === undefined)
+        platform.log.warn("kubelets' certificates are not verified; set --kubelet-certificate-authority")
+      for (const version of unservedVersionsOf(flags))
+        platform.log.warn('--runtime-config turns on an API that Skedia does not serve', { version })
+      const side = io.createSideThread?.(flags)
+      const config: ApiserverConfig = {
+        ...configOf(platform, flags, credentials, io),
+        ...serving,
+        ...(side && { side }),
+        args: argv,
+      }
+      const running =
+        flags.envtestNodes === undefined
+          ? await startApiserver(platform, config)
+          : await (await import('./startup/envtest-additions.ts')).startWithAdditions(
+              platform,
+              config,
+              flags.envtestNodes,
+            )
+      return {
+        isReady: () => running.isReady(),
+        stall: () => running.stall(),
+        problems: () => (running.isOverloaded() ? [overloadProblem(nameOf(flags))] : []),
+        detail: () => ({ store: describeStore(flags) }),
+        close: async () => {
+          await running.close()
+          await side?.close()
+          await config.store.close()
+        },
+      }
+    },
+  })
+}
+
+export function defineFlags(command: Command): Command {
+  addStoreFlags(addAddressFlags(command))
+    .requiredOption('--client-ca-file <file>', 'CA that verifies client certificates')
+    .option('--tls-cert-file <file>', 'serving certificate (default: apiserver.crt in --cert-dir)')
+    .option('--tls-private-key-file <file>', 'private key for --tls-cert-file')
+    .option('--cert-dir <dir>', 'directory for a self-signed serving certificate, if none is given')
+    .option(
+      '--kubelet-certificate-authority <file>',
+      "CA that verifies kubelets' serving certificates (default: not verified)",
+    )
+    .option(
+      '--kubelet-client-certificate <file>',
+      'client certificate for kubelets (default: the serving certificate)',
+    )
+    .option('--kubelet-client-key <file>', 'private key for --kubelet-client-certificate')
+    .option('--allow-privileged [bool]', 'allow privileged containers (default: true)', parseBoolean)
+    .option('--proxy-client-cert-file <file>', 'client certificate for aggregated API servers')
+    .option('--proxy-client-key-file <file>', 'private key for --proxy-client-cert-file')
+    .option(
+      '--service-account-key-file <file>',
+      'public key that verifies ServiceAccount tokens; repeatable',
+      collect,
+    )
+    .option('--service-account-signing-key-file <file>', 'private key that signs ServiceAccount tokens')
+    .option(
+      '--service-account-signing-endpoint <path>',
+      'Unix socket of a signer, in place of those two keys',
+    )
+    .option(
+      '--service-account-issuer <url>',
+      'issuer of ServiceAccount tokens',
+      'https://kubernetes.default.svc.cluster.local',
+    )
+    .option(
+      '--api-audiences <name,…>',
+      'token audiences that identify this API (default: the issuer)',
+      (text: string) => text.split(','),
+    )
+    .option(
+      '--service-account-extend-token-expiration [true|false]',
+      "keep pods' default tokens valid for a year",
+      parseBoolean,
+      true,
+    )
+    .option('--service-cluster-ip-range <cidr>', 'range of Service cluster IPs', '10.96.0.0/16')
+    .option('--cluster-domain <domain>', "the cluster's DNS domain", 'cluster.local')
+    .option(
+      '--runtime-config <version=bool,…>',
+      'alpha and beta API versions to enable or disable',
+      parseRuntimeConfig,
+    )
+    .option('--encryption-provider-config <file>', 'EncryptionConfiguration file for encryption at rest')
+    .addOption(new Option('--envtest-nodes <count>').argParser(Number).hideHelp())
+  addServingFlags(addAdmissionFlags(addFeatureFlags(addAccessFlags(addNetworkFlags(command)))))
+  return addComponentFlags(addRevokedGroupsFlag(command)).hook('preAction', checkAccountKeyFlags)
 }
 
 function addAddressFlags(command: Command): Command {
@@ -168,10 +216,10 @@ function addAddressFlags(command: Command): Command {
     )
 }
 
-function readEncryption(path: string | undefined): readonly EncryptionRule[] | undefined {
+function readEncryption(files: Files, path: string | undefined): readonly EncryptionRule[] | undefined {
   if (path === undefined) return undefined
   const flag = '--encryption-provider-config'
-  const text = readFlagFile(createNodeFiles(), flag, path)
+  const text = readFlagFile(files, flag, path)
   return parsed(flag, () => parseEncryptionConfiguration(text))
 }
 
@@ -180,8 +228,7 @@ function collect(value: string, before: readonly string[] = []): readonly string
 }
 
 /** Reads the files that configure access, admission, encryption and auditing. @throws CliError */
-export async function readPolicies(given: ApiserverFlags) {
-  const files = createNodeFiles()
+export async function readPolicies(files: Files, given: ApiserverFlags) {
   return {
     access: await readAccess(files, given, given.serviceAccountIssuer),
     admission: {
@@ -190,69 +237,21 @@ export async function readPolicies(given: ApiserverFlags) {
       notReadyTolerationSeconds: given.defaultNotReadyTolerationSeconds,
       unreachableTolerationSeconds: given.defaultUnreachableTolerationSeconds,
     },
-    encryption: readEncryption(given.encryptionProviderConfig),
+    encryption: readEncryption(files, given.encryptionProviderConfig),
     serving: await readServing(files, given, featuresOf(given).minor),
   }
 }
 
-async function runApiserver(shell: Shell, given: ApiserverFlags): Promise<number> {
-  await ensureServingCertificate(given)
-  const credentials = readCredentials(given)
-  const { serving, ...policies } = await readPolicies(given)
-  const flags = {
-    ...given,
-    ...policies,
-    runtimeConfig: runtimeConfigOf(given),
-    descriptionsFile: `${shell.root}/dist/descriptions.json`,
-  }
-  return runComponent({
-    shell,
-    name: nameOf(flags),
-    flags,
-    start: async (platform) => {
-      if (flags.kubeletCertificateAuthority === undefined)
-        platform.log.warn("kubelets' certificates are not verified; set --kubelet-certificate-authority")
-      for (const version of unservedVersionsOf(flags))
-        platform.log.warn('--runtime-config turns on an API that Skedia does not serve', { version })
-      const side = createSideThread(flags)
-      const config: ApiserverConfig = {
-        ...configOf(platform, flags, credentials),
-        ...serving,
-        side,
-        args: shell.args,
-      }
-      const running =
-        flags.envtestNodes === undefined
-          ? await startApiserver(platform, config)
-          : await (await import('./startup/envtest-additions.ts')).startWithAdditions(
-              platform,
-              config,
-              flags.envtestNodes,
-            )
-      return {
-        isReady: () => running.isReady(),
-        stall: () => running.stall(),
-        problems: () => (running.isOverloaded() ? [overloadProblem(nameOf(flags))] : []),
-        detail: () => ({ store: describeStore(flags) }),
-        close: async () => {
-          await running.close()
-          await side.close()
-          await config.store.close()
-        },
-      }
-    },
-  })
-}
-
-function readDescriptions(path: string): DescriptionTable {
-  return JSON.parse(createNodeFiles().readText(path)) as DescriptionTable // unsafe: tools/descriptions.mjs writes it
+function readDescriptions(files: Files, path: string): DescriptionTable {
+  return JSON.parse(files.readText(path)) as DescriptionTable // unsafe: tools/descriptions.mjs writes it
 }
 
 /** Builds the configuration and opens a store client. */
 export function configOf(
   platform: Platform,
   flags: ApiserverFlags,
-  credentials = readCredentials(flags),
+  credentials = readCredentials(platform.files, flags),
+  io: ApiserverIo = { openStore },
 ): ApiserverConfig {
   const bindAddresses = bindHostsOf(flags).map((host) => ({ host, port: flags.securePort }))
   const advertised = flags.advertiseAddress ?? bindAddresses[0]?.host ?? '127.0.0.1'
@@ -265,7 +264,7 @@ export function configOf(
     advertiseAddress: { host: advertised, port: flags.securePort },
     advertiseAlias: flags.advertiseAlias,
     tls: liveIdentity(platform, { ...servingFiles(flags), ca: flags.clientCaFile }),
-    store: openStore(platform, flags, credentials.storeTls),
+    store: io.openStore(platform, flags, credentials.storeTls),
     serviceAccountKey: credentials.serviceAccountKey,
     serviceAccountIssuer: flags.serviceAccountIssuer,
     extendsTokenExpiration: flags.serviceAccountExtendTokenExpiration,
@@ -276,7 +275,9 @@ export function configOf(
     proxyClientTls: credentials.proxyTls,
     serviceCidr: flags.serviceClusterIpRange,
     clusterDomain: flags.clusterDomain,
-    ...(descriptionsFile === undefined ? {} : { descriptions: () => readDescriptions(descriptionsFile) }),
+    ...(descriptionsFile === undefined
+      ? {}
+      : { descriptions: () => readDescriptions(platform.files, descriptionsFile) }),
     encryption: flags.encryption,
     ...flags.access,
     authentication: {
@@ -302,9 +303,8 @@ function servingFiles(flags: ApiserverFlags): { readonly certificate: string; re
 }
 
 /** Creates a self-signed certificate in `--cert-dir` unless one exists. */
-async function ensureServingCertificate(flags: ApiserverFlags): Promise<void> {
+async function ensureServingCertificate(files: Files, flags: ApiserverFlags): Promise<void> {
   const { certificate, key } = servingFiles(flags)
-  const files = createNodeFiles()
   if (flags.certDir === undefined || (files.exists(certificate) && files.exists(key))) return
   const { createSelfSigned } = await import('../platform/node/certificates.ts')
   const pair = await createSelfSigned({
@@ -320,8 +320,7 @@ async function ensureServingCertificate(flags: ApiserverFlags): Promise<void> {
   files.write(certificate, pair.certificate)
 }
 
-function readCredentials(flags: ApiserverFlags) {
-  const files = createNodeFiles()
+function readCredentials(files: Files, flags: ApiserverFlags) {
   try {
     const serving = servingFiles(flags)
     return {
@@ -342,7 +341,7 @@ function readCredentials(flags: ApiserverFlags) {
               certificate: readFlagFile(files, '--proxy-client-cert-file', flags.proxyClientCertFile),
               privateKey: readFlagFile(files, '--proxy-client-key-file', flags.proxyClientKeyFile),
             },
-      serviceAccountKey: readAccountKeys(flags),
+      serviceAccountKey: readAccountKeys(files, flags),
     }
   } catch (error) {
     throw startError(nameOf(flags), error)

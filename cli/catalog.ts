@@ -1,5 +1,6 @@
 /** The commands of `skedia`. Each is loaded on demand, so `skedia store` never loads an apiserver. */
-import type { SubcommandEntry } from './subcommand.ts'
+import type { SubcommandEntry, Subcommand } from './subcommand.ts'
+import type { EntryPoint } from '../component/entry-point.ts'
 
 /** In the order of `skedia --help`. */
 export const catalog: readonly SubcommandEntry[] = [
@@ -217,7 +218,7 @@ export const catalog: readonly SubcommandEntry[] = [
     name: 'store',
     group: 'Single components',
     summary: "run a store member, with etcd's flags",
-    load: async () => (await import('../store/main.ts')).store,
+    load: () => component(import('../store/main.ts')),
   },
   {
     name: 'snapshot',
@@ -229,48 +230,52 @@ export const catalog: readonly SubcommandEntry[] = [
     name: 'apiserver',
     group: 'Single components',
     summary: "run an API server, with kube-apiserver's flags",
-    load: async () => (await import('../apiserver/main.ts')).apiserver,
+    load: () => component(import('../apiserver/main.ts')),
   },
   {
     name: 'controller-manager',
     group: 'Single components',
     summary: "run a controller manager, with kube-controller-manager's flags",
-    load: async () => (await import('../controllers/main.ts')).controllerManager,
+    load: () => component(import('../controllers/main.ts')),
   },
   {
     name: 'scheduler',
     group: 'Single components',
     summary: "run a scheduler, with kube-scheduler's flags",
-    load: async () => (await import('../scheduler/main.ts')).scheduler,
+    load: () => component(import('../scheduler/main.ts')),
   },
   {
     name: 'kubelet',
     group: 'Single components',
     summary: "run a node agent, with the kubelet's flags",
-    load: async () => (await import('../kubelet/main.ts')).kubelet,
+    load: () => component(import('../kubelet/main.ts')),
   },
   {
     name: 'proxy',
     group: 'Single components',
     summary: "run a Service proxy, with kube-proxy's flags",
-    load: async () => (await import('../proxy/main.ts')).proxy,
+    load: () => component(import('../proxy/main.ts')),
   },
   {
     name: 'dns',
     group: 'Single components',
     summary: 'run a cluster DNS server',
-    load: async () => (await import('../dns/main.ts')).dns,
+    load: () => component(import('../dns/main.ts')),
   },
   {
     name: 'front',
     group: 'Single components',
     summary: 'run a TCP load balancer for several apiservers',
-    load: async () => (await import('../cluster/load-balancer/main.ts')).front,
+    load: () => component(import('../cluster/load-balancer/main.ts')),
   },
   {
     name: 'tunnel',
     group: 'Single components',
     summary: 'forward connections into the network of a rootless cluster',
-    load: async () => (await import('../cluster/tunnel/main.ts')).tunnel,
+    load: () => component(import('../cluster/tunnel/main.ts')),
   },
 ]
+
+async function component(main: Promise<EntryPoint>): Promise<Subcommand> {
+  return (await import('./component-command.ts')).componentCommand(await main)
+}

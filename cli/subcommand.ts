@@ -1,4 +1,4 @@
-/** The interface of a `skedia` command. Each has one file in `commands/` or `components/`. */
+/** The interface of a `skedia` command. Each has one file in `commands/`, or is a component. */
 import type { Command } from 'commander'
 import type { Shell } from '../cluster/host/shell.ts'
 

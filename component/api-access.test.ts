@@ -1,5 +1,6 @@
 import t from 'tap'
 import { readApiAccess } from './api-access.ts'
+import { createNodeFiles } from '../platform/node/files.ts'
 
 const text = `\ufeff
 current-context: c
@@ -18,7 +19,7 @@ const forms = {
 void t.test('reads a kubeconfig in any form that kubectl accepts', async (t) => {
   const dir = t.testdir({ ...forms, pki: { 'ca.crt': 'CA' } })
   for (const name of Object.keys(forms)) {
-    const { context } = await readApiAccess({ kubeconfig: `${dir}/${name}` })
+    const { context } = await readApiAccess(createNodeFiles(), { kubeconfig: `${dir}/${name}` })
     t.has(context, { token: 'abc', tls: { certificateAuthority: 'CA' } }, name)
   }
 })

@@ -15,7 +15,6 @@ import {
 import { CliError } from './cli-error.ts'
 import { pathRelativeTo, readFlagFile } from './flag-file.ts'
 import type { Files } from '../platform/files.ts'
-import { createNodeFiles } from '../platform/node/files.ts'
 import type { Platform } from '../platform/platform.ts'
 
 /** Enough to saturate an apiserver; more would only wait in its queues. */
@@ -53,9 +52,9 @@ export interface ApiAccess {
 }
 
 /** Reads the kubeconfig and applies `--master`. @throws CliError */
-export async function readApiAccess(flags: ApiAccessFlags): Promise<ApiAccess> {
+export async function readApiAccess(files: Files, flags: ApiAccessFlags): Promise<ApiAccess> {
   try {
-    const context = await readKubeconfig(createNodeFiles(), '--kubeconfig', flags.kubeconfig)
+    const context = await readKubeconfig(files, '--kubeconfig', flags.kubeconfig)
     return { servers: flags.master ?? [context.server], context }
   } catch (error) {
     if (!(error instanceof KubeconfigError)) throw error
@@ -75,7 +74,7 @@ export async function apiClientFrom(
   flags: ApiAccessFlags,
   userAgent: string,
 ): Promise<PooledApiClient> {
-  return clientOf(platform, await readApiAccess(flags), userAgent)
+  return clientOf(platform, await readApiAccess(platform.files, flags), userAgent)
 }
 
 /** Creates a client from settings that have already been read. */

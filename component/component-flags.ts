@@ -5,6 +5,7 @@ import type { Address } from '../platform/network.ts'
 import type { LogLevel } from '../platform/node/log.ts'
 import { parseDuration } from '../platform/duration.ts'
 import { integer } from './integer-flag.ts'
+import { messageOf } from '../platform/assert.ts'
 
 export interface ComponentFlags {
   readonly healthzBindAddress?: Address
@@ -85,6 +86,15 @@ export function invalidFlag(flag: string, found: string): CliError {
     found,
     fixes: [{ command: 'skedia apiserver --help', why: 'list all flags' }],
   })
+}
+
+/** Calls `read` and wraps any error in a CliError that names the flag. */
+export function parsed<T>(flag: string, read: () => T): T {
+  try {
+    return read()
+  } catch (error) {
+    throw error instanceof CliError ? error : invalidFlag(flag, messageOf(error))
+  }
 }
 
 /** Parses a non-negative Go duration into milliseconds. */

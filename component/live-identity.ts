@@ -76,3 +76,15 @@ function readRevocations(files: Files, path: string): Revocations {
     throw new Error(`${path} is not a certificate revocation list: ${messageOf(cause)}`, { cause })
   }
 }
+
+/** Reads the files once. @throws FilesError */
+export function readIdentity(
+  files: Files,
+  paths: { readonly ca: string; readonly certificate: string; readonly key: string },
+): TlsIdentity {
+  return {
+    certificateAuthority: files.readText(paths.ca),
+    certificate: files.readText(paths.certificate),
+    privateKey: files.readText(paths.key),
+  }
+}

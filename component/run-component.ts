@@ -1,25 +1,17 @@
-/**
- * Runs one component in the foreground: creates its platform, opens the health endpoint, starts it, and shuts
- * it down on SIGTERM or SIGINT. A supervised component also exits when its supervisor does, which it detects
- * by standard input closing, unless a watchdog adopts it.
- */
-
-import { CliError, type ErrorCode, exitCodes } from './cli-error.ts'
-import { type HealthAction, listenHealth, listenMetrics } from './health-server.ts'
+/** The life of a component: opens the health endpoint, starts it, and shuts it down on request. */
+import { CliError, type ErrorCode } from './cli-error.ts'
+import { listenHealth, listenMetrics } from './health-server.ts'
 import type { Problem } from './problem.ts'
-import type { Shell } from '../cluster/host/shell.ts'
 import { messageOf } from '../platform/assert.ts'
 import { DiskError } from '../platform/disk.ts'
 import { FilesError } from '../platform/files.ts'
-import { type Listener, NetworkError } from '../platform/network.ts'
-import { watchParent } from '../platform/node/parent.ts'
-import { createNodePlatform, installFatalHandlers } from '../platform/node/platform.ts'
+import { type Listener, NetworkError, type Network } from '../platform/network.ts'
 import type { Component, Platform } from '../platform/platform.ts'
 import type { ComponentFlags } from './component-flags.ts'
 import { readFlagFile } from './flag-file.ts'
 import { FaultPort } from '../faults/impairments/fault-port.ts'
-import { untilAbandoned } from '../cluster/supervisor/adoption.ts'
 import { descriptorProblems } from './descriptors.ts'
+import type { ComponentPlatform } from './entry-point.ts'
 
 /** The state that a running component reports to the health endpoint. */
 export interface RunningComponent extends Component {
@@ -35,47 +27,46 @@ export interface RunningComponent extends Component {
   problems?(): readonly Problem[]
 }
 
-export interface ComponentRun<C extends RunningComponent> {
-  readonly shell: Shell
+export interface ComponentRun {
   /** The process's name: `m1`, `a1`, … */
   readonly name: string
   readonly flags: ComponentFlags
-  readonly start: (platform: Platform) => Promise<C>
-  /** Actions of the health endpoint. Called after `wrap`. Default: those of a link port. */
-  readonly actions?: () => ReadonlyMap<string, HealthAction> | undefined
+  readonly start: (platform: ComponentPlatform) => Promise<RunningComponent>
+  /** Faults can also impair the disk and the clock of a store member. Of others, only the network. */
+  readonly isMember?: boolean
   /** What the metrics address also serves. */
-  readonly pages?: (platform: Platform) => Parameters<typeof listenMetrics>[2]
-  /** Decorates the platform before the component receives it. */
-  readonly wrap?: (platform: Platform) => Platform
+  readonly pages?: Parameters<typeof listenMetrics>[2]
 }
 
 /** After this time the process exits without finishing its shutdown. */
 const closeTimeoutMs = 8_000
 
-/** Resolves with the exit code after shutdown. @throws CliError if the component cannot start */
-export async function runComponent<C extends RunningComponent>(run: ComponentRun<C>): Promise<number> {
-  const base = await platformOf(run.name, run.flags)
-  installFatalHandlers(base.fatal)
-  const links = run.flags.faultTokenFile && !run.actions ? new FaultPort(base) : undefined
-  const platform = run.wrap?.(base) ?? { ...base, network: (links?.platform ?? base).network }
-  const stopped = stopRequest(run.shell, base)
-  let component: C | undefined
-  const health = await openHealth({ actions: () => links?.actions, ...run }, base, () => component)
+/** Resolves after a requested shutdown. @throws CliError if the component cannot start, or ends by itself */
+export async function runComponent(given: ComponentPlatform, run: ComponentRun): Promise<void> {
+  given.openLog(run.name, run.flags.logLevel)
+  const base = { ...given, network: await networkOf(given, run.flags) }
+  const faults = run.flags.faultTokenFile
+    ? new FaultPort(base, run.isMember ? run.name : undefined)
+    : undefined
+  const { network, disk, clock } = faults?.platform ?? base
+  const platform = run.isMember ? { ...base, network, disk, clock } : { ...base, network }
+  const stopped = given.untilStopRequested()
+  let component: RunningComponent | undefined
+  const health = await openHealth(run, base, faults, () => component)
   exposeHealth(platform, run.name, () => component)
   const { metricsBindAddress } = run.flags
   let metrics: Listener | undefined
   try {
-    metrics = metricsBindAddress && (await listenMetrics(platform, metricsBindAddress, run.pages?.(platform)))
+    metrics = metricsBindAddress && (await listenMetrics(platform, metricsBindAddress, run.pages))
     if (run.flags.profiling) platform.log.warn('--profiling has no effect; see docs/profiling.md')
     const starting = run.start(platform)
     starting.catch(() => {}) // awaited below, unless a signal arrives first
     component = await Promise.race([starting, stopped])
-    if (component === undefined) return exitCodes.ok // stopped during startup
+    if (component === undefined) return // stopped during startup
     platform.log.info(`${run.name} serves`)
     const ended = await Promise.race([stopped, component.ended ?? stopped])
     await closeInTime(platform, component)
     if (ended) throw ended
-    return exitCodes.ok
   } catch (error) {
     const shown = startError(run.name, error)
     platform.log.error(shown.message, { found: shown.found, code: shown.code })
@@ -86,24 +77,11 @@ export async function runComponent<C extends RunningComponent>(run: ComponentRun
   }
 }
 
-async function platformOf(component: string, flags: ComponentFlags): Promise<Platform> {
-  const { logLevel, tunnelSocket: socketPath, tunnelCidrs: cidrs = [] } = flags
-  const platform = createNodePlatform({ component, logLevel })
-  if (socketPath === undefined) return platform
+async function networkOf({ network }: Platform, flags: ComponentFlags): Promise<Network> {
+  const { tunnelSocket: socketPath, tunnelCidrs: cidrs = [] } = flags
+  if (socketPath === undefined) return network
   const { withTunnel } = await import('../platform/node/network/tunnel.ts')
-  return { ...platform, network: withTunnel(platform.network, { socketPath, cidrs }) }
-}
-
-function stopRequest(shell: Shell, platform: Platform): Promise<undefined> {
-  return new Promise((resolve) => {
-    const stop = () => resolve(undefined)
-    shell.onSignal('SIGTERM', stop)
-    shell.onSignal('SIGINT', stop)
-    // Only under a supervisor does the end of standard input mean that the parent has exited.
-    if (shell.env['SKEDIA_SUPERVISED'] !== '1') return
-    const [dir, exit] = [shell.env['SKEDIA_ADOPTABLE'], () => shell.exit(exitCodes.ok)]
-    watchParent(dir ? () => void untilAbandoned(platform, dir).finally(exit) : exit)
-  })
+  return withTunnel(network, { socketPath, cidrs })
 }
 
 function isReady(component: RunningComponent | undefined): boolean {
@@ -134,10 +112,11 @@ function exposeHealth(
   })
 }
 
-async function openHealth<C extends RunningComponent>(
-  run: ComponentRun<C>,
+async function openHealth(
+  run: ComponentRun,
   platform: Platform,
-  component: () => C | undefined,
+  faults: FaultPort | undefined,
+  component: () => RunningComponent | undefined,
 ): Promise<Listener | undefined> {
   const { healthzBindAddress: address, profilingTokenFile, faultTokenFile } = run.flags
   if (address === undefined) return undefined
@@ -149,7 +128,7 @@ async function openHealth<C extends RunningComponent>(
       isLeading: () => component()?.isLeading?.(),
       detail: () => component()?.detail?.(),
       problems: () => problemsOf(platform, run.name, component()),
-      actions: run.actions?.() ?? new Map(),
+      actions: faults?.actions ?? new Map(),
       actionToken: faultTokenFile && readFlagFile(platform.files, '--fault-token-file', faultTokenFile),
       profilingToken:
         profilingTokenFile &&

@@ -5,7 +5,6 @@ import { createAccountClients } from '../client/index.ts'
 import { readFlagFile } from '../component/flag-file.ts'
 import { startControllerManager } from './index.ts'
 import type { Platform } from '../platform/platform.ts'
-import type { Subcommand } from '../cli/subcommand.ts'
 import { type ApiAccessFlags, addApiAccessFlags, clientOf, readApiAccess } from '../component/api-access.ts'
 import { addCloudFlags, type CloudFlags, cloudControllersFrom } from './startup/cloud-flags.ts'
 import {
@@ -28,6 +27,7 @@ import {
   openSecurePort,
   type SecureServingFlags,
 } from '../component/secure-serving.ts'
+import { type ComponentPlatform, parseFlags } from '../component/entry-point.ts'
 
 interface ControllerManagerFlags
   extends ComponentFlags,
@@ -53,62 +53,61 @@ interface ControllerManagerFlags
 const securePort = 10_257
 const userAgent = 'skedia-controller-manager'
 
-export const controllerManager: Subcommand = {
-  define: (command, choose) => {
-    addApiAccessFlags(command)
-      .option('--controllers <name,…>', 'controllers to run: * enables all, -name disables one', '*')
-      .requiredOption('--root-ca-file <file>', 'CA to publish in every namespace as kube-root-ca.crt')
-      .option(
-        '--service-account-private-key-file <file>',
-        'private key that signs ServiceAccount token Secrets',
-      )
-      .option('--cluster-name <name>', 'accepted for compatibility; no controller uses it')
-      .option(
-        '--allocate-node-cidrs [bool]',
-        'assign pod ranges to nodes (default: true if --cluster-cidr is set)',
-        parseBoolean,
-      )
-      .option(
-        '--service-cluster-ip-range <cidr,…>',
-        'Service address ranges, which --cluster-cidr must not overlap',
-      )
-      .option(
-        '--node-monitor-period <duration>',
-        'how often nodes are checked (default: 5s)',
-        parseDurationFlag,
-      )
-      .option(
-        '--node-monitor-grace-period <duration>',
-        'how long a node may be silent; kubelets report every 10s (default: 50s)',
-        parseDurationFlag,
-      )
-      .option('--cluster-cidr <cidr,…>', 'pod address ranges, one per IP family')
-      .option(
-        '--node-cidr-mask-size-ipv4 <bits>',
-        "prefix length of a node's IPv4 pod range (default: 24)",
-        Number,
-      )
-      .option(
-        '--node-cidr-mask-size-ipv6 <bits>',
-        "prefix length of a node's IPv6 pod range (default: 64)",
-        Number,
-      )
-      .option(
-        '--use-service-account-credentials [true|false]',
-        'run each controller as its own ServiceAccount',
-        parseBoolean,
-        true,
-      )
-    addSigningFlags(addLeaderElectionFlags(command))
-    addSecureServingFlags(command, securePort)
-    addComponentFlags(addFeatureFlags(addCloudFlags(command))).action(() => {
-      const flags = command.opts<ControllerManagerFlags>()
-      const name = flags.identity ?? 'controller-manager'
-      choose((shell) =>
-        runComponent({ shell, name, flags, start: (platform) => start(platform, command, shell.args) }),
-      )
-    })
-  },
+export async function run(platform: ComponentPlatform, argv: readonly string[]): Promise<void> {
+  const command = parseFlags(defineFlags, argv)
+  const flags = command.opts<ControllerManagerFlags>()
+  const name = flags.identity ?? 'controller-manager'
+  return runComponent(platform, { name, flags, start: (platform) => start(platform, command, argv) })
+}
+
+export function defineFlags(command: Command): Command {
+  addApiAccessFlags(command)
+    .option('--controllers <name,…>', 'controllers to run: * enables all, -name disables one', '*')
+    .requiredOption('--root-ca-file <file>', 'CA to publish in every namespace as kube-root-ca.crt')
+    .option(
+      '--service-account-private-key-file <file>',
+      'private key that signs ServiceAccount token Secrets',
+    )
+    .option('--cluster-name <name>', 'accepted for compatibility; no controller uses it')
+    .option(
+      '--allocate-node-cidrs [bool]',
+      'assign pod ranges to nodes (default: true if --cluster-cidr is set)',
+      parseBoolean,
+    )
+    .option(
+      '--service-cluster-ip-range <cidr,…>',
+      'Service address ranges, which --cluster-cidr must not overlap',
+    )
+    .option(
+      '--node-monitor-period <duration>',
+      'how often nodes are checked (default: 5s)',
+      parseDurationFlag,
+    )
+    .option(
+      '--node-monitor-grace-period <duration>',
+      'how long a node may be silent; kubelets report every 10s (default: 50s)',
+      parseDurationFlag,
+    )
+    .option('--cluster-cidr <cidr,…>', 'pod address ranges, one per IP family')
+    .option(
+      '--node-cidr-mask-size-ipv4 <bits>',
+      "prefix length of a node's IPv4 pod range (default: 24)",
+      Number,
+    )
+    .option(
+      '--node-cidr-mask-size-ipv6 <bits>',
+      "prefix length of a node's IPv6 pod range (default: 64)",
+      Number,
+    )
+    .option(
+      '--use-service-account-credentials [true|false]',
+      'run each controller as its own ServiceAccount',
+      parseBoolean,
+      true,
+    )
+  addSigningFlags(addLeaderElectionFlags(command))
+  addSecureServingFlags(command, securePort)
+  return addComponentFlags(addFeatureFlags(addCloudFlags(command)))
 }
 
 async function start(
@@ -118,7 +117,7 @@ async function start(
 ): Promise<RunningComponent> {
   const flags = command.opts<ControllerManagerFlags>()
   const { files } = platform
-  const access = await readApiAccess(flags)
+  const access = await readApiAccess(files, flags)
   const client = clientOf(platform, access, userAgent)
   const accounts = flags.useServiceAccountCredentials
     ? createAccountClients(platform, {
@@ -153,7 +152,7 @@ async function start(
     clusterCidr: podRangesOf(flags),
     isOnlyReplica: !flags.leaderElect,
     nodeCidrMaskSizes: { IPv4: flags.nodeCidrMaskSizeIpv4, IPv6: flags.nodeCidrMaskSizeIpv6 },
-    ...signingFrom(flags),
+    ...signingFrom(files, flags),
     leaderElection: leaderElectionTimingsOf(command),
     cloudControllers: cloudControllersFrom(platform, flags),
   })

@@ -4,11 +4,46 @@ import { type Dns, startDns } from './index.ts'
 import type { Address } from '../platform/network.ts'
 import type { Platform } from '../platform/platform.ts'
 import { TaskGroup } from '../platform/tasks.ts'
-import type { Subcommand } from '../cli/subcommand.ts'
 import { type ApiAccessFlags, addApiAccessFlags, apiClientFrom } from '../component/api-access.ts'
 import { addComponentFlags, type ComponentFlags, parseAddress } from '../component/component-flags.ts'
 import { addDnsFlags, type DnsFlags } from './startup/flags.ts'
-import { runComponent } from '../component/run-component.ts'
+import { runComponent, type RunningComponent } from '../component/run-component.ts'
+import { type ComponentPlatform, parseFlags } from '../component/entry-point.ts'
+import type { Command } from 'commander'
+
+interface DnsCommandFlags extends ComponentFlags, ApiAccessFlags, DnsFlags {
+  readonly listenAddress: Address
+}
+
+export async function run(platform: ComponentPlatform, argv: readonly string[]): Promise<void> {
+  const flags = parseFlags(defineFlags, argv).opts<DnsCommandFlags>()
+  return runComponent(platform, { name: 'dns', flags, start: (platform) => start(platform, flags) })
+}
+
+async function start(platform: Platform, flags: DnsCommandFlags): Promise<RunningComponent> {
+  const client = await apiClientFrom(platform, flags, 'skedia-dns')
+  const tasks = new TaskGroup((error) => platform.fatal(error))
+  const informers = createInformers(platform, client, tasks)
+  const running = startDnsWith(platform, flags, flags.listenAddress, informers)
+  informers.start()
+  return {
+    isReady: () => running.isServing(),
+    close: async () => {
+      await Promise.all([running.close(), tasks.close()])
+      client.close()
+    },
+  }
+}
+
+export function defineFlags(command: Command): Command {
+  addApiAccessFlags(command)
+    .option('--listen-address <ip:port>', 'address to listen on, over UDP and TCP', parseAddress, {
+      host: '127.0.0.1',
+      port: 5353,
+    })
+    .option('--cluster-domain <domain>', "the cluster's DNS domain", 'cluster.local')
+  return addComponentFlags(addDnsFlags(command))
+}
 
 /** Without informers, the server runs as a standby. */
 export function startDnsWith(
@@ -27,43 +62,4 @@ export function startDnsWith(
     stateFile: flags.dnsStateFile,
     informers,
   })
-}
-
-interface DnsCommandFlags extends ComponentFlags, ApiAccessFlags, DnsFlags {
-  readonly listenAddress: Address
-}
-
-export const dns: Subcommand = {
-  define: (command, choose) => {
-    addApiAccessFlags(command)
-      .option('--listen-address <ip:port>', 'address to listen on, over UDP and TCP', parseAddress, {
-        host: '127.0.0.1',
-        port: 5353,
-      })
-      .option('--cluster-domain <domain>', "the cluster's DNS domain", 'cluster.local')
-    addComponentFlags(addDnsFlags(command)).action(() =>
-      choose((shell) => {
-        const flags = command.opts<DnsCommandFlags>()
-        return runComponent({
-          shell,
-          name: 'dns',
-          flags,
-          start: async (platform) => {
-            const client = await apiClientFrom(platform, flags, 'skedia-dns')
-            const tasks = new TaskGroup((error) => platform.fatal(error))
-            const informers = createInformers(platform, client, tasks)
-            const running = startDnsWith(platform, flags, flags.listenAddress, informers)
-            informers.start()
-            return {
-              isReady: () => running.isServing(),
-              close: async () => {
-                await Promise.all([running.close(), tasks.close()])
-                client.close()
-              },
-            }
-          },
-        })
-      }),
-    )
-  },
 }

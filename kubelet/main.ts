@@ -2,8 +2,6 @@
 import type { PooledApiClient } from '../client/index.ts'
 import { readFlagFile } from '../component/flag-file.ts'
 import { readRegistryCas } from './startup/node-settings.ts'
-import { readIdentity } from '../cluster/pki/identities.ts'
-import type { Shell } from '../cluster/host/shell.ts'
 import {
   CredentialProviders,
   createCriNodeHost,
@@ -15,52 +13,58 @@ import {
   startKubelet,
 } from './index.ts'
 import type { TlsIdentity } from '../platform/network.ts'
-import { createNodeFiles, setUmask } from '../platform/node/files.ts'
 import type { Component, Platform } from '../platform/platform.ts'
-import type { Subcommand } from '../cli/subcommand.ts'
-import { parsed } from '../apiserver/startup/access-flags.ts'
 import { clientOf, readApiAccess } from '../component/api-access.ts'
 import { dnsPort } from '../dns/startup/flags.ts'
 import { startFakeNodes } from './startup/fake-nodes.ts'
 import { featuresOf } from '../component/feature-flags.ts'
 import { exposeExpiry } from './startup/certificate-metrics.ts'
-import { addKubeletFlags, type KubeletFlags, resolveKubeletFlags } from './startup/flags.ts'
+import { defineFlags, type KubeletFlags, resolveKubeletFlags } from './startup/flags.ts'
 import { runComponent, type RunningComponent, startError } from '../component/run-component.ts'
+import { parsed } from '../component/component-flags.ts'
+import { readIdentity } from '../component/live-identity.ts'
+import { type ComponentPlatform, parseFlags } from '../component/entry-point.ts'
+import type { Files } from '../platform/files.ts'
+import type { LinuxKernel } from './linux-node-host.ts'
 
 /** The defaults of upstream's kubeAPIQPS and kubeAPIBurst. */
 const rateLimit = { perSecond: 50, burst: 100 } as const
 
-export const kubelet: Subcommand = {
-  define: (command, choose) => {
-    addKubeletFlags(command).action(() =>
-      choose(async (shell) => runKubelet(shell, await resolveKubeletFlags(command, shell.cwd))),
-    )
-  },
-}
+export { defineFlags }
 
-function runKubelet(shell: Shell, flags: KubeletFlags): Promise<number> {
+/** `kernel` replaces this machine's, for a simulation. */
+export async function run(
+  platform: ComponentPlatform,
+  argv: readonly string[],
+  kernel?: LinuxKernel,
+): Promise<void> {
+  const flags = await resolveKubeletFlags(parseFlags(defineFlags, argv), platform)
   const isMany = flags.fakeNodes !== undefined
   // Containers that are not root must be able to read their root directory and volumes.
-  setUmask(0o022)
-  return runComponent({
-    shell,
+  platform.setUmask(0o022)
+  return runComponent(platform, {
     name: isMany ? 'fake' : flags.hostnameOverride,
     flags,
     start: (platform) =>
       isMany
         ? startFakeNodes(platform, flags, configOf(flags), (prefix) =>
-            serverIdentity(flags, `${prefix}.crt`, `${prefix}.key`),
+            serverIdentity(platform.files, flags, `${prefix}.crt`, `${prefix}.key`),
           )
-        : startOne(platform, flags, shell),
+        : startOne(platform, flags, argv, kernel),
   })
 }
 
-async function startOne(platform: Platform, flags: KubeletFlags, shell: Shell): Promise<RunningComponent> {
+async function startOne(
+  platform: ComponentPlatform,
+  flags: KubeletFlags,
+  args: readonly string[],
+  kernel?: LinuxKernel,
+): Promise<RunningComponent> {
   const { ignoredFields, resolvConf } = flags
   if (ignoredFields.length > 0)
     platform.log.warn('ignoring unsupported fields of --config', { fields: ignoredFields.join(', ') })
   const credentialProviders = readCredentialProviders(platform, flags)
-  const host = await hostOf(platform, flags, shell)
+  const host = await hostOf(platform, flags, kernel)
   const { client, close: closeClient } = await openClient(platform, flags)
   const identity = await ownServerIdentity(platform, flags)
   exposeExpiry(platform, flags.rootDir, 'server', identity)
@@ -69,7 +73,7 @@ async function startOne(platform: Platform, flags: KubeletFlags, shell: Shell): 
     {
       ...configOf(flags),
       client,
-      args: shell.args,
+      args,
       credentialProviders,
       serverTls: withLiveCa(platform, flags, identity),
     },
@@ -115,7 +119,7 @@ async function openClient(
   const load = () => import('./startup/credentials.ts')
   if (flags.bootstrapKubeconfig !== undefined)
     await (await load()).bootstrapKubeconfig(platform, flags, flags.bootstrapKubeconfig)
-  const access = { ...(await readApiAccess(flags)), rateLimit }
+  const access = { ...(await readApiAccess(platform.files, flags)), rateLimit }
   if (flags.rotateCertificates) return (await load()).openRotatingClient(platform, flags, access)
   exposeExpiry(platform, flags.rootDir, 'client', access.context.tls)
   const client = clientOf(platform, access, 'skedia-kubelet')
@@ -126,7 +130,7 @@ async function openClient(
 async function ownServerIdentity({ files }: Platform, flags: KubeletFlags): Promise<TlsIdentity> {
   const { tlsCertFile, tlsPrivateKeyFile, hostnameOverride: name } = flags
   if (tlsCertFile || tlsPrivateKeyFile || files.exists(`${flags.rootDir}/kubelet.crt`))
-    return serverIdentity(flags, tlsCertFile, tlsPrivateKeyFile)
+    return serverIdentity(files, flags, tlsCertFile, tlsPrivateKeyFile)
   const { createSelfSigned } = await import('../platform/node/certificates.ts')
   const pair = await createSelfSigned({
     commonName: name,
@@ -185,7 +189,11 @@ function configOf(flags: KubeletFlags): Omit<KubeletConfig, 'client' | 'serverTl
   }
 }
 
-async function hostOf(platform: Platform, flags: KubeletFlags, shell: Shell): Promise<NodeHost> {
+async function hostOf(
+  platform: ComponentPlatform,
+  flags: KubeletFlags,
+  kernel?: LinuxKernel,
+): Promise<NodeHost> {
   if (flags.containerRuntime === 'fake') return createFakeNodeHost(platform, { podCidr: flags.podCidr })
   const {
     containerRuntimeEndpoint: endpoint,
@@ -200,9 +208,9 @@ async function hostOf(platform: Platform, flags: KubeletFlags, shell: Shell): Pr
   const mirrors = new Map<string, readonly string[]>()
   for (const [registry, url] of flags.registryMirror ?? [])
     mirrors.set(registry, [...(mirrors.get(registry) ?? []), url])
-  return createLinuxNodeHost(platform, {
+  const options = {
     ...machine,
-    environment: shell.env,
+    environment: platform.env,
     hostGateway: flags.hostGateway,
     hostLoopback: flags.hostLoopback,
     cniBinDirs: flags.cniBinDir?.split(','),
@@ -211,16 +219,18 @@ async function hostOf(platform: Platform, flags: KubeletFlags, shell: Shell): Pr
     runtimeHandlers: Object.fromEntries(flags.runtimeHandler ?? []),
     registryMirrors: Object.fromEntries(mirrors),
     registryCa: readRegistryCas(platform.files, flags),
-  })
+  }
+  return createLinuxNodeHost(platform, options, kernel)
 }
 
 function serverIdentity(
+  files: Files,
   flags: KubeletFlags,
   certificate: string | undefined,
   key: string | undefined,
 ): TlsIdentity {
   try {
-    return readIdentity(createNodeFiles(), {
+    return readIdentity(files, {
       ca: flags.clientCaFile,
       certificate: certificate ?? `${flags.rootDir}/kubelet.crt`,
       key: key ?? `${flags.rootDir}/kubelet.key`,

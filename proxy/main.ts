@@ -6,20 +6,18 @@ import { type Command, Option } from 'commander'
 import { createZPages } from '../api/z-pages.ts'
 import { createInformers } from '../client/index.ts'
 import { CliError } from '../component/cli-error.ts'
-import type { Shell } from '../cluster/host/shell.ts'
 import { messageOf } from '../platform/assert.ts'
-import { createNodeFiles } from '../platform/node/files.ts'
 import { readHostname } from '../platform/node/hostname.ts'
 import type { Platform } from '../platform/platform.ts'
 import { TaskGroup } from '../platform/tasks.ts'
 import { createKernelRules, startNetworkPolicies, startProxy } from './index.ts'
-import type { Subcommand } from '../cli/subcommand.ts'
 import { type ApiAccessFlags, addApiAccessFlags, apiClientFrom } from '../component/api-access.ts'
 import { addComponentFlags, type ComponentFlags, parsePort } from '../component/component-flags.ts'
 import { startDnsWith } from '../dns/main.ts'
 import { addDnsFlags, type DnsFlags, dnsPort } from '../dns/startup/flags.ts'
 import { addFeatureFlags, type FeatureFlags, featuresOf } from '../component/feature-flags.ts'
 import { type RunningComponent, runComponent } from '../component/run-component.ts'
+import { type ComponentPlatform, parseFlags } from '../component/entry-point.ts'
 
 interface ProxyFlags extends ComponentFlags, FeatureFlags, ApiAccessFlags, DnsFlags {
   readonly config?: string
@@ -30,48 +28,22 @@ interface ProxyFlags extends ComponentFlags, FeatureFlags, ApiAccessFlags, DnsFl
   readonly apiBalancerPort?: number
 }
 
-export const proxy: Subcommand = {
-  define: (command, choose) => {
-    addApiAccessFlags(command, { isRequired: false })
-      .option('--config <file>', 'KubeProxyConfiguration file; flags override it')
-      .option('--hostname-override <name>', 'name of the Node (default: the hostname)')
-      .addOption(
-        new Option('--proxy-mode <mode>', 'kernel backend for Services; none programs no rules')
-          .choices(['nftables', 'iptables', 'ipvs', 'none'])
-          .default('nftables'),
-      )
-      .option('--cluster-cidr <cidr>', 'pod address range; Service traffic from other sources is masqueraded')
-      .option(
-        '--api-balancer-port <port>',
-        "send the kubernetes Service to this port of its endpoints' addresses",
-        parsePort,
-      )
-      .option('--cluster-dns <ip>', 'local address on which to serve cluster DNS')
-      .option('--cluster-domain <domain>', "the cluster's DNS domain", 'cluster.local')
-    addComponentFlags(addFeatureFlags(addDnsFlags(command))).action(() =>
-      choose((shell) => runProxy(shell, command)),
-    )
-  },
-}
-
-async function runProxy(shell: Shell, command: Command): Promise<number> {
-  const ignoredFields = await applyConfiguration(shell, command)
+export async function run(platform: ComponentPlatform, argv: readonly string[]): Promise<void> {
+  const command = parseFlags(defineFlags, argv)
+  const ignoredFields = await applyConfiguration(platform, command, argv)
   const given = command.opts<ProxyFlags>()
   if (!given.kubeconfig) {
     const message = 'skedia proxy: --kubeconfig is required unless --config sets clientConnection.kubeconfig'
     throw new CliError({ code: 'E_USAGE', message, fixes: [{ command: 'skedia proxy --help' }] })
   }
   const flags = { ...given, hostnameOverride: given.hostnameOverride || readHostname() }
-  return runComponent({
-    shell,
+  const source = { component: 'kube-proxy', features: featuresOf(flags), args: argv, clock: platform.clock }
+  const zPages = createZPages({ ...source, paths: ['/metrics', '/proxyMode'] })
+  const mode = { status: 200, headers: { 'content-type': 'text/plain' }, body: flags.proxyMode }
+  return runComponent(platform, {
     name: flags.hostnameOverride.replace(/^n(\d+)$/, 'p$1'),
     flags,
-    pages: ({ clock }) => {
-      const source = { component: 'kube-proxy', features: featuresOf(flags), args: shell.args, clock }
-      const zPages = createZPages({ ...source, paths: ['/metrics', '/proxyMode'] })
-      const mode = { status: 200, headers: { 'content-type': 'text/plain' }, body: flags.proxyMode }
-      return (path, accept) => (path === '/proxyMode' ? mode : zPages(path, accept))
-    },
+    pages: (path, accept) => (path === '/proxyMode' ? mode : zPages(path, accept)),
     start: (platform) => {
       for (const field of ignoredFields) platform.log.warn(`${flags.config}: ${field} has no effect`)
       return start(platform, flags)
@@ -79,14 +51,38 @@ async function runProxy(shell: Shell, command: Command): Promise<number> {
   })
 }
 
+export function defineFlags(command: Command): Command {
+  addApiAccessFlags(command, { isRequired: false })
+    .option('--config <file>', 'KubeProxyConfiguration file; flags override it')
+    .option('--hostname-override <name>', 'name of the Node (default: the hostname)')
+    .addOption(
+      new Option('--proxy-mode <mode>', 'kernel backend for Services; none programs no rules')
+        .choices(['nftables', 'iptables', 'ipvs', 'none'])
+        .default('nftables'),
+    )
+    .option('--cluster-cidr <cidr>', 'pod address range; Service traffic from other sources is masqueraded')
+    .option(
+      '--api-balancer-port <port>',
+      "send the kubernetes Service to this port of its endpoints' addresses",
+      parsePort,
+    )
+    .option('--cluster-dns <ip>', 'local address on which to serve cluster DNS')
+    .option('--cluster-domain <domain>', "the cluster's DNS domain", 'cluster.local')
+  return addComponentFlags(addFeatureFlags(addDnsFlags(command)))
+}
+
 /** Sets the options from `--config`, with flags taking precedence. Returns the fields that it ignored. */
-async function applyConfiguration(shell: Shell, command: Command): Promise<readonly string[]> {
+async function applyConfiguration(
+  { files }: Platform,
+  command: Command,
+  argv: readonly string[],
+): Promise<readonly string[]> {
   const { config } = command.opts<ProxyFlags>()
   if (config === undefined) return []
   const { parseProxyConfiguration } = await import('./startup/config-file.ts')
   try {
-    const { args, ignoredFields } = parseProxyConfiguration(createNodeFiles().readText(config))
-    command.parseOptions([...args, ...shell.args.slice(1)])
+    const { args, ignoredFields } = parseProxyConfiguration(files.readText(config))
+    command.parseOptions([...args, ...argv])
     return ignoredFields
   } catch (cause) {
     throw new CliError({

@@ -2,14 +2,12 @@
 import { type Command, Option } from 'commander'
 import { CliError } from '../component/cli-error.ts'
 import { schedulerConfigurationAt } from './startup/configuration-file.ts'
-import type { Shell } from '../cluster/host/shell.ts'
 import {
   defaultSettings,
   type SchedulerConfig,
   type SchedulerConfiguration,
   startScheduler,
 } from './index.ts'
-import type { Subcommand } from '../cli/subcommand.ts'
 import { type ApiAccessFlags, addApiAccessFlags, clientOf, readApiAccess } from '../component/api-access.ts'
 import { addComponentFlags, type ComponentFlags } from '../component/component-flags.ts'
 import { addFeatureFlags, type FeatureFlags, featuresOf } from '../component/feature-flags.ts'
@@ -25,6 +23,7 @@ import {
   openSecurePort,
   type SecureServingFlags,
 } from '../component/secure-serving.ts'
+import { type ComponentPlatform, parseFlags } from '../component/entry-point.ts'
 
 interface SchedulerFlags
   extends ComponentFlags,
@@ -40,33 +39,11 @@ interface SchedulerFlags
 
 const securePort = 10_259
 
-export const scheduler: Subcommand = {
-  define: (command, choose) => {
-    addApiAccessFlags(command, { isRequired: false })
-      .option('--config <file>', 'a KubeSchedulerConfiguration: profiles, plugins, extenders')
-      .addOption(
-        new Option(
-          '--scheduler-name <name>',
-          'schedule only pods with this schedulerName (default: default-scheduler)',
-        ).conflicts('config'),
-      )
-    addLeaderElectionFlags(command)
-
-      .option(
-        '--leader-elect-resource-name <name>',
-        'name of the Lease; an additional scheduler needs its own',
-        'kube-scheduler',
-      )
-      .option('--leader-elect-resource-namespace <name>', "the Lease's namespace", 'kube-system')
-    addComponentFlags(addFeatureFlags(addSecureServingFlags(command, securePort))).action(() =>
-      choose((shell) => runScheduler(shell, command)),
-    )
-  },
-}
-
-async function runScheduler(shell: Shell, command: Command): Promise<number> {
+export async function run(platform: ComponentPlatform, argv: readonly string[]): Promise<void> {
+  const command = parseFlags(defineFlags, argv)
   const flags = command.opts<SchedulerFlags>()
-  const file = flags.config === undefined ? undefined : await schedulerConfigurationAt(flags.config)
+  const file =
+    flags.config === undefined ? undefined : await schedulerConfigurationAt(platform.files, flags.config)
   const kubeconfig = flags.kubeconfig ?? file?.kubeconfig
   if (kubeconfig === undefined) {
     throw new CliError({
@@ -75,20 +52,19 @@ async function runScheduler(shell: Shell, command: Command): Promise<number> {
       fixes: [{ command: 'skedia scheduler --help', why: 'list all flags' }],
     })
   }
-  return runComponent({
-    shell,
+  return runComponent(platform, {
     name: flags.identity ?? 'scheduler',
     flags,
     start: async (platform) => {
       for (const field of file?.ignoredFields ?? [])
         platform.log.warn(`${flags.config}: ${field} has no effect`)
-      const access = await readApiAccess({ ...flags, kubeconfig })
+      const access = await readApiAccess(platform.files, { ...flags, kubeconfig })
       const client = clientOf(platform, { ...access, rateLimit: file?.rateLimit }, 'skedia-scheduler')
       const server = await openSecurePort(platform, flags, {
         defaultPort: securePort,
         component: 'kube-scheduler',
         features: featuresOf(flags),
-        args: shell.args,
+        args: argv,
       })
       const running = await startScheduler(platform, {
         identity: flags.identity ?? defaultLeaderIdentity(platform.random),
@@ -108,6 +84,26 @@ async function runScheduler(shell: Shell, command: Command): Promise<number> {
       }
     },
   })
+}
+
+export function defineFlags(command: Command): Command {
+  addApiAccessFlags(command, { isRequired: false })
+    .option('--config <file>', 'a KubeSchedulerConfiguration: profiles, plugins, extenders')
+    .addOption(
+      new Option(
+        '--scheduler-name <name>',
+        'schedule only pods with this schedulerName (default: default-scheduler)',
+      ).conflicts('config'),
+    )
+  addLeaderElectionFlags(command)
+
+    .option(
+      '--leader-elect-resource-name <name>',
+      'name of the Lease; an additional scheduler needs its own',
+      'kube-scheduler',
+    )
+    .option('--leader-elect-resource-namespace <name>', "the Lease's namespace", 'kube-system')
+  return addComponentFlags(addFeatureFlags(addSecureServingFlags(command, securePort)))
 }
 
 function leaderElectionOf(

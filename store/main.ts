@@ -1,9 +1,6 @@
 /** `skedia store`: one store member, with etcd's flags. By default it serves on localhost:2379. */
 
-import type { Command } from 'commander'
 import { CliError } from '../component/cli-error.ts'
-import { FaultPort } from '../faults/impairments/fault-port.ts'
-import type { Shell } from '../cluster/host/shell.ts'
 import {
   asServerTls,
   type FrameConnection,
@@ -14,55 +11,49 @@ import {
 } from '../platform/network.ts'
 import type { Platform } from '../platform/platform.ts'
 import { MemberRemoved, type StoreMember, type StoreMemberConfig, startStoreMember } from './index.ts'
-import type { Subcommand } from '../cli/subcommand.ts'
 import { liveIdentity } from '../component/live-identity.ts'
-import { detailOf } from '../cluster/supervisor/observation.ts'
-import { runComponent } from '../component/run-component.ts'
+import { runComponent, type RunningComponent } from '../component/run-component.ts'
 import { ensureSelfSigned } from './startup/auto-tls.ts'
-import { defineStoreFlags, type StoreFlags, type StoreUrl } from './startup/flags.ts'
+import { defineFlags, type StoreFlags, type StoreUrl } from './startup/flags.ts'
 import { ignoredFlagWarnings } from './startup/ignored-flags.ts'
 import { type StoreSettings, settingsOf, type TlsSource } from './startup/settings.ts'
+import { type ComponentPlatform, parseFlags } from '../component/entry-point.ts'
+import { detailOf } from './startup/member-detail.ts'
 
 /** Anyone who can connect can cause a rejection, and must not be able to fill the disk with them. */
 const rejectionLogEveryMs = 1_000
 
-export const store: Subcommand = {
-  define: (command, choose) => {
-    defineStoreFlags(command).action(() => choose((shell) => runStore(shell, command)))
-  },
+export { defineFlags }
+
+/** With `adapt`, a simulation replaces LevelDB, which does its own I/O. */
+export async function run(
+  platform: ComponentPlatform,
+  argv: readonly string[],
+  adapt = (config: StoreMemberConfig): StoreMemberConfig => config,
+): Promise<void> {
+  const command = parseFlags(defineFlags, argv)
+  const flags = command.opts<StoreFlags>()
+  const { name } = flags
+  const settings = settingsOf(flags, platform.cwd)
+  const network = everyPeerUrl(platform.network, settings.listenPeers)
+  const start = async (platform: ComponentPlatform): Promise<RunningComponent> => {
+    for (const warning of [...settings.warnings, ...ignoredFlagWarnings(command, platform.env)])
+      platform.log.warn(warning)
+    try {
+      return describe(name, await startStoreMember(platform, adapt(await configOf(platform, settings))))
+    } catch (error) {
+      throw error instanceof MemberRemoved ? removedError(name, error) : error
+    }
+  }
+  return runComponent(
+    { ...platform, network, trace: traceOf(platform) },
+    { name, flags, isMember: true, start },
+  )
 }
 
-async function runStore(shell: Shell, command: Command): Promise<number> {
-  const flags = command.opts<StoreFlags>()
-  const settings = settingsOf(flags, shell.cwd)
-  let faultPort: FaultPort | undefined
-  return runComponent({
-    shell,
-    name: flags.name,
-    flags,
-    actions: () => faultPort?.actions,
-    wrap: (platform) => {
-      const network = everyPeerUrl(platform.network, settings.listenPeers)
-      const path = shell.env['SKEDIA_RAFT_TRACE']
-      const append = (event: object) =>
-        platform.files.write(`${path}`, `${JSON.stringify(event)}\n`, { append: true })
-      const own = { ...platform, network, trace: path ? append : undefined }
-      if (flags.faultTokenFile === undefined) return own
-      faultPort = new FaultPort(own, flags.name)
-      return faultPort.platform
-    },
-    start: async (platform) => {
-      for (const warning of [...settings.warnings, ...ignoredFlagWarnings(command, shell.env)])
-        platform.log.warn(warning)
-      const { name } = settings.config
-      try {
-        const member = await startStoreMember(platform, await configOf(platform, settings))
-        return describe(name, member)
-      } catch (error) {
-        throw error instanceof MemberRemoved ? removedError(name, error) : error
-      }
-    },
-  })
+function traceOf({ env, files }: ComponentPlatform): Platform['trace'] {
+  const path = env['SKEDIA_RAFT_TRACE']
+  return path ? (event) => files.write(path, `${JSON.stringify(event)}\n`, { append: true }) : undefined
 }
 
 /** Extends Raft's single listener to every peer URL. */

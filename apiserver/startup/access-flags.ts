@@ -11,13 +11,11 @@ import {
   type WebhookConfig,
 } from '../index.ts'
 import { KubeconfigError } from '../../client/index.ts'
-import { CliError } from '../../component/cli-error.ts'
 import { readFlagFile } from '../../component/flag-file.ts'
-import { messageOf } from '../../platform/assert.ts'
 import { type SignMethod, signMethods } from '../../platform/crypto.ts'
 import type { Files } from '../../platform/files.ts'
 import { readKubeconfig } from '../../component/api-access.ts'
-import { parseBoolean, invalidFlag, parseDurationFlag } from '../../component/component-flags.ts'
+import { parseBoolean, invalidFlag, parseDurationFlag, parsed } from '../../component/component-flags.ts'
 
 const authorizationModes = [...plainModes, 'ABAC', 'Webhook'] as const
 type AuthorizationMode = (typeof authorizationModes)[number]
@@ -332,13 +330,4 @@ function oidcIssuers(flags: AccessFlags, certificateAuthority: string | undefine
       signingAlgorithms: flags.oidcSigningAlgs,
     },
   ]
-}
-
-/** Calls `read` and wraps any error in a CliError that names the flag. */
-export function parsed<T>(flag: string, read: () => T): T {
-  try {
-    return read()
-  } catch (error) {
-    throw error instanceof CliError ? error : invalidFlag(flag, messageOf(error))
-  }
 }

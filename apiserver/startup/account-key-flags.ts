@@ -2,8 +2,8 @@
 import type { Command } from 'commander'
 import type { ApiserverConfig } from '../index.ts'
 import { readFlagFile } from '../../component/flag-file.ts'
-import { createNodeFiles } from '../../platform/node/files.ts'
 import { featuresOf } from '../../component/feature-flags.ts'
+import type { Files } from '../../platform/files.ts'
 
 export interface AccountKeyFlags {
   readonly serviceAccountKeyFile?: readonly string[]
@@ -30,10 +30,9 @@ export function checkAccountKeyFlags(command: Command): void {
 }
 
 /** @throws Error if a file cannot be read */
-export function readAccountKeys(flags: AccountKeyFlags): ApiserverConfig['serviceAccountKey'] {
+export function readAccountKeys(files: Files, flags: AccountKeyFlags): ApiserverConfig['serviceAccountKey'] {
   const { serviceAccountSigningEndpoint: signerSocket, serviceAccountKeyFile = [] } = flags
   if (signerSocket !== undefined) return { signerSocket }
-  const files = createNodeFiles()
   return {
     privateKey: readFlagFile(
       files,

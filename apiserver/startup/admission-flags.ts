@@ -4,8 +4,7 @@ import { type AdmissionOptions, admissionPluginNames, parseAdmissionConfiguratio
 import { pathRelativeTo, readFlagFile } from '../../component/flag-file.ts'
 import type { Files } from '../../platform/files.ts'
 import { integer } from '../../component/integer-flag.ts'
-import { parsed } from './access-flags.ts'
-import { invalidFlag } from '../../component/component-flags.ts'
+import { invalidFlag, parsed } from '../../component/component-flags.ts'
 
 export interface AdmissionFlags {
   readonly admissionControlConfigFile?: string

@@ -4,8 +4,8 @@ import { type ApiserverConfig, type AuditOptions, parseAuditPolicy } from '../in
 import { readFlagFile } from '../../component/flag-file.ts'
 import type { Files } from '../../platform/files.ts'
 import { integer } from '../../component/integer-flag.ts'
-import { parsed, readWebhook } from './access-flags.ts'
-import { invalidFlag, parseDurationFlag } from '../../component/component-flags.ts'
+import { readWebhook } from './access-flags.ts'
+import { invalidFlag, parseDurationFlag, parsed } from '../../component/component-flags.ts'
 
 const count = integer(0, 999_999_999)
 

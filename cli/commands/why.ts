@@ -67,7 +67,7 @@ async function runWhy(shell: Shell, name: string, flags: WhyFlags): Promise<numb
   const platform = createNodePlatform({ component: 'cli', logLevel: 'silent' })
   const found = flags.kubeconfig === undefined ? findCluster(shell, platform.files, flags) : undefined
   const kubeconfig = found ? clusterPaths(found.dir).kubeconfig : (flags.kubeconfig ?? '')
-  const access = await readApiAccess({ kubeconfig })
+  const access = await readApiAccess(platform.files, { kubeconfig })
   const namespace = flags.namespace ?? access.context.namespace ?? 'default'
   const client = clientOf(platform, access, 'skedia-why')
   try {
@@ -107,7 +107,9 @@ async function runWhy(shell: Shell, name: string, flags: WhyFlags): Promise<numb
 
 async function dryRun({ platform, client, pod, config }: Inquiry): Promise<Explanation | undefined> {
   const settings =
-    config === undefined ? defaultSettings() : (await schedulerConfigurationAt(config)).settings
+    config === undefined
+      ? defaultSettings()
+      : (await schedulerConfigurationAt(platform.files, config)).settings
   const attempted = "list nodes, pods and volumes, which requires a scheduler's read permissions"
   return withDeadline({ clock: platform.clock, timeoutMs: listTimeoutMs, attempted }, (signal) =>
     decideAgain(platform, { client, settings, pod }, signal),

@@ -19,17 +19,16 @@ import {
   suggestion,
   takesPath,
 } from './config-values.ts'
+import type { EntryPoint } from '../../component/entry-point.ts'
+import { createNodeFiles } from '../../platform/node/files.ts'
 
-const components: Readonly<Record<string, readonly [ProcessKind, () => Promise<Subcommand>]>> = {
-  store: ['store', async () => (await import('../../store/main.ts')).store],
-  apiserver: ['apiserver', async () => (await import('../../apiserver/main.ts')).apiserver],
-  controllerManager: [
-    'controller-manager',
-    async () => (await import('../../controllers/main.ts')).controllerManager,
-  ],
-  scheduler: ['scheduler', async () => (await import('../../scheduler/main.ts')).scheduler],
-  kubelet: ['kubelet', async () => (await import('../../kubelet/main.ts')).kubelet],
-  proxy: ['proxy', async () => (await import('../../proxy/main.ts')).proxy],
+const components: Readonly<Record<string, readonly [ProcessKind, () => Promise<EntryPoint>]>> = {
+  store: ['store', () => import('../../store/main.ts')],
+  apiserver: ['apiserver', () => import('../../apiserver/main.ts')],
+  controllerManager: ['controller-manager', () => import('../../controllers/main.ts')],
+  scheduler: ['scheduler', () => import('../../scheduler/main.ts')],
+  kubelet: ['kubelet', () => import('../../kubelet/main.ts')],
+  proxy: ['proxy', () => import('../../proxy/main.ts')],
 }
 
 /** `skedia up` passes these too, but works with other values. */
@@ -60,7 +59,7 @@ export async function parseExtraArgs(value: unknown, base: PathBase): Promise<Ex
   const found: Partial<Record<ProcessKind, readonly ExtraArg[]>> = {}
   for (const [key, [kind, load]] of Object.entries(components)) {
     if (sections[key] === undefined) continue
-    const command = parserOf(await load())
+    const command = parserOf({ define: (await load()).defineFlags })
     const known = command.options.flatMap(({ long }) => long?.slice(2) ?? [])
     found[kind] = Object.entries(mappingAt(`extraArgs.${key}`, sections[key])).flatMap(([written, one]) => {
       const [name, at] = [written.replace(/^--/, ''), `extraArgs.${key}.${written}`]
@@ -97,10 +96,10 @@ export function checkOwnPorts(
 
 /** Reads the apiserver's policies and keys as it would. @throws CliError */
 export async function checkApiserverArgs(args: readonly string[]): Promise<void> {
-  const { apiserver, readPolicies } = await import('../../apiserver/main.ts')
-  const command = parserOf(apiserver)
+  const { defineFlags, readPolicies } = await import('../../apiserver/main.ts')
+  const command = parserOf({ define: defineFlags })
   command.parseOptions([...args])
-  await readPolicies(command.opts())
+  await readPolicies(createNodeFiles(), command.opts())
 }
 
 /** A parser that throws, and prints and runs nothing. */

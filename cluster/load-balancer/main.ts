@@ -9,13 +9,13 @@ import { type LoadBalancer, type LoadBalancerConfig, startLoadBalancer } from '.
 import { messageOf } from '../../platform/assert.ts'
 import { sleep } from '../../platform/clock.ts'
 import type { Address } from '../../platform/network.ts'
-import { createNodeFiles } from '../../platform/node/files.ts'
 import type { Component, Platform } from '../../platform/platform.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
-import type { Subcommand } from '../../cli/subcommand.ts'
 import { addComponentFlags, type ComponentFlags, parseAddress } from '../../component/component-flags.ts'
 import { dnsPort } from '../../dns/startup/flags.ts'
-import { runComponent } from '../../component/run-component.ts'
+import { runComponent, type RunningComponent } from '../../component/run-component.ts'
+import { type ComponentPlatform, parseFlags } from '../../component/entry-point.ts'
+import type { Command } from 'commander'
 
 const readyPollMs = 100
 
@@ -33,65 +33,62 @@ interface FrontFlags extends ComponentFlags {
   readonly nodeName?: string
 }
 
-export const front: Subcommand = {
-  define: (command, choose) => {
-    command
-      .option('--listen-address <ip:port>', 'address to listen on', parseAddress)
-      .option(
-        '--listen-descriptor <n>',
-        'file descriptor of a listening socket shared with the parent process',
-        (text: string) => Number(text),
-      )
-      .option('--backends <ip:port,…>', 'addresses of the apiservers', (text: string) =>
-        text.split(',').map(parseAddress),
-      )
-      .option('--ca-file <file>', 'CA that verifies the apiservers in /readyz checks')
-      .option('--cert-file <file>', 'client certificate for /readyz checks')
-      .option('--key-file <file>', 'private key for --cert-file')
-      .option('--dns-relay <ip>', "address on which to relay DNS queries to the host's loopback resolver")
-      .option('--kubeconfig <file>', 'kubeconfig for watching Services and pods, whose ports it publishes')
-      .option('--publish-address <ip>', 'address on which to publish them', '127.0.0.1')
-      .option('--node-name <name>', "publish only this node's hostPorts, and prefer it for Services")
-      .option('--master <url,…>', 'apiservers to use for watching Services', (text: string) =>
-        text.split(','),
-      )
-    addComponentFlags(command).action(() =>
-      choose((shell) => {
-        const flags = command.opts<FrontFlags>()
-        const config = loadBalancerConfigOf(flags)
-        return runComponent({
-          shell,
-          name: 'front',
-          flags,
-          start: async (platform) => {
-            const running = config && (await startLoadBalancer(platform, config))
-            const closing = new AbortController()
-            const hostServices = untilReady(platform, running, closing.signal)
-              .then(() => startHostServices(platform, flags))
-              .catch((error: unknown) => {
-                if (!closing.signal.aborted)
-                  platform.log.error('cannot publish ports or start the DNS relay', {
-                    error: messageOf(error),
-                  })
-              })
-            return {
-              close: async () => {
-                closing.abort(new Error('the load balancer is shutting down'))
-                await (await hostServices)?.close()
-                await running?.close()
-              },
-              isReady: () => running?.isReady() ?? true,
-              detail: () => running?.describe(),
-            }
-          },
+export async function run(platform: ComponentPlatform, argv: readonly string[]): Promise<void> {
+  const flags = parseFlags(defineFlags, argv).opts<FrontFlags>()
+  const config = loadBalancerConfigOf(platform, flags)
+  return runComponent(platform, { name: 'front', flags, start: (platform) => start(platform, flags, config) })
+}
+
+async function start(
+  platform: Platform,
+  flags: FrontFlags,
+  config: LoadBalancerConfig | undefined,
+): Promise<RunningComponent> {
+  const running = config && (await startLoadBalancer(platform, config))
+  const closing = new AbortController()
+  const hostServices = untilReady(platform, running, closing.signal)
+    .then(() => startHostServices(platform, flags))
+    .catch((error: unknown) => {
+      if (!closing.signal.aborted)
+        platform.log.error('cannot publish ports or start the DNS relay', {
+          error: messageOf(error),
         })
-      }),
+    })
+  return {
+    close: async () => {
+      closing.abort(new Error('the load balancer is shutting down'))
+      await (await hostServices)?.close()
+      await running?.close()
+    },
+    isReady: () => running?.isReady() ?? true,
+    detail: () => running?.describe(),
+  }
+}
+
+export function defineFlags(command: Command): Command {
+  command
+    .option('--listen-address <ip:port>', 'address to listen on', parseAddress)
+    .option(
+      '--listen-descriptor <n>',
+      'file descriptor of a listening socket shared with the parent process',
+      (text: string) => Number(text),
     )
-  },
+    .option('--backends <ip:port,…>', 'addresses of the apiservers', (text: string) =>
+      text.split(',').map(parseAddress),
+    )
+    .option('--ca-file <file>', 'CA that verifies the apiservers in /readyz checks')
+    .option('--cert-file <file>', 'client certificate for /readyz checks')
+    .option('--key-file <file>', 'private key for --cert-file')
+    .option('--dns-relay <ip>', "address on which to relay DNS queries to the host's loopback resolver")
+    .option('--kubeconfig <file>', 'kubeconfig for watching Services and pods, whose ports it publishes')
+    .option('--publish-address <ip>', 'address on which to publish them', '127.0.0.1')
+    .option('--node-name <name>', "publish only this node's hostPorts, and prefer it for Services")
+    .option('--master <url,…>', 'apiservers to use for watching Services', (text: string) => text.split(','))
+  return addComponentFlags(command)
 }
 
 /** Undefined if the flags enable only the other parts. @throws CliError */
-function loadBalancerConfigOf(flags: FrontFlags): LoadBalancerConfig | undefined {
+function loadBalancerConfigOf({ files }: Platform, flags: FrontFlags): LoadBalancerConfig | undefined {
   const { listenAddress: listen, backends, caFile, certFile, keyFile } = flags
   if (!listen && !backends && (flags.kubeconfig ?? flags.dnsRelay ?? flags.healthzBindAddress))
     return undefined
@@ -102,7 +99,6 @@ function loadBalancerConfigOf(flags: FrontFlags): LoadBalancerConfig | undefined
         'skedia front: a load balancer requires --listen-address, --backends, --ca-file, --cert-file and --key-file',
       fixes: [{ command: 'skedia front --help' }],
     })
-  const files = createNodeFiles()
   const tls = {
     certificateAuthority: readFlagFile(files, '--ca-file', caFile),
     certificate: readFlagFile(files, '--cert-file', certFile),

@@ -82,7 +82,7 @@ export async function resolveSettings(
   }
   const path = requested.schedulerConfig ?? before?.schedulerConfig
   const schedulerConfig = path ? absolute(shell, path) : undefined
-  if (schedulerConfig) await schedulerConfigurationAt(schedulerConfig)
+  if (schedulerConfig) await schedulerConfigurationAt(files, schedulerConfig)
   const extraArgs = requested.extraArgs ?? before?.extraArgs
   mapInputFiles(extraArgs ?? {}, (file) => requireInput(files, file))
   return checked({

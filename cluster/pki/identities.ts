@@ -4,18 +4,7 @@ import type { TlsIdentity } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
 import type { CaName } from './certificate-plan.ts'
 import { type ClusterFile, clusterPaths, isWorker } from '../definition/cluster-file.ts'
-import { liveIdentity } from '../../component/live-identity.ts'
-
-export function readIdentity(
-  files: Files,
-  paths: { readonly ca: string; readonly certificate: string; readonly key: string },
-): TlsIdentity {
-  return {
-    certificateAuthority: files.readText(paths.ca),
-    certificate: files.readText(paths.certificate),
-    privateKey: files.readText(paths.key),
-  }
-}
+import { liveIdentity, readIdentity } from '../../component/live-identity.ts'
 
 /** The identity of that name in a cluster's `pki/`. */
 export function clusterIdentity(files: Files, dir: string, name: string, ca: CaName = 'ca'): TlsIdentity {

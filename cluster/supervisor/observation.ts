@@ -1,9 +1,8 @@
 /** The state of one process: as the supervisor sees it, and as its health endpoint reports it. */
-import type { RaftActivity } from '../../raft/index.ts'
 import type { MemberStatus } from '../../store/client/index.ts'
-import type { StoreMember } from '../../store/index.ts'
 import type { HealthStatus } from '../../component/health-server.ts'
 import type { ProcessView } from '../host/supervised-process.ts'
+import type { MemberDetail } from '../../store/startup/member-detail.ts'
 
 export interface Observation {
   readonly view: ProcessView
@@ -22,30 +21,7 @@ export interface Observation {
   readonly lastError?: string | undefined
 }
 
-/** The `detail` in a store member's `/status`. */
-export type MemberDetail = MemberStatus & {
-  readonly activity?: RaftActivity
-  readonly voterCount?: number
-  /** Undefined while a voter has not published its name, and before release 0.4.0. */
-  readonly voters?: readonly string[] | undefined
-  /**
-   * Of a leader: the ids of the members that cannot take its newest entries. Undefined before release 0.6.0.
-   */
-  readonly behind?: readonly string[] | undefined
-}
-
-export function detailOf(member: StoreMember): MemberDetail {
-  const { raft, machine } = member.inspect
-  const { confState, progress } = raft.status()
-  const names = confState.voters.map((id) => machine.state.members.get(id)?.name ?? '')
-  return {
-    ...member.status(),
-    activity: raft.activity(),
-    voterCount: names.length,
-    behind: progress.flatMap(({ id, state }) => (state === 'replicate' ? [] : id)),
-    voters: names.includes('') ? undefined : names,
-  }
-}
+export type { MemberDetail }
 
 /** Undefined unless the process is a store member that responded. */
 export function memberStatusOf(one: Observation): MemberDetail | undefined {

@@ -1,17 +1,16 @@
 /** `skedia tunnel`: lets the control plane of a rootless cluster connect to its nodes and pods. */
 import { serveTunnel } from '../../platform/node/network/tunnel.ts'
-import type { Subcommand } from '../../cli/subcommand.ts'
 import { addComponentFlags, type ComponentFlags } from '../../component/component-flags.ts'
 import { runComponent } from '../../component/run-component.ts'
+import { type ComponentPlatform, parseFlags } from '../../component/entry-point.ts'
+import type { Command } from 'commander'
 
-export const tunnel: Subcommand = {
-  define: (command, choose) => {
-    command.requiredOption('--socket <path>', 'the Unix socket to listen on')
-    addComponentFlags(command).action(() =>
-      choose((shell) => {
-        const flags = command.opts<ComponentFlags & { readonly socket: string }>()
-        return runComponent({ shell, name: 'tunnel', flags, start: () => serveTunnel(flags.socket) })
-      }),
-    )
-  },
+export async function run(platform: ComponentPlatform, argv: readonly string[]): Promise<void> {
+  const flags = parseFlags(defineFlags, argv).opts<ComponentFlags & { readonly socket: string }>()
+  return runComponent(platform, { name: 'tunnel', flags, start: () => serveTunnel(flags.socket) })
+}
+
+export function defineFlags(command: Command): Command {
+  command.requiredOption('--socket <path>', 'the Unix socket to listen on')
+  return addComponentFlags(command)
 }

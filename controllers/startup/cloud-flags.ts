@@ -4,7 +4,6 @@ import { type CloudController, cloudControllers, createLocalCloud } from '../../
 import { CliError } from '../../component/cli-error.ts'
 import { readFlagFile } from '../../component/flag-file.ts'
 import { quoted } from '../../platform/shell-words.ts'
-import { createNodeFiles } from '../../platform/node/files.ts'
 import type { Platform } from '../../platform/platform.ts'
 
 export interface CloudFlags {
@@ -29,7 +28,7 @@ export function addCloudFlags(command: Command): Command {
 export function cloudControllersFrom(platform: Platform, flags: CloudFlags): readonly CloudController[] {
   if (flags.cloudProvider === 'external') return []
   const path = flags.cloudConfig ?? ''
-  const text = readFlagFile(createNodeFiles(), '--cloud-config', path)
+  const text = readFlagFile(platform.files, '--cloud-config', path)
   try {
     return cloudControllers(createLocalCloud(platform, configIn(JSON.parse(text))))
   } catch (error) {

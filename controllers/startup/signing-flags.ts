@@ -3,8 +3,8 @@ import type { Command } from 'commander'
 import { CliError } from '../../component/cli-error.ts'
 import { readFlagFile } from '../../component/flag-file.ts'
 import type { CertificateSigner } from '../../platform/crypto.ts'
-import { createNodeFiles } from '../../platform/node/files.ts'
 import { parseDurationFlag } from '../../component/component-flags.ts'
+import type { Files } from '../../platform/files.ts'
 
 export interface SigningFlags {
   readonly clusterSigningCertFile?: string
@@ -28,7 +28,10 @@ export function addSigningFlags(command: Command): Command {
 }
 
 /** Without a CA, no requests are signed. @throws CliError */
-export function signingFrom(flags: SigningFlags): {
+export function signingFrom(
+  files: Files,
+  flags: SigningFlags,
+): {
   readonly certificateSigner?: CertificateSigner
   readonly certificateDurationMs: number
 } {
@@ -42,7 +45,6 @@ export function signingFrom(flags: SigningFlags): {
       message: `--cluster-signing-${given}-file needs --cluster-signing-${missing}-file too`,
     })
   }
-  const files = createNodeFiles()
   const ca = {
     certificate: readFlagFile(files, '--cluster-signing-cert-file', certFile),
     privateKey: readFlagFile(files, '--cluster-signing-key-file', keyFile),

@@ -35,10 +35,11 @@ export async function bootstrapKubeconfig(
 ): Promise<void> {
   const { clock, files, log } = platform
   if (files.exists(flags.kubeconfig)) {
-    const { certificate } = withStoredCertificate(platform, flags, await readApiAccess(flags)).context.tls
+    const { certificate } = withStoredCertificate(platform, flags, await readApiAccess(platform.files, flags))
+      .context.tls
     if (certificate === undefined || expiryMs(certificate) > clock.wallMs()) return
   }
-  const access = await readApiAccess({ ...flags, kubeconfig: bootstrapPath })
+  const access = await readApiAccess(platform.files, { ...flags, kubeconfig: bootstrapPath })
   for (;;) {
     const client = clientOf(platform, access, userAgent)
     try {

@@ -36,7 +36,10 @@ export async function startFakeNodes(
   readServerTls: (prefix: string) => TlsIdentity,
 ): Promise<Component> {
   const read = async (name: string): Promise<Credentials> => ({
-    access: await readApiAccess({ ...flags, kubeconfig: `${flags.kubeconfig}/${name}.kubeconfig` }),
+    access: await readApiAccess(platform.files, {
+      ...flags,
+      kubeconfig: `${flags.kubeconfig}/${name}.kubeconfig`,
+    }),
     serverTls: readServerTls(`${flags.kubeconfig}/${name}-server`),
   })
   const shared = platform.files.exists(`${flags.kubeconfig}/fake.kubeconfig`) ? await read('fake') : undefined

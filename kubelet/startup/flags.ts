@@ -5,7 +5,6 @@ import { readFlagFile } from '../../component/flag-file.ts'
 import { addNodeSettingsFlags, type NodeSettings } from './node-settings.ts'
 import type { KubeletConfig } from '../index.ts'
 import { messageOf } from '../../platform/assert.ts'
-import { createNodeFiles } from '../../platform/node/files.ts'
 import { readDefaultAddress, readHostname } from '../../platform/node/hostname.ts'
 import { integer } from '../../component/integer-flag.ts'
 import { type ApiAccessFlags, addApiAccessFlags } from '../../component/api-access.ts'
@@ -18,6 +17,8 @@ import {
 } from '../../component/component-flags.ts'
 import { addDnsFlags, type DnsFlags } from '../../dns/startup/flags.ts'
 import { addFeatureFlags, type FeatureFlags, featuresOf } from '../../component/feature-flags.ts'
+import type { Files } from '../../platform/files.ts'
+import type { ComponentPlatform } from '../../component/entry-point.ts'
 
 export interface KubeletFlags extends ComponentFlags, FeatureFlags, ApiAccessFlags, DnsFlags, NodeSettings {
   readonly hostnameOverride: string
@@ -58,7 +59,7 @@ export interface KubeletFlags extends ComponentFlags, FeatureFlags, ApiAccessFla
   readonly ignoredFields: readonly string[]
 }
 
-export function addKubeletFlags(command: Command): Command {
+export function defineFlags(command: Command): Command {
   addApiAccessFlags(command)
     .option('--config <file>', 'KubeletConfiguration file; flags override it')
     .option(
@@ -142,10 +143,13 @@ function addPodFlags(command: Command): Command {
 }
 
 /** @throws CliError E_USAGE */
-export async function resolveKubeletFlags(command: Command, cwd: string): Promise<KubeletFlags> {
+export async function resolveKubeletFlags(
+  command: Command,
+  { files, cwd }: ComponentPlatform,
+): Promise<KubeletFlags> {
   const absolute = (path: string): string => (path.startsWith('/') ? path : `${cwd}/${path}`)
   const { config } = command.opts<KubeletFlags>()
-  const ignoredFields = config === undefined ? [] : await applyConfigFile(command, absolute(config))
+  const ignoredFields = config === undefined ? [] : await applyConfigFile(files, command, absolute(config))
   const flags = command.opts<KubeletFlags>()
   const required = {
     '--root-dir': flags.rootDir,
@@ -170,9 +174,9 @@ export async function resolveKubeletFlags(command: Command, cwd: string): Promis
 }
 
 /** Sets the options that are not on the command line from the file, or to upstream's defaults. */
-async function applyConfigFile(command: Command, path: string): Promise<readonly string[]> {
+async function applyConfigFile(files: Files, command: Command, path: string): Promise<readonly string[]> {
   const { parseKubeletConfigFile } = await import('./config-file.ts')
-  const text = readFlagFile(createNodeFiles(), '--config', path)
+  const text = readFlagFile(files, '--config', path)
   let context = ''
   try {
     const { flags, ignoredFields } = parseKubeletConfigFile(text, path.slice(0, path.lastIndexOf('/')))

@@ -11,17 +11,21 @@ import { createNodeMetrics } from './metrics.ts'
 import { createNodeNetwork } from './network/index.ts'
 import { measureProcess } from './process-metrics.ts'
 import { createNodeProcesses } from './processes.ts'
+import type { Log } from '../log.ts'
 
 /** The exit code after a bug or an unrecoverable error. */
 export const exitCodeFatal = 70
 
+type LogChoice = { readonly component: string; readonly logLevel?: LogLevel } | { readonly log: Log }
+
 /** By default, `fatal` logs the error and exits with 70: a process in an unknown state must not continue. */
-export function createNodePlatform(options: {
-  readonly component: string
-  readonly logLevel?: LogLevel
-  readonly fatal?: (error: Error) => void
-}): Platform {
-  const log = createNodeLog({ component: options.component, level: options.logLevel ?? 'info' })
+export function createNodePlatform(
+  options: LogChoice & { readonly fatal?: (error: Error) => void },
+): Platform {
+  const log =
+    'log' in options
+      ? options.log
+      : createNodeLog({ component: options.component, level: options.logLevel ?? 'info' })
   const fatal =
     options.fatal ??
     ((error: Error) => {

@@ -21,6 +21,12 @@ export function simTokenKey(name: string): { readonly privateKey: string; readon
   return { privateKey: `private ${name}`, publicKey: `public ${name}` }
 }
 
+/** The first key of a file, without its PEM boundaries if it has any. */
+export function simKeyIn(pem: string): string {
+  const [first = ''] = pem.trim().split('\n\n')
+  return first.replace(/^-----BEGIN PUBLIC KEY-----\n(.*)\n-----END PUBLIC KEY-----$/, '$1')
+}
+
 /** Virtual time of a password hash. */
 const hashMs = 80
 
@@ -38,17 +44,13 @@ export function createSimCrypto({
     hasher: createHasher,
     sign: ({ privateKey }, bytes) => sign(privateKey.replace(/^private /, ''), bytes),
     verify: ({ publicKey }, { bytes, signature }) => {
-      const expected = sign(publicKey.replace(/^public /, ''), bytes)
+      const expected = sign(simKeyIn(publicKey).replace(/^public /, ''), bytes)
       return (
         expected.length === signature.length && expected.every((byte, index) => byte === signature[index])
       )
     },
     isKeyOf: () => true,
-    publicKeyOf: (pem) =>
-      pem
-        .trim()
-        .split('\n\n')[0]
-        ?.replace(/^private /, 'public ') ?? '',
+    publicKeyOf: (pem) => simKeyIn(pem).replace(/^private /, 'public '),
     publicKeyOfJwk: (jwk) => `public ${String(jwk['kid'])}`,
     encrypt: (by, bytes) => encrypt(by, bytes, (length) => random.bytes(length)),
     decrypt,

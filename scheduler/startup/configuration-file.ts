@@ -1,18 +1,18 @@
 /** Reads the KubeSchedulerConfiguration that a flag names. */
 import { messageOf } from '../../platform/assert.ts'
-import { createNodeFiles } from '../../platform/node/files.ts'
 import type { SchedulerConfiguration } from '../index.ts'
 import { CliError } from '../../component/cli-error.ts'
 import { quoted } from '../../platform/shell-words.ts'
+import type { Files } from '../../platform/files.ts'
 
 /**
  * Loads the scheduler lazily, to keep `skedia up` fast.
  * @throws CliError E_USAGE
  */
-export async function schedulerConfigurationAt(path: string): Promise<SchedulerConfiguration> {
+export async function schedulerConfigurationAt(files: Files, path: string): Promise<SchedulerConfiguration> {
   const { readSchedulerConfiguration } = await import('../index.ts')
   try {
-    return await readSchedulerConfiguration(createNodeFiles(), path)
+    return await readSchedulerConfiguration(files, path)
   } catch (error) {
     throw new CliError({
       code: 'E_USAGE',

@@ -75,7 +75,7 @@ export interface StoreFlags extends ComponentFlags {
   readonly experimentalWatchProgressNotifyInterval?: string
 }
 
-export function defineStoreFlags(command: Command): Command {
+export function defineFlags(command: Command): Command {
   command
     .version(`etcd Version: ${etcdVersion}`, '--version', 'print the version of etcd that the store reports')
     .option('--name <name>', "this member's name", 'default')

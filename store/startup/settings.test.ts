@@ -1,13 +1,13 @@
 import { Command, CommanderError } from 'commander'
 import t from 'tap'
 import { CliError } from '../../component/cli-error.ts'
-import { defineStoreFlags, type StoreFlags } from './flags.ts'
+import { defineFlags, type StoreFlags } from './flags.ts'
 import { ignoredFlagWarnings } from './ignored-flags.ts'
 import { type StoreSettings, settingsOf } from './settings.ts'
 
 /** The settings for a command line. */
 function settings(...args: string[]): StoreSettings {
-  const command = defineStoreFlags(new Command().exitOverride().configureOutput({ writeErr: () => {} }))
+  const command = defineFlags(new Command().exitOverride().configureOutput({ writeErr: () => {} }))
   command.parse(args, { from: 'user' })
   return settingsOf(command.opts<StoreFlags>(), '/work')
 }
@@ -312,7 +312,7 @@ const flagsOfEtcd = `
   wait-cluster-ready-timeout peer-skip-client-san-verification`
 
 void t.test('every flag of etcd 3.4 to 3.6 is accepted or rejected with a reason', (t) => {
-  const known = defineStoreFlags(new Command()).options.map(({ long }) => long)
+  const known = defineFlags(new Command()).options.map(({ long }) => long)
   const unknown = flagsOfEtcd
     .trim()
     .split(/\s+/)
@@ -341,7 +341,7 @@ void t.test('a flag for an unsupported feature is rejected unless it disables th
 })
 
 void t.test("an ignored flag or one of etcd's variables causes a warning", (t) => {
-  const command = defineStoreFlags(new Command()).parse(['--max-snapshots=10', '--name=m1'], { from: 'user' })
+  const command = defineFlags(new Command()).parse(['--max-snapshots=10', '--name=m1'], { from: 'user' })
   t.same(ignoredFlagWarnings(command, { ETCD_DATA_DIR: '/data', ETCD_NAME: 'm1', ETCD_VERSION: '3' }), [
     'ETCD_DATA_DIR has no effect: use --data-dir',
     '--max-snapshots has no effect: one snapshot is kept',

@@ -5,6 +5,7 @@ import type { X509 } from '../../../cluster/host/cluster-platform.ts'
 import { entriesOf } from '../../../cluster/pki/rotation-file.ts'
 import { toHex } from '../../../platform/hex.ts'
 import type { Platform } from '../../../platform/platform.ts'
+import { simKeyIn } from '../../../platform/sim/crypto.ts'
 
 interface Parsed {
   readonly key: string
@@ -31,7 +32,7 @@ export function simX509({ clock, random }: Pick<Platform, 'clock' | 'random'>): 
     },
     createTokenKey: async () => {
       const key = newKey()
-      return { privateKey: `private ${key}.`, publicKey: `public ${key}.` }
+      return { privateKey: `private ${key}.`, publicKey: publicPem(key) }
     },
     inspectCertificate: (pem, privateKey, ca) => {
       const found = parse(pem)
@@ -43,14 +44,18 @@ export function simX509({ clock, random }: Pick<Platform, 'clock' | 'random'>): 
     issuerCommonName: () => undefined,
     publicKeyIn: (pem) => {
       const key = keyIn(pem) ?? parse(pem)?.key
-      return key && `public ${key}.`
+      return key && publicPem(key)
     },
   }
 }
 
+function publicPem(key: string): string {
+  return `-----BEGIN PUBLIC KEY-----\npublic ${key}.\n-----END PUBLIC KEY-----`
+}
+
 /** The final dot shows that the file is whole. */
 function keyIn(pem: string): string | undefined {
-  return /^(?:private|public) (key\w+)\.$/.exec(entriesOf(pem)[0] ?? '')?.[1]
+  return /^(?:private|public) (key\w+)\.$/.exec(simKeyIn(pem))?.[1]
 }
 
 function parse(pem: string): Parsed | undefined {

@@ -1,125 +1,91 @@
 /**
- * The processes that a simulated supervisor starts, configured by their real command lines. Store members are
- * real. An apiserver is only a store client that writes continuously, and other components only report
- * health.
+ * Runs the command lines of a simulated supervisor. Among the cheap stand-ins, only store members are real.
+ * An apiserver is a store client that writes continuously, and other components only report health.
  */
-import { listenHealth } from '../../../component/health-server.ts'
-import type { Problem } from '../../../component/problem.ts'
-import { readIdentity } from '../../../cluster/pki/identities.ts'
-import { liveIdentity } from '../../../component/live-identity.ts'
-import { detailOf } from '../../../cluster/supervisor/observation.ts'
+import type { Command } from 'commander'
+import * as apiserver from '../../../apiserver/main.ts'
+import * as front from '../../../cluster/load-balancer/main.ts'
+import * as controllers from '../../../controllers/main.ts'
+import * as kubelet from '../../../kubelet/main.ts'
+import * as proxy from '../../../proxy/main.ts'
+import * as scheduler from '../../../scheduler/main.ts'
+import * as store from '../../../store/main.ts'
 import { defined } from '../../../platform/assert.ts'
 import { sleep } from '../../../platform/clock.ts'
-import {
-  type Address,
-  asServerTls,
-  type HttpRequest,
-  type HttpResponse,
-  type TlsIdentity,
-} from '../../../platform/network.ts'
-import { createStoreClient } from '../../../store/client/index.ts'
-import { type StoreMemberConfig, startStoreMember } from '../../../store/index.ts'
+import { type HttpRequest, type HttpResponse } from '../../../platform/network.ts'
 import type { HostProcess } from './host.ts'
 import type { Ledger } from './ledger.ts'
+import { type ComponentPlatform, type EntryPoint, parseFlags } from '../../../component/entry-point.ts'
+import { type RunningComponent, runComponent as runWithHealth } from '../../../component/run-component.ts'
+import type { Platform } from '../../../platform/platform.ts'
 
-export interface Running {
-  isReady(): boolean
-  isLeading?(): boolean
-  detail?(): unknown
-  problems?(): readonly Problem[]
-  close?(): Promise<void>
-}
-
-export type Flag = (name: string) => string
-/** By the kind of process. One that is not listed only reports that it is ready. */
-export type Starters = Readonly<Record<string, (process: HostProcess, flag: Flag) => Promise<Running>>>
+type Starter = (platform: ComponentPlatform, argv: readonly string[], process: HostProcess) => Promise<void>
+/** By the first word of a command line. */
+export type Starters = Readonly<Record<string, Starter>>
 
 const writeEveryMs = 400
 
-export function standIns(ledger: Ledger): Starters {
-  const leader = async (): Promise<Running> => ({ isReady: () => true, isLeading: () => true })
+/** The counterpart of `cli/component-command.ts`. */
+export async function runComponent(
+  process: HostProcess,
+  [kind = '', ...argv]: readonly string[],
+  starters: Starters,
+): Promise<void> {
+  const platform: ComponentPlatform = {
+    ...process.platform,
+    ...{ env: {}, cwd: '/', root: '/skedia', openLog: () => {}, setUmask: () => {} },
+    untilStopRequested: () => new Promise((resolve) => (process.onTerminate = () => resolve(undefined))),
+  }
+  await defined(starters[kind], `the command ${kind}`)(platform, argv, process)
+  process.end(0)
+}
+
+export const runMember: Starter = (platform, argv, process) =>
+  store.run(platform, argv, (config) => ({
+    ...config,
+    backend: process.platform.backendAt(config.dataDir),
+    raftTuning: { ...config.raftTuning, walSegmentBytes: 64 * 1024 },
+  }))
+
+export function standIns(ledger: Pick<Ledger, 'write'>): Starters {
+  const idle = async () => ({})
+  const leading = async () => ({ isLeading: () => true })
   return {
-    store: (process, flag) => runMember(process, flag),
-    apiserver: (process, flag) => runApiserver(process, flag, ledger),
-    'controller-manager': leader,
-    scheduler: leader,
+    store: runMember,
+    apiserver: standIn(apiserver, (platform, command) => startWriter(platform, command.opts(), ledger)),
+    'controller-manager': standIn(controllers, leading),
+    scheduler: standIn(scheduler, leading),
+    kubelet: standIn(kubelet, idle),
+    proxy: standIn(proxy, idle),
+    front: standIn(front, idle),
   }
 }
 
-export async function runComponent(
-  process: HostProcess,
-  [kind = '', ...args]: readonly string[],
-  starters: Starters,
-): Promise<void> {
-  const flag: Flag = (name) => args.find((arg) => arg.startsWith(`--${name}=`))?.slice(name.length + 3) ?? ''
-  let running: Running = { isReady: () => false }
-  await listenHealth(
-    process.platform,
-    addressOf(flag('healthz-bind-address').replace('0.0.0.0', nodeAddressOf(process))),
-    {
-      name: process.name,
-      isReady: () => running.isReady(),
-      isLeading: () => running.isLeading?.(),
-      problems: () => running.problems?.(),
-      detail: () => running.detail?.(),
-      actions: new Map(),
-      actionToken: undefined,
-    },
-  )
-  running = (await starters[kind]?.(process, flag)) ?? { isReady: () => true }
-  process.onTerminate = () => void Promise.allSettled([running.close?.()]).then(() => process.end(0))
-}
-
-export async function runMember(
-  { name, platform, end }: HostProcess,
-  flag: Flag,
-  config: Partial<StoreMemberConfig> = {},
-): Promise<Running> {
-  const identity = (prefix: string): TlsIdentity =>
-    liveIdentity(platform, {
-      ca: flag(`${prefix}trusted-ca-file`),
-      certificate: flag(`${prefix}cert-file`),
-      key: flag(`${prefix}key-file`),
+/** Has the flags and the health endpoint of a component. */
+function standIn(
+  { defineFlags }: EntryPoint,
+  start: (platform: Platform, command: Command) => Promise<Partial<RunningComponent>>,
+): Starter {
+  return (platform, argv, { name }) => {
+    const command = parseFlags(defineFlags, argv)
+    return runWithHealth(platform, {
+      name,
+      flags: command.opts(),
+      start: async (platform) => ({ close: async () => {}, ...(await start(platform, command)) }),
     })
-  const member = await startStoreMember(platform, {
-    name,
-    dataDir: flag('data-dir'),
-    backend: platform.backendAt(flag('data-dir')),
-    initialCluster: flag('initial-cluster')
-      .split(',')
-      .map((pair) => ({ name: pair.split('=')[0] ?? '', address: addressOf(pair) })),
-    initialClusterToken: flag('initial-cluster-token'),
-    initialClusterState: flag('initial-cluster-state') === 'existing' ? 'existing' : 'new',
-    listenPeer: addressOf(flag('listen-peer-urls')),
-    listenClient: addressOf(flag('listen-client-urls')),
-    tls: asServerTls(identity(''), 'required'),
-    peerTls: identity('peer-'),
-    raftTuning: { walSegmentBytes: 64 * 1024 },
-    ...config,
-  })
-  void member.removed.then(() => end(1))
-  return { isReady: () => true, detail: () => detailOf(member), close: () => member.close() }
+  }
 }
 
-async function runApiserver({ platform }: HostProcess, flag: Flag, ledger: Ledger): Promise<Running> {
-  const { files, clock, network } = platform
-  const store = createStoreClient(platform, {
-    endpoints: flag('etcd-servers').split(',').map(addressOf),
-    tls: readIdentity(files, {
-      ca: flag('etcd-cafile'),
-      certificate: flag('etcd-certfile'),
-      key: flag('etcd-keyfile'),
-    }),
-  })
+async function startWriter(
+  platform: Platform,
+  flags: apiserver.ApiserverFlags,
+  ledger: Pick<Ledger, 'write'>,
+): Promise<Partial<RunningComponent>> {
+  const { clock, network } = platform
+  const { store, tls, bindAddresses } = apiserver.configOf(platform, flags)
   let isReady = false
-  const tls = readIdentity(files, {
-    ca: flag('client-ca-file'),
-    certificate: flag('tls-cert-file'),
-    key: flag('tls-private-key-file'),
-  })
   const handler = { request: async (request: HttpRequest) => respond(request, isReady) }
-  for (const host of flag('bind-address').split(','))
-    await network.listenHttp({ address: { host, port: Number(flag('secure-port')) }, tls, handler })
+  for (const address of bindAddresses) await network.listenHttp({ address, tls, handler })
   void (async () => {
     for (;;) {
       isReady = await ledger.write(store)
@@ -142,14 +108,4 @@ function respond({ url }: HttpRequest, isReady: boolean): HttpResponse {
     headers: { 'content-type': 'application/json' },
     body: JSON.stringify(body),
   }
-}
-
-/** What "all addresses" means in the network namespace of a node. */
-function nodeAddressOf({ name }: HostProcess): string {
-  return `10.64.0.${10 + Number(name.slice(1))}`
-}
-
-export function addressOf(text: string): Address {
-  const [, host, port] = defined(/([\d.]+):(\d+)$/.exec(text), `an address in ${text}`)
-  return { host: host ?? '', port: Number(port) }
 }

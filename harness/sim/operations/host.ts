@@ -21,6 +21,8 @@ import { simX509 } from './certificates.ts'
 import { fileBackendHost } from './file-backend.ts'
 import type { Lan } from './lan.ts'
 import { watchedDisk, watchedFiles } from './watched-disk.ts'
+import { nodeNetwork } from './node-network.ts'
+import { CliError } from '../../../component/cli-error.ts'
 
 export interface HostProcess {
   readonly pid: number
@@ -53,6 +55,14 @@ export interface HostOptions {
   /** A supervisor or command is about to perform a step of an operation, or to change its disk. */
   readonly onStep: (process: HostProcess, host: Host, step: string) => void
   readonly onChange: (process: HostProcess, host: Host) => void
+}
+
+interface StartOptions {
+  readonly parent?: number
+  /** Receives its warnings and errors. */
+  readonly logFile?: string | undefined
+  /** For a process in a node's network namespace: the machine's address there. */
+  readonly bridge?: string | undefined
 }
 
 interface Entry {
@@ -137,11 +147,7 @@ export class Host {
     return [...this.#table.values()].map(({ process }) => process)
   }
 
-  /** `logFile` receives its warnings and errors. */
-  start(
-    name: string,
-    { parent, logFile }: { readonly parent?: number; readonly logFile?: string | undefined } = {},
-  ): HostProcess {
+  start(name: string, { parent, logFile, bridge }: StartOptions = {}): HostProcess {
     const { world, lan, apiserverFor, onChange, kernel } = this.#options
     // After a boot, the same pids belong to other processes.
     if (this.#table.size === 0) this.#lastPid = 100
@@ -161,11 +167,12 @@ export class Host {
       if (!sim.isAlive) throw new Killed(`${sim.name} is dead`)
     }
     const disk = watchedDisk(sim.platform.disk, beforeChange)
+    const network = lan.view(sim.platform.network, this.machine.name, () => apiserverFor(this))
     const platform: ClusterPlatform = {
       ...sim.platform,
       disk,
       files: watchedFiles(kernel?.filesOf(sim.platform.files, sim) ?? sim.platform.files, beforeChange),
-      network: lan.view(sim.platform.network, this.machine.name, () => apiserverFor(this)),
+      network: bridge ? nodeNetwork(network, Number(name.slice(1)), bridge) : network,
       processes: this.#processesOf(pid, sim, () => process),
       log: this.#logOf(sim, pid, logFile),
       x509: simX509(sim.platform),
@@ -240,15 +247,23 @@ export class Host {
     }
   }
 
-  #spawn(parent: number, owner: SimProcess, { args, output }: SpawnOptions): ChildProcess {
+  #spawn(parent: number, owner: SimProcess, { command, args, output }: SpawnOptions): ChildProcess {
     const logFile = typeof output === 'object' ? output.file : undefined
-    const child = this.start(/(\w+)\.log$/.exec(logFile ?? '')?.[1] ?? 'child', { parent, logFile })
+    const bridge = command === 'nsenter' ? /--dns-relay=(\S+)/.exec(args.join(' '))?.[1] : undefined
+    const child = this.start(/(\w+)\.log$/.exec(logFile ?? '')?.[1] ?? 'child', {
+      parent,
+      logFile,
+      bridge,
+    })
     child.platform.clock.setTimer(spawnMs, () =>
       this.#options
         .run(this, child, args.slice(args.indexOf(this.shell.entry) + 1))
         .catch((error: unknown) => {
-          child.platform.log.error(`${child.name} cannot start`, { found: messageOf(error) })
-          child.end(1)
+          // The component's parser has refused the supervisor's command line, or it has a bug.
+          if (!(error instanceof CliError))
+            return child.platform.fatal(error instanceof Error ? error : new Error(messageOf(error)))
+          child.platform.log.error(error.message, { found: error.found, code: error.code })
+          child.end(error.exitCode)
         }),
     )
     const exited = child.exited.then(

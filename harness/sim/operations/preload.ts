@@ -1,6 +1,6 @@
 /**
- * Loads what the supervisor imports on demand. A first import takes real time, which would make a run differ.
- * A static import would not do: in a bundle, each on-demand import has a chunk of its own.
+ * Loads what the supervisor and the components import on demand. A first import takes real time, which would
+ * make a run differ. A static import would not do: in a bundle, each on-demand import has its own chunk.
  */
 export async function preloadSupervisor(): Promise<void> {
   await import('../../../cluster/machine-api/machine-server.ts')
@@ -12,4 +12,10 @@ export async function preloadSupervisor(): Promise<void> {
   await import('../../../cluster/operations/rebuild/recovery.ts')
   await import('../../../cluster/operations/rebuild/restore.ts')
   await import('../../../cluster/supervisor/policy-defect.ts')
+  await import('../../../api/meta/yaml.ts')
+  await import('../../../client/index.ts')
+  await import('../../../cluster/load-balancer/port-publisher.ts')
+  await import('../../../component/api-access.ts')
+  await import('../../../dns/index.ts')
+  await import('../../../dns/main.ts')
 }

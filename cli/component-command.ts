@@ -1,0 +1,48 @@
+/** Runs a component's `main.ts` in this process, on the real platform. */
+import type { Shell } from '../cluster/host/shell.ts'
+import { untilAbandoned } from '../cluster/supervisor/adoption.ts'
+import { exitCodes } from '../component/cli-error.ts'
+import type { ComponentPlatform, EntryPoint } from '../component/entry-point.ts'
+import { silentLog } from '../platform/log.ts'
+import { setUmask } from '../platform/node/files.ts'
+import { createNodeLog } from '../platform/node/log.ts'
+import { watchParent } from '../platform/node/parent.ts'
+import { createNodePlatform, installFatalHandlers } from '../platform/node/platform.ts'
+import type { Platform } from '../platform/platform.ts'
+import type { Run, Subcommand } from './subcommand.ts'
+
+export function componentCommand(main: EntryPoint): Subcommand {
+  const run: Run = async (shell) => {
+    await main.run(platformOf(shell), shell.args.slice(1))
+    return exitCodes.ok
+  }
+  return { define: (command, choose) => void main.defineFlags(command).action(() => choose(run)) }
+}
+
+function platformOf(shell: Shell): ComponentPlatform {
+  const { env, cwd, root } = shell
+  const log = { ...silentLog }
+  const platform = createNodePlatform({ log })
+  return {
+    ...platform,
+    ...{ env, cwd, root, setUmask },
+    openLog: (component, level) => {
+      Object.assign(log, createNodeLog({ component, level }))
+      installFatalHandlers(platform.fatal)
+    },
+    untilStopRequested: () => stopRequest(shell, platform),
+  }
+}
+
+/** A supervised component also exits when its supervisor does, unless a watchdog adopts it. */
+function stopRequest(shell: Shell, platform: Platform): Promise<undefined> {
+  return new Promise((resolve) => {
+    const stop = () => resolve(undefined)
+    shell.onSignal('SIGTERM', stop)
+    shell.onSignal('SIGINT', stop)
+    // Only under a supervisor does the end of standard input mean that the parent has exited.
+    if (shell.env['SKEDIA_SUPERVISED'] !== '1') return
+    const [dir, exit] = [shell.env['SKEDIA_ADOPTABLE'], () => shell.exit(exitCodes.ok)]
+    watchParent(dir ? () => void untilAbandoned(platform, dir).finally(exit) : exit)
+  })
+}

@@ -1,0 +1,28 @@
+/** The `detail` in a store member's `/status`. */
+import type { RaftActivity } from '../../raft/index.ts'
+import type { MemberStatus } from '../client/index.ts'
+import type { StoreMember } from '../index.ts'
+
+export type MemberDetail = MemberStatus & {
+  readonly activity?: RaftActivity
+  readonly voterCount?: number
+  /** Undefined while a voter has not published its name, and before release 0.4.0. */
+  readonly voters?: readonly string[] | undefined
+  /**
+   * Of a leader: the ids of the members that cannot take its newest entries. Undefined before release 0.6.0.
+   */
+  readonly behind?: readonly string[] | undefined
+}
+
+export function detailOf(member: StoreMember): MemberDetail {
+  const { raft, machine } = member.inspect
+  const { confState, progress } = raft.status()
+  const names = confState.voters.map((id) => machine.state.members.get(id)?.name ?? '')
+  return {
+    ...member.status(),
+    activity: raft.activity(),
+    voterCount: names.length,
+    behind: progress.flatMap(({ id, state }) => (state === 'replicate' ? [] : id)),
+    voters: names.includes('') ? undefined : names,
+  }
+}
