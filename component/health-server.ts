@@ -21,6 +21,8 @@ export interface HealthSource {
   readonly name: string
   /** Addresses that may read metrics and status; undefined: all. */
   readonly detailClients?: readonly string[] | undefined
+  /** Without a response from this, a process that answers is healthy. */
+  probe?(path: '/healthz' | '/livez'): HttpResponse | undefined
   isReady(): boolean
   /** Undefined for components without leader election. */
   isLeading(): boolean | undefined
@@ -66,7 +68,7 @@ async function response(metrics: Metrics, source: HealthSource, request: HttpReq
   switch (path) {
     case '/healthz':
     case '/livez':
-      return text(200, 'ok')
+      return source.probe?.(path) ?? text(200, 'ok')
     case '/readyz':
       return source.isReady() ? text(200, 'ok') : text(503, 'not ready')
     case '/metrics':

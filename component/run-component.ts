@@ -1,6 +1,6 @@
 /** The life of a component: opens the health endpoint, starts it, and shuts it down on request. */
 import { CliError, type ErrorCode } from './cli-error.ts'
-import { listenHealth, listenMetrics } from './health-server.ts'
+import { listenHealth, listenMetrics, type HealthSource } from './health-server.ts'
 import type { Problem } from './problem.ts'
 import { messageOf } from '../platform/assert.ts'
 import { DiskError } from '../platform/disk.ts'
@@ -14,7 +14,7 @@ import { descriptorProblems } from './descriptors.ts'
 import type { ComponentPlatform } from './entry-point.ts'
 
 /** The state that a running component reports to the health endpoint. */
-export interface RunningComponent extends Component {
+export interface RunningComponent extends Component, Pick<HealthSource, 'probe'> {
   isReady?(): boolean
   /** Why the component makes no progress although it runs. It is unready while there is a reason. */
   stall?(): string | undefined
@@ -125,6 +125,7 @@ async function openHealth(
       name: run.name,
       detailClients: run.flags.metricsClients,
       isReady: () => isReady(component()),
+probe: (path) => component()?.probe?.(path),
       isLeading: () => component()?.isLeading?.(),
       detail: () => component()?.detail?.(),
       problems: () => problemsOf(platform, run.name, component()),

@@ -1,6 +1,6 @@
 /**
  * Serves the `healthCheckNodePort` of each Service with `externalTrafficPolicy: Local`: 200 if this node has
- * endpoints, otherwise 503. Source: `pkg/proxy/healthcheck/service_health.go`.
+ * endpoints and current rules, otherwise 503. Source: `pkg/proxy/healthcheck/service_health.go`.
  */
 import type { Named } from '../api/persisted.ts'
 import type { EndpointSlice, Service } from '../api/types.ts'
@@ -49,12 +49,12 @@ interface Open {
 /** Opens and closes listeners to match `healthPorts`. */
 export class HealthPorts {
   readonly #platform: Pick<Platform, 'network' | 'log'>
-  readonly #host: string
+  readonly #isProxyHealthy: () => boolean
   readonly #open = new Map<number, Open>()
 
-  constructor(platform: Pick<Platform, 'network' | 'log'>, host: string) {
+  constructor(platform: Pick<Platform, 'network' | 'log'>, isProxyHealthy: () => boolean) {
     this.#platform = platform
-    this.#host = host
+    this.#isProxyHealthy = isProxyHealthy
   }
 
   async apply(wanted: readonly HealthPort[]): Promise<void> {
@@ -78,7 +78,7 @@ export class HealthPorts {
   async #listen(state: HealthPort): Promise<void> {
     try {
       const listener = await this.#platform.network.listenHttp({
-        address: { host: this.#host, port: state.port },
+        address: { host: '0.0.0.0', port: state.port },
         tls: undefined,
         handler: { request: async () => this.#respond(state.port) },
       })
@@ -98,15 +98,16 @@ export class HealthPorts {
   #respond(port: number): HttpResponse {
     const state = this.#open.get(port)?.state
     const { namespace = '', name = '', localEndpoints = 0 } = state ?? {}
+const serviceProxyHealthy = this.#isProxyHealthy()
     const service = { namespace, name }
     return {
-      status: localEndpoints > 0 ? 200 : 503,
+      status: localEndpoints > 0 && serviceProxyHealthy ? 200 : 503,
       headers: {
         'content-type': 'application/json',
         'x-content-type-options': 'nosniff',
         'x-load-balancing-endpoint-weight': String(localEndpoints),
       },
-      body: JSON.stringify({ service, localEndpoints, serviceProxyHealthy: true }),
+      body: JSON.stringify({ service, localEndpoints, serviceProxyHealthy }),
     }
   }
 }

@@ -18,6 +18,7 @@ import { addDnsFlags, type DnsFlags, dnsPort } from '../dns/startup/flags.ts'
 import { addFeatureFlags, type FeatureFlags, featuresOf } from '../component/feature-flags.ts'
 import { type RunningComponent, runComponent } from '../component/run-component.ts'
 import { type ComponentPlatform, parseFlags } from '../component/entry-point.ts'
+import type { Problem } from '../component/problem.ts'
 
 interface ProxyFlags extends ComponentFlags, FeatureFlags, ApiAccessFlags, DnsFlags {
   readonly config?: string
@@ -41,7 +42,7 @@ export async function run(platform: ComponentPlatform, argv: readonly string[]):
   const zPages = createZPages({ ...source, paths: ['/metrics', '/proxyMode'] })
   const mode = { status: 200, headers: { 'content-type': 'text/plain' }, body: flags.proxyMode }
   return runComponent(platform, {
-    name: flags.hostnameOverride.replace(/^n(\d+)$/, 'p$1'),
+    name: nameOf(flags),
     flags,
     pages: (path, accept) => (path === '/proxyMode' ? mode : zPages(path, accept)),
     start: (platform) => {
@@ -130,7 +131,9 @@ async function start(platform: Platform, flags: ProxyFlags): Promise<RunningComp
         })
   informers.start()
   return {
-    stall: () => client.pool.outage,
+    stall: () => client.pool.outage ?? running.stall(),
+probe: (path) => running.probe(path),
+problems: () => policyProblems(nameOf(flags), policies?.failure()),
     detail: () => running.health(),
     close: async () => {
       if (dns) await dns.close()
@@ -140,4 +143,16 @@ async function start(platform: Platform, flags: ProxyFlags): Promise<RunningComp
       client.close()
     },
   }
+}
+
+function nameOf(flags: ProxyFlags): string {
+return flags.hostnameOverride.replace(/^n(\d+)$/, 'p$1')
+}
+
+/** The proxy stays ready, because Services also work on a kernel that cannot enforce policies. */
+function policyProblems(name: string, failure: string | undefined): readonly Problem[] {
+  if (failure === undefined) return []
+  const message = `${name} cannot write the rules for NetworkPolicies (${failure})`
+  const fixes = [{ command: `skedia logs ${name}`, why: 'see what it has tried' }]
+  return [{ code: 'policies-not-enforced', severity: 'warning', message, fixes }]
 }

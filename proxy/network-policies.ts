@@ -49,11 +49,16 @@ export const policyTables: Readonly<Record<IpFamily, NftTableId>> = {
 }
 const allFamilies: readonly IpFamily[] = ['IPv4', 'IPv6']
 
+interface NetworkPolicies extends Component {
+  /** Why changes to policies do not reach the kernel. Undefined if they do. */
+  failure(): string | undefined
+}
+
 /** Starts watching, and updates the rules after each change. */
-export function startNetworkPolicies(platform: PolicyPlatform, config: NetworkPoliciesConfig): Component {
+export function startNetworkPolicies(platform: PolicyPlatform, config: NetworkPoliciesConfig): NetworkPolicies {
   const worker = new PolicyWorker(platform, config)
   worker.start()
-  return { close: () => worker.close() }
+  return worker
 }
 
 interface Watches {
@@ -62,7 +67,7 @@ interface Watches {
   readonly api: Informer<EndpointSlice>
 }
 
-class PolicyWorker {
+class PolicyWorker implements NetworkPolicies {
   readonly #platform: PolicyPlatform
   readonly #config: NetworkPoliciesConfig
   readonly #tasks: TaskGroup
@@ -107,6 +112,10 @@ class PolicyWorker {
       await this.#loop.run(signal)
     })
   }
+
+  failure(): string | undefined {
+return this.#loop.failure
+}
 
   close(): Promise<void> {
     return this.#tasks.close()

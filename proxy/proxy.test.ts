@@ -4,11 +4,11 @@ import { services } from '../api/core/service.ts'
 import { endpointSlices } from '../api/discovery/endpoint-slice.ts'
 import { testWorld, type TestWorld } from '../client/testing/world.ts'
 import { createInformers } from '../client/index.ts'
-import { readAll } from '../platform/read-all.ts'
 import { TaskGroup } from '../platform/tasks.ts'
 import { createFakeKernelRules, type FakeKernelRules } from './kernel-rules.ts'
 import { type Proxy, type ProxyConfig, startProxy } from './proxy.ts'
 import { serviceOf, sliceOf } from './testing/objects.ts'
+import { deferred } from '../platform/deferred.ts'
 
 interface Setup {
   readonly world: TestWorld
@@ -75,11 +75,11 @@ void t.test('a burst of changes is applied in one sync', async (t) => {
 })
 
 void t.test('a failed sync is retried as a full sync', async (t) => {
-  const { world, kernel, proxy } = await setup(3n, { maxSyncMs: 1000 })
+  const { world, kernel, proxy } = await setup(3n)
   await world.until(() => proxy.health().isHealthy, 'the first sync')
   kernel.failure = new Error('nft: out of memory')
   world.cluster.set(services, serviceOf({ name: 'web' }))
-  await world.world.run(5000)
+  await world.world.run(61_000)
   t.equal(proxy.health().isHealthy, false)
   kernel.failure = undefined
   await world.until(() => lastScript(kernel).includes('10.96.0.10'), 'the repetition')
@@ -132,19 +132,34 @@ void t.test('conntrack entries of a removed UDP endpoint are deleted', async (t)
   t.notOk(kernel.deletedFlows.some(({ endpointIp }) => endpointIp === '10.244.1.5'))
 })
 
-void t.test('health is served over HTTP, 503 until the first success', async (t) => {
-  const kernel = createFakeKernelRules()
-  const { world } = await setup(7n, { healthz: { host: 'p1', port: 10256 } }, kernel)
-  const { process } = world.client('curl')
-  const http = process.platform.network.httpClient({ connectTimeoutMs: 1000 })
-  const responderAt = async () => {
-    const response = await http.request({ method: 'GET', url: 'http://p1:10256/healthz' })
-    await readAll(response.body, { sizeBytesMax: 4096, signal: new AbortController().signal })
-    return response.status
+const codesOf = (proxy: Proxy) => [proxy.probe('/healthz').status, proxy.probe('/livez').status]
+
+void t.test('both probes fail once a change has waited for a minute, also while nft hangs', async (t) => {
+  const { world, kernel, proxy } = await setup(7n)
+  t.equal(proxy.probe('/livez').status, 200)
+  await world.until(() => proxy.health().isHealthy, 'the first sync')
+  const hung = deferred<void>()
+  Object.assign(kernel, { nft: () => hung.promise })
+  world.cluster.set(services, serviceOf({ name: 'web' }))
+  await world.world.run(59_000)
+  t.same(codesOf(proxy), [200, 200])
+  await world.world.run(2000)
+  t.same(codesOf(proxy), [503, 503])
+  t.match(proxy.stall(), /a change has waited for 61 s/)
+  hung.resolve()
+  await world.world.run(500)
+  t.same([codesOf(proxy), proxy.stall()], [[200, 200], undefined])
+})
+
+void t.test('only /healthz fails for a node that is being deleted', async (t) => {
+  const { world, proxy } = await setup(7n)
+  const taints = [{ key: 'ToBeDeletedByClusterAutoscaler', effect: 'NoSchedule' }]
+  const metadata = { name: 'n1', deletionTimestamp: '2026-01-01T00:00:00Z', finalizers: ['example.com/a'] }
+  for (const [node, code] of [[{ spec: { taints } }, 503], [{}, 200], [{ metadata }, 503]] as const) {
+    world.cluster.set(nodes, { apiVersion: 'v1', kind: 'Node', metadata: { name: 'n1' }, ...node })
+    await world.world.run(500)
+    t.same(codesOf(proxy), [code, 200])
   }
-  t.equal(await world.settle(responderAt()), 503)
-  await world.until(() => kernel.nftScripts.length > 1, 'the first sync')
-  t.equal(await world.settle(responderAt()), 200)
 })
 
 void t.test('a proxy removes the rules of other modes, and keeps its own', async (t) => {
@@ -155,7 +170,7 @@ void t.test('a proxy removes the rules of other modes, and keeps its own', async
 })
 
 void t.test('the health check port reports whether this node has endpoints', async (t) => {
-  const { world } = await setup(9n)
+  const { world, kernel } = await setup(9n)
   const spec = { type: 'LoadBalancer', externalTrafficPolicy: 'Local', healthCheckNodePort: 31_000 }
   world.cluster.set(services, serviceOf({ name: 'web', spec }))
   const { process } = world.client('balancer')
@@ -176,8 +191,12 @@ void t.test('the health check port reports whether this node has endpoints', asy
   )
   await world.world.run(500)
   t.same(await world.settle(responderAt()), [200, '1'])
+kernel.failure = new Error('nft: out of memory')
+await world.world.run(91_000)
+t.same(await world.settle(responderAt()), [503, '1'], 'the rules are out of date')
+kernel.failure = undefined
   world.cluster.remove(services, 'default', 'web')
-  await world.world.run(500)
+  await world.world.run(31_000)
   await t.rejects(world.settle(responderAt()), /refused/)
 })
 

@@ -13,7 +13,7 @@ import type { Informer, Informers } from '../client/index.ts'
 import { messageOf } from '../platform/assert.ts'
 import { formatTime } from '../platform/clock.ts'
 import type { Crypto } from '../platform/crypto.ts'
-import type { Address, HttpResponse, Listener } from '../platform/network.ts'
+import type { HttpResponse } from '../platform/network.ts'
 import type { Component, Platform } from '../platform/platform.ts'
 import { TaskGroup } from '../platform/tasks.ts'
 import { throughBalancer } from './api-balancer.ts'
@@ -24,6 +24,7 @@ import type { KernelRules } from './kernel-rules.ts'
 import { measuredSync } from './metrics.ts'
 import { isHeadless } from './rules.ts'
 import { SyncLoop } from './sync-loop.ts'
+import { healthResponse, type RulesHealth } from './health.ts'
 
 /** `none` programs nothing, for simulated nodes. */
 export type ProxyMode = 'nftables' | 'iptables' | 'ipvs' | 'none'
@@ -43,20 +44,9 @@ export interface ProxyConfig {
   /** Cluster IPs that this node serves itself while they have no endpoints, such as that of cluster DNS. */
   readonly ownAddresses?: readonly string[]
   readonly kernel: KernelRules
-  /** The address of the health check node ports. Defaults to all addresses. */
-  readonly nodeAddress?: string
-  /** The address of /healthz and /livez. */
-  readonly healthz?: Address
-  /** The minimum interval between syncs. Default 100 ms. */
-  readonly minSyncMs?: number
-  /** How often to verify that the rules still exist. Default 30 s. */
-  readonly maxSyncMs?: number
 }
 
-export interface ProxyHealth {
-  readonly isHealthy: boolean
-  /** The RFC 3339 time of the last successful sync. */
-  readonly lastUpdated: string | undefined
+export interface ProxyHealth extends RulesHealth {
   /** The mode in use, after any fallback. */
   readonly mode: ProxyMode
 }
@@ -64,7 +54,9 @@ export interface ProxyHealth {
 export interface Proxy extends Component {
   readonly mode: ProxyMode
   health(): ProxyHealth
-  readonly healthzAddress: Address | undefined
+  probe(path: '/healthz' | '/livez'): HttpResponse
+  /** Why changes to Services do not reach the kernel. Undefined if they do. */
+  stall(): string | undefined
 }
 
 export type ProxyPlatform = Pick<
@@ -72,8 +64,9 @@ export type ProxyPlatform = Pick<
   'clock' | 'random' | 'crypto' | 'network' | 'log' | 'metrics' | 'fatal'
 >
 
-const defaultMinSyncMs = 100
-const defaultMaxSyncMs = 30_000
+const minSyncMs = 100
+/** How often to verify that the rules still exist. */
+const maxSyncMs = 30_000
 
 /**
  * Resolves once a backend is chosen and the watches have started. The apiserver need not be reachable.
@@ -86,17 +79,8 @@ export async function startProxy(platform: ProxyPlatform, config: ProxyConfig): 
     IPv4: backend,
     IPv6: await ipv6Backend(platform, config, backend),
   })
-  const listener = config.healthz && (await serveHealth(platform, config.healthz, () => worker.health()))
   worker.start()
-  return {
-    mode: worker.mode,
-    health: () => worker.health(),
-    healthzAddress: listener?.address,
-    async close() {
-      await listener?.close()
-      await worker.close()
-    },
-  }
+  return worker
 }
 
 /** Rules that an earlier proxy left in another mode would keep sending traffic to stale endpoints. */
@@ -175,14 +159,14 @@ async function ipv6Backend(
   }
 }
 
-class ProxyWorker {
+class ProxyWorker implements Proxy {
   readonly mode: ProxyMode
   readonly #platform: ProxyPlatform
   readonly #config: ProxyConfig
   readonly #families: readonly FamilyRules[]
   readonly #tasks: TaskGroup
   readonly #loop: SyncLoop
-  readonly #maxSyncMs: number
+  readonly #programmed: readonly IpFamily[]
   readonly #healthPorts: HealthPorts
 
   constructor(
@@ -199,12 +183,12 @@ class ProxyWorker {
         new FamilyRules({ log: platform.log, kernel: config.kernel, family, backend: backends[family] }),
     )
     this.#tasks = new TaskGroup((error) => platform.fatal(error))
-    this.#maxSyncMs = config.maxSyncMs ?? defaultMaxSyncMs
-    this.#healthPorts = new HealthPorts(platform, config.nodeAddress ?? '0.0.0.0')
+    this.#programmed = families.filter((family) => backends[family])
+    this.#healthPorts = new HealthPorts(platform, () => !this.#loop.isLate)
     this.#loop = new SyncLoop({
       clock: platform.clock,
-      minIntervalMs: config.minSyncMs ?? defaultMinSyncMs,
-      maxIntervalMs: this.#maxSyncMs,
+      minIntervalMs: minSyncMs,
+      maxIntervalMs: maxSyncMs,
       sync: measuredSync(platform, (isPeriodic) => this.#sync(isPeriodic)),
       onFailure: (error, failures, retryMs) =>
         platform.log.error('failed to sync the rules', { error: messageOf(error), failures, retryMs }),
@@ -249,11 +233,26 @@ class ProxyWorker {
   health(): ProxyHealth {
     const { clock } = this.#platform
     const nowMs = clock.monotonicMs()
-    const { dirtySinceMs, lastSyncedMs } = this.#loop
-    const isLate = dirtySinceMs !== undefined && nowMs - dirtySinceMs > 2 * this.#maxSyncMs
+    const { isLate, lastSyncedMs } = this.#loop
     const lastUpdated =
       lastSyncedMs === undefined ? undefined : formatTime(clock.wallMs() - (nowMs - lastSyncedMs))
     return { isHealthy: lastSyncedMs !== undefined && !isLate, lastUpdated, mode: this.mode }
+  }
+
+  probe(path: '/healthz' | '/livez'): HttpResponse {
+    return healthResponse(path, {
+      // As upstream, a proxy is alive while it waits for its first list of Services.
+      isHealthy: !this.#loop.isLate,
+      lastUpdated: this.health().lastUpdated,
+      families: this.#programmed,
+      node: this.#sources?.node.get(undefined, this.#config.nodeName),
+      nowMs: this.#platform.clock.wallMs(),
+    })
+  }
+
+  stall(): string | undefined {
+    const { failure } = this.#loop
+    return failure && `it cannot write the rules for Services (${failure})`
   }
 
   async close(): Promise<void> {
@@ -295,22 +294,3 @@ export function digestWith(crypto: Crypto): Digest {
   }
 }
 
-async function serveHealth(
-  platform: ProxyPlatform,
-  address: Address,
-  health: () => ProxyHealth,
-): Promise<Listener> {
-  const respond = (url: string): HttpResponse => {
-    const headers = { 'content-type': 'application/json' }
-    const { isHealthy, lastUpdated } = health()
-    const body = JSON.stringify({ lastUpdated, currentTime: formatTime(platform.clock.wallMs()) })
-    const [path] = url.split('?')
-    if (path === '/livez' || path === '/healthz') return { status: isHealthy ? 200 : 503, headers, body }
-    return { status: 404, headers: { 'content-type': 'text/plain' }, body: '404 page not found\n' }
-  }
-  return platform.network.listenHttp({
-    address,
-    tls: undefined,
-    handler: { request: async (request) => respond(request.url) },
-  })
-}

@@ -4,6 +4,7 @@
  */
 import { type Clock, sleep } from '../platform/clock.ts'
 import { backoffMs } from '../platform/liveness.ts'
+import { messageOf } from '../platform/assert.ts'
 
 export interface SyncLoopOptions {
   readonly clock: Clock
@@ -16,10 +17,15 @@ export interface SyncLoopOptions {
 
 const retryBaseMs = 500
 const retryMaxMs = 30_000
+/** Long enough for four retries. */
+const failingMaxMs = 10_000
 
 export class SyncLoop {
   readonly #options: SyncLoopOptions
   #dirtySinceMs: number | undefined
+  /** The time of the oldest change in the sync that is running. */
+  #syncingSinceMs: number | undefined
+  #lastError: string | undefined
   #lastSyncedMs: number | undefined
   #wake: (() => void) | undefined
 
@@ -27,9 +33,15 @@ export class SyncLoop {
     this.#options = options
   }
 
-  /** The time of the oldest pending change, if any. */
-  get dirtySinceMs(): number | undefined {
-    return this.#dirtySinceMs
+  /** Whether a change has waited for two periods, because syncs fail or one hangs. */
+  get isLate(): boolean {
+    return this.#waitedMs() >= 2 * this.#options.maxIntervalMs
+  }
+
+  /** Why changes do not take effect. Undefined if they do. */
+  get failure(): string | undefined {
+    if (this.#lastError !== undefined && this.#waitedMs() >= failingMaxMs) return this.#lastError
+    return this.isLate ? `a change has waited for ${Math.round(this.#waitedMs() / 1000)} s` : undefined
   }
 
   /** When the last sync succeeded (monotonic). */
@@ -52,13 +64,17 @@ export class SyncLoop {
       const since = this.#dirtySinceMs
       const startedMs = clock.monotonicMs()
       this.#dirtySinceMs = undefined
+this.#syncingSinceMs = since ?? startedMs
       try {
         await sync(since === undefined)
         this.#lastSyncedMs = clock.monotonicMs()
+this.#syncingSinceMs = undefined
+this.#lastError = undefined
         failures = 0
       } catch (error) {
         signal.throwIfAborted()
         failures += 1
+this.#lastError = messageOf(error)
         this.#dirtySinceMs = since ?? startedMs
         const retryMs = backoffMs({ baseMs: retryBaseMs, maxMs: retryMaxMs }, failures - 1)
         onFailure(error, failures, retryMs)
@@ -66,6 +82,11 @@ export class SyncLoop {
       }
       await sleep(clock, Math.max(0, minIntervalMs - (clock.monotonicMs() - startedMs)), signal)
     }
+  }
+
+  #waitedMs(): number {
+    const nowMs = this.#options.clock.monotonicMs()
+    return nowMs - (this.#syncingSinceMs ?? this.#dirtySinceMs ?? nowMs)
   }
 
   async #untilRequested(timeoutMs: number, signal: AbortSignal): Promise<void> {
