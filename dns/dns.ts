@@ -4,7 +4,7 @@
  */
 import type { Informers } from '../client/index.ts'
 import { messageOf } from '../platform/assert.ts'
-import { sleep } from '../platform/clock.ts'
+import { sleep, pollingClock } from '../platform/clock.ts'
 import type { Address } from '../platform/network.ts'
 import type { Component, Platform } from '../platform/platform.ts'
 import { uuid } from '../platform/random.ts'
@@ -67,7 +67,7 @@ export function startDns(platform: DnsPlatform, config: DnsConfig): Dns {
       for (;;) {
         const known = names()
         if (known) return known
-        await sleep(clock, pollMs, signal)
+        await sleep(pollingClock(clock), pollMs, signal)
       }
     },
   })
@@ -111,6 +111,6 @@ async function saveOnChange(
       }
     }
     const tookMs = clock.monotonicMs() - startMs
-    await sleep(clock, Math.max(writeIntervalMinMs, tookMs * writeShare), signal)
+    await sleep(pollingClock(clock), Math.max(writeIntervalMinMs, tookMs * writeShare), signal)
   }
 }

@@ -9,7 +9,7 @@
  * responds. Either rebinds if there is no response, because the other process is then hung.
  */
 import { messageOf } from '../platform/assert.ts'
-import { sleep } from '../platform/clock.ts'
+import { sleep, livenessClock } from '../platform/clock.ts'
 import {
   type Address,
   type ByteConnection,
@@ -72,7 +72,7 @@ export class FailoverListener {
       for (let waitMs = firstCheckMs; ; waitMs = Math.min(2 * waitMs, checkMs)) {
         await this.#check()
         const isSettled = this.isServing || !this.#options.isPrimary
-        await sleep(this.#platform.clock, isSettled ? checkMs : waitMs, signal)
+        await sleep(livenessClock(this.#platform.clock), isSettled ? checkMs : waitMs, signal)
       }
     })
   }

@@ -3,7 +3,7 @@
  * embedded server. It runs on the host and listens on an address that nodes can reach. If the resolver
  * already listens on all addresses, nodes query it directly.
  */
-import { sleep } from '../platform/clock.ts'
+import { sleep, pollingClock } from '../platform/clock.ts'
 import type { Address } from '../platform/network.ts'
 import type { Component, Platform } from '../platform/platform.ts'
 import { uuid } from '../platform/random.ts'
@@ -23,7 +23,8 @@ export function startRelay(platform: RelayPlatform, address: Address): Component
   const tasks = new TaskGroup((error) => platform.log.warn('the DNS relay stopped', { error }))
   let failover: FailoverListener | undefined
   tasks.run('relay', async (signal) => {
-    while (stubResolvers(platform.files).length === 0) await sleep(platform.clock, checkMs, signal)
+    while (stubResolvers(platform.files).length === 0)
+      await sleep(pollingClock(platform.clock), checkMs, signal)
     const identity = uuid(platform.random)
     const server = new NameServer(platform, {
       zone: undefined,

@@ -2,7 +2,7 @@
  * Calls `sync` after a change, at most once per `minIntervalMs`, and at least once per `maxIntervalMs`.
  * Failures are retried with backoff.
  */
-import { type Clock, sleep } from '../platform/clock.ts'
+import { type Clock, sleep, pollingClock } from '../platform/clock.ts'
 import { backoffMs } from '../platform/liveness.ts'
 import { messageOf } from '../platform/assert.ts'
 
@@ -64,17 +64,17 @@ export class SyncLoop {
       const since = this.#dirtySinceMs
       const startedMs = clock.monotonicMs()
       this.#dirtySinceMs = undefined
-this.#syncingSinceMs = since ?? startedMs
+      this.#syncingSinceMs = since ?? startedMs
       try {
         await sync(since === undefined)
         this.#lastSyncedMs = clock.monotonicMs()
-this.#syncingSinceMs = undefined
-this.#lastError = undefined
+        this.#syncingSinceMs = undefined
+        this.#lastError = undefined
         failures = 0
       } catch (error) {
         signal.throwIfAborted()
         failures += 1
-this.#lastError = messageOf(error)
+        this.#lastError = messageOf(error)
         this.#dirtySinceMs = since ?? startedMs
         const retryMs = backoffMs({ baseMs: retryBaseMs, maxMs: retryMaxMs }, failures - 1)
         onFailure(error, failures, retryMs)
@@ -97,7 +97,7 @@ this.#lastError = messageOf(error)
         this.#wake = undefined
         resolve()
       }
-      const timer = this.#options.clock.setTimer(timeoutMs, end)
+      const timer = pollingClock(this.#options.clock).setTimer(timeoutMs, end)
       signal.addEventListener('abort', end, { once: true })
       this.#wake = end
       if (signal.aborted) end()

@@ -34,6 +34,14 @@ interface Isolation {
 
 type Counted = ActiveImpairment & { hits: number }
 
+/** A monotonic clock showed `shownMs` at `trueMs`, and has run at `rate` since. */
+interface Drift {
+  readonly clock: Clock
+  trueMs: number
+  shownMs: number
+  rate: number
+}
+
 export class FaultPort {
   /** The wrapped platform. Processes other than members use only its network. */
   readonly platform: Platform
@@ -47,8 +55,8 @@ export class FaultPort {
   readonly #hung: (() => void)[] = []
   #peers: ReadonlyMap<string, unknown> = new Map()
   #impairments: readonly Counted[] = []
-  /** The member's monotonic clock read `shownMs` at `trueMs`, and has run at `rate` since. */
-  #drift = { trueMs: 0, shownMs: 0, rate: 1 }
+  /** One for each of the member's clocks. */
+  readonly #drifts: Drift[] = []
 
   /** `member` is the name of a store member, and undefined for any other process. */
   constructor(platform: Platform, member?: string) {
@@ -61,7 +69,7 @@ export class FaultPort {
       ...platform,
       network: impairedNetwork(platform, this.#gate, delayMsOf),
       disk: this.#slowed(platform.disk),
-      clock: this.#skewed(platform.clock),
+      clock: this.#skewedWithPurposes(platform.clock),
     }
     this.actions = new Map<string, (request: unknown) => unknown>([
       ['cut', (request) => this.#switchLinks(trusted<Isolation | undefined>(request) ?? {})],
@@ -85,9 +93,11 @@ export class FaultPort {
       .map((each): Counted => ({ ...parse(each), id: Number(each.id), hits: hits[each.id] ?? 0 }))
       .filter((impairment) => !member || actorsOf(impairment).includes(member))
     this.#peers = peers
-    const trueMs = this.#clock.monotonicMs()
     const drift = this.#impairments.findLast((each) => each.kind === 'clock-drift')
-    this.#drift = { trueMs, shownMs: this.#shownAt(trueMs), rate: (drift?.ratePercent ?? 100) / 100 }
+    for (const one of this.#drifts) {
+      const trueMs = one.clock.monotonicMs()
+      Object.assign(one, { trueMs, shownMs: shownAt(one, trueMs), rate: (drift?.ratePercent ?? 100) / 100 })
+    }
     this.#switchLinks(this.#isolation)
     if (!this.#impairments.some(({ kind }) => kind === 'hung-disk'))
       for (const finish of this.#hung.splice(0)) finish()
@@ -151,24 +161,39 @@ export class FaultPort {
     }
   }
 
+  /** A simulation can skip idle time only if heartbeats stay on their own clock. */
+  #skewedWithPurposes(clock: Clock): Clock {
+    if (clock.purposes === undefined) return this.#skewed(clock)
+    const { exact, polling, liveness } = clock.purposes
+    const purposes = {
+      exact: this.#skewed(exact),
+      polling: this.#skewed(polling),
+      liveness: this.#skewed(liveness),
+    }
+    for (const one of Object.values(purposes)) Object.assign(one, { purposes })
+    return purposes.exact
+  }
+
   #skewed(clock: Clock): Clock {
+    const drift: Drift = { clock, trueMs: 0, shownMs: 0, rate: 1 }
+    this.#drifts.push(drift)
     const offsetOf = (each: Counted): number | false => each.kind === 'clock-jump' && each.offsetMs
     const isSkewed = (each: Counted): number | false =>
       (each.kind === 'clock-drift' || each.kind === 'clock-jump') && 0
     return {
       wallMs: () => clock.wallMs() + this.#applyHits(offsetOf),
-      monotonicMs: () => this.#shownAt(clock.monotonicMs()),
+      monotonicMs: () => shownAt(drift, clock.monotonicMs()),
       slowdown: () => clock.slowdown(),
       setTimer: (delayMs, callback) => {
         // A member rarely reads the wall clock, so its timers count as evidence that it ran with a skewed
         // one.
         this.#applyHits(isSkewed)
-        return clock.setTimer(delayMs / this.#drift.rate, callback)
+        return clock.setTimer(delayMs / drift.rate, callback)
       },
     }
   }
+}
 
-  #shownAt(trueMs: number): number {
-    return this.#drift.shownMs + (trueMs - this.#drift.trueMs) * this.#drift.rate
-  }
+function shownAt(drift: Drift, trueMs: number): number {
+  return drift.shownMs + (trueMs - drift.trueMs) * drift.rate
 }
