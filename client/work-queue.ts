@@ -16,13 +16,15 @@ import { backoffMs } from '../platform/liveness.ts'
 import { type Counter, type Gauge, type Histogram, type Metrics, silentMetrics } from '../platform/metrics.ts'
 import type { Timeline } from '../platform/timeline.ts'
 
+/** The delay of a key's first retry, as in client-go. */
+const baseDelayMs = 5
+
 export interface WorkQueueOptions {
   readonly clock: Clock
   /** The label of its metrics. */
   readonly name: string
   readonly metrics?: Metrics | undefined
   readonly isHeld?: boolean
-  readonly baseDelayMs?: number | undefined
   readonly maxDelayMs?: number | undefined
 }
 
@@ -81,7 +83,6 @@ export class WorkQueue<K extends string = string> {
   readonly #clock: Clock
   readonly #labels: { readonly name: string }
   readonly #instruments: Instruments
-  readonly #baseDelayMs: number
   readonly #maxDelayMs: number
   /** Waiting keys and when they were added, oldest first. */
   readonly #waiting = new Map<K, number>()
@@ -105,7 +106,6 @@ export class WorkQueue<K extends string = string> {
     const metrics = options.metrics ?? silentMetrics
     this.#instruments = instruments(metrics)
     this.#stopMeasuring = metrics.collect(() => this.#measureWork())
-    this.#baseDelayMs = options.baseDelayMs ?? 5
     this.#maxDelayMs = options.maxDelayMs ?? 1_000_000
   }
 
@@ -184,7 +184,7 @@ export class WorkQueue<K extends string = string> {
     const failures = this.#failures.get(key) ?? 0
     this.#failures.set(key, failures + 1)
     this.#instruments.retries.add(1, this.#labels)
-    this.addAfter(key, backoffMs({ baseMs: this.#baseDelayMs, maxMs: this.#maxDelayMs }, failures))
+    this.addAfter(key, backoffMs({ baseMs: baseDelayMs, maxMs: this.#maxDelayMs }, failures))
   }
 
   /** Calls of `addRateLimited` since the last `forget`. */

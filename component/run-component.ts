@@ -125,7 +125,7 @@ async function openHealth(
       name: run.name,
       detailClients: run.flags.metricsClients,
       isReady: () => isReady(component()),
-probe: (path) => component()?.probe?.(path),
+      probe: (path) => component()?.probe?.(path),
       isLeading: () => component()?.isLeading?.(),
       detail: () => component()?.detail?.(),
       problems: () => problemsOf(platform, run.name, component()),

@@ -67,7 +67,7 @@ export function startDns(platform: DnsPlatform, config: DnsConfig): Dns {
       for (;;) {
         const known = names()
         if (known) return known
-        await sleep(pollingClock(clock), pollMs, signal)
+        await sleep(clock, pollMs, signal)
       }
     },
   })

@@ -37,8 +37,6 @@ export interface KubeletConfig {
     | undefined
   /** Overrides the detected capacity: `cpu`, `memory`, `ephemeral-storage`, `pods`. */
   readonly capacity?: Readonly<Record<string, string>> | undefined
-  /** Subtracted from capacity to compute allocatable. */
-  readonly reserved?: Readonly<Record<string, string>> | undefined
   /** The value of `--eviction-hard`. Defaults to Kubernetes' thresholds. */
   readonly evictionHard?: string | undefined
   /** A static pod manifest, or a directory of them. */

@@ -169,7 +169,7 @@ class RunningKubelet implements Kubelet {
         this.#noteObstacle(undefined)
       },
     })
-    const allocatable = allocatableOf(config, capacityOf(config, parts.facts))
+    const allocatable = allocatableOf(capacityOf(config, parts.facts))
     this.#context = this.#contextOf(allocatable)
     this.#manager = new PodManager({
       context: this.#context,

@@ -98,7 +98,7 @@ export class HealthPorts {
   #respond(port: number): HttpResponse {
     const state = this.#open.get(port)?.state
     const { namespace = '', name = '', localEndpoints = 0 } = state ?? {}
-const serviceProxyHealthy = this.#isProxyHealthy()
+    const serviceProxyHealthy = this.#isProxyHealthy()
     const service = { namespace, name }
     return {
       status: localEndpoints > 0 && serviceProxyHealthy ? 200 : 503,

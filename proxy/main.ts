@@ -132,8 +132,8 @@ async function start(platform: Platform, flags: ProxyFlags): Promise<RunningComp
   informers.start()
   return {
     stall: () => client.pool.outage ?? running.stall(),
-probe: (path) => running.probe(path),
-problems: () => policyProblems(nameOf(flags), policies?.failure()),
+    probe: (path) => running.probe(path),
+    problems: () => policyProblems(nameOf(flags), policies?.failure()),
     detail: () => running.health(),
     close: async () => {
       if (dns) await dns.close()
@@ -146,7 +146,7 @@ problems: () => policyProblems(nameOf(flags), policies?.failure()),
 }
 
 function nameOf(flags: ProxyFlags): string {
-return flags.hostnameOverride.replace(/^n(\d+)$/, 'p$1')
+  return flags.hostnameOverride.replace(/^n(\d+)$/, 'p$1')
 }
 
 /** The proxy stays ready, because Services also work on a kernel that cannot enforce policies. */

@@ -55,7 +55,10 @@ interface NetworkPolicies extends Component {
 }
 
 /** Starts watching, and updates the rules after each change. */
-export function startNetworkPolicies(platform: PolicyPlatform, config: NetworkPoliciesConfig): NetworkPolicies {
+export function startNetworkPolicies(
+  platform: PolicyPlatform,
+  config: NetworkPoliciesConfig,
+): NetworkPolicies {
   const worker = new PolicyWorker(platform, config)
   worker.start()
   return worker
@@ -114,8 +117,8 @@ class PolicyWorker implements NetworkPolicies {
   }
 
   failure(): string | undefined {
-return this.#loop.failure
-}
+    return this.#loop.failure
+  }
 
   close(): Promise<void> {
     return this.#tasks.close()

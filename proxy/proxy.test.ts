@@ -155,7 +155,11 @@ void t.test('only /healthz fails for a node that is being deleted', async (t) =>
   const { world, proxy } = await setup(7n)
   const taints = [{ key: 'ToBeDeletedByClusterAutoscaler', effect: 'NoSchedule' }]
   const metadata = { name: 'n1', deletionTimestamp: '2026-01-01T00:00:00Z', finalizers: ['example.com/a'] }
-  for (const [node, code] of [[{ spec: { taints } }, 503], [{}, 200], [{ metadata }, 503]] as const) {
+  for (const [node, code] of [
+    [{ spec: { taints } }, 503],
+    [{}, 200],
+    [{ metadata }, 503],
+  ] as const) {
     world.cluster.set(nodes, { apiVersion: 'v1', kind: 'Node', metadata: { name: 'n1' }, ...node })
     await world.world.run(500)
     t.same(codesOf(proxy), [code, 200])
@@ -191,10 +195,10 @@ void t.test('the health check port reports whether this node has endpoints', asy
   )
   await world.world.run(500)
   t.same(await world.settle(responderAt()), [200, '1'])
-kernel.failure = new Error('nft: out of memory')
-await world.world.run(91_000)
-t.same(await world.settle(responderAt()), [503, '1'], 'the rules are out of date')
-kernel.failure = undefined
+  kernel.failure = new Error('nft: out of memory')
+  await world.world.run(91_000)
+  t.same(await world.settle(responderAt()), [503, '1'], 'the rules are out of date')
+  kernel.failure = undefined
   world.cluster.remove(services, 'default', 'web')
   await world.world.run(31_000)
   await t.rejects(world.settle(responderAt()), /refused/)

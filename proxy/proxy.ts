@@ -293,4 +293,3 @@ export function digestWith(crypto: Crypto): Digest {
     return digest
   }
 }
-

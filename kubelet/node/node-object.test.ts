@@ -26,7 +26,6 @@ const observation: NodeObservation = {
     podCidr: '10.244.1.0/24',
     serverTls: simIdentity('ca', 'system:node:n1'),
     nodeLabels: { disk: 'ssd' },
-    reserved: { cpu: '500m' },
   },
   facts: {
     cpuMillis: 2000,
@@ -58,10 +57,10 @@ const conditions = (more: Partial<NodeObservation>) =>
     ]),
   )
 
-t.test('allocatable is capacity minus reservations', async (t) => {
+t.test('allocatable is capacity minus huge pages', async (t) => {
   const capacity = capacityOf(observation.config, observation.facts)
   t.match(capacity, { cpu: '2', memory: '4194304Ki', pods: '110' })
-  t.equal(allocatableOf(observation.config, capacity).cpu, '1500m')
+  t.match(allocatableOf({ ...capacity, 'hugepages-2Mi': '1Gi' }), { cpu: '2', memory: '3Gi' })
 })
 
 t.test('the node has its labels, addresses and pod range', async (t) => {
@@ -118,6 +117,6 @@ t.test('extended resources patched into capacity become allocatable', async (t) 
   const node = newNode(observation)
   const capacity = { ...node.status?.capacity, 'example.com/dongle': '4', cpu: '64' }
   const { status } = withNodeStatus({ ...node, status: { ...node.status, capacity } }, observation)
-  t.match(status?.allocatable, { 'example.com/dongle': '4', cpu: '1500m' })
+  t.match(status?.allocatable, { 'example.com/dongle': '4', cpu: '2' })
   t.match(status?.capacity, { 'example.com/dongle': '4', cpu: '2' })
 })

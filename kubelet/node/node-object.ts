@@ -43,24 +43,17 @@ export function capacityOf(config: KubeletConfig, facts: MachineFacts): Resource
   }
 }
 
-/** Capacity minus reservations. Huge pages are also subtracted from memory. */
-export function allocatableOf(config: KubeletConfig, capacity: ResourceMap): ResourceMap {
+/** The capacity, with the huge pages subtracted from memory. */
+export function allocatableOf(capacity: ResourceMap): ResourceMap {
   const hugePages = Object.entries(capacity).flatMap(([name, text]) =>
-    isHugePageResource(name) ? [text] : [],
+    isHugePageResource(name) && text !== '0' ? [parseQuantity(text)] : [],
   )
-  return Object.fromEntries(
-    Object.entries(capacity).map(([name, text]) => {
-      const held = [config.reserved?.[name] ?? '0', ...(name === 'memory' ? hugePages : [])].filter(
-        (one) => one !== '0',
-      )
-      if (held.length === 0) return [name, text]
-      const left = held.reduce(
-        (rest, one) => subtractQuantities(rest, parseQuantity(one)),
-        parseQuantity(text),
-      )
-      return [name, formatQuantity(compareQuantities(left, zeroQuantity) < 0 ? zeroQuantity : left)]
-    }),
-  )
+  if (hugePages.length === 0) return capacity
+  const left = hugePages.reduce(subtractQuantities, parseQuantity(capacity['memory'] ?? '0'))
+  return {
+    ...capacity,
+    memory: formatQuantity(compareQuantities(left, zeroQuantity) < 0 ? zeroQuantity : left),
+  }
 }
 
 /** A resource outside the kubernetes.io domain, such as `example.com/dongle`. */
@@ -136,7 +129,7 @@ export function withNodeStatus(node: Node, observation: NodeObservation): Node {
     status: {
       ...node.status,
       capacity,
-      allocatable: { ...allocatableOf(config, capacity), ...devices?.allocatable },
+      allocatable: { ...allocatableOf(capacity), ...devices?.allocatable },
       conditions: nodeConditions(node.status?.conditions ?? [], observation),
       addresses: [
         { type: 'InternalIP', address: config.address },

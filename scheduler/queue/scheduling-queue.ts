@@ -31,6 +31,10 @@ import { ParkedPods } from './parked-pods.ts'
 import { ownPodChanges } from './pod-changes.ts'
 import type { QueuedPod } from './queued-pod.ts'
 
+/** After this time, a pod is tried again even without a relevant event. */
+const unschedulableMaxMs = 300_000
+const flushPeriodMs = 30_000
+
 export interface QueueOptions {
   readonly clock: Clock
   readonly less: (a: Orderable, b: Orderable) => boolean
@@ -39,8 +43,6 @@ export interface QueueOptions {
   readonly hintsOf: (pod: PodInfo, plugin: string) => readonly QueueingHint[]
   readonly initialBackoffMs?: number
   readonly maxBackoffMs?: number
-  readonly unschedulableMaxMs?: number
-  readonly flushPeriodMs?: number
   readonly changesInFlightMax?: number
 }
 
@@ -79,8 +81,6 @@ export class SchedulingQueue {
     this.#options = {
       initialBackoffMs: 1000,
       maxBackoffMs: 10_000,
-      unschedulableMaxMs: 300_000,
-      flushPeriodMs: 30_000,
       changesInFlightMax: 10_000,
       ...options,
     }
@@ -324,7 +324,7 @@ export class SchedulingQueue {
   #flushUnschedulable(): void {
     const nowMs = this.#nowMs()
     for (const pod of this.#unschedulable.all()) {
-      if (pod.isGated || pod.queuedAtMs + this.#options.unschedulableMaxMs > nowMs) continue
+      if (pod.isGated || pod.queuedAtMs + unschedulableMaxMs > nowMs) continue
       this.#unschedulable.delete(pod.info.uid)
       pod.queuedAtMs = nowMs
       this.#wait(pod)
@@ -346,7 +346,7 @@ export class SchedulingQueue {
     const nowMs = this.#nowMs()
     const due = Math.min(
       this.#errorBackoff.peek()?.backoffUntilMs ?? Number.POSITIVE_INFINITY,
-      this.#unschedulable.size > 0 ? nowMs + this.#options.flushPeriodMs : Number.POSITIVE_INFINITY,
+      this.#unschedulable.size > 0 ? nowMs + flushPeriodMs : Number.POSITIVE_INFINITY,
     )
     if (due >= this.#timerAtMs || due === Number.POSITIVE_INFINITY) return
     this.#timer?.cancel()

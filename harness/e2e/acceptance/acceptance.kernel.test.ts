@@ -86,7 +86,11 @@ await step("a node's proxy answers on its loopback interface", async (t) => {
   const script = 'wget -qO- 127.0.0.1:10256/healthz && wget -qO- 127.0.0.1:10249/proxyMode'
   const flags = `--image=skedia.local/web:1 --restart=Never --overrides='{"spec":{"hostNetwork":true}}'`
   await run(`kubectl run local ${flags} --command -- sh -c '${script}'`)
-  await eventually(t, 'kubectl logs local', /"lastUpdated".*"nodeEligible":true.*(nftables|iptables|userspace)$/)
+  await eventually(
+    t,
+    'kubectl logs local',
+    /"lastUpdated".*"nodeEligible":true.*(nftables|iptables|userspace)$/,
+  )
   await run('kubectl delete pod local')
 })
 
