@@ -302,7 +302,7 @@ class RunningKubelet implements Kubelet {
       for (const pod of this.#manager.pods.filter(isStaticPod)) this.#manager.delete(pod)
     const sources = [staticPods, hostProcesses].filter((source) => source !== undefined)
     const { log } = this.#parts.platform
-    const clock = sources.length > 0 ? this.#parts.platform.clock : pollingClock(this.#parts.platform.clock)
+    const clock = pollingClock(this.#parts.platform.clock, sources.length > 0 ? idlePeriodMs : undefined)
     const periodMs = sources.length > 0 ? filesPeriodMs : idlePeriodMs
     let hasSynced = false
     this.#tasks.run('pods from files', async (signal) => {
