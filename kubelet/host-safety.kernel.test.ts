@@ -17,7 +17,7 @@ files.makeDirectory(`${dir}/real`)
 files.symlink('real', `${dir}/link`)
 t.teardown(async () => {
   await unmountUnder(platform, dir)
-  files.remove(dir)
+  files.removeTree(dir)
 })
 
 for (const name of ['./dot', 'link/n1', 'a space\tand tab']) {
@@ -40,9 +40,9 @@ for (const name of ['./dot', 'link/n1', 'a space\tand tab']) {
       subPath: 'sub',
     })
     t.equal(mountPointsUnder(files, dir).length, 2, 'the emptyDir is mounted once')
-    t.throws(() => files.remove(`${dir}/${name}`), /is a mount point/)
+    t.throws(() => files.removeTree(`${dir}/${name}`), /is a mount point/)
     await host.removePod('u')
-    t.same(await host.listPods(), [])
+    t.same(files.list(`${dir}/${name}/pods`), [])
     t.equal(files.readText(userFile), 'precious')
   })
 }
@@ -60,7 +60,7 @@ t.test('a persistent volume is not deleted through a bind mount', async (t) => {
 })
 
 t.test('a stray container directory kills no process that mentions its name or reuses its pid', async (t) => {
-  const name = `stray-${processes.pid}`
+  const name = String(processes.pid).padStart(64, 'a')
   const bystander = await processes.spawn({ command: 'perl', args: ['-e', '<STDIN>', name] })
   const rootDir = `${dir}/node`
   files.makeDirectory(`${rootDir}/containers/${name}`)
@@ -78,4 +78,32 @@ t.test('a stray container directory kills no process that mentions its name or r
   t.same(files.list(`${rootDir}/containers`), [])
   bystander.kill('SIGTERM')
   t.equal((await bystander.exited).signal, 'SIGTERM')
+})
+
+t.test("files that others put into a node's directory are not taken for pods or containers", async (t) => {
+  const rootDir = `${dir}/shared-node`
+  const uid = '0b1c2d3e-0000-4000-8000-0123456789ab'
+  const foreign = ['logs', 'pods', 'containers', 'checkpoints', 'images/tmp'].flatMap((parent) =>
+    ['flb_kube.db', 'notes_', 'a_b_..', 'model.json', 'a_b_c/file', `position_${uid}`].map(
+      (name) => `${rootDir}/${parent}/${name}`,
+    ),
+  )
+  const own = [`${rootDir}/logs/default_web_${uid}/c/0.log`, `${rootDir}/pods/${uid}/volumes/v/file`]
+  for (const path of [...foreign, ...own]) {
+    files.makeDirectory(path.slice(0, path.lastIndexOf('/')))
+    files.write(path, '{}')
+  }
+  const { runtime, volumes, checkpoints } = await createLinuxNodeHost(platform, {
+    rootDir,
+    logDir: `${dir}/log`,
+    podCidr: '10.251.0.0/24',
+    cgroupRoot: `/shared-${processes.pid}`,
+  })
+  t.teardown(() => runtime.close())
+  t.same([runtime.listPods?.(), await volumes.listPods()], [[uid], [uid]])
+  t.same([await checkpoints.list(), await checkpoints.load()], [[], []])
+  for (const bad of ['', '.', '..', '../logs']) await t.rejects(volumes.removePod(bad), /refusing to delete/)
+  await runtime.releasePod(uid)
+  await volumes.removePod(uid)
+  t.same([...foreign, ...own].filter(files.exists), foreign)
 })

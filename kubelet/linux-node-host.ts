@@ -5,6 +5,7 @@ import type { Platform } from '../platform/platform.ts'
 import { resolverText } from '../platform/resolver-file.ts'
 import { LinuxCsiHost } from './csi/linux-csi-host.ts'
 import { resolveCdi } from './devices/cdi.ts'
+import { isPodUid } from './ids.ts'
 import { openImageStore } from './images/index.ts'
 import { PullRecords } from './images/pull-records.ts'
 import type { RegistryOptions } from './images/registry.ts'
@@ -204,15 +205,15 @@ export function createFileCheckpoints(files: Files, directory: string): PodCheck
   const saved = new Map<string, string>()
   const markerOf = (uid: string): string => `${directory}/${uid}.json.evicted`
   const uids = (): readonly string[] => [
-    ...new Set(files.list(directory).map((name) => name.replace(/\.json.*/, ''))),
+    ...new Set(files.list(directory).flatMap((name) => /^(.+?)\.json/.exec(name)?.[1] ?? [])),
   ]
   return {
-    list: async () => uids(),
+    list: async () => uids().filter(isPodUid),
     load: async () =>
-      uids().flatMap(
-        (uid) =>
-          readState<Pod>(files, `${directory}/${uid}.json`) ?? readState<Pod>(files, markerOf(uid)) ?? [],
-      ),
+      uids().flatMap((uid) => {
+        const pod = readState<Pod>(files, `${directory}/${uid}.json`) ?? readState<Pod>(files, markerOf(uid))
+        return pod?.metadata?.uid === uid ? pod : []
+      }),
     // A rename needs no free block and no inode.
     markEvicted: async (uid) => {
       if (files.exists(`${directory}/${uid}.json`)) files.rename(`${directory}/${uid}.json`, markerOf(uid))
@@ -229,7 +230,7 @@ export function createFileCheckpoints(files: Files, directory: string): PodCheck
       saved.delete(podUid)
       // A crash can leave a temporary file beside the checkpoint.
       for (const name of files.list(directory))
-        if (name === podUid || name.startsWith(`${podUid}.json`)) files.remove(`${directory}/${name}`)
+        if (name.startsWith(`${podUid}.json`)) files.remove(`${directory}/${name}`)
     },
   }
 }

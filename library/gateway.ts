@@ -79,7 +79,7 @@ export async function openGateway(
     },
     close: async () => {
       await listener.close()
-      if (directory !== undefined) files.remove(directory)
+      if (directory !== undefined) files.removeTree(directory)
     },
   }
 }

@@ -68,7 +68,7 @@ export async function startProcessBackend(settings: Settings): Promise<Backend> 
     return connect(platform, running, stop)
   } catch (error) {
     await stop()
-    if (!platform.files.exists(clusterPaths(dir).clusterFile)) platform.files.remove(dir)
+    if (!platform.files.exists(clusterPaths(dir).clusterFile)) platform.files.removeTree(dir)
     if (lines.length === 0 || settings.signal?.aborted) throw error
     throw new Error(`the cluster did not start; output of skedia up:\n${lines.join('\n')}`, { cause: error })
   } finally {

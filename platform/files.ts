@@ -16,12 +16,22 @@ export interface FileStat {
   readonly inode: number
 }
 
+/** A file that stays readable after it has been renamed or removed. */
+export interface OpenFile {
+  readonly inode: number
+  sizeBytes(): number
+  /** Returns fewer bytes at the end of the file. */
+  read(position: number, length: number): Uint8Array
+  close(): void
+}
+
 /** `code` is the OS error code, as in `DiskError`. */
 export interface Files {
   /** Every call below throws `FilesError` with the OS's code (ENOENT, EACCES, ENOSPC…). */
   /** Honours and removes a byte order mark. */
   readText(path: string): string
   readBytes(path: string, range?: { readonly position: number; readonly length: number }): Uint8Array
+  openForReading(path: string): OpenFile
   /**
    * Replaces the file atomically by renaming a temporary file, unless `append` is set. With `isDurable`, the
    * replacement also survives a power loss.
@@ -44,8 +54,13 @@ export interface Files {
   /** Creates a hard link. */
   link(existing: string, path: string): void
   rename(from: string, to: string): void
-  /** Removes recursively; a missing path is ignored. Refuses (EBUSY) a tree that contains a mount point. */
+  /** Removes a file, a symbolic link or an empty directory. A missing path is ignored. */
   remove(path: string): void
+  /**
+   * Recursively removes `treePath(directory, ...ids)`, if it exists. Refuses (EBUSY) a tree that contains a
+   * mount point.
+   */
+  removeTree(directory: string, ...ids: readonly string[]): void
   chmod(path: string, mode: number): void
   chown(path: string, uid: number, gid: number): void
   /** Creates a FIFO, socket-like or device node where the OS can; used by container shims. */

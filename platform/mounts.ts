@@ -2,6 +2,7 @@
 import { canonicalPath } from './canonical-path.ts'
 import type { Files } from './files.ts'
 import type { Processes } from './processes.ts'
+import { treePath } from './tree-path.ts'
 
 export const mountInfoPath = '/proc/self/mountinfo'
 const unmountTimeoutMs = 30_000
@@ -43,6 +44,21 @@ export function mountOptionsOf(files: Files, path: string): readonly string[] {
 
 export function isMountPoint(files: Files, path: string): boolean {
   return mountPointsUnder(files, path).includes(canonicalPath(files, path))
+}
+
+/**
+ * The command that deletes `treePath(directory, ...ids)` in a child process.
+ * @throws Error if the tree contains a mount point, because rm(1) does not recognize bind mounts
+ */
+export function removalCommand(
+  files: Files,
+  directory: string,
+  ...ids: readonly string[]
+): readonly [string, ...string[]] {
+  const path = treePath(directory, ...ids)
+  const [mountPoint] = mountPointsUnder(files, path)
+  if (mountPoint !== undefined) throw new Error(`cannot delete ${path}: ${mountPoint} is a mount point`)
+  return ['rm', '-rf', '--', path]
 }
 
 /**

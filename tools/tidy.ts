@@ -111,6 +111,24 @@ function checkDynamicImports(sources: readonly Source[]): string[] {
     .map(({ path }) => `${path}: use the default export of a dynamically imported package`)
 }
 
+/** The product deletes trees only at paths that `treePath` has validated. */
+function checkDeletions(sources: readonly Source[]): string[] {
+  const patterns = [
+    /\brm(dir)?(Sync)?\((?!treePath\().*recursive/,
+    /'rm',[^\]]*'-(\w*r|-recursive)/i,
+    /\bremove(Large)?Tree\(([^()`]*,)?\s*`[^`]*\/\$\{/,
+  ]
+  return sources
+    .filter(
+      (source) =>
+        inProduction(source) && !/^(platform|harness|tools)\/|\/testing\/|\.fixture\./.test(source.path),
+    )
+    .filter(({ lines }) => patterns.some((pattern) => pattern.test(lines.join('\n'))))
+    .map(
+      ({ path }) => `${path}: delete a tree with removeTree or removalCommand, and pass each id separately`,
+    )
+}
+
 /** The formatter does not wrap comments. Diagrams and tables are exempt. */
 function checkCommentWidths(sources: readonly Source[]): string[] {
   const width: number = JSON.parse(readFileSync('biome.json', 'utf8')).formatter.lineWidth
@@ -222,6 +240,7 @@ if (sources.length < 50)
 const problems = [
   ...checkLines(sources),
   ...checkDynamicImports(sources),
+  ...checkDeletions(sources),
   ...checkCommentWidths(sources),
   ...checkNames(sources),
   ...checkHeaders(sources),

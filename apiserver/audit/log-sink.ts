@@ -23,6 +23,8 @@ export interface AuditLogOptions {
   readonly ageDaysMax: number
 }
 
+/** Tells a rotated log from a neighbour such as `audit-policy.yaml`. */
+const rotationTime = /^\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}$/
 const dayMs = 24 * 3_600_000
 const megabyte = 1024 * 1024
 
@@ -46,6 +48,7 @@ export function createLogSink(
     const rotated = files
       .list(directory)
       .filter((one) => one.startsWith(`${name}-`) && one.endsWith(extension))
+      .filter((one) => rotationTime.test(one.slice(name.length + 1, one.length - extension.length)))
       .reverse()
     for (const [index, one] of rotated.entries()) {
       const ageMs = clock.wallMs() - (files.stat(`${directory}/${one}`)?.modifiedMs ?? 0)

@@ -107,7 +107,7 @@ async function runSave(shell: Shell, flags: EndpointFlags, file: string): Promis
   const path = absolute(shell, file)
   const part = `${path}.part`
   try {
-    platform.disk.remove(part)
+    platform.files.remove(part)
     const target = platform.disk.open(part, { create: true })
     const sizeBytes = await fetchTo(platform, flags, target)
     platform.disk.rename(part, path)
@@ -115,7 +115,7 @@ async function runSave(shell: Shell, flags: EndpointFlags, file: string): Promis
     shell.stdout.write(`Snapshot of ${sizeBytes} bytes saved at ${path}\n`)
     return exitCodes.ok
   } catch (error) {
-    platform.disk.remove(part)
+    if (platform.files.stat(part)?.type === 'file') platform.files.remove(part)
     const { address } = flags.endpoints
     throw snapshotError(`cannot save a snapshot of ${address.host}:${address.port} at ${path}`, error, {
       command: 'skedia snapshot save --help',

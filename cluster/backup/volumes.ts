@@ -2,6 +2,8 @@
  * The data of local claims, as one tar archive for each node. The system's tar keeps owners, modes and links,
  * and for a rootless cluster runs in a user namespace, where the containers' files are readable.
  */
+import { removalCommand } from '../../platform/mounts.ts'
+import { treePath } from '../../platform/tree-path.ts'
 import type { ByteSource } from '../../store/index.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
 import type { FoundCluster } from '../directory/location.ts'
@@ -17,7 +19,7 @@ const timeoutMs = 30 * 60_000
 /** By node: the directory of its volumes, which may not exist yet. */
 export function volumeDirectories({ cluster, dir }: FoundCluster): ReadonlyMap<string, string> {
   const { nodes } = clusterPaths(dir)
-  return new Map(cluster.network?.nodes.map(({ node }) => [node, `${nodes}/${node}/volumes`]))
+  return new Map(cluster.network?.nodes.map(({ node }) => [node, treePath(nodes, node, 'volumes')]))
 }
 
 /**
@@ -75,7 +77,7 @@ export async function removeVolumes(
   directory: string,
 ): Promise<void> {
   if (platform.files.exists(directory))
-    await runAsOwner(platform, found, ['rm', '-rf', '--one-file-system', '--', directory])
+    await runAsOwner(platform, found, removalCommand(platform.files, directory))
 }
 
 async function runAsOwner(

@@ -25,7 +25,7 @@ const cluster = planCluster({
 /** Root's cluster in `dir`, and a user whose XDG_STATE_HOME sudo has preserved. */
 function setUp(...userDirectories: readonly string[]) {
   const dir = mkdtempSync('/tmp/skedia-sudo-')
-  t.teardown(() => files.remove(dir))
+  t.teardown(() => files.removeTree(dir))
   chmodSync(dir, 0o755)
   mkdirSync(`${dir}/run`)
   writeClusterFile(files, dir, cluster)

@@ -38,7 +38,7 @@ export async function startEphemeralCluster(
     await child.exited
     timer.cancel()
     // The supervisor removes the directory, unless it was killed or failed early.
-    if (!files.exists(clusterPaths(dir).clusterFile)) files.remove(dir)
+    if (!files.exists(clusterPaths(dir).clusterFile)) files.removeTree(dir)
     else await processes.run({ ...commandOf('down', '--purge'), timeoutMs: stopTimeoutMs })
   }
   try {

@@ -1,6 +1,7 @@
 /** Stops and deletes a cluster from outside its supervisor. */
 import { sleep } from '../../platform/clock.ts'
 import { type Files, FilesError } from '../../platform/files.ts'
+import { removalCommand } from '../../platform/mounts.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { CliError } from '../../component/cli-error.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
@@ -69,23 +70,23 @@ export async function purge(platform: Platform, shell: Shell, found: FoundCluste
   const copy = findClientCopy(files, found.dir)
   if (copy !== undefined) {
     await removeMergedContext(shell, copy.files, { cluster: found.cluster, dir: copy.dir })
-    copy.files.remove(copy.dir)
+    copy.files.removeTree(copy.dir)
   }
   const { nodes, images } = clusterPaths(found.dir)
   for (const path of [nodes, images]) await removeContainerFiles(platform, shell, path)
-  files.remove(found.dir)
+  files.removeTree(found.dir)
   forgetCluster(shell, files, found)
 }
 
 /** The files of rootless containers can belong to the user's subordinate ids. */
 async function removeContainerFiles(platform: Platform, shell: Shell, path: string): Promise<void> {
   try {
-    platform.files.remove(path)
+    platform.files.removeTree(path)
   } catch (error) {
-    // Any code but EBUSY means that `remove` found no mount point in the tree.
+    // Any code but EBUSY means that `removeTree` found no mount point in the tree.
     const mayBeOwnership = error instanceof FilesError && error.code !== 'EBUSY'
     if (!mayBeOwnership || shell.uid === 0 || !shell.platform.startsWith('linux')) throw error
-    const { code } = await runInUserNamespace(platform, ['rm', '-rf', '--one-file-system', '--', path])
+    const { code } = await runInUserNamespace(platform, removalCommand(platform.files, path))
     if (code !== 0) throw error
   }
 }

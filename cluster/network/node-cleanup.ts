@@ -128,13 +128,15 @@ function removeLogLinks(platform: CleanupPlatform, target: CleanupTarget): void 
 /** The containers must have exited. */
 function removeRuntimeState(platform: CleanupPlatform, target: CleanupTarget): void {
   const { nodes } = clusterPaths(target.dir)
-  // Additional runtimes use `/run/skedia-<handler>`.
-  const others = listOr(platform, '/run').filter((name) => name.startsWith('skedia-'))
+  // Additional runtimes use `/run/skedia-<handler>`. The PID files of system services have that prefix too.
+  const others = listOr(platform, '/run').filter(
+    (name) => name.startsWith('skedia-') && statType(platform, `/run/${name}`) === 'directory',
+  )
   const roots = [runtimeRoot, ...others.map((name) => `/run/${name}`)]
   for (const node of nodeNames(platform, target)) {
     for (const id of listOr(platform, `${nodes}/${node}/containers`))
       if (platform.files.exists(`${nodes}/${node}/containers/${id}/record.json`))
-        for (const root of roots) platform.files.remove(`${root}/${id}`)
+        for (const root of roots) platform.files.removeTree(root, id)
   }
 }
 

@@ -8,6 +8,7 @@ import {
   type Processes,
   type SpawnOptions,
 } from '../../platform/processes.ts'
+import { treePath } from '../../platform/tree-path.ts'
 import type { Shell } from '../host/shell.ts'
 
 /** A clock that only `advance` moves. Timers fire in deadline order. */
@@ -177,7 +178,17 @@ export class FakeFiles implements Files {
     return this.texts.has(path) || this.directories.has(path) || this.list(path).length > 0
   }
 
+  openForReading(path: string): never {
+    throw new FilesError({ code: 'ENOTSUP', path, attempted: 'open' })
+  }
+
   remove(path: string): void {
+    if (this.list(path).length > 0) throw new FilesError({ code: 'ENOTEMPTY', path, attempted: 'remove' })
+    this.removeTree(path)
+  }
+
+  removeTree(directory: string, ...ids: readonly string[]): void {
+    const path = treePath(directory, ...ids)
     for (const one of [...this.texts.keys()]) {
       if (one === path || one.startsWith(`${path}/`)) this.texts.delete(one)
     }

@@ -91,7 +91,7 @@ async function pull(
   password?: string,
   config: Partial<ImageStoreConfig> = {},
 ): Promise<string> {
-  files.remove(`${dir}/store`)
+  files.removeTree(`${dir}/store`)
   const store = openImageStore(platform, { directory: `${dir}/store`, architecture: 'amd64', ...config })
   const credentials = password === undefined ? undefined : { username: 'u', password }
   const image = await store.pull(name, { credentials, signal: new AbortController().signal })

@@ -30,7 +30,7 @@ export class Unpackers {
   write(archives: readonly Buffer[], gzip?: (archive: Buffer) => Buffer): string {
     this.#count += 1
     const name = `skedia.local/case:${this.#count}`
-    this.#platform.files.remove(`${this.#dir}/layout`)
+    this.#platform.files.removeTree(`${this.#dir}/layout`)
     writeImage(`${this.#dir}/layout`, { name, architecture: machineArchitecture(), archives }, gzip)
     return name
   }

@@ -146,7 +146,7 @@ export class E2eCluster {
 
   async purge(): Promise<void> {
     if (existsSync(`${this.dir}/cluster.json`)) await this.mustSkedia('down', '--purge')
-    this.platform.files.remove(this.dir)
+    this.platform.files.removeTree(this.dir)
   }
 
   /** By name: the supervisor first, then its watchdog and the other processes. */

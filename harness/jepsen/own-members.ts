@@ -161,7 +161,7 @@ class OwnMembers implements Subject {
     this.#started.clear()
     await Promise.all(this.members.map((name) => this.act('kill', name)))
     await Promise.all([this.#namespaces?.remove(), ...members.map(async ({ disk }) => disk?.unmount())])
-    this.#platform.files.remove(this.#dir)
+    this.#platform.files.removeTree(this.#dir)
   }
 
   async fillDisk(name: string): Promise<Undo> {

@@ -177,7 +177,7 @@ function imageOf({ busybox }: Machine, kind: 'loaded' | 'pulled', round: number)
 /** Writes an archive for `skedia image load`, and returns its path on the machine. */
 export async function writeArchive(machine: Machine, round: number): Promise<string> {
   const path = `${userDirectory}/image`
-  machine.platform.files.remove(machine.root + path)
+  machine.platform.files.removeTree(machine.root + path)
   await writeLayout(machine.platform, machine.root + path, [imageOf(machine, 'loaded', round)])
   return path
 }
@@ -199,5 +199,5 @@ export async function pushImage(machine: Machine, round: number): Promise<void> 
     if (!files.exists(path))
       files.write(path, files.readBytes(`${layout}/blobs/sha256/${hex}`), { isDurable: true })
   }
-  files.remove(`${layout}`)
+  files.removeTree(`${layout}`)
 }

@@ -85,7 +85,7 @@ async function nodeWithDriver(
   t.teardown(async () => {
     await driver.stop()
     await tasks.close()
-    platform.files.remove(rootDir)
+    platform.files.removeTree(rootDir)
   })
   registry.start()
   await driver.start()

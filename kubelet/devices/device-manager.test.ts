@@ -26,7 +26,7 @@ async function nodeIn(t: Test) {
     await plugin.close()
     await manager.close()
     await tasks.close()
-    platform.files.remove(directory)
+    platform.files.removeTree(directory)
   })
   const untilHealthy = async (count: number) => {
     while (manager.counts().allocatable[dongles] !== String(count))

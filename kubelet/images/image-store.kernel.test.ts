@@ -243,13 +243,13 @@ t.test('no unpacked layer is deleted on the event loop', async (t) => {
   const { directory: path, config } = setUp(t)
   await writeLayout(platform, path, [description('a:1', [hello])])
   const [image] = await loadImages(platform, config, { path })
-  const remove = (path: string): void => {
+  const removeTree = (path: string): void => {
     t.not(files.stat(path)?.type, 'directory', path)
-    files.remove(path)
+    files.removeTree(path)
   }
   // Beyond the kernel's highest process id.
   files.makeDirectory(`${config.directory}/tmp/9999999-1/half/unpacked`)
-  const store = openImageStore({ ...platform, files: { ...files, remove } }, config)
+  const store = openImageStore({ ...platform, files: { ...files, removeTree } }, config)
   await store.remove(image?.id ?? '')
   await store.removeOrphanLayers()
   for (const name of ['layers', 'synced', 'tmp']) t.same(files.list(`${config.directory}/${name}`), [])

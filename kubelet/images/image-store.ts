@@ -252,7 +252,7 @@ export class ImageStore implements ImageService {
   /** Deletes what crashed processes have left, which may be a half-unpacked layer. */
   async removeLeftovers(): Promise<void> {
     for (const name of this.#leftovers())
-      await removeLargeTree(this.#options, `${this.#options.directory}/tmp/${name}`)
+      await removeLargeTree(this.#options, this.#options.directory, 'tmp', name)
   }
 
   /** Deletes expired downloads. */

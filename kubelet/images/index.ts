@@ -73,6 +73,6 @@ export async function buildWebImages(
     await writeLayout(platform, layout, webImages(busybox, config.architecture))
     return await loadArchive(platform, store, { path: layout, architecture: config.architecture })
   } finally {
-    platform.files.remove(layout)
+    platform.files.removeTree(layout)
   }
 }

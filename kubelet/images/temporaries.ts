@@ -10,7 +10,8 @@ export function ownPrefix(processes: Processes): string {
 }
 
 export function isAbandoned(processes: Processes, name: string): boolean {
-  const [, pid = '', startTicks] = /^(\d+)-(?:(\d+)-)?/.exec(name) ?? []
+  const [, pid, startTicks] = /^(\d+)-(?:(\d+)-)?/.exec(name) ?? []
+  if (pid === undefined) return false
   const owner = processes.find(Number(pid))
   return owner === undefined || (startTicks !== undefined && owner.startTicks !== Number(startTicks))
 }

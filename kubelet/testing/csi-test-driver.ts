@@ -153,7 +153,7 @@ export class CsiTestDriver {
       }
       case 'DeleteVolume':
         this.#sizes.delete(text('volumeId'))
-        platform.files.remove(`${dataDir}/${text('volumeId')}`)
+        platform.files.removeTree(dataDir, text('volumeId'))
         return {}
       case 'ControllerPublishVolume':
         if (!this.#sizes.has(text('volumeId'))) throw new Refusal(grpcCodes.notFound, 'no such volume')

@@ -81,7 +81,7 @@ export class RealNode<Host extends NodeHost = NodeHost> {
       `ip link delete ${bridge}; find /sys/fs/cgroup/*${cgroupRoot} /sys/fs/cgroup${cgroupRoot} -depth -type d -exec rmdir {} +`,
     )
     await unmountUnder(this.platform, this.dir)
-    this.platform.files.remove(this.dir)
+    this.platform.files.removeTree(this.dir)
   }
 
   async until<T>(what: string, poll: () => Promise<T | false | undefined>): Promise<T> {

@@ -7,9 +7,10 @@
  */
 import { canonicalPath, kindAt } from '../../platform/canonical-path.ts'
 import type { Files } from '../../platform/files.ts'
-import { isMountPoint, mountPointsUnder } from '../../platform/mounts.ts'
+import { isMountPoint } from '../../platform/mounts.ts'
 import type { Processes } from '../../platform/processes.ts'
 import { Semaphore } from '../../platform/semaphore.ts'
+import { removeLargeTree } from '../large-trees.ts'
 import { type DeviceMount, LostVolumeError, type StorageHost } from './storage-host.ts'
 
 /** Trees may be large. */
@@ -83,14 +84,8 @@ export class LinuxStorageHost implements StorageHost {
 
   async removeVolumeDirectory(path: string): Promise<void> {
     const { name } = placeOf(path)
-    const directory = `${this.#volumesDir}/${name}`
     this.#files.remove(`${this.#unchecked}/${name}`)
-    if (!this.#files.exists(directory)) return
-    const [mountPoint] = mountPointsUnder(this.#files, directory)
-    if (mountPoint !== undefined)
-      throw new Error(`cannot delete ${directory}: ${mountPoint} is a mount point`)
-    const args = ['-rf', '--one-file-system', '--', directory]
-    await this.#processes.run({ command: 'rm', args, timeoutMs: treeTimeoutMs })
+    await removeLargeTree({ files: this.#files, processes: this.#processes }, this.#volumesDir, name)
   }
 
   async mountDevice(

@@ -9,6 +9,7 @@ const { clock, files, processes } = createNodePlatform({ component: 'test', logL
 const bytes = (text: string) => new TextEncoder().encode(text)
 const file = (path: string, text: string, mode = 0o644) => ({ path, content: bytes(text), mode })
 
+const uid = '0b1c2d3e-0000-4000-8000-0123456789ab'
 const views = [{ path: '/var/log/pods', source: '/n1/logs' }]
 
 function hostIn(t: { testdir(): string }): LinuxVolumeHost {
@@ -18,7 +19,7 @@ function hostIn(t: { testdir(): string }): LinuxVolumeHost {
 t.test('content is replaced atomically through the ..data symlink', async (t) => {
   const host = hostIn(t)
   const write = (...entries: ReturnType<typeof file>[]) =>
-    host.writeFiles({ podUid: 'u', volume: 'v', files: entries, fsGroup: undefined, isSecret: false })
+    host.writeFiles({ podUid: uid, volume: 'v', files: entries, fsGroup: undefined, isSecret: false })
   const path = await write(file('a', '1'), file('deep/b', '2', 0o400))
   t.equal(files.readText(`${path}/a`), '1')
   t.equal(files.readText(`${path}/deep/b`), '2')
@@ -40,17 +41,17 @@ t.test('content is replaced atomically through the ..data symlink', async (t) =>
 t.test('a volume can be found after its creation, and is removed with its pod', async (t) => {
   const host = hostIn(t)
   const path = await host.prepareDirectory({
-    podUid: 'u',
+    podUid: uid,
     volume: 'v',
     medium: 'disk',
     sizeLimitBytes: undefined,
     fsGroup: undefined,
   })
-  t.equal(await host.find('u', 'v'), path)
+  t.equal(await host.find(uid, 'v'), path)
   t.equal(files.stat(path)?.mode, 0o777)
-  t.same(await host.listPods(), ['u'])
-  await host.removePod('u')
-  t.equal(await host.find('u', 'v'), undefined)
+  t.same(await host.listPods(), [uid])
+  await host.removePod(uid)
+  t.equal(await host.find(uid, 'v'), undefined)
 })
 
 t.test('a host path is checked by its type', async (t) => {
@@ -81,4 +82,25 @@ t.test('sizes are returned in the order of the paths', async (t) => {
   const [none = -1, small = 0, big = 0] = await host.measure([`${path}/no`, `${path}/small`, `${path}/big`])
   t.equal(none, 0)
   t.ok(big >= 100_000 && small < 100_000, `${big} and ${small}`)
+})
+
+t.test('a child process deletes the volumes, and spares those of a pod that has returned', async (t) => {
+  const rootDir = t.testdir({ pods: { [uid]: { volumes: { v: { old: '' } } } } })
+  const run: typeof processes.run = async (call) => {
+    await host.writePodFile(uid, 'hosts', 'new')
+    return processes.run(call)
+  }
+  const host = new LinuxVolumeHost({ clock, files, processes: { ...processes, run }, rootDir })
+  await host.removePod(uid)
+  t.same([files.list(`${rootDir}/pods`), files.list(`${rootDir}/pods/${uid}`)], [[uid], ['hosts']])
+})
+
+t.test('the next kubelet finishes an interrupted deletion', async (t) => {
+  const rootDir = t.testdir({ pods: { [uid]: { volumes: { v: { old: '' } } } } })
+  const failing = { ...processes, run: () => Promise.reject(new Error('killed')) }
+  await t.rejects(new LinuxVolumeHost({ clock, files, processes: failing, rootDir }).removePod(uid))
+  const host = new LinuxVolumeHost({ clock, files, processes, rootDir })
+  t.same([await host.listPods(), await host.find(uid, 'v')], [[uid], undefined])
+  await host.removePod(uid)
+  t.same(files.list(`${rootDir}/pods`), [])
 })

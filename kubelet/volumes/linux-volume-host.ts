@@ -9,9 +9,12 @@ import { fieldOf } from '../../api/meta/json.ts'
 import { formatTime } from '../../api/meta/time.ts'
 import { type FileKind, kindAt } from '../../platform/canonical-path.ts'
 import type { Clock } from '../../platform/clock.ts'
-import type { Files } from '../../platform/files.ts'
+import { type Files, FilesError } from '../../platform/files.ts'
 import { isMountPoint, unmountUnder } from '../../platform/mounts.ts'
 import type { Processes } from '../../platform/processes.ts'
+import { treePath } from '../../platform/tree-path.ts'
+import { isPodUid } from '../ids.ts'
+import { removeLargeTree } from '../large-trees.ts'
 import { mountOverlay } from '../runtime/oci/bundle.ts'
 import type { NodeView } from '../runtime/oci/container-logs.ts'
 import { readFilesystemStats } from '../runtime/oci/machine.ts'
@@ -28,6 +31,8 @@ export interface LinuxVolumeHostOptions {
 }
 
 const mountTimeoutMs = 30_000
+/** Marks a pod's directory while it is being deleted. */
+const deletedSuffix = /\.deleted-\d+$/
 const envFileBytesMax = 1 << 20
 const measureTimeoutMs = 120_000
 
@@ -95,7 +100,8 @@ export class LinuxVolumeHost implements VolumeHost {
       const path = `${directory}/${name}`
       // Other names are the mount points of volumes that a container mounts inside this one.
       const isOwn = name.startsWith('..') || this.#files.stat(path)?.type === 'symlink'
-      if (isOwn && !visible.has(name) && name !== '..data' && name !== next) this.#files.remove(path)
+      if (isOwn && !visible.has(name) && name !== '..data' && name !== next)
+        this.#files.removeTree(directory, name)
     }
     return directory
   }
@@ -109,7 +115,7 @@ export class LinuxVolumeHost implements VolumeHost {
     // The volume's mode lets anybody write, so its parent keeps the host's users out.
     this.#files.chmod(this.#volume(options.podUid, ''), 0o750)
     this.#setDirectoryMode(directory, options.isSecret ? 0o1777 : 0o777, options.fsGroup)
-    this.#files.remove(`${directory}/${next}`)
+    this.#files.removeTree(directory, next)
     this.#writeTree(`${directory}/${next}`, options.files, options.fsGroup)
     this.#files.symlink(next, `${directory}/..data`)
     return next
@@ -235,6 +241,7 @@ export class LinuxVolumeHost implements VolumeHost {
   mountedImages(): readonly string[] {
     return this.#files
       .list(this.#root)
+      .filter((name) => !deletedSuffix.test(name))
       .map((podUid) => `${this.#root}/${podUid}/images`)
       .filter((directory) => this.#files.exists(directory))
       .flatMap((directory) =>
@@ -255,14 +262,33 @@ export class LinuxVolumeHost implements VolumeHost {
   }
 
   async removePod(podUid: string): Promise<void> {
-    const directory = `${this.#root}/${podUid}`
-    if (!this.#files.exists(directory)) return
-    await unmountUnder({ files: this.#files, processes: this.#processes }, directory)
-    this.#files.remove(directory)
+    const platform = { files: this.#files, processes: this.#processes }
+    const directory = treePath(this.#root, podUid)
+    if (this.#files.exists(directory)) await unmountUnder(platform, directory)
+    if (this.#files.exists(directory)) this.#moveAside(directory)
+    for (const name of this.#files.list(this.#root))
+      if (name !== podUid && name.replace(deletedSuffix, '') === podUid)
+        await removeLargeTree(platform, this.#root, name)
+  }
+
+  /** After a reset of the store, the pod can return and mount volumes while its old ones are deleted. */
+  #moveAside(directory: string): void {
+    let count = 0
+    while (this.#files.exists(`${directory}.deleted-${count}`)) count += 1
+    try {
+      this.#files.rename(directory, `${directory}.deleted-${count}`)
+    } catch (error) {
+      if (!(error instanceof FilesError && ['ENOSPC', 'EDQUOT', 'EXDEV'].includes(error.code))) throw error
+      // A full disk or overlayfs can refuse the rename. Blocking the kubelet also keeps the pod away.
+      this.#files.removeTree(directory)
+    }
   }
 
   async listPods(): Promise<readonly string[]> {
-    return this.#files.list(this.#root)
+    return this.#files
+      .list(this.#root)
+      .map((name) => name.replace(deletedSuffix, ''))
+      .filter(isPodUid)
   }
 
   #volume(podUid: string, volume: string): string {

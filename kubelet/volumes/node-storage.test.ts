@@ -135,7 +135,7 @@ t.test('a copy is refused if an earlier release has kept writing to the old plac
   while (changedNs(`${old}/rows`) <= changedNs(moved)) files.write(`${old}/rows`, 'after')
   const node = await nodeIn(t, `${base}/moved/n1`)
   await t.rejects(node.mount({ local: { path: old } }), /has changed since it was copied/)
-  files.remove(moved)
+  files.removeTree(moved)
   files.rename(old, moved)
   t.equal(files.readText(`${await node.mount({ local: { path: old } })}/rows`), 'after')
 })

@@ -3,8 +3,9 @@ import { execFileSync } from 'node:child_process'
 import fs from 'node:fs'
 import { dirname } from 'node:path'
 import { decodeText } from '../text-encoding.ts'
+import { treePath } from '../tree-path.ts'
 import { makeDirectories } from './make-directories.ts'
-import { type Files, FilesError, type FileStat } from '../files.ts'
+import { type Files, FilesError, type FileStat, type OpenFile } from '../files.ts'
 import { removeTree } from './remove-tree.ts'
 
 function guarded<T>(attempted: string, path: string, work: () => T): T {
@@ -25,19 +26,42 @@ function typeOf(stat: fs.Stats): Pick<FileStat, 'type' | 'special'> {
   return { type: 'other', special: stat.isCharacterDevice() ? 'character device' : 'pipe' }
 }
 
+function readAt(fd: number, position: number, length: number): Uint8Array {
+  const bytes = new Uint8Array(length)
+  let filled = 0
+  while (filled < length) {
+    const count = fs.readSync(fd, bytes, filled, length - filled, position + filled)
+    if (count === 0) break
+    filled += count
+  }
+  return bytes.subarray(0, filled)
+}
+
 function readRange(path: string, position: number, length: number): Uint8Array {
   const fd = fs.openSync(path, 'r')
   try {
-    const bytes = new Uint8Array(length)
-    let filled = 0
-    while (filled < length) {
-      const count = fs.readSync(fd, bytes, filled, length - filled, position + filled)
-      if (count === 0) break
-      filled += count
-    }
-    return bytes.subarray(0, filled)
+    return readAt(fd, position, length)
   } finally {
     fs.closeSync(fd)
+  }
+}
+
+function openForReading(path: string): OpenFile {
+  const fd = fs.openSync(path, 'r')
+  return {
+    inode: fs.fstatSync(fd).ino,
+    sizeBytes: () => guarded('stat', path, () => fs.fstatSync(fd).size),
+    read: (position, length) => guarded('read', path, () => readAt(fd, position, length)),
+    close: () => fs.closeSync(fd),
+  }
+}
+
+function remove(path: string): void {
+  try {
+    if (fs.lstatSync(path).isDirectory()) fs.rmdirSync(path)
+    else fs.unlinkSync(path)
+  } catch (error) {
+    if (!(error instanceof Error && 'code' in error && error.code === 'ENOENT')) throw error
   }
 }
 
@@ -98,6 +122,7 @@ export function createNodeFiles(): Files {
       guarded('read', path, () =>
         range ? readRange(path, range.position, range.length) : new Uint8Array(fs.readFileSync(path)),
       ),
+    openForReading: (path) => guarded('open', path, () => openForReading(path)),
     write: (path, content, options = {}) => guarded('write', path, () => write(path, content, options)),
     makeDirectory: (path, options = {}) => {
       guarded('create directory', path, () => makeDirectories(path, options.mode ?? 0o755))
@@ -114,7 +139,8 @@ export function createNodeFiles(): Files {
     readLink: (path) => guarded('read link', path, () => fs.readlinkSync(path)),
     link: (existing, path) => guarded('link', path, () => fs.linkSync(existing, path)),
     rename: (from, to) => guarded(`rename to ${to}`, from, () => fs.renameSync(from, to)),
-    remove: (path) => guarded('remove', path, () => removeTree(path)),
+    remove: (path) => guarded('remove', path, () => remove(path)),
+    removeTree: (...parts) => guarded('remove', treePath(...parts), () => removeTree(...parts)),
     chmod: (path, mode) => guarded('change mode of', path, () => fs.chmodSync(path, mode)),
     chown: (path, uid, gid) => guarded('change owner of', path, () => fs.lchownSync(path, uid, gid)),
     makeFifo: (path) => guarded('create fifo', path, () => void execFileSync('mkfifo', [path])),

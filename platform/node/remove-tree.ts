@@ -4,12 +4,14 @@
  */
 import fs from 'node:fs'
 import { mountInfoPath, parseMountPoints } from '../mounts.ts'
+import { treePath } from '../tree-path.ts'
 
 /**
- * Removes `path` if it exists. Symbolic links are removed, not followed.
- * @throws Error EBUSY, before deleting anything, if there is a mount point at or under `path`
+ * Removes `treePath(directory, ...ids)` if it exists. Symbolic links are removed, not followed.
+ * @throws Error EBUSY, before deleting anything, if there is a mount point at or under it
  */
-export function removeTree(path: string): void {
+export function removeTree(directory: string, ...ids: readonly string[]): void {
+  const path = treePath(directory, ...ids)
   try {
     // Node 23 and 24 skip dangling links in `rmSync`.
     if (!fs.lstatSync(path).isDirectory()) return fs.unlinkSync(path)

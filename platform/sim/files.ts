@@ -3,8 +3,9 @@
  * synced. Directories that `Disk` made exist only while they have content.
  */
 import { DiskError } from '../disk.ts'
-import { type Files, FilesError, type FileStat } from '../files.ts'
+import { type Files, FilesError, type FileStat, type OpenFile } from '../files.ts'
 import { decodeText } from '../text-encoding.ts'
+import { treePath } from '../tree-path.ts'
 import type { Inode, SimDisk } from './disk.ts'
 import type { EventLoop, EventOwner } from './event-loop.ts'
 
@@ -33,9 +34,12 @@ export class SimFiles {
       }
       this.#changed(resolved)
     }
+    const removeTree: Files['removeTree'] = (...parts) =>
+      change('remove', treePath(...parts), (resolved) => disk.exists(resolved) && disk.remove(resolved))
     return {
       readText: (path) => decodeText(this.#file(path).read()),
       readBytes: (path, range) => this.#file(path).read(range?.position, range?.length),
+      openForReading: (path) => opened(this.#file(path)),
       write: (path, content, { mode = 0o644, append, isDurable } = {}) =>
         change('write', path, (resolved) => {
           const bytes = typeof content === 'string' ? new TextEncoder().encode(content) : content
@@ -68,7 +72,8 @@ export class SimFiles {
         )
         this.#changed(this.#entryPath(to))
       },
-      remove: (path) => change('remove', path, (resolved) => disk.exists(resolved) && disk.remove(resolved)),
+      remove: (path) => removeTree(this.#childless(path)),
+      removeTree,
       chmod: (path, mode) => {
         const entry = this.#existing(path)
         if (entry) entry.mode = mode
@@ -113,6 +118,12 @@ export class SimFiles {
     throw new FilesError({ code: 'ENOENT', path, attempted: 'write' })
   }
 
+  /** @throws FilesError if the path is a directory that is not empty */
+  #childless(path: string): string {
+    if (!this.#disk.hasEntriesBelow(this.#entryPath(path))) return path
+    throw new FilesError({ code: 'ENOTEMPTY', path, attempted: 'remove' })
+  }
+
   /** Undefined for a directory that has no entry of its own. */
   #existing(path: string): Inode | undefined {
     if (this.#stat(this.#entryPath(path))) return this.#disk.entry(this.#entryPath(path))
@@ -144,6 +155,15 @@ export class SimFiles {
       else if (path === watcher.path || path.startsWith(`${watcher.path}/`))
         this.#loop.schedule({ delayUs: 0, label: 'file change', owner: watcher.owner, run: watcher.onChange })
     }
+  }
+}
+
+function opened(file: Inode): OpenFile {
+  return {
+    inode: file.number,
+    sizeBytes: () => file.sizeBytes,
+    read: (position, length) => file.read(position, length),
+    close: () => {},
   }
 }
 

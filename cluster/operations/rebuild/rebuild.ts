@@ -9,6 +9,7 @@ import { defined, unreachable } from '../../../platform/assert.ts'
 import { sometimes } from '../../../platform/coverage.ts'
 import { stretchMs } from '../../../platform/slowdown.ts'
 import { complete } from '../../../platform/slices.ts'
+import { treePath } from '../../../platform/tree-path.ts'
 import {
   type ByteSource,
   defaultBumpRevision,
@@ -215,7 +216,7 @@ class Rebuilder {
       platform.clock.wallMs(),
       Math.max(formerRevision, complete(readSnapshotStatus(platform.crypto, source)).revision),
     )
-    const directory = `${this.#staging}/members/${name}`
+    const directory = treePath(this.#staging, 'members', name)
     platform.disk.remove(directory)
     platform.files.makeDirectory(directory, { mode: 0o700 })
     // Like any member, it would end the process if its disk failed.

@@ -117,7 +117,7 @@ function rerunInNamespaces(t: Test): never {
   const dir = mkdtempSync('/var/tmp/skedia-machine-')
   const env = { ...process.env, SKEDIA_USER_MACHINE: dir }
   const { status } = spawnSync('unshare', ['--net', '--mount', ...process.argv], { env, stdio: 'inherit' })
-  platform.files.remove(dir)
+  platform.files.removeTree(dir)
   process.exit(status ?? 1)
 }
 

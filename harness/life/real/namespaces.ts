@@ -107,7 +107,7 @@ export class Namespaces {
 
   async remove(): Promise<void> {
     await this.halt({ losesUnsynced: false })
-    this.#platform.files.remove(this.#scratch)
+    this.#platform.files.removeTree(this.#scratch)
   }
 
   stepClock(offsetMs: number): void {

@@ -91,7 +91,7 @@ export class Containers {
       if (container) this.#host().signal(container.process.pid, 'SIGKILL')
       await container?.process.exited
       for (const path of container ? [`${root}/${id}`, cgroupMount + container.bundle.linux.cgroupsPath] : [])
-        files.remove(path)
+        files.removeTree(path)
       return void this.#containers.delete(id)
     }
     if (container === undefined || container.hasExited) throw new Error('container not running')

@@ -107,7 +107,7 @@ export class SimKernel implements Kernel {
           join: () => {},
         },
         set: (path) => files.makeDirectory(cgroupMount + path),
-        remove: (path) => files.remove(cgroupMount + path),
+        remove: (path) => files.removeTree(cgroupMount + path),
       },
     }
   }

@@ -148,7 +148,7 @@ export class SimLifeMachine implements Machine {
   }
 
   async remove(directory: string): Promise<void> {
-    this.platform.files.remove(directory)
+    this.platform.files.removeTree(directory)
   }
 
   /** The first process serves the registry. */

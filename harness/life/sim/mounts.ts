@@ -33,7 +33,7 @@ export class Mounts {
   }
 
   delete(path: string, owner: EventOwner): void {
-    if (this.table.get(path)?.type === 'tmpfs') this.#memory.files.view(owner).remove(path)
+    if (this.table.get(path)?.type === 'tmpfs') this.#memory.files.view(owner).removeTree(path)
     this.table.delete(path)
   }
 
@@ -41,9 +41,15 @@ export class Mounts {
   view(disk: Files, owner: EventOwner): Files {
     const memory = this.#memory.files.view(owner)
     const at = (path: string): Files => (this.#isInMemory(path) ? memory : disk)
+    const unmountedAt = (path: string): Files => {
+      if ([...this.table.keys()].some((point) => point === path || point.startsWith(`${path}/`)))
+        throw new FilesError({ code: 'EBUSY', path, attempted: 'remove' })
+      return at(path)
+    }
     return {
       readText: (path) => (path === mountInfoPath ? this.#mountInfo() : at(path).readText(path)),
       readBytes: (path, range) => at(path).readBytes(path, range),
+      openForReading: (path) => at(path).openForReading(path),
       write: (path, content, options) => at(path).write(path, content, options),
       makeDirectory: (path, options) => at(path).makeDirectory(path, options),
       list: (path) => at(path).list(path),
@@ -53,11 +59,8 @@ export class Mounts {
       readLink: (path) => at(path).readLink(path),
       link: (existing, path) => at(path).link(existing, path),
       rename: (from, to) => at(from).rename(from, to),
-      remove: (path) => {
-        if ([...this.table.keys()].some((point) => point === path || point.startsWith(`${path}/`)))
-          throw new FilesError({ code: 'EBUSY', path, attempted: 'remove' })
-        at(path).remove(path)
-      },
+      remove: (path) => unmountedAt(path).remove(path),
+      removeTree: (...parts) => unmountedAt(parts.join('/')).removeTree(...parts),
       chmod: (path, mode) => at(path).chmod(path, mode),
       chown: (path, uid, gid) => at(path).chown(path, uid, gid),
       makeFifo: (path) => at(path).makeFifo(path),

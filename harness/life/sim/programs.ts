@@ -60,7 +60,7 @@ export const models: Readonly<Record<string, Model>> = {
     if (!disk.faults.isReadOnly) disk.syncAll()
   },
   sha256sum: ({ files, crypto }, { args }) => toHex(crypto.digest(files.readBytes(args[1] ?? ''))),
-  rm: ({ files }, call) => files.remove(operands(call)[0] ?? ''),
+  rm: ({ files }, call) => files.removeTree(operands(call)[0] ?? ''),
   du: ({ disk }, call) => {
     const sizeOf = (path: string) =>
       disk

@@ -34,6 +34,7 @@ export function watchedFiles(files: Files, beforeChange: () => void): Files {
     symlink: watched(files.symlink),
     rename: watched(files.rename),
     remove: watched(files.remove),
+    removeTree: watched(files.removeTree),
     chmod: watched(files.chmod),
   }
 }

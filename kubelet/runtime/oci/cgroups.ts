@@ -68,7 +68,7 @@ export function openCgroups(files: Files, log: Log): Cgroups {
     },
     remove: (path) => {
       const roots = isV2 ? [mountPoint] : controllers().map((name) => `${mountPoint}/${name}`)
-      for (const root of roots) removeTree(`${root}${path}`)
+      for (const root of roots) removeGroup(`${root}${path}`)
     },
   }
 }
@@ -125,10 +125,10 @@ function controllers(): readonly string[] {
 }
 
 /** Uses rmdir, because a cgroup's files cannot be unlinked. A busy cgroup is left in place. */
-function removeTree(directory: string): void {
+function removeGroup(directory: string): void {
   try {
     for (const entry of readdirSync(directory, { withFileTypes: true })) {
-      if (entry.isDirectory()) removeTree(`${directory}/${entry.name}`)
+      if (entry.isDirectory()) removeGroup(`${directory}/${entry.name}`)
     }
     rmdirSync(directory)
   } catch {

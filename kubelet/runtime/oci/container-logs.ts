@@ -15,6 +15,7 @@
 import type { Files } from '../../../platform/files.ts'
 import { messageOf } from '../../../platform/assert.ts'
 import type { Log } from '../../../platform/log.ts'
+import { isPodUid } from '../../ids.ts'
 import type { ContainerOwner } from '../oci-runtime.ts'
 import type { StoredRecord } from './container-directory.ts'
 
@@ -133,18 +134,24 @@ export class ContainerLogs {
 
   listPods(): readonly string[] {
     const links = this.#linksIn(this.#published && `${this.#published}/pods`, `${this.#directory}/`)
-    return [...this.#files.list(this.#directory), ...links].map((name) => name.replace(/^.*_/, ''))
+    return [...this.#podDirectories(), ...links].flatMap((name) => podUidIn(name) ?? []).filter(isPodUid)
   }
 
   /** Also removes the links of containers whose records are lost. */
   removePod(podUid: string): void {
     const files = this.#files
-    const isOwn = (path: string): boolean => path.endsWith(`_${podUid}`)
+    const isOwn = (path: string): boolean => podUidIn(path) === podUid
     const published = this.#published === undefined ? [] : [this.#published]
     for (const directory of [this.#names, ...published.map((root) => `${root}/containers`)])
       for (const link of this.#linksIn(directory, `_${podUid}/`)) files.remove(link)
-    for (const directory of [...published.map((root) => `${root}/pods`), this.#directory])
-      for (const name of files.list(directory).filter(isOwn)) files.remove(`${directory}/${name}`)
+    for (const root of published)
+      for (const link of this.#linksIn(`${root}/pods`, podUid).filter(isOwn)) files.remove(link)
+    for (const name of this.#podDirectories().filter(isOwn)) files.removeTree(this.#directory, name)
+  }
+
+  #podDirectories(): readonly string[] {
+    const names = this.#files.list(this.#directory)
+    return names.filter((name) => this.#files.stat(`${this.#directory}/${name}`)?.type === 'directory')
   }
 
   /**
@@ -165,6 +172,11 @@ export class ContainerLogs {
 
 function podName(owner: LoggedPod): string {
   return `${owner.podNamespace}_${owner.podName}_${owner.podUid}`
+}
+
+/** Undefined unless the path ends in a name that `podName` could have returned. */
+function podUidIn(path: string): string | undefined {
+  return /(?:^|\/)[a-z\d-]+_[a-z\d.-]+_([^_/]+)$/.exec(path)?.[1]
 }
 
 function linkName(id: string, owner: Omit<ContainerOwner, 'kind'>): string {

@@ -10,6 +10,8 @@ import { pollingClock } from '../../../platform/clock.ts'
 import { messageOf } from '../../../platform/assert.ts'
 import { unmountUnder } from '../../../platform/mounts.ts'
 import type { Platform } from '../../../platform/platform.ts'
+import { treePath } from '../../../platform/tree-path.ts'
+import { isContainerId } from '../../ids.ts'
 import { removeLargeTree } from '../../large-trees.ts'
 import { RuntimeError } from '../oci-runtime.ts'
 import type { Cgroups } from './cgroups.ts'
@@ -56,7 +58,7 @@ export class ContainerTracker {
     const { files, rootDir } = this.#options
     const exits = `${rootDir}/exits`
     for (const path of [`${rootDir}/containers`, exits]) files.makeDirectory(path, { mode: 0o711 })
-    for (const id of files.list(`${rootDir}/containers`)) {
+    for (const id of files.list(`${rootDir}/containers`).filter(isContainerId)) {
       const stored = readContainer(files, this.directory(id))
       if (stored === undefined) await this.discard(id)
       else {
@@ -66,8 +68,10 @@ export class ContainerTracker {
         if (stored.end && files.exists(`${this.directory(id)}/upper`)) this.#unreleased.add(id)
       }
     }
-    for (const name of files.list(exits))
-      if (!this.#containers.has(name.replace(/\.new$/, ''))) files.remove(`${exits}/${name}`)
+    for (const name of files.list(exits)) {
+      const id = name.replace(/\..*/, '')
+      if (isContainerId(id) && !this.#containers.has(id)) files.remove(`${exits}/${name}`)
+    }
     this.#watch = files.watch(exits, () => {
       // The watch also fires when the node's directory is deleted.
       for (const id of files.exists(exits) ? files.list(exits) : []) this.#refreshInBackground(id)
@@ -83,7 +87,7 @@ export class ContainerTracker {
   }
 
   directory(id: string): string {
-    return `${this.#options.rootDir}/containers/${id}`
+    return treePath(this.#options.rootDir, 'containers', id)
   }
 
   exitFile(id: string): string {
@@ -174,8 +178,11 @@ export class ContainerTracker {
       await runc(this.#options, stored.record.handler, ['delete', '--force', id])
     await this.#exitsInFlight.get(id)
     await this.#removeRootfs(id)
+    // The container decides the size of its termination message.
+    await removeLargeTree(this.#options, this.directory(id), 'termination')
     if (stored !== undefined) cgroups.remove(stored.record.cgroupsPath)
-    for (const path of [this.exitFile(id), `${this.exitFile(id)}.new`, this.directory(id)]) files.remove(path)
+    for (const path of [this.exitFile(id), `${this.exitFile(id)}.new`]) files.remove(path)
+    files.removeTree(this.directory(id))
     this.#containers.delete(id)
     this.#unreleased.delete(id)
   }
@@ -185,8 +192,8 @@ export class ContainerTracker {
     const directory = this.directory(id)
     await unmountUnder(this.#options, directory)
     // `open` takes `upper` as the sign of an unfinished release, so it goes last.
-    for (const name of ['work/work', 'work', 'volumes', 'upper'])
-      await removeLargeTree(this.#options, `${directory}/${name}`)
+    for (const names of [['work', 'work'], ['work'], ['volumes'], ['upper']])
+      await removeLargeTree(this.#options, directory, ...names)
   }
 
   #scheduleRelist(): void {

@@ -1,8 +1,9 @@
 /** Keeps the files of the container's volumes up to date in a directory, as the kubelet does. */
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join, normalize } from 'node:path'
 import type { Volume } from '../../../api/types.ts'
 import { volumeContent, type VolumeSources } from '../../../kubelet/volumes/volume-content.ts'
+import { removeTree } from '../../../platform/node/remove-tree.ts'
 import type { MountPoint } from '../sandbox/root-script.ts'
 import type { Project } from './project.ts'
 
@@ -53,7 +54,7 @@ export function clearMounts(root: string, mounts: readonly Mount[]): void {
   for (const { path } of mounts.filter(({ isFile }) => !isFile))
     for (const name of readdirSync(join(root, path))) {
       const holdsMount = mounts.some((other) => `${other.path}/`.startsWith(`${path}/${name}/`))
-      if (!holdsMount) rmSync(join(root, path, name), { recursive: true })
+      if (!holdsMount) removeTree(join(root, path), name)
     }
 }
 

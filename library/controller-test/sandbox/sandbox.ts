@@ -3,19 +3,11 @@
  * the paths of its volumes and a network of its own, so that parallel runs can listen on the same ports. This
  * is not a security boundary: the process still sees the user's files.
  */
-import {
-  closeSync,
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  openSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs'
+import { closeSync, existsSync, mkdirSync, mkdtempSync, openSync, readFileSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { removeTree } from '../../../platform/node/remove-tree.ts'
 import { quoted } from '../../../platform/shell-words.ts'
 import { messageOf } from '../../../platform/assert.ts'
 import { createNodeProcesses } from '../../../platform/node/processes.ts'
@@ -136,7 +128,7 @@ export class Sandbox {
     await this.#agent?.exited
     for (const relay of this.#relays.splice(0)) relay.close()
     // The bind mounts never existed in this process's mount namespace.
-    rmSync(this.#directory, { recursive: true, force: true })
+    removeTree(this.#directory)
   }
 
   async #start(): Promise<void> {

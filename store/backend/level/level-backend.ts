@@ -18,6 +18,7 @@ import { promisify } from 'node:util'
 import { Level } from 'level'
 import { messageOf } from '../../../platform/assert.ts'
 import type { Clock, Timer } from '../../../platform/clock.ts'
+import { treePath } from '../../../platform/tree-path.ts'
 import { BackendError } from '../../errors.ts'
 import { toKeyText } from '../../mvcc/key.ts'
 import { corruptRemedy } from '../../records/record-source.ts'
@@ -138,7 +139,7 @@ export function createLevelHost(options: LevelHostOptions): BackendHost {
       return names.filter((name) => /^db-\d+$/.test(name)).sort()
     },
     remove: (database) => {
-      rmSync(pathOf(database), { recursive: true, force: true })
+      rmSync(treePath(options.directory, database), { recursive: true, force: true })
       return Promise.resolve()
     },
   }
