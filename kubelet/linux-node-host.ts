@@ -49,7 +49,10 @@ export interface LinuxNodeHostOptions
   readonly registryCa?: string | undefined
 }
 
-export type LinuxNodePlatform = Pick<Platform, 'clock' | 'crypto' | 'files' | 'log' | 'network' | 'processes'>
+export type LinuxNodePlatform = Pick<
+  Platform,
+  'clock' | 'crypto' | 'disk' | 'files' | 'log' | 'network' | 'processes'
+>
 
 /** What the node needs of the kernel besides files and programs. The simulation replaces it. */
 export interface LinuxKernel {
@@ -151,7 +154,7 @@ export function linuxMachineOf(
     volumes: new LinuxVolumeHost({ clock, files, processes, rootDir, views: logViews({ rootDir, logDir }) }),
     storage: new LinuxStorageHost({ files, processes, rootDir }),
     csi: new LinuxCsiHost({ files, processes, rootDir }),
-    checkpoints: createFileCheckpoints(files, `${rootDir}/checkpoints`),
+    checkpoints: createFileCheckpoints(platform, `${rootDir}/checkpoints`),
     facts: async () => facts,
     usage: () => machineUsage(platform, rootDir),
     resolvConf: () => resolverText(files, options.dnsRelay),
@@ -200,7 +203,10 @@ function checkPrograms(files: Files, runtime: string): void {
 }
 
 /** Stores one file per pod, replaced atomically. */
-export function createFileCheckpoints(files: Files, directory: string): PodCheckpoints {
+export function createFileCheckpoints(
+  { disk, files }: Pick<Platform, 'disk' | 'files'>,
+  directory: string,
+): PodCheckpoints {
   files.makeDirectory(directory, { mode: 0o700 })
   const saved = new Map<string, string>()
   const markerOf = (uid: string): string => `${directory}/${uid}.json.evicted`
@@ -217,6 +223,8 @@ export function createFileCheckpoints(files: Files, directory: string): PodCheck
     // A rename needs no free block and no inode.
     markEvicted: async (uid) => {
       if (files.exists(`${directory}/${uid}.json`)) files.rename(`${directory}/${uid}.json`, markerOf(uid))
+      else files.write(markerOf(uid), '', { mode: 0o600, append: true })
+      disk.syncDirectory(directory)
     },
     isEvicted: (uid) => files.exists(markerOf(uid)),
     save: async (pod) => {

@@ -198,8 +198,9 @@ export class PodManager {
       },
     })
     this.#entries.set(uid, { worker, isGone: false, deferred: undefined })
-    // Its emptyDirs may be gone, so it must not run again.
-    if (this.#options.context.host.checkpoints.isEvicted(uid)) {
+    // Its emptyDirs may be gone, so it must not run again. The exception is a static pod that 0.6.0 has
+    // evicted, because nothing would replace it.
+    if (this.#options.context.host.checkpoints.isEvicted(uid) && !isStaticPod(pod)) {
       const failure = { reason: 'Evicted', message: 'The pod was evicted before the kubelet restarted.' }
       worker.terminate({ graceSeconds: 0, failure })
     }

@@ -1,12 +1,14 @@
 /**
  * Evicts pods that exceed their ephemeral storage limits and, one at a time, pods on a node that is under
- * memory, disk or PID pressure. Under disk pressure, unused images are deleted first.
+ * memory, disk or PID pressure. Under disk pressure, unused images are deleted first. Static and critical
+ * pods are never evicted.
  * Source: kubelet `eviction/eviction_manager.go`.
  */
 import { messageOf } from '../../platform/assert.ts'
 import { pollingClock, sleep } from '../../platform/clock.ts'
 import { removeUnusedImages } from '../images/image-gc.ts'
 import type { PodManager } from '../pod-manager.ts'
+import { isCriticalPod } from '../pod-model.ts'
 import type { PodWorker } from '../pod-worker.ts'
 import type { WorkerContext } from '../worker-context.ts'
 import { hasStorageLimit, storageExcess, type StorageUse } from './local-storage.ts'
@@ -93,7 +95,7 @@ export class EvictionManager {
 
   async #enforceStorageLimits(): Promise<void> {
     for (const worker of this.#running()) {
-      if (!hasStorageLimit(worker.pod)) continue
+      if (!hasStorageLimit(worker.pod) || isCriticalPod(worker.pod)) continue
       const excess = storageExcess(worker.pod, await this.#storageUse(worker))
       if (excess !== undefined) this.#evict(worker, excess)
     }

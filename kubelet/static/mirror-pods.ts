@@ -3,7 +3,7 @@
  * pod is not affected.
  */
 import { pods } from '../../api/core/pod.ts'
-import { isMirrorPod, mirrorAnnotation } from '../../api/core/pod-conditions.ts'
+import { isMirrorPod, isPodTerminal, mirrorAnnotation } from '../../api/core/pod-conditions.ts'
 import type { Node } from '../../api/persisted.ts'
 import type { PodStatus } from '../../api/types.ts'
 import { type ApiClient, type Informer, keyOf } from '../../client/index.ts'
@@ -65,7 +65,9 @@ export class MirrorPods {
     for (const mirror of informer.list().filter(isMirrorPod)) {
       const { name, namespace, uid, deletionTimestamp } = mirror.metadata
       const shown = this.#local.get(mirroredUid(mirror))
-      if (shown !== undefined && keyOf(shown) === keyOf(mirror) && deletionTimestamp === undefined) {
+      // A phase never regresses, so a pod that runs again needs a new mirror.
+      const isOutlived = isPodTerminal(mirror) && this.#statuses.get(mirroredUid(mirror))?.phase === 'Running'
+      if (shown && keyOf(shown) === keyOf(mirror) && deletionTimestamp === undefined && !isOutlived) {
         missing.delete(mirroredUid(mirror))
         continue
       }

@@ -121,3 +121,35 @@ t.test('host processes are mirrored with their state, and never started as conta
   }
   t.same(await node.running(), [])
 })
+
+t.test('static and critical pods are not evicted for exceeding a storage limit', async (t) => {
+  const node = await nodeWithManifest()
+  const volumes = [{ name: 'v', emptyDir: { sizeLimit: '1Mi' } }]
+  node.host.volumes.measure = async (paths) => paths.map(() => 2 ** 30)
+  node.host.volumes.find = async () => '/v'
+  node.files.write(path, `${manifest('a')}  volumes: ${JSON.stringify(volumes)}`)
+  await node.create('critical', { volumes, priority: 2_000_000_000 })
+  await node.create('ordinary', { volumes })
+  await node.run(60_000)
+  const phaseOf = async (name: string) => (await node.pod(name))?.status?.phase
+  t.same(await Promise.all(['web-n1', 'critical', 'ordinary'].map(phaseOf)), ['Running', 'Running', 'Failed'])
+})
+
+t.test('a static pod that 0.6.0 evicted runs again, and its mirror shows that', async (t) => {
+  const node = await nodeWithManifest()
+  await node.stop()
+  const { runtime, network, checkpoints } = node.host
+  for (const { id, podUid, sandboxId } of await runtime.list()) {
+    const eviction = [
+      checkpoints.markEvicted(podUid),
+      runtime.kill(id, 'SIGKILL'),
+      network.tearDown(sandboxId),
+    ]
+    await Promise.all([...eviction, node.run(1000)])
+  }
+  const mirror = await node.api.client.resource(pods, 'default').get('web-n1')
+  node.api.set(pods, { ...mirror, status: { phase: 'Failed', reason: 'Evicted' } })
+  await node.start(config)
+  await node.run(60_000)
+  t.same([await node.running(), (await node.pod('web-n1'))?.status?.phase], [['web-n1/a/1'], 'Running'])
+})
