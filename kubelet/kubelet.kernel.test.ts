@@ -25,7 +25,9 @@ import {
 import type { Method } from './rpc/method.ts'
 import { listenRpc, RpcClient } from './rpc/socket-rpc.ts'
 import { hasFeature, type OciRuntime } from './runtime/oci-runtime.ts'
+import { logBytesMax } from './runtime/oci/container-logs.ts'
 import { testCleanUp, testRuntime } from './runtime/runtime.conformance.ts'
+import { LogSource } from './streaming/logs.ts'
 import { masked } from './streaming/stream-client.fixture.ts'
 import { containerOf } from './testing/pod-fixtures.ts'
 import { RealNode, script } from './testing/real-node.ts'
@@ -389,6 +391,27 @@ t.test('the mirror pod of a host process has its log, and no exec', async (t) =>
   t.match(await node.stream('/exec/kube-system/store-m1/store?command=ls'), 'mirrors a host process')
   files.remove(node.machine.hostProcessesFile)
   await node.until('the mirror to go', async () => !(await isShown()))
+})
+
+t.test('a followed log has every line although the shim rotates it twice', async (t) => {
+  const print = `awk 'BEGIN { for (n = 1; n <= 3000; n++) printf "%d %08000d\\n", n, 0 }'`
+  await node.create('chatty', {
+    containers: [containerOf('c', script(`until [ -e /tmp/go ]; do sleep 0.1; done; ${print}`))],
+  })
+  await node.untilPod('chatty', 'to run', isPodReady)
+  const id = await node.idOf('chatty')
+  const unlimited = { tailLines: undefined, limitBytes: undefined, sinceMs: undefined }
+  const source = new LogSource(node.host.runtime, id, {
+    isFollowed: true,
+    hasTimestamps: false,
+    ...unlimited,
+  })
+  await node.host.runtime.exec(id, ['touch', '/tmp/go'], { timeoutMs: 60_000 })
+  let text = ''
+  for (let chunk = await source.read(); chunk; chunk = await source.read())
+    text += Buffer.from(chunk).toString()
+  t.ok(text.length > 2 * logBytesMax)
+  t.equal(text.match(/^\d+/gm)?.join(), Array.from({ length: 3000 }, (_, at) => at + 1).join())
 })
 
 t.test('node shutdown runs preStop, sends the stop signal, and stops sidecars last', async (t) => {

@@ -13,6 +13,7 @@ import type { EnvVariable } from '../environment.ts'
 import type { Pod } from '../pod.ts'
 import type { Pressure } from '../stats/pressure.ts'
 import type { WantedStreams } from '../streaming/command-streams.ts'
+import type { OpenLog } from './log-files.ts'
 
 /** Ephemeral containers are added to a running pod (`kubectl debug`) and never restart. */
 export type ContainerKind = 'init' | 'main' | 'ephemeral'
@@ -326,12 +327,8 @@ interface ContainerRuntime {
     command: readonly string[],
     limits: { readonly timeoutMs: number; readonly signal?: AbortSignal | undefined },
   ): Promise<ExecResult>
-  /** Reads the CRI-format log from a byte offset. Returns no bytes at the end of the file. */
-  readLog(id: string, position: number, lengthMax: number): Uint8Array
-  /** The log's current size, which shrinks on rotation. */
-  logLength(id: string): number
-  /** Calls `onChange` when the log grows or the container exits. */
-  watchLog(id: string, onChange: () => void): { close(): void }
+  /** Opens the CRI-format log. With `onChange`, which is called when it grows, the log is followed. */
+  openLog(id: string, onChange?: () => void): OpenLog
   /** The container's resource usage, if available. */
   usage(id: string): Promise<ContainerStats | undefined>
   /** The paths that count as the container's ephemeral storage: its writable layer and its logs. */

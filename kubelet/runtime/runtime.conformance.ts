@@ -182,7 +182,7 @@ function sharing(node: RealNode): void {
       const find = async () =>
         (await node.host.runtime.list()).find((one) => one.podName === 'two' && one.containerName === 'c')
       const logText = await node.until('the response', async () => {
-        const log = new TextDecoder().decode(node.host.runtime.readLog((await find())?.id ?? '', 0, 10_000))
+        const log = await node.logOf('two')
         return log.includes('first') ? log : undefined
       })
       t.match(logText, /web version 1 on pod two/)

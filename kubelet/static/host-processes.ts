@@ -7,6 +7,7 @@ import { trusted } from '../../api/meta/json.ts'
 import type { ContainerState, PodCondition, PodStatus } from '../../api/types.ts'
 import { formatTime } from '../../platform/clock.ts'
 import type { Pod } from '../pod.ts'
+import { type OpenLog, openLogFiles } from '../runtime/log-files.ts'
 import type { LogReader } from '../streaming/logs.ts'
 import type { WorkerContext } from '../worker-context.ts'
 import { localPodOf } from './local-pod.ts'
@@ -68,7 +69,7 @@ export class HostProcesses implements LogReader {
     return Array.from(this.#shown.values(), ({ pod }) => pod)
   }
 
-  /** Finds the process behind a mirror pod. Its `logFile` is the id for `readLog`. */
+  /** Finds the process behind a mirror pod. Its `logFile` is the id for `openLog`. */
   find(pod: { readonly namespace: string; readonly name: string }): HostProcess | undefined {
     return pod.namespace === namespace ? this.#shown.get(pod.name)?.entry : undefined
   }
@@ -78,16 +79,8 @@ export class HostProcesses implements LogReader {
     return { state: 'running' }
   }
 
-  readLog(logFile: string, position: number, length: number): Uint8Array {
-    return this.#context.platform.files.readBytes(logFile, { position, length })
-  }
-
-  logLength(logFile: string): number {
-    return this.#context.platform.files.stat(logFile)?.sizeBytes ?? 0
-  }
-
-  watchLog(logFile: string, onChange: () => void): { close(): void } {
-    return this.#context.platform.files.watch(logFile, onChange)
+  openLog(logFile: string, onChange?: () => void): OpenLog {
+    return openLogFiles(this.#context.platform, logFile, onChange)
   }
 
   /** A line without a timestamp, such as part of a stack trace, gets the current time. */

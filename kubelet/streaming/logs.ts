@@ -6,10 +6,11 @@
  */
 import { parseTime } from '../../platform/clock.ts'
 import type { ByteSource } from '../../platform/network.ts'
+import type { OpenLog } from '../runtime/log-files.ts'
 import type { ContainerRecord, OciRuntime } from '../runtime/oci-runtime.ts'
 
 /** A source of logs: a runtime or `HostProcesses`. */
-export interface LogReader extends Pick<OciRuntime, 'readLog' | 'logLength' | 'watchLog'> {
+export interface LogReader extends Pick<OciRuntime, 'openLog'>, Partial<Pick<OciRuntime, 'subscribe'>> {
   state(id: string): Promise<Pick<ContainerRecord, 'state'> | undefined>
   /** Converts a line of a file that is not in the CRI format. */
   recordOf?(line: string): string
@@ -75,25 +76,28 @@ export class LogSource implements ByteSource {
   readonly #runtime: LogReader
   readonly #id: string
   readonly #options: LogOptions
+  readonly #log: OpenLog
+  readonly #exits: { close(): void } | undefined
   #position: number
   #leftBytes: number
   #isStart = true
   #isCancelled = false
-  #watch: { close(): void } | undefined
   #wake: (() => void) | undefined
   #hasChanged = false
 
-  /** Finds the start offset and, with follow, starts watching the file. */
+  /** Opens the log and finds the start offset. The log stays open until its end or `cancel`. */
   constructor(runtime: LogReader, id: string, options: LogOptions) {
     this.#runtime = runtime
     this.#id = id
     this.#options = options
     this.#leftBytes = options.limitBytes ?? Number.POSITIVE_INFINITY
+    const onChange = options.isFollowed ? () => this.#onChange() : undefined
+    this.#log = runtime.openLog(id, onChange)
+    this.#exits = onChange && runtime.subscribe?.(onChange)
     this.#position =
       options.tailLines === undefined
         ? 0
-        : tailPosition((position, length) => runtime.readLog(id, position, length), options.tailLines)
-    if (options.isFollowed) this.#watch = runtime.watchLog(id, () => this.#onChange())
+        : tailPosition((position, length) => this.#log.read(position, length), options.tailLines)
   }
 
   async read(): Promise<Uint8Array | undefined> {
@@ -114,8 +118,8 @@ export class LogSource implements ByteSource {
 
   cancel(): void {
     this.#isCancelled = true
-    this.#watch?.close()
-    this.#watch = undefined
+    this.#log.close()
+    this.#exits?.close()
     this.#onChange()
   }
 
@@ -126,19 +130,16 @@ export class LogSource implements ByteSource {
     wake?.()
   }
 
-  /** After a rotation, the new file needs a new watch. */
-  #startOver(): void {
-    this.#position = 0
-    if (this.#watch === undefined) return
-    this.#watch.close()
-    this.#watch = this.#runtime.watchLog(this.#id, () => this.#onChange())
-  }
-
   #take(): { readonly chunk: Uint8Array; readonly hasRead: boolean } {
-    if (this.#runtime.logLength(this.#id) < this.#position) this.#startOver()
-    const bytes = this.#runtime.readLog(this.#id, this.#position, readBytesMax)
+    // Before reading, so that no output from just before a rotation is missed.
+    const hasNext = this.#log.hasNext(this.#position)
+    const bytes = this.#log.read(this.#position, readBytesMax)
     const { records, lengthBytes } = splitRecords(bytes)
     this.#position += lengthBytes
+    if (hasNext && lengthBytes === 0) {
+      this.#log.next()
+      this.#position = 0
+    }
     let text = ''
     for (const line of records) {
       const record = this.#runtime.recordOf?.(line) ?? line
@@ -148,6 +149,6 @@ export class LogSource implements ByteSource {
     }
     const chunk = Buffer.from(text, 'latin1').subarray(0, Math.min(this.#leftBytes, Number.MAX_SAFE_INTEGER))
     this.#leftBytes -= chunk.length
-    return { chunk, hasRead: lengthBytes > 0 }
+    return { chunk, hasRead: lengthBytes > 0 || hasNext }
   }
 }

@@ -161,7 +161,10 @@ class KubeletServer {
         return await this.#portForward(upgrade)
       case 'containerLogs': {
         const log = await this.#log(upgrade.path, upgrade.query)
-        return 'refusal' in log ? log.refusal : upgradeLog(upgrade.request, log.source)
+        if ('refusal' in log) return log.refusal
+        const result = upgradeLog(upgrade.request, log.source)
+        if ('message' in result) log.source.cancel()
+        return result
       }
       default:
         return undefined

@@ -127,7 +127,10 @@ export class RealNode<Host extends NodeHost = NodeHost> {
 
   /** The raw CRI-format log. */
   async logOf(pod: string, container = 'c'): Promise<string> {
-    return new TextDecoder().decode(this.host.runtime.readLog(await this.idOf(pod, container), 0, 100_000))
+    const log = this.host.runtime.openLog(await this.idOf(pod, container))
+    const bytes = log.read(0, 100_000)
+    log.close()
+    return new TextDecoder().decode(bytes)
   }
 
   async linesOf(pod: string): Promise<readonly string[]> {

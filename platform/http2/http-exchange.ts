@@ -130,8 +130,9 @@ export class HttpExchange implements StreamHandler {
         this.#stream.sendData(undefined, chunk)
         if (this.#stream.queuedBytes > 0) await this.#drained()
       }
-    } catch {
-      this.#stream.reset(errorCodes.internalError) // after the headers, only a reset can signal failure
+    } catch (error) {
+      // A body may fail because it was cancelled when the client left.
+      if (!this.#controller.signal.aborted) throw error
     } finally {
       body.cancel()
     }

@@ -1,5 +1,6 @@
 /** The `Platform` of a real process. */
 import { randomBytes } from 'node:crypto'
+import { NetworkError } from '../network.ts'
 import type { Platform } from '../platform.ts'
 import { seededRandom } from '../random.ts'
 import { createNodeClock } from './clock.ts'
@@ -40,7 +41,10 @@ export function createNodePlatform(
     crypto: createNodeCrypto(),
     disk: createNodeDisk(),
     files: createNodeFiles(),
-    network: createNodeNetwork((error) => log.error('a request handler failed', { error })),
+    // A relayed response breaks whenever its source goes down, which is no fault of this process.
+    network: createNodeNetwork((error) =>
+      log[error instanceof NetworkError ? 'warn' : 'error']('a request handler failed', { error }),
+    ),
     processes: createNodeProcesses(),
     log,
     metrics,

@@ -10,6 +10,7 @@ import type { Log } from '../../../platform/log.ts'
 import { TaskGroup } from '../../../platform/tasks.ts'
 import { possibleGroupPaths } from '../../control-groups.ts'
 import { type RpcClient, unlessNotFound } from '../../rpc/socket-rpc.ts'
+import type { OpenLog } from '../log-files.ts'
 import type { Cgroups } from '../oci/cgroups.ts'
 import type { ContainerLogs } from '../oci/container-logs.ts'
 import { readTerminationMessage } from '../oci/termination-message.ts'
@@ -220,21 +221,8 @@ export class CriRuntime implements RemoteRuntime {
     return (await this.#client.call(cri.exec, { ...common, command: request.command })).url ?? ''
   }
 
-  readLog(id: string, position: number, lengthMax: number): Uint8Array {
-    return this.#options.logs.read(this.#logPath(id), position, lengthMax)
-  }
-
-  logLength(id: string): number {
-    return this.#options.logs.length(this.#logPath(id))
-  }
-
-  watchLog(id: string, onChange: () => void): { close(): void } {
-    const watches = [this.#options.files.watch(this.#logPath(id), onChange), this.subscribe(onChange)]
-    return {
-      close: () => {
-        for (const watch of watches) watch.close()
-      },
-    }
+  openLog(id: string, onChange?: () => void): OpenLog {
+    return this.#options.logs.read(this.#logPath(id), onChange)
   }
 
   /** The CRI does not count a container's processes. */

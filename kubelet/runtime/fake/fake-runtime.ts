@@ -6,6 +6,7 @@ import { deepEqual } from '../../../api/meta/json.ts'
 import { messageOf } from '../../../platform/assert.ts'
 import { type Clock, formatMicroTime, sleep, type Timer } from '../../../platform/clock.ts'
 import type { Pod } from '../../pod.ts'
+import type { OpenLog } from '../log-files.ts'
 import {
   type ContainerRecord,
   type ContainerResources,
@@ -189,19 +190,15 @@ export class FakeRuntime implements OciRuntime {
 
   async resize(): Promise<void> {}
 
-  readLog(id: string, position: number, lengthMax: number): Uint8Array {
-    return this.#container(id).log.slice(position, position + lengthMax)
-  }
-
-  logLength(id: string): number {
-    return this.#container(id).log.length
-  }
-
-  watchLog(id: string, onChange: () => void): { close(): void } {
-    const { podUid } = this.#container(id).record
-    return this.subscribe((changed) => {
-      if (changed === undefined || changed === podUid) onChange()
-    })
+  /** The log grows only when subscribers are notified. */
+  openLog(id: string): OpenLog {
+    const container = this.#container(id)
+    return {
+      read: (position, lengthMax) => container.log.slice(position, position + lengthMax),
+      hasNext: () => false,
+      next: () => {},
+      close: () => {},
+    }
   }
 
   writablePaths(): readonly string[] {

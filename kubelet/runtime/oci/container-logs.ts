@@ -16,6 +16,7 @@ import type { Files } from '../../../platform/files.ts'
 import { messageOf } from '../../../platform/assert.ts'
 import type { Log } from '../../../platform/log.ts'
 import { isPodUid } from '../../ids.ts'
+import { type OpenLog, openLogFiles } from '../log-files.ts'
 import type { ContainerOwner } from '../oci-runtime.ts'
 import type { StoredRecord } from './container-directory.ts'
 
@@ -104,21 +105,15 @@ export class ContainerLogs {
     }
   }
 
-  /** Returns no bytes at the end of the file. */
-  read(path: string, position: number, lengthMax: number): Uint8Array {
-    if (!this.#files.exists(path)) return new Uint8Array()
-    return this.#files.readBytes(path, { position, length: lengthMax })
-  }
-
-  length(path: string): number {
-    return this.#files.stat(path)?.sizeBytes ?? 0
+  read(path: string, onChange: (() => void) | undefined): OpenLog {
+    return openLogFiles({ files: this.#files, log: this.#log }, path, onChange)
   }
 
   /**
    * For a writer that does not rotate its log. Keeps one old file. Returns true if the writer must reopen it.
    */
   rotate(path: string): boolean {
-    if (this.length(path) < logBytesMax) return false
+    if ((this.#files.stat(path)?.sizeBytes ?? 0) < logBytesMax) return false
     this.#files.rename(path, `${path}.1`)
     this.#files.write(path, '', { append: true })
     return true

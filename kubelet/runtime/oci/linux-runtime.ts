@@ -4,6 +4,7 @@
  */
 import { messageOf } from '../../../platform/assert.ts'
 import { possibleGroupPaths } from '../../control-groups.ts'
+import type { OpenLog } from '../log-files.ts'
 import {
   type ContainerRecord,
   type ContainerResources,
@@ -261,26 +262,8 @@ class LinuxRuntime implements OciRuntime {
     await this.#options.processes.run({ command: 'stty', args, timeoutMs: 2000, allowFailure: true })
   }
 
-  readLog(id: string, position: number, lengthMax: number): Uint8Array {
-    return this.#logs.read(this.#containers.get(id).record.logPath, position, lengthMax)
-  }
-
-  logLength(id: string): number {
-    return this.#logs.length(this.#containers.get(id).record.logPath)
-  }
-
-  watchLog(id: string, onChange: () => void): { close(): void } {
-    const stored = this.#containers.get(id)
-    const watch = this.#options.files.watch(stored.record.logPath, onChange)
-    const exits = this.#containers.subscribe((podUid) => {
-      if (podUid === stored.record.owner.podUid) onChange()
-    })
-    return {
-      close: () => {
-        watch.close()
-        exits.close()
-      },
-    }
+  openLog(id: string, onChange?: () => void): OpenLog {
+    return this.#logs.read(this.#containers.get(id).record.logPath, onChange)
   }
 
   async usage(id: string): Promise<ContainerStats | undefined> {

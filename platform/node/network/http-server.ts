@@ -124,8 +124,9 @@ async function streamBody(body: ByteSource, response: ServerResponse): Promise<v
       if (!response.write(chunk)) await drained(response)
     }
     response.end()
-  } catch {
-    response.destroy() // after the headers, only closing the connection can signal failure
+  } catch (error) {
+    // A body may fail because it was cancelled when the client left.
+    if (!response.destroyed) throw error
   } finally {
     response.off('close', onClose)
     body.cancel()

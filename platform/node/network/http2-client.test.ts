@@ -161,3 +161,25 @@ t.test('after a handshake has timed out, the next one gets much longer', async (
   client.close()
   await new Promise((resolve) => server.close(resolve))
 })
+
+for (const prefersHttp2 of [false, true])
+  t.test(`a body that fails in mid-stream is reported over HTTP/${prefersHttp2 ? 2 : 1}`, async (t) => {
+    const [failure, errors, received] = [new Error('broken'), new Set<unknown>(), deferred<void>()]
+    const body = { read: () => received.promise.then(() => Promise.reject(failure)), cancel: () => {} }
+    const listener = await listenHttp({
+      address: { host: '127.0.0.1', port: 0 },
+      tls,
+      handler: { request: async () => ({ status: 200, headers: {}, body }) },
+      onError: (error) => errors.add(error),
+    })
+    const client = createHttpClient({ tls, connectTimeoutMs: 60_000, prefersHttp2 })
+    t.teardown(() => listener.close())
+    t.teardown(() => client.close())
+    const response = await client.request({
+      method: 'GET',
+      url: `https://127.0.0.1:${listener.address.port}/`,
+    })
+    received.resolve()
+    await t.rejects(textOf(response.body))
+    t.same([...errors], [failure])
+  })
