@@ -423,18 +423,25 @@ t.test('node shutdown runs preStop, sends the stop signal, and stops sidecars la
   })
   const lifecycle = {
     stopSignal: 'SIGUSR1',
-    preStop: { exec: { command: ['sh', '-c', 'echo hook >> /order'] } },
+    preStop: { exec: { command: ['sh', '-c', 'echo $WORD >> /order'] } },
   }
   await node.create('last', {
     terminationGracePeriodSeconds: 60,
     volumes: [{ name: 'order', hostPath: { path, type: 'FileOrCreate' } }],
     initContainers: [containerOf('sidecar', { ...listening('TERM'), restartPolicy: 'Always' })],
-    containers: [containerOf('c', { ...listening('USR1'), lifecycle })],
+    containers: [
+      containerOf('c', { ...listening('USR1'), lifecycle, env: [{ name: 'WORD', value: 'hook' }] }),
+    ],
   })
   await node.untilPod('last', 'to run', isPodReady)
   await node.until('both traps', async () => node.platform.files.readText(path) === 'up\nup\n')
   await node.stop()
-  await stopContainersGracefully(node.platform, node.machine.rootDir)
+  const { processes } = node.platform
+  const run: typeof processes.run = (call) => {
+    t.notMatch(call.args.join(' '), 'WORD', 'the hook is not among the arguments')
+    return processes.run(call)
+  }
+  await stopContainersGracefully({ ...node.platform, processes: { ...processes, run } }, node.machine.rootDir)
   t.equal(node.platform.files.readText(path), 'up\nup\nhook\nUSR1\nTERM\n')
   await node.start()
 })

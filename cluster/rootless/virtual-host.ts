@@ -21,8 +21,16 @@ interface VirtualHost {
   readonly controllers: readonly string[]
 }
 
+interface Scope {
+  /** Runs its arguments in a new scope. */
+  readonly command: Command
+  /** The cgroup of the holder's scope. */
+  readonly path: string
+}
+
 const cgroupMount = '/sys/fs/cgroup'
 const inUserScope = ['systemd-run', '--user', '--scope', '--quiet', '--collect'] as const
+const delegation = ['--property=Delegate=yes', '--description=Skedia nodes'] as const
 const exitTimeoutMs = 30_000
 const pollMs = 10
 
@@ -45,21 +53,23 @@ export async function ensureVirtualHost(platform: NamespacePlatform, dir: string
   if (running !== undefined) return running
   await removeVirtualHost(platform, dir)
   const { files, processes } = platform
-  const delegate = [...inUserScope, '--property=Delegate=yes', '--description=Skedia nodes'] as const
-  const isDelegated =
-    files.exists(`${cgroupMount}/cgroup.controllers`) &&
-    (await tryTool(platform, [...delegate, 'true'])) !== undefined
+  const scoped = await userScopeCommand(platform)
+  const isDelegated = scoped !== undefined
   const kinds = ['--user', '--mount', '--net', '--ipc', ...(isDelegated ? ['--cgroup'] : [])]
   const unshare: Command = ['unshare', ...kinds, '--propagation=slave']
-  const holder = await holdUserNamespace(platform, isDelegated ? [...delegate, ...unshare] : unshare, {
-    dieWithParent: false,
-  })
+  const holder = await holdUserNamespace(
+    platform,
+    scoped ? [...scoped, ...delegation, ...unshare] : unshare,
+    {
+      dieWithParent: false,
+    },
+  )
   try {
     const { pid } = holder
-    const scope = isDelegated ? prepareScope(files, pid) : undefined
+    const scope = scoped && { command: scoped, path: prepareScope(files, pid) }
     files.write(clusterPaths(dir).enterScript, enterScript(pid, kinds, scope), { mode: 0o700 })
     await runTool(insideVirtualHost(platform, dir), ['sh', '-e'], { input: mountScript(isDelegated) })
-    const controllers = scope ? files.readText(`${scope}/cgroup.controllers`).trim().split(' ') : []
+    const controllers = scope ? files.readText(`${scope.path}/cgroup.controllers`).trim().split(' ') : []
     const host = { pid, startTicks: processes.find(pid)?.startTicks ?? 0, controllers }
     files.write(clusterPaths(dir).virtualHost, `${JSON.stringify(host)}\n`)
     return host
@@ -67,6 +77,17 @@ export async function ensureVirtualHost(platform: NamespacePlatform, dir: string
     holder.kill('SIGKILL')
     throw error
   }
+}
+
+/**
+ * Undefined if systemd delegates no cgroup. From version 258, systemd-run expands variables in a scope's
+ * arguments unless it is told not to. Before 254, it does not know that option.
+ */
+async function userScopeCommand(platform: NamespacePlatform): Promise<Command | undefined> {
+  if (!platform.files.exists(`${cgroupMount}/cgroup.controllers`)) return undefined
+  for (const command of [[...inUserScope, '--expand-environment=no'], inUserScope] as const)
+    if ((await tryTool(platform, [...command, ...delegation, 'true'])) !== undefined) return command
+  return undefined
 }
 
 /** Undefined if it is not running. */
@@ -139,10 +160,10 @@ function prepareScope(files: Files, pid: number): string {
 }
 
 /** Every step is an exec, so the command keeps the script's pid. */
-function enterScript(pid: number, kinds: readonly string[], scope: string | undefined): string {
-  const joinScope = (path: string): readonly string[] => [
+function enterScript(pid: number, kinds: readonly string[], scope: Scope | undefined): string {
+  const joinScope = ({ command, path }: Scope): readonly string[] => [
     "# A process can move only within the user's own cgroups, and a login session's cgroup belongs to root.",
-    `[ "$1" = --in-user-scope ] || exec ${inUserScope.join(' ')} sh "$0" --in-user-scope "$@"`,
+    `[ "$1" = --in-user-scope ] || exec ${command.join(' ')} sh "$0" --in-user-scope "$@"`,
     'shift',
     `echo $$ > ${quoted(`${path}/system/cgroup.procs`)} || exit`,
   ]

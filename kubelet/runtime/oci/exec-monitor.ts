@@ -17,16 +17,14 @@ export interface MonitorOptions {
   readonly lingerSeconds: number
 }
 
-/**
- * The arguments of `perl`. `runtime` ends with `exec`, and `target` is the container's id and the command.
- */
+/** The arguments of `perl`. `runtime` is the command line of `runc exec`, up to the container's id. */
 export function monitorArguments(
   { architecture, pidFile, lingerSeconds }: MonitorOptions,
   runtime: readonly string[],
-  target: readonly string[],
+  id: string,
 ): readonly string[] {
   const settings = [String(prctlNumberOf(architecture)), pidFile, String(lingerSeconds)]
-  return ['-e', program, '--', ...settings, ...runtime, '--detach', '--pid-file', pidFile, ...target]
+  return ['-e', program, '--', ...settings, ...runtime, '--detach', '--pid-file', pidFile, id]
 }
 
 const program = String.raw`

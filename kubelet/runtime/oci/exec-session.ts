@@ -13,6 +13,9 @@ export interface ExecCommand extends Omit<MonitorOptions, 'lingerSeconds'> {
   readonly runtime: string
   readonly runtimeRoot: string
   readonly id: string
+  /** From `writeProcessFile`. It is removed when the command ends. */
+  readonly processFile: string
+  /** Only for messages. */
   readonly command: readonly string[]
   readonly hasTty: boolean
   readonly hasStdin: boolean
@@ -96,10 +99,17 @@ export async function runExec(
   }
 }
 
-/** Reads and removes the runtime's log. Its exit code cannot tell its own failure from the command's. */
-function takeFailure({ pidFile }: Pick<ExecCommand, 'pidFile'>): string | undefined {
+/**
+ * Reads the runtime's log, and removes the command's files. The runtime's exit code cannot tell its own
+ * failure from the command's.
+ */
+function takeFailure({
+  pidFile,
+  processFile,
+}: Pick<ExecCommand, 'pidFile' | 'processFile'>): string | undefined {
   const logFile = `${pidFile}.log`
   try {
+    rmSync(processFile, { force: true })
     const log = readFileSync(logFile, 'utf8')
     rmSync(logFile)
     const message = /"msg":("exec(?:[^"\\]|\\.)*")/.exec(log)?.[1]
@@ -135,7 +145,7 @@ export SHELL=/bin/sh TERM=xterm
 exec script --quiet --flush --return --command "$1" /dev/null`
 
 function start(options: ExecCommand, lingerSeconds: number): ChildProcess {
-  const { runtime, runtimeRoot, id, command, hasTty, hasStdin } = options
+  const { runtime, runtimeRoot, id, processFile, hasTty, hasStdin } = options
   const exec = [
     runtime,
     '--root',
@@ -145,16 +155,14 @@ function start(options: ExecCommand, lingerSeconds: number): ChildProcess {
     '--log-format',
     'json',
     'exec',
+    '--process',
+    processFile,
   ]
   if (!hasTty)
-    return spawn(
-      'env',
-      ['LC_ALL=C', 'perl', ...monitorArguments({ ...options, lingerSeconds }, exec, [id, ...command])],
-      {
-        stdio: [hasStdin ? 'pipe' : 'ignore', 'pipe', 'pipe'],
-      },
-    )
-  const line = [...exec, '--tty', '--env', 'TERM=xterm', id, ...command].map(quote).join(' ')
+    return spawn('env', ['LC_ALL=C', 'perl', ...monitorArguments({ ...options, lingerSeconds }, exec, id)], {
+      stdio: [hasStdin ? 'pipe' : 'ignore', 'pipe', 'pipe'],
+    })
+  const line = [...exec, '--tty', id].map(quote).join(' ')
   return spawn('sh', ['-c', runInTerminal, 'sh', line], { stdio: ['pipe', 'pipe', 'pipe'] })
 }
 

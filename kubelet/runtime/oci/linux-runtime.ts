@@ -30,6 +30,7 @@ import { writeFifo } from './fifo.ts'
 import { readNetworkStats } from './network-stats.ts'
 import { createPidNamespaces, type PidNamespaces } from './pid-namespace.ts'
 import { programOf, runc } from './runc.ts'
+import { type RuntimeFile, writeProcessFile, writeRuntimeFile } from './runtime-files.ts'
 import { shimProgram } from './shim.ts'
 import { signalShim, startShim } from './shim-process.ts'
 import { canMapUsers } from './user-namespace.ts'
@@ -156,8 +157,9 @@ class LinuxRuntime implements OciRuntime {
 
   async update(id: string, resources: ContainerResources, texts: ResourceTexts): Promise<void> {
     const { record } = this.#containers.get(id)
-    const input = JSON.stringify(groupLimits(resources, this.#options.cgroups.missing))
-    const result = await runc(this.#options, record.handler, ['update', '--resources', '-', id], { input })
+    const limits = groupLimits(resources, this.#options.cgroups.missing)
+    const path = writeRuntimeFile(this.#options.files, this.#fileOf(id, 'resources'), limits)
+    const result = await runc(this.#options, record.handler, ['update', '--resources', path, id])
     if (result.code !== 0) throw new RuntimeError('E_RUNTIME_UPDATE', result.stderr.trim())
     this.#containers.setRecord({
       ...this.#containers.get(id).record,
@@ -218,14 +220,22 @@ class LinuxRuntime implements OciRuntime {
     command: readonly string[],
     { timeoutMs, signal }: Parameters<OciRuntime['exec']>[2],
   ): Promise<ExecResult> {
-    return await runExec(this.#options.clock, { ...this.#execTarget(id), command }, { timeoutMs, signal })
+    const target = this.#prepareExec(id, { command, hasTty: false })
+    return await runExec(this.#options.clock, { ...target, command }, { timeoutMs, signal })
   }
 
-  #execTarget(id: string) {
+  #prepareExec(id: string, process: Parameters<typeof writeProcessFile>[2]) {
     const { program, root } = programOf(this.#options.runtimes, this.#containers.get(id).record.handler)
     this.#execCount += 1
-    const pidFile = `${this.#containers.directory(id)}/exec-${this.#options.processes.pid}-${this.#execCount}.pid`
-    return { runtime: program, runtimeRoot: root, id, pidFile, architecture: this.#options.architecture }
+    const { files, processes, architecture } = this.#options
+    const file = this.#fileOf(id, `exec-${processes.pid}-${this.#execCount}`)
+    const pidFile = `${file.bundle}/${file.name}.pid`
+    const processFile = writeProcessFile(files, file, process)
+    return { runtime: program, runtimeRoot: root, id, pidFile, processFile, architecture }
+  }
+
+  #fileOf(id: string, name: string): RuntimeFile {
+    return { container: this.#containers.get(id), bundle: this.#containers.directory(id), name }
   }
 
   async openExec(
@@ -239,7 +249,7 @@ class LinuxRuntime implements OciRuntime {
         `container ${stored.record.owner.containerName} is not running`,
       )
     }
-    return openExecSession(this.#options.processes, { ...this.#execTarget(id), ...options })
+    return openExecSession(this.#options.processes, { ...this.#prepareExec(id, options), ...options })
   }
 
   async writeInput(id: string, bytes: Uint8Array): Promise<void> {

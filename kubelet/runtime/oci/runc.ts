@@ -28,7 +28,6 @@ export function runc(
   handler: string | undefined,
   args: readonly string[],
   options: {
-    readonly input?: string
     readonly timeoutMs?: number
     readonly signal?: AbortSignal | undefined
   } = {},

@@ -14,6 +14,7 @@ import { graceSecondsOf } from '../../pod-plan.ts'
 import type { Pod } from '../../pod.ts'
 import { readState } from '../../state-files.ts'
 import { readContainer, type StoredContainer } from './container-directory.ts'
+import { writeProcessFile } from './runtime-files.ts'
 
 type ShutdownPlatform = Pick<Platform, 'clock' | 'files' | 'log' | 'processes'>
 
@@ -40,34 +41,42 @@ export async function stopContainersGracefully(platform: ShutdownPlatform, rootD
         .map(({ name }) => own.filter(({ record }) => record.owner.containerName === name)),
     ]
     for (const round of rounds)
-      await Promise.all(round.map((container) => stopContainer(platform, pod, container, deadlineMs)))
+      await Promise.all(
+        round.map((container) => stopContainer(platform, container, { pod, directory, deadlineMs })),
+      )
   }
   await Promise.all([...new Set(all.map(({ record }) => record.owner.podUid))].map(stopPod))
 }
 
 async function stopContainer(
   { clock, files, log, processes }: ShutdownPlatform,
-  pod: Pod,
-  { record, process }: StoredContainer,
-  deadlineMs: number,
+  container: StoredContainer,
+  {
+    pod,
+    directory,
+    deadlineMs,
+  }: { readonly pod: Pod; readonly directory: string; readonly deadlineMs: number },
 ): Promise<void> {
+  const { record, process } = container
   if (process === undefined) return
   const isAlive = () => processes.find(process.pid)?.startTicks === process.pidStartTicks
   const { id, owner, stopSignal = 'SIGTERM', runtime = { program: 'runc', root: '/run/runc' } } = record
   const leftMs = () => Math.max(signalGraceMs, Math.ceil(deadlineMs - clock.monotonicMs()))
   const run = (...args: readonly string[]) =>
-    processes
-      .run({ command: runtime.program, args: ['--root', runtime.root, ...args], timeoutMs: leftMs() })
-      .catch((error: unknown) =>
-        log.warn('failed to stop a container gracefully', { id, error: messageOf(error) }),
-      )
+    processes.run({ command: runtime.program, args: ['--root', runtime.root, ...args], timeoutMs: leftMs() })
+  const exec = async (command: readonly string[]): Promise<void> => {
+    const file = { container, bundle: `${directory}/${id}`, name: 'pre-stop' }
+    await run('exec', '--process', writeProcessFile(files, file, { command, hasTty: false }), id)
+  }
+  const warn = (error: unknown) =>
+    log.warn('failed to stop a container gracefully', { id, error: messageOf(error) })
   const hook = allContainersOf(pod).find(({ name }) => name === owner.containerName)?.lifecycle?.preStop?.exec
     ?.command
-  if (hook !== undefined && isAlive()) await run('exec', id, ...hook)
+  if (hook !== undefined && isAlive()) await exec(hook).catch(warn)
   const signal = signalText(stopSignal)
   if (!isAlive() || !handlesSignal(files, process.pid, signalNumbers.get(signal) ?? Number(signal))) return
   if (signalNumbers.has(signal)) processes.kill(process.pid, signal)
-  else await run('kill', id, signal)
+  else await run('kill', id, signal).catch(warn)
   const endMs = clock.monotonicMs() + leftMs()
   while (isAlive() && clock.monotonicMs() < endMs) await sleep(clock, pollMs)
 }
