@@ -20,6 +20,8 @@ const settings = /^(tsconfig\.json|package(-lock)?\.json|tools\/[^/]*\.mjs)$/
 const testOnly = /\.(test|fixture|conformance)\.ts$|\/testdata\/|\.md$|^tools\//
 /** A relative path in an import or export, as esbuild prints it. */
 const importPath = /((?:^(?:import|export|\}).*? from |^import |\bimport\()"\.[^"]*)\.ts"/gm
+/** Node cannot import a Perl program as text, so each becomes a module. */
+const perlImport = /^(import \w+ from "[^"]*\.pl)".*;$/gm
 
 /** @throws the errors that esbuild or TypeScript report */
 export async function build(root, stage) {
@@ -59,12 +61,13 @@ async function update(root, stage, paths, run) {
 async function compile(root, path, { compilerOptions }) {
   if (!path.includes('/') || /\.(tsx|md|[cm]?js)$/.test(path)) return
   const source = join(root, path)
-  const target = join(root, 'dist', path.replace(/\.ts$/, '.js'))
+  const target = join(root, 'dist', path.replace(/\.ts$|(?<=\.pl)$/, '.js'))
   if (!existsSync(source)) {
     for (const output of [target, `${target}.map`]) rmSync(output, { force: true })
     return
   }
   mkdirSync(dirname(target), { recursive: true })
+  if (path.endsWith('.pl')) return writeFileSync(target, `export default ${JSON.stringify(readFileSync(source, 'utf8'))}\n`)
   if (!path.endsWith('.ts')) return cpSync(source, target)
   const { code, map } = await transform(readRewritten(source), {
     loader: 'ts',
@@ -74,6 +77,6 @@ async function compile(root, path, { compilerOptions }) {
     sourcemap: true,
     sourcesContent: false,
   })
-  writeFileSync(target, `${code.replace(importPath, '$1.js"')}//# sourceMappingURL=${basename(target)}.map\n`)
+  writeFileSync(target, `${code.replace(importPath, '$1.js"').replace(perlImport, '$1.js";')}//# sourceMappingURL=${basename(target)}.map\n`)
   writeFileSync(`${target}.map`, map)
 }

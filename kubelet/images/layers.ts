@@ -3,7 +3,7 @@ import type { Pack } from 'tar-stream'
 import type { Files } from '../../platform/files.ts'
 import type { Processes } from '../../platform/processes.ts'
 import { isInUserNamespace } from '../../platform/user-namespace.ts'
-import { unpackProgram } from './unpack-program.ts'
+import unpackProgram from './unpack.pl' with { type: 'text' }
 
 const unpackTimeoutMs = 3_600_000
 

@@ -32,6 +32,7 @@ const slowTests = new Set([
   'harness/sim/search.test.ts',
   'harness/sim/slow-cluster.test.ts',
   'harness/upstream/oldest.test.ts',
+  'kubelet/perl.test.ts',
   'library/controller-test/search.test.ts',
   'library/controller-test/waiting.test.ts',
   'library/memory.test.ts',

@@ -2,7 +2,7 @@
  * Models of the programs that a node runs. Each changes the machine's files and mounts as the real one does,
  * and syncs no more than it. A model that throws stands for exit code 1.
  */
-import { unpackProgram } from '../../../kubelet/images/unpack-program.ts'
+import unpackProgram from '../../../kubelet/images/unpack.pl' with { type: 'text' }
 import { defined } from '../../../platform/assert.ts'
 import type { Crypto } from '../../../platform/crypto.ts'
 import type { Files } from '../../../platform/files.ts'

@@ -31,7 +31,8 @@ import { readNetworkStats } from './network-stats.ts'
 import { createPidNamespaces, type PidNamespaces } from './pid-namespace.ts'
 import { programOf, runc } from './runc.ts'
 import { type RuntimeFile, writeProcessFile, writeRuntimeFile } from './runtime-files.ts'
-import { shimProgram } from './shim.ts'
+import shimProgram from './shim.pl' with { type: 'text' }
+import { systemCallsOf } from './shim.ts'
 import { signalShim, startShim } from './shim-process.ts'
 import { canMapUsers } from './user-namespace.ts'
 
@@ -57,10 +58,12 @@ class LinuxRuntime implements OciRuntime {
   readonly #pidNamespaces: PidNamespaces
   readonly #containers: ContainerTracker
   readonly #canMapUsers: boolean
+  readonly #systemCalls: readonly number[]
   #execCount = 0
 
   constructor(options: LinuxRuntimeOptions) {
     this.#options = options
+    this.#systemCalls = systemCallsOf(options.architecture)
     this.#logs = new ContainerLogs(options)
     this.#containers = new ContainerTracker(options, this.#logs)
     this.#privileges = nodePrivileges(options.files)
@@ -70,11 +73,6 @@ class LinuxRuntime implements OciRuntime {
 
   async open(): Promise<void> {
     await this.#containers.open()
-    const { files, architecture } = this.#options
-    const program = shimProgram(architecture)
-    // The kubelet must start on a full disk, or nothing would free it.
-    if (!files.exists(this.#shimPath) || files.readText(this.#shimPath) !== program)
-      files.write(this.#shimPath, program, { mode: 0o755 })
   }
 
   async info(): Promise<RuntimeInfo> {
@@ -305,8 +303,12 @@ class LinuxRuntime implements OciRuntime {
     await this.#containers.close()
   }
 
-  get #shimPath(): string {
-    return `${this.#options.rootDir}/shim.pl`
+  /** Returns the path. This is not done at startup, because the kubelet must start on a full disk. */
+  #installShim(): string {
+    const { files, rootDir } = this.#options
+    const path = `${rootDir}/shim.pl`
+    if (!files.exists(path) || files.readText(path) !== shimProgram) files.write(path, shimProgram)
+    return path
   }
 
   /** The PID namespace to join. A pod's shared namespace is created on first use. */
@@ -330,7 +332,8 @@ class LinuxRuntime implements OciRuntime {
     const stdin = `${bundle}/stdin`
     this.#logs.open(record)
     return startShim(this.#options.processes, {
-      program: this.#shimPath,
+      program: this.#installShim(),
+      systemCalls: this.#systemCalls,
       runtime: program,
       runtimeRoot: root,
       bundle,

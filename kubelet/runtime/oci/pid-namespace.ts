@@ -12,6 +12,8 @@
 import type { Files } from '../../../platform/files.ts'
 import type { Processes } from '../../../platform/processes.ts'
 import type { SandboxNamespaces } from '../oci-runtime.ts'
+import pause from './pause.pl' with { type: 'text' }
+import program from './pid-namespace.pl' with { type: 'text' }
 
 export interface PidNamespaces {
   /**
@@ -34,59 +36,6 @@ const systemCalls: Readonly<Record<string, readonly number[]>> = {
   amd64: [165, 155, 166, 112, 119, 117, 3, 272, 308],
   arm64: [40, 41, 39, 157, 149, 147, 57, 97, 268],
 }
-
-/** Creates the namespaces and forks the pause process into them. */
-const program = String.raw`
-my ($next, $root, $network, $ipc, $user, @calls) = @ARGV;
-my ($mount, $unshare, $setns) = map { $_ + 0 } @calls[0, 7, 8];
-sub enter {
-  my ($path, $kind) = @_;
-  return if $path eq '';
-  open(my $namespace, '<', $path) or die "$path: $!\n";
-  syscall($setns, fileno($namespace), $kind) == 0 or die "setns $path: $!\n";
-}
-enter($network, 0x40000000);
-enter($ipc, 0x08000000);
-enter($user, 0x10000000);
-syscall($unshare, 0x00020000 | 0x02000000 | 0x04000000 | 0x20000000) == 0 or die "unshare: $!\n";
-my ($none, $top, $perl) = ('none', '/', $^X);
-syscall($mount, $none, $top, 0, 0x44000, 0) == 0 or die "mount --make-rprivate /: $!\n";
-if ($user eq '') {
-  syscall($mount, $perl, $perl, 0, 0x1000, 0) == 0 or die "mount --bind $perl: $!\n";
-  syscall($mount, $none, $perl, 0, 0x1021, 0) == 0 or die "mount -o remount,bind,ro $perl: $!\n";
-}
-my $pid = fork();
-die "fork: $!\n" unless defined $pid;
-if ($pid) { print "pid $pid\n"; exit 0; }
-# In a user namespace, exec would drop the capabilities, and the pod cannot write the host's files anyway.
-if ($user ne '') { @ARGV = ($root, @calls); eval $next; die $@; }
-exec($perl, '-e', $next, $root, @calls);
-`
-
-/** The pause process: drops its privileges and sleeps forever. */
-const pause = String.raw`
-my ($root, @calls) = @ARGV;
-my ($mount, $pivot, $umount, $setsid, $setgid, $setuid, $close) = map { $_ + 0 } @calls;
-syscall($setsid);
-syscall($close, $_) for 3 .. 1023;
-open(my $nothing, '+<', '/dev/null') or die "/dev/null: $!\n";
-my ($tmpfs, $here) = ('tmpfs', '.');
-syscall($mount, $tmpfs, $root, $tmpfs, 0xf, 0) == 0 or die "mount $root: $!\n";
-chdir $root;
-syscall($pivot, $here, $here) == 0 or die "pivot_root: $!\n";
-syscall($umount, $here, 2) == 0 or die "umount: $!\n";
-chdir '/';
-$) = '65535 65535';
-syscall($setgid, 65535, 65535, 65535) == 0 or die "setresgid: $!\n";
-syscall($setuid, 65535, 65535, 65535) == 0 or die "setresuid: $!\n";
-$0 = 'pause';
-$SIG{CHLD} = 'IGNORE';
-syswrite(STDOUT, "ready\n");
-open(STDIN, '<&', $nothing);
-open(STDOUT, '>&', $nothing);
-open(STDERR, '>&', $nothing);
-select(undef, undef, undef, 86400) while 1;
-`
 
 const startTimeoutMs = 10_000
 

@@ -2,18 +2,20 @@ import t from 'tap'
 import { sleep } from '../../../platform/clock.ts'
 import { createNodePlatform } from '../../../platform/node/platform.ts'
 import { machineArchitecture } from './machine.ts'
-import { parseExit, shimArguments, shimProgram } from './shim.ts'
+import shimProgram from './shim.pl' with { type: 'text' }
+import { parseExit, shimArguments, systemCallsOf } from './shim.ts'
 
 const { clock, files, processes } = createNodePlatform({ component: 'test', logLevel: 'error' })
 
 t.test('the shim reports an exit even if it never sees SIGCHLD', async (t) => {
-  const bundle = t.testdir({ 'shim.pl': shimProgram(machineArchitecture()) })
+  const bundle = t.testdir({ 'shim.pl': shimProgram })
   const runtime = `${bundle}/runtime`
   const exitFile = `${bundle}/exit`
   // The "container" closes its output at once, so end of file cannot wake the shim either.
   files.write(runtime, '#!/bin/sh\n(sleep 0.3; exit 7) >/dev/null 2>&1 &\necho $! >pid\n', { mode: 0o755 })
   const paths = {
     program: `${bundle}/shim.pl`,
+    systemCalls: systemCallsOf(machineArchitecture()),
     runtime,
     runtimeRoot: bundle,
     bundle,

@@ -9,7 +9,9 @@ import type { Files } from '../../../platform/files.ts'
 import type { Processes } from '../../../platform/processes.ts'
 import { isInUserNamespace } from '../../../platform/user-namespace.ts'
 import type { ContainerSpec, PodUserNamespace } from '../oci-runtime.ts'
+import launcher from './launcher.pl' with { type: 'text' }
 import { withLimitsOfUserNamespace } from './rootless.ts'
+import creator from './user-namespace.pl' with { type: 'text' }
 
 export const idsPerPod = 65_536
 
@@ -51,20 +53,6 @@ export function allocateHostId(subuid: string, sandboxId: string, used: readonly
   )
 }
 
-/** A child holds the new namespaces while they are mapped and pinned. */
-const creator = String.raw`
-my ($map, %pins) = @ARGV;
-my $pid = open(my $child, '-|', 'unshare', '--user', '--net', '--ipc', 'sh', '-c', 'echo; exec sleep 60') or die "unshare: $!\n";
-END { my $status = $?; kill 'KILL', $pid if $pid; close $child; $? = $status; }
-defined <$child> or die "unshare failed\n";
-for my $name (qw(uid_map gid_map)) {
-  open(my $file, '>', "/proc/$pid/$name") or die "$name: $!\n";
-  syswrite($file, $map) or die "$name: $!\n";
-}
-system('mount', '--bind', "/proc/$pid/ns/$_", $pins{$_}) == 0 or die "cannot pin the $_ namespace\n" for keys %pins;
-system('nsenter', "--net=$pins{net}", qw(ip link set lo up)) == 0 or die "cannot set up the loopback interface\n";
-`
-
 /** Creates a user namespace, and network and IPC namespaces that it owns, and pins them to existing files. */
 export async function createUserNamespace(
   processes: Processes,
@@ -75,37 +63,6 @@ export async function createUserNamespace(
   const args = ['-e', creator, `0 ${user.hostId} ${idsPerPod}`, ...pins]
   await processes.run({ command: 'perl', args, timeoutMs: createTimeoutMs })
 }
-
-/** open_tree (428), move_mount (429) and mount_setattr (442) have the same numbers on every architecture. */
-const launcher = String.raw`
-my ($unshare, $mount, $users, $host_id, $staging, $name, $bundle, $layers, @sources) = @plan;
-my ($empty, $none, $top, $tmpfs, $overlay, $mode) = ('', 'none', '/', 'tmpfs', 'overlay', 'mode=755');
-umask 022;
-open(my $namespace, '<', $users) or die "$users: $!\n";
-syscall($unshare + 0, 0x20000) == 0 or die "unshare: $!\n";
-syscall($mount + 0, $none, $top, 0, 0x84000, 0) == 0 or die "mount --make-rslave /: $!\n";
-# "runc exec" changes to the root's path on the host, so that must exist too.
-mkdir $_ for $staging, "$staging/rootfs";
-syscall($mount + 0, $tmpfs, $staging, $tmpfs, 0, $mode) == 0 or die "mount $staging: $!\n";
-for my $index (0 .. $#sources) {
-  my ($source, $target) = ($sources[$index], "$staging/$index");
-  if (-d $source) { mkdir $target; } else { open(my $file, '>', $target); }
-  my $tree = syscall(428, -100, $source, 0x88001);
-  die "cannot open $source: $!\n" if $tree < 0;
-  my $attributes = pack('Q4', 0x100000, 0, 0, fileno($namespace));
-  syscall(442, $tree, $empty, 0x9000, $attributes, 32) == 0
-    or die "hostUsers: false needs idmapped mounts, which the file system of $source does not support: $!\n";
-  syscall(429, $tree, $empty, -100, $target, 4) == 0 or die "mount $target: $!\n";
-}
-chown($host_id, $host_id, "$bundle/upper") or die "chown $bundle/upper: $!\n";
-chdir $staging;
-mkdir 'rootfs';
-symlink $bundle, 'bundle';
-my ($rootfs, $options) = ('rootfs', 'upperdir=bundle/upper,workdir=bundle/work,lowerdir=' . join(':', 0 .. $layers - 1));
-syscall($mount + 0, $name, $rootfs, $overlay, 0, $options) == 0 or die "cannot mount the root file system: $!\n";
-chdir $bundle;
-exec(@ARGV) or die "cannot run $ARGV[0]: $!\n";
-`
 
 /** The paths that `config.json` refers to. */
 export interface MountedContainer {
@@ -146,6 +103,7 @@ export function writeLauncher(
   ]
   // Hexadecimal needs no quoting.
   const words = plan.map((value) => Buffer.from(String(value)).toString('hex')).join(' ')
-  files.write(`${directory}/launcher.pl`, `my @plan = map { pack('H*', $_) } qw(${words});${launcher}`)
+  files.write(`${directory}/launcher.plan`, words)
+  files.write(`${directory}/launcher.pl`, launcher)
   return mapped
 }

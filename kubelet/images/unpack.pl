@@ -1,21 +1,18 @@
-/**
- * The program that unpacks a layer: `perl -e PROGRAM ARCHIVE DIRECTORY trusted|user`. Its first line is
- * what sha256sum makes of the decompressed archive, or empty if that is the file itself. The implied and the
- * opaque directories follow.
- *
- * A layer is not unpacked as tar(1) would. Names and symbolic links are resolved as if the directory were the
- * root, the last entry of a name wins, and whiteouts take overlayfs's form: a 0/0 character device for a
- * deleted file, and an xattr for an opaque directory. GNU tar also needs quadratic time for directories and
- * links. Node cannot create devices or set xattrs, and every node has Perl for the shim.
- *
- * The directory starts empty, so the program knows every path in it. It passes the kernel only paths whose
- * parents it has created as directories, and so cannot be led outside.
- *
- * Source: containerd `pkg/archive/tar.go`; Go's `archive/tar`; OCI image-spec layer.md "Whiteouts"; kernel
- * Documentation/filesystems/overlayfs.rst.
- */
+# The program that unpacks a layer: `perl -e PROGRAM ARCHIVE DIRECTORY trusted|user`. Its first line is
+# what sha256sum makes of the decompressed archive, or empty if that is the file itself. The implied and the
+# opaque directories follow.
+#
+# A layer is not unpacked as tar(1) would. Names and symbolic links are resolved as if the directory were the
+# root, the last entry of a name wins, and whiteouts take overlayfs's form: a 0/0 character device for a
+# deleted file, and an xattr for an opaque directory. GNU tar also needs quadratic time for directories and
+# links. Node cannot create devices or set xattrs, and every node has Perl for the shim.
+#
+# The directory starts empty, so the program knows every path in it. It passes the kernel only paths whose
+# parents it has created as directories, and so cannot be led outside.
+#
+# Source: containerd `pkg/archive/tar.go`; Go's `archive/tar`; OCI image-spec layer.md "Whiteouts"; kernel
+# Documentation/filesystems/overlayfs.rst.
 
-const setUp = String.raw`
 use strict;
 use Fcntl qw(O_WRONLY O_CREAT O_EXCL);
 my ($archive, $root, $privilege) = @ARGV;
@@ -49,9 +46,9 @@ if ($filter) {
 }
 chdir $root and chmod 0755, '.' or fail("cannot enter $root: $!");
 umask 022;
-`
 
-const reader = String.raw`
+### Reading the archive
+
 my ($buffer, $offset, $chunk_max) = ('', 0, 1 << 18);
 
 # Drops what has been consumed, and returns the number of new bytes.
@@ -175,9 +172,9 @@ sub sparse_map {
   my ($count, @parts) = split(/\n/, $text);
   return $size, @parts[0 .. 2 * $count - 1];
 }
-`
 
-const tree = String.raw`
+### Writing the tree
+
 # Paths are relative, and start with "./". %kind has d for a directory, l for a symbolic link and f otherwise.
 my (%kind, %implied, %early, @directories);
 $kind{'.'} = 'd';
@@ -312,9 +309,9 @@ sub set_metadata {
   if ($kind{$path} eq 'd') { push @directories, [$entry, $header->{mtime}] }
   else { set_time($path, $header->{mtime}) }
 }
-`
 
-const main = String.raw`
+### The main loop
+
 my (%whiteouts, %opaque);
 while (my $header = next_header()) {
   my ($parent, $base) = locate($entry);
@@ -364,6 +361,3 @@ for (grep { $_->[0] !~ m{(^|/)\.wh\.} } @directories) {
   set_time($path, $_->[1]);
 }
 print substr($_, 2), "\n" for grep { !/\n/ } sort keys %implied;
-`
-
-export const unpackProgram = [setUp, reader, tree, main].join('')
