@@ -2,7 +2,9 @@ import t from 'tap'
 import { configMaps } from '../api/core/config-map.ts'
 import { pods } from '../api/core/pod.ts'
 import type { PodSpec } from '../api/types.ts'
-import { containerOf } from './testing/pod-fixtures.ts'
+import { SimWorld } from '../platform/sim/index.ts'
+import { createFileCheckpoints } from './linux-node-host.ts'
+import { containerOf, podOf } from './testing/pod-fixtures.ts'
 import { SimulatedNode } from './testing/simulated-node.ts'
 
 const hourMs = 3_600_000
@@ -170,4 +172,18 @@ t.test('a pod stays evicted although the API could not record that before the re
   t.same(await node.running(), [])
   t.match((await node.pod('web'))?.status, { phase: 'Failed', reason: 'Evicted' })
   await node.stop()
+})
+
+t.test('an eviction survives a power cut, with or without a checkpoint', async (t) => {
+  for (let seed = 1n; seed <= 10n; seed += 1n) {
+    const world = new SimWorld(seed)
+    const machine = world.machine('n1')
+    const open = () =>
+      createFileCheckpoints(world.startProcess({ name: 'n1', machine }).platform, '/checkpoints')
+    const checkpoints = open()
+    if (seed % 2n === 0n) await checkpoints.save(podOf({}, 'web'))
+    await checkpoints.markEvicted('uid-web')
+    world.cutPower(machine)
+    t.ok(open().isEvicted('uid-web'))
+  }
 })

@@ -83,7 +83,7 @@ export async function ensureVirtualHost(platform: NamespacePlatform, dir: string
  * Undefined if systemd delegates no cgroup. From version 258, systemd-run expands variables in a scope's
  * arguments unless it is told not to. Before 254, it does not know that option.
  */
-async function userScopeCommand(platform: NamespacePlatform): Promise<Command | undefined> {
+export async function userScopeCommand(platform: NamespacePlatform): Promise<Command | undefined> {
   if (!platform.files.exists(`${cgroupMount}/cgroup.controllers`)) return undefined
   for (const command of [[...inUserScope, '--expand-environment=no'], inUserScope] as const)
     if ((await tryTool(platform, [...command, ...delegation, 'true'])) !== undefined) return command

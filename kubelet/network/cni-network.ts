@@ -15,6 +15,7 @@ import type { Files } from '../../platform/files.ts'
 import { isMountPoint, mountPointsUnder, unmountUnder } from '../../platform/mounts.ts'
 import { type Network, NetworkError } from '../../platform/network.ts'
 import { ProcessError, type Processes } from '../../platform/processes.ts'
+import { isContainerId } from '../ids.ts'
 import { allocateHostId, createUserNamespace } from '../runtime/oci/user-namespace.ts'
 import { readState } from '../state-files.ts'
 import { checkHealth, type HealthRequest } from './grpc-health.ts'
@@ -127,7 +128,7 @@ class CniNetwork implements PodNetwork {
   async collect(): Promise<void> {
     const files = this.#files
     const idOf = (name: string): string => name.replace(/\..*/, '')
-    for (const name of files.list(this.#directory))
+    for (const name of files.list(this.#directory).filter((one) => isContainerId(idOf(one))))
       if (name.endsWith('.new')) files.remove(`${this.#directory}/${name}`)
       else if (this.#read(idOf(name)) === undefined) await this.tearDown(idOf(name))
     // The plugin `host-local` reserves an address with a file of that name,
