@@ -96,8 +96,8 @@ export const planeBugs: readonly Patch[] = [
   {
     name: 'the-collector-does-not-wait-for-discovered-kinds',
     file: 'controllers/garbage-collector/controller.ts',
-    find: 'found.syncWaitMs(uid)',
-    replace: '0',
+    find: 'owner && covered.has(owner)',
+    replace: 'owner && covered.add(owner)',
   },
   {
     name: 'a-rollout-counts-pods-that-it-has-given-up',
