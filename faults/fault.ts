@@ -36,6 +36,7 @@ export const triggers = {
   'membership-changed': 'a member has applied a membership change',
   'api-write': 'a controller-manager or scheduler has sent a write',
   'creating-container': 'a kubelet has created a container and not started it yet',
+  'previous-fault': 'the cluster has not recovered from the previous fault',
 } as const
 
 export type Trigger = keyof typeof triggers
@@ -69,6 +70,15 @@ const hourMs = 3_600_000
 const percent = wholeNumber(0, 100, [5, 30, 60])
 const delayMs = wholeNumber(0, hourMs, [10, 40, 150, 600])
 const dayMs = 24 * hourMs
+
+/** A name that is listed twice is generated twice as often. */
+export const operationNames = (
+  [
+    [4, ['add member', 'remove member', 'replace member', 'lose majority', 'recover needlessly', 'restore']],
+    [2, ['lose minority', 'upgrade', 'kill upgrade', 'isolate upgrade', 'change address']],
+    [1, ['add node', 'remove node', 'renew certificates', 'rotate']],
+  ] as const
+).flatMap(([weight, names]) => Array.from({ length: weight }, () => names).flat())
 
 /**
  * Every kind of fault, with its fields. The `Fault` type, the validation of saved schedules and the
@@ -168,6 +178,8 @@ export const faultKinds = {
   'old-copy': {},
   /** A webhook that fails closed has no pods, or a policy fails to evaluate. */
   'broken-admission': { by: choice(['webhook', 'policy']), of: choice(['pods', 'everything']) },
+  /** `seed` selects the operation's details, and the step at which another fault interrupts it. */
+  operation: { name: choice(operationNames), seed: wholeNumber(0, 2 ** 31, [0]) },
 
   // Administrative operations, which are not undone.
   'transfer-leadership': {},

@@ -34,7 +34,7 @@ export async function checkDuties(observer: Observer, value: string, random: Ran
   })
   await checkStatuses(observer)
   // The container should often live through several events, and a real backoff takes long.
-  if (random.int(observer.machine.isTimeVirtual ? 3 : 12) === 0) await checkRestart(observer, random)
+  if (random.int(observer.site.isTimeVirtual ? 3 : 12) === 0) await checkRestart(observer, random)
 }
 
 /** Each volume follows its source, even while the source of another one is missing. */
@@ -49,7 +49,7 @@ async function checkVolumes(observer: Observer, value: string, random: Random): 
   await observer.eventually(oracle, 'the API to take the changes', async () => {
     await observer.all(secrets).update(keysOf(value))
     await observer.all(configMaps).deleteCollection({ fieldSelector: 'metadata.name=settings' })
-    if (!observer.machine.isTimeVirtual || random.int(2) === 0) await relabel(`${value}-first`)
+    if (!observer.site.isTimeVirtual || random.int(2) === 0) await relabel(`${value}-first`)
   })
   await follows('keys')
   await observer.eventually(oracle, 'the API to take the changes', async () => {

@@ -1,46 +1,72 @@
-/** Generates the events of a cluster's life. They are faults of `faults/fault.ts`, which never overlap. */
+/** Generates the events of a cluster's life, which are faults of `faults/fault.ts`, in rounds. */
 import fc from 'fast-check'
 import { singleFaults } from '../../faults/arbitraries.ts'
 import type { Fault, FaultKind } from '../../faults/fault.ts'
 
-const processes = ['supervisor', 'm1', 'm2', 'a1', 'a2', 'c1', 's1', 'n1', 'n1', 'n1', 'p1', 'f1']
-const machine = ['machine']
+/** A kind, its relative frequency, and its targets. */
+type Row = readonly [kind: FaultKind, weight: number, targets?: readonly string[]]
 
-/** The targets of each kind, and its relative frequency. */
-const kinds = {
-  kill: [processes, 3],
-  stop: [processes, 1],
-  'power-cut': [machine, 4],
-  reboot: [machine, 1],
-  'down-and-up': [machine, 1],
-  upgrade: [machine, 1],
-  rotate: [machine, 1],
-  'clock-step': [machine, 3],
-  'full-disk': [machine, 1],
-  'no-inodes': [machine, 1],
-  'read-only-disk': [machine, 1],
-  'absent-disk': [machine, 1],
-  'full-store': [machine, 1],
-  'move-directory': [machine, 1],
-  'old-copy': [['m1', 'm3', 'n1', 'n1'], 2],
-  'broken-admission': [machine, 2],
-} as const satisfies Partial<Record<FaultKind, readonly [readonly string[], number]>>
+const processes = ['supervisor', 'm1', 'm2', 'a1', 'a2', 'c1', 's1', 'n1', 'n1', 'n1', 'p1', 'f1']
+
+/** These can hit a cluster in any state. */
+const accidents: readonly Row[] = [
+  ['kill', 3, processes],
+  ['stop', 1, processes],
+  ['power-cut', 4],
+  ['reboot', 1],
+  ['down-and-up', 1],
+  ['upgrade', 1],
+]
+
+const mishaps: readonly Row[] = [
+  ['rotate', 1],
+  ['clock-step', 3],
+  ['full-disk', 1],
+  ['no-inodes', 1],
+  ['read-only-disk', 1],
+  ['absent-disk', 1],
+  ['full-store', 1],
+  ['move-directory', 1],
+  ['old-copy', 2, ['m1', 'm3', 'n1', 'n1']],
+  ['broken-admission', 2],
+]
+
+/** The events that begin a round, and those that follow before the cluster has recovered. */
+const mixes = {
+  life: { first: [...accidents, ...mishaps], later: accidents, laterMax: 2 },
+  operations: { first: [['operation', 1]], later: accidents, laterMax: 1 },
+} as const
+
+export type Mix = keyof typeof mixes
 
 /** The work that precedes an event is in full swing for about this long. */
 const offsetMaxMs = 2500
 
-/** `atMs` counts from the start of the work that the event interrupts, so each event stands alone. */
-export function lifeEvents(length: number): fc.Arbitrary<readonly Fault[]> {
-  const options = { members: ['m1'], startMs: 0, endMs: 1000 * offsetMaxMs, durationsMs: [100, 5000, 25_000] }
-  const choices = Object.entries(kinds).map(([kind, [targets, weight]]) => ({
-    weight,
-    arbitrary: fc
-      .tuple(singleFaults({ ...options, kinds: [kind as FaultKind] }), fc.constantFrom(...targets)) // unsafe: a key of a literal
-      .map(([fault, target]): Fault => ({ ...fault, target, atMs: fault.atMs % offsetMaxMs })),
-  }))
-  return fc.array(fc.noBias(fc.oneof(...choices)), { minLength: length, maxLength: length })
+/** `atMs` counts from the start of the round or from the previous event, so any event can be left out. */
+export function sampleEvents(mix: Mix, rounds: number, seed: number): readonly Fault[] {
+  const { first, later, laterMax } = mixes[mix]
+  const overlapping = eventsOf(later).map((fault): Fault => ({ ...fault, when: 'previous-fault' }))
+  const round = fc.tuple(eventsOf(first), fc.array(overlapping, { maxLength: laterMax }))
+  return fc.sample(fc.noBias(round), { seed, numRuns: rounds }).flat(2)
 }
 
-export function sampleEvents(length: number, seed: number): readonly Fault[] {
-  return fc.sample(lifeEvents(length), { seed, numRuns: 1 }).flat()
+export function roundsOf(events: readonly Fault[]): readonly (readonly Fault[])[] {
+  const starts = events.flatMap(({ when }, at) => (when && at > 0 ? [] : at))
+  return starts.map((start, at) => events.slice(start, starts[at + 1]))
+}
+
+function eventsOf(rows: readonly Row[]): fc.Arbitrary<Fault> {
+  const options = { members: ['m1'], startMs: 0, endMs: 1000 * offsetMaxMs, durationsMs: [100, 5000, 25_000] }
+  const choices = rows.map(([kind, weight, targets = ['machine']]) => ({
+    weight,
+    arbitrary: fc.tuple(singleFaults({ ...options, kinds: [kind] }), fc.constantFrom(...targets)).map(
+      ([fault, target]): Fault => ({
+        ...fault,
+        ...(fault.kind === 'operation' && { seed: fault.atMs, durationMs: 0 }),
+        target,
+        atMs: fault.atMs % offsetMaxMs,
+      }),
+    ),
+  }))
+  return fc.oneof(...choices)
 }

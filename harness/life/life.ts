@@ -8,45 +8,40 @@ import { pods } from '../../api/core/pod.ts'
 import { secrets } from '../../api/core/secret.ts'
 import { services } from '../../api/core/service.ts'
 import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
-import { describeFault, type Fault } from '../../faults/fault.ts'
+import { describeFault, type Fault, type FaultEffect, type Injection } from '../../faults/fault.ts'
 import type { Random } from '../../platform/random.ts'
 import { checkDuties, PodHistory } from './duties.ts'
 import { Ledger } from './ledger.ts'
 import { checkLeftovers } from './leftovers.ts'
-import type { Machine } from './machine.ts'
-import { machineTarget } from './machine-target.ts'
+import type { Machine, Site } from './machine.ts'
 import { differs, LifeViolation, Observer } from './observer.ts'
-import { recover } from './operator.ts'
+import { Operator } from './operator.ts'
 import * as workload from './workload.ts'
 
-export interface LifeOptions {
-  readonly machine: Machine
-  readonly random: Random
-  /** Flags for the first `skedia up`. */
-  readonly flags?: readonly string[]
-  /** Receives a line for each step. */
+export class Life<M extends Machine = Machine> {
+  readonly observer: Observer<M>
+  readonly ledger: Ledger
+  readonly operator: Operator
+  readonly injections: Injection[] = []
+  readonly #random: Random
   readonly log: (line: string) => void
-}
-
-export class Life {
-  readonly observer: Observer
-  readonly #options: LifeOptions
-  readonly #ledger: Ledger
   readonly #history = new PodHistory()
   #round = 0
   /** The pods that show that each node takes one. The next event hits them while they terminate. */
   #newcomers: readonly string[] = []
 
-  constructor(options: LifeOptions) {
-    this.#options = options
-    this.observer = new Observer(options.machine)
-    this.#ledger = new Ledger(this.observer)
+  constructor(site: Site<M>, random: Random, log: (line: string) => void) {
+    this.observer = new Observer(site)
+    this.ledger = new Ledger(this.observer)
+    this.operator = new Operator(this.observer, this.ledger)
+    this.#random = random
+    this.log = log
   }
 
   /** Creates the cluster and its workload. @throws LifeViolation */
-  async begin(): Promise<void> {
+  async begin(machine: M, ...flags: readonly string[]): Promise<void> {
     const { observer } = this
-    const { isOk, advice } = await observer.machine.skedia('up', ...(this.#options.flags ?? []))
+    const { isOk, advice } = await machine.skedia('up', ...flags)
     if (!isOk) throw new LifeViolation('the advice works', `skedia up failed: ${JSON.stringify(advice)}`)
     await observer.eventually('no difference', 'the workload', async () => {
       await observer.create(configMaps, workload.settingsOf('first'))
@@ -58,47 +53,75 @@ export class Life {
     })
   }
 
-  /** One event in the middle of new work, the recovery, and all oracles. @throws LifeViolation */
-  async suffer(event: Fault): Promise<void> {
-    const { observer } = this
-    const { log } = this.#options
+  /** Overlapping events in the middle of new work, the recovery, and all oracles. @throws LifeViolation */
+  async suffer(
+    round: readonly Fault[],
+    perform?: (operation: FaultEffect<'operation'>) => Promise<void>,
+  ): Promise<void> {
+    const { observer, operator, ledger } = this
+    const { clock } = observer.machine.platform
+    const hasPods = !observer.site.withStore
     this.#round += 1
-    log(`event ${this.#round} ${describeFault(event)}`)
-    await workload.pushImage(observer.machine, this.#round)
-    const work = Promise.all([this.#startVisitors().catch(() => {}), this.#ledger.store(this.#round)])
-    await observer.sleep(event.atMs)
-    const undo = await machineTarget(observer, () => work.then(() => {})).inject(event)
-    await observer.sleep(event.durationMs)
-    let remedied: Promise<unknown> | undefined
-    const remedy = async (): Promise<void> => void (await (remedied ??= undo?.()))
-    const status = await recover(observer, event.kind, remedy)
-    log('status shows ✓')
+    if (hasPods) await workload.pushImage(observer.machine, this.#round)
+    const work = Promise.allSettled(
+      hasPods ? [this.#startVisitors(), ledger.write(), ledger.storeFiles(this.#round)] : [],
+    )
+    for (const event of round) {
+      this.log(`round ${this.#round} ${describeFault(event)}`)
+      await observer.sleep(event.atMs)
+      // What is stored between a copy and its return would rightly be lost.
+      if (event.kind === 'old-copy' || event.kind === 'move-directory') await work
+      const startMs = clock.monotonicMs()
+      await (event.kind === 'operation' && perform
+        ? perform(event)
+        : operator.suffer(observer.machine, event))
+      await observer.sleep(event.durationMs)
+      this.injections.push({ fault: event, targets: [event.target], startMs, endMs: clock.monotonicMs() })
+    }
+    const status = await this.settle()
     await work
-    await this.#checkStatus(status)
-    await remedy()
-    await this.check()
+    if (hasPods) await this.#checkStatus(status)
+    await operator.endFaults()
+    if (hasPods) await this.#checkPods()
   }
 
-  /** The oracles other than those of `status`. @throws LifeViolation */
-  async check(): Promise<void> {
+  /** Follows the advice until the cluster is healthy, and then checks its store. @throws LifeViolation */
+  async settle(): Promise<ClusterStatus> {
+    const { observer, operator, ledger } = this
+    // No advice can end these.
+    await operator.endFaults((kind) => kind === 'isolate' || kind === 'pause')
+    const status = await operator.recover()
+    this.log('status shows ✓')
+    await observer.eventually(
+      'status is true',
+      'a write',
+      async () => !(await ledger.write()) && 'it fails',
+      10_000,
+    )
+    await observer.eventually('nothing lost', 'the data', () => ledger.checkWrites())
+    await observer.site.check?.()
+    return status
+  }
+
+  async #checkPods(): Promise<void> {
     const { observer } = this
     await observer.eventually('no difference', 'the pods', () => this.#history.check(observer))
-    await checkDuties(observer, `round-${this.#round}`, this.#options.random)
-    await this.#ledger.check(this.#newcomers[0] ?? '', this.#recentImages)
+    await checkDuties(observer, `round-${this.#round}`, this.#random)
+    await this.ledger.checkFiles(this.#newcomers[0] ?? '', this.#recentImages)
     await this.#endVisitors()
     await observer.eventually('no difference', 'the pods', () => this.#history.check(observer))
     await checkLeftovers(observer)
   }
 
   get #recentImages(): readonly number[] {
-    const { images } = this.#ledger
+    const images = this.ledger.rounds.image
     return [...new Set([...images.slice(0, 1), ...images.slice(-1)])]
   }
 
   /** The oracle "`status` is true": a new pod runs on every node, and writes survive the promised loss. */
   async #checkStatus({ members, toleratesLosing }: ClusterStatus): Promise<void> {
     const { observer } = this
-    const first = this.#options.random.int(members.length)
+    const first = this.#random.int(members.length)
     const lost = [...members, ...members].slice(first, first + toleratesLosing).map(({ name }) => name)
     for (const name of lost) await observer.machine.skedia('kill', name)
     this.#newcomers = observer.nodes.map((node) => `newcomer-${this.#round}-${node}`)
@@ -117,7 +140,7 @@ export class Life {
       )
     }
     for (const name of lost) await observer.machine.skedia('start', name)
-    if (lost.length > 0) await recover(observer, 'kill', async () => {})
+    if (lost.length > 0) await this.operator.recover()
   }
 
   async #startVisitors(): Promise<void> {

@@ -5,63 +5,62 @@ import { validatingAdmissionPolicyBindings } from '../../api/admissionregistrati
 import { configMaps } from '../../api/core/config-map.ts'
 import { secrets } from '../../api/core/secret.ts'
 import type { FaultEffect, UntimedFault } from '../../faults/fault.ts'
-import { type Target, type Undo, UnsupportedFault } from '../../faults/target.ts'
+import { type Undo, UnsupportedFault } from '../../faults/target.ts'
 import { messageOf } from '../../platform/assert.ts'
+import type { Machine } from './machine.ts'
 import { LifeViolation, type Observer } from './observer.ts'
 import { rotate } from './rotation.ts'
 import { survivor } from './workload.ts'
 
-const nothingToUndo: Undo = async () => {}
-
 /** Most events leave the rest to the operator: whatever they stop stays down. */
-export function machineTarget(observer: Observer, untilStored: () => Promise<void>): Target {
-  const { machine } = observer
+export async function injectInto(
+  observer: Observer,
+  machine: Machine,
+  fault: UntimedFault,
+): Promise<Undo | void> {
   const reboot = async (): Promise<void> => {
     await machine.skedia('down')
     await machine.reboot({ losesUnsynced: false })
   }
-  const inject = async (fault: UntimedFault): Promise<Undo | void> => {
-    switch (fault.kind) {
-      case 'kill':
-      case 'stop':
-        return machine.signal(fault.target, fault.kind === 'kill' ? 'SIGKILL' : 'SIGTERM')
-      case 'power-cut':
-        return machine.reboot({ losesUnsynced: true })
-      case 'reboot':
-        return reboot()
-      case 'down-and-up':
-        return void (await machine.skedia('down'))
-      case 'upgrade':
-        return void (await machine.skedia('upgrade'))
-      case 'rotate':
-        return rotate(observer, fault)
-      case 'clock-step':
-        return machine.stepClock(fault.offsetMs)
-      case 'full-disk':
-      case 'no-inodes':
-      case 'read-only-disk':
-        return machine.impairDisk(fault.kind)
-      case 'absent-disk':
-        return reboot().then(() => machine.hide(`${machine.dir}/${fault.directory}`))
-      case 'full-store':
-        return fillStore(observer)
-      case 'move-directory':
-        return untilStored()
-          .then(reboot)
-          .then(() => move(observer, fault.keepsOld))
-      case 'old-copy':
-        // What is stored between the copy and its return would rightly be lost.
-        await untilStored()
-        return fault.target.startsWith('m')
-          ? revertMember(observer, fault.target)
-          : revertNode(observer, fault.target, reboot)
-      case 'broken-admission':
-        return breakAdmission(observer, fault)
-      default:
-        throw new UnsupportedFault('a machine', fault)
-    }
+  switch (fault.kind) {
+    case 'kill':
+    case 'stop':
+      return machine.signal(fault.target, fault.kind === 'kill' ? 'SIGKILL' : 'SIGTERM')
+    case 'pause':
+      return machine.signal(fault.target, 'SIGSTOP').then(() => () => machine.signal(fault.target, 'SIGCONT'))
+    case 'isolate':
+      return machine.isolate?.()
+    case 'power-cut':
+      return machine.reboot({ losesUnsynced: true })
+    case 'reboot':
+      return reboot()
+    case 'down-and-up':
+      return void (await machine.skedia('down'))
+    case 'upgrade':
+      return void (await machine.skedia('upgrade'))
+    case 'rotate':
+      return rotate(observer, fault)
+    case 'clock-step':
+      return machine.stepClock(fault.offsetMs)
+    case 'full-disk':
+    case 'no-inodes':
+    case 'read-only-disk':
+      return machine.impairDisk(fault.kind)
+    case 'absent-disk':
+      return reboot().then(() => machine.hide(`${machine.dir}/${fault.directory}`))
+    case 'full-store':
+      return fillStore(observer)
+    case 'move-directory':
+      return reboot().then(() => move(observer, fault.keepsOld))
+    case 'old-copy':
+      return fault.target.startsWith('m')
+        ? revertMember(observer, fault.target)
+        : revertNode(observer, fault.target, reboot)
+    case 'broken-admission':
+      return breakAdmission(observer, fault)
+    default:
+      throw new UnsupportedFault('a machine', fault)
   }
-  return { resolve: async (name) => [name], inject: async (fault) => (await inject(fault)) ?? nothingToUndo }
 }
 
 async function move({ machine }: Observer, keepsOld: boolean): Promise<void> {
@@ -132,10 +131,11 @@ async function fillStore(observer: Observer): Promise<Undo> {
     )
 }
 
+/** Only the operator removes it, with the command that `status` prints. */
 async function breakAdmission(
   observer: Observer,
   { by, of }: FaultEffect<'broken-admission'>,
-): Promise<Undo> {
+): Promise<void> {
   const [apiVersion, metadata] = ['admissionregistration.k8s.io/v1', { name: 'broken' }] as const
   const matched =
     of === 'pods' ? { apiGroups: [''], resources: ['pods'] } : { apiGroups: ['*'], resources: ['*/*'] }
@@ -176,6 +176,4 @@ async function breakAdmission(
       spec: binding,
     })
   }
-  // Only the operator removes it, with the command that `status` prints.
-  return nothingToUndo
 }

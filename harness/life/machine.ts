@@ -2,6 +2,7 @@
 import type { ApiClient } from '../../client/index.ts'
 import type { TlsIdentity } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
+import type { StoreClient } from '../../store/client/index.ts'
 import type { Outcome } from '../operator/advice.ts'
 
 export type DiskTrouble = 'full-disk' | 'no-inodes' | 'read-only-disk'
@@ -18,14 +19,24 @@ export interface ContainerShell {
   readonly fetch?: (url: string) => Promise<string>
 }
 
+export interface Site<M extends Machine = Machine> {
+  /** Those that have not been destroyed. */
+  readonly machines: readonly M[]
+  /** Whether waiting for a minute costs next to nothing. */
+  readonly isTimeVirtual: boolean
+  /** Set if the store is the only real component, so that there is no API and no pod. */
+  readonly withStore?: (<T>(use: (store: StoreClient) => Promise<T>) => Promise<T>) | undefined
+  /** Further oracles for a healthy cluster. */
+  check?(): Promise<void>
+}
+
 export interface Machine {
+  readonly address: string
   /** The observer's platform. Its `files` see the machine's paths below `root`. */
   readonly platform: Pick<Platform, 'clock' | 'crypto' | 'files'>
   readonly root: string
   /** The cluster's directory. */
   dir: string
-  /** Whether waiting for a minute costs next to nothing. */
-  readonly isTimeVirtual: boolean
   /** The store's quota. */
   readonly quotaBytes: number
   /** A static busybox, or what stands for one. */
@@ -40,8 +51,12 @@ export interface Machine {
   /** The firewall rules of a node. Absent in the simulation. */
   readonly rulesOf?: (node: string) => Promise<string>
 
-  /** Signals a process of the cluster by its name. */
-  signal(name: string, signal: 'SIGKILL' | 'SIGTERM'): Promise<void>
+  /** Signals a process of the cluster by its name, if it runs. */
+  signal(name: string, signal: 'SIGKILL' | 'SIGTERM' | 'SIGSTOP' | 'SIGCONT'): Promise<void>
+  /** Cuts the links to all other machines, and returns a function that restores them. */
+  isolate?(): () => Promise<void>
+  /** Writes a file that the user brings along. */
+  provide(path: string, content: Uint8Array): void
   /** Ends all processes, empties the memory and boots. `losesUnsynced` makes it a power cut. */
   reboot(options: { readonly losesUnsynced: boolean }): Promise<void>
   stepClock(offsetMs: number): void

@@ -7,12 +7,13 @@ import type { ApiObject, ResourceClient } from '../../client/index.ts'
 import { type ClusterFile, readClusterFile } from '../../cluster/definition/cluster-file.ts'
 import { defined, messageOf } from '../../platform/assert.ts'
 import { sleep } from '../../platform/clock.ts'
-import type { ContainerShell, Machine } from './machine.ts'
+import type { ContainerShell, Machine, Site } from './machine.ts'
 
 export type Oracle =
   | 'no difference'
   | 'nothing left over'
   | 'nothing lost'
+  | 'one store'
   | 'status is true'
   | 'the advice works'
 
@@ -28,16 +29,34 @@ export class LifeViolation extends Error {
 const patienceMs = 150_000
 const pollMs = 100
 
-export class Observer {
-  readonly machine: Machine
+export class Observer<M extends Machine = Machine> {
+  readonly site: Site<M>
 
-  constructor(machine: Machine) {
-    this.machine = machine
+  constructor(site: Site<M>) {
+    this.site = site
+  }
+
+  /** The machine at which the user sits. */
+  get machine(): M {
+    const { machines } = this.site
+    return defined((machines.length > 1 && this.controlPlane[0]) || machines[0], 'a machine')
+  }
+
+  /** A machine that lost power early in its `join` has no cluster. */
+  get enrolled(): readonly M[] {
+    return this.site.machines.filter((machine) => this.definitionOf(machine))
+  }
+
+  get controlPlane(): readonly M[] {
+    return this.site.machines.filter((machine) => this.definitionOf(machine)?.token !== undefined)
   }
 
   get cluster(): ClusterFile {
-    const { platform, root, dir } = this.machine
-    return defined(readClusterFile(platform.files, root + dir), 'cluster.json')
+    return defined(this.definitionOf(this.machine), 'cluster.json')
+  }
+
+  definitionOf({ platform, root, dir }: Machine): ClusterFile | undefined {
+    return readClusterFile(platform.files, root + dir)
   }
 
   get nodes(): readonly string[] {
@@ -93,7 +112,7 @@ export class Observer {
       if (!problem) return
       if (clock.monotonicMs() > deadlineMs)
         throw new LifeViolation(oracle, `waited ${withinMs / 1000} s for ${what}: ${problem}`)
-      await this.sleep(everyMs ?? pollMs * Math.min(round, this.machine.isTimeVirtual ? 30 : 5))
+      await this.sleep(everyMs ?? pollMs * Math.min(round, this.site.isTimeVirtual ? 30 : 5))
     }
   }
 }

@@ -1,8 +1,16 @@
 /** The oracle "the advice works": an operator who does only what Skedia prints, until `status` shows ✓. */
+import { clusterPaths } from '../../cluster/definition/cluster-file.ts'
 import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
-import type { FaultKind } from '../../faults/fault.ts'
-import { follow, type Site } from '../operator/advice.ts'
+import type { FaultKind, UntimedFault } from '../../faults/fault.ts'
+import type { Undo } from '../../faults/target.ts'
+import { defined } from '../../platform/assert.ts'
+import { type Outcome, type Site, tendOnce } from '../operator/advice.ts'
+import type { Ledger } from './ledger.ts'
+import { type Machine, userDirectory } from './machine.ts'
+import { injectInto } from './machine-target.ts'
 import { LifeViolation, type Observer } from './observer.ts'
+
+const oracle = 'the advice works'
 
 /** For each fault that lasts, the advice that makes the operator end it. */
 const remedies: Partial<Record<FaultKind, RegExp>> = {
@@ -13,48 +21,111 @@ const remedies: Partial<Record<FaultKind, RegExp>> = {
   'full-store': /^kubectl delete …/,
 }
 
-/** A pressure condition outlasts its cause by five minutes. */
-const recoveryMs = 480_000
+/** A node's pressure condition outlasts its cause by five minutes. */
+const recoveryMs = { withPods: 480_000, withoutPods: 120_000 }
+const backupPath = `${userDirectory}/newest.tar`
 
-/** Undefined unless `status` shows ✓. The machine that runs the test may itself be short of CPU. */
-export function healthyStatus(status: ClusterStatus | undefined): ClusterStatus | undefined {
-  return status?.quorum && status.problems.every(({ code }) => code === 'cpu-shortage') ? status : undefined
-}
+export class Operator implements Site {
+  /** The addresses of the machines that were destroyed. */
+  readonly destroyed: string[] = []
+  /** Whether so many members have lost their data that no quorum can return. */
+  isMajorityLost = false
+  /** The newest backup, and the last revision that it must have. */
+  backup: { readonly bytes: Uint8Array; readonly revision: number } | undefined
+  readonly #observer: Observer
+  readonly #ledger: Ledger
+  readonly #lasting = new Set<{ readonly machine: Machine; readonly kind: FaultKind; readonly undo: Undo }>()
+  #status: ClusterStatus | undefined
+  #complaint = ''
 
-/**
- * Follows the advice until `status` shows ✓, and calls `remedy` if the advice names the cause of `kind`.
- * @throws LifeViolation
- */
-export async function recover(
-  observer: Observer,
-  kind: FaultKind,
-  remedy: () => Promise<void>,
-): Promise<ClusterStatus> {
-  const { machine } = observer
-  const repairs: string[] = []
-  const site: Site = {
-    machines: () => ['here'],
-    run: (_, args) => machine.skedia(...args),
-    isPermanentlyLost: () => false,
-    valueOf: () => undefined,
-    repair: (_, command) => void repairs.push(command),
+  constructor(observer: Observer, ledger: Ledger) {
+    this.#observer = observer
+    this.#ledger = ledger
   }
-  let healthy: ClusterStatus | undefined
-  const tend = async (): Promise<string | undefined> => {
-    const { status, advice } = await machine.skedia('status')
-    healthy = healthyStatus(status)
-    if (healthy) return undefined
-    for (const fixes of advice) if (await follow(site, 'here', fixes)) break
-    for (const command of new Set(repairs.splice(0))) {
-      const [, resource, name] = /^kubectl delete (\w+(?:configuration|binding)) (\S+)$/.exec(command) ?? []
-      const path = `/apis/admissionregistration.k8s.io/v1/${resource}s/${name}`
-      if (resource) (await machine.api().raw({ method: 'DELETE', path })).body.cancel()
-      if (remedies[kind]?.test(command)) await remedy()
+
+  /** The fault lasts until the advice names it, or until `endFaults`. */
+  async suffer(machine: Machine, fault: UntimedFault): Promise<void> {
+    const undo = await injectInto(this.#observer, machine, fault)
+    if (undo) this.#lasting.add({ machine, kind: fault.kind, undo })
+  }
+
+  async endFaults(isChosen: (kind: FaultKind, machine: Machine) => boolean = () => true): Promise<void> {
+    for (const fault of this.#lasting)
+      if (isChosen(fault.kind, fault.machine) && this.#lasting.delete(fault)) await fault.undo()
+  }
+
+  /** Follows the advice until every machine shows ✓ and has no unfinished operation. @throws LifeViolation */
+  async recover(): Promise<ClusterStatus> {
+    const observer = this.#observer
+    const isIdle = () =>
+      observer.enrolled.every(
+        ({ platform, root, dir }) => !platform.files.exists(root + clusterPaths(dir).journal),
+      )
+    const tend = async () =>
+      !((await tendOnce(this)) && isIdle() && (await tendOnce(this))) && `${this.#complaint}.`
+    const withinMs = observer.site.withStore ? recoveryMs.withoutPods : recoveryMs.withPods
+    await observer.eventually(
+      oracle,
+      'a healthy cluster',
+      tend,
+      withinMs,
+      observer.site.isTimeVirtual ? 3000 : 1000,
+    )
+    this.isMajorityLost = false
+    return defined(this.#status, 'a status')
+  }
+
+  machines(): readonly string[] {
+    return this.#observer.site.machines.map(({ address }) => address)
+  }
+
+  async run(address: string, args: readonly string[]): Promise<Outcome> {
+    const observer = this.#observer
+    const machine = defined(
+      observer.site.machines.find((one) => one.address === address),
+      `the machine ${address}`,
+    )
+    if (args[0] === 'status' && !observer.definitionOf(machine)) return { isOk: true, advice: [] }
+    if (this.backup && args.includes('--restore')) {
+      machine.provide(backupPath, this.backup.bytes)
+      this.#ledger.waiver = {
+        keptRevision: this.backup.revision,
+        warnsOfOldStore: observer.controlPlane.length > 1,
+      }
     }
-    await observer.sleep(1000)
-    return status?.problems.map(({ message }) => message).join('; ') ?? JSON.stringify(advice)
+    const outcome = await machine.skedia(...args)
+    // The machine that runs the test may itself be short of CPU.
+    const problems = outcome.status?.problems.filter(({ code }) => code !== 'cpu-shortage')
+    const advice = problems?.map(({ fixes }) => fixes) ?? outcome.advice
+    // Refusals that redirect a recovery to another machine are the user's own choice.
+    const advisesRecovery = advice
+      .flat()
+      .some(({ command, why }) => command.includes('skedia recover') && !why)
+    if (advisesRecovery && args[0] !== 'recover' && !this.isMajorityLost)
+      throw new LifeViolation(
+        oracle,
+        `skedia ${args[0]} on ${address} advises a recovery, although a quorum may exist`,
+      )
+    if (advice.length > 0)
+      this.#complaint = problems?.map(({ message }) => message).join('; ') ?? JSON.stringify(advice)
+    this.#status = outcome.status ?? this.#status
+    return { ...outcome, advice }
   }
-  await observer.eventually('the advice works', 'a healthy cluster', tend, recoveryMs)
-  if (healthy === undefined) throw new LifeViolation('the advice works', 'there is no status')
-  return healthy
+
+  isPermanentlyLost(subject: string): boolean {
+    return this.destroyed.includes(subject)
+  }
+
+  valueOf(placeholder: string, address: string): string | undefined {
+    return { IP: address, FILE: this.backup && backupPath }[placeholder]
+  }
+
+  async repair(address: string, command: string): Promise<void> {
+    const [, resource, name] = /^kubectl delete (\w+(?:configuration|binding)) (\S+)$/.exec(command) ?? []
+    const path = `/apis/admissionregistration.k8s.io/v1/${resource}s/${name}`
+    if (resource) (await this.#observer.machine.api().raw({ method: 'DELETE', path })).body.cancel()
+    await this.endFaults(
+      (kind, machine) => machine.address === address && remedies[kind]?.test(command) === true,
+    )
+  }
 }

@@ -26,7 +26,7 @@ export interface Site {
   /** The value for a placeholder such as FILE, if the operator has one. */
   valueOf(placeholder: string, machine: string): string | undefined
   /** Follows advice that is not a `skedia` command, such as freeing disk space. */
-  repair(machine: string, command: string): void
+  repair(machine: string, command: string): Promise<void> | void
 }
 
 /** An error's advice can lead to another error. */
@@ -54,7 +54,7 @@ export async function follow(site: Site, here: string, fixes: readonly Fix[], de
     const { command, why = '' } = fix
     const machine = machineFor(site, here, /^on ([\d.]+|another machine)/.exec(why)?.[1], command)
     if (machine === undefined || !applies(site, fix)) continue
-    if (!command.startsWith('skedia ')) site.repair(machine, command)
+    if (!command.startsWith('skedia ')) await site.repair(machine, command)
     const args = argumentsOf(site, machine, command)
     if (args === undefined) continue
     hasActed = true

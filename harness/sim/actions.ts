@@ -26,8 +26,6 @@ interface ActionLayerOptions<K extends string> {
   readonly scope: string
   readonly subject: string
   readonly length: number
-  /** In virtual time, if a run can take longer than ten minutes. */
-  readonly durationMs?: number
   /** For each kind, its relative frequency and the percentage of seeds that use it at all. */
   readonly kinds: Readonly<Record<K, readonly [weight: number, percent: number]>>
   readonly playerOf: (simulation: Simulation) => Player<K>
@@ -64,7 +62,7 @@ export function actionLayer<K extends string>(options: ActionLayerOptions<K>): L
       return value as ActionScenario // unsafe: every field was checked above
     },
     run: async (scenario, runOptions) => {
-      const simulation = new Simulation(BigInt(scenario.seed), options.durationMs)
+      const simulation = new Simulation(BigInt(scenario.seed))
       simulation.drawLimits()
       const player = options.playerOf(simulation)
       const playing = play(simulation, player, scenario).catch((error: unknown) =>

@@ -3,6 +3,7 @@ import type { Test } from 'tap'
 import type { Fault } from '../../../faults/fault.ts'
 import { messageOf } from '../../../platform/assert.ts'
 import { seededRandom } from '../../../platform/random.ts'
+import { roundsOf } from '../events.ts'
 import { Life } from '../life.ts'
 import { RealLifeMachine } from './machine.ts'
 
@@ -12,13 +13,13 @@ export async function liveThrough(t: Test, events: readonly Fault[]): Promise<vo
   const startMs = clock.monotonicMs()
   const log = (line: string): void =>
     t.comment(`${Math.round((clock.monotonicMs() - startMs) / 1000)} s ${line}`)
-  const life = new Life({ machine, random: seededRandom(1n), flags: machine.flags, log })
+  const life = new Life({ machines: [machine], isTimeVirtual: false }, seededRandom(1n), log)
   await machine.install()
   try {
-    await life.begin()
-    for (const event of events) {
-      await life.suffer(event)
-      t.pass(`all oracles hold after ${event.kind}`)
+    await life.begin(machine, ...machine.flags)
+    for (const round of roundsOf(events)) {
+      await life.suffer(round)
+      t.pass(`all oracles hold after ${round.map(({ kind }) => kind).join(', ')}`)
     }
   } catch (error) {
     for (const args of [['status'], ['logs', '--tail', '10']])

@@ -3,6 +3,7 @@ import { type ApiClient, createApiClient } from '../../../client/index.ts'
 import { type ClusterFile, readClusterFile } from '../../../cluster/definition/cluster-file.ts'
 import { defaultBasePort } from '../../../cluster/host/ports.ts'
 import { clusterIdentity } from '../../../cluster/pki/identities.ts'
+import { readState } from '../../../kubelet/state-files.ts'
 import type { TlsIdentity } from '../../../platform/network.ts'
 import { withTunnel } from '../../../platform/node/network/tunnel.ts'
 import { createNodePlatform } from '../../../platform/node/platform.ts'
@@ -27,7 +28,7 @@ const fillScripts = {
 
 export class RealLifeMachine implements Machine {
   readonly platform: Platform = createNodePlatform({ component: 'life', logLevel: 'silent' })
-  readonly isTimeVirtual = false
+  readonly address = '127.0.0.1'
   readonly quotaBytes: number = 32 * 2 ** 20
   readonly busybox: Uint8Array = this.platform.files.readBytes('/bin/busybox')
   /** For the first `skedia up`. They lower the quota, and leave all else at its default. */
@@ -113,14 +114,19 @@ export class RealLifeMachine implements Machine {
     return this.#run('nsenter', `--net=/run/netns/${namespace}`, 'nft', 'list', 'ruleset')
   }
 
+  provide(path: string, content: Uint8Array): void {
+    this.platform.files.write(this.root + path, content, { isDurable: true })
+  }
+
   async signal(name: string, signal: string): Promise<void> {
-    const read = (file: string) =>
-      JSON.parse(this.platform.files.readText(`${this.root}${this.dir}/run/${file}`))
-    const all: readonly { readonly name: string; readonly pid: number }[] = [
-      { ...read('supervisor.json'), name: 'supervisor' },
-      ...read('processes.json'),
-    ]
-    await this.#sh(`kill -s ${signal.slice(3)} ${all.find((one) => one.name === name)?.pid}`)
+    const path = `${this.root}${this.dir}/run/${name === 'supervisor' ? name : 'processes'}.json`
+    type Recorded = { readonly name?: string; readonly pid: number; readonly startTicks: number }
+    const all = [readState<Recorded | Recorded[]>(this.platform.files, path) ?? []].flat()
+    // After a reboot, a recorded pid belongs to another process.
+    for (const { pid, startTicks } of all.filter((one) => (one.name ?? name) === name))
+      await this.#sh(
+        `if grep -qsw ${startTicks} /proc/${pid}/stat; then kill -s ${signal.slice(3)} ${pid}; fi`,
+      )
   }
 
   async reboot(options: { readonly losesUnsynced: boolean }): Promise<void> {

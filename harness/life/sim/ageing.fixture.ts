@@ -15,10 +15,10 @@ import { openStoreOf } from '../../../cluster/store/open-store.ts'
 import { readText } from '../../../platform/http-text.ts'
 import { Simulation } from '../../sim/simulation.ts'
 import { checkLeftovers } from '../leftovers.ts'
-import { differs, Observer } from '../observer.ts'
-import { healthyStatus } from '../operator.ts'
+import { differs, type Observer } from '../observer.ts'
 import * as workload from '../workload.ts'
-import { SimLifeMachine } from './machine.ts'
+import type { SimLifeMachine } from './machine.ts'
+import { SimSite } from './site.ts'
 
 export const dayMs = 86_400_000
 
@@ -49,14 +49,14 @@ export class AgeingCluster {
   /** Every warning and error that a process has logged. */
   readonly complaints: string[] = []
   readonly simulation: Simulation = new Simulation(1n)
-  readonly machine: SimLifeMachine = new SimLifeMachine(this.simulation)
-  readonly observer: Observer = new Observer(this.machine)
+  readonly #site = new SimSite(this.simulation, { hasPods: true })
+  readonly machine: SimLifeMachine = this.#site.addMachine()
+  readonly observer: Observer = this.#site.life.observer
   #churns = 0
 
   async start(): Promise<void> {
     const { machine, observer } = this
     await this.#run(async () => {
-      await machine.install()
       await machine.skedia('up')
       await observer.create(pods, resident)
       await observer.create(cronJobs, weekly)
@@ -123,7 +123,7 @@ export class AgeingCluster {
           hasValidToken: status?.authenticated,
           restarts: (await observer.pod('resident')).status?.containerStatuses?.[0]?.restartCount,
           ranThisWeek: machine.platform.clock.wallMs() - Date.parse(ranAt) < 7 * dayMs,
-          isHealthy: healthyStatus((await machine.skedia('status')).status) !== undefined,
+          isHealthy: (await machine.skedia('status')).status?.problems.length === 0,
         }
         return differs(found, { hasValidToken: true, restarts: 0, ranThisWeek: true, isHealthy: true })
       })
@@ -133,7 +133,7 @@ export class AgeingCluster {
 
   sample(): Promise<Sample> {
     return this.#run(async () => {
-      const store = openStoreOf(this.machine.loopback, {
+      const store = openStoreOf(this.machine.platform, {
         cluster: this.observer.cluster,
         dir: this.machine.dir,
       })

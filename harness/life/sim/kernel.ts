@@ -24,10 +24,10 @@ export class SimKernel implements Kernel {
   /** Owns the timers of programs, which go on if their caller is killed. */
   #init: HostProcess | undefined
 
-  constructor(world: SimWorld, host: () => Host) {
+  constructor(world: SimWorld, name: string, host: () => Host) {
     this.#host = host
     this.#random = world.random.fork('kernel')
-    this.mounts = new Mounts(world.machine('memory'))
+    this.mounts = new Mounts(world.machine(`memory of ${name}`))
     this.containers = new Containers(host, this.mounts)
   }
 

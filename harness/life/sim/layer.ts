@@ -1,63 +1,66 @@
-/** The life of a cluster as a layer of the simulation. The driver shrinks its events like any schedule. */
+/** A cluster's life as a layer of the simulation. Its name selects the components and the events. */
+import { trusted } from '../../../api/meta/json.ts'
+import { type Fault, operationNames } from '../../../faults/fault.ts'
 import { messageOf } from '../../../platform/assert.ts'
 import { seededRandom } from '../../../platform/random.ts'
 import type { BaseScenario, Layer } from '../../sim/layer.ts'
-import { checkScenario } from '../../sim/scenario-rules.ts'
+import { between, checkScenario, hourMs, listOf, oneOf, optional, record } from '../../sim/scenario-rules.ts'
 import { Simulation } from '../../sim/simulation.ts'
-import { sampleEvents } from '../events.ts'
-import { Life } from '../life.ts'
+import { type Mix, roundsOf, sampleEvents } from '../events.ts'
 import { LifeViolation } from '../observer.ts'
-import { SimLifeMachine } from './machine.ts'
+import { Operations } from './operations.ts'
+import { SimSite } from './site.ts'
 
-const eventsPerSeed = 3
-const hourMs = 3_600_000
+const roundsPerSeed = 3
+const atOnce = { target: 'machine', atMs: 0, durationMs: 0 }
 
-export const lifeLayer: Layer = {
-  scenarioOf: (seed) => {
-    const schedule = sampleEvents(
-      eventsPerSeed,
-      seededRandom(seed)
-        .fork('life')
-        .int(2 ** 31),
-    )
-    return { scope: 'life', seed: String(seed), schedule }
-  },
-  parse: (value) => {
-    checkScenario(value, ['life'], {})
-    return value as BaseScenario // unsafe: every field was checked above
-  },
-  run: async (scenario, options) => {
-    const simulation = new Simulation(BigInt(scenario.seed), scenario.schedule.length * hourMs)
-    const living = live(simulation, async (life) => {
-      for (const event of scenario.schedule) await life.suffer(event)
-    })
-    await simulation.run(living, options)
-    return simulation.resultOf(scenario, { subject: 'the life of a cluster' })
-  },
-  simplerThan: () => [],
-  shrinkRunsMax: 30,
-  describe: () => [],
+/** Up to release 0.6.0, a scenario listed its operations apart from its schedule. */
+interface SavedScenario extends BaseScenario {
+  readonly actions?: readonly { readonly kind: (typeof operationNames)[number]; readonly seed: number }[]
 }
 
-/** Creates a cluster on a simulated machine and runs `story`. Its failure is a violation. */
-export async function live(
-  simulation: Simulation,
-  story: (life: Life, machine: SimLifeMachine) => Promise<void>,
-): Promise<void> {
-  const { world } = simulation
-  const machine = new SimLifeMachine(simulation)
-  const life = new Life({
-    machine,
-    random: world.random.fork('life'),
-    log: (line) => world.log('world', 'life', line),
-  })
-  try {
-    await machine.install()
-    await life.begin()
-    await story(life, machine)
-  } catch (error) {
-    if (error instanceof LifeViolation)
-      simulation.violate(error.oracle, error.message.slice(error.oracle.length + 2))
-    else simulation.violate('crash', (error instanceof Error && error.stack) || messageOf(error))
+export function lifeLayer(scope: Mix): Layer {
+  return {
+    scenarioOf: (seed) => {
+      const random = seededRandom(seed).fork(scope)
+      return { scope, seed: String(seed), schedule: sampleEvents(scope, roundsPerSeed, random.int(2 ** 31)) }
+    },
+    parse: (value) => {
+      const action = record({ kind: oneOf(operationNames), seed: between(0, 2 ** 31) })
+      checkScenario(value, [scope], { actions: optional(listOf(action)) })
+      const { actions = [], ...scenario } = trusted<SavedScenario>(value)
+      const listed = actions.map(
+        ({ kind, seed }): Fault => ({ kind: 'operation', name: kind, seed, ...atOnce }),
+      )
+      return { ...scenario, schedule: [...listed, ...scenario.schedule] }
+    },
+    run: async (scenario, options) => {
+      const simulation = new Simulation(BigInt(scenario.seed), (scenario.schedule.length + 1) * hourMs)
+      const site = new SimSite(simulation, { hasPods: scope === 'life' })
+      const living = live(site, scenario).catch((error: unknown) =>
+        error instanceof LifeViolation
+          ? simulation.violate(error.oracle, error.message.slice(error.oracle.length + 2))
+          : simulation.violate('crash', (error instanceof Error && error.stack) || messageOf(error)),
+      )
+      await simulation.run(living, options)
+      return simulation.resultOf(scenario, {
+        subject: 'the life of a cluster',
+        strikes: site.life.injections,
+      })
+    },
+    simplerThan: () => [],
+    shrinkRunsMax: scope === 'life' ? 30 : 100,
+    describe: () => [],
   }
+}
+
+async function live(site: SimSite, { schedule }: BaseScenario): Promise<void> {
+  const hasPods = !site.withStore
+  if (!hasPods) site.simulation.drawLimits()
+  const operations = new Operations(site)
+  await (hasPods ? site.life.begin(site.addMachine()) : operations.createCluster())
+  for (const round of roundsOf(schedule)) await site.life.suffer(round, (event) => operations.perform(event))
+  if (hasPods) return
+  await Promise.all(site.machines.map((machine) => machine.reboot({ losesUnsynced: true })))
+  await site.life.settle()
 }

@@ -3,15 +3,16 @@ import { type ApiClient, createApiClient } from '../../../client/index.ts'
 import { defaultBasePort } from '../../../cluster/host/ports.ts'
 import { clusterIdentity } from '../../../cluster/pki/identities.ts'
 import { ChangeObserver } from '../../../cluster/simulated/changes.ts'
-import type { TlsIdentity } from '../../../platform/network.ts'
+import { linksOf } from '../../../faults/links.ts'
+import { messageOf } from '../../../platform/assert.ts'
+import type { Address, TlsIdentity } from '../../../platform/network.ts'
 import type { Platform } from '../../../platform/platform.ts'
-import type { SimWorld } from '../../../platform/sim/index.ts'
 import type { Outcome } from '../../operator/advice.ts'
 import { runCommand } from '../../sim/operations/commands.ts'
-import { runComponent } from '../../sim/operations/components.ts'
-import { Host, type HostProcess } from '../../sim/operations/host.ts'
-import { Lan } from '../../sim/operations/lan.ts'
+import { runComponent, standIns } from '../../sim/operations/components.ts'
+import { Host, type HostOptions } from '../../sim/operations/host.ts'
 import type { Simulation } from '../../sim/simulation.ts'
+import type { Life } from '../life.ts'
 import {
   type ContainerShell,
   type DiskTrouble,
@@ -28,48 +29,51 @@ const troubles = {
   'read-only-disk': [{ isReadOnly: true }, { isReadOnly: false }],
 } as const
 
+const commandMaxMs = 15 * 60_000
+
+interface Options extends Pick<HostOptions, 'lan' | 'address' | 'onStep' | 'onChange'> {
+  readonly life: Life<SimLifeMachine>
+}
+
 export class SimLifeMachine implements Machine {
   readonly root = ''
-  readonly isTimeVirtual = true
   readonly quotaBytes = 6_000_000
   /** The header of a 64-bit ELF file without program headers. */
   readonly busybox = Uint8Array.from({ length: 2000 }, (_, at) => [0x7f, 0x45, 0x4c, 0x46, 2, 1][at] ?? 0)
-  readonly platform: Pick<Platform, 'clock' | 'crypto' | 'files'>
+  /** Its connections reach the machine's loopback, and outlast its reboots. */
+  readonly platform: Platform
   readonly host: Host
-  readonly #world: SimWorld
+  readonly #simulation: Simulation
+  readonly #life: Options['life']
   readonly #kernel: SimKernel
   #client: { readonly api: ApiClient; readonly credentials: string } | undefined
-  /** The observer's connections, which reach the machine's loopback and outlast its reboots. */
-  readonly loopback: Platform
 
-  constructor({ world, outside }: Simulation) {
-    const kernel = new SimKernel(world, () => this.host)
-    const lan = new Lan(world)
-    const starters = realComponents(kernel, this.quotaBytes, new ChangeObserver(world.loop, ['n1']))
-    const apiserverFor = () => {
-      const running = this.host.processes().find(({ name }) => /^a\d/.test(name))
-      return { host: '127.0.0.1', port: defaultBasePort + Number(running?.name.slice(1) ?? 1) }
-    }
-    const run = (_: Host, process: HostProcess, args: readonly string[]) =>
-      runComponent(process, args, starters)
-    this.host = new Host({
-      world,
-      lan,
-      kernel,
-      run,
-      apiserverFor,
-      address: '192.0.2.1',
-      onStep: () => {},
-      onChange: () => {},
-    })
-    this.#world = world
+  constructor(simulation: Simulation, { life, ...options }: Options) {
+    const { world, outside } = simulation
+    const kernel = new SimKernel(world, options.address, () => this.host)
+    const hasPods = !life.observer.site.withStore
+    const starters = hasPods
+      ? realComponents(kernel, this.quotaBytes, new ChangeObserver(world.loop, ['n1']))
+      : standIns(life.ledger)
+    const run: HostOptions['run'] = (_, process, args) => runComponent(process, args, starters)
+    const apiserverFor = () => this.#apiserver()
+    this.host = new Host({ ...options, world, kernel, run, apiserverFor })
+    this.#simulation = simulation
+    this.#life = life
     this.#kernel = kernel
-    this.loopback = {
+    const { files } = kernel
+    this.platform = {
       ...outside,
-      files: kernel.files,
-      network: lan.view(outside.network, this.host.machine.name, apiserverFor),
+      files,
+      network: options.lan.view(outside.network, options.address, apiserverFor),
     }
-    this.platform = { ...outside, files: kernel.files }
+    for (const directory of [registryDirectory, userDirectory]) files.makeDirectory(directory)
+    if (hasPods) this.provide('/usr/bin/busybox', this.busybox)
+    simulation.background('crash', this.#boot())
+  }
+
+  get address(): string {
+    return this.host.address
   }
 
   get dir(): string {
@@ -80,24 +84,29 @@ export class SimLifeMachine implements Machine {
     this.host.directory = directory
   }
 
-  /** Installs the system, and boots it. */
-  async install(): Promise<void> {
-    const { files } = this.platform
-    for (const directory of [registryDirectory, userDirectory]) files.makeDirectory(directory)
-    files.write('/usr/bin/busybox', this.busybox, { isDurable: true })
-    await this.#boot()
-  }
-
   skedia(...args: readonly string[]): Promise<Outcome> {
-    const log = (text: string) => this.#world.log('user', 'command', text)
-    if (args[0] !== 'status') log(`skedia ${args.join(' ')}`)
-    return runCommand(this.host, args, { onNote: log, onConfirmed: () => {} })
+    const [simulation, { address }] = [this.#simulation, this]
+    const log = (text: string) => simulation.world.log(address, 'command', text)
+    if (args[0] !== 'status') log(`skedia ${args.join(' ').slice(0, 80)}`)
+    const deadline = simulation.outside.clock.setTimer(commandMaxMs, () =>
+      simulation.violate('liveness', `skedia ${args[0]} on ${address} does not end`),
+    )
+    const outcome = runCommand(this.host, args, {
+      onNote: (note) => {
+        log(note)
+        simulation.background('crash', this.#life.operator.repair(address, note.split(' · ')[1] ?? ''))
+      },
+      onConfirmed: (waiver) => (this.#life.ledger.waiver = waiver),
+    })
+    // A bug fails the run even if the caller tries again.
+    outcome.catch((error: Error) => simulation.violate('crash', error.stack ?? messageOf(error)))
+    return outcome.finally(() => deadline.cancel())
   }
 
   api(tls: TlsIdentity = clusterIdentity(this.platform.files, this.dir, 'admin')): ApiClient {
     const credentials = tls.certificate + tls.certificateAuthority
     if (this.#client?.credentials === credentials) return this.#client.api
-    const api = createApiClient(this.loopback, {
+    const api = createApiClient(this.platform, {
       servers: [`https://127.0.0.1:${defaultBasePort}`],
       tls,
       userAgent: 'user',
@@ -114,9 +123,22 @@ export class SimLifeMachine implements Machine {
     return [...this.#kernel.mounts.table.keys()]
   }
 
+  provide(path: string, content: Uint8Array): void {
+    this.#onSystemDisk(() => this.platform.files.write(path, content, { isDurable: true }))
+  }
+
+  isolate(): () => Promise<void> {
+    const { links } = this.#simulation.world.network
+    const hosts = this.#life.observer.site.machines.map(({ host }) => host.machine.name)
+    const fault = { kind: 'isolate', direction: 'both', target: this.host.machine.name } as const
+    for (const link of linksOf(fault, { members: [], hosts })) links.cut(...link)
+    return async () => links.healAll()
+  }
+
+  /** A pid tells the two supervisors of an upgrade apart. */
   async signal(name: string, signal: string): Promise<void> {
     for (const process of this.host.processes())
-      if (process.name === name) this.host.signal(process.pid, signal)
+      if (process.name === name || `${process.pid}` === name) this.host.signal(process.pid, signal)
   }
 
   async reboot({ losesUnsynced }: { readonly losesUnsynced: boolean }): Promise<void> {
@@ -151,9 +173,31 @@ export class SimLifeMachine implements Machine {
     this.platform.files.removeTree(directory)
   }
 
+  /** The faults of the cluster's disk do not apply to `write`. */
+  #onSystemDisk<T>(write: () => T): T {
+    const { faults } = this.host.machine.disk
+    const before = { ...faults }
+    Object.assign(faults, ...Object.values(troubles).map(([, well]) => well))
+    const result = write()
+    Object.assign(faults, before)
+    return result
+  }
+
+  /** As the load balancer chooses: one on this machine, or else any. */
+  #apiserver(): Address {
+    const { observer } = this.#life
+    for (const machine of [this, ...observer.site.machines]) {
+      const running = machine.host.processes().find(({ name }) => /^a\d/.test(name))
+      if (running === undefined) continue
+      const host = observer.definitionOf(machine)?.machine?.address
+      return { host: host ?? '127.0.0.1', port: defaultBasePort + (host ? 1 : Number(running.name.slice(1))) }
+    }
+    return { host: '127.0.0.1', port: defaultBasePort + 1 }
+  }
+
   /** The first process serves the registry. */
   async #boot(): Promise<void> {
-    const { files, network } = this.#kernel.boot().platform
+    const { files, network } = this.#onSystemDisk(() => this.#kernel.boot()).platform
     const request = async ({ url }: { readonly url: string }) => {
       const path = registryDirectory + url
       return files.exists(path)

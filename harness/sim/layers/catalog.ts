@@ -1,4 +1,5 @@
 /** The layers of the simulation. Each is loaded on demand, because loading costs as much as many runs. */
+import type { Mix } from '../../life/events.ts'
 import type { BaseScenario, Layer } from '../layer.ts'
 import { preloadSupervisor } from '../operations/preload.ts'
 
@@ -83,10 +84,7 @@ export const layers: readonly LayerEntry[] = [
     summary: 'supervisors that repair, restore and upgrade a cluster on simulated machines',
     share: 3,
     testSeeds: 8,
-    load: async () => {
-      await preloadSupervisor()
-      return (await import('../operations/layer.ts')).operationsLayer
-    },
+    load: () => loadLife('operations'),
   },
   {
     name: 'life',
@@ -94,12 +92,14 @@ export const layers: readonly LayerEntry[] = [
       'a whole cluster with its node, through restarts, power cuts, failing disks and steps of the clock',
     share: 3,
     testSeeds: 2,
-    load: async () => {
-      await preloadSupervisor()
-      return (await import('../../life/sim/layer.ts')).lifeLayer
-    },
+    load: () => loadLife('life'),
   },
 ]
+
+async function loadLife(mix: Mix): Promise<Layer> {
+  await preloadSupervisor()
+  return (await import('../../life/sim/layer.ts')).lifeLayer(mix)
+}
 
 /** @throws RangeError */
 export function layerNamed(name: unknown, what: string = 'the layer'): LayerEntry {
