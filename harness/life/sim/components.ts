@@ -7,7 +7,7 @@ import * as proxy from '../../../proxy/main.ts'
 import * as scheduler from '../../../scheduler/main.ts'
 import { openStore } from '../../../apiserver/startup/store-connection.ts'
 import type { ChangeObserver } from '../../../cluster/simulated/changes.ts'
-import { runMember, type Starters } from '../../sim/operations/components.ts'
+import { runMember, type Starters } from '../host/components.ts'
 import type { SimKernel } from './kernel.ts'
 
 /** The log reaches its full size within a run. */

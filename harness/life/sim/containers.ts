@@ -2,7 +2,7 @@
 import { readState } from '../../../kubelet/state-files.ts'
 import { defined } from '../../../platform/assert.ts'
 import { type Files, FilesError } from '../../../platform/files.ts'
-import type { Host, HostProcess } from '../../sim/operations/host.ts'
+import type { Host, HostProcess } from '../host/host.ts'
 import type { ContainerShell } from '../machine.ts'
 import { programs } from '../workload.ts'
 import type { Mounts } from './mounts.ts'

@@ -5,7 +5,7 @@
 import { describeUntimed, type FaultKind, type UntimedFault } from '../../../faults/fault.ts'
 import { sometimes } from '../../../platform/coverage.ts'
 import { pick, type Random } from '../../../platform/random.ts'
-import type { HostProcess } from '../../sim/operations/host.ts'
+import type { HostProcess } from '../host/host.ts'
 import type { Life } from '../life.ts'
 import type { SimLifeMachine } from './machine.ts'
 

@@ -1,7 +1,7 @@
 /** A cluster runs for 400 days in the simulation, and is no larger at the end than in the middle. */
 import t from 'tap'
 import { clusterPaths } from '../../../cluster/definition/cluster-file.ts'
-import { preloadSupervisor } from '../../sim/operations/preload.ts'
+import { preloadSupervisor } from '../host/preload.ts'
 import { AgeingCluster, dayMs, type Sample } from './ageing.fixture.ts'
 
 const timeout = 7_000_000

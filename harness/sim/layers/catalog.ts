@@ -1,7 +1,7 @@
 /** The layers of the simulation. Each is loaded on demand, because loading costs as much as many runs. */
 import type { Mix } from '../../life/events.ts'
 import type { BaseScenario, Layer } from '../layer.ts'
-import { preloadSupervisor } from '../operations/preload.ts'
+import { preloadSupervisor } from '../../life/host/preload.ts'
 
 export interface LayerEntry {
   /** The value of `--layer`, and the `scope` of its scenarios. */

@@ -21,7 +21,7 @@ import { takeOver } from '../../../cluster/lifecycle/take-over.ts'
 import { defined } from '../../../platform/assert.ts'
 import type { Outcome } from '../../operator/advice.ts'
 import type { Host, HostProcess } from './host.ts'
-import type { Waiver } from '../../life/ledger.ts'
+import type { Waiver } from '../ledger.ts'
 
 export interface CommandHooks {
   readonly onNote: (note: string) => void
