@@ -101,7 +101,8 @@ export class Defragmenter {
     this.#isRunning = true
     const end = (error: BackendError | undefined) => {
       const tookMs = Math.round(clock.monotonicMs() - startedMs)
-      log.info('reclaimed disk space', { steps, tookMs, error: error?.message })
+      if (error) log.warn('cannot reclaim disk space', { tookMs, error: error.message })
+      else log.info('reclaimed disk space', { steps, tookMs })
       this.#isRunning = false
       done(error)
       if (this.#waiting.length > 0) this.#all()

@@ -95,7 +95,10 @@ export class CompactionOperations {
     const revision = this.#autoCompactor?.tick({ atMs: nowMs, revision: mvcc.revision, isLeader })
     if (revision !== undefined && revision > mvcc.compactRevision) {
       this.#platform.log.info('starting auto-compaction', { revision })
-      this.compact({ revision, isPhysical: false }, () => {})
+      this.compact({ revision, isPhysical: false }, (result) => {
+        if (result instanceof Error)
+          this.#platform.log.warn('automatic compaction failed', { revision, error: result.message })
+      })
     }
     for (const { done } of this.#takeWaiting((each) => each.expiresAtMs <= nowMs))
       done(
@@ -124,6 +127,7 @@ export class CompactionOperations {
   }
 
   #collectAfter(delayMs: number): void {
+    if (this.#replica.isClosed) return
     this.#timer ??= this.#platform.clock.setTimer(delayMs, () => {
       this.#timer = undefined
       this.#collect()

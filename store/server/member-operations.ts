@@ -183,7 +183,7 @@ export class MemberOperations {
   }
 
   #later(request: MembershipRequest, deadlineMs: number, respond: Responder<MembershipChange>): void {
-    if (this.#clock.monotonicMs() >= deadlineMs)
+    if (this.#replica.isClosed || this.#clock.monotonicMs() >= deadlineMs)
       respond(new StoreError('no-leader', 'no leader accepted the membership change; nothing was changed'))
     else this.#clock.setTimer(retryMs, () => this.#attempt(request, deadlineMs, respond))
   }
@@ -195,7 +195,7 @@ export class MemberOperations {
   }
 
   #proposeUntil(deadlineMs: number, request: MembershipRequest, done: Done): void {
-    if (this.#replica.raft.status().role !== 'leader') {
+    if (this.#replica.isClosed || this.#replica.raft.status().role !== 'leader') {
       done('not-leader')
       return
     }

@@ -175,3 +175,28 @@ void t.test('a missing or truncated table is rejected with recovery advice', asy
     await t.rejects(openMachine(copy), { name: 'BackendError', message: /db-1/ })
   }
 })
+
+void t.test('a backend that is closed on a full disk leaves no timer behind', async (t) => {
+  const timers = new Set<() => void>()
+  const setTimer = (_delayMs: number, callback: () => void) => {
+    timers.add(callback)
+    return { cancel: () => void timers.delete(callback) }
+  }
+  const host = createLevelHost({
+    directory: freshDirectory(),
+    clock: { ...clock, setTimer },
+    freeBytes: () => 0,
+  })
+  const backend = await host.open('db-1', events)
+  backend.write([{ key: key('a'), value: key('1') }])
+  await t.rejects(promisify(backend.checkpoint.bind(backend))(), { code: 'no-space' })
+  await backend.close()
+  t.equal(timers.size, 0)
+})
+
+void t.test('a directory that cannot be listed is not taken for an empty one', async (t) => {
+  const directory = `${freshDirectory()}/member`
+  t.same(await createLevelHost({ directory, clock }).list(), [])
+  writeFileSync(directory, '')
+  await t.rejects(createLevelHost({ directory, clock }).list(), { code: 'io' })
+})

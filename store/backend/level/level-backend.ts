@@ -43,6 +43,8 @@ const gatherMs = 2000
 const gatherBytesMax = 512 * 1024
 /** The member halts if more than this is buffered while the disk is full. */
 const pendingBytesMax = 256 * 1024 * 1024
+/** Writes pause while free disk space is below this. */
+const reserveBytes = 64 * 1024 * 1024
 const fullRetryMs = 500
 /** How long a free-space reading is cached. The reserve absorbs other writers in the meantime. */
 const freeSpaceAgeMs = 200
@@ -57,8 +59,6 @@ export interface LevelHostOptions {
   /** The member's data directory; each database is a directory in it. */
   readonly directory: string
   readonly clock: Clock
-  /** Writes pause while free disk space is below this. Defaults to 64 MiB. */
-  readonly reserveBytes?: number
   /** Overrides the free-space check, for tests. */
   readonly freeBytes?: () => number
   /** Receives the duration of each group write. */
@@ -135,7 +135,10 @@ export function createLevelHost(options: LevelHostOptions): BackendHost {
       return backend
     },
     list: async () => {
-      const names = await readdir(options.directory).catch((): string[] => [])
+      const names = await readdir(options.directory).catch((cause: unknown): string[] => {
+        if (codeOf(cause) === 'ENOENT') return []
+        throw new BackendError('io', `cannot list ${options.directory}: ${messageOf(cause)}`, { cause })
+      })
       return names.filter((name) => /^db-\d+$/.test(name)).sort()
     },
     remove: (database) => {
@@ -181,9 +184,13 @@ async function checkTables(path: string): Promise<void> {
   }
 }
 
+function codeOf(error: unknown): string {
+  return error instanceof Error && 'code' in error ? String(error.code) : ''
+}
+
 function openError(path: string, error: unknown): BackendError {
   const cause = error instanceof Error && error.cause instanceof Error ? error.cause : error
-  const code = cause instanceof Error && 'code' in cause ? String(cause.code) : ''
+  const code = codeOf(cause)
   const found = messageOf(cause)
   if (code === 'LEVEL_LOCKED') {
     return new BackendError(
@@ -192,7 +199,7 @@ function openError(path: string, error: unknown): BackendError {
       { cause },
     )
   }
-  if (code === 'LEVEL_CORRUPTION' || /corruption/i.test(found)) {
+  if (code === 'LEVEL_CORRUPTION') {
     return new BackendError(
       'corrupt',
       `cannot open ${path}: LevelDB found it damaged (${found}). ${corruptRemedy}`,
@@ -210,7 +217,7 @@ function openError(path: string, error: unknown): BackendError {
 
 function readError(path: string, error: unknown): BackendError {
   const found = messageOf(error)
-  if (/corruption/i.test(found)) {
+  if (codeOf(error) === 'LEVEL_CORRUPTION') {
     return new BackendError(
       'corrupt',
       `reading ${path}: LevelDB found it damaged (${found}). ${corruptRemedy}`,
@@ -251,6 +258,7 @@ class LevelBackend implements Backend {
   #pendingBytes = 0
   #isFull = false
   #buffer = { bytes: 0, readAtMs: Number.NEGATIVE_INFINITY }
+  #retry: Timer | undefined
   #gathering: Timer | undefined
   #failures = 0
   #hasFailed = false
@@ -356,20 +364,21 @@ class LevelBackend implements Backend {
 
   /** Checks free space, and schedules a retry if the disk is full. */
   #hasSpace(): boolean {
-    const isFull = this.#freeBytes() < (this.#options.reserveBytes ?? 64 * 1024 * 1024)
+    const isFull = this.#freeBytes() < reserveBytes
     if (isFull && this.#pendingBytes > pendingBytesMax) {
       this.#fail(
         `no space left, and ${this.#pendingBytes} bytes are buffered in memory. Free disk space and restart the member`,
       )
       return false
     }
-    if (isFull && !this.#isFull && !this.#isClosed) this.#retryLater()
+    if (isFull && !this.#isFull) this.#retryLater()
     this.#isFull = isFull
     return !isFull
   }
 
   #retryLater(): void {
-    this.#options.clock.setTimer(fullRetryMs, () => {
+    this.#retry?.cancel()
+    this.#retry = this.#options.clock.setTimer(fullRetryMs, () => {
       this.#isFull = false
       this.#submit()
     })
@@ -415,6 +424,11 @@ class LevelBackend implements Backend {
     }
     this.#isFull = true
     this.#retryLater()
+  }
+
+  /** Closing the database ends the work that is still in progress. */
+  #backgroundFailed(error: unknown): void {
+    if (!this.#isClosed) this.#events.onFailure(readError(this.#path, error))
   }
 
   #fail(found: string): void {
@@ -473,7 +487,8 @@ class LevelBackend implements Backend {
   #drain(): Promise<void> {
     return new Promise((resolve) => {
       this.#drains.push({ batch: this.#batches, resolve })
-      this.#endDrains(this.#hasFailed ? Number.POSITIVE_INFINITY : this.#writtenBatch)
+      const isOver = this.#hasFailed || this.#queue.length + this.#inFlight.length === 0
+      this.#endDrains(isOver ? Number.POSITIVE_INFINITY : this.#writtenBatch)
       this.#submit()
     })
   }
@@ -493,7 +508,7 @@ class LevelBackend implements Backend {
       },
       close: () => {
         overlay.clear()
-        snapshot.close().catch(() => {})
+        snapshot.close().catch((error: unknown) => this.#backgroundFailed(error))
       },
     }
   }
@@ -527,7 +542,7 @@ class LevelBackend implements Backend {
 
   status(): BackendStatus {
     const isOld = this.#options.clock.monotonicMs() - this.#measuredAtMs >= sizeAgeMs
-    if (isOld && !this.#isClosed) void this.measure()
+    if (isOld && !this.#isClosed) this.measure().catch((error: unknown) => this.#backgroundFailed(error))
     return { sizeBytes: this.#sizeBytes, pendingBytes: this.#pendingBytes, isFull: this.#isFull }
   }
 
@@ -542,6 +557,10 @@ class LevelBackend implements Backend {
     if (this.#isClosed) return
     this.#isClosed = true
     if (!this.#hasFailed) await this.#drain()
+    // What a full disk has kept in the queue is still in the WAL.
+    this.#queue = []
+    this.#retry?.cancel()
+    this.#gathering?.cancel()
     await this.#handle.close()
   }
 }

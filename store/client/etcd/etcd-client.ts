@@ -5,6 +5,7 @@
  * Source: etcd API reference v3 (`rpc.proto`), `clientv3`.
  */
 import { type Clock, withLivenessClock } from '../../../platform/clock.ts'
+import type { Log } from '../../../platform/log.ts'
 import type { Address, Network, TlsIdentity } from '../../../platform/network.ts'
 import type { Random } from '../../../platform/random.ts'
 import { assert, defined, messageOf } from '../../../platform/assert.ts'
@@ -52,7 +53,12 @@ const pageKeysMax = tunable('etcd client page keys', 5_000, [2])
 const listTriesMax = 3
 const statusTimeoutMs = 2_000
 
-type ClientPlatform = { readonly clock: Clock; readonly random: Random; readonly network: Network }
+type ClientPlatform = {
+  readonly clock: Clock
+  readonly log: Log
+  readonly random: Random
+  readonly network: Network
+}
 
 /** Creates a client that connects on first use. */
 export function createEtcdClient(platform: ClientPlatform, options: EtcdClientOptions): StoreClient {
@@ -76,7 +82,7 @@ class EtcdClient implements StoreClient {
       (address) => new EtcdEndpoint(platform, { address, tls: options.tls, accepts, onTerm }),
     )
     this.#calls = new EtcdCalls(platform, this.#endpoints)
-    this.#watches = new EtcdWatches(platform.clock, this.#calls)
+    this.#watches = new EtcdWatches(platform.clock, platform.log, this.#calls)
   }
 
   async range(request: RangeRequest, options?: CallOptions): Promise<RangeResponse> {

@@ -2,8 +2,10 @@
  * Multiplexes a client's watches over one stream to one member. If the stream ends, each watch resumes from
  * its own position on the next member.
  */
+import { messageOf } from '../../../platform/assert.ts'
 import type { Clock, Timer } from '../../../platform/clock.ts'
 import type { GrpcClientStream } from '../../../platform/grpc.ts'
+import type { Log } from '../../../platform/log.ts'
 import type { Written } from '../../../platform/protobuf/message.ts'
 import { WatchRequest as WatchRequestMessage, WatchResponse } from '../../etcd-protocol/watch.ts'
 import { StoreError, type Watch, type WatchRequest } from '../store-client.ts'
@@ -21,6 +23,7 @@ const wholeStream = 'ffffffffffffffff'
 
 export class EtcdWatches {
   readonly #clock: Clock
+  readonly #log: Log
   readonly #calls: EtcdCalls
   readonly #watches = new Set<EtcdWatch>()
   #stream: Stream | undefined
@@ -29,7 +32,8 @@ export class EtcdWatches {
   #nextId = 1
   #progressTimer: Timer | undefined
 
-  constructor(clock: Clock, calls: EtcdCalls) {
+  constructor(clock: Clock, log: Log, calls: EtcdCalls) {
+    this.#log = log
     this.#clock = clock
     this.#calls = calls
     // An etcd member whose disk hangs fails calls, but keeps its watches open and silent (etcd 16276).
@@ -103,6 +107,8 @@ export class EtcdWatches {
         this.#tries = 0
         this.#calls.sawTerm(term)
       },
+      onMalformed: (error) =>
+        this.#log.warn('cannot read a watch response; reconnecting', { error: messageOf(error) }),
       onProgressWanted: () => this.#progressLater(),
       onEnd: () => this.#streamEnded(stream),
     })
@@ -136,6 +142,7 @@ export class EtcdWatches {
 interface StreamEvents {
   readonly onOpen: () => void
   readonly onResponse: (raftTerm: number) => void
+  readonly onMalformed: (error: unknown) => void
   readonly onProgressWanted: () => void
   /** Called once, unless the stream is ended by `close`. */
   readonly onEnd: () => void
@@ -185,7 +192,7 @@ class Stream implements WatchHost {
 
   #message(bytes: Uint8Array): void {
     if (this.#isEnded) return
-    const response = decodeResponse(bytes)
+    const response = decodeResponse(bytes, this.#events)
     if (response === undefined) {
       this.#stream?.cancel()
       this.#finish()
@@ -222,10 +229,11 @@ class Stream implements WatchHost {
 }
 
 /** Returns undefined for a malformed response, after which the stream is unusable. */
-function decodeResponse(bytes: Uint8Array): WatchMessage | undefined {
+function decodeResponse(bytes: Uint8Array, events: StreamEvents): WatchMessage | undefined {
   try {
     return WatchResponse.decode(bytes)
-  } catch {
+  } catch (error) {
+    events.onMalformed(error)
     return undefined
   }
 }
