@@ -165,8 +165,9 @@ function becomeLeader(state: RaftState): void {
   }
   state.role = leader
   for (const id of otherMembers(state)) leader.progress.set(id, newProgress(state))
+  const data = options.incarnation ?? nothing
   // The empty entry commits entries from earlier terms and unblocks reads (Raft paper 8).
-  log.append([{ index: toLogIndex(log.lastIndex + 1), term: state.term, kind: 'empty', data: nothing }])
+  log.append([{ index: toLogIndex(log.lastIndex + 1), term: state.term, kind: 'empty', data }])
   noteChange(state, 'won')
 }
 
@@ -188,6 +189,7 @@ export function hasRecentLeader(state: RaftState): boolean {
 /** Whether this member may start an election now. */
 export function mayCampaign(state: RaftState): boolean {
   return (
+    !state.isHalted &&
     joint.isVoter(state.confState, state.id) &&
     !state.installing &&
     !state.log.hasUnappliedConfChange() &&

@@ -5,6 +5,7 @@
  *
  * Source: Raft paper, Figure 2; dissertation 3.10 (transfer), 6.4 (reads), 9.6 (pre-vote).
  */
+import type { History } from './lineage.ts'
 import type { ProposeResult } from './raft-node.ts'
 import type { SnapshotMeta } from './state-machine.ts'
 import type { Entry, LogIndex, MemberId, Term } from './types.ts'
@@ -168,4 +169,15 @@ export interface PeerResponse extends Envelope {
 /** Messages between drivers that bypass the core. Sent only to peers at protocol level 2 or above. */
 export type DriverMessage = Forward | Forwarded | PeerRequest | PeerResponse
 
-export type WireMessage = Message | DriverMessage
+/** See `driver/fork-guard.ts`. Sent only to peers at protocol level 3 or above. */
+export interface HistoryAnnouncement extends Envelope, History {
+  readonly type: 'history'
+  readonly isLeader: boolean
+}
+
+/** Asks a leader to announce its history again. */
+interface HistoryRequest extends Envelope {
+  readonly type: 'history-request'
+}
+
+export type WireMessage = Message | DriverMessage | HistoryAnnouncement | HistoryRequest

@@ -34,6 +34,13 @@ export interface TimedChange extends LeadershipChange {
   readonly wallMs: number
 }
 
+/** The finding that this member's history differs from a leader's; see `lineage.ts`. */
+export interface Fork {
+  /** The first entry that is known to differ. */
+  readonly index: LogIndex
+  readonly leaderId: MemberId
+}
+
 export interface RaftStatus {
   readonly id: MemberId
   readonly role: RaftRole
@@ -111,6 +118,8 @@ export interface RaftHandlers {
    * its id is never reused. The owner must still close it.
    */
   readonly onRemoved: (how: string) => void
+  /** Called when `RaftNode.fork` is set, and at each later start. */
+  readonly onForked: (fork: Fork) => void
   /** Called after every change of role, term or known leader. */
   readonly onLeadershipChange: (change: LeadershipChange) => void
 }
@@ -134,6 +143,13 @@ export interface RaftNode {
    * cluster also goes on without this member, which applies nothing until that write ends.
    */
   readonly disk: DiskState
+  /**
+   * Once set, this member exchanges nothing with its peers, and its state must not be served. It survives
+   * restarts, and only `newCluster` clears it.
+   */
+  readonly fork: Fork | undefined
+  /** The peers that this member ignores because their histories differ from its own. */
+  readonly forkedPeers: ReadonlySet<MemberId>
   /** Appends a command if this member is the leader. The node handles batching and group commit. */
   propose(data: Uint8Array): ProposeResult
   /**

@@ -164,6 +164,7 @@ export class RawNode {
       nowMs,
       graceUntilMs: nowMs,
       installing: undefined,
+      isHalted: false,
       reads: {
         waiting: [],
         forwarded: undefined,
@@ -233,6 +234,10 @@ export class RawNode {
   /** See `timing.ts`. */
   get slowdown(): number {
     return this.#state.timing.slowdown
+  }
+
+  get hasRecentLeader(): boolean {
+    return hasRecentLeader(this.#state)
   }
 
   get longestElectionTimeoutMs(): number {
@@ -310,6 +315,13 @@ export class RawNode {
     becomeFollower(state, { term: state.term, leaderId: undefined, reason: 'leader-gone' })
     const spreadMs = state.timing.retryMs / 2
     if (state.role.kind === 'follower') state.role.deadlineMs = state.nowMs + state.random.float() * spreadMs
+  }
+
+  /** Forgets the leader and never campaigns again. The driver must deliver no further message. */
+  halt(): void {
+    const state = this.#state
+    state.isHalted = true
+    becomeFollower(state, { term: state.term, leaderId: undefined, reason: 'forked' })
   }
 
   /** Reports that every write up to `sequence` is durable. */

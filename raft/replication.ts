@@ -158,8 +158,8 @@ function releaseUncommitted(state: RaftState, leader: LeaderRole, before: LogInd
   const entries = log.slice(toLogIndex(before + 1), Number.MAX_SAFE_INTEGER)
   for (const entry of entries) {
     if (entry.index > log.commitIndex) break
-    // Entries of earlier terms were never counted.
-    if (entry.term === state.term) leader.uncommittedBytes -= entry.data.length
+    // Entries of earlier terms were never counted, and neither was the empty entry.
+    if (entry.term === state.term && entry.kind !== 'empty') leader.uncommittedBytes -= entry.data.length
   }
 }
 

@@ -6,6 +6,7 @@
  * later, but must be visible to reads as soon as it has ended.
  */
 import type { Sliced } from '../platform/slices.ts'
+import type { Lineage } from './lineage.ts'
 import type { RaftMember } from './raft-node.ts'
 import type { ConfState, Entry, LogIndex, MemberId, Term } from './types.ts'
 
@@ -51,6 +52,10 @@ export interface PeerDirectory {
 export interface StateMachine {
   /** Returns the last applied entry (index 0, term 0 if none) and the configuration stored with it. */
   applied(): { readonly index: LogIndex; readonly term: Term; readonly confState: ConfState | undefined }
+  /** Returns `extendLineage` over all applied entries. Checkpoints and snapshots must include it. */
+  lineage(): Lineage
+  /** The highest index that an earlier run is known to have applied. It may be ahead of `applied()`. */
+  readonly appliedBeforeRestart: number
   /**
    * Returns the highest index whose effects survive power loss. The WAL keeps every later entry. It may lag
    * far behind `applied().index` but never exceeds it.

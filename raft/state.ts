@@ -29,6 +29,8 @@ export interface CoreOptions extends TimingOptions {
   readonly maxApplyBytes: number
   /** Maximum delay for non-urgent appends; see `pacing.ts`. Defaults to 0, which disables pacing. */
   readonly pacingDelayMs?: number
+  /** The data of this member's first entry as a leader; see `lineage.ts`. Defaults to none. */
+  readonly incarnation?: Uint8Array
 }
 
 export interface FollowerRole {
@@ -122,6 +124,8 @@ export interface RaftState {
   graceUntilMs: number
   /** The snapshot being installed. No appends are accepted until it finishes. */
   installing: { readonly meta: SnapshotMeta; readonly from: MemberId } | undefined
+  /** See `RawNode.halt`. */
+  isHalted: boolean
   readonly reads: {
     waiting: number[]
     forwarded:

@@ -18,8 +18,8 @@ export const toLogIndex = (value: number): LogIndex => value as LogIndex // unsa
 export const toMemberId = (value: string): MemberId => value as MemberId // unsafe: likewise for a member id
 
 /**
- * `normal` carries a command of the state machine; `empty` is a new leader's first entry; `conf-change`
- * carries an encoded membership change, which Raft itself decodes.
+ * `normal` carries a command of the state machine; `empty` is a new leader's first entry, which carries
+ * only its incarnation; `conf-change` carries an encoded membership change, which Raft itself decodes.
  */
 export type EntryKind = 'normal' | 'empty' | 'conf-change'
 

@@ -89,3 +89,10 @@ void t.test('a transaction that compares and sorts every key takes turns, and no
   t.equal(response.revision, revision)
   t.ok(turns > 16)
 })
+
+void t.test('code that reads between two turns of a transaction halts the member', async (t) => {
+  const { cluster, member, run, betweenSlices } = await filled()
+  betweenSlices(() => member.inspect.service.replica.guardRead(() => t.fail('it has read')))
+  await t.rejects(run({ type: 'delete', ...all }))
+  t.match(JSON.stringify(cluster.world.violations), /the state is read while entry \d+ is being applied/)
+})

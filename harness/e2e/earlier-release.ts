@@ -2,6 +2,7 @@
 import { execFileSync, spawnSync } from 'node:child_process'
 import { mkdirSync, symlinkSync } from 'node:fs'
 
+export const release010 = 'c2e009d'
 export const release020 = 'efd9ecd'
 export const release030 = '36820ac3'
 export const release040 = '67a1087c'

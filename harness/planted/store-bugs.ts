@@ -3,6 +3,18 @@ import type { Patch } from './patch.ts'
 
 export const storeBugs: readonly Patch[] = [
   {
+    name: 'an-uncommitted-entry-counts-as-a-fork',
+    file: 'raft/lineage.ts',
+    find: 'Math.min(one.commitIndex, other.commitIndex)',
+    replace: 'Math.max(one.commitIndex, other.commitIndex)',
+  },
+  {
+    name: 'a-restart-forgets-the-lineage',
+    file: 'store/machine/metadata.ts',
+    find: 'metadata.lineage.length > 0',
+    replace: 'false',
+  },
+  {
     name: 'a-write-takes-another-terms-outcome',
     file: 'store/server/proposals.ts',
     find: 'const isOurs = pending.term === term',

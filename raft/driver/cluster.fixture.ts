@@ -80,6 +80,9 @@ export class SimMember {
           },
           onPeerRequest: (_from, _data, respond) => respond(new Uint8Array(0)),
           onRemoved: () => {},
+          onForked: (fork) => {
+            throw new Error(`false alarm of a fork: ${JSON.stringify(fork)}`)
+          },
         })
         if (process === this.process) this.node = node
       })

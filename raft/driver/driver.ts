@@ -22,6 +22,7 @@ import type { WireMessage } from '../message.ts'
 import type {
   ChangeResult,
   LeadershipChange,
+  Fork,
   ForwardResult,
   ProposeResult,
   RaftActivity,
@@ -33,7 +34,6 @@ import type {
 } from '../raft-node.ts'
 import type { DiskWrite, RawNode, Ready } from '../raw-node.ts'
 import type { StateMachine } from '../state-machine.ts'
-import type { LeaderRole } from '../state.ts'
 import type { HandshakeRules } from '../transport/handshake.ts'
 import { Transport, type TransportOptions } from '../transport/transport.ts'
 import type { LogIndex, MemberId } from '../types.ts'
@@ -44,12 +44,15 @@ import { Checkpoints } from './checkpoints.ts'
 import { diskStateOf } from './disk-state.ts'
 import { PeerRpc, isDriverMessage } from './peer-rpc.ts'
 import type { ForwardRoute } from './forwarding.ts'
+import { ForkGuard } from './fork-guard.ts'
+import type { Identity } from './identity.ts'
 import { HeldMessages } from './held-messages.ts'
 import { LeadershipReport } from './leadership-report.ts'
 import { MembershipWatch } from './membership-watch.ts'
 import { createRoundTripMetric, type RaftMetrics } from './metrics.ts'
 import { Reads } from './reads.ts'
 import { Snapshots } from './snapshots.ts'
+import { statusOf } from './status.ts'
 import { Transfers } from './transfers.ts'
 import type { RaftTuning } from './tuning.ts'
 import { createTrafficMetrics } from '../transport/traffic-metrics.ts'
@@ -64,6 +67,7 @@ export interface DriverParts {
   readonly tuning: RaftTuning
   readonly core: RawNode
   readonly wal: Wal
+  readonly identity: Pick<Identity, 'fork' | 'setFork'>
   readonly members: readonly RaftMember[]
   readonly stateMachine: StateMachine
   readonly metrics: RaftMetrics
@@ -85,6 +89,7 @@ export class Driver implements RaftNode {
   readonly #transport: Transport
   readonly #messagesAfterSync = new HeldMessages()
   readonly #activity = new ActivityRecorder()
+  readonly #forkGuard: ForkGuard
   readonly #reads: Reads
   readonly #rpc: PeerRpc
   readonly #membership: MembershipWatch
@@ -155,9 +160,19 @@ export class Driver implements RaftNode {
     })
     this.#report = new LeadershipReport(platform, parts.metrics)
     this.#transport = this.#createTransport()
+    this.#forkGuard = new ForkGuard({
+      log,
+      core,
+      stateMachine,
+      levelWith: (peer) => Math.min(parts.handshake.level, this.#levels.get(peer) ?? 0),
+      isRemoved: (peer) => this.#membership.removed.has(peer),
+      send: (message) => this.#send([message]),
+      onFork: (fork) => this.#halt(fork),
+    })
     this.#snapshots = new Snapshots({
       ...parts,
       transport: this.#transport,
+      forkGuard: this.#forkGuard,
       tasks: this.#tasks,
       run: (work) => this.#run(work),
       onSending: (to) => this.#activity.countSent(to, [{ type: 'snapshot' }]),
@@ -187,8 +202,26 @@ export class Driver implements RaftNode {
   async start(handlers: RaftHandlers): Promise<void> {
     this.#handlers = handlers
     this.#membership.refresh(this.#core.status().confState)
-    await this.#transport.start()
+    if (this.fork) this.#halt(this.fork)
+    else await this.#transport.start()
     this.#run(() => this.#core.tick(this.#nowMs()))
+  }
+
+  /** To its peers, a halted member looks like one that is down. */
+  #halt(fork: Fork): void {
+    this.#parts.identity.setFork(fork)
+    this.#core.halt()
+    this.#snapshots.close()
+    this.#tasks.run('halt', () => this.#transport.close())
+    this.#owner.onForked(fork)
+  }
+
+  get fork(): Fork | undefined {
+    return this.#parts.identity.fork
+  }
+
+  get forkedPeers(): ReadonlySet<MemberId> {
+    return this.#forkGuard.forkedPeers
   }
 
   get #owner(): RaftHandlers {
@@ -288,37 +321,13 @@ export class Driver implements RaftNode {
   }
 
   status(): RaftStatus {
-    const { term, role, leaderId, confState, log } = this.#core.status()
-    const { latencies } = this.#parts.wal
-    const nowMs = this.#nowMs()
-    const connectedMs = () => Object.fromEntries(this.#transport.connectedMs())
-    const peerLevels = () => ({ ...Object.fromEntries(this.#levels), [this.id]: this.#parts.handshake.level })
-    return {
-      id: this.id,
-      role: role.kind,
-      term,
-      leaderId,
-      commitIndex: log.commitIndex,
-      appliedIndex: log.appliedIndex,
-      lastIndex: log.lastIndex,
-      firstIndex: log.firstIndex,
-      confState,
-      lastChange: this.#report.history.at(-1),
+    return statusOf(this.#core, {
+      nowMs: this.#nowMs(),
+      latencies: this.#parts.wal.latencies,
       history: this.#report.history,
-      // Computed lazily, because callers on the hot path need only the role.
-      get fsyncP99Ms() {
-        return latencies.quantile(0.99)
-      },
-      get connectedMs() {
-        return connectedMs()
-      },
-      get peerLevels() {
-        return peerLevels()
-      },
-      get progress() {
-        return role.kind === 'leader' ? progressOf(role, nowMs) : []
-      },
-    }
+      connectedMs: () => Object.fromEntries(this.#transport.connectedMs()),
+      peerLevels: () => ({ ...Object.fromEntries(this.#levels), [this.id]: this.#parts.handshake.level }),
+    })
   }
 
   activity(): RaftActivity {
@@ -332,12 +341,13 @@ export class Driver implements RaftNode {
 
   /** Handles the messages in one frame from a peer. */
   #receive(messages: readonly WireMessage[]): void {
+    if (this.fork) return
     const nowMs = this.#nowMs()
     this.#run(() => {
-      for (const message of messages) {
+      this.#forkGuard.receive(messages, (message) => {
         if (isDriverMessage(message)) this.#rpc.receive(message)
         else this.#core.step(message, nowMs)
-      }
+      })
       // Each heartbeat postpones a follower's timer, so it may never fire.
       if (nowMs - this.#tickedMs >= this.#parts.tuning.heartbeatMs / 2) this.#tick()
     })
@@ -354,6 +364,7 @@ export class Driver implements RaftNode {
   #peerLost(id: MemberId): void {
     if (this.#state === 'ended') return
     this.#parts.metrics.lostFrames.add(1, { peer: id })
+    this.#forkGuard.lost(id)
     this.#core.unreachable(id)
   }
 
@@ -489,7 +500,8 @@ export class Driver implements RaftNode {
     }
     for (const [to, group] of byPeer) {
       this.#activity.countSent(to, group)
-      if (this.#transport.send(to, group)) continue
+      const frame = this.#transport.isConnected(to) ? this.#forkGuard.withHistory(to, group) : group
+      if (this.#transport.send(to, frame)) continue
       for (const message of group) this.#rpc.notSent(message)
     }
   }
@@ -570,10 +582,4 @@ export class Driver implements RaftNode {
     })
     fatal(error instanceof Error ? error : new Error(String(error)))
   }
-}
-
-function progressOf(leader: LeaderRole, nowMs: number): RaftStatus['progress'] {
-  return [...leader.progress].map(([id, { matchIndex, state, lastContactMs }]) => {
-    return { id, matchIndex, state, silentMs: Math.round(nowMs - lastContactMs) }
-  })
 }

@@ -7,8 +7,9 @@ import { type Disk, DiskError } from '../../platform/disk.ts'
 import type { Random } from '../../platform/random.ts'
 import { uuid } from '../../platform/random.ts'
 import { openSealedJson, sealJson } from '../../platform/sealed-json.ts'
+import type { Fork } from '../raft-node.ts'
 import type { MemberId } from '../types.ts'
-import { toMemberId } from '../types.ts'
+import { toLogIndex, toMemberId } from '../types.ts'
 import { WalError } from '../wal/recovery.ts'
 
 interface IdentityFile {
@@ -21,6 +22,7 @@ interface IdentityFile {
   readonly peers: Readonly<Record<string, string>>
   /** The voters before the first log entry. Absent in the directories of 0.2.0. */
   readonly initialVoters?: readonly MemberId[]
+  readonly fork?: Fork | undefined
 }
 
 export class Identity {
@@ -78,6 +80,15 @@ export class Identity {
     return this.#file.isInitialised
   }
 
+  get fork(): Fork | undefined {
+    return this.#file.fork
+  }
+
+  /** Durably records or clears the reason that this member has halted. */
+  setFork(fork: Fork | undefined): void {
+    if (fork !== this.#file.fork) this.#write({ ...this.#file, fork })
+  }
+
   markInitialised(): void {
     if (!this.#file.isInitialised) this.#write({ ...this.#file, isInitialised: true })
   }
@@ -132,7 +143,7 @@ function parse(bytes: Uint8Array): IdentityFile | undefined {
     return undefined
   }
   if (!isRecord(value) || value['version'] !== 1 || !isRecord(value['peers'])) return undefined
-  const { clusterId, memberId, storeUuid } = value
+  const { clusterId, memberId, storeUuid, fork } = value
   if (typeof clusterId !== 'string' || typeof memberId !== 'string' || typeof storeUuid !== 'string')
     return undefined
   const peers: Record<string, string> = {}
@@ -148,6 +159,9 @@ function parse(bytes: Uint8Array): IdentityFile | undefined {
     isInitialised,
     peers,
     ...initial,
+    fork: isRecord(fork)
+      ? { index: toLogIndex(Number(fork['index'])), leaderId: toMemberId(String(fork['leaderId'])) }
+      : undefined,
   }
 }
 

@@ -1,6 +1,7 @@
 /** Builds a Raft node from a platform and a data directory. */
 import { deferred } from '../../platform/deferred.ts'
 import type { Address, TlsIdentity } from '../../platform/network.ts'
+import { drawIncarnation } from '../lineage.ts'
 import type { RaftMember, RaftNode } from '../raft-node.ts'
 import { RawNode } from '../raw-node.ts'
 import type { Restored } from '../raw-node.ts'
@@ -142,7 +143,7 @@ function createDriver(
   const { tuning, wal, identity, restored, release } = parts
   const settings: ConstructorParameters<typeof RawNode>[0] = {
     id,
-    core: coreOptions(tuning),
+    core: { ...coreOptions(tuning), incarnation: drawIncarnation(platform.random.fork('incarnation')) },
     random: platform.random.fork('raft'),
     restored,
     nowMs: platform.clock.monotonicMs(),
@@ -174,6 +175,7 @@ function createDriver(
     core: traced ?? new RawNode(settings),
     onSend: traced && ((messages) => traced.sending(messages)),
     wal,
+    identity,
     members,
     stateMachine,
     metrics,
@@ -221,6 +223,7 @@ async function prepare(
   await new Promise<void>((resolve) => {
     wal.amend({ hardState: restored.hardState, prevTerm, entries: plan.entries }, resolve)
   })
+  identity.setFork(undefined)
   return restored
 }
 

@@ -29,7 +29,7 @@ import {
 export interface SnapshotReceiverOptions {
   readonly clock: Clock
   readonly log: Log
-  readonly wants: (meta: SnapshotMeta & { readonly senderTerm: Term }) => boolean
+  readonly wants: (meta: SnapshotMeta & { readonly senderTerm: Term }, from: MemberId) => boolean
   readonly beginInstall: (meta: SnapshotMeta) => SnapshotWriter
   /** Passes a fully received snapshot to the core, which may request an install. */
   readonly onComplete: (arrival: { from: MemberId; senderTerm: Term; meta: SnapshotMeta }) => void
@@ -106,8 +106,11 @@ export class SnapshotReceiver {
       this.#respond(connection, { type: 'refused', reason: 'another snapshot is being received' })
       return
     }
-    if (!wants({ ...meta, senderTerm })) {
-      this.#respond(connection, { type: 'refused', reason: 'not needed, or from a former leader' })
+    if (!wants({ ...meta, senderTerm }, from)) {
+      this.#respond(connection, {
+        type: 'refused',
+        reason: 'not needed, or from a former or unverified leader',
+      })
       return
     }
     if (reception) this.#giveUp(reception, 'superseded by another snapshot')

@@ -10,6 +10,7 @@ import type { SnapshotMeta, StateMachine } from '../state-machine.ts'
 import type { Transport } from '../transport/transport.ts'
 import type { LogIndex, MemberId } from '../types.ts'
 import type { Wal } from '../wal/wal.ts'
+import type { ForkGuard } from './fork-guard.ts'
 import { SnapshotReceiver } from './snapshot-receiver.ts'
 import { SnapshotSender } from './snapshot-sender.ts'
 import type { RaftTuning } from './tuning.ts'
@@ -21,6 +22,7 @@ interface SnapshotParts {
   readonly wal: Wal
   readonly stateMachine: StateMachine
   readonly transport: Transport
+  readonly forkGuard: Pick<ForkGuard, 'mayFollow'>
   readonly tasks: TaskGroup
   /** Runs a call into the core, followed by a driver turn. */
   readonly run: (work: () => void) => void
@@ -40,7 +42,7 @@ export class Snapshots {
     this.#receiver = new SnapshotReceiver({
       clock,
       log,
-      wants: (meta) => core.wantsSnapshot(meta),
+      wants: (meta, from) => parts.forkGuard.mayFollow(from, meta.senderTerm) && core.wantsSnapshot(meta),
       beginInstall: (meta) => stateMachine.beginInstall(meta),
       onComplete: ({ from, senderTerm: term, meta }) =>
         run(() => core.step({ type: 'snapshot', from, to: core.id, term, meta }, clock.monotonicMs())),

@@ -5,6 +5,7 @@
 import { assert } from '../../platform/assert.ts'
 import type { Clock } from '../../platform/clock.ts'
 import type { Sliced } from '../../platform/slices.ts'
+import { type Lineage, lineageFrom } from '../lineage.ts'
 import type {
   AppliedEntry,
   PeerDirectory,
@@ -36,6 +37,7 @@ export class FakeStateMachine implements StateMachine {
   readonly #disk: FakeDisk
   #state: State
   #isInstalling = false
+  readonly appliedBeforeRestart = 0
   checkpoints = 0
   installs = 0
   onApply: (entries: readonly AppliedEntry[]) => void = () => {}
@@ -53,6 +55,10 @@ export class FakeStateMachine implements StateMachine {
   applied(): { index: LogIndex; term: Term; confState: ConfState | undefined } {
     const { index, term, confState } = this.#state
     return { index, term, confState }
+  }
+
+  lineage(): Lineage {
+    return lineageFrom(this.#state)
   }
 
   durableIndex(): LogIndex {

@@ -101,7 +101,10 @@ function stepAppend(state: RaftState, role: FollowerRole, message: AppendRequest
   })
 }
 
-/** Trims locally committed entries from an append. By Leader Completeness, they are known to match. */
+/**
+ * Trims locally committed entries from an append. They match by Leader Completeness, which
+ * `driver/fork-guard.ts` has checked for this leader.
+ */
 function afterCommit(
   state: RaftState,
   message: AppendRequest,

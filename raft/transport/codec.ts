@@ -7,6 +7,7 @@
  * `useRecords: false` keeps each frame decodable even if earlier frames were lost.
  */
 import { createPackr, showValue } from '../../platform/msgpack.ts'
+import type { Epoch } from '../lineage.ts'
 import type { Envelope, Forwarded, HeartbeatTiming, VoteRequest, WireMessage } from '../message.ts'
 import type { ConfState, Entry, EntryKind, LogIndex, MemberId, Term } from '../types.ts'
 import { toLogIndex, toMemberId, toTerm } from '../types.ts'
@@ -79,6 +80,10 @@ function encodeMessage(m: WireMessage): readonly unknown[] {
       return [15, m.term, m.requestId, m.data]
     case 'peer-response':
       return [16, m.term, m.requestId, m.data]
+    case 'history':
+      return [17, m.term, m.isLeader, m.commitIndex, m.lineage.map((e) => [e.index, e.term, e.incarnation])]
+    case 'history-request':
+      return [18, m.term]
   }
 }
 
@@ -235,9 +240,28 @@ function decodeRareMessage(f: readonly unknown[], envelope: Envelope): WireMessa
       return { type: 'peer-request', from, to, term: sent, requestId: number(f[2]), data: bytes(f[3]) }
     case 16:
       return { type: 'peer-response', from, to, term: sent, requestId: number(f[2]), data: bytes(f[3]) }
+    case 17: {
+      const lineage = list(f[4]).map(decodeEpoch)
+      return {
+        type: 'history',
+        from,
+        to,
+        term: sent,
+        isLeader: flag(f[2]),
+        commitIndex: index(f[3]),
+        lineage,
+      }
+    }
+    case 18:
+      return { type: 'history-request', from, to, term: sent }
     default:
       throw new FrameError(`unknown message type ${showValue(f[0])}`)
   }
+}
+
+function decodeEpoch(value: unknown): Epoch {
+  const f = list(value)
+  return { index: index(f[0]), term: term(f[1]), incarnation: number(f[2]) }
 }
 
 function decodeEntries(f: readonly unknown[]): readonly Entry[] {

@@ -14,7 +14,7 @@ import { list, number, pack, text, unpack } from './codec.ts'
 export const protocolVersion = 1
 
 /** This release's protocol level, announced in every hello; see docs/decisions/upgrades.md. */
-export const protocolLevel = 2
+export const protocolLevel = 3
 
 /** Snapshots use a separate connection so that they never delay Raft messages. */
 export type Channel = 'raft' | 'snapshot'

@@ -59,6 +59,7 @@ export class Transport {
   /** Caches the most recently encoded appends. */
   #lastAppends: { readonly messages: readonly WireMessage[]; readonly frame: Uint8Array } | undefined
   #isStarted = false
+  #isClosed = false
 
   constructor(options: TransportOptions) {
     this.#options = options
@@ -83,6 +84,7 @@ export class Transport {
 
   /** Replaces the set of peers, ignoring this member's own entry. */
   update(peers: readonly RaftMember[]): void {
+    if (this.#isClosed) return
     const { rules, clock, lingerMs } = this.#options
     const wanted = new Set(peers.map(({ id }) => id))
     for (const { id, name, peerAddress: address, otherAddresses: others = [] } of peers) {
@@ -188,6 +190,7 @@ export class Transport {
 
   /** Idempotent. */
   async close(): Promise<void> {
+    this.#isClosed = true
     const tasks = this.#tasks.close()
     for (const timer of this.#leaving.values()) timer.cancel()
     this.#leaving.clear()
@@ -198,6 +201,7 @@ export class Transport {
   }
 
   #accept(connection: FrameConnection): void {
+    if (this.#isClosed) return connection.close()
     this.#connections.add(connection)
     const timer = stretched(this.#options.clock).setTimer(handshakeMsMax, () => this.#drop(connection))
     connection.onClose = () => {
@@ -206,7 +210,7 @@ export class Transport {
     }
     connection.onFrame = (frame) => {
       timer.cancel()
-      this.#handleHello(connection, frame)
+      if (!this.#isClosed) this.#handleHello(connection, frame)
     }
   }
 

@@ -247,6 +247,8 @@ export interface MemberStatus {
   readonly quotaBytes: number
   /** Each alarm's type (`nospace` or `corrupt`) and member id. */
   readonly alarms: readonly string[]
+  /** Set if the member has halted because its log differs from a leader's, from this entry on. */
+  readonly forkIndex?: number
   readonly isLearner: boolean
   /** The cluster level, which every member's release supports. */
   readonly level: number

@@ -9,6 +9,7 @@
 import { unreachable } from '../../platform/assert.ts'
 import { sometimes } from '../../platform/coverage.ts'
 import { Slice, type Sliced } from '../../platform/slices.ts'
+import { extendLineage, type Lineage } from '../../raft/lineage.ts'
 import type { AppliedEntry } from '../../raft/state-machine.ts'
 import { type ConfState, type LogIndex, type Term, toLogIndex, toTerm } from '../../raft/types.ts'
 import { type Alarm, AlarmTable } from '../alarm/alarm-table.ts'
@@ -76,6 +77,8 @@ export class StoreState {
   index: LogIndex = toLogIndex(0)
   term: Term = toTerm(0)
   confState: ConfState | undefined
+  /** It reaches back further on members that were upgraded earlier, so no hash may cover it. */
+  lineage: Lineage = []
   /** The log index of the latest compaction. Its garbage is removed once a checkpoint covers this index. */
   compactIndex = 0
 
@@ -97,6 +100,7 @@ export class StoreState {
   ): Sliced<EntryOutcome> {
     this.index = entry.index
     this.term = entry.term
+    this.lineage = extendLineage(this.lineage, entry)
     if (confState) this.confState = confState
     const data = entry.kind === 'normal' ? entry.data : context
     const authActions: AuthAction[] = []

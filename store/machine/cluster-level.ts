@@ -1,7 +1,7 @@
 /**
  * The cluster level is replicated state that identifies the commands and formats that every member supports.
  * The leader raises it once all members, including learners, have announced a higher level in the Raft
- * handshake. It never decreases. A release that adds a command or format increments `levelOfRelease` and uses
+ * handshake. It never decreases. A release that adds a command or format raises `levelOfRelease` and uses
  * the addition only once `state.level` has reached that value (docs/decisions/upgrades.md).
  */
 import type { RaftStatus } from '../../raft/raft-node.ts'

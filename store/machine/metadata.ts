@@ -3,12 +3,14 @@
  * checkpoint and at the start of each snapshot. The encoding is a CRC32C followed by msgpack:
  *
  *   [2, index, term, revision, compactRevision, leaseClockMs, confState | nil, [] (unused), leases | nil,
- *    auth | nil, members | nil, level, alarms]
+ *    auth | nil, members | nil, level, alarms, lineage]
  *
+ * Releases up to 0.6.0 ignore the lineage, and write none.
  * A backend batch with no records stores its log index as metadata without the lease, auth and member tables.
  */
 import { crc32c } from '../../platform/crc32c.ts'
 import { showValue } from '../../platform/msgpack.ts'
+import { type Epoch, type Lineage, lineageFrom } from '../../raft/lineage.ts'
 import { type ConfState, type LogIndex, type Term, toLogIndex, toMemberId, toTerm } from '../../raft/types.ts'
 import type { Alarm } from '../alarm/alarm-table.ts'
 import { authCells, parseAuthContents } from '../auth/auth-codec.ts'
@@ -38,9 +40,14 @@ export interface Metadata {
   readonly members: MemberContents
   readonly level: number
   readonly alarms: readonly Alarm[]
+  readonly lineage: Lineage
 }
 
-export function encodeMetadata(state: StoreState, options: { withTables: boolean }): Uint8Array {
+export function encodeMetadata(
+  state: StoreState,
+  options: { withTables: boolean; withLineage?: boolean },
+): Uint8Array {
+  const { withLineage = options.withTables } = options
   return sealCells([
     format,
     state.index,
@@ -57,6 +64,7 @@ export function encodeMetadata(state: StoreState, options: { withTables: boolean
     options.withTables ? membersCells(state.members.contents()) : null,
     state.level,
     state.alarms.list().map(alarmCells),
+    ...(withLineage ? [state.lineage.map(({ index, term, incarnation }) => [index, term, incarnation])] : []),
   ])
 }
 
@@ -101,6 +109,16 @@ export function decodeMetadata(bytes: Uint8Array, what: string): Metadata {
     members: parseMembers(cells[10]),
     level: knownLevel(parseCount(cells[11], 'level')),
     alarms: parseList(cells[12], 'alarms').map((each) => parseAlarm(parseList(each, 'alarm'))),
+    lineage: parseList(cells[13] ?? [], 'lineage').map(parseEpoch),
+  }
+}
+
+function parseEpoch(value: unknown): Epoch {
+  const cells = parseList(value, 'epoch')
+  return {
+    index: toLogIndex(parseCount(cells[0], 'index')),
+    term: toTerm(parseCount(cells[1], 'term')),
+    incarnation: parseCount(cells[2], 'incarnation'),
   }
 }
 
@@ -132,6 +150,7 @@ function parseLease(value: unknown): Lease {
 export function restoreMetadata(state: StoreState, metadata: Metadata): void {
   state.index = metadata.index
   state.term = metadata.term
+  state.lineage = metadata.lineage.length > 0 ? metadata.lineage : lineageFrom(metadata)
   state.confState = metadata.confState
   state.compactIndex = metadata.index
   state.leases.advance(metadata.leaseClockMs)

@@ -15,6 +15,7 @@ import { sometimes } from '../../platform/coverage.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { Slice, type Sliced } from '../../platform/slices.ts'
 import { tunable } from '../../platform/tunable.ts'
+import type { Lineage } from '../../raft/lineage.ts'
 import type {
   AppliedEntry,
   PeerDirectory,
@@ -37,6 +38,7 @@ import {
   writeCheckpointFileSoon,
 } from './checkpoint-file.ts'
 import { encodeMetadata } from './metadata.ts'
+import { type Digest, digestOf, RecentDigests } from './recent-digests.ts'
 import { SnapshotInstall } from './snapshot-install.ts'
 import { openSnapshotReader, type SnapshotReaderOptions } from './snapshot-reader.ts'
 import { appliedWrite, newStateOn, type StateOnBackend } from './state-on-backend.ts'
@@ -74,6 +76,7 @@ export class StoreMachine implements StateMachine {
   readonly #platform: MachinePlatform
   readonly #options: MachineOptions
   readonly #changeLog: ChangeLog
+  readonly #digests = new RecentDigests()
   #listener: MachineListener | undefined
   #current: CurrentState
   /**
@@ -119,6 +122,18 @@ export class StoreMachine implements StateMachine {
     this.#listener = listener
   }
 
+  /** Call before reading, hashing or copying the key space, which must not show half of a transaction. */
+  assertConsistent(): void {
+    assert(!this.isApplying, () => `the state is read while entry ${this.state.index} is being applied`)
+  }
+
+  /** Undefined unless the entry is among the last that this process has applied. */
+  digestAfter(index: number): Digest | undefined {
+    this.assertConsistent()
+    return index === this.state.index ? digestOf(this.state) : this.#digests.after(index)
+  }
+
+  /** It may be partway through an entry; see `isApplying`. */
   get state(): StoreState {
     return this.#current.state
   }
@@ -151,6 +166,10 @@ export class StoreMachine implements StateMachine {
     return { index, term, confState }
   }
 
+  lineage(): Lineage {
+    return this.state.lineage
+  }
+
   peers(): PeerDirectory {
     return this.state.members.peerDirectory()
   }
@@ -179,6 +198,7 @@ export class StoreMachine implements StateMachine {
       assert(index === this.state.index + 1, () => `entry ${index} is applied after ${this.state.index}`)
       const wantsResults = this.#listener?.wantsResults(index, term) ?? false
       outcomes.push(yield* this.state.apply(applied, wantsResults, sink, slice))
+      this.#digests.record(this.state)
       if (bytes >= batchBytesMax()) {
         yield* this.#write(batch)
         batch = []
@@ -286,7 +306,7 @@ export class StoreMachine implements StateMachine {
 
   /** Returns the current state with a matching backend snapshot. */
   snapshotSource(): SnapshotReaderOptions {
-    assert(!this.isApplying, 'a snapshot is taken while entries are applied')
+    this.assertConsistent()
     const { state, records, database } = this.#current
     return { state, snapshot: records.openSnapshot(), path: this.#path(database) }
   }
@@ -358,7 +378,13 @@ export class StoreMachine implements StateMachine {
   async close(): Promise<void> {
     if (this.#isClosed) return
     // Raft has stopped, so an unfinished `apply` is left to the replay.
-    if (!this.isApplying) await new Promise<void>((resolve) => this.checkpoint(() => resolve()))
+    const error = this.isApplying
+      ? undefined
+      : await new Promise<Error | undefined>((resolve) => this.checkpoint(resolve))
+    if (error)
+      this.#platform.log.warn('the last checkpoint failed; the next start replays the WAL', {
+        error: error.message,
+      })
     this.#isClosed = true
     await this.backend.close()
   }

@@ -26,7 +26,10 @@ export class AlarmOperations {
   /** Responds with the active alarms for `get`, and otherwise with those that were raised or cleared. */
   alarm({ action, memberId, alarm }: AlarmRequest, respond: Responder<readonly Alarm[]>): void {
     if (action === 'get') {
-      this.#replica.read(false, respond, () => this.#replica.machine.state.alarms.list(alarm))
+      const list = () => this.#replica.alarms().filter((one) => alarm === 'none' || one.alarm === alarm)
+      // No quorum confirms the reads of a member that has halted.
+      if (this.#replica.hasLocalAlarm) respond(list())
+      else this.#replica.read(false, respond, list)
     } else if (alarm === 'none') {
       respond([])
     } else {

@@ -60,8 +60,6 @@ export interface StoreMemberConfig {
   readonly raftTuning?: RaftTuningOptions
   /** Default 5,000. */
   readonly progressEveryMs?: number
-  /** Default 2,000. */
-  readonly leaderlessMs?: number
 }
 
 /** The upper bound for `maxRequestBytes`. A request and its framing must fit in one log entry. */

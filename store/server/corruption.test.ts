@@ -127,3 +127,37 @@ void t.test('a member that restarts with different data is detected within secon
   await cluster.world.run(5_000)
   t.same(follower.member?.status().alarms, [`corrupt ${follower.member?.id}`])
 })
+
+void t.test(
+  'a member whose revision falls behind is detected, although it cannot apply its alarm',
+  async (t) => {
+    const { cluster, follower } = await started(55n)
+    const { id, inspect } = defined(follower.member, 'member')
+    const { state } = inspect.machine
+    const apply = state.apply.bind(state)
+    state.apply = ({ entry }, ...rest) => apply({ entry: { ...entry, kind: 'empty' } }, ...rest)
+    await put(cluster, defined(cluster.leader(), 'leader'), 'a', '1')
+    await cluster.world.run(65_000)
+    for (const { member } of cluster.members) t.same(member?.status().alarms, [`corrupt ${id}`])
+    t.same(state.alarms.list(), [])
+    t.match(await put(cluster, follower, 'a', '2'), { code: 'corrupt' })
+  },
+)
+
+void t.test('disarming an alarm also ends the direct report', async (t) => {
+  const { cluster, follower } = await started(56n)
+  corruptHash(follower)
+  await cluster.world.run(65_000)
+  t.match(await put(cluster, follower, 'a', '1'), { code: 'corrupt' })
+  const alarm = { action: 'deactivate', alarm: 'corrupt', memberId: `${follower.member?.id}` } as const
+  await invoke(cluster, (respond) => serviceOf(follower).alarms.alarm(alarm, respond))
+  t.match(await put(cluster, follower, 'a', '1'), { succeeded: true })
+})
+
+void t.test('at one applied index, a different revision or compact revision is a mismatch', (t) => {
+  const at = (id: string, revision = 9, compactRevision = 5) => ({ id, hash: 1, revision, compactRevision })
+  t.same(findDiverged(at('a'), [at('b', 10), at('c')], 3), ['b'])
+  t.same(findDiverged(at('a'), [at('b', 9, 4), at('c')], 3), ['b'])
+  t.same(findDiverged(at('a'), [same('b'), same('c')], 3), [], 'older releases report no revision')
+  t.end()
+})

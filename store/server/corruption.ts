@@ -1,10 +1,11 @@
 /**
  * Detects data divergence between members. The leader runs a check every minute, after each compaction, and
- * when a peer reconnects. It compares key space hashes at the same revision and compact revision, waiting
- * briefly for lagging members and skipping any that cannot be compared.
+ * when a peer reconnects. It compares the key space's hash, revision and compact revision at one applied
+ * index, waiting briefly for lagging members. Logs that differ are found by `raft/driver/fork-guard.ts`.
  *
  * A mismatch that is seen twice raises a `corrupt` alarm for the members that differ from the majority. If
- * all members were compared and no majority agrees, the alarm applies to the whole cluster.
+ * all members were compared and no majority agrees, the alarm applies to the whole cluster. A diverged
+ * member is also told directly, because it may not apply the alarm's entry as the others do.
  *
  * Source: etcd `corrupt.go`. In etcd the checks are off by default, and an alarm always stops the cluster.
  */
@@ -13,7 +14,7 @@ import type { Clock } from '../../platform/clock.ts'
 import type { Log } from '../../platform/log.ts'
 import type { MemberId } from '../../raft/types.ts'
 import { anyMember } from '../alarm/alarm-table.ts'
-import { StoreError } from '../client/store-client.ts'
+import { digestOf } from '../machine/recent-digests.ts'
 import type { HashOperations, KeySpaceHash } from './hashes.ts'
 import type { PeerCells, PeerRequests } from './peer-requests.ts'
 import type { Replica } from './replica.ts'
@@ -22,9 +23,6 @@ const checkEveryMs = 60_000
 /** Delay before the second check that confirms a mismatch. */
 const confirmAfterMs = 1_000
 const responseTimeoutMs = 5_000
-/** Polling interval and limit for a member that has not yet applied the requested revision. */
-const behindPauseMs = 50
-const behindPollsMax = 40
 
 export interface CorruptionOptions {
   readonly clock: Clock
@@ -33,7 +31,11 @@ export interface CorruptionOptions {
   readonly peerRequests: Pick<PeerRequests, 'requestPeer' | 'handle'>
 }
 
-export type ComparedHash = { readonly id: string } & Pick<KeySpaceHash, 'hash' | 'compactRevision'>
+export interface ComparedHash extends Pick<KeySpaceHash, 'hash' | 'compactRevision'> {
+  readonly id: string
+  /** Undefined if the hash was taken at the leader's revision instead of its applied index. */
+  readonly revision?: number | undefined
+}
 
 /**
  * Returns the ids of the members whose hash differs from the majority's:
@@ -46,11 +48,18 @@ export function findDiverged(
   peers: readonly ComparedHash[],
   memberCount: number,
 ): readonly string[] | undefined {
-  const comparable = [own, ...peers.filter(({ compactRevision }) => compactRevision === own.compactRevision)]
-  const hashes = new Set(comparable.map(({ hash }) => hash))
+  const comparable = [
+    own,
+    ...peers.filter(
+      ({ revision, compactRevision }) => revision !== undefined || compactRevision === own.compactRevision,
+    ),
+  ]
+  const textOf = ({ hash, compactRevision, revision = own.revision }: ComparedHash): string =>
+    `${hash} ${compactRevision} ${revision}`
+  const hashes = new Set(comparable.map(textOf))
   if (hashes.size === 1) return []
   for (const most of hashes) {
-    const others = comparable.filter(({ hash }) => hash !== most)
+    const others = comparable.filter((one) => textOf(one) !== most)
     if ((comparable.length - others.length) * 2 > memberCount) return others.map(({ id }) => id)
   }
   return comparable.length === memberCount ? [anyMember] : undefined
@@ -70,6 +79,11 @@ export class CorruptionCheck {
     this.#options = options
     this.#dueMs = options.clock.monotonicMs() + checkEveryMs
     options.peerRequests.handle('hash-kv', (cells, respond) => this.#handleRequest(cells, respond))
+    options.peerRequests.handle('diverged', (_cells, respond) => {
+      options.log.error("this member has stopped serving, because its data differs from the majority's")
+      replica.reportDiverged()
+      respond([])
+    })
   }
 
   /** Call a few times a second. */
@@ -88,15 +102,16 @@ export class CorruptionCheck {
     if (nowMs < this.#dueMs || this.#isChecking) return
     this.#dueMs = nowMs + checkEveryMs
     this.#isChecking = true
-    this.#compare((differing) => {
-      this.#isChecking = false
-      this.#verdict(differing)
-    })
+    machine.whenConsistent(() =>
+      this.#compare((differing) => {
+        this.#isChecking = false
+        this.#verdict(differing)
+      }),
+    )
   }
 
   #verdict(differing: readonly string[] | undefined): void {
     const { log, clock } = this.#options
-    const { raft, machine } = this.#replica
     const before = this.#suspects
     this.#suspects = (differing ?? []).join()
     if (differing === undefined)
@@ -108,39 +123,55 @@ export class CorruptionCheck {
       return
     }
     log.error('data mismatch between members confirmed', { members: this.#suspects })
-    for (const memberId of differing) {
-      if (machine.state.alarms.of(memberId, 'corrupt')) continue
-      const alarm = { memberId, alarm: 'corrupt' as const, isAutomatic: false }
-      this.#replica.propose({ kind: 'alarm', action: 'activate', ...alarm }, () => {
-        if (memberId !== raft.id) return
-        raft.transferLeadership().catch((error: unknown) => {
-          log.warn('this leader has diverged from the majority and could not transfer leadership', {
-            error: messageOf(error),
-          })
-        })
-      })
+    for (const to of this.#peers().filter((id) => differing.includes(id))) {
+      this.#options.peerRequests.requestPeer(
+        { to, name: 'diverged', cells: [], timeoutMs: responseTimeoutMs },
+        (response) => {
+          if (!response) log.warn('a diverged member did not confirm its alarm', { member: to })
+        },
+      )
     }
+    for (const memberId of differing) this.#raiseAlarm(memberId)
   }
 
-  /** Computes the local hash, then requests each peer's hash at the same revision. */
-  #compare(done: (differing: readonly string[] | undefined) => void): void {
+  #raiseAlarm(memberId: string): void {
+    const { log } = this.#options
     const { raft } = this.#replica
-    const peers = this.#peers()
-    this.#options.hashes.hashKv(0, (own) => {
-      if (own instanceof Error || peers.length === 0) {
-        done([])
-        return
-      }
-      const found: ComparedHash[] = []
-      let left = peers.length
-      for (const id of peers) {
-        this.#requestPeerHash(id, own.hashRevision, (hash) => {
-          if (hash) found.push(hash)
-          left -= 1
-          if (left === 0) done(findDiverged({ id: raft.id, ...own }, found, peers.length + 1))
+    const alarm = { memberId, alarm: 'corrupt' as const, isAutomatic: false }
+    this.#replica.propose({ kind: 'alarm', action: 'activate', ...alarm }, (result) => {
+      if (result instanceof Error)
+        log.warn('cannot replicate a corrupt alarm', { member: memberId, error: result.message })
+      if (memberId !== raft.id) return
+      this.#replica.reportDiverged()
+      raft.transferLeadership().catch((error: unknown) => {
+        log.warn('this leader has diverged from the majority and could not transfer leadership', {
+          error: messageOf(error),
         })
-      }
+      })
     })
+  }
+
+  /** Requests each peer's digest at this member's applied index. */
+  #compare(done: (differing: readonly string[] | undefined) => void): void {
+    const { raft, machine } = this.#replica
+    const peers = this.#peers()
+    if (peers.length === 0) return done([])
+    const own = { id: raft.id, ...digestOf(machine.state) }
+    const request = {
+      name: 'hash-kv',
+      cells: [own.revision, machine.state.index],
+      timeoutMs: responseTimeoutMs,
+    }
+    const found: ComparedHash[] = []
+    let left = peers.length
+    for (const to of peers) {
+      this.#options.peerRequests.requestPeer({ ...request, to }, (cells) => {
+        const hash = cells && parseHash(to, cells)
+        if (hash) found.push(hash)
+        left -= 1
+        if (left === 0) done(findDiverged(own, found, peers.length + 1))
+      })
+    }
   }
 
   #peers(): readonly MemberId[] {
@@ -149,26 +180,34 @@ export class CorruptionCheck {
     return [...all].filter((id) => id !== this.#replica.raft.id)
   }
 
-  #requestPeerHash(id: MemberId, revision: number, done: (hash: ComparedHash | undefined) => void): void {
-    const request = { to: id, name: 'hash-kv', cells: [revision], timeoutMs: responseTimeoutMs }
-    this.#options.peerRequests.requestPeer(request, (cells) => done(cells && parseHash(id, cells)))
-  }
-
-  #handleRequest(cells: PeerCells, respond: (cells: PeerCells) => void, polls = 0): void {
-    const revision = typeof cells[0] === 'number' ? cells[0] : 0
-    this.#options.hashes.hashKv(revision, (result) => {
-      const isBehind = result instanceof StoreError && result.code === 'future-revision'
-      if (isBehind && polls < behindPollsMax) {
-        this.#options.clock.setTimer(behindPauseMs, () => this.#handleRequest(cells, respond, polls + 1))
-      } else {
-        respond(result instanceof Error ? [] : [result.hash, result.compactRevision])
-      }
-    })
+  /** Releases up to 0.6.0 neither send an index nor read one, and are compared at the revision. */
+  #handleRequest([revision, index]: PeerCells, respond: (cells: PeerCells) => void): void {
+    const { hashes, log } = this.#options
+    const fail = (error: Error): void => {
+      log.info("cannot compare this member's data with the leader's", {
+        revision,
+        index,
+        error: error.message,
+      })
+      respond([])
+    }
+    const answer = (): void => {
+      const digest = typeof index === 'number' && this.#replica.machine.digestAfter(index)
+      if (digest) return respond([digest.hash, digest.compactRevision, digest.revision])
+      hashes.hashKv(typeof revision === 'number' ? revision : 0, (result) =>
+        result instanceof Error ? fail(result) : respond([result.hash, result.compactRevision]),
+      )
+    }
+    this.#replica.atIndex(
+      typeof index === 'number' ? index : this.#replica.raft.status().lastIndex,
+      answer,
+      fail,
+    )
   }
 }
 
 /** Undefined when the member has no such hash. */
-function parseHash(id: string, [hash, compactRevision]: PeerCells): ComparedHash | undefined {
-  const isHash = typeof hash === 'number' && typeof compactRevision === 'number'
-  return isHash ? { id, hash, compactRevision } : undefined
+function parseHash(id: string, [hash, compactRevision, revision]: PeerCells): ComparedHash | undefined {
+  if (typeof hash !== 'number' || typeof compactRevision !== 'number') return undefined
+  return { id, hash, compactRevision, revision: typeof revision === 'number' ? revision : undefined }
 }

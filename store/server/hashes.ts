@@ -37,7 +37,10 @@ export class HashOperations {
     this.#replica.read(true, respond, () => {
       const { state } = this.#replica.machine
       const { revision, hash } = state.mvcc
-      return { revision, hash: crc32c(encodeMetadata(state, { withTables: true }), hash.at(revision)) }
+      return {
+        revision,
+        hash: crc32c(encodeMetadata(state, { withTables: true, withLineage: false }), hash.at(revision)),
+      }
     })
   }
 

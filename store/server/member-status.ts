@@ -1,13 +1,11 @@
 /** Builds a member's status report. */
 import { formatTime } from '../../platform/clock.ts'
 import { version } from '../../platform/version.ts'
-import type { RaftStatus } from '../../raft/raft-node.ts'
 import type { MemberStatus } from '../client/store-client.ts'
-import type { StoreMachine } from '../machine/state-machine.ts'
+import type { Replica } from './replica.ts'
 
 export interface StatusSource {
-  readonly machine: StoreMachine
-  readonly raft: { status(): RaftStatus }
+  readonly replica: Replica
   readonly name: string
   /** Zero or negative if there is no quota. */
   readonly quotaBytes: number
@@ -16,7 +14,8 @@ export interface StatusSource {
 /** Never report a size of zero, because clients divide by it. */
 const sizeBytesMin = 4_096
 
-export function memberStatus({ machine, raft, name, quotaBytes }: StatusSource): MemberStatus {
+export function memberStatus({ replica, name, quotaBytes }: StatusSource): MemberStatus {
+  const { machine, raft } = replica
   const status = raft.status()
   const { state, backend } = machine
   const { lastChange, confState } = status
@@ -38,7 +37,8 @@ export function memberStatus({ machine, raft, name, quotaBytes }: StatusSource):
     lastChange: lastChange === undefined ? 'none' : `${lastChange.role}: ${lastChange.reason}`,
     dbSizeInUseBytes: inUseBytes,
     quotaBytes: Math.max(quotaBytes, 0),
-    alarms: state.alarms.list().map(({ memberId, alarm }) => `${alarm} ${memberId}`),
+    alarms: replica.alarms().map(({ memberId, alarm }) => `${alarm} ${memberId}`),
+    ...(raft.fork && { forkIndex: raft.fork.index }),
     isLearner: confState.learners.includes(id) || confState.learnersNext.includes(id),
     level: state.level,
     changes: status.history.map(({ wallMs, term, role, reason, leaderId }) => {

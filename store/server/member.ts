@@ -149,7 +149,7 @@ async function serve(
   const leaderlessMs = 3 * (config.raftTuning?.electionTimeoutMs ?? defaultTuning.electionTimeoutMs)
   const etcd = createEtcdApi({ clock, service, clusterId, memberId: id, leaderlessMs })
   const removal = deferred<string>()
-  await raft.start(raftHandlers(service, removal.resolve))
+  await raft.start(raftHandlers(platform, service, removal.resolve))
   const gate = new StartupGate()
   const ports = await openPorts({ platform, config, service, server, etcd, gate, observer })
   const self = selfOf(config, { identity, client: ports.address })
@@ -196,11 +196,18 @@ async function serve(
 }
 
 function stallOf({ replica, fullDisk }: StoreService, { dataDir }: StoreMemberConfig): string | undefined {
+  const { raft } = replica
+  if (replica.alarms().some(({ alarm, memberId }) => alarm === 'corrupt' && memberId === raft.id))
+    return 'its data differs from that of other members'
+  const forked = [...raft.forkedPeers].filter((id) => !replica.hasLeader && id in raft.status().connectedMs)
+  if (forked.length > 0)
+    return `its history differs from that of ${forked.map((id) => replica.nameOf(id)).join(' and ')}, so they cannot elect a leader together`
   if (replica.raft.disk !== 'working') return `the disk of ${dataDir} does not respond`
   return fullDisk.isDispensable ? `the disk of ${dataDir} is full` : undefined
 }
 
 function raftHandlers(
+  { log }: Platform,
   { replica, peerRequests }: StoreService,
   onRemoved: (how: string) => void,
 ): RaftHandlers {
@@ -210,6 +217,13 @@ function raftHandlers(
     // A follower's lease clock only advances with entries, so a lease stamped by it could expire immediately.
     onForwarded: (data) => withLeaseClock(data, replica.leaseClock.nowMs()),
     onRemoved,
+    onForked: ({ index, leaderId }) =>
+      log.error(
+        `this member has stopped serving: its history differs from that of the leader ${replica.nameOf(leaderId)} from entry ${index} on, ` +
+          'probably because a member was put back from an older copy. Its data is kept, and may be the only copy of acknowledged writes. ' +
+          'To keep the other history, replace this member. To keep this one, stop all members and start this one with --force-new-cluster. ' +
+          'Then restart all clients that cache data. In a cluster of `skedia up`, follow `skedia status` instead',
+      ),
   }
 }
 

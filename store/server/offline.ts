@@ -24,9 +24,15 @@ export interface LogEnd {
 const chunkBytes = 1024 * 1024
 const pollMs = 10
 
-/** @throws DataDirectoryError, BackendError or WalError */
+/** @throws DataDirectoryError, BackendError, WalError, or StoreError for a forked member */
 export function readLogEnd(platform: Platform, config: OfflineMember, signal?: AbortSignal): Promise<LogEnd> {
   return withMember(platform, config, signal, async ({ inspect }) => {
+    const { fork } = inspect.raft
+    if (fork)
+      throw new StoreError(
+        'corrupt',
+        `the history of ${config.name} differs from the cluster's from entry ${fork.index} on`,
+      )
     const { lastIndex, tailTerms } = inspect.raft.activity()
     return { lastIndex, lastTerm: tailTerms.at(-1) ?? inspect.machine.state.term }
   })

@@ -2,6 +2,8 @@
  * Named requests between members that bypass the log. They are msgpack lists sent over Raft's connections
  * (`RaftNode.requestPeer`), so they need no extra connection, identity or address.
  */
+import { messageOf } from '../../platform/assert.ts'
+import type { Log } from '../../platform/log.ts'
 import type { RaftNode } from '../../raft/raft-node.ts'
 import type { MemberId } from '../../raft/types.ts'
 import { packCells, unpackCells } from '../cells.ts'
@@ -16,9 +18,11 @@ const failed: PeerCells = ['failed']
 
 export class PeerRequests {
   readonly #raft: Pick<RaftNode, 'requestPeer'>
+  readonly #log: Log
   readonly #handlers = new Map<string, PeerHandler>()
 
-  constructor(raft: Pick<RaftNode, 'requestPeer'>) {
+  constructor(raft: Pick<RaftNode, 'requestPeer'>, log: Log) {
+    this.#log = log
     this.#raft = raft
   }
 
@@ -38,7 +42,7 @@ export class PeerRequests {
   ): void {
     const { to, name, cells, timeoutMs } = request
     this.#raft.requestPeer({ to, data: packCells([name, ...cells]), timeoutMs }, (data) => {
-      const response = data === undefined ? undefined : unpacked(data)
+      const response = data === undefined ? undefined : unpacked(data, this.#log)
       done(response?.[0] === 'ok' ? response.slice(1) : undefined)
     })
   }
@@ -46,17 +50,18 @@ export class PeerRequests {
   /** Dispatches a request from another member. */
   dispatch(data: Uint8Array, send: (data: Uint8Array) => void): void {
     const respond = (cells: PeerCells): void => send(packCells(cells))
-    const [name, ...cells] = unpacked(data) ?? []
+    const [name, ...cells] = unpacked(data, this.#log) ?? []
     const handler = typeof name === 'string' ? this.#handlers.get(name) : undefined
     if (handler) handler(cells, (result) => respond(['ok', ...result]))
     else respond(failed)
   }
 }
 
-function unpacked(data: Uint8Array): PeerCells | undefined {
+function unpacked(data: Uint8Array, log: Log): PeerCells | undefined {
   try {
     return unpackCells(data, 'a peer request')
-  } catch {
+  } catch (error) {
+    log.warn('cannot read a request or response from a peer', { error: messageOf(error) })
     return undefined
   }
 }

@@ -10,7 +10,7 @@ import type { Platform } from '../../platform/platform.ts'
 import { stretchMs } from '../../platform/slowdown.ts'
 import type { ChangeRefusal, ConfChange } from '../../raft/conf-change.ts'
 import type { RaftNode } from '../../raft/raft-node.ts'
-import { anyMember } from '../alarm/alarm-table.ts'
+import { type Alarm, anyMember } from '../alarm/alarm-table.ts'
 import { StoreError } from '../client/store-client.ts'
 import { BackendError } from '../errors.ts'
 import type { EntryOutcome } from '../machine/apply.ts'
@@ -47,6 +47,8 @@ export class Replica {
   /** The endpoints last reported to listeners. */
   #endpoints: readonly MemberEndpoint[]
   #lastProposalMs = 0
+  /** Set from a leader's direct report until its alarm arrives through the log, which may be never. */
+  #isReportedDiverged = false
   #isClosed = false
 
   constructor(
@@ -157,7 +159,7 @@ export class Replica {
 
   /** Responds with the result of `read`. The read is linearizable unless `isSerializable` is set. */
   read<T>(isSerializable: boolean, respond: Responder<T>, read: () => T): void {
-    const run = () => respond(this.guard(read))
+    const run = () => respond(this.guardRead(read))
     sometimes(
       'store: a local read waits for the replay',
       isSerializable && this.machine.state.index < this.machine.appliedBeforeRestart,
@@ -169,7 +171,7 @@ export class Replica {
 
   /** Continues an earlier `read` in a later turn of the event loop. */
   continueRead<T>(respond: Responder<T>, read: () => T): void {
-    this.#reads.later({ run: () => respond(this.guard(read)), fail: respond })
+    this.#reads.later({ run: () => respond(this.guardRead(read)), fail: respond })
   }
 
   /** Calls `run` once the entry at `index` has been applied here, or `fail` at the deadline. */
@@ -183,6 +185,16 @@ export class Replica {
     const onConfirmed = () =>
       this.#platform.clock.setTimer(0, () => (this.isLeader && !this.#isClosed ? confirmed() : undefined))
     this.#reads.linearizable(this.#platform.clock.monotonicMs(), onConfirmed, () => {})
+  }
+
+  /** Like `guard`, for code that reads the key space. */
+  guardRead<T>(read: () => T): T | StoreError {
+    // The next page of a large read may be due after the backend has closed.
+    if (this.#isClosed) return new StoreError('closed', 'the member is closing')
+    return this.guard(() => {
+      this.machine.assertConsistent()
+      return read()
+    })
   }
 
   /** Returns the result of `run`, or the StoreError that it throws. Any other error halts the member. */
@@ -230,6 +242,31 @@ export class Replica {
 
   /** Whether a `corrupt` alarm applies to this member. */
   get isCorrupt(): boolean {
+    return this.hasLocalAlarm || this.#hasReplicatedAlarm
+  }
+
+  /** Whether this member has learned outside of the log that its data differs from its peers'. */
+  get hasLocalAlarm(): boolean {
+    return this.#isReportedDiverged || this.raft.fork !== undefined
+  }
+
+  reportDiverged(): void {
+    this.#isReportedDiverged = !this.#hasReplicatedAlarm
+  }
+
+  /** The replicated alarms, and the local one. */
+  alarms(): readonly Alarm[] {
+    const alarms = this.machine.state.alarms.list()
+    if (!this.hasLocalAlarm || this.machine.state.alarms.of(this.raft.id, 'corrupt')) return alarms
+    return [{ memberId: this.raft.id, alarm: 'corrupt', isAutomatic: false }, ...alarms]
+  }
+
+  /** A member's published name, or else its id. */
+  nameOf(id: string): string {
+    return this.machine.state.members.get(id)?.name || id
+  }
+
+  get #hasReplicatedAlarm(): boolean {
     const { alarms } = this.machine.state
     return alarms.size > 0 && [this.raft.id, anyMember].some((id) => alarms.of(id, 'corrupt') !== undefined)
   }
@@ -240,7 +277,9 @@ export class Replica {
     respond(
       new StoreError(
         'corrupt',
-        'this member is not serving because a corrupt alarm reports that its data differs from its peers; replace it, or disarm the alarm',
+        this.raft.fork
+          ? `this member is not serving because its history differs from its leader's from entry ${this.raft.fork.index} on; its log says what to do`
+          : 'this member is not serving because a corrupt alarm reports that its data differs from its peers; replace it, or disarm the alarm',
       ),
     )
     return false
@@ -292,6 +331,7 @@ export class Replica {
   }
 
   #advanced(): void {
+    this.#isReportedDiverged &&= !this.#hasReplicatedAlarm
     this.#reads.applied()
     if (this.#endpoints === this.endpoints()) return
     this.#endpoints = this.endpoints()

@@ -71,7 +71,7 @@ export function createService(
   const { clock, log, random } = platform
   const limits = limitsOf(config)
   const replica = new Replica(platform, { machine, raft, limits })
-  const peerRequests = new PeerRequests(raft)
+  const peerRequests = new PeerRequests(raft, log)
   const fullDisk = new FullDisk(log, replica, peerRequests)
   const space = new Space(machine, limits, config.name, fullDisk)
   const alarms = new AlarmOperations(replica, space)
@@ -87,7 +87,7 @@ export function createService(
     watches: new Watches(replica, {
       clock,
       progressEveryMs: config.progressEveryMs ?? 5_000,
-      leaderlessMs: config.leaderlessMs ?? 2_000,
+      leaderlessMs: 2_000,
     }),
     leases: new LeaseOperations(replica, {
       clock: exactClock(clock),
@@ -117,7 +117,7 @@ export function createService(
     corruption: new CorruptionCheck(replica, { clock, log, hashes, peerRequests }),
     operationsFor: (caller) =>
       service.auth.isEnabled ? authorizedOperations(service, replica, caller) : service,
-    status: () => memberStatus({ machine, raft, name: config.name, quotaBytes: limits.quotaBytes }),
+    status: () => memberStatus({ replica, name: config.name, quotaBytes: limits.quotaBytes }),
     close: () => {
       for (const part of [replica, service.compaction, service.snapshots, service.watches, service.leases])
         part.close()

@@ -91,8 +91,9 @@ export class Watches {
   #pump(): void {
     const { clock } = this.#options
     this.#pumpTimer = undefined
+    if (!this.#replica.mayServe((error) => this.hub.endAll(error))) return
     const endMs = clock.monotonicMs() + pumpTurnMs
-    const result = this.#replica.guard(() => this.hub.pump(() => clock.monotonicMs() >= endMs))
+    const result = this.#replica.guardRead(() => this.hub.pump(() => clock.monotonicMs() >= endMs))
     if (result instanceof StoreError) this.hub.endAll(result)
     if (this.hub.behindCount > 0) this.#pumpAfter(this.hub.canPump ? 0 : pumpRetryMs)
   }

@@ -39,6 +39,7 @@ const slowTests = new Set([
   'library/time-skip.test.ts',
   'store/client/etcd/etcd-client.test.ts',
   'store/crash-install.test.ts',
+  'store/fork.test.ts',
   'store/server/membership-faults.test.ts',
 ])
 /** The real cluster of `npm test`. */

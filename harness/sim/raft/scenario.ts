@@ -17,7 +17,7 @@ export const raftEndings = {
 
 export interface RaftSettings {
   readonly members: number
-  readonly core: Required<CoreOptions>
+  readonly core: Required<Omit<CoreOptions, 'incarnation'>>
   readonly heldLogBytes: number
   readonly snapshotEntries: number
   readonly syncUs: number

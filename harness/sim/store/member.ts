@@ -155,6 +155,12 @@ export class SimMember {
         'durability',
         `${name} removed its WAL up to entry ${this.#wal.releasedIndex}, and its state is durable only up to ${checkpointIndex}`,
       )
+    const { raft, service } = member.inspect
+    if (service.replica.isCorrupt || raft.forkedPeers.size > 0)
+      this.#simulation.violate(
+        'no false alarm',
+        `${name} reports a fork or diverged data, although no disk was reverted`,
+      )
     if (!this.slot.isAlive) return step
     const hasApplied = this.#isApplying || after.appliedIndex !== before?.appliedIndex
     this.#isApplying = member.inspect.machine.isApplying

@@ -94,6 +94,16 @@ export class MemoryBackendHost implements BackendHost {
     this.#databases.clear()
   }
 
+  /** Copies all databases. Returns a function that puts the copy back, while none is open. */
+  saveCopy(): () => void {
+    const saved = structuredClone(this.#databases)
+    return () => {
+      this.wipe()
+      for (const [name, database] of structuredClone(saved))
+        this.#databases.set(name, { ...database, isOpen: false })
+    }
+  }
+
   /** While the disk is full, checkpoints fail and batches do not become durable. */
   setFull(isFull: boolean): void {
     this.#isFull = isFull

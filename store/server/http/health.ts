@@ -86,7 +86,7 @@ function report(results: readonly CheckResult[], isVerbose: boolean): HttpRespon
 }
 
 function alarmCheck(service: StoreService, type: Exclude<AlarmType, 'none'>): string | undefined {
-  const isRaised = service.replica.machine.state.alarms.list(type).length > 0
+  const isRaised = service.replica.alarms().some(({ alarm }) => alarm === type)
   return isRaised ? `alarm activated: ${type.toUpperCase()}` : undefined
 }
 
@@ -101,9 +101,7 @@ function readCheck(service: StoreService, serializable: boolean): Promise<string
 async function health(service: StoreService, query: URLSearchParams): Promise<string | undefined> {
   const excluded = query.getAll('exclude')
   const serializable = query.get('serializable') === 'true'
-  const alarm = service.replica.machine.state.alarms
-    .list()
-    .find((one) => !excluded.includes(one.alarm.toUpperCase()))
+  const alarm = service.replica.alarms().find((one) => !excluded.includes(one.alarm.toUpperCase()))
   if (alarm !== undefined) return `ALARM ${alarm.alarm.toUpperCase()}`
   if (!serializable && service.replica.leaderHint().leaderId === undefined) return 'RAFT NO LEADER'
   const failure = await readCheck(service, serializable)

@@ -1,0 +1,200 @@
+/**
+ * Keeps the messages of a forked history (`../lineage.ts`) away from the core, whose rules assume that
+ * committed entries always match.
+ *
+ * A member announces its history ahead of each vote request, and a leader does so once per term and
+ * connection. Until a leader's announcement has passed, its appends, heartbeats and snapshots are dropped.
+ *
+ *   the sender                                                     this member
+ *   is a candidate with a forked history                           ignores it, so a minority cannot win
+ *   leads, and lacks an entry that is committed here               ignores it, as it may just be deposed
+ *   leads a forked history, and this member has another leader     ignores it
+ *   leads a forked history, and has committed in its term          halts for good, and keeps its data
+ *
+ * A member halts only on proof, so no crash, delay or partition can cause a false alarm.
+ */
+import { sometimes } from '../../platform/coverage.ts'
+import type { Log } from '../../platform/log.ts'
+import { extendLineage, findFork, firstDifference, type History, lineageFrom } from '../lineage.ts'
+import type { AppendRequest, DriverMessage, HistoryAnnouncement, Message, WireMessage } from '../message.ts'
+import type { Fork } from '../raft-node.ts'
+import type { RawNode } from '../raw-node.ts'
+import type { StateMachine } from '../state-machine.ts'
+import { type LogIndex, type MemberId, type Term, toLogIndex } from '../types.ts'
+
+/** The protocol level from which members announce their histories. */
+const historyLevel = 3
+
+interface ForkGuardOptions {
+  readonly log: Log
+  readonly core: Pick<RawNode, 'id' | 'status' | 'hasRecentLeader'>
+  readonly stateMachine: Pick<StateMachine, 'applied' | 'lineage' | 'appliedBeforeRestart'>
+  /** The highest protocol level that both this member and the peer support. */
+  readonly levelWith: (peer: MemberId) => number
+  readonly isRemoved: (peer: MemberId) => boolean
+  readonly send: (message: WireMessage) => void
+  readonly onFork: (fork: Fork) => void
+}
+
+export class ForkGuard {
+  /** The peers whose latest announcement proved a fork. */
+  readonly forkedPeers = new Set<MemberId>()
+  readonly #options: ForkGuardOptions
+  /** The commit index in the WAL lags, and the state machine may know of a later one. */
+  readonly #committedBeforeRestart: number
+  /** The term in which each peer was last sent this leader's history. */
+  readonly #announced = new Map<MemberId, Term>()
+  /** The latest term in which each peer may be followed. */
+  readonly #verified = new Map<MemberId, Term>()
+  /** The term in which a peer claimed entries that this leader does not have. */
+  readonly #distrusted = new Map<MemberId, Term>()
+  readonly #logged = new Map<MemberId, string>()
+
+  constructor(options: ForkGuardOptions) {
+    this.#options = options
+    const { appliedBeforeRestart } = options.stateMachine
+    const { lastIndex } = options.core.status().log
+    this.#committedBeforeRestart = appliedBeforeRestart <= lastIndex ? appliedBeforeRestart : 0
+  }
+
+  /** Returns the frame for a connected peer: `messages`, preceded by an announcement if one is due. */
+  withHistory(to: MemberId, messages: readonly WireMessage[]): readonly WireMessage[] {
+    const announced = this.#announced.get(to)
+    const isDue = messages.some(
+      ({ type, term }) =>
+        type === 'vote' || ((type === 'append' || type === 'heartbeat') && term !== announced),
+    )
+    return isDue && this.#announces(to) ? [this.#announce(to), ...messages] : messages
+  }
+
+  /** Call when messages to the peer may have been lost. It may have restarted. */
+  lost(peer: MemberId): void {
+    this.#announced.delete(peer)
+  }
+
+  mayFollow(leader: MemberId, term: Term): boolean {
+    return this.#verified.get(leader) === term || !this.#announces(leader)
+  }
+
+  /** Delivers the messages of a frame, up to the first that must be dropped. */
+  receive(frame: readonly WireMessage[], deliver: (message: Message | DriverMessage) => void): void {
+    for (const message of frame) {
+      if (!this.#admits(message)) return
+      if (message.type !== 'history' && message.type !== 'history-request') deliver(message)
+    }
+  }
+
+  #admits(message: WireMessage): boolean {
+    const { core, send } = this.#options
+    const { from, term } = message
+    switch (message.type) {
+      case 'history':
+        return this.#admitsHistory(message)
+      case 'history-request':
+        // The next heartbeat carries the announcement, which limits the rate for a peer that rejects it.
+        this.lost(from)
+        return true
+      case 'append':
+      case 'heartbeat':
+        if (!this.#announces(from)) return message.type === 'heartbeat' || this.#admitsOlderRelease(message)
+        if (this.mayFollow(from, term)) return true
+        sometimes('raft: a member asks for the history of a leader')
+        send({ type: 'history-request', from: core.id, to: from, term })
+        return false
+      case 'append-accepted':
+        return this.#admitsClaim(message, message.matchIndex)
+      case 'heartbeat-response':
+        return this.#admitsClaim(message, message.commitIndex)
+      case 'read-index':
+        return this.#distrusted.get(from) !== term
+      default:
+        return true
+    }
+  }
+
+  #admitsHistory(theirs: HistoryAnnouncement): boolean {
+    const { from, term, isLeader, lineage, commitIndex } = theirs
+    const own = this.#history()
+    const index = findFork(own, theirs)
+    if (index !== undefined) {
+      this.forkedPeers.add(from)
+      this.#verified.delete(from)
+      const hasCommittedInTerm = commitIndex >= (lineage.at(-1)?.index ?? 0)
+      if (isLeader && hasCommittedInTerm) this.#halt({ index, leaderId: from })
+      return this.#ignore(from, `its history differs from this member's from entry ${index} on`)
+    }
+    this.forkedPeers.delete(from)
+    if (!isLeader) return true
+    const missing = firstDifference(own.lineage, lineage, own.commitIndex)
+    // The core takes nothing from the leader of an earlier term, and tells it to step down.
+    if (missing !== undefined && term >= this.#options.core.status().term)
+      return this.#ignore(from, `it leads without the committed entry ${missing}`)
+    if (term > (this.#verified.get(from) ?? 0)) this.#verified.set(from, term)
+    return true
+  }
+
+  /** Such a leader announces nothing, but its appends show the terms of some committed entries. */
+  #admitsOlderRelease({ from, prevIndex, prevTerm, entries, commitIndex }: AppendRequest): boolean {
+    if (prevIndex > this.#options.core.status().log.commitIndex) return true
+    const index = findFork(this.#history(), {
+      lineage: entries.reduce(extendLineage, lineageFrom({ index: prevIndex, term: prevTerm })),
+      commitIndex: toLogIndex(Math.min(commitIndex, prevIndex + entries.length)),
+    })
+    if (index === undefined) return true
+    this.#halt({ index, leaderId: from })
+    return this.#ignore(from, `its entry ${index} differs from this member's`)
+  }
+
+  /**
+   * A peer with entries beyond its leader's log is no copy of that log. It is a forked member of an older
+   * release, or this leader was reverted together with its memory and must lose its quorum.
+   */
+  #admitsClaim({ from, term }: Message, index: LogIndex): boolean {
+    const own = this.#options.core.status()
+    if (own.role.kind !== 'leader' || own.term !== term) return true
+    if (index <= own.log.lastIndex) return this.#distrusted.get(from) !== term
+    this.#distrusted.set(from, term)
+    return this.#ignore(from, `it has entry ${index}, which is beyond this leader's log`)
+  }
+
+  #halt(fork: Fork): void {
+    const { core, isRemoved, onFork } = this.#options
+    const { leaderId, log } = core.status()
+    if (core.hasRecentLeader && leaderId !== fork.leaderId) return
+    // `--force-new-cluster` forks on purpose, and its removal of the others may not be applied yet.
+    if (isRemoved(fork.leaderId) || log.hasUnappliedConfChange()) return
+    onFork(fork)
+  }
+
+  #ignore(peer: MemberId, reason: string): false {
+    if (this.#logged.get(peer) !== reason) this.#options.log.warn('ignoring a raft peer', { peer, reason })
+    this.#logged.set(peer, reason)
+    return false
+  }
+
+  #announces(peer: MemberId): boolean {
+    return this.#options.levelWith(peer) >= historyLevel
+  }
+
+  #announce(to: MemberId): HistoryAnnouncement {
+    const { core } = this.#options
+    const { term, role } = core.status()
+    const isLeader = role.kind === 'leader'
+    if (isLeader) this.#announced.set(to, term)
+    return { type: 'history', from: core.id, to, term, isLeader, ...this.#history() }
+  }
+
+  #history(): History {
+    const { core, stateMachine } = this.#options
+    const { log } = core.status()
+    const applied = stateMachine.applied()
+    let lineage = stateMachine.lineage()
+    // At the end of a snapshot install, the state machine is replaced before the log.
+    if (!log.matches(applied)) return { lineage, commitIndex: applied.index }
+    for (let index = applied.index + 1; index <= log.lastIndex; index += 1) {
+      if (log.termAt(toLogIndex(index)) !== lineage.at(-1)?.term)
+        lineage = log.slice(toLogIndex(index), 1).slice(0, 1).reduce(extendLineage, lineage)
+    }
+    return { lineage, commitIndex: toLogIndex(Math.max(log.commitIndex, this.#committedBeforeRestart)) }
+  }
+}

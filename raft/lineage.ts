@@ -1,0 +1,81 @@
+/**
+ * A log's lineage records which leader wrote each part of it, and outlives the log's compaction.
+ *
+ * Raft assumes that a member never forgets what it has synced. One that is put back from an older copy can
+ * elect a leader that lacks committed entries, or a second leader for a term. The history then *forks*, and
+ * index and term no longer identify an entry. A leader therefore puts a random number, the incarnation of its
+ * process, into its first entry. A leader only appends, so logs with the same epoch at an index are equal up
+ * to that index.
+ *
+ *   index   1      40          75
+ *   m1      │ 1/a7 │ 2/c3 ─────────────▶      term/incarnation
+ *   m2      │ 1/a7 │ 2/9e      │ 3/9e ─▶      forked at entry 40, although the terms are equal there
+ *
+ * Kafka's leader epochs and PostgreSQL's timeline histories serve a similar purpose.
+ */
+import type { Random } from '../platform/random.ts'
+import type { Entry, LogIndex, LogPosition } from './types.ts'
+import { toLogIndex } from './types.ts'
+
+/** The entries of one leader, from `index` until the next epoch. */
+export interface Epoch extends LogPosition {
+  /** Zero if it is unknown, as for the leaders of releases up to 0.6.0. */
+  readonly incarnation: number
+}
+
+/** In log order. Nothing is known about entries before the first epoch. */
+export type Lineage = readonly Epoch[]
+
+export interface History {
+  /** Of the whole log, including uncommitted entries. */
+  readonly lineage: Lineage
+  readonly commitIndex: LogIndex
+}
+
+/** A member that has missed more leaders than this cannot be compared. */
+const epochsMax = 1000
+const incarnationBytes = 4
+
+/** Returns the first index at which the histories are proven to differ. Raft's own rules never cause that. */
+export function findFork(one: History, other: History): LogIndex | undefined {
+  const committed = firstDifference(one.lineage, other.lineage, Math.min(one.commitIndex, other.commitIndex))
+  if (committed !== undefined) return committed
+  // Two leaders of one term defeat the consistency check of appends, even for uncommitted entries.
+  const byTerm = new Map(other.lineage.map((epoch) => [epoch.term, epoch]))
+  return one.lineage.find((epoch) => differ(epoch, byTerm.get(epoch.term)))?.index
+}
+
+/** Returns the first index up to `lastIndex` that the lineages attribute to different leaders. */
+export function firstDifference(one: Lineage, other: Lineage, lastIndex: number): LogIndex | undefined {
+  const differsAt = (index: number): boolean => differ(epochAt(one, index), epochAt(other, index))
+  if (!differsAt(lastIndex)) return undefined
+  return toLogIndex(Math.min(...[...one, ...other].map(({ index }) => index).filter(differsAt)))
+}
+
+function epochAt(lineage: Lineage, index: number): Epoch | undefined {
+  return lineage.findLast((epoch) => epoch.index <= index)
+}
+
+function differ(one: Epoch | undefined, other: Epoch | undefined): boolean {
+  if (!one || !other) return false
+  if (one.term !== other.term) return true
+  return one.incarnation !== 0 && other.incarnation !== 0 && one.incarnation !== other.incarnation
+}
+
+/** Returns the lineage after the log's next entry. It is the same object unless the entry begins a term. */
+export function extendLineage(lineage: Lineage, { index, term, kind, data }: Entry): Lineage {
+  if (lineage.at(-1)?.term === term) return lineage
+  const hasIncarnation = kind === 'empty' && data.length === incarnationBytes
+  const incarnation = hasIncarnation ? data.reduce((sum, byte) => sum * 256 + byte, 0) : 0
+  return [...lineage.slice(1 - epochsMax), { index, term, incarnation }]
+}
+
+/** The lineage of a log of which only one position is known. */
+export function lineageFrom({ index, term }: LogPosition): Lineage {
+  return index === 0 ? [] : [{ index, term, incarnation: 0 }]
+}
+
+/** Returns the data for the first entry of each term that this process leads. */
+export function drawIncarnation(random: Random): Uint8Array {
+  return Uint8Array.from({ length: incarnationBytes }, () => random.int(256))
+}
