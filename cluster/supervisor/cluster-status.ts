@@ -10,7 +10,7 @@ import { machineOf } from '../definition/machine-list.ts'
 import { nameFlag, withClusterFlag } from '../messages/hints.ts'
 import type { Problem } from '../../component/problem.ts'
 import { isStalled, isWorking, type MemberDetail, memberStatusOf, type Observation } from './observation.ts'
-import { lossOf, votersAmong } from './quorum-diagnosis.ts'
+import { isForked, lossOf, votersAmong } from './quorum-diagnosis.ts'
 import type { MachineRow } from './remote-machines.ts'
 import { findProblems } from './status-problems.ts'
 import type { ProcessView } from '../host/supervised-process.ts'
@@ -18,7 +18,7 @@ import type { ProcessView } from '../host/supervised-process.ts'
 export interface MemberRow {
   readonly name: string
   readonly pid: number | null
-  /** `leader`, `follower`, `candidate`, `learner`; `down`, `paused` or `silent` if it does not respond. */
+  /** `leader`, `follower`, `candidate`, `learner`, `forked`; otherwise `down`, `paused` or `silent`. */
   readonly role: string
   readonly term: number | null
   readonly commitIndex: number | null
@@ -223,13 +223,15 @@ function memberRow(one: Observation, leader: MemberDetail | undefined, nowMs: nu
   return {
     name: one.view.name,
     pid: one.view.pid ?? null,
-    role: status?.isLearner
-      ? 'learner'
-      : (status?.role ?? (one.isUnreachable ? 'unreachable' : silentRole(one.view))),
+    role: isForked(one)
+      ? 'forked'
+      : status?.isLearner
+        ? 'learner'
+        : (status?.role ?? (one.isUnreachable ? 'unreachable' : silentRole(one.view))),
     term: status?.term ?? null,
     commitIndex: status?.commitIndex ?? null,
     appliedIndex: status?.appliedIndex ?? null,
-    lag: status && leader ? Math.max(0, leader.commitIndex - status.appliedIndex) : null,
+    lag: status && leader && !isForked(one) ? Math.max(0, leader.commitIndex - status.appliedIndex) : null,
     fsyncP99Ms: status?.fsyncP99Ms ?? null,
     upMs: upMs(one.view, nowMs),
     healthy: follows(one, leader),

@@ -20,13 +20,14 @@ export interface QuorumDiagnosis {
 export function diagnoseQuorum(members: readonly Observation[]): QuorumDiagnosis {
   const voters = votersAmong(members)
   const majority = Math.floor(voters.length / 2) + 1
-  const up = members.filter((one) => memberStatusOf(one) && !one.isCut)
+  const up = members.filter((one) => memberStatusOf(one) && !one.isCut && !isForked(one))
   const responding = up.filter(({ view }) => voters.includes(view.name)).length
   // A member that is yet to join has no data, and needs a quorum to get any.
   const canHelp = (one: Observation) =>
-    !lossOf(one) && (one.hasData !== false || voters.includes(one.view.name))
+    !lossOf(one) && !isForked(one) && (one.hasData !== false || voters.includes(one.view.name))
   const missing = members.filter((one) => !up.includes(one) && canHelp(one))
-  const hasData = up.some((one) => (memberStatusOf(one)?.activity?.lastIndex ?? 1) > 0)
+  const hasData =
+    members.some(isForked) || up.some((one) => (memberStatusOf(one)?.activity?.lastIndex ?? 1) > 0)
   // Reports from other machines are a moment old, but a voter soon forgets a leader that has no quorum.
   const hasLeader = up.some((one) => memberStatusOf(one)?.leaderId && !memberStatusOf(one)?.isLearner)
   const verdict =
@@ -58,6 +59,17 @@ export function lossOf(one: Observation): 'wiped' | 'removed' | 'corrupt' | unde
   return /damaged|corrupt|checksum|identity/i.test(cause) && !/ENOSPC|EDQUOT|EACCES|EROFS/.test(cause)
     ? 'corrupt'
     : undefined
+}
+
+/** Whether it has halted because its history differs from a leader's. It responds, but never votes again. */
+export function isForked(one: Observation): boolean {
+  return memberStatusOf(one)?.forkIndex !== undefined
+}
+
+/** Whether its data is known to differ from that of other members, through a fork or otherwise. */
+export function isDiverged(one: Observation): boolean {
+  const status = memberStatusOf(one)
+  return status?.alarms?.includes(`corrupt ${status.id}`) ?? false
 }
 
 /** Whether the user stopped, paused or partitioned it. Errors in its log are then out of date. */

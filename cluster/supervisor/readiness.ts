@@ -14,6 +14,7 @@ import { etcdReadyText } from '../store/etcd-engine.ts'
 import { fetchText } from '../../platform/http-text.ts'
 import { memberStatusOf, type Observation } from './observation.ts'
 import { failuresMax } from '../host/supervised-process.ts'
+import { isDiverged } from './quorum-diagnosis.ts'
 import type { Supervisor } from './supervisor.ts'
 import { nodeNameOf } from '../definition/node-identity.ts'
 
@@ -261,7 +262,7 @@ function field(value: unknown, name: string): unknown {
 }
 
 function isGivenUp(one: Observation): boolean {
-  return !one.health?.ready && one.view.failuresInRow >= failuresMax
+  return isDiverged(one) || (!one.health?.ready && one.view.failuresInRow >= failuresMax)
 }
 
 function givenUp(all: readonly Observation[]): readonly string[] {

@@ -2,8 +2,9 @@
 import type { Fix } from '../../component/cli-error.ts'
 import type { ActiveImpairment } from '../../faults/impairments/impairment.ts'
 import type { Problem } from '../../component/problem.ts'
+import { forkProblem } from './fork-problem.ts'
 import { isStalled, isWorking, memberStatusOf, type Observation } from './observation.ts'
-import { diagnoseQuorum, isHeldDown, lossOf } from './quorum-diagnosis.ts'
+import { diagnoseQuorum, isDiverged, isForked, isHeldDown, lossOf } from './quorum-diagnosis.ts'
 
 interface Evidence {
   readonly observations: readonly Observation[]
@@ -31,7 +32,9 @@ export function findProblems(evidence: Evidence): readonly Problem[] {
   const { observations } = evidence
   return [
     ...quorumProblems(evidence),
-    ...observations.flatMap(alarmProblems),
+    ...observations.flatMap((one) =>
+      isForked(one) ? forkProblem(one, observations, evidence.addressOf) : alarmProblems(one),
+    ),
     // Without a quorum, missing leaders and unready processes are only consequences.
     ...(evidence.quorum ? controlPlaneProblems(observations) : []),
     ...observations.flatMap((one) => reportedProblems(one, evidence.quorum)),
@@ -45,11 +48,10 @@ export function findProblems(evidence: Evidence): readonly Problem[] {
   ]
 }
 
-function reportedProblems(
-  { health, isCut, view: { name, kind } }: Observation,
-  hasQuorum: boolean,
-): readonly Problem[] {
-  const hasKnownCause = isCut || (!hasQuorum && kind !== 'store')
+function reportedProblems(one: Observation, hasQuorum: boolean): readonly Problem[] {
+  const { health, isCut } = one
+  const { name, kind } = one.view
+  const hasKnownCause = isCut || isDiverged(one) || (!hasQuorum && kind !== 'store')
   return (health?.problems ?? [])
     .filter(({ code }) => code !== 'process-stalled' || !hasKnownCause)
     .map((problem) =>
@@ -98,6 +100,7 @@ function quorumProblems(evidence: Evidence): readonly Problem[] {
       return problem(text, ...missing.map(fixOf))
     }
     case 'lost':
+      if (stores.some(isForked)) return problem('and the history has forked')
       return problem('and the others have lost their data', { command: 'skedia recover' })
     case 'empty':
       return problem(
@@ -121,7 +124,7 @@ function isSlow(one: Observation): boolean {
 function alarmProblems(one: Observation): readonly Problem[] {
   const status = memberStatusOf(one)
   const { name } = one.view
-  if (status?.alarms?.includes(`corrupt ${status.id}`))
+  if (isDiverged(one))
     return [
       {
         code: 'member-corrupt',
@@ -193,6 +196,8 @@ function memberProblem(
     })
   // Its machine is reported instead.
   if (one.isUnreachable || isSlow(one)) return undefined
+  // Its alarm is reported instead.
+  if (isDiverged(one)) return undefined
   const { text, fix } = stateOf(one)
   const loss = lossOf(one)
   // A replacement needs a quorum, whose absence has its own advice.

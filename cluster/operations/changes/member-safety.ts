@@ -38,6 +38,11 @@ export function refusalOf(status: StoreState, change: MemberChange, name: string
     return refusal('the store is an external etcd', [{ command: 'etcdctl member --help' }])
   const others = status.members.filter((row) => row.name !== name)
   const target = status.members.find((row) => row.name === name)
+  if (target?.role === 'forked')
+    return refusal(
+      'its history has forked: it may have the only copy of acknowledged writes, and watchers may have cached them',
+      [{ command: 'skedia status', why: 'shows how to keep either history' }],
+    )
   if (!status.quorum)
     return refusal(
       'the store has no quorum',

@@ -11,7 +11,7 @@ import { hasMemberData, newAsidePath } from '../../store/member-data.ts'
 import { byNewestLog, foundedMembership } from '../../store/store-members.ts'
 import { newToken } from '../../directory/control-file.ts'
 import { type MemberDetail, memberStatusOf, type Observation } from '../../supervisor/observation.ts'
-import { diagnoseQuorum } from '../../supervisor/quorum-diagnosis.ts'
+import { diagnoseQuorum, isDiverged, isForked } from '../../supervisor/quorum-diagnosis.ts'
 import { planReady } from '../changes/change-step.ts'
 import type { Rebuild } from '../../directory/intent.ts'
 import { newEntry } from '../../directory/journal.ts'
@@ -37,6 +37,11 @@ export async function planRecovery(managed: ManagedCluster): Promise<RecoveryPla
   const status = await supervisor.status(observations)
   if (status.store === 'etcd')
     throw refusal('it is an external etcd', { command: 'etcdutl snapshot restore --help' })
+  if (status.quorum && observations.some(isForked))
+    throw refusal('one of its two histories still has a quorum', {
+      command: 'skedia status',
+      why: 'shows how to keep either history',
+    })
   if (status.quorum)
     throw refusal('it has a quorum, so single members can be replaced without loss', {
       command: 'skedia member replace NAME',
@@ -47,14 +52,18 @@ export async function planRecovery(managed: ManagedCluster): Promise<RecoveryPla
   if (cluster.machine === undefined ? responding >= majority : verdict === 'electing')
     throw refusal('a majority of members is running, and will elect a leader', { command: 'skedia status' })
   const { name, revision, lastIndex } = chooseSurvivor(cluster, members)
-  const unreachable = status.members.filter(({ term }) => term === null)
+  const unreachable = status.members.filter(
+    (row) => row.term === null || (row.role === 'forked' && row.name !== name),
+  )
+  // After a fork, starting another member cannot avoid the loss.
+  const worthStarting = members.some(isForked) ? [] : unreachable
   const remote = status.members.flatMap((row) => (!row.dataLost && supervisor.remoteOwnerOf(row.name)) || [])
   return {
     survivor: name,
     revision,
     lastIndex,
     unreachable: unreachable.map((row) => row.name),
-    withData: unreachable.flatMap((row) =>
+    withData: worthStarting.flatMap((row) =>
       hasMemberData(platform, dir, row.name) && !row.dataLost ? row.name : [],
     ),
     possibleQuorum:
@@ -112,11 +121,13 @@ export async function recoverStore(
 function chooseSurvivor(cluster: ClusterFile, members: readonly Observation[]) {
   const isRemote = ({ name }: { readonly name: string }) =>
     cluster.machine !== undefined && numberOf(name) !== cluster.machine.number
-  const [best] = members
+  const intact = members.filter(
+    (one) => (memberStatusOf(one)?.activity?.lastIndex ?? 0) > 0 && !isDiverged(one),
+  )
+  // The user chooses a forked member's history by stopping all other members.
+  const [best] = (intact.length > 0 ? intact : members.filter(isForked))
     .flatMap((one) => memberStatusOf(one) ?? [])
-    .filter(({ id, alarms }) => !alarms.includes(`corrupt ${id}`))
     .map(logEndOf)
-    .filter(({ lastIndex }) => lastIndex > 0)
     .sort((one, other) => byNewestLog(one, other) || Number(isRemote(one)) - Number(isRemote(other)))
   if (best === undefined) throw refusal('no running member has data', { command: 'skedia status' })
   if (!isRemote(best)) return best
