@@ -30,8 +30,6 @@ export interface LinuxNodeHostOptions
   readonly podCidr: string
   /** May be shared by the nodes of a machine. Default `<rootDir>/images`. */
   readonly imagesDir?: string | undefined
-  /** `runc` (default) or `crun`. */
-  readonly runtime?: string | undefined
   /** The runtime's state directory. Defaults to `/run/runc`, so that `runc list` shows the containers. */
   readonly runtimeRoot?: string | undefined
   /** Additional runtimes by RuntimeClass handler: `{ crun: '/usr/bin/crun' }`. */
@@ -39,8 +37,6 @@ export interface LinuxNodeHostOptions
   /** The parent cgroup of the node's pods: `/skedia/<cluster>/<node>`. */
   readonly cgroupRoot: string
   readonly cniBinDirs?: readonly string[] | undefined
-  /** Name of the pods' bridge in the node's network namespace. Default `cni0`. */
-  readonly bridge?: string | undefined
   /** Where log collectors look for containers' logs. Default `/var/log`. */
   readonly logDir?: string | undefined
   /** The DNS server for `dnsPolicy: Default` when the host's resolvers listen only on loopback. */
@@ -82,7 +78,7 @@ export async function createLinuxNodeHost(
 ): Promise<NodeHost<OciRuntime>> {
   const { clock, files, processes, log, network } = platform
   const { rootDir, logDir = logDirDefault, imagesDir = `${rootDir}/images` } = options
-  checkPrograms(files, options.runtime ?? 'runc')
+  checkPrograms(files, 'runc')
   files.makeDirectory(rootDir, { mode: 0o711 })
   if (kernel.isOnOverlayfs(rootDir))
     throw new Error(
@@ -124,7 +120,7 @@ export async function createLinuxNodeHost(
       rootDir,
       pluginDirs: options.cniBinDirs ?? pluginDirsDefault,
       podCidr: options.podCidr,
-      bridge: options.bridge ?? 'cni0',
+      bridge: 'cni0',
       mtu: await uplinkMtu(processes),
       connectInside,
     }),
@@ -166,14 +162,13 @@ export function linuxMachineOf(
  * The default runtime is also a handler under its own name. Each other handler has its own state directory.
  */
 function runtimesOf(options: LinuxNodeHostOptions): RuntimePrograms {
-  const { runtime = 'runc', runtimeRoot = '/run/runc', runtimeHandlers = {} } = options
-  const defaultRuntime = { program: runtime, root: runtimeRoot }
+  const { runtimeRoot = '/run/runc', runtimeHandlers = {} } = options
+  const defaultRuntime = { program: 'runc', root: runtimeRoot }
   const others = Object.entries(runtimeHandlers).map(([handler, program]) => {
     const root = `${runtimeRoot.slice(0, runtimeRoot.lastIndexOf('/'))}/skedia-${handler}`
     return [handler, { program, root }] as const
   })
-  const name = runtime.slice(runtime.lastIndexOf('/') + 1)
-  return { [name]: defaultRuntime, ...Object.fromEntries(others), '': defaultRuntime }
+  return { runc: defaultRuntime, ...Object.fromEntries(others), '': defaultRuntime }
 }
 
 /** Required programs and their Debian packages. */

@@ -36,7 +36,7 @@ void t.test('status names the rules that are out of date', { timeout: testTimeou
     ['service', 'clusterip', 'web', '--tcp=80'],
     ['-f', `${dir}/policy.yaml`],
   ])
-    t.match(await cluster.run('kubectl', [`--kubeconfig=${cluster.dir}/kubeconfig`, 'create', ...args]), {
+    t.match(await cluster.run('kubectl', ['create', ...args]), {
       code: 0,
     })
   t.match(await problems(2), [
