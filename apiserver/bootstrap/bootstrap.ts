@@ -78,34 +78,33 @@ async function ensureAll(
 ): Promise<void> {
   const keyOf = ({ metadata }: Named<KubeObject>): string =>
     objectKey(kind, metadata.namespace, metadata.name)
-  // Listing the whole kind would make startup depend on how many ConfigMaps or Services users have stored.
-  const { objects: stored } = await parts.storage.list({ prefix: objects.map(keyOf).reduce(commonPrefix) })
-  const present = new Map(stored.map((found) => [found.key, found.object()]))
-  const pending = objects.filter((object) => {
-    const found = present.get(keyOf(object))
-    return !found || (mergedField !== undefined && withDefaults(found, object, mergedField) !== found)
-  })
-  for (let at = 0; at < pending.length; at += parallelMax)
+  const readStored = async () => {
+    // Listing the whole kind would make startup depend on how many ConfigMaps or Services users have stored.
+    const listed = await parts.storage.list({ prefix: objects.map(keyOf).reduce(commonPrefix) })
+    return new Map(listed.objects.map((found) => [found.key, found]))
+  }
+  let stored = await readStored()
+  for (let at = 0; at < objects.length; at += parallelMax) {
+    const batch = objects.slice(at, at + parallelMax)
+    const missing = batch.filter((object) => !stored.has(keyOf(object)))
+    const wereCreated = await Promise.all(missing.map((object) => createIfMissing(parts, kind, object)))
+    if (mergedField === undefined) continue
+    // Another replica is ahead. One list shows what it wrote, and costs far less than a write of each object.
+    if (wereCreated.includes(false)) stored = await readStored()
     await Promise.all(
-      pending.slice(at, at + parallelMax).map((object) => ensureOne(parts, kind, object, mergedField)),
+      batch.map(async (object) => {
+        const merge = (current: KubeObject) => withDefaults(current, object, mergedField)
+        const found = stored.get(keyOf(object))?.object()
+        if (found && merge(found) !== found) await ensureObject(parts, kind, object, merge)
+      }),
     )
+  }
 }
 
 function commonPrefix(one: string, other: string): string {
   let length = 0
   while (length < one.length && one[length] === other[length]) length += 1
   return one.slice(0, length)
-}
-
-async function ensureOne(
-  parts: Parts,
-  kind: Kind,
-  object: Named<KubeObject>,
-  mergedField: MergedField | undefined,
-): Promise<void> {
-  const wasCreated = await createIfMissing(parts, kind, object)
-  if (wasCreated || mergedField === undefined) return
-  await ensureObject(parts, kind, object, (current) => withDefaults(current, object, mergedField))
 }
 
 /** Adds missing defaults. Returns `current` itself if it is complete or has opted out of auto-update. */
