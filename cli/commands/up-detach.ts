@@ -24,6 +24,8 @@ export interface DetachOptions {
   readonly name: string
   readonly form: OutputForm
   readonly isQuiet: boolean
+  /** Ctrl-C stops the new supervisor. Otherwise it ends only this command. */
+  readonly isInterruptible?: boolean
 }
 
 /** @returns the exit code */
@@ -34,7 +36,7 @@ export async function detach(shell: Shell, options: DetachOptions): Promise<numb
     dir: options.dir,
     name: nameAt(platform.files, options.dir) ?? options.name,
   }).release()
-  return spawnSupervisor(shell, platform, options, [
+  return spawnSupervisor(shell, platform, { ...options, isInterruptible: true }, [
     ...shell.args.filter((arg) => !ownFlags.has(arg)),
     '--no-detach',
   ])
@@ -61,7 +63,26 @@ export async function spawnSupervisor(
     dieWithParent: false,
     output: { file: log },
   })
-  return follow(shell, platform, options, { path: log, from, exited: child.exited })
+  // The supervisor has a session of its own, so the terminal's signal does not reach it.
+  const interruption = new AbortController()
+  const stopListening = shell.onSignal('SIGINT', () => {
+    if (options.isInterruptible) child.kill('SIGTERM')
+    interruption.abort()
+  })
+  try {
+    return await follow(shell, platform, options, {
+      path: log,
+      from,
+      exited: child.exited,
+      signal: interruption.signal,
+    })
+  } catch (error) {
+    if (!interruption.signal.aborted) throw error
+    if (options.isInterruptible) await child.exited
+    throw interrupted(options)
+  } finally {
+    stopListening()
+  }
 }
 
 /** Not passed to the supervisor. */
@@ -71,7 +92,12 @@ async function follow(
   shell: Shell,
   platform: Platform,
   options: DetachOptions,
-  log: { readonly path: string; readonly from: number; readonly exited: Promise<ProcessExit> },
+  log: {
+    readonly path: string
+    readonly from: number
+    readonly exited: Promise<ProcessExit>
+    readonly signal: AbortSignal
+  },
 ): Promise<number> {
   let position = log.from
   let hasEnded = false
@@ -95,7 +121,7 @@ async function follow(
       if (code !== undefined) return code
     }
     if (isLast) throw supervisorEnded(options, log.path)
-    await sleep(platform.clock, pollMs)
+    await sleep(platform.clock, pollMs, log.signal)
   }
 }
 
@@ -164,5 +190,22 @@ function supervisorEnded(options: DetachOptions, log: string): CliError {
       { command: `tail ${quoted(log)}`, why: 'see why it exited; the command is safe to repeat' },
       { command: 'skedia status' },
     ],
+  })
+}
+
+function interrupted({ name, isInterruptible }: DetachOptions): CliError {
+  return new CliError({
+    code: 'E_NOT_READY',
+    exitCode: exitCodes.interrupted,
+    ...(isInterruptible
+      ? {
+          message: `stopped cluster ${name} before it was Ready`,
+          found: 'its data is kept, and the command is safe to repeat',
+        }
+      : {
+          message: 'stopped waiting',
+          found: 'the operation continues in the background',
+          fixes: [{ command: 'skedia status' }],
+        }),
   })
 }
