@@ -1,6 +1,7 @@
 /** What the tools of `skedia profile` share. */
 import { clusterPaths } from '../../cluster/definition/cluster-file.ts'
 import type { FoundCluster } from '../../cluster/directory/location.ts'
+import type { StoreScenario } from '../../cluster/profiling/store-workloads.ts'
 import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
 import { requireControl } from '../../cluster/supervisor/control-client.ts'
 import { formatTime } from '../../platform/clock.ts'
@@ -9,7 +10,8 @@ import type { Platform } from '../../platform/platform.ts'
 import type { ClusterFlags } from './cluster-flags.ts'
 
 export interface ProfileFlags extends ClusterFlags {
-  readonly tool: ClinicTool | 'latency'
+  readonly tool: ClinicTool | 'cpu-prof' | 'latency'
+  readonly scenario?: StoreScenario
   readonly time: number
   readonly clients?: number
   readonly load: boolean

@@ -6,6 +6,7 @@ import { healthUrl } from '../../cluster/health/health-client.ts'
 import { absolute } from '../../cluster/directory/location.ts'
 import { startLoad } from '../../cluster/profiling/load.ts'
 import { fetchProfile } from '../../cluster/profiling/profile-client.ts'
+import { storeScenarios } from '../../cluster/profiling/store-workloads.ts'
 import { openWorkload } from '../../cluster/profiling/workloads.ts'
 import { withNodeAccess } from '../../cluster/rootless/node-tunnel.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
@@ -43,9 +44,9 @@ export const profile: Subcommand = {
       .addOption(
         new Option(
           '--tool <name>',
-          "clinic's CPU flame graph, event-loop diagnosis or allocations, or the stages of a write",
+          "clinic's CPU flame graph, event-loop diagnosis or allocations; a CPU profile without clinic; or the stages of a write",
         )
-          .choices([...clinicTools, 'latency'])
+          .choices([...clinicTools, 'cpu-prof', 'latency'])
           .default('flame'),
       )
       .addOption(
@@ -55,6 +56,11 @@ export const profile: Subcommand = {
         '--clients <count>',
         'concurrent clients of the built-in load (default: 20, or 1 for latency)',
         integer(1, 1000),
+      )
+      .addOption(
+        new Option('--scenario <name>', 'the built-in load of a store member (default: put)')
+          .choices(storeScenarios)
+          .conflicts('load'),
       )
       .option('--no-load', 'generate no load, to profile your own workload')
       .option('--out <directory>', 'directory for the report', '.clinic')
@@ -75,6 +81,7 @@ async function runProfile(shell: Shell, target: string, flags: ProfileFlags): Pr
   for (const name of ['SIGINT', 'SIGTERM'] as const)
     shell.onSignal(name, () => (signal.aborted ? shell.exit(exitCodes.interrupted) : interrupt.abort()))
   try {
+    if (flags.scenario && tool === 'latency') throw new Error('--scenario does not apply to --tool latency')
     platform.files.makeDirectory(session.directory)
     const path = await (tool === 'latency'
       ? profileLatency(session, target)
@@ -94,12 +101,16 @@ async function runProfile(shell: Shell, target: string, flags: ProfileFlags): Pr
 }
 
 /** Returns the path of the report. */
-async function profileProcess(session: Session, target: string, tool: ClinicTool): Promise<string> {
+async function profileProcess(
+  session: Session,
+  target: string,
+  tool: ClinicTool | 'cpu-prof',
+): Promise<string> {
   const { platform, signal, report, print } = session
   const { spec, activeReplica } = await resolveTarget(session, target)
   if (activeReplica !== undefined && activeReplica !== spec.name)
     report(`${spec.name} is on standby and does little work; the leader is ${activeReplica}`, '!')
-  const recording = await record(session, spec, tool)
+  const recording = await record(session, spec, tool === 'cpu-prof' ? 'flame' : tool)
   const stem = reportStem(session, spec.name)
   if (recording.tool === 'flame') {
     const named = new SourceNames().inCpuProfile(recording.profile)
@@ -107,6 +118,7 @@ async function profileProcess(session: Session, target: string, tool: ClinicTool
     print(`   ${hottestOf(summarize(named, hottestCount))}\n`)
     report(`saved ${stem}.cpuprofile, which Chrome's DevTools open`)
   }
+  if (tool === 'cpu-prof') return `${stem}.cpuprofile`
   await installClinic(tool, report, signal)
   report('building the report')
   return await writeClinicReport(recording, stem)
@@ -132,7 +144,8 @@ async function record(session: Session, spec: ProcessSpec, tool: ClinicTool): Pr
   const { clock } = platform
   const { clients = 20, time: durationMs } = flags
   const token = profilingToken(session)
-  const workload = flags.load ? await openWorkload(platform, found, spec) : undefined
+  if (flags.scenario && spec.kind !== 'store') throw new Error('--scenario applies only to store members')
+  const workload = flags.load ? await openWorkload(platform, found, spec, flags.scenario) : undefined
   const load = workload && startLoad(clock, workload, clients)
   const activity = workload ? `${clients} clients ${workload.description}` : 'no built-in load'
   report(`recording ${spec.name} for ${flags.time / 1000} s with ${activity}`)

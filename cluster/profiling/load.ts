@@ -1,7 +1,14 @@
 /** Runs a workload from concurrent clients, each of which starts an operation when its last one has ended. */
 import { messageOf } from '../../platform/assert.ts'
 import { type Clock, sleep } from '../../platform/clock.ts'
-import type { Workload } from './workloads.ts'
+
+export interface Workload {
+  readonly description: string
+  /** Performs operation number `sequence`. */
+  run(sequence: number): Promise<unknown>
+  /** Deletes everything that was written. */
+  close(): Promise<void>
+}
 
 export interface Load {
   readonly counts: { readonly completed: number; readonly failed: number; readonly lastError?: string }

@@ -3,20 +3,13 @@
  * prefix or namespace, and its pods never start a container. The scheduler's load has its own Node objects.
  */
 import type { Platform } from '../../platform/platform.ts'
-import { prefixEnd } from '../../store/client/index.ts'
 import type { ProcessKind, ProcessSpec } from '../definition/cluster-file.ts'
 import type { FoundCluster } from '../directory/location.ts'
 import { openStoreOf } from '../store/open-store.ts'
 import { inertPodSpec } from '../../faults/progress/progress-probe.ts'
-import { type LoadApi, loadTimeoutMs as timeoutMs, newLoadName, openLoadApi } from './load-api.ts'
-
-export interface Workload {
-  readonly description: string
-  /** Performs operation number `sequence`. */
-  run(sequence: number): Promise<unknown>
-  /** Deletes everything that was written. */
-  close(): Promise<void>
-}
+import { type LoadApi, newLoadName, openLoadApi } from './load-api.ts'
+import type { Workload } from './load.ts'
+import { openStoreWorkload, type StoreScenario } from './store-workloads.ts'
 
 interface ApiScenario {
   readonly description: string
@@ -24,7 +17,6 @@ interface ApiScenario {
   run(api: LoadApi, namespace: string, name: string): Promise<void>
 }
 
-const keyCount = 1_000
 const valueBytes = 256
 const nodeCount = 10
 const nodeLabel = 'skedia.dev/profile'
@@ -34,8 +26,10 @@ export async function openWorkload(
   platform: Platform,
   found: FoundCluster,
   spec: ProcessSpec,
+  storeScenario: StoreScenario = 'put',
 ): Promise<Workload | undefined> {
-  if (spec.kind === 'store') return openPuts(platform, found, newLoadName(platform))
+  if (spec.kind === 'store')
+    return openStoreWorkload(openStoreOf(platform, found), newLoadName(platform), storeScenario)
   const scenario = apiScenarios[spec.kind]
   if (scenario === undefined) return undefined
   const api = await openLoadApi(platform, found, spec)
@@ -46,26 +40,6 @@ export async function openWorkload(
     description: scenario.description,
     run: (sequence) => scenario.run(api, api.namespace, `load-${sequence}`),
     close: () => api.close(),
-  }
-}
-
-function openPuts(platform: Platform, found: FoundCluster, id: string): Workload {
-  const store = openStoreOf(platform, found)
-  const encoder = new TextEncoder()
-  const keyOf = (suffix: string | number): Uint8Array => encoder.encode(`/skedia/profile/${id}/${suffix}`)
-  const value = new Uint8Array(valueBytes)
-  return {
-    description: `putting ${valueBytes}-byte values`,
-    run: (sequence) => {
-      const put = { type: 'put' as const, key: keyOf(sequence % keyCount), value }
-      return store.txn({ compare: [], success: [put], failure: [] }, { timeoutMs })
-    },
-    close: async () => {
-      const deletion = { type: 'delete' as const, key: keyOf(''), rangeEnd: prefixEnd(keyOf('')) }
-      await store
-        .txn({ compare: [], success: [deletion], failure: [] }, { timeoutMs })
-        .finally(() => store.close())
-    },
   }
 }
 

@@ -20,15 +20,22 @@ async function bench(command: string, ...args: readonly string[]): Promise<strin
 }
 
 const reports = {
-  'up --runs 1': /deployment to Running +\d/,
+  'failures --rounds 1 --only local': /power-off +\d.*pause +\d.*cut +\d.*lost +0/s,
   'lifecycle --rounds 1 --idle-seconds 1': /to Ready, ms \| \d.*10 clients \| \d/s,
   'failures --rounds 1 --nodes 2 --pods 4 --only scheduler:.kill|after':
-    /kill +\d.*restart +\d.*outage +\d.*pods +\d/s,
+    /kill +\d.*restart +\d.*a kill +\d.*a pause +\d.*pods +\d/s,
   'scheduler --nodes 50 --pods 100': /\| 50 \| skedia \| \d/,
   'apiserver --seconds 0.5 --clients 2 --formats json --pods 20 --watches 2': /at the end \| \d+ MB/,
 }
 for (const [command, expected] of Object.entries(reports))
   t.test(`${command} prints its figures`, { timeout }, async (t) => t.match(await bench(command), expected))
+
+t.test('a missing program is named, without a stack trace', async (t) => {
+  await t.rejects(bench('scheduler --kube-scheduler /absent/scheduler'), {
+    code: 1,
+    stderr: /error: cannot find \/absent\/scheduler\n$/,
+  })
+})
 
 t.test('store takes its defaults from --quick, unless a flag overrides one', { timeout }, async (t) => {
   const command = 'store --quick --seconds 1 --only failover,restart --subjects native --out'

@@ -1,10 +1,11 @@
 /** The cost of each failure: the longest gap in any of the four kinds of progress. */
-import { existsSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { FaultEffect } from '../../faults/fault.ts'
 import { httpProbeClient } from '../../faults/progress/probe-client.ts'
 import { ProgressProbe } from '../../faults/progress/progress-probe.ts'
 import { progressKinds } from '../../faults/progress/progress-record.ts'
+import { numberOf } from '../../cluster/definition/cluster-file.ts'
 import { clusterIdentity } from '../../cluster/pki/identities.ts'
 import { defined } from '../../platform/assert.ts'
 import type { E2eCluster } from '../e2e/cluster.ts'
@@ -15,7 +16,7 @@ import {
   type ProgressVerdict,
   watchProgress,
 } from '../../faults/progress/progress-oracle.ts'
-import { end, start, until } from '../processes/children.ts'
+import { end, requirePrograms, start, until } from '../processes/children.ts'
 import { upstreamLeaderFlags } from '../processes/upstream-plane.ts'
 import { Workload } from './cluster/workload.ts'
 import { withCleanup, withCluster } from './driver.ts'
@@ -38,7 +39,13 @@ const limits = { holdMs: 2000, boundMs: 2 * progressBoundMs }
 /** Longer than a Lease. */
 const outageMs = 20_000
 const deployTimeoutMs = 3_600_000
-const machineTitle = 'machine with all three leaders: lost'
+const machineTitle = 'joined machine: lost'
+/** Each hits the machine with all three leaders. */
+const localMachineRows = [
+  { title: 'local machine: power-off', action: 'power-off', undo: 'start' },
+  { title: 'local machine: pause', action: 'pause', undo: 'resume' },
+  { title: 'local machine: cut', action: 'cut', undo: 'heal' },
+] as const
 
 const effects: readonly FaultEffect[] = [
   { kind: 'kill' },
@@ -58,10 +65,11 @@ const rows = [
 
 export async function benchFailures(options: FailureBenchOptions): Promise<void> {
   const { upstream, port } = options
-  const missing = upstream && leaders.find((kind) => !existsSync(`${upstream}/kube-${kind}`))
-  if (missing) throw new Error(`${upstream} does not contain kube-${missing}`)
+  if (upstream) requirePrograms(...leaders.map((kind) => `${upstream}/kube-${kind}`))
   print(`median of ${options.rounds}, in seconds`, ['longest', ...progressKinds, 'worst'])
   await withCluster(port + 20, (cluster) => benchProcesses(cluster, options))
+  if (localMachineRows.some(({ title }) => title.match(options.only)))
+    await withCluster(port + 20, (cluster) => benchLocalMachines(cluster, options))
   if (!machineTitle.match(options.only)) return
   if (process.getuid?.() !== 0) return print(machineTitle, ['needs root'])
   const lan = new Lan()
@@ -69,6 +77,57 @@ export async function benchFailures(options: FailureBenchOptions): Promise<void>
     () => benchMachines(lan, options),
     () => lan.close(),
   )
+}
+
+async function benchLocalMachines(cluster: E2eCluster, options: FailureBenchOptions): Promise<void> {
+  await cluster.create('--machines=3', '--timeout=300')
+  const trials = new FailureTrials(cluster)
+  const { control, probe } = trials
+  try {
+    await probe.start()
+    for (const { title, action, undo } of localMachineRows)
+      await measure(title, options, async () => {
+        await trials.untilWhole()
+        const number = await gatherLeaders(cluster, (command, name) => control.act(command, name))
+        await untilWarm(cluster, trials)
+        await settle()
+        await requireLeaders(cluster, number)
+        const sinceMs = cluster.platform.clock.monotonicMs()
+        await control.act(action, `n${number}`)
+        const verdict = await observe(cluster, probe, sinceMs)
+        await control.act(undo, `n${number}`)
+        return verdict
+      })
+    await trials.untilWhole()
+    print('acknowledged writes lost', [`${probe.lostWrites}`])
+    if (probe.lostWrites > 0) process.exitCode = 1
+  } finally {
+    await trials.close()
+  }
+}
+
+/** Moves the other two leaders to the machine of the store's, and returns its number. */
+async function gatherLeaders(
+  cluster: E2eCluster,
+  act: (command: 'kill' | 'start', process: string) => Promise<unknown>,
+): Promise<number> {
+  const { leader, processes } = await cluster.status()
+  const number = numberOf(defined(leader ?? undefined, "the store's leader"))
+  const rivals = processes.filter(({ name }) => /^[cs]\d/.test(name) && numberOf(name) !== number)
+  for (const { name } of rivals) await act('kill', name)
+  await cluster.waitFor('its replicas to lead', limits.boundMs, () =>
+    requireLeaders(cluster, number).then(() => true),
+  )
+  for (const { name } of rivals) await act('start', name)
+  return number
+}
+
+/** @throws Error unless this machine has all three leaders */
+async function requireLeaders(cluster: E2eCluster, number: number): Promise<void> {
+  const { leader, processes } = await cluster.status()
+  const found = [leader, ...processes.flatMap(({ name, leading }) => (leading ? name : []))].join(' ')
+  if (found !== `m${number} c${number} s${number}`)
+    throw new Error(`the leaders are ${found}, and not all on n${number}`)
 }
 
 async function benchMachines(lan: Lan, options: FailureBenchOptions): Promise<void> {
@@ -112,13 +171,14 @@ async function benchSequences(
   await measure('apiserver: kill after a restart', options, (round) =>
     trials.run(kill(`a${1 + (round % 2)}`), { ...limits, after: kill(`a${2 - (round % 2)}`) }),
   )
-  await measure('quorum: returns after an outage', options, async (round) => {
-    await trials.untilWhole()
-    // The outages end at different points of an attempt to acquire a Lease.
-    const quorum = ['leader', 'follower'].map((target) => ({ kind: 'pause', target }) as const)
-    await trials.inflict(quorum, outageMs + 1500 * round)
-    return observe(cluster, trials.probe)
-  })
+  for (const kind of ['kill', 'pause'] as const)
+    await measure(`quorum: returns after a ${kind}`, options, async (round) => {
+      await trials.untilWhole()
+      // The outages end at different points of an attempt to acquire a Lease.
+      const quorum = ['leader', 'follower'].map((target) => ({ kind, target }))
+      await trials.inflict(quorum, outageMs + 1500 * round)
+      return observe(cluster, trials.probe)
+    })
 }
 
 async function benchWithPods(
@@ -192,31 +252,19 @@ async function benchUpstream(
   for (const name of own) await trials.control.act('start', name)
 }
 
-/** Moves the other two leaders to the machine of the store's, and disconnects it. */
+/** Disconnects the machine with all three leaders. */
 async function loseMachine(machines: readonly [Machine, ...Machine[]]): Promise<ProgressVerdict> {
   const [first] = machines
   const untilWhole = () =>
     first.waitFor('all machines', limits.boundMs, async () => {
-      const { leader, toleratesLosing, processes } = await first.status()
-      return toleratesLosing === 1 && processes.every(({ ready }) => ready) && Number(leader?.slice(1))
+      const { toleratesLosing, processes } = await first.status()
+      return toleratesLosing === 1 && processes.every(({ ready }) => ready)
     })
-  const number = await untilWhole()
+  await untilWhole()
+  const number = await gatherLeaders(first, (command, name) =>
+    first.mustSkedia(command, name, ...(command === 'kill' ? ['--no-measure'] : [])),
+  )
   const lost = defined(machines[number - 1], "the leader's machine")
-  const actOnRivals = async (command: string, ...flags: readonly string[]) => {
-    for (const [index, machine] of machines.entries())
-      for (const letter of machine === lost ? '' : 'cs')
-        await machine.mustSkedia(command, `${letter}${index + 1}`, ...flags)
-  }
-  const leadsAll = async () => {
-    const { leader, processes } = await lost.status()
-    return (
-      leader === `m${number}` &&
-      processes.filter(({ name, leading }) => leading && name.endsWith(`${number}`)).length === 2
-    )
-  }
-  await actOnRivals('kill', '--no-measure')
-  await lost.waitFor('its replicas to lead', limits.boundMs, leadsAll)
-  await actOnRivals('start')
   await untilWhole()
   const survivor = defined(
     machines.find((machine) => machine !== lost),
@@ -232,7 +280,7 @@ async function loseMachine(machines: readonly [Machine, ...Machine[]]): Promise<
     await probe.start()
     await probe.requireProgress(limits.boundMs)
     await settle()
-    if (!(await leadsAll())) throw new Error('a leader has moved without a fault')
+    await requireLeaders(lost, number)
     lost.setConnected(false)
     return await observe(survivor, probe)
   } finally {
@@ -241,13 +289,13 @@ async function loseMachine(machines: readonly [Machine, ...Machine[]]): Promise<
   }
 }
 
-function observe(cluster: E2eCluster, probe: ProgressProbe): Promise<ProgressVerdict> {
+function observe(cluster: E2eCluster, probe: ProgressProbe, sinceMs?: number): Promise<ProgressVerdict> {
   const { clock } = cluster.platform
   return watchProgress({
     ...limits,
     clock,
     probe,
-    sinceMs: clock.monotonicMs(),
+    sinceMs: sinceMs ?? clock.monotonicMs(),
     status: () => cluster.status(),
   })
 }

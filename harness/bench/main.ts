@@ -1,15 +1,18 @@
 /** `npm run bench -- <benchmark> [flags]`: benchmarks that run real processes. */
+import { statfsSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import { Command, InvalidArgumentError, Option } from 'commander'
+import { storeScenarios } from '../../cluster/profiling/store-workloads.ts'
+import { clinicTools } from '../../platform/node/profiling/recorder.ts'
 import { withPorts } from '../processes/children.ts'
 import { type ApiserverBenchOptions, benchApiserver, benchFormats } from './apiserver/apiserver.ts'
 import { benchCluster, type ClusterBenchOptions } from './cluster/cluster.ts'
 import { benchFailures, type FailureBenchOptions } from './failures.ts'
-import { benchLifecycle, type LifecycleBenchOptions } from './lifecycle/lifecycle.ts'
+import { benchLifecycle, type LifecycleBenchOptions, lifecycleParts } from './lifecycle/lifecycle.ts'
 import { benchNode, type NodeBenchOptions } from './node/node.ts'
-import { profile, type ProfileOptions, profileScenarios, profileTools } from './profile/profile.ts'
+import { profile, type ProfileOptions } from './profile.ts'
 import { benchScheduler, schedulerBenchParts } from './scheduler/scheduler.ts'
 import { benchStore, defaultScenarios, scenarioNames, type StoreBenchOptions } from './store/store.ts'
-import { benchUp } from './up.ts'
 
 function parseNumber(text: string): number {
   if (/^\d+(\.\d+)?$/.test(text)) return Number(text)
@@ -30,23 +33,28 @@ function parseSomeOf<T extends string>(choices: readonly T[]): (text: string) =>
     })
 }
 
+/** The types of tmpfs and ramfs in statfs(2). */
+const memoryFileSystems = [0x0102_1994, 0x8584_58f6]
+
+/** Every benchmark keeps its data in the temporary directory. */
+function warnOfMemoryDisk(): void {
+  if (memoryFileSystems.includes(statfsSync(tmpdir()).type))
+    console.error(
+      `warning: ${tmpdir()} is a tmpfs, where a sync costs nothing; set TMPDIR to a directory on a disk, such as /var/tmp`,
+    )
+}
+
 const program = new Command()
   .name('npm run bench --')
   .description('benchmarks that run real processes')
   .showHelpAfterError()
-
-program
-  .command('up')
-  .description('cluster start and pod start times, and memory')
-  .option('--runs <n>', 'number of runs', parseNumber, 5)
-  .option('--minutes <m>', 'minutes of load before memory is measured', parseNumber, 0)
-  .option('--out <file>', 'also write the results to this JSON file')
-  .action(benchUp)
+  .hook('preAction', warnOfMemoryDisk)
 
 program
   .command('lifecycle')
   .description('start, idle CPU and memory, first requests and reset of a test cluster')
   .option('--kube-apiserver <file>', 'also measure this binary, with etcd and the programs beside it')
+  .option('--only <list>', `any of ${lifecycleParts.join(',')}`, parseSomeOf(lifecycleParts), lifecycleParts)
   .option('--rounds <n>', 'measurements per row', parseNumber, 3)
   .option('--idle-seconds <s>', 'how long to measure idle CPU', parseNumber, 60)
   .option('--port <p>', 'first of 140 ports', parseNumber, 22_200)
@@ -147,15 +155,19 @@ program
 program
   .command('profile')
   .description('profiles the store under load: `npm run profile -- [flags]`')
-  .addOption(new Option('--scenario <s>').choices(profileScenarios).default('put'))
+  .addOption(new Option('--scenario <s>').choices(storeScenarios).default('put'))
   .option('--clients <n>', 'concurrent requests', parseNumber, 100)
   .option('--seconds <s>', 'duration of the load', parseNumber, 5)
-  .option('--top <n>', 'number of functions to list', parseNumber, 25)
-  .addOption(new Option('--tool <t>').choices(profileTools).default('cpu-prof'))
-  .option('--grpc', "use etcd's gRPC API")
-  .option('--tls', 'mutual TLS', false)
+  .addOption(new Option('--tool <t>').choices(['cpu-prof', ...clinicTools]).default('cpu-prof'))
   .option('--dir <d>', 'where profiles are written', `.clinic/${Math.round(performance.timeOrigin)}`)
-  .option('--port <p>', 'first of 30 ports', parseNumber, 26_400)
-  .action((flags: ProfileOptions) => withPorts(flags.port, 30, () => profile(flags)))
+  .option('--port <p>', 'first of 140 ports', parseNumber, 26_400)
+  .action((flags: ProfileOptions) => withPorts(flags.port, 140, () => profile(flags)))
 
-await program.parseAsync()
+try {
+  await program.parseAsync()
+} catch (error) {
+  // The benchmarks report what they lack in a plain Error. Any other class keeps its stack trace.
+  if (!(error instanceof Error) || error.constructor !== Error) throw error
+  console.error(`error: ${error.message}`)
+  process.exit(1)
+}

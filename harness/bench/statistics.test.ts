@@ -8,5 +8,5 @@ void t.test('the median is the middle value, or the mean of the two in the middl
 })
 
 void t.test('a spread is rounded', async (t) => {
-  t.same(spread([1.2, 9.7, 4.4]), { min: 1, median: 4, max: 10 })
+  t.same(spread([1.2, 9.7, 4.444]), '4.44 (1.2–9.7)')
 })

@@ -10,15 +10,11 @@ export function median(values: readonly number[]): number {
   return (lower + upper) / 2
 }
 
-/** Minimum, median and maximum, rounded to integers. */
-export function spread(values: readonly number[]): {
-  readonly min: number
-  readonly median: number
-  readonly max: number
-} {
-  return {
-    min: Math.round(Math.min(...values)),
-    median: Math.round(median(values)),
-    max: Math.round(Math.max(...values)),
-  }
+/** The median and the range, to three digits: `4.4 (1.2–9.7)`. Empty without values. */
+export function spread(values: readonly number[]): string {
+  if (values.length === 0) return ''
+  const [middle, min, max] = [median(values), Math.min(...values), Math.max(...values)].map((value) =>
+    Number(value.toPrecision(3)),
+  )
+  return min === max ? `${middle}` : `${middle} (${min}–${max})`
 }

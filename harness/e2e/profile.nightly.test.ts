@@ -1,6 +1,7 @@
 /** Every clinic tool and every built-in load. The acceptance test covers a flame graph of the leader. */
 import { readFileSync } from 'node:fs'
 import t from 'tap'
+import { storeScenarios } from '../../cluster/profiling/store-workloads.ts'
 import { E2eCluster } from './cluster.ts'
 
 const cluster = new E2eCluster('profile', 28_700)
@@ -37,6 +38,15 @@ for (const [prefix, tool, expected] of cases) {
   })
 }
 
+t.test('each load of the store runs without a failure', { timeout: 600_000 }, async (t) => {
+  const flags = ['--tool=cpu-prof', '--time=1s', '--clients=2', `--out=${t.testdir()}`]
+  for (const scenario of storeScenarios) {
+    const result = await cluster.skedia('profile', `--scenario=${scenario}`, ...flags)
+    t.match(result, { code: 0, stdout: /\.cpuprofile\n$/ })
+    t.notMatch(result.stderr, ' ! ')
+  }
+})
+
 t.test('an unknown or stopped target is refused', async (t) => {
   t.match(await cluster.skedia('profile', 'x9'), { stderr: /E_NO_PROCESS/ })
   await cluster.mustSkedia('kill', 'n1', '--no-measure')
@@ -51,5 +61,5 @@ t.test('npm run profile finishes and prints its report', { timeout: 600_000 }, a
     '--seconds=2',
     `--dir=${t.testdir()}`,
   ]
-  t.match(await cluster.run(process.execPath, args), { code: 0, stdout: /page: .*clinic-flame.html/ })
+  t.match(await cluster.run(process.execPath, args), { code: 0, stdout: /clinic-flame.html/ })
 })

@@ -1,7 +1,7 @@
 /** Child processes for tests and benchmarks, with log files, guaranteed cleanup and CPU accounting. */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { closeSync, mkdirSync, openSync, readFileSync } from 'node:fs'
+import { closeSync, existsSync, mkdirSync, openSync, readFileSync } from 'node:fs'
 import { connect, createServer } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
 import { messageOf } from '../../platform/assert.ts'
@@ -65,6 +65,18 @@ export function start(command: Command): ChildProcess {
   if (child.pid !== undefined) outputs.set(child.pid, path)
   child.on('exit', () => running.delete(child))
   return child
+}
+
+/** Each is a path, or a name on the PATH. @throws Error that names those that are missing */
+export function requirePrograms(...programs: readonly string[]): void {
+  const directories = (process.env['PATH'] ?? '').split(':')
+  const missing = programs.flatMap((program) => {
+    if (program.includes('/')) return existsSync(program) ? [] : program
+    return directories.some((directory) => existsSync(`${directory}/${program}`))
+      ? []
+      : `${program} on the PATH`
+  })
+  if (missing.length > 0) throw new Error(`cannot find ${missing.join(', ')}`)
 }
 
 export function pidOf(child: ChildProcess): number {

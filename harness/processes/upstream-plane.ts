@@ -1,14 +1,12 @@
 /** Kubernetes' own control plane on loopback: etcd, apiservers, and on request the other two programs. */
 import type { ChildProcess } from 'node:child_process'
-import { existsSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { defined } from '../../platform/assert.ts'
 import { issueCertificate } from '../../platform/node/certificates.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { createServerKeys, KubeApiserver, type ServerKeys } from '../e2e/kube-apiserver.ts'
-import { end, pidOf, start, until } from './children.ts'
+import { end, pidOf, requirePrograms, start, until } from './children.ts'
 import { StoreCluster } from './store-cluster.ts'
-import { hasEtcd } from './store-tools.ts'
 
 const leaders = ['scheduler', 'controller-manager'] as const
 export type UpstreamLeader = (typeof leaders)[number]
@@ -32,9 +30,7 @@ export interface UpstreamOptions {
 
 /** @throws Error that names what is missing for a whole control plane */
 export function requireUpstreamPrograms(binary: string): void {
-  const paths = [binary, ...leaders.map((kind) => `${dirname(binary)}/kube-${kind}`)]
-  const missing = [...paths.filter((path) => !existsSync(path)), ...(hasEtcd() ? [] : ['etcd on the PATH'])]
-  if (missing.length > 0) throw new Error(`the comparison with Kubernetes needs ${missing.join(' and ')}`)
+  requirePrograms('etcd', binary, ...leaders.map((kind) => `${dirname(binary)}/kube-${kind}`))
 }
 
 export class UpstreamPlane {

@@ -5,6 +5,7 @@
 import { once } from 'node:events'
 import { setTimeout as delay } from 'node:timers/promises'
 import { jsonMediaType, protobufMediaType } from '../../../api/meta/codec.ts'
+import { requirePrograms } from '../../processes/children.ts'
 import { bin, printHeading, printRow } from '../driver.ts'
 import { memoryOf } from '../memory.ts'
 import { closedLoop, quantile } from '../store/closed-loop.ts'
@@ -36,6 +37,7 @@ const samples = 10
 const streamsMax = 100
 
 export async function benchApiserver(options: ApiserverBenchOptions): Promise<void> {
+  if (options.kubeApiserver) requirePrograms('etcd', options.kubeApiserver)
   const { kubeApiserver, port, pods, watches } = options
   const all = [
     contender('skedia', bin, port + 1, 3),

@@ -9,107 +9,194 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { jsonMediaType } from '../../../api/meta/codec.ts'
 import { createNodePlatform } from '../../../platform/node/platform.ts'
-import { parsed } from '../../e2e/cluster.ts'
+import { type E2eCluster, parsed } from '../../e2e/cluster.ts'
 import { cpuMicroseconds } from '../../processes/children.ts'
 import { requireUpstreamPrograms, UpstreamPlane } from '../../processes/upstream-plane.ts'
 import { type Contender, contender } from '../apiserver/contender.ts'
 import { PodClient } from '../apiserver/pod-client.ts'
 import { bin, printHeading, printRow, withCleanup, withCluster } from '../driver.ts'
 import { memoryOf } from '../memory.ts'
-import { median } from '../statistics.ts'
+import { spread } from '../statistics.ts'
 import { closedLoop } from '../store/closed-loop.ts'
+import { deployToRunning } from './pod-start.ts'
+
+export const lifecycleParts = ['start', 'idle', 'idle-machines', 'pods', 'library', 'requests'] as const
+type LifecyclePart = (typeof lifecycleParts)[number]
 
 export interface LifecycleBenchOptions {
   readonly kubeApiserver?: string
+  readonly only: readonly LifecyclePart[]
   readonly rounds: number
   readonly idleSeconds: number
   readonly port: number
 }
 
-const rows = {
-  up: 'new default cluster to Ready, ms',
-  restart: 'the same cluster again, ms',
-  idle: 'idle CPU of the control plane, % of a core',
-  idleOfAll: 'the same with the node and the supervisor',
-  memory: 'idle memory of the control plane, MB',
-  memoryOfAll: 'the same with the node and the supervisor, MB',
-  minimal: 'up --minimal to Ready, ms',
-  library: 'import and startCluster() in inproc with one member, ms',
-  reset: 'reset() of that cluster after 100 objects, ms',
-  creates: 'creates per second in the first 1.5 s, 10 clients',
+/** By the label of their row. */
+type Figures = Readonly<Record<string, number>>
+
+interface Part {
+  readonly title: string
+  readonly skedia: (options: LifecycleBenchOptions) => Promise<Figures>
+  readonly upstream?: (options: LifecycleBenchOptions, binary: string) => Promise<Figures>
+}
+
+/** The flags of `skedia up`, and the same numbers of processes for Kubernetes. */
+const layouts = {
+  default: { flags: [], members: 3, replicas: 2 },
+  machines: { flags: ['--machines=3'], members: 3, replicas: 3 },
+  minimal: { flags: ['--minimal'], members: 1, replicas: 1 },
 } as const
 
-type Round = Partial<Record<keyof typeof rows, number>>
+type Layout = (typeof layouts)[keyof typeof layouts]
 
 /** Lets the work of a start finish. */
 const settleMs = 30_000
 const startTimeoutMs = 300_000
-/** The processes that both sides have: the store, apiservers, controller-managers and schedulers. */
-const controlPlane = /^[macs]\d/
+/** Both sides have the processes of all but the last group. */
+const groups = {
+  'the control plane': /^[macs]\d/,
+  'its store': /^m\d/,
+  'its apiservers': /^a\d/,
+  'its controller-managers and schedulers': /^[cs]\d/,
+  'the nodes and the supervisor': /^(?![macs]\d)/,
+}
+const libraryLabel = 'import and startCluster() with one member, ms'
+
+const parts: Readonly<Record<LifecyclePart, Part>> = {
+  start: {
+    title: 'Start with simulated pods',
+    skedia: (options) => compareStarts((layout) => withSkedia(options, layout, startCost)),
+    upstream: (options, binary) =>
+      compareStarts((layout) => withUpstream(options, binary, layout, startCost)),
+  },
+  idle: idlePart('The idle default cluster', layouts.default),
+  'idle-machines': idlePart('Three idle machines', layouts.machines),
+  pods: { title: 'Start with real pods', skedia: realPods },
+  library: {
+    title: 'The library in inproc',
+    skedia: libraryTimes,
+    upstream: (options, binary) =>
+      withUpstream(options, binary, layouts.minimal, async (_, ms) => ({ [libraryLabel]: ms })),
+  },
+  requests: {
+    title: 'The first requests',
+    skedia: ({ port }) => firstCreates(contender('skedia', bin, port + 1, 3)),
+    upstream: ({ port }, binary) => firstCreates(contender('etcd', binary, port + 1, 3)),
+  },
+}
 
 export async function benchLifecycle(options: LifecycleBenchOptions): Promise<void> {
-  if (options.kubeApiserver) requireUpstreamPrograms(options.kubeApiserver)
-  const own: Round[] = []
-  const upstream: Round[] = []
-  for (let round = 0; round < options.rounds; round += 1) {
-    own.push(await measureSkedia(options))
-    if (options.kubeApiserver) upstream.push(await measureUpstream(options, options.kubeApiserver))
-  }
-  const medianOf = (rounds: readonly Round[], row: string): number => {
-    const values = rounds.flatMap((round) => new Map(Object.entries(round)).get(row) ?? [])
-    return values.length === 0 ? Number.NaN : median(values)
-  }
-  printHeading(['', 'Skedia', 'Upstream', 'Ratio'])
-  for (const [row, label] of Object.entries(rows)) {
-    const [ours, theirs] = [medianOf(own, row), medianOf(upstream, row)]
-    const cells = [ours, theirs, ours / theirs].map((value) =>
-      Number.isNaN(value) ? '' : Number(value.toPrecision(3)),
-    )
-    printRow([label, ...cells])
+  const { kubeApiserver } = options
+  if (kubeApiserver) requireUpstreamPrograms(kubeApiserver)
+  for (const { title, skedia, upstream } of options.only.map((name) => parts[name])) {
+    const rounds: (readonly [Figures, Figures])[] = []
+    while (rounds.length < options.rounds)
+      rounds.push([
+        await skedia(options),
+        kubeApiserver && upstream ? await upstream(options, kubeApiserver) : {},
+      ])
+    printHeading([`${title}: median (range)`, 'Skedia', 'Upstream', 'Ratio'])
+    for (const label of Object.keys(rounds[0]?.[0] ?? {})) {
+      const values = rounds.map(([{ [label]: ours = NaN }, { [label]: theirs = NaN }]) => [
+        ours,
+        theirs,
+        ours / theirs,
+      ])
+      const column = (at: number) => values.flatMap((row) => row[at] ?? []).filter(Number.isFinite)
+      printRow([label, ...[0, 1, 2].map((at) => spread(column(at)))])
+    }
+    console.log()
   }
 }
 
-async function measureSkedia(options: LifecycleBenchOptions): Promise<Round> {
-  const managed = await withCluster(options.port + 20, async (cluster) => {
-    await cluster.purge()
-    const flags = ['--runtime=fake', `--base-port=${options.port + 20}`]
-    const up = await timed(() => cluster.up(...flags))
-    const idle = await idleCost(cluster.pids(), options)
-    await cluster.mustSkedia('down')
-    const restart = await timed(() => cluster.up())
-    await cluster.purge()
-    return { up, ...idle, restart, minimal: await timed(() => cluster.up(...flags, '--minimal')) }
+type Measure<T> = (started: Pick<E2eCluster, 'pids'>, startMs: number) => Promise<T>
+
+function withSkedia<T>({ port }: LifecycleBenchOptions, { flags }: Layout, measure: Measure<T>): Promise<T> {
+  return withCluster(port + 20, async (cluster) =>
+    measure(cluster, await timeToCreate(cluster, '--runtime=fake', ...flags)),
+  )
+}
+
+function withUpstream<T>(
+  { port }: LifecycleBenchOptions,
+  binary: string,
+  { members, replicas }: Layout,
+  measure: Measure<T>,
+): Promise<T> {
+  const plane = new UpstreamPlane(createNodePlatform({ component: 'bench', logLevel: 'silent' }), {
+    binary,
+    dir: `${tmpdir()}/skedia-bench-upstream-${port}`,
+    ports: Array.from({ length: replicas }, (_, index) => port + 1 + index),
+    etcdPort: port + 4,
+    members,
+    flags: ['--authorization-mode=Node,RBAC', '--enable-admission-plugins=ServiceAccount,NodeRestriction'],
   })
+  return withCleanup(
+    async () => measure(plane, await timed(() => plane.startAll(startTimeoutMs))),
+    () => plane.close(),
+  )
+}
+
+interface StartCost {
+  readonly ms: number
+  readonly cpuMs: number
+}
+
+async function startCost(started: Pick<E2eCluster, 'pids'>, ms: number): Promise<StartCost> {
+  return {
+    ms,
+    cpuMs: [...started.pids().values()].reduce((sum, pid) => sum + cpuMicroseconds(pid) / 1000, 0),
+  }
+}
+
+async function compareStarts(start: (layout: Layout) => Promise<StartCost>): Promise<Figures> {
+  // The first start after a build fills the code caches, which must not flatter the ratio.
+  const minimal = await start(layouts.minimal)
+  const [plain, machines] = [await start(layouts.default), await start(layouts.machines)]
+  return {
+    'up to Ready, ms': plain.ms,
+    'up --minimal to Ready, ms': minimal.ms,
+    'up --machines 3 to Ready, ms': machines.ms,
+    'three machines against the default': machines.ms / plain.ms,
+    'the same in CPU time': machines.cpuMs / plain.cpuMs,
+  }
+}
+
+function idlePart(title: string, layout: Layout): Part {
+  return {
+    title,
+    skedia: (options) => withSkedia(options, layout, (cluster) => idleCost(cluster.pids(), options)),
+    upstream: (options, binary) =>
+      withUpstream(options, binary, layout, (plane) => idleCost(plane.pids(), options)),
+  }
+}
+
+function realPods({ port }: LifecycleBenchOptions): Promise<Figures> {
+  return withCluster(port + 20, async (cluster, user): Promise<Figures> => {
+    const machines = await timeToCreate(cluster, '--runtime=auto', ...layouts.machines.flags)
+    if (!cluster.hasRealPods) return { [`not measured: ${cluster.file.runtime.reason}`]: NaN }
+    const plain = await timeToCreate(cluster, '--runtime=auto')
+    await cluster.mustSkedia('down')
+    return {
+      'up to Ready, ms': plain,
+      'the same cluster again, ms': await timed(() => cluster.up()),
+      'a new Deployment until its pod runs, ms': await deployToRunning(cluster, user),
+      'up --machines 3 to Ready, ms': machines,
+      'three machines against the default': machines / plain,
+    }
+  })
+}
+
+async function libraryTimes(): Promise<Figures> {
   const script = fileURLToPath(new URL('library-user.js', import.meta.url))
   const { stdout } = await promisify(execFile)(process.execPath, [script], { cwd: tmpdir() })
-  const creates = await firstCreates(contender('skedia', bin, options.port + 1, 3))
-  return { ...managed, ...parsed<Round>(stdout), creates }
+  const { library, reset } = parsed<Record<'library' | 'reset', number>>(stdout)
+  return { [libraryLabel]: library, 'reset() after 100 objects, ms': reset }
 }
 
-async function measureUpstream(options: LifecycleBenchOptions, binary: string): Promise<Round> {
-  const { port } = options
-  const platform = createNodePlatform({ component: 'bench', logLevel: 'silent' })
-  const measure = (
-    members: number,
-    ports: readonly number[],
-    more?: (plane: UpstreamPlane) => Promise<Round>,
-  ) => {
-    const dir = `${tmpdir()}/skedia-bench-upstream-${port}`
-    const flags = [
-      '--authorization-mode=Node,RBAC',
-      '--enable-admission-plugins=ServiceAccount,NodeRestriction',
-    ]
-    const plane = new UpstreamPlane(platform, { binary, dir, ports, etcdPort: port + 3, members, flags })
-    const run = async () => ({
-      up: await timed(() => plane.startAll(startTimeoutMs)),
-      ...(await more?.(plane)),
-    })
-    return withCleanup(run, () => plane.close())
-  }
-  const whole = await measure(3, [port + 1, port + 2], (plane) => idleCost(plane.pids(), options))
-  const { up: minimal } = await measure(1, [port + 1])
-  const creates = await firstCreates(contender('etcd', binary, port + 1, 3))
-  return { ...whole, minimal, library: minimal, creates }
+async function timeToCreate(cluster: E2eCluster, ...flags: readonly string[]): Promise<number> {
+  await cluster.purge()
+  return timed(() => cluster.create(`--timeout=${startTimeoutMs / 1000}`, ...flags))
 }
 
 async function timed(start: () => Promise<unknown>): Promise<number> {
@@ -118,7 +205,7 @@ async function timed(start: () => Promise<unknown>): Promise<number> {
   return performance.now() - startMs
 }
 
-async function firstCreates({ store, server, members }: Contender): Promise<number> {
+async function firstCreates({ store, server, members }: Contender): Promise<Figures> {
   try {
     await store.start(members)
     await server.start()
@@ -127,7 +214,7 @@ async function firstCreates({ store, server, members }: Contender): Promise<numb
     const load = { clients: 10, seconds: 1.5, pids: new Map<string, number>(), warmUpMs: 0 }
     const { perSecond } = await closedLoop({ ...load, request: () => client.create('default') })
     session.destroy()
-    return perSecond
+    return { 'creates per second in the first 1.5 s, 10 clients': perSecond }
   } finally {
     await server.close()
     await store.close()
@@ -137,7 +224,7 @@ async function firstCreates({ store, server, members }: Contender): Promise<numb
 async function idleCost(
   pids: ReadonlyMap<string, number>,
   { idleSeconds }: LifecycleBenchOptions,
-): Promise<Round> {
+): Promise<Figures> {
   const sum = (names: RegExp, read: (pid: number) => number): number =>
     [...pids].reduce((total, [name, pid]) => total + (names.test(name) ? read(pid) : 0), 0)
   await delay(Math.min(settleMs, 2 * idleSeconds * 1000))
@@ -146,10 +233,11 @@ async function idleCost(
   const percent = (pid: number): number =>
     (cpuMicroseconds(pid) - (beforeUs.get(pid) ?? 0)) / (idleSeconds * 10_000)
   const megabytes = (pid: number): number => memoryOf(pid).pssMb
-  return {
-    idle: sum(controlPlane, percent),
-    idleOfAll: sum(/./, percent),
-    memory: sum(controlPlane, megabytes),
-    memoryOfAll: sum(/./, megabytes),
-  }
+  const present = Object.entries(groups).filter(([, names]) =>
+    [...pids.keys()].some((name) => names.test(name)),
+  )
+  return Object.fromEntries([
+    ...present.map(([group, names]) => [`CPU of ${group}, % of a core`, sum(names, percent)]),
+    ...present.map(([group, names]) => [`memory of ${group}, MB`, sum(names, megabytes)]),
+  ])
 }

@@ -6,7 +6,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { pods } from '../../../api/core/pod.ts'
 import { assert } from '../../../platform/assert.ts'
 import type { User } from '../../e2e/user.ts'
-import { until } from '../../processes/children.ts'
+import { until, requirePrograms } from '../../processes/children.ts'
 import { UpstreamNode } from '../../upstream/node/upstream-node.ts'
 import { withCluster } from '../driver.ts'
 import { memoryOf } from '../memory.ts'
@@ -21,6 +21,7 @@ const shimName = 'skedia-shim '
 const limits = { timeoutMs: 900_000, everyMs: 500 }
 
 export async function benchNode(options: NodeBenchOptions): Promise<void> {
+  if (options.kubelet) requirePrograms('containerd', options.kubelet)
   await withCluster(options.port + 20, async (cluster, user) => {
     await cluster.create('--minimal', '--runtime=runc')
     await measure('Skedia', user, { ...options, directory: `${cluster.dir}/nodes/n1` })

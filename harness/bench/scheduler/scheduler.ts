@@ -1,6 +1,7 @@
 /**
  * `npm run bench -- scheduler`: prints two tables, one row at a time. See docs/performance.md.
  */
+import { requirePrograms } from '../../processes/children.ts'
 import { printHeading, printRow } from '../driver.ts'
 import { benchBindings, type BindingOptions } from './bindings.ts'
 import { decisionMicroseconds } from './decisions.ts'
@@ -14,6 +15,7 @@ export interface SchedulerBenchOptions extends BindingOptions {
 
 /** Runs the parts that `only` names. */
 export async function benchScheduler(options: SchedulerBenchOptions): Promise<void> {
+  if (options.kubeScheduler) requirePrograms(options.kubeScheduler)
   const { nodes, pods, only } = options
   if (only.includes('decisions')) {
     printHeading(['CPU ms per pod', ...nodes.map((count) => `${count} nodes`)])

@@ -1,10 +1,8 @@
 /** Three `skedia store` processes, with or without mutual TLS. */
 import { writeFileSync } from 'node:fs'
-import { fetchProfile } from '../../../cluster/profiling/profile-client.ts'
 import type { Address, TlsIdentity } from '../../../platform/network.ts'
 import { createCa, issueCertificate } from '../../../platform/node/certificates.ts'
 import { createNodePlatform } from '../../../platform/node/platform.ts'
-import type { ClinicTool, Recording } from '../../../platform/node/profiling/recorder.ts'
 import type { Platform } from '../../../platform/platform.ts'
 import { createStoreClient, type StoreClient } from '../../../store/client/index.ts'
 import type { MemberStart } from '../../processes/store-cluster.ts'
@@ -17,7 +15,7 @@ export interface SkediaClusterOptions {
   readonly directory: string
   readonly basePort: number
   readonly isTls: boolean
-  /** Node flags for a member, such as `--cpu-prof`. */
+  /** Node flags for a member, such as `--import`. */
   readonly nodeFlags?: (name: string) => readonly string[]
   /** Additional flags for each member. */
   readonly flags?: readonly string[]
@@ -47,7 +45,7 @@ export class SkediaCluster extends BenchCluster {
       basePort: basePort + 1,
       tls: isTls ? { ...files, isForPeers: true } : undefined,
       health: { firstPort: basePort + 21, token: faultToken },
-      flags: [`--profiling-token-file=${dir}/token`, '--log-level=warn', ...flags],
+      flags: ['--log-level=warn', ...flags],
       env: { SKEDIA_SUPERVISED: '1', ...env },
     })
     this.#options = options
@@ -59,7 +57,7 @@ export class SkediaCluster extends BenchCluster {
 
   protected override startOf(member: MemberProcess): MemberStart {
     const { nodeFlags } = this.#options
-    // Without a profiler the command is run as a user runs it, so that it sets its own Node flags.
+    // Without such flags the command is run as a user runs it, so that it sets its own Node flags.
     return { command: nodeFlags ? [process.execPath, ...nodeFlags(member.name), bin] : [bin] }
   }
 
@@ -82,20 +80,6 @@ export class SkediaCluster extends BenchCluster {
     } catch {
       return undefined // not up, or paused
     }
-  }
-
-  /** A member's Prometheus metrics. */
-  async metrics(member: MemberProcess): Promise<string> {
-    return (await fetch(`${this.store.healthUrl(member.index)}/metrics`)).text()
-  }
-
-  profile(member: MemberProcess, tool: ClinicTool, durationMs: number): Promise<Recording> {
-    return fetchProfile(this.platform, {
-      healthUrl: this.store.healthUrl(member.index),
-      token: faultToken,
-      tool,
-      durationMs,
-    })
   }
 
   /** A client of the native protocol. */

@@ -6,7 +6,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { prefixEnd, type StoreClient } from '../../../store/client/index.ts'
 import { end, pidOf, start, untilCalm } from '../../processes/children.ts'
-import { describeStall, isLong, ownMs, readDelays, type Stall, sharedMs } from '../profile/delays.ts'
+import { describeStall, isLong, ownMs, readDelays, type Stall, sharedMs } from './delays.ts'
 import type { LoadResult } from './closed-loop.ts'
 import type { Row } from './report.ts'
 import { loadSubject, residentMb, writtenKey, writtenPrefix } from './scenarios.ts'
@@ -17,8 +17,8 @@ const readers = 5
 const readPauseMs = 20
 /** Like two apiservers. */
 const watchers = 2
-const probe = new URL('../profile/delay-probe.js', import.meta.url).href
-const idleLoop = fileURLToPath(new URL('../profile/idle-loop.js', import.meta.url))
+const probe = new URL('./delay-probe.js', import.meta.url).href
+const idleLoop = fileURLToPath(new URL('./idle-loop.js', import.meta.url))
 
 /** The results of one minute, or of half the run if that is shorter. */
 interface Interval {

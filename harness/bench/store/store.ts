@@ -4,7 +4,7 @@
  */
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { untilCalm } from '../../processes/children.ts'
+import { untilCalm, requirePrograms } from '../../processes/children.ts'
 import type { LoadResult } from './closed-loop.ts'
 import { EtcdCluster, etcdVersion } from './etcd-cluster.ts'
 import { type Report, type Row, thisMachine, toMarkdown, toText } from './report.ts'
@@ -63,6 +63,7 @@ interface Bench {
 
 /** Runs the selected scenarios and prints the report. */
 export async function benchStore(options: StoreBenchOptions): Promise<void> {
+  if (options.subjects?.some((label) => label.includes('etcd'))) requirePrograms('etcd')
   const version = etcdVersion()
   const root = `${tmpdir()}/skedia-bench-${process.pid}`
   // The soak test starts its own cluster, with no others running.

@@ -1,5 +1,4 @@
 /** Summarizes a V8 CPU profile by function. */
-import { readdirSync, readFileSync } from 'node:fs'
 
 /** The parts of the format that are used (DevTools protocol, Profiler.Profile). Times are microseconds. */
 export interface CpuProfile {
@@ -22,15 +21,6 @@ export interface ProfileSummary {
   readonly idleMs: number
   readonly gcShare: number
   readonly top: readonly HotFunction[]
-}
-
-/** The newest profile of a main thread in a directory, if any. */
-export function readNewestProfile(directory: string): CpuProfile | undefined {
-  const names = readdirSync(directory).filter((name) => /\.0\.\d+\.cpuprofile$/.test(name))
-  const newest = names.sort().at(-1)
-  if (newest === undefined) return undefined
-  const parsed: unknown = JSON.parse(readFileSync(`${directory}/${newest}`, 'utf8'))
-  return parsed as CpuProfile // unsafe: written by node itself
 }
 
 /** Self time by function. */

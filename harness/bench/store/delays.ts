@@ -52,12 +52,6 @@ export function ownMs({ ms, waitedMs }: Stall): number {
   return Math.max(0, ms - waitedMs)
 }
 
-/** The `count` longest stalls, ignoring run-queue wait. */
-export function describeLongest(stalls: readonly Stall[], count: number): readonly string[] {
-  const sorted = [...stalls].sort((one, other) => ownMs(other) - ownMs(one))
-  return sorted.slice(0, count).map(describeStall)
-}
-
 /** For example `212 ms at 12:00:03.120: CPU 15, …`. */
 export function describeStall({ atMs, ms, ranMs, waitedMs, gcMs, pagesRead }: Stall): string {
   const [all, ran, waited, gc] = [ms, ranMs, waitedMs, gcMs].map(Math.round)

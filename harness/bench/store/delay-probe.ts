@@ -1,6 +1,6 @@
 /**
- * Records event-loop delay and the causes of each stall, and writes them to `SKEDIA_PROBE_DIR` at exit. `npm
- * run profile` and the soak test load it into members with `node --import`.
+ * Records event-loop delay and the causes of each stall, and writes them to `SKEDIA_PROBE_DIR` at exit. The
+ * soak test loads it into members with `node --import`.
  */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { monitorEventLoopDelay, PerformanceObserver } from 'node:perf_hooks'
