@@ -33,7 +33,10 @@ export interface ProcessView {
   readonly phase: Phase
   readonly pid: number | undefined
   readonly isPaused: boolean
+  /** After unexpected exits. */
   readonly restarts: number
+  /** For any reason, including the first. */
+  readonly starts?: number
   /** The signal or code of the last unexpected exit. */
   readonly lastExit: string | undefined
   /** The start of the current run, on the monotonic clock. */
@@ -71,6 +74,7 @@ export class SupervisedProcess {
   #isPaused = false
   #args: readonly string[] | undefined
   #restarts = 0
+  #starts = 0
   #failuresInRow = 0
   #lastExit: string | undefined
   #startedMs: number | undefined
@@ -92,6 +96,7 @@ export class SupervisedProcess {
       pid: this.#child?.pid,
       isPaused: this.#isPaused,
       restarts: this.#restarts,
+      starts: this.#starts,
       lastExit: this.#lastExit,
       startedMs: this.#startedMs,
       failuresInRow: this.#failuresInRow,
@@ -122,10 +127,11 @@ export class SupervisedProcess {
   async adopt(view: ProcessView, child: ChildProcess | undefined): Promise<void> {
     this.#phase = view.phase
     this.#restarts = view.restarts
+    this.#starts = view.starts ?? view.restarts + 1
+    this.#args = view.args
     if (child === undefined)
       return view.phase === 'running' || view.phase === 'waiting' ? this.start() : undefined
     this.#child = child
-    this.#args = view.args
     this.#isPaused = view.isPaused
     this.#startedMs = view.startedMs
     this.#wallStartsMs.latest = this.#options.clock.wallMs()
@@ -169,6 +175,7 @@ export class SupervisedProcess {
     try {
       const { command, args } = commandLine()
       this.#args = args
+      this.#starts += 1
       this.#wallStartsMs.latest = clock.wallMs()
       const child = await processes.spawn({ command, args, env, output: { file: logFile } })
       this.#child = child

@@ -45,12 +45,19 @@ export function hostProcessesOf(
         annotations: scrapeAnnotationsOf({ cluster, metricsToken }, spec),
         image: `skedia.local/${kind}:${cluster.skediaVersion}`,
         logFile: `${clusterPaths(dir).logs}/${name}.log`,
-        restarts: view.restarts,
+        command: commandOf(view),
+        restarts: Math.max(0, (view.starts ?? 0) - 1),
         isReady: view.pid !== undefined && !view.isPaused,
         state: stateOf(view, epochMs),
       },
     ]
   })
+}
+
+/** Without Node's own flags. The store's token is hidden, because join tokens are derived from it. */
+function commandOf({ kind, args = [kind] }: ProcessView): readonly string[] {
+  const own = args.slice(args.indexOf(kind))
+  return ['skedia', ...own.map((arg) => arg.replace(/^(--initial-cluster-token=).*/, '$1REDACTED'))]
 }
 
 function stateOf({ name, phase, startedMs, lastExit }: ProcessView, epochMs: number): ContainerState {

@@ -26,6 +26,7 @@ export interface HostProcess {
   readonly annotations?: Readonly<Record<string, string>> | undefined
   /** The program and version, reported as the image. */
   readonly image: string
+  readonly command?: readonly string[]
   readonly logFile: string
   readonly restarts: number
   readonly isReady: boolean
@@ -90,12 +91,12 @@ export class HostProcesses implements LogReader {
   }
 
   #podOf(entry: HostProcess): Pod {
-    const { name, component, tier, image, nodeName, annotations = {} } = entry
+    const { name, component, tier, image, command, nodeName, annotations = {} } = entry
     // Prometheus copies pod labels to the target. The pods share an address, its default for `instance`.
     const labels = { component, tier, instance: name }
     // Without explicit zero requests, the scheduler would assume defaults and avoid this node.
     const resources = { requests: { cpu: '0', memory: '0' } }
-    const containers = [{ name: component, image, resources }]
+    const containers = [{ name: component, image, ...(command && { command }), resources }]
     return localPodOf(
       this.#context.platform.crypto,
       {
