@@ -66,6 +66,20 @@ void t.test('a violation turns the indicator red', { timeout }, async (t) => {
   t.match(await page.textContent('#lamp .bad'), 'Not linearizable')
 })
 
+void t.test('processes are grouped by machine, and the header counts machines', { timeout }, async (t) => {
+  const machines = [1, 2].map((number) => ({
+    ...{ address: '127.0.0.1', role: 'control-plane', state: 'up' },
+    node: `n${number}`,
+    processes: [`m${number}`, `a${number}`],
+  }))
+  server.publish({ ...frameAt(111), machines, toleratesLosingMachines: 0 })
+  t.match(
+    await page.locator('#processes dl > div', { hasText: 'machine n2' }).textContent(),
+    /m2.*leader.*a2/,
+  )
+  t.match(await page.textContent('#quorum'), 'cannot lose a machine')
+})
+
 void t.test('the page fits a phone, hides its token and contacts no other host', { timeout }, async (t) => {
   await page.setViewportSize({ width: 360, height: 740 })
   t.equal(await page.evaluate('document.documentElement.scrollWidth'), 360)

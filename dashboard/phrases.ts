@@ -30,13 +30,15 @@ export function shortNameOf(name: string, index: number): string {
   return name.includes(':') ? `#${index + 1}` : name
 }
 
-export function quorumPhrase({ leader, toleratesLosing, problems }: Frame): Phrase {
+export function quorumPhrase({ leader, toleratesLosing, toleratesLosingMachines, problems }: Frame): Phrase {
   if (leader === null) return { tone: 'bad', text: 'No leader: writes are blocked' }
   const error = problems?.find(({ severity }) => severity === 'error')
   if (error) return { tone: 'bad', text: error.message }
-  if (toleratesLosing === 0) return { tone: 'warn', text: `Leader ${leader} · cannot lose a member` }
+  const spare = toleratesLosingMachines ?? toleratesLosing
+  const noun = toleratesLosingMachines === undefined ? 'member' : 'machine'
+  if (spare === 0) return { tone: 'warn', text: `Leader ${leader} · cannot lose a ${noun}` }
   const tone = problems?.some(({ code }) => /^(process|member)-/.test(code)) ? 'warn' : 'good'
-  return { tone, text: `Leader ${leader} · can lose ${counted(toleratesLosing, 'member')}` }
+  return { tone, text: `Leader ${leader} · can lose ${counted(spare, noun)}` }
 }
 
 export function verdictPhrase({ verdict, traffic }: Frame): Phrase {
@@ -57,6 +59,7 @@ export function failoverCost({ delayed, lost }: Failover): string {
 
 /** The state of a process, including cache freshness for a responsive apiserver. */
 export function processPhrase({ name, state }: Process, caches: readonly ApiserverCache[]): Phrase {
+  if (state === 'leader' || state === 'follower') return { tone: 'good', text: state }
   const cache = caches.find((one) => one.apiserver === name)
   const text = state === 'starting' ? 'not ready' : state
   if (state !== 'ready' && state !== 'starting') return { tone: state === 'paused' ? 'warn' : 'bad', text }

@@ -32,13 +32,15 @@ export interface Frame {
     readonly message: string
     readonly fixes: readonly { readonly command: string }[]
   }[]
-  /** Only if the cluster spans several. */
+  readonly toleratesLosingMachines?: number | undefined
+  /** Only with local or joined machines. */
   readonly machines?:
     | readonly {
         readonly address: string
         readonly role: string
         readonly node: string
         readonly state: string
+        readonly processes?: readonly string[]
       }[]
     | undefined
   readonly members: readonly Member[]

@@ -1,4 +1,4 @@
-/** `skedia machine list|remove`: the machines of a cluster that spans several. */
+/** `skedia machine list|remove`: a cluster's local or joined machines. */
 import { exitCodes } from '../../component/cli-error.ts'
 import { machinesTable } from '../output/status-text.ts'
 import type { Subcommand } from '../subcommand.ts'
@@ -22,7 +22,7 @@ export const machine: Subcommand = {
     const remove = command
       .command('remove')
       .description('remove a running or lost machine, with its member and node')
-      .argument('<address>', "the machine's address")
+      .argument('<address>', "the machine's address or name")
       .option('--force', 'do not drain its node first')
     defineOperation(remove, 'machine remove', choose)
   },

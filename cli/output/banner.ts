@@ -33,6 +33,8 @@ export interface ReadyEvent {
   readonly members: number
   /** How many members can fail now without stopping writes. */
   readonly toleratesLosing: number
+  /** Only with local or joined machines. */
+  readonly toleratesLosingMachines?: number | undefined
   readonly problems: readonly Problem[]
   /** Set if the store is an external etcd. */
   readonly etcdServers?: readonly string[]
@@ -52,7 +54,7 @@ export function readyEvent(running: {
   readonly dir: string
   readonly dashboard: string
   readonly limitations: readonly string[]
-  readonly status: Pick<ClusterStatus, 'toleratesLosing' | 'problems'>
+  readonly status: Pick<ClusterStatus, 'toleratesLosing' | 'toleratesLosingMachines' | 'problems'>
   readonly join?: RunningCluster['join']
   readonly readiness: { readonly missing: readonly string[]; readonly timedOut: boolean }
   readonly readyMs: number
@@ -73,6 +75,7 @@ export function readyEvent(running: {
     role: cluster.machine?.role,
     join: running.join,
     toleratesLosing: running.status.toleratesLosing,
+    toleratesLosingMachines: running.status.toleratesLosingMachines,
     problems: running.status.problems,
     ...(cluster.etcd ? { etcdServers: cluster.etcd.servers } : {}),
     apiservers: processesOfKind(cluster, 'apiserver').map((spec) => spec.name),
@@ -118,9 +121,7 @@ function bannerText(form: OutputForm, event: ReadyEvent): string {
       row(index === 0 ? 'For real pods' : '', step),
     ),
     ...event.limitations.map((limitation) => row('Limitation', limitation)),
-    ...(event.etcdServers
-      ? []
-      : [row('Tolerates', `losing ${event.toleratesLosing} of ${event.members} members`)]),
+    ...(event.etcdServers ? [] : [row('Tolerates', toleranceText(event))]),
     ...missing,
     row(
       event.type === 'ready' ? 'Ready in' : 'Not ready in',
@@ -128,13 +129,24 @@ function bannerText(form: OutputForm, event: ReadyEvent): string {
     ),
     event.problems.length > 0 ? `\n${renderProblems(event.problems)}` : '',
     `   ${strong(`export KUBECONFIG=${quoted(event.kubeconfig)}`)}`,
-    `   kubectl get nodes · skedia status${flag} · skedia kill ${event.etcdServers ? 'a1' : 'leader'}${flag} · skedia down${flag}`,
+    `   kubectl get nodes · skedia status${flag} · skedia kill ${suggestedVictim(event)}${flag} · skedia down${flag}`,
     '',
     ...Object.entries(event.join ?? {}).map(
       ([role, command]) => `   To add a ${role} machine within 24 hours, run there as root:\n   ${command}\n`,
     ),
   ]
   return `${lines.join('\n')}\n`
+}
+
+function toleranceText({ toleratesLosing, toleratesLosingMachines, members }: ReadyEvent): string {
+  return toleratesLosingMachines === undefined
+    ? `losing ${toleratesLosing} of ${members} members`
+    : `losing ${toleratesLosingMachines} of ${members} control-plane machines`
+}
+
+function suggestedVictim({ etcdServers, toleratesLosingMachines, role }: ReadyEvent): string {
+  if (etcdServers) return 'a1'
+  return toleratesLosingMachines && role === undefined ? 'leader --power-off' : 'leader'
 }
 
 function row(label: string, text: string): string {

@@ -2,7 +2,7 @@
 import type { Impairment } from '../../faults/impairments/impairment.ts'
 import type { Problem } from '../../component/problem.ts'
 import type { ClusterStatus, MemberRow, ProcessRow } from '../../cluster/supervisor/cluster-status.ts'
-import type { MachineRow } from '../../cluster/supervisor/remote-machines.ts'
+import type { MachineRow } from '../../cluster/supervisor/machine-status.ts'
 import { formatAge, renderTable } from './table.ts'
 
 /** Ends with a line break. `nameFlag` is appended to suggested commands. */
@@ -11,7 +11,7 @@ export function renderStatus(status: ClusterStatus, nameFlag: string): string {
     headline(status),
     machinesTable(status.machines ?? []),
     membersTable(status.members),
-    processesTable(status.processes),
+    processesTable(status),
     status.impairments.map((one) => ` ! ${impairmentText(one)}\n`).join(''),
     footer(status, nameFlag),
   ]
@@ -27,7 +27,9 @@ function headline(status: ClusterStatus): string {
       ? `\n   pods are SIMULATED by the fake runtime (${status.runtime.reason ?? 'requested'})`
       : ''
   const term = status.members.find((row) => row.name === status.leader)?.term
-  const more = status.toleratesLosing === 1 ? '1 more member' : `${status.toleratesLosing} more members`
+  const spare = (count: number, noun: string) => `${count} more ${noun}${count === 1 ? '' : 's'}`
+  const { toleratesLosing, toleratesLosingMachines: machines } = status
+  const more = `${spare(toleratesLosing, 'member')}${machines === undefined ? '' : `, or ${spare(machines, 'machine')}`}`
   const leadership = status.quorum ? `${status.leader} leads term ${term}` : 'no quorum'
   const mark = status.problems.length > 0 ? ' ' : status.quorum ? '✓' : '✗'
   return `${renderProblems(status.problems)} ${mark} ${status.name}: ${leadership} · ${up} of ${total} members up · can lose ${more}${pods}\n`
@@ -43,10 +45,17 @@ export function renderProblems(problems: readonly Problem[]): string {
 }
 
 export function machinesTable(machines: readonly MachineRow[]): string {
-  const rows = machines.map((row) => [row.address, row.role, row.node, row.state, row.version ?? '–'])
+  const rows = machines.map((row) => [
+    row.node,
+    row.address,
+    row.role,
+    row.state,
+    row.version ?? '–',
+    row.processes?.join(' ') ?? '',
+  ])
   return rows.length === 0
     ? ''
-    : renderTable([['machine', 'role', 'node', 'state', 'version'], ...rows], '   ')
+    : renderTable([['machine', 'address', 'role', 'state', 'version', 'processes'], ...rows], '   ')
 }
 
 export function membersTable(members: readonly MemberRow[]): string {
@@ -68,9 +77,9 @@ function memberCells(row: MemberRow): readonly string[] {
   ]
 }
 
-function processesTable(processes: readonly ProcessRow[]): string {
+function processesTable({ processes, machines = [] }: ClusterStatus): string {
   const heading = ['process', 'kind', 'state', 'leader', 'restarts', 'up', 'pid']
-  const cells = processes.map((row) => [
+  const cellsOf = (row: ProcessRow) => [
     row.name,
     row.kind,
     row.state,
@@ -78,8 +87,15 @@ function processesTable(processes: readonly ProcessRow[]): string {
     `${row.restarts}`,
     row.upMs === null ? '–' : formatAge(row.upMs),
     cell(row.pid),
-  ])
-  return renderTable([heading, ...cells], '   ')
+  ]
+  if (machines.length === 0) return renderTable([heading, ...processes.map(cellsOf)], '   ')
+  const machineOf = ({ name }: ProcessRow) => machines.find((one) => one.processes?.includes(name))
+  const grouped = [...machines, undefined].flatMap((machine) =>
+    processes
+      .filter((row) => machineOf(row) === machine)
+      .map((row, at) => [at === 0 ? (machine?.node ?? 'host') : '', ...cellsOf(row)]),
+  )
+  return renderTable([['machine', ...heading], ...grouped], '   ')
 }
 
 function impairmentText(impairment: Impairment): string {

@@ -26,6 +26,13 @@ export type Change =
   | { readonly kind: 'member replace'; readonly name: string; readonly aside: string }
   | { readonly kind: 'node add'; readonly name: string }
   | { readonly kind: 'node remove'; readonly name: string; readonly isForced: boolean }
+  /** The node of a local control-plane machine, whose member goes with it. */
+  | {
+      readonly kind: 'node remove'
+      readonly name: string
+      readonly isForced: boolean
+      readonly aside: string
+    }
   | { readonly kind: 'machine remove'; readonly machine: MachineRecord; readonly isForced: boolean }
   | { readonly kind: 'address change' }
   | {

@@ -5,7 +5,7 @@ import type { Component } from '../../platform/platform.ts'
 import { stopPods } from '../network/node-cleanup.ts'
 import { ManagedCluster, writePidFile } from '../operations/managed-cluster.ts'
 import { withNodeAccess } from '../rootless/node-tunnel.ts'
-import { openApiEndpoint } from '../supervisor/api-endpoint.ts'
+import { apiBackendsOf, openApiEndpoint } from '../supervisor/api-endpoint.ts'
 import { type ControlPort, type ControlPortOptions, openControlPort } from './control-port.ts'
 import { openMetricsRelay } from '../supervisor/metrics-relay.ts'
 
@@ -28,6 +28,7 @@ export async function openServices(
   const { machine } = managed.cluster
   const opened: Component[] = []
   const closeOpened = async () => {
+    managed.onUpdate = undefined
     for (const component of opened) await component.close()
   }
   let control: ControlPort
@@ -38,12 +39,11 @@ export async function openServices(
       (name) => supervisor.views().find((view) => view.name === name)?.pid,
     )
     opened.push(endpoint)
+    managed.onUpdate = (cluster) => endpoint.setBackends(apiBackendsOf(cluster))
     opened.push(await openMetricsRelay(withNodeAccess(platform, managed), supervisor))
     const machines =
       machine &&
-      (await (
-        await import('../machine-api/machine-server.ts')
-      ).startMachineServices(managed, endpoint, machine))
+      (await (await import('../machine-api/machine-server.ts')).startMachineServices(managed, machine))
     if (machines) opened.push(machines)
     writePidFile(managed)
     control = await openControlPort(options, managed)

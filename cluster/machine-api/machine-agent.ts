@@ -9,14 +9,12 @@ import { CliError, describeError } from '../../component/cli-error.ts'
 import { isWorker, type MachineRecord, type Registry } from '../definition/cluster-file.ts'
 import { replan } from '../definition/cluster-plan.ts'
 import { openStoreOf } from '../store/open-store.ts'
-import type { LoadBalancer } from '../load-balancer/load-balancer.ts'
 import { stopPods } from '../network/node-cleanup.ts'
 import { ManagedCluster } from '../operations/managed-cluster.ts'
 import type { Problem } from '../../component/problem.ts'
 import { readRotation } from '../pki/rotation-file.ts'
 import { progressOf } from '../definition/rotation-goal.ts'
 import { membersOf } from '../store/store-members.ts'
-import { apiBackendsOf } from '../supervisor/api-endpoint.ts'
 import type { RemoteMachines, RemoteState } from '../supervisor/remote-machines.ts'
 import { version } from '../version.ts'
 import { type MachineClient, machineClientOf } from '../machines/machine-client.ts'
@@ -45,7 +43,6 @@ const heartbeatTimeoutMaxMs = 16_000
 export class MachineAgent implements RemoteMachines {
   readonly reports: Reports
   readonly #managed: ManagedCluster
-  readonly #endpoint: LoadBalancer
   readonly #client: MachineClient
   readonly #startedMs: number
   /** By machine number: exchanges in flight. An unreachable machine must not delay the others. */
@@ -61,9 +58,8 @@ export class MachineAgent implements RemoteMachines {
   /** The machine that has refused this one as removed. */
   #remover: MachineRecord | undefined
 
-  constructor(managed: ManagedCluster, endpoint: LoadBalancer) {
+  constructor(managed: ManagedCluster) {
     this.#managed = managed
-    this.#endpoint = endpoint
     this.#startedMs = managed.platform.clock.wallMs()
     this.#client = machineClientOf(managed.platform, managed)
     this.reports = new Reports(livenessClock(managed.platform.clock))
@@ -308,7 +304,6 @@ export class MachineAgent implements RemoteMachines {
     const { platform, cluster } = this.#managed
     const { version: registryVersion = 0 } = cluster.registry ?? {}
     if (registryVersion === this.#appliedVersion) return
-    this.#endpoint.setBackends(apiBackendsOf(cluster))
     await ensureOverlay(platform, cluster)
     this.#appliedVersion = registryVersion
   }

@@ -17,7 +17,6 @@ import type { Component } from '../../platform/platform.ts'
 import { CliError, errorObject } from '../../component/cli-error.ts'
 import type { MachineRecord, Registry } from '../definition/cluster-file.ts'
 import { machineApiPort } from '../definition/cluster-plan.ts'
-import type { LoadBalancer } from '../load-balancer/load-balancer.ts'
 import { nodeNameProblem } from '../definition/node-identity.ts'
 import { ManagedCluster } from '../operations/managed-cluster.ts'
 import { renewingIdentity } from '../pki/identities.ts'
@@ -36,11 +35,10 @@ const admissionTimeoutMs = 30_000
 /** Creates the agent and, on a control-plane machine, the API. @throws CliError */
 export async function startMachineServices(
   managed: ManagedCluster,
-  endpoint: LoadBalancer,
   self: MachineRecord,
 ): Promise<Component & Pick<MachineAgent, 'startHeartbeats'>> {
   const { platform, cluster, dir } = managed
-  const agent = new MachineAgent(managed, endpoint)
+  const agent = new MachineAgent(managed)
   await agent.greet().catch(async (error: unknown) => {
     await agent.close()
     throw error

@@ -6,7 +6,15 @@ import { type MemberDetail, memberStatusOf, type Observation } from '../supervis
 
 type Seen = Pick<
   Frame,
-  'leader' | 'toleratesLosing' | 'problems' | 'machines' | 'members' | 'messages' | 'processes' | 'faults'
+  | 'leader'
+  | 'toleratesLosing'
+  | 'toleratesLosingMachines'
+  | 'problems'
+  | 'machines'
+  | 'members'
+  | 'messages'
+  | 'processes'
+  | 'faults'
 >
 
 const messageKinds: Readonly<Record<string, MessageKind>> = {
@@ -58,6 +66,7 @@ export class StatusReader {
       leader: status.quorum ? status.leader : null,
       toleratesLosing: status.toleratesLosing,
       problems: status.problems,
+      toleratesLosingMachines: status.toleratesLosingMachines,
       machines: status.machines,
       members: status.members.map((row) =>
         this.#memberOf(isJoining(row) ? { ...row, role: 'joining' } : row),

@@ -1,12 +1,13 @@
 /** Turns a command into a change, or refuses it before anything has happened. */
-import { type MachineRole, numbersOfKind } from '../definition/cluster-file.ts'
+import { type MachineRole, numberOf, numbersOfKind } from '../definition/cluster-file.ts'
 import { firstUnused, nodesMax } from '../definition/cluster-plan.ts'
 import { CliError } from '../../component/cli-error.ts'
 import { newAsidePath } from '../store/member-data.ts'
 import { requireSafe } from './changes/member-safety.ts'
-import { type Change, isChange } from '../directory/intent.ts'
+import { type Change, isChange, titleOf } from '../directory/intent.ts'
 import { type Entry, newEntry } from '../directory/journal.ts'
 import type { ManagedCluster } from './managed-cluster.ts'
+import type { ClusterStatus } from '../supervisor/cluster-status.ts'
 import type { OperationRequest } from '../supervisor/operation-requests.ts'
 import { nodeIdOf } from '../definition/node-identity.ts'
 import { admitReset } from './reset/reset.ts'
@@ -21,7 +22,7 @@ export interface ChangeRequest {
 export async function admit(managed: ManagedCluster, request: ChangeRequest): Promise<Entry<Change>> {
   const { operation, isForced } = withMachines(managed, request)
   if (operation === 'reset') return newEntry(await admitReset(managed, request.target))
-  const target = nodeIdOf(managed.cluster, request.target)
+  const target = nodeIdOf(managed.cluster, nodeAt(managed, request.target))
   for (const { intent, ...progress } of managed.journal.entries()) {
     if (!isChange(intent) || intent.kind !== operation || !progress.isCommitted) continue
     const names = intent.kind === 'machine remove' ? namesOf(intent.machine) : [intent.name]
@@ -29,13 +30,15 @@ export async function admit(managed: ManagedCluster, request: ChangeRequest): Pr
   }
   if (operation === 'machine remove') return newEntry(await machineRemoval(managed, target, isForced))
   if (operation === 'node add') return newEntry(nodeAddition(managed))
-  if (operation === 'node remove') return newEntry(nodeRemoval(managed, target, isForced))
+  if (operation === 'node remove') return newEntry(await nodeRemoval(managed, target, isForced))
   return newEntry(await memberChange(managed, operation, target))
 }
 
 /** With several machines, a member or node comes and goes with its machine. */
 function withMachines({ cluster }: ManagedCluster, request: ChangeRequest): ChangeRequest {
   const { operation } = request
+  if (cluster.shape.hasMachines && operation === 'machine remove')
+    return { ...request, operation: 'node remove' }
   if (cluster.machine === undefined || ['member replace', 'reset'].includes(operation)) return request
   if (operation.endsWith('remove')) return { ...request, operation: 'machine remove' }
   const role: MachineRole = operation === 'member add' ? 'control-plane' : 'worker'
@@ -43,6 +46,38 @@ function withMachines({ cluster }: ManagedCluster, request: ChangeRequest): Chan
     code: 'E_OPERATION',
     message: 'this cluster grows by joining machines',
     fixes: [{ command: `skedia token --role ${role}`, why: 'print the command for the new machine' }],
+  })
+}
+
+/** A local machine can be named by its address, like a joined one. Any other text is returned unchanged. */
+function nodeAt({ cluster }: ManagedCluster, target: string): string {
+  return (
+    (cluster.shape.hasMachines && cluster.network?.nodes.find(({ address }) => address === target)?.node) ||
+    target
+  )
+}
+
+/** A local machine's member and node depend on each other, so only one changes at a time. @throws CliError */
+function requireNoRivalChange({ cluster, journal }: ManagedCluster, name: string): void {
+  for (const { intent } of cluster.shape.hasMachines ? journal.entries() : [])
+    if ('name' in intent && intent.name !== name && numberOf(intent.name) === numberOf(name))
+      throw new CliError({
+        code: 'E_OPERATION',
+        message: `cannot change ${name}`,
+        found: `${titleOf(intent)} has not finished on the same machine`,
+        fixes: [{ command: 'skedia status', why: 'shows what it waits for' }],
+      })
+}
+
+/** A new member cannot start on a local machine that has failed. @throws CliError */
+function requireMachineUp({ machines }: ClusterStatus, member: string): void {
+  const machine = machines?.find(({ name }) => numberOf(name) === numberOf(member))
+  if (machine === undefined || machine.state === 'up') return
+  throw new CliError({
+    code: 'E_OPERATION',
+    message: `cannot start a new member ${member}`,
+    found: `its machine ${machine.node} is ${machine.state}`,
+    fixes: [{ command: `skedia ${machine.state === 'cut off' ? 'heal' : 'start'} ${machine.name}` }],
   })
 }
 
@@ -66,6 +101,8 @@ async function memberChange(
       found: `the members are ${names.join(' ')}`,
       fixes: [{ command: 'skedia member list' }],
     })
+  requireNoRivalChange(managed, name)
+  if (change !== 'remove' && cluster.shape.hasMachines) requireMachineUp(status, name)
   await requireSafe(managed.platform.clock, () => managed.supervisor.status(), { change, name })
   if (change === 'replace' && (joining ?? name) !== name)
     throw new CliError({
@@ -122,7 +159,10 @@ function nodeAddition({ cluster }: ManagedCluster): Change {
   })
 }
 
-function nodeRemoval({ cluster }: ManagedCluster, name: string, isForced: boolean): Change {
+async function nodeRemoval(managed: ManagedCluster, name: string, isForced: boolean): Promise<Change> {
+  const { cluster } = managed
+  const member = `m${numberOf(name)}`
+  const hasMember = cluster.shape.hasMachines && cluster.processes.some((spec) => spec.name === member)
   if (!cluster.processes.some(({ node }) => node === name))
     throw new CliError({
       code: 'E_NO_PROCESS',
@@ -135,9 +175,16 @@ function nodeRemoval({ cluster }: ManagedCluster, name: string, isForced: boolea
       code: 'E_OPERATION',
       message: 'a rootless cluster cannot remove a node while it runs',
       fixes: [
+        ...(hasMember ? [{ command: `skedia member remove ${member}`, why: 'make it a worker' }] : []),
         { command: 'skedia down' },
         { command: `skedia up --nodes ${cluster.shape.nodes - 1}`, why: 'drop the last node' },
       ],
     })
-  return { kind: 'node remove', name, isForced }
+  requireNoRivalChange(managed, name)
+  if (!hasMember) return { kind: 'node remove', name, isForced }
+  await requireSafe(managed.platform.clock, () => managed.supervisor.status(), {
+    change: 'remove',
+    name: member,
+  })
+  return { kind: 'node remove', name, isForced, aside: newAsidePath(managed) }
 }

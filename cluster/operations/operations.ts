@@ -4,6 +4,7 @@
  */
 import { valueAt } from '../../api/meta/json.ts'
 import { sometimes } from '../../platform/coverage.ts'
+import { numberOf } from '../definition/cluster-file.ts'
 import { removedError } from '../definition/machine-list.ts'
 import { CliError } from '../../component/cli-error.ts'
 import { quoted } from '../../platform/shell-words.ts'
@@ -124,17 +125,18 @@ function outcomeOf(managed: ManagedCluster, change: Change): string {
   const { platform, paths } = managed
   const kept =
     'aside' in change && platform.disk.exists(change.aside) ? `; its old data is in ${change.aside}` : ''
+  const machine = managed.cluster.shape.hasMachines && 'name' in change && `n${numberOf(change.name)}`
   switch (change.kind) {
     case 'member add':
-      return `added ${change.name}`
+      return `added ${change.name}${machine ? `, which makes ${machine} a control-plane machine` : ''}`
     case 'member remove':
-      return `removed ${change.name}${kept}`
+      return `removed ${change.name}${machine ? `, which makes ${machine} a worker` : ''}${kept}`
     case 'member replace':
       return `replaced ${change.name}${kept}`
     case 'node add':
       return `added node ${change.name}`
     case 'node remove':
-      return `removed node ${change.name}; its volume data stays in ${paths.nodes}/${change.name}`
+      return `removed node ${change.name}${'aside' in change ? ' with its member and control plane' : ''}; its volume data stays in ${paths.nodes}/${change.name}`
     case 'machine remove':
       return `removed machine ${change.machine.address}, and revoked its kubeconfig and other client certificates`
     case 'reset':

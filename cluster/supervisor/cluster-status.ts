@@ -11,7 +11,8 @@ import { nameFlag, withClusterFlag } from '../messages/hints.ts'
 import type { Problem } from '../../component/problem.ts'
 import { isStalled, isWorking, type MemberDetail, memberStatusOf, type Observation } from './observation.ts'
 import { isForked, lossOf, votersAmong } from './quorum-diagnosis.ts'
-import type { MachineRow } from './remote-machines.ts'
+import { machineStatus, type MachineStatus } from './machine-status.ts'
+import type { JoinedMachineRow } from './remote-machines.ts'
 import { findProblems } from './status-problems.ts'
 import type { ProcessView } from '../host/supervised-process.ts'
 
@@ -51,7 +52,7 @@ export interface ProcessRow {
   readonly upMs: number | null
 }
 
-export interface ClusterStatus {
+export interface ClusterStatus extends MachineStatus {
   readonly name: string
   readonly dir: string
   readonly endpoint: string
@@ -61,8 +62,6 @@ export interface ClusterStatus {
   readonly runtime: { readonly kind: string; readonly reason?: string }
   readonly members: readonly MemberRow[]
   readonly processes: readonly ProcessRow[]
-  /** Only if the cluster spans several machines. */
-  readonly machines?: readonly MachineRow[] | undefined
   readonly quorum: boolean
   /** How many more members may be lost before writes stop. */
   readonly toleratesLosing: number
@@ -84,7 +83,7 @@ export function clusterStatus(input: {
   readonly impairments?: readonly ActiveImpairment[]
   /** Problems that do not come from the observations. */
   readonly problems?: readonly Problem[]
-  readonly machines?: readonly MachineRow[] | undefined
+  readonly machines?: readonly JoinedMachineRow[] | undefined
   /** An operation has stopped processes on purpose, so their state says nothing. */
   readonly isInterrupted?: boolean
   readonly isRebuiltElsewhere?: boolean
@@ -97,7 +96,6 @@ export function clusterStatus(input: {
     endpoint: input.endpoint,
     kubeconfig: input.kubeconfig,
     runtime: cluster.runtime,
-    machines: input.machines,
     impairments: input.impairments ?? [],
     processes: observations
       .filter((one) => one.view.kind !== 'store')
@@ -120,7 +118,13 @@ export function clusterStatus(input: {
   const problems = [...(input.problems ?? []), ...found]
     .map((problem) => ({ ...problem, fixes: withClusterFlag(problem.fixes, flag) }))
     .sort((one, other) => one.severity.localeCompare(other.severity))
-  return { ...base, store: etcd ? 'etcd' : 'skedia', ...store, problems }
+  return {
+    ...base,
+    store: etcd ? 'etcd' : 'skedia',
+    ...store,
+    ...machineStatus(input, store.toleratesLosing),
+    problems,
+  }
 }
 
 /** The store can know of a new machine a moment before the list on this one does. */

@@ -5,7 +5,7 @@ import type { EtcdEndpointView } from '../store/etcd-engine.ts'
 import type { Problem } from '../../component/problem.ts'
 import type { Observation } from './observation.ts'
 
-export interface MachineRow {
+export interface JoinedMachineRow {
   readonly address: string
   readonly role: MachineRole
   readonly node: string
@@ -16,7 +16,7 @@ export interface MachineRow {
 
 export interface RemoteState {
   /** Includes this machine. */
-  readonly machines: readonly MachineRow[]
+  readonly machines: readonly JoinedMachineRow[]
   readonly observations: readonly Observation[]
   readonly problems: readonly Problem[]
   /** The addresses of the machines that are replacing their store. */

@@ -1,8 +1,8 @@
-/** The control plane panel: every process outside the store, with cache freshness and Lease holders. */
+/** The control plane panel: the processes by machine or by kind, with cache freshness and Lease holders. */
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import { leaseLeftMs, leasePhrase, processPhrase } from '../phrases.ts'
-import type { Frame } from '../protocol.ts'
+import type { Frame, LeaseHolder, Process } from '../protocol.ts'
 import { ActionBar, type Send } from './actions.tsx'
 import { Card, Status } from './parts.tsx'
 
@@ -15,37 +15,33 @@ export function ControlPlane(props: {
 }): VNode {
   const { frame } = props
   const [selected, select] = useState(frame.processes[0]?.name ?? '')
-  const kinds = [...new Set(frame.processes.map(({ kind }) => kind))]
   return (
     <Card id="processes" title="Control plane" hint="Select a process to inject faults">
       <dl>
-        {kinds.map((kind) => (
-          <div key={kind}>
-            <dt>{kind}</dt>
+        {groupsOf(frame).map(({ title, processes, leases }) => (
+          <div key={title}>
+            <dt>{title}</dt>
             <dd>
-              {frame.processes
-                .filter((one) => one.kind === kind)
-                .map((one) => (
-                  <button
-                    key={one.name}
-                    aria-pressed={one.name === selected}
-                    onClick={() => select(one.name)}
-                  >
-                    <b class="name">{one.name}</b> <Status {...processPhrase(one, frame.caches)} />
-                  </button>
-                ))}
-              {frame.leases
-                .filter(({ name }) => name.endsWith(kind))
-                .map((lease) => (
-                  <p key={lease.name} class={`lease ${leasePhrase(lease, frame.atMs).tone}`}>
-                    <progress
-                      aria-label={`Time remaining on ${lease.name}`}
-                      max={lease.durationMs}
-                      value={leaseLeftMs(lease, frame.atMs)}
-                    />
-                    <span class="hint">Lease: {leasePhrase(lease, frame.atMs).text}</span>
-                  </p>
-                ))}
+              {processes.map((one) => (
+                <button
+                  key={one.name}
+                  title={one.kind}
+                  aria-pressed={one.name === selected}
+                  onClick={() => select(one.name)}
+                >
+                  <b class="name">{one.name}</b> <Status {...processPhrase(one, frame.caches)} />
+                </button>
+              ))}
+              {leases.map((lease) => (
+                <p key={lease.name} class={`lease ${leasePhrase(lease, frame.atMs).tone}`}>
+                  <progress
+                    aria-label={`Time remaining on ${lease.name}`}
+                    max={lease.durationMs}
+                    value={leaseLeftMs(lease, frame.atMs)}
+                  />
+                  <span class="hint">Lease: {leasePhrase(lease, frame.atMs).text}</span>
+                </p>
+              ))}
             </dd>
           </div>
         ))}
@@ -53,4 +49,30 @@ export function ControlPlane(props: {
       <ActionBar frame={props.present} target={selected} send={props.send} showLog={props.showLog} />
     </Card>
   )
+}
+
+interface Group {
+  readonly title: string
+  readonly processes: readonly Process[]
+  readonly leases: readonly LeaseHolder[]
+}
+
+/** One group for each machine. The Leases, and the processes that are on no machine, follow by kind. */
+function groupsOf({ machines = [], members, processes, leases }: Frame): readonly Group[] {
+  const all = [
+    ...members.map(({ name, pid, role }) => ({ name, kind: 'store', pid, state: role })),
+    ...processes,
+  ]
+  const byMachine = machines.map((machine) => ({
+    title: `machine ${machine.node}`,
+    processes: all.filter(({ name }) => machine.processes?.includes(name)),
+    leases: [],
+  }))
+  const others = processes.filter((one) => !byMachine.some((group) => group.processes.includes(one)))
+  const byKind = [...new Set(processes.map(({ kind }) => kind))].map((kind) => ({
+    title: kind,
+    processes: others.filter((one) => one.kind === kind),
+    leases: leases.filter(({ name }) => name.endsWith(kind)),
+  }))
+  return [...byMachine, ...byKind].filter((group) => group.processes.length + group.leases.length > 0)
 }

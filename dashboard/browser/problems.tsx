@@ -14,9 +14,9 @@ export function Problems({ frame }: { readonly frame: Frame }): VNode {
         <p>
           {frame.machines.map(({ address, role, node, state }) => (
             <Status
-              key={address}
+              key={node}
               tone={state === 'up' ? 'good' : 'bad'}
-              text={`${address} · ${role} · ${node} · ${state}`}
+              text={`${node} · ${address} · ${role} · ${state}`}
             />
           ))}
         </p>

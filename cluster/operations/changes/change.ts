@@ -16,7 +16,13 @@ import type { ManagedCluster } from '../managed-cluster.ts'
 import type { Operation } from '../runner.ts'
 import { once } from '../step.ts'
 import { type ChangeStep, type Facts, type Next, planRestarts } from './change-step.ts'
-import { planAddressChange, planMachineRemove } from './machine-plans.ts'
+import {
+  planAddressChange,
+  planApiClients,
+  planLocalMachineAdd,
+  planLocalMachineRemove,
+  planMachineRemove,
+} from './machine-plans.ts'
 import { planMemberAdd, planMemberRemove, planMemberReplace } from './member-plans.ts'
 import { deleteNode, drainNode, requireReadyNode } from './node-calls.ts'
 import { planNodeAdd, planNodeRemove } from './node-plans.ts'
@@ -40,15 +46,19 @@ export function changeOperation(
 function planChange(facts: Facts, change: Exclude<Change, Reset | Rotation>, progress: Progress): Next {
   switch (change.kind) {
     case 'member add':
-      return planMemberAdd(facts, change)
+      return facts.cluster.shape.hasMachines
+        ? planLocalMachineAdd(facts, change, progress)
+        : planMemberAdd(facts, change)
     case 'member remove':
-      return planMemberRemove(facts, change, progress)
+      return planMemberRemove(facts, change, progress) ?? planApiClients(facts, progress)
     case 'member replace':
       return planMemberReplace(facts, change, progress)
     case 'node add':
       return planNodeAdd(facts, change.name, progress)
     case 'node remove':
-      return planNodeRemove(facts, change, progress)
+      return 'aside' in change
+        ? planLocalMachineRemove(facts, change, progress)
+        : planNodeRemove(facts, change, progress)
     case 'machine remove':
       return planMachineRemove(facts, change, progress)
     case 'address change':
@@ -61,9 +71,10 @@ function planChange(facts: Facts, change: Exclude<Change, Reset | Rotation>, pro
   }
 }
 
-async function observe(managed: ManagedCluster, { kind }: Change, timeoutMs: number): Promise<Facts> {
+async function observe(managed: ManagedCluster, change: Change, timeoutMs: number): Promise<Facts> {
   const { platform, supervisor, paths } = managed
-  const concernsStore = kind !== 'certificate renewal' && !kind.startsWith('node')
+  const concernsStore =
+    'aside' in change || (change.kind !== 'certificate renewal' && !change.kind.startsWith('node'))
   // A machine that was removed a moment ago must not add its member again.
   if (concernsStore) await supervisor.remote?.changeRegistry((registry) => registry, timeoutMs)
   if (managed.cluster.isRemoved) throw removedError(managed.cluster)

@@ -1,15 +1,14 @@
-/**
- * Plans the removal of another machine, whether or not it still runs, and a change of this one's address.
- * Pure.
- */
-import type { MachineRecord } from '../../definition/cluster-file.ts'
+/** Plans the changes that concern a whole machine, joined or local. Pure. */
+import { type MachineRecord, numberOf } from '../../definition/cluster-file.ts'
 import { machineOf } from '../../definition/machine-list.ts'
 import type { Progress } from '../../directory/journal.ts'
+import { apiserversUnknownTo } from '../../supervisor/machine-status.ts'
 import { once, waitFor } from '../step.ts'
-import { type ChangeStep, type Facts, type Next } from './change-step.ts'
-import { planPeerUrls, planRetire } from './member-plans.ts'
-import { planDrain } from './node-plans.ts'
+import { type ChangeStep, type Facts, type Next, planReady, planRestarts, processOf } from './change-step.ts'
+import { planMemberAdd, planMemberRemove, planPeerUrls, planRetire } from './member-plans.ts'
+import { planDrain, planNetwork, planNodeAdd, planNodeRemove } from './node-plans.ts'
 
+/** Removes a joined machine, whether or not it still runs. */
 export function planMachineRemove(
   facts: Facts,
   { machine, isForced }: { readonly machine: MachineRecord; readonly isForced: boolean },
@@ -48,4 +47,51 @@ export function planAddressChange(facts: Facts): Next {
   if (machine && machineOf(facts.cluster, `n${machine.number}`)?.address !== machine.address)
     return { kind: 'register', name: `register the address ${machine.address}`, machine }
   return planPeerUrls(facts)
+}
+
+/** `member add` on local machines. The definition of the member brings the rest of its machine with it. */
+export function planLocalMachineAdd(
+  facts: Facts,
+  member: { readonly name: string; readonly aside: string },
+  progress: Progress,
+): Next {
+  const number = numberOf(member.name)
+  return (
+    (processOf(facts, member.name) && planNetwork(progress, `n${number}`)) ??
+    planMemberAdd(facts, member) ??
+    planReady(facts, `a${number}`) ??
+    planReady(facts, `c${number}`) ??
+    planReady(facts, `s${number}`) ??
+    planNodeAdd(facts, `n${number}`, progress) ??
+    planApiClients(facts, progress)
+  )
+}
+
+/** `node remove` of a local control-plane machine, which first becomes a worker. */
+export function planLocalMachineRemove(
+  facts: Facts,
+  node: { readonly name: string; readonly isForced: boolean; readonly aside: string },
+  progress: Progress,
+): Next {
+  return (
+    (node.isForced ? undefined : planDrain(progress, node.name)) ??
+    planMemberRemove(facts, { name: `m${numberOf(node.name)}`, aside: node.aside }, progress) ??
+    planNodeRemove(facts, node, progress) ??
+    planApiClients(facts, progress)
+  )
+}
+
+/** A client fails over only between the apiservers in its flags, so it restarts to learn of new ones. */
+export function planApiClients(facts: Facts, progress: Progress): Next {
+  const outdated = facts.processes.filter(
+    ({ view, isCut }) =>
+      !isCut &&
+      (apiserversUnknownTo(facts.cluster, view).length > 0 ||
+        progress.completed.includes(`restart ${view.name}`)),
+  )
+  return planRestarts(
+    facts,
+    progress,
+    outdated.map(({ view }) => view.name),
+  )
 }

@@ -15,7 +15,7 @@ export function planNodeAdd(facts: Facts, node: string, progress: Progress): Nex
       changes: { nodeNumbers: [...numbers, numberOf(node)] },
     }
   return (
-    once<ChangeStep>(progress, { kind: 'create-network', name: `create the network of ${node}` }) ??
+    planNetwork(progress, node) ??
     planReady(facts, node) ??
     planReady(facts, `p${numberOf(node)}`) ??
     once<ChangeStep>(progress, { kind: 'await-node', name: `see the node ${node} Ready`, node }) ??
@@ -37,6 +37,10 @@ export function planNodeRemove(
   // A restart of the cluster starts the node again.
   if (drained || kubelet.view.phase !== 'stopped' || once(progress, clean)) return drained ?? clean
   return { kind: 'define', name: `drop ${node} from cluster.json`, changes: { nodeNumbers } }
+}
+
+export function planNetwork(progress: Progress, node: string): Next {
+  return once<ChangeStep>(progress, { kind: 'create-network', name: `create the network of ${node}` })
 }
 
 export function planDrain(progress: Progress, node: string): Next {

@@ -168,9 +168,12 @@ export async function readdressNodes(managed: ManagedCluster): Promise<void> {
 
 function withShapeOf(cluster: ClusterFile, requested: UpOptions): UpOptions {
   const shape = requested.hasMachines ? { fakeNodes: cluster.shape.fakeNodes } : cluster.shape
+  // The first nodes get the members, so the control-plane machines stay the same.
+  const members = cluster.shape.hasMachines ? numbersOfKind(cluster, 'store') : []
+  const nodeNumbers = [...new Set([...members, ...numbersOfKind(cluster, 'proxy')])]
   return {
     ...(requested.advertiseAddress || requested.minimal ? {} : shape),
-    nodeNumbers: requested.nodes === undefined ? numbersOfKind(cluster, 'proxy') : undefined,
+    nodeNumbers: requested.nodes === undefined ? nodeNumbers : undefined,
     ipFamily: cluster.network?.ipv6 ? 'dual' : 'ipv4',
     ...requested,
   }

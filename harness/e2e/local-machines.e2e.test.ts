@@ -1,0 +1,51 @@
+/** `up --machines 3`: its layout, its mirror pods, and the loss of each machine. */
+import t from 'tap'
+import { pods } from '../../api/core/pod.ts'
+import { E2eCluster, testTimeoutMs as timeout } from './cluster.ts'
+import { controlPlaneLayout, loseEachMachine, tolerantLayout } from './local-machines.ts'
+import { User } from './user.ts'
+
+const cluster = new E2eCluster('local-machines', 18_200)
+const user = new User(cluster)
+t.setTimeout(2 * timeout)
+t.before(() => cluster.create('--machines=3', '--timeout=200'))
+t.teardown(() => {
+  user.close()
+  return cluster.purge()
+})
+
+t.test('any one of three machines can be lost', { timeout }, async (t) => {
+  t.same(await user.readyNodes(), ['n1', 'n2', 'n3'])
+  t.equal(await tolerantLayout(cluster), controlPlaneLayout(1, 2, 3))
+  await loseEachMachine(t, cluster)
+})
+
+t.test('a mirror pod is on its machine, with its flags and restarts', { timeout }, async (t) => {
+  const { spec } = await cluster.waitFor('the restart of m2 in its pod', timeout / 3, async () => {
+    const pod = await user.client.resource(pods, 'kube-system').get('store-m2')
+    return pod.status?.containerStatuses?.[0]?.restartCount === 1 && pod
+  })
+  t.equal(spec?.nodeName, 'n2')
+  t.match(
+    spec?.containers[0]?.command?.join(' '),
+    /^skedia store --name=m2 .*--initial-cluster-token=REDACTED/,
+  )
+})
+
+t.test('Ctrl-C during up --detach stops the cluster, and says so', { timeout }, async (t) => {
+  await cluster.mustSkedia('down')
+  const up = await cluster.spawn(process.execPath, [
+    'bin/skedia.js',
+    'up',
+    '--detach',
+    `--name=${cluster.name}`,
+  ])
+  let output = ''
+  up.onLine = (line) => {
+    output += line
+    if (/ network /.test(line)) up.kill('SIGINT')
+  }
+  t.equal((await up.exited).code, 130)
+  t.match(output, /stopped cluster .* before it was Ready/)
+  t.match((await cluster.skedia('status')).stderr, /E_NOT_RUNNING/)
+})

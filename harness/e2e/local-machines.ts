@@ -1,0 +1,48 @@
+/** The checks that the tests of local machines share. */
+import type { Test } from 'tap'
+import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
+import { type E2eCluster, parsed, testTimeoutMs } from './cluster.ts'
+import { FailureTrials } from './failures/trials.ts'
+
+/** Waits until `status` says that one machine can be lost, and returns the processes of each. */
+export function tolerantLayout(cluster: E2eCluster): Promise<string> {
+  return cluster.waitFor('a tolerance of one machine', testTimeoutMs / 3, async () => {
+    const status = parsed<ClusterStatus>((await cluster.skedia('status', '-o', 'json')).stdout)
+    return (
+      status.toleratesLosingMachines === 1 &&
+      status.machines?.map(({ processes }) => processes?.join(' ')).join(', ')
+    )
+  })
+}
+
+export function controlPlaneLayout(...numbers: readonly number[]): string {
+  return numbers.map((number) => 'm# a# c# s# n# p#'.replaceAll('#', `${number}`)).join(', ')
+}
+
+/** Holds `status` to its promise: writes, watches, scaling and scheduling go on without any one machine. */
+export async function loseEachMachine(t: Test, cluster: E2eCluster): Promise<void> {
+  const trials = new FailureTrials(cluster)
+  const { control, probe } = trials
+  try {
+    await probe.start()
+    const { machines = [] } = await control.status()
+    for (const { name, processes = [] } of machines.filter(({ role }) => role === 'control-plane')) {
+      await trials.untilWhole()
+      t.equal((await control.status()).toleratesLosingMachines, 1)
+      await Promise.all(processes.map((process) => control.act('kill', process)))
+      await trials.untilWorking()
+      const status = await control.status()
+      t.equal(status.toleratesLosingMachines, 0)
+      t.equal(
+        status.machines?.find((one) => one.name === name)?.state,
+        'down',
+        `work goes on without ${name}`,
+      )
+      await Promise.all(processes.map((process) => control.act('start', process)))
+    }
+    await trials.untilWhole()
+    t.equal(probe.lostWrites, 0)
+  } finally {
+    await trials.close()
+  }
+}
