@@ -163,31 +163,37 @@ export const catalog: readonly SubcommandEntry[] = [
   {
     name: 'start',
     group: 'Fault injection',
-    summary: 'start a killed process',
+    summary: 'start a killed process, or power a machine on',
     load: async () => (await import('./commands/start.ts')).start,
   },
   {
     name: 'pause',
     group: 'Fault injection',
-    summary: 'freeze a process with SIGSTOP',
+    summary: 'freeze a process, machine or pod with SIGSTOP',
     load: async () => (await import('./commands/pause.ts')).pause,
   },
   {
     name: 'resume',
     group: 'Fault injection',
-    summary: 'resume a paused process',
+    summary: 'resume a paused process, machine or pod',
     load: async () => (await import('./commands/resume.ts')).resume,
   },
   {
     name: 'cut',
     group: 'Fault injection',
-    summary: 'partition a leader or a process by dropping all its traffic',
+    summary: 'drop the traffic of a process, machine or pod, or partition the cluster',
     load: async () => (await import('./commands/cut.ts')).cut,
+  },
+  {
+    name: 'slow-disk',
+    group: 'Fault injection',
+    summary: 'delay each disk sync of store members',
+    load: async () => (await import('./commands/slow-disk.ts')).slowDisk,
   },
   {
     name: 'heal',
     group: 'Fault injection',
-    summary: "remove a process's partitions and other injected faults",
+    summary: "end a target's cuts, partitions and slow disk, or all faults",
     load: async () => (await import('./commands/heal.ts')).heal,
   },
   {

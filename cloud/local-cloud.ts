@@ -21,6 +21,7 @@ import { services } from '../api/core/service.ts'
 import type { Node, Service, Unsaved } from '../api/persisted.ts'
 import type { LoadBalancerStatus } from '../api/types.ts'
 import { messageOf } from '../platform/assert.ts'
+import { NetworkError } from '../platform/network.ts'
 import type { Processes } from '../platform/processes.ts'
 import type { Platform } from '../platform/platform.ts'
 import type { CloudContext } from './context.ts'
@@ -40,6 +41,7 @@ type LocalPlatform = Pick<Platform, 'clock' | 'files' | 'network' | 'log' | 'pro
 const timeoutMs = 10_000
 const healthPeriodMs = 1_000
 const healthTimeoutMs = 500
+const proxyHealthPort = 10_256
 
 /** @throws RangeError if the range is invalid */
 export function createLocalCloud(platform: LocalPlatform, config: LocalCloudConfig): CloudProvider {
@@ -100,6 +102,7 @@ class LocalBalancers implements LoadBalancers {
   readonly #routed = new Map<string, string>()
   /** Addresses that were allocated but may not be in a Service's status yet. */
   readonly #pending = new Map<string, string>()
+  #silentNodes: readonly string[] = []
   #allServices: () => readonly Unsaved<Service>[] = () => []
 
   constructor(platform: LocalPlatform, range: IpBlock, bridge: string | undefined) {
@@ -114,8 +117,11 @@ class LocalBalancers implements LoadBalancers {
     this.#allServices = () => informer.list()
     if (this.#bridge === undefined) return
     context.every('load-balancer-health', healthPeriodMs, async () => {
-      for (const balancer of this.#balancers.values())
-        if (balancer.healthPort !== undefined) await this.#route(balancer)
+      const nodes = [...new Set([...this.#balancers.values()].flatMap((balancer) => balancer.nodes))]
+      const silences = await Promise.all(nodes.map(async (node) => nodes.length > 1 && this.#isSilent(node)))
+      // If none responds, the fault is more likely here.
+      this.#silentNodes = silences.includes(false) ? nodes.filter((_, at) => silences[at]) : []
+      for (const balancer of this.#balancers.values()) await this.#route(balancer)
     })
   }
 
@@ -169,7 +175,7 @@ class LocalBalancers implements LoadBalancers {
   }
 
   async #isHealthy(node: string, port: number | undefined): Promise<boolean> {
-    if (port === undefined) return true
+    if (port === undefined) return !this.#silentNodes.includes(node)
     const client = this.#platform.network.httpClient({ connectTimeoutMs: healthTimeoutMs })
     const late = new AbortController()
     const timer = this.#platform.clock.setTimer(healthTimeoutMs, () => late.abort(new Error('timed out')))
@@ -187,6 +193,18 @@ class LocalBalancers implements LoadBalancers {
     } finally {
       timer.cancel()
       client.close()
+    }
+  }
+
+  /** A node that refuses the connection has only lost its proxy, and its rules still forward. */
+  async #isSilent(host: string): Promise<boolean> {
+    const address = { host, port: proxyHealthPort }
+    try {
+      const connection = await this.#platform.network.dialBytes({ address, timeoutMs: healthTimeoutMs })
+      connection.cancel()
+      return false
+    } catch (error) {
+      return !(error instanceof NetworkError && error.code === 'ECONNREFUSED')
     }
   }
 

@@ -25,6 +25,8 @@ export interface RunningComponent extends Component, Pick<HealthSource, 'probe'>
   detail?(): unknown
   /** Shown by `skedia status` and the dashboard. */
   problems?(): readonly Problem[]
+  /** The fault `kill pod/…`, for pods that exist only in this process. False if it runs no such pod. */
+  readonly killPod?: ((target: string) => Promise<boolean>) | undefined
 }
 
 export interface ComponentRun {
@@ -129,7 +131,7 @@ async function openHealth(
       isLeading: () => component()?.isLeading?.(),
       detail: () => component()?.detail?.(),
       problems: () => problemsOf(platform, run.name, component()),
-      actions: faults?.actions ?? new Map(),
+      actions: new Map(faults?.actions).set('kill-pod', (pod) => component()?.killPod?.(String(pod))),
       actionToken: faultTokenFile && readFlagFile(platform.files, '--fault-token-file', faultTokenFile),
       profilingToken:
         profilingTokenFile &&

@@ -25,6 +25,6 @@ export function injectByAction(actor: Actor, fault: UntimedFault): Promise<Undo>
 }
 
 function actionOf(fault: UntimedFault): FaultAction | undefined {
-  if (fault.kind === 'kill' || fault.kind === 'pause') return fault.kind
+  if (fault.kind === 'kill' || fault.kind === 'pause' || fault.kind === 'power-off') return fault.kind
   return fault.kind === 'isolate' && fault.direction === 'both' ? 'cut' : undefined
 }

@@ -3,7 +3,10 @@
  * JSON, and it runs both in the simulation and on real processes.
  */
 
-/** A process name (`m2`, `a1`), or one of `roles`, which is resolved when the fault begins. */
+/**
+ * A process name (`m2`, `a1`), one of `roles`, which is resolved when the fault begins, or a machine, node or
+ * pod as in `hosts/host-fault.ts`.
+ */
 export type ProcessOrRole = string
 
 export const roles: readonly ProcessOrRole[] = [
@@ -12,6 +15,8 @@ export const roles: readonly ProcessOrRole[] = [
   'follower',
   'other-follower',
   'members',
+  // The first one that has no fault.
+  'apiserver',
   // The replicas that hold the Leases, and those that wait for them.
   'lease-holders',
   'controller-manager',
@@ -61,9 +66,16 @@ export function wholeNumber(min: number, max: number, samples: readonly number[]
 
 export const processOrRole: Parameter<ProcessOrRole> = {
   samples: ['leader'],
-  expected: `a process such as m1, or one of ${roles.join(', ')}`,
+  expected: `a process such as m1, node/NAME, pod/NAME, or one of ${roles.join(', ')}`,
   accepts: (value) =>
-    typeof value === 'string' && (/^([macsnpf]\d+|supervisor|machine)$/.test(value) || roles.includes(value)),
+    typeof value === 'string' &&
+    (/^([macsnpf]\d+|supervisor|machine|(node|pod)\/.+)$/.test(value) || roles.includes(value)),
+}
+
+function group(...samples: readonly (readonly string[])[]): Parameter<readonly string[]> {
+  const isName = (name: unknown) => name === 'rest' || name === 'api' || processOrRole.accepts(name)
+  const accepts = (value: unknown) => Array.isArray(value) && value.every(isName)
+  return { samples, expected: 'a list of targets, which may include rest and api', accepts }
 }
 
 const hourMs = 3_600_000
@@ -91,6 +103,8 @@ export const faultKinds = {
   stop: {},
   /** A kill that also loses the data that was not synced. */
   'power-cut': {},
+  /** A machine or node falls silent and loses its memory. Its files stay, synced or not. */
+  'power-off': {},
   /** SIGSTOP. */
   pause: {},
   /** The process can open no file or socket. */
@@ -100,6 +114,8 @@ export const faultKinds = {
   isolate: { direction: choice(['both', 'both', 'inbound', 'outbound']) },
   /** The target and the next `size - 1` members are cut off from the other members. */
   partition: { size: wholeNumber(1, 6, [1]) },
+  /** A partition into two chosen groups: the target `with` some others, and the group `from`. */
+  split: { with: group([]), from: group(['rest']) },
   /** Two halves of the members reach each other only through the target. */
   bridge: {},
   /** Each member reaches a different majority. */
@@ -235,6 +251,6 @@ export function describeFault(fault: Fault): string {
 
 /** For example `isolate leader (direction both)`. */
 export function describeUntimed({ kind, target, ...rest }: UntimedFault): string {
-  const details = Object.entries(rest).map(([name, value]) => ` (${name} ${String(value)})`)
+  const details = Object.entries(rest).map(([name, value]) => String(value) && ` (${name} ${String(value)})`)
   return `${kind} ${target === 'trigger' ? 'it' : target}${details.join('')}`
 }

@@ -82,6 +82,7 @@ async function startOne(
   const standby = await standbyDns(platform, flags)
   return {
     stall: () => client.pool.outage,
+    killPod: host.killPod,
     problems: () => running.problems(),
     detail: () => ({ hasStaleVolumes: running.hasStaleVolumes() }),
     close: async () => {
@@ -193,7 +194,7 @@ async function hostOf(
   platform: ComponentPlatform,
   flags: KubeletFlags,
   kernel?: LinuxKernel,
-): Promise<NodeHost> {
+): Promise<NodeHost & Pick<RunningComponent, 'killPod'>> {
   if (flags.containerRuntime === 'fake') return createFakeNodeHost(platform, { podCidr: flags.podCidr })
   const {
     containerRuntimeEndpoint: endpoint,

@@ -1,12 +1,12 @@
 /** What each isolation implements. `cluster.ts` builds the public API on top of it. */
 import type { ApiClient, ClientPlatform } from '../client/index.ts'
 import type { Action } from '../faults/actions.ts'
+import type { Groups } from '../faults/hosts/host-fault.ts'
+import type { HostChange } from '../faults/hosts/host-faults.ts'
 import type { Clock } from '../platform/clock.ts'
 import type { ByteConnection, HttpClient, HttpClientResponse } from '../platform/network.ts'
 import type { StoreClient } from '../store/client/store-client.ts'
 import type { ProcessState } from './types.ts'
-
-export type ProcessAction = Exclude<Action, 'heal'>
 
 /** `url` is a path and query. Without `isAdmin`, the request is authenticated by its own headers. */
 export type ApiCall = Parameters<HttpClient['request']>[0] & { readonly isAdmin: boolean }
@@ -47,9 +47,11 @@ export interface Backend {
   kubeconfig(): string
   kubeconfigPath(): string
   status(): Promise<readonly ProcessState[]>
-  act(action: ProcessAction, name: string): Promise<void>
-  /** Each group lists store members by name. */
-  partition(groups: readonly (readonly string[])[]): Promise<void>
+  /** `name` is not a role. */
+  act(action: Action, name: string): Promise<HostChange>
+  /** @returns the name with which the action `heal` ends it */
+  partition(groups: Groups): Promise<string>
+  /** Undoes every fault that is left once all processes run. */
   healLinks(): Promise<void>
   /** Only in `sim`, because a real client would keep its own clock. */
   stepClock?(offsetMs: number): void

@@ -107,6 +107,10 @@ async function processFaultConformance(t: Test, cluster: Cluster): Promise<void>
       (await client.resource(resources.pods, 'default').get('n2')).status?.containerStatuses ?? []
     return status?.state?.running && `${status.containerID} ${status.state.running.startedAt}`
   }
+  const first = await runOf()
+  t.equal(await faults.kill('pod/n2'), 'pod/default/n2')
+  await cluster.waitFor('the container to restart', async () => ((await runOf()) ?? first) !== first)
+  await t.rejects(faults.cut('pod/n2'), /pods are simulated/)
   const before = await runOf()
   await faults.powerOff('n2')
   await faults.heal()

@@ -1,16 +1,16 @@
 /** Implements `Cluster` on top of any backend: waiting, resolving fault targets, and idempotent closing. */
 import { readObjects } from '../cluster/backup/rewind.ts'
-import { isRole } from '../cluster/supervisor/roles.ts'
 import { messageOf } from '../platform/assert.ts'
-import { warn, warnOfUnknownOptions } from '../platform/node/warnings.ts'
-import type { Backend, ProcessAction } from './backend.ts'
+import { warnOfUnknownOptions } from '../platform/node/warnings.ts'
+import type { Backend } from './backend.ts'
 import { Attachments } from './clients/attachments.ts'
 import { publicClient } from './clients/object-client.ts'
+import { createFaults, leaderOf } from './faults.ts'
 import { applyObjects, readManifests } from './manifests.ts'
 import { resetCluster } from './reset.ts'
 import type { Settings } from './settings.ts'
 import { openSnapshot, requireCompatible, Snapshot } from './snapshot.ts'
-import type { Cluster, Faults, ProcessState } from './types.ts'
+import type { Cluster, ProcessState } from './types.ts'
 
 const pollMs = 25
 
@@ -46,7 +46,7 @@ export function createCluster(base: Backend, settings: Settings): Cluster {
     }
     return waitFor(what, probe, { timeoutMs, signal })
   }
-  const faults = createFaults(open, leader, waitFor)
+  const faults = createFaults(open, waitFor, settings)
   const client = publicClient(backend.client)
   return {
     client,
@@ -115,80 +115,4 @@ function createWait(open: () => Backend, settings: Settings): Cluster['waitFor']
 
 function describe({ name, state, term, commitIndex }: ProcessState): string {
   return `${name}: ${state}${term === undefined ? '' : `, term ${term}, commit ${commitIndex}`}`
-}
-
-/** A partitioned leader may not know about a later term yet. */
-function leaderOf(processes: readonly ProcessState[]): string | undefined {
-  const latestTerm = Math.max(...processes.map(({ term = 0 }) => term))
-  return processes.find(({ state, term }) => state === 'leader' && term === latestTerm)?.name
-}
-
-function changesNothing(action: ProcessAction, state: string): boolean {
-  if (action === 'pause') return state === 'down' || state === 'paused'
-  return action === 'kill' && state === 'down'
-}
-
-function createFaults(open: () => Backend, leader: Cluster['leader'], waitFor: Cluster['waitFor']): Faults {
-  const names = async (): Promise<readonly string[]> => (await open().status()).map(({ name }) => name)
-  const resolve = async (verb: string, target: string, known: readonly string[]): Promise<string> => {
-    if (target === 'leader') return leader()
-    if (known.includes(target)) return target
-    if (isRole(target) && verb !== 'partition')
-      return waitFor(`a leading ${target}`, async () => {
-        const leaders = (await open().status()).filter(
-          ({ name, isLeading }) => isLeading && name[0] === target[0],
-        )
-        return leaders.length === 1 && leaders[0]?.name
-      })
-    throw new Error(`cannot ${verb} ${target}: expected "leader" or one of ${known.join(', ')}`)
-  }
-  const act = async (action: ProcessAction, target: string): Promise<string> => {
-    const before = await open().status()
-    const known = before.map(({ name }) => name)
-    if (isRole(target) && !known.includes(target) && (action === 'start' || action === 'resume'))
-      throw new Error(
-        `cannot ${action} the ${target}, which is already running: pass the name that kill or pause returned`,
-      )
-    const name = await resolve(action, target, known)
-    await open().act(action, name)
-    const state = before.find((process) => process.name === target)?.state
-    if (state !== undefined && changesNothing(action, state))
-      warn(`faults.${action} changed nothing, because the state of ${name} was "${state}"`)
-    return name
-  }
-  return {
-    kill: (target) => act('kill', target),
-    pause: (target) => act('pause', target),
-    cut: (target) => act('cut', target),
-    powerOff: async (node) => void (await act('power-off', node)),
-    start: async (name) => void (await act('start', name)),
-    resume: async (name) => void (await act('resume', name)),
-    partition: async (groups) => {
-      const members = (await names()).filter((name) => /^m\d+$/.test(name))
-      const sides: string[][] = []
-      for (const group of groups.filter((group) => group !== 'rest'))
-        sides.push(await Promise.all([group].flat().map((target) => resolve('partition', target, members))))
-      const named = sides.flat()
-      if (groups.includes('rest')) sides.push(members.filter((name) => !named.includes(name)))
-      if (sides.length < 2 || sides.some((side) => side.length === 0) || new Set(named).size < named.length)
-        throw new Error(
-          `cannot partition into ${JSON.stringify(sides)}: expected two or more groups that do not overlap`,
-        )
-      await open().partition(sides)
-    },
-    stepClock: async (offsetMs) => {
-      const backend = open()
-      if (!Number.isSafeInteger(offsetMs))
-        throw new Error(`cannot step the clock by ${offsetMs}: expected whole milliseconds`)
-      if (!backend.stepClock) throw new Error("cannot step a real clock; use isolation: 'sim'")
-      backend.stepClock(offsetMs)
-    },
-    heal: async () => {
-      for (const { name, state } of await open().status()) {
-        if (state === 'down') await open().act('start', name)
-        if (state === 'paused') await open().act('resume', name)
-      }
-      await open().healLinks()
-    },
-  }
 }

@@ -9,6 +9,23 @@ import { ChangeObserver } from '../cluster/simulated/changes.ts'
 import * as components from '../cluster/simulated/components.ts'
 import { guardService } from '../platform/sim/zombie-guard.ts'
 import { createFakeNodeHost } from '../kubelet/index.ts'
+import type { Action } from '../faults/actions.ts'
+import {
+  type Groups,
+  type HostFault,
+  type Layout,
+  nodeOf,
+  processesOf,
+  severedLinks,
+} from '../faults/hosts/host-fault.ts'
+import {
+  type HostChange,
+  type HostDriver,
+  HostFaults,
+  refuseSimulatedPods,
+} from '../faults/hosts/host-faults.ts'
+import { FaultRefused } from '../faults/targets.ts'
+import { localMachinesOf } from '../cluster/definition/machines.ts'
 import { defined } from '../platform/assert.ts'
 import { sleep } from '../platform/clock.ts'
 import type { HttpClient, HttpClientResponse, Network } from '../platform/network.ts'
@@ -16,7 +33,7 @@ import type { Platform } from '../platform/platform.ts'
 import type { SimProcess, SimWorld } from '../platform/sim/index.ts'
 import { createStoreClient, type StoreClient } from '../store/client/index.ts'
 import { MemoryBackendHost, type StoreMember, startStoreMember } from '../store/index.ts'
-import { type ApiCall, type ProcessAction, sendOver } from './backend.ts'
+import { type ApiCall, sendOver } from './backend.ts'
 import { featuresOf, type Settings } from './settings.ts'
 import type { ProcessState } from './types.ts'
 
@@ -28,7 +45,8 @@ const kubeletPort = 10_250
 interface Program {
   readonly start: (process: SimProcess) => Promise<unknown>
   readonly onKilled?: () => void
-  readonly onPowerOff?: () => void
+  /** Of a kubelet. */
+  readonly node?: { powerOff(): void; hardware(): SimProcess; killPod(pod: string): Promise<boolean> }
 }
 
 export class MemoryCluster {
@@ -43,6 +61,8 @@ export class MemoryCluster {
   readonly #members = new WeakMap<SimProcess, StoreMember>()
   readonly #candidates = new WeakMap<SimProcess, { isLeading(): boolean }>()
   readonly #cut = new Set<string>()
+  readonly #hosts = new HostFaults(this.#driver())
+  readonly #hasMachines: boolean
   readonly #http: { readonly admin: HttpClient; readonly anonymous: HttpClient }
   readonly #from: Settings['from']
   #lastApiserver: Apiserver | undefined
@@ -53,6 +73,7 @@ export class MemoryCluster {
     const features = featuresOf(settings)
     this.#world = world
     this.#from = settings.from
+    this.#hasMachines = settings.machines !== undefined
     this.#memberNames = numbered('m', settings.members)
     this.#apiservers = apiservers
     this.platform = this.#newProcess('test').platform
@@ -103,7 +124,7 @@ export class MemoryCluster {
    * API clients start last. Before the RBAC roles exist, they would be rejected and back off for a second.
    */
   start(): void {
-    for (const name of this.#memberNames) this.act('start', name)
+    for (const name of this.#memberNames) this.#signal('start', name)
     this.#startAboveStore().catch(this.platform.fatal)
   }
 
@@ -116,9 +137,9 @@ export class MemoryCluster {
       )
       await store.close()
     }
-    for (const name of this.#apiservers) this.act('start', name)
+    for (const name of this.#apiservers) this.#signal('start', name)
     while (!this.#lastApiserver?.isReady()) await sleep(this.platform.clock, 5)
-    for (const name of this.#programs.keys()) this.act('start', name)
+    for (const name of this.#programs.keys()) this.#signal('start', name)
   }
 
   /** @throws if a component has failed, which stops the simulation */
@@ -130,7 +151,8 @@ export class MemoryCluster {
   /** Uses the first apiserver that is not down, paused or cut off. */
   async send({ isAdmin, url, ...call }: ApiCall): Promise<HttpClientResponse> {
     const apiserver = this.#apiservers.find(
-      (name) => this.#processes.get(name)?.isPaused === false && !this.#cut.has(name),
+      (name) =>
+        this.#processes.get(name)?.isPaused === false && this.#world.network.links.canExchange('test', name),
     )
     if (apiserver === undefined) throw new Error('no apiserver is running')
     const http = isAdmin ? this.#http.admin : this.#http.anonymous
@@ -147,51 +169,110 @@ export class MemoryCluster {
     return [...this.#programs.keys()].map((name) => {
       const process = this.#processes.get(name)
       if (!process || process.isPaused) return { name, state: process ? 'paused' : 'down' }
-      if (this.#candidates.get(process)?.isLeading() && !this.#cut.has(name))
+      const isCut = this.#cut.has(name) || this.#hosts.over(name).length > 0
+      if (this.#candidates.get(process)?.isLeading() && !isCut)
         return { name, state: 'running', isLeading: true }
-      if (!this.#memberNames.includes(name)) return { name, state: 'running' }
+      if (!this.#memberNames.includes(name)) return { name, state: 'running', ...(isCut && { isCut }) }
       const raft = this.#members.get(process)?.status()
-      return { name, state: raft?.role ?? 'starting', term: raft?.term, commitIndex: raft?.commitIndex }
+      return {
+        name,
+        state: raft?.role ?? 'starting',
+        term: raft?.term,
+        commitIndex: raft?.commitIndex,
+        ...(isCut && { isCut }),
+      }
     })
   }
 
-  act(action: ProcessAction, name: string): void {
-    const program = defined(this.#programs.get(name), name)
-    const process = this.#processes.get(name)
-    if (action === 'power-off') {
-      if (!program.onPowerOff) throw new Error(`cannot power off ${name}: only a node has containers`)
-      this.act('kill', name)
-      program.onPowerOff()
-    } else if (process === undefined) {
-      if (action === 'start') this.#spawn(name, program)
-      else if (action !== 'kill') throw new Error(`cannot ${action} ${name}: it is down; start it first`)
-    } else if (action === 'kill') {
-      this.#processes.delete(name)
-      this.#world.kill(process)
-      program.onKilled?.()
-    } else if (action === 'cut') {
-      this.#cut.add(name)
-      this.partition([[name], ['test', ...this.#programs.keys()].filter((other) => other !== name)])
-    } else if (action === 'pause') this.#world.pause(process)
-    else this.#world.resume(process)
+  /** @throws FaultRefused */
+  async act(action: Action, name: string): Promise<HostChange> {
+    const ofHost = await this.#hosts.act(action, name)
+    if (ofHost) return ofHost
+    if (!this.#processes.has(name) && ['pause', 'resume', 'cut'].includes(action))
+      throw new FaultRefused('E_NOT_RUNNING', `cannot ${action} ${name}`, 'it is down; start it first')
+    if (action !== 'cut' && action !== 'heal') return { name, changed: this.#signal(action, name) }
+    const changed = this.#cut.has(name) === (action === 'heal')
+    if (action === 'cut') this.#cut.add(name)
+    else this.#cut.delete(name)
+    this.#setLinks(this.#hosts.list())
+    return { name, changed }
   }
 
-  partition(groups: readonly (readonly string[])[]): void {
-    for (const group of groups) {
-      const others = groups.filter((other) => other !== group).flat()
-      for (const from of group) for (const to of others) this.#world.network.links.cut(from, to)
-    }
+  partition(groups: Groups): Promise<string> {
+    return this.#hosts.partition(groups)
   }
 
-  healLinks(): void {
+  async healLinks(): Promise<void> {
     this.#cut.clear()
-    this.#world.network.links.healAll()
+    await this.#hosts.end(() => true)
+    this.#setLinks([])
   }
 
   stepClock(offsetMs: number): void {
     const names = [...this.#programs.keys()].flatMap((name) => [name, `${name}-hardware`])
     for (const name of ['test', ...names]) this.#world.machine(name).clock.wallOffsetMs += offsetMs
     this.#world.loop.noteDisturbance()
+  }
+
+  /** Returns whether anything has changed. */
+  #signal(action: Action, name: string): boolean {
+    const program = defined(this.#programs.get(name), name)
+    const process = this.#processes.get(name)
+    if (process === undefined) {
+      if (action === 'start') this.#spawn(name, program)
+      return action === 'start'
+    }
+    const { isPaused } = process
+    if (action === 'kill') {
+      this.#processes.delete(name)
+      this.#world.kill(process)
+      program.onKilled?.()
+    } else if (action === 'pause') this.#world.pause(process)
+    else this.#world.resume(process)
+    return action === 'kill' || isPaused !== (action === 'pause')
+  }
+
+  #layout(): Layout {
+    const names = [...this.#programs.keys()]
+    return { processes: [...names, 'supervisor'], machines: this.#hasMachines ? localMachinesOf(names) : [] }
+  }
+
+  #driver(): HostDriver {
+    const nodeUnder = ({ target }: HostFault) =>
+      defined(this.#programs.get(nodeOf(target) ?? '')?.node, target)
+    return {
+      layout: () => this.#layout(),
+      signal: async (action, name) => void this.#signal(action, name),
+      admit: async (fault) => {
+        refuseSimulatedPods(fault)
+        return fault
+      },
+      setNetwork: async (faults) => this.#setLinks(faults),
+      freeze: async (fault) => this.#world.pause(nodeUnder(fault).hardware()),
+      thaw: async (fault) => this.#world.resume(nodeUnder(fault).hardware()),
+      erase: async (fault) => nodeUnder(fault).powerOff(),
+      killPod: async (pod) => {
+        for (const { node } of this.#programs.values()) if (await node?.killPod(pod)) return true
+        throw new FaultRefused('E_NOT_RUNNING', `cannot kill ${pod}`, 'no node runs such a pod')
+      },
+    }
+  }
+
+  /** The test's host takes the place of the supervisor. */
+  #setLinks(faults: readonly HostFault[]): void {
+    const layout = this.#layout()
+    const { links } = this.#world.network
+    const silent = faults.flatMap(({ kind, target }) => (kind === 'pause' ? [] : processesOf(layout, target)))
+    const severed = new Set([
+      ...severedLinks(layout, faults).map((link) => link.join()),
+      ...silent.flatMap((name) => [`${name},supervisor`, `supervisor,${name}`]),
+    ])
+    const hostOf = (name: string) => (name === 'supervisor' ? 'test' : name)
+    for (const from of layout.processes)
+      for (const to of layout.processes.filter((name) => name !== from)) {
+        const isCut = severed.has(`${from},${to}`) || this.#cut.has(from) || this.#cut.has(to)
+        links[isCut ? 'cut' : 'heal'](hostOf(from), hostOf(to))
+      }
   }
 
   #spawn(name: string, program: Program): void {
@@ -218,9 +299,13 @@ export class MemoryCluster {
           guardService(process, node.host),
           kubeletPort,
         ),
-      onPowerOff: () => {
-        this.#world.kill(node.hardware)
-        node = boot()
+      node: {
+        hardware: () => node.hardware,
+        killPod: (pod) => node.host.killPod(pod),
+        powerOff: () => {
+          this.#world.kill(node.hardware)
+          node = boot()
+        },
       },
     }
   }

@@ -13,6 +13,7 @@ import { clusterIdentity } from '../cluster/pki/identities.ts'
 import type { ClusterStatus } from '../cluster/supervisor/cluster-status.ts'
 import { requireControl } from '../cluster/supervisor/control-client.ts'
 import { type EphemeralCluster, startEphemeralCluster } from '../cluster/lifecycle/ephemeral-cluster.ts'
+import { CliError } from '../component/cli-error.ts'
 import { sleep } from '../platform/clock.ts'
 import { packageLoaderOptions } from '../platform/node/package-loaders.ts'
 import { createNodePlatform } from '../platform/node/platform.ts'
@@ -108,13 +109,12 @@ function connect(platform: Platform, { cluster, dir }: EphemeralCluster, stop: (
     kubeconfig: () => files.readText(kubeconfig),
     kubeconfigPath: () => kubeconfig,
     status: async () => statesOf(await control.status()),
-    act: async (action, name) => void (await control.act(action, name)),
-    partition: async (groups) => void (await control.impair({ kind: 'partition', groups })),
-    healLinks: async () => {
-      await control.clear()
-      const { members, processes } = await control.status()
-      for (const { name, cut } of [...members, ...processes]) if (cut) await control.act('heal', name)
+    act: async (action, target) => {
+      const { name, changed = true } = await control.act(action, target).catch(explain)
+      return { name, changed }
     },
+    partition: async (groups) => (await control.partition(groups).catch(explain)).name,
+    healLinks: async () => void (await control.act('heal', 'all')),
     sleep: (durationMs) => sleep(clock, durationMs, closed.signal),
     close: async () => {
       closed.abort(new Error('the cluster is closed'))
@@ -125,15 +125,28 @@ function connect(platform: Platform, { cluster, dir }: EphemeralCluster, stop: (
   }
 }
 
+/** A test runner prints only the message. */
+function explain(error: unknown): never {
+  if (error instanceof CliError && error.found) error.message += `: ${error.found}`
+  throw error
+}
+
 function statesOf({ members, processes }: ClusterStatus): readonly ProcessState[] {
   return [
-    ...members.map(({ name, role, term, commitIndex }) => {
-      return { name, state: role, term: term ?? undefined, commitIndex: commitIndex ?? undefined }
+    ...members.map(({ name, role, term, commitIndex, cut }) => {
+      return {
+        name,
+        state: role,
+        term: term ?? undefined,
+        commitIndex: commitIndex ?? undefined,
+        ...(cut && { isCut: true }),
+      }
     }),
-    ...processes.map(({ name, ready, state, leading }) => ({
+    ...processes.map(({ name, ready, state, leading, cut }) => ({
       name,
       state: ready ? 'running' : state,
       ...(leading && { isLeading: true }),
+      ...(cut && { isCut: true }),
     })),
   ]
 }

@@ -78,29 +78,37 @@ export interface ProcessState {
   readonly state: string
   /** Set for the scheduler and the controller-manager that lead. */
   readonly isLeading?: boolean | undefined
+  /** Set while it, or its machine, is cut off. */
+  readonly isCut?: boolean | undefined
   /** Set for store members that respond. */
   readonly term?: number | undefined
   readonly commitIndex?: number | undefined
 }
 
 /**
- * A target is the name of a process (`m1`, `a1`, `c1`, `s1`, `n1`) or of your own controller. `leader`,
- * `scheduler` and `controller-manager` stand for the store member or the replica that leads.
+ * A target is a process (`m1`, `a1`, `c1`, `s1`, `n1`), your own controller, or a role such as `leader`,
+ * `follower`, `apiserver`, `scheduler` or `controller-manager`. With `machines`, `n1` is the whole machine.
+ * `node/n1` is a node with its pods, and `pod/NAME` or `pod/NAMESPACE/NAME` is one pod. Simulated pods can
+ * only be killed.
  */
 export interface Faults {
-  /** SIGKILL; it stays down until `start` or `heal`. @returns the name of the process */
+  /**
+   * SIGKILL. A process stays down until `start` or `heal`, and `n1` is only the kubelet here.
+   * @returns the name of what it hit
+   */
   kill(target: string): Promise<string>
-  /** Kills a node's kubelet together with its containers, until `start` or `heal`. */
-  powerOff(node: string): Promise<void>
+  /** A node, or the machine of a process, falls silent and loses its memory, until `start` or `heal`. */
+  powerOff(target: string): Promise<void>
   start(name: string): Promise<void>
-  /** SIGSTOP, until `resume` or `heal`. @returns the name of the process */
+  /** SIGSTOP, until `resume` or `heal`. @returns the name of what it hit */
   pause(target: string): Promise<string>
   resume(name: string): Promise<void>
-  /** Drops all traffic of one of the cluster's processes until `heal`. @returns the name of the process */
+  /** Drops all traffic of the target until `heal`. @returns the name of what it hit */
   cut(target: string): Promise<string>
   /**
-   * Drops traffic between store members of different groups until `heal`. Apiservers can still reach all
-   * members. `rest` stands for the members that are in no other group.
+   * Drops the traffic between the groups until `heal`. `api` stands for the control plane, and `rest` for the
+   * other members, machines, nodes or pods, whichever the other groups name. Anything else reaches all
+   * groups.
    */
   partition(groups: readonly (readonly string[] | 'rest')[]): Promise<void>
   /**

@@ -1,10 +1,14 @@
 /** `skedia logs [-f] [process]`: prints process logs, merged by time. */
 
-import { exitCodes } from '../../component/cli-error.ts'
+import { CliError, exitCodes } from '../../component/cli-error.ts'
 import { clusterPaths, processNamed } from '../../cluster/definition/cluster-file.ts'
 import type { FoundCluster } from '../../cluster/directory/location.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { lastLines, parseLogLine, renderLogLine } from '../../cluster/supervisor/log-files.ts'
+import { requireControl } from '../../cluster/supervisor/control-client.ts'
+import { layoutOf, targetsOf } from '../../cluster/supervisor/roles.ts'
+import { processesOf } from '../../faults/hosts/host-fault.ts'
+import { isRole } from '../../faults/targets.ts'
 import { sleep } from '../../platform/clock.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { outputForm, paint } from '../output/steps.ts'
@@ -24,20 +28,20 @@ const colours = ['cyan', 'green', 'yellow', 'red', 'bold', 'dim'] as const
 export const logs: Subcommand = {
   define: (command, choose) => {
     addClusterFlags(command)
-      .argument('[process]', 'one process only: m1, a1, c1, s1, n1, p1, f1, supervisor')
+      .argument('[targets...]', 'only these: supervisor, a process such as m1, or a role such as leader')
       .option('-f, --follow', 'follow the logs')
       .option('--tail <lines>', 'number of recent lines per process', '100')
       .option('--plain', 'disable colours')
       .option('--raw', 'print the raw JSON lines')
-      .action((process: string | undefined) =>
-        choose((shell) => runLogs(shell, command.opts<LogsFlags>(), process)),
+      .action((targets: readonly string[]) =>
+        choose((shell) => runLogs(shell, command.opts<LogsFlags>(), targets)),
       )
   },
 }
 
-async function runLogs(shell: Shell, flags: LogsFlags, process: string | undefined): Promise<number> {
+async function runLogs(shell: Shell, flags: LogsFlags, targets: readonly string[]): Promise<number> {
   const { platform, found } = openCluster(shell, flags)
-  const names = namesOf(found, process)
+  const names = await namesOf(platform, found, targets)
   const show = painter(shell, flags, names)
   const tail = Number(flags.tail) || 0
   const positions = new Map<string, number>()
@@ -60,10 +64,26 @@ async function runLogs(shell: Shell, flags: LogsFlags, process: string | undefin
   return exitCodes.ok
 }
 
-function namesOf(found: FoundCluster, process: string | undefined): readonly string[] {
-  if (process === 'supervisor') return ['supervisor']
-  if (process !== undefined) return [processNamed(found.cluster, process).name]
-  return found.cluster.processes.map((spec) => spec.name)
+async function namesOf(
+  platform: Platform,
+  found: FoundCluster,
+  targets: readonly string[],
+): Promise<readonly string[]> {
+  const { cluster } = found
+  if (targets.length === 0) return cluster.processes.map((spec) => spec.name)
+  const control = targets.some(isRole) ? requireControl(platform, found) : undefined
+  const status = await control?.status().finally(() => control.close())
+  return targetsOf(cluster, status, 'show the log of', targets).flatMap((name) => {
+    const [kind, namespace, pod] = name.split('/')
+    if (kind === 'pod')
+      throw new CliError({
+        code: 'E_USAGE',
+        message: `${name} is not one of the cluster's own processes`,
+        fixes: [{ command: `kubectl logs -n ${namespace} ${pod}` }],
+      })
+    const own = kind === 'node' || kind === 'supervisor' ? processesOf(layoutOf(cluster), name) : []
+    return own.length > 0 ? own : processNamed(cluster, name).name
+  })
 }
 
 function pathOf(found: FoundCluster, name: string): string {

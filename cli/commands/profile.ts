@@ -1,4 +1,5 @@
 /** `skedia profile`: a clinic report for one process, or the latency of writes. See `docs/profiling.md`. */
+import { targetsOf } from '../../cluster/supervisor/roles.ts'
 import { InvalidArgumentError, Option } from 'commander'
 import { CliError, exitCodes } from '../../component/cli-error.ts'
 import { type ProcessSpec, processNamed } from '../../cluster/definition/cluster-file.ts'
@@ -40,7 +41,7 @@ const progressIntervalMs = 2_000
 export const profile: Subcommand = {
   define: (command, choose) => {
     addClusterFlags(command)
-      .argument('[target]', 'the store leader, or a process such as m2, a1, c1, s1 or n1', 'leader')
+      .argument('[target]', 'a process such as m2 or a1, or a role such as follower or scheduler', 'leader')
       .addOption(
         new Option(
           '--tool <name>',
@@ -130,9 +131,9 @@ async function resolveTarget(
 ): Promise<{ readonly spec: ProcessSpec; readonly activeReplica: string | undefined }> {
   const status = await statusOf(session)
   if (target === 'leader' && status.store === 'etcd') throw new Error('the store is an external etcd')
-  const name = target === 'leader' ? status.leader : target
+  const [name = target, other] = targetsOf(session.found.cluster, status, 'profile', [target])
   const failure = { message: `cannot profile ${target}`, fixes: [{ command: 'skedia status' }] }
-  if (name === null) throw new CliError({ ...failure, code: 'E_NO_LEADER', found: 'the store has no leader' })
+  if (other) throw new CliError({ ...failure, code: 'E_USAGE', found: 'a profile is of one process' })
   const spec = processNamed(session.found.cluster, name)
   if (!isUp(status, name))
     throw new CliError({ ...failure, code: 'E_NOT_RUNNING', found: `${name} is down or not responding` })

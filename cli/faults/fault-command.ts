@@ -1,9 +1,12 @@
 /** The implementation of `kill`, `pause` and `cut`: injects a fault and measures its effect on clients. */
 import type { Command } from 'commander'
 import { CliError, exitCodes } from '../../component/cli-error.ts'
-import { isWorker, processNamed } from '../../cluster/definition/cluster-file.ts'
+import { type ClusterFile, isWorker } from '../../cluster/definition/cluster-file.ts'
 import { nodeNameOf } from '../../cluster/definition/node-identity.ts'
-import { isRole, resolveTarget } from '../../cluster/supervisor/roles.ts'
+import { layoutOf, rethrowRefusal, targetsOf } from '../../cluster/supervisor/roles.ts'
+import { nodeOf, processesOf } from '../../faults/hosts/host-fault.ts'
+import { hostTargetOf } from '../../faults/hosts/host-faults.ts'
+import { addTargets, givenTargets, type TargetFlags } from './target-arguments.ts'
 import type { WorkMeasurement } from '../../cluster/faults/measured-work.ts'
 import { type ProgressKind, progressKinds } from '../../faults/progress/progress-record.ts'
 import { nameFlag } from '../../cluster/messages/hints.ts'
@@ -12,85 +15,119 @@ import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
 import { type ControlClient, requireControl } from '../../cluster/supervisor/control-client.ts'
 import type { Acted } from '../../cluster/supervisor/supervisor.ts'
 import { type FaultAction, undoActions } from '../../faults/actions.ts'
+import { defined } from '../../platform/assert.ts'
 import { type Clock, sleep } from '../../platform/clock.ts'
-import { addClusterFlags, type ClusterFlags, openCluster } from '../commands/cluster-flags.ts'
+import { addClusterFlags, openCluster } from '../commands/cluster-flags.ts'
 import type { Subcommand } from '../subcommand.ts'
-import { failoverMsOf, type Outcome, timelineText } from './fault-text.ts'
+import { failoverMsOf, forecastText, type Outcome, timelineText } from './fault-text.ts'
 
 const electionWaitMs = 3_000
-const powerOff = { action: 'power-off', done: 'lost power, with its containers' } as const
 
-interface FaultFlags extends ClusterFlags {
+interface FaultFlags extends TargetFlags {
   readonly json?: boolean
   readonly measure: boolean
   readonly powerOff?: boolean
+  readonly from?: readonly (readonly string[])[]
 }
 
-export function faultCommand(options: { readonly action: FaultAction; readonly done: string }): Subcommand {
+/** What has happened to a target, by its kind. */
+type DoneTexts = Partial<Record<Acted['kind'], string>> & { readonly other: string }
+
+const powerOff = {
+  action: 'power-off',
+  done: { machine: 'lost power, with its control plane and pods', other: 'lost power, with its containers' },
+} as const
+
+export function faultCommand(options: Pick<FaultRun, 'action' | 'done'>): Subcommand {
   return {
     define: (command: Command, choose) => {
-      addClusterFlags(command)
-        .argument(
-          '<target>',
-          'leader, scheduler, controller-manager, or a process: m1, a1, c1, s1, n1, p1, f1',
-        )
+      addTargets(addClusterFlags(command))
         .option('--json', 'print the result as JSON')
         .option('--no-measure', 'inject the fault without measuring the failover')
-        .action((target: string) => {
+        .action((targets: readonly string[]) => {
           const flags = command.opts<FaultFlags>()
-          choose((shell) => runFault(shell, { ...options, ...(flags.powerOff && powerOff), target, flags }))
+          choose((shell) => runFault(shell, { ...options, ...(flags.powerOff && powerOff), targets, flags }))
         })
       if (options.action === 'kill')
-        command.option('--power-off', "of a node: also kill its proxy and its pods' containers")
+        command.option('--power-off', "end everything on the target's machine or node, and leave it silent")
+      if (options.action === 'cut')
+        command.option(
+          '--from <group>',
+          'keep the targets together, and cut them only from these, such as rest or n3,api (repeatable)',
+          (group, earlier: FaultFlags['from']) => [...(earlier ?? []), group.split(',')],
+        )
     },
   }
 }
 
 interface FaultRun {
   readonly action: FaultAction
-  readonly done: string
-  readonly target: string
+  readonly done: DoneTexts
+  readonly targets: readonly string[]
   readonly flags: FaultFlags
 }
 
+/** The processes that a fault will hit, and the nodes whose pods it will make move. */
+interface Reach {
+  readonly processes: readonly string[]
+  readonly nodes: readonly string[]
+}
+
 async function runFault(shell: Shell, run: FaultRun): Promise<number> {
-  const opened = openCluster(shell, run.flags)
+  const { action, flags } = run
+  const opened = openCluster(shell, flags)
   const { platform, found } = opened
-  if (!isRole(run.target)) processNamed(found.cluster, run.target)
+  const given = [run.targets, ...(flags.from ?? [])].map((group) =>
+    givenTargets(found.cluster, group, flags, flags.from && ['rest', 'api']),
+  )
   const control = requireControl(platform, found)
   try {
-    const before = await statusAfterElection(platform.clock, control, run.target)
-    const name = resolveTarget(before, run.action, run.target)
-    const isFatal = endsQuorum(before, name)
-    // The store's leader may change while the measurement starts.
-    const inject = async () => ({
-      acted: await control.act(run.action, run.target === 'leader' ? 'leader' : name),
-    })
-    const outcome: Outcome =
-      run.flags.measure && before.quorum && !isFatal
-        ? await measure(shell, opened, { run, name, before, inject })
-        : await inject()
+    const before = await statusAfterElection(platform.clock, control, run.targets)
+    const groups = given.map((group) => targetsOf(found.cluster, before, action, group))
+    const [names = []] = groups
+    const reach = reachOf(found.cluster, run, names)
+    const isFatal = endsQuorum(before, reach.processes)
+    let all: readonly Acted[] = []
+    const inject = async (): Promise<Outcome> => {
+      // The store's leader may change while the measurement starts.
+      const targets = run.targets.join() === 'leader' && !flags.powerOff ? run.targets : names
+      all = flags.from ? [await control.partition(groups)] : await actOnAll(control, action, targets)
+      return { acted: defined(all[0], 'the first target') }
+    }
+    const isMeasured = flags.measure && before.quorum && !isFatal && groups.length <= 2
+    const measured = isMeasured
+      ? await measure(shell, opened, { run, reach, before, inject })
+      : await inject()
+    const outcome = { ...measured, ...(reach.processes.length > 1 && { processes: reach.processes }) }
     const { acted, ...figures } = outcome
     const failoverMs = failoverMsOf(outcome)
-    const undo = `bring it back:  skedia ${undoActions[run.action]} ${acted.name}${nameFlag(found)}\n`
+    const done = {
+      ...run.done,
+      partition: `separates ${groups.map((group) => group.join(', ')).join(' | ')}`,
+    }
+    const headline = (detailOf: (one: Acted) => string | false) => headlineOf(all, done, detailOf)
+    const undo = undoText(action, all, nameFlag(found))
+    const targets = all.length > 1 ? all.map(actedFields) : undefined
     const print = (fields: object, text: string) =>
       shell.stdout.write(
-        run.flags.json ? `${JSON.stringify({ v: 1, ...actedFields(acted), ...fields })}\n` : text,
+        flags.json ? `${JSON.stringify({ v: 1, ...actedFields(acted), targets, ...fields })}\n` : text,
       )
+    for (const { name, changed } of all)
+      if (changed === false) shell.stderr.write(` ! nothing changed: ${name} was in that state already\n`)
     if (failoverMs === undefined) {
-      const warning = isFatal ? ' ! quorum is lost: writes are blocked until a member returns\n' : ''
-      print(
-        {},
-        `${warning} ✓ ${acted.name}${acted.pid === null ? '' : ` (pid ${acted.pid})`} ${run.done} · ${undo}`,
-      )
+      const warning =
+        isFatal && !flags.from ? ' ! quorum is lost: writes are blocked until a member returns\n' : ''
+      const text = headline(({ pid }) => pid !== null && `pid ${pid}`)
+      print(figures, `${warning} ✓ ${text} · ${undo}${forecastText(outcome)}`)
       return exitCodes.ok
     }
     const after = await control.status()
     const { leader, quorum, toleratesLosing } = after
-    const tolerance = acted.kind === 'store' ? `can lose ${toleratesLosing} more · ` : ''
+    const tolerance = reach.processes.some(isMember) ? `can lose ${toleratesLosing} more · ` : ''
+    const text = headline(({ role, term }) => role !== null && `${role}, term ${term}`)
     print(
       { recovered: failoverMs !== null, ...figures, failoverMs, leader, quorum, toleratesLosing },
-      `${timelineText(outcome, run.done, after)}   ${tolerance}${undo}`,
+      `${timelineText(outcome, text, before, after)}${forecastText(outcome)}   ${tolerance}${undo}`,
     )
     return verdict(outcome)
   } finally {
@@ -98,20 +135,82 @@ async function runFault(shell: Shell, run: FaultRun): Promise<number> {
   }
 }
 
+/** If one target is refused, the faults of the others are undone. */
+async function actOnAll(
+  control: ControlClient,
+  action: FaultAction,
+  targets: readonly string[],
+): Promise<readonly Acted[]> {
+  const results = await Promise.allSettled(targets.map((target) => control.act(action, target)))
+  const all = results.flatMap((result) => (result.status === 'fulfilled' ? result.value : []))
+  const refusal = results.find((result) => result.status === 'rejected')
+  // Two targets can be on one machine.
+  if (refusal === undefined)
+    return all.filter((one) => one.changed || !all.some(({ name, changed }) => changed && name === one.name))
+  for (const { name, changed } of all) if (changed) await control.act(undoActions[action], name)
+  throw refusal.reason
+}
+
+/** @throws CliError */
+function reachOf(cluster: ClusterFile, { action, flags }: FaultRun, names: readonly string[]): Reach {
+  const layout = layoutOf(cluster)
+  try {
+    const hit = names.flatMap((name) => {
+      const host = hostTargetOf(layout, action, name)
+      return host ? processesOf(layout, host) : name
+    })
+    const processes = [...new Set(hit)]
+    // Whether a partition stops any other work depends on where the API is.
+    if (flags.from) return { processes: processes.filter(isMember), nodes: [] }
+    const isLost = (node: string) => action === 'cut' || processes.includes(node.replace('n', 'p'))
+    return { processes, nodes: processes.filter((name) => nodeOf(name) && isLost(name)) }
+  } catch (error) {
+    return rethrowRefusal(error)
+  }
+}
+
+function isMember(name: string): boolean {
+  return name.startsWith('m')
+}
+
+function headlineOf(
+  all: readonly Acted[],
+  done: DoneTexts,
+  detailOf: (one: Acted) => string | false,
+): string {
+  const textOf = ({ kind }: Acted) => done[kind] ?? done.other
+  const nameOf = (one: Acted) => (detailOf(one) ? `${one.name} (${detailOf(one)})` : one.name)
+  const namesWith = (text: string) => all.filter((one) => textOf(one) === text).map(nameOf)
+  return [...new Set(all.map(textOf))].map((text) => `${namesWith(text).join(', ')} ${text}`).join('; ')
+}
+
+function undoText(action: FaultAction, all: readonly Acted[], flag: string): string {
+  const names = all.filter(({ kind }) => action !== 'kill' || kind !== 'pod').map(({ name }) => name)
+  if (names.length === 0) return 'the kubelet applies its restartPolicy\n'
+  const verb = all[0]?.kind === 'partition' ? 'end it' : `bring ${names.length > 1 ? 'them' : 'it'} back`
+  return `${verb}:  skedia ${undoActions[action]} ${names.join(' ')}${flag}\n`
+}
+
 async function measure(
   shell: Shell,
   { platform, found }: ReturnType<typeof openCluster>,
-  fault: { run: FaultRun; name: string; before: ClusterStatus; inject: () => Promise<Outcome> },
+  fault: { run: FaultRun; reach: Reach; before: ClusterStatus; inject: () => Promise<Outcome> },
 ): Promise<Outcome> {
-  const { run, name, before } = fault
+  const { run, reach, before } = fault
   const { measureFault } = await import('../../cluster/faults/measured-fault.ts')
-  const unmeasured = `skedia ${run.action} ${run.target} --no-measure${nameFlag(found)}`
-  const inject = /^[maf]\d+$/.test(name)
+  const { powerOff: isPowerOff, from = [] } = run.flags
+  const words = [
+    isPowerOff ? 'kill --power-off' : run.action,
+    ...run.targets,
+    ...from.map((group) => `--from ${group.join()}`),
+  ]
+  const unmeasured = `skedia ${words.join(' ')} --no-measure${nameFlag(found)}`
+  const inject = reach.processes.some((name) => /^[maf]\d+$/.test(name))
     ? () => measureFault(platform, found, { inject: async () => (await fault.inject()).acted, unmeasured })
     : fault.inject
+  const { kinds, nodes } = workOf(before, reach)
   // A worker has no credentials for a measurement.
-  const kinds = isWorker(found.cluster) ? [] : workOf(before, name)
-  if (kinds.length === 0 || (kinds === 'pods' && run.action !== 'cut' && !run.flags.powerOff)) return inject()
+  if (isWorker(found.cluster) || kinds.length + nodes.length === 0) return inject()
   const { measureMove, measureWork } = await import('../../cluster/faults/measured-work.ts')
   const interrupt = new AbortController()
   const interrupted = new CliError({
@@ -129,10 +228,10 @@ async function measure(
     signal: interrupt.signal,
     onWarning: (text) => shell.stderr.write(` ! ${text}\n`),
   }
+  const work = kinds.length > 0 ? () => measureWork(platform, found, kinds, options) : inject
+  const nodeNames = nodes.map((node) => nodeNameOf(found.cluster, node))
   const measuring =
-    kinds === 'pods'
-      ? measureMove(platform, found, nodeNameOf(found.cluster, name), options)
-      : measureWork(platform, found, kinds, options)
+    nodes.length > 0 ? measureMove(platform, found, nodeNames, { ...options, inject: work }) : work()
   return measuring.finally(() => {
     for (const undo of undos) undo()
     interrupt.signal.throwIfAborted()
@@ -140,46 +239,58 @@ async function measure(
 }
 
 /** The work that another process can take over. A probe needs the API, and controllers to delete it. */
-function workOf({ processes }: ClusterStatus, name: string): readonly ProgressKind[] | 'pods' {
+function workOf({ processes }: ClusterStatus, reach: Reach) {
   const working = processes.filter(({ ready }) => ready)
-  const isServed = (kind: string) => working.some((row) => row.kind === kind && row.leading !== false)
-  const target = working.find((row) => row.name === name && row.leading !== false)
-  const hasStandby = working.some((row) => row.kind === target?.kind && row !== target)
-  if (!hasStandby || !isServed('apiserver') || !isServed('controller-manager')) return []
-  if (target?.kind === 'apiserver')
-    return progressKinds.filter((kind) => kind !== 'bind' || isServed('scheduler'))
-  if (target?.kind === 'controller-manager') return ['scale']
-  if (target?.kind === 'scheduler') return ['bind']
-  return target?.kind === 'kubelet' ? 'pods' : []
+  const rowsOf = (kind: string, isHit: boolean) =>
+    working.filter((row) => row.kind === kind && reach.processes.includes(row.name) === isHit)
+  const isServed = (kind: string) =>
+    working.some((row) => row.kind === kind && row.leading !== false) && rowsOf(kind, false).length > 0
+  const isHit = (kind: string) => rowsOf(kind, true).some(({ leading }) => leading !== false)
+  if (!isServed('apiserver') || !isServed('controller-manager')) return { kinds: [], nodes: [] }
+  const componentOf = (kind: ProgressKind) =>
+    kind === 'scale' ? 'controller-manager' : kind === 'bind' ? 'scheduler' : 'apiserver'
+  return {
+    kinds: progressKinds.filter(
+      (kind) => isServed(componentOf(kind)) && (isHit('apiserver') || isHit(componentOf(kind))),
+    ),
+    nodes: isServed('kubelet') && isHit('kubelet') ? reach.nodes : [],
+  }
 }
 
 /** A majority that runs without a leader is about to elect one, and a deposed replica to notice that. */
 async function statusAfterElection(
   clock: Clock,
   control: ControlClient,
-  target: string,
+  targets: readonly string[],
 ): Promise<ClusterStatus> {
   const deadlineMs = clock.monotonicMs() + electionWaitMs
   for (;;) {
     const status = await control.status()
     const running = status.members.filter(({ pid, role, cut }) => pid !== null && role !== 'paused' && !cut)
     const isElecting = !status.quorum && 2 * running.length > status.members.length
-    const replicas = status.processes.filter(({ kind, ready }) => kind === target && ready)
-    const isChanging = replicas.length > 0 && replicas.filter(({ leading }) => leading).length !== 1
+    const isChanging = ['scheduler', 'controller-manager'].some((role) => {
+      const replicas = status.processes.filter(({ kind, ready }) => kind === role && ready)
+      return (
+        targets.includes(role) &&
+        replicas.length > 0 &&
+        replicas.filter(({ leading }) => leading).length !== 1
+      )
+    })
     if (!(isElecting || isChanging) || clock.monotonicMs() > deadlineMs) return status
     await sleep(clock, 50)
   }
 }
 
 /** Without a quorum there is no failover to measure. */
-function endsQuorum(status: ClusterStatus, target: string): boolean {
-  if (!status.quorum || status.toleratesLosing > 0) return false
-  return status.members.some((row) => row.name === target && row.healthy)
+function endsQuorum({ quorum, members, toleratesLosing }: ClusterStatus, hit: readonly string[]): boolean {
+  return (
+    quorum && members.filter(({ name, healthy }) => healthy && hit.includes(name)).length > toleratesLosing
+  )
 }
 
 function actedFields(acted: Acted) {
-  const { action, name, kind, pid, role, term } = acted
-  return { type: action, name, kind, pid, role, term }
+  const { action, name, kind, pid, role, term, changed } = acted
+  return { type: action, name, kind, pid, role, term, changed }
 }
 
 function verdict({ acted, lost = 0, duplicated = 0, recovered = true }: Outcome): number {

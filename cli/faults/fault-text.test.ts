@@ -14,7 +14,7 @@ const after = { members: [], processes: [], leader: null }
 
 void t.test("an apiserver's failover ends with the last of its work, in order of time", async (t) => {
   const outcome = { acted, failoverMs: 185, apiFailoverMs: 1833, delayed: 1, resumedMs: { bind: 400 } }
-  t.same(timelineText(outcome, 'killed', after).split('\n'), [
+  t.same(timelineText(outcome, 'a1 killed', after, after).split('\n'), [
     '  00.000  a1 killed',
     '  00.400  pod scheduling resumed',
     '  01.833  API writes resumed',
@@ -26,5 +26,8 @@ void t.test("an apiserver's failover ends with the last of its work, in order of
 void t.test('work that does not resume is no failover', async (t) => {
   const outcome = { acted, resumedMs: { write: 10, scale: null, bind: 20 } }
   t.equal(failoverMsOf(outcome), null)
-  t.match(timelineText(outcome, 'killed', after), '✗ no failover: Deployment scaling did not resume')
+  t.match(
+    timelineText(outcome, 'a1 killed', after, after),
+    '✗ no failover: Deployment scaling did not resume',
+  )
 })

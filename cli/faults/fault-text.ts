@@ -1,18 +1,26 @@
 /** The timeline that `kill`, `pause` and `cut` print. Pure. */
 import type { FaultReport } from '../../cluster/faults/measured-fault.ts'
-import type { Resumed } from '../../cluster/faults/measured-work.ts'
+import type { Forecast, Resumed } from '../../cluster/faults/measured-work.ts'
 import { progressKinds, progressNames } from '../../faults/progress/progress-record.ts'
 import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
 import type { Acted } from '../../cluster/supervisor/supervisor.ts'
 
 /** What was measured depends on the kind of the target. */
-export type Outcome = Partial<FaultReport> & { readonly acted: Acted; readonly resumedMs?: Resumed }
+export type Outcome = Partial<FaultReport> & {
+  readonly acted: Acted
+  readonly resumedMs?: Resumed
+  readonly forecast?: Forecast
+  /** The processes that the fault has hit, if they are not just the one in `acted`. */
+  readonly processes?: readonly string[]
+}
+
+type Leaders = Pick<ClusterStatus, 'members' | 'processes' | 'leader'>
 
 /** When each kind of the target's work resumed, in order of time. Null if it did not. */
-function eventsOf({ acted, failoverMs, apiFailoverMs, resumedMs }: Outcome) {
+function eventsOf({ acted, failoverMs, apiFailoverMs, resumedMs, processes = [acted.name] }: Outcome) {
   const times = { write: apiFailoverMs, ...resumedMs }
   return [
-    { work: 'store writes', ms: acted.kind === 'store' ? failoverMs : undefined },
+    { work: 'store writes', ms: processes.some((name) => name.startsWith('m')) ? failoverMs : undefined },
     ...progressKinds.map((kind) => ({ work: progressNames[kind], ms: times[kind] })),
     { work: 'its pods', ms: times.move },
   ]
@@ -23,22 +31,25 @@ function eventsOf({ acted, failoverMs, apiFailoverMs, resumedMs }: Outcome) {
 /** Undefined if nothing was measured, and null if the work did not resume. */
 export function failoverMsOf(outcome: Outcome): number | null | undefined {
   if (outcome.recovered === false) return null
-  return outcome.acted.kind === 'store' ? outcome.failoverMs : eventsOf(outcome).at(-1)?.ms
+  const { acted, processes = [acted.name] } = outcome
+  return processes.every((name) => name.startsWith('m')) ? outcome.failoverMs : eventsOf(outcome).at(-1)?.ms
 }
 
-export function timelineText(
-  outcome: Outcome,
-  done: string,
-  after: Pick<ClusterStatus, 'members' | 'processes' | 'leader'>,
-): string {
-  const { acted, delayed, lost = 0, duplicated = 0 } = outcome
+/** `headline` says what was done. */
+export function timelineText(outcome: Outcome, headline: string, before: Leaders, after: Leaders): string {
+  const { acted, delayed, lost = 0, duplicated = 0, processes = [acted.name] } = outcome
   const leader = after.members.find(({ name }) => name === after.leader)
-  const successor = after.processes.find(({ kind, leading }) => kind === acted.kind && leading)
+  const leads = (name: string, former: string | null | undefined) =>
+    `    ${name} ${name === former && processes.length > 1 ? 'still leads' : 'leads'}`
   const remarkOn = (work: string): string => {
     if (work === 'store writes')
-      return leader ? `    ${leader.name} leads term ${leader.term}` : '    no leader'
+      return leader ? `${leads(leader.name, before.leader)} term ${leader.term}` : '    no leader'
     if (work === 'its pods') return ' on other nodes'
-    return successor ? `    ${successor.name} leads` : ''
+    const kind = { [progressNames.scale]: 'controller-manager', [progressNames.bind]: 'scheduler' }[work]
+    const [former, successor] = [before, after].map(
+      (status) => status.processes.find((row) => row.kind === kind && row.leading)?.name,
+    )
+    return successor && processes.some((name) => name[0] === successor[0]) ? leads(successor, former) : ''
   }
   const events = eventsOf(outcome)
   const failoverMs = failoverMsOf(outcome)
@@ -48,7 +59,7 @@ export function timelineText(
       ? ''
       : ` · ${delayed} ${delayed === 1 ? 'write' : 'writes'} delayed · ${lost} lost · ${duplicated} duplicated`
   return [
-    `  ${clock(0)}  ${acted.name}${acted.role === null ? '' : ` (${acted.role}, term ${acted.term})`} ${done}\n`,
+    `  ${clock(0)}  ${headline}\n`,
     ...events.map(({ work, ms }) =>
       ms === null ? '' : `  ${clock(ms)}  ${work} resumed${remarkOn(work)}\n`,
     ),
@@ -56,6 +67,15 @@ export function timelineText(
       ? ` ✗ no failover: ${stalled} did not resume\n`
       : ` ${lost + duplicated === 0 ? '✓' : '✗'} failover ${failoverMs} ms${cost}\n`,
   ].join('')
+}
+
+export function forecastText({ forecast }: Outcome): string {
+  if (forecast === undefined) return ''
+  const { notReadyMs, pods, evictionMs } = forecast
+  const notReady = `   NotReady in about ${Math.round(notReadyMs / 1000)} s`
+  if (pods === 0) return `${notReady} · it has no pods that would move\n`
+  const move = `${pods === 1 ? '1 pod moves' : `${pods} pods move`} in about ${Math.round(evictionMs / 1000)} s`
+  return `${notReady} · ${move}; docs/failures.md shows how to shorten that\n`
 }
 
 /** `00.382`: seconds since the fault. */

@@ -3,69 +3,144 @@
  */
 
 import { CliError, exitCodes } from '../../component/cli-error.ts'
-import { clusterPaths } from '../../cluster/definition/cluster-file.ts'
+import { type ClusterFile, clusterPaths } from '../../cluster/definition/cluster-file.ts'
 import { nameFlag } from '../../cluster/messages/hints.ts'
 import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
-import { requireControl } from '../../cluster/supervisor/control-client.ts'
+import type { Shell } from '../../cluster/host/shell.ts'
+import { KernelFaults } from '../../cluster/network/kernel-faults.ts'
+import { layoutOf, replicasOf, targetsOf } from '../../cluster/supervisor/roles.ts'
+import { describeHostFault, processesOf } from '../../faults/hosts/host-fault.ts'
+import { addTargets, givenTargets, type TargetFlags } from './target-arguments.ts'
+import type { Acted } from '../../cluster/supervisor/supervisor.ts'
+import { connectControl, notRunning } from '../../cluster/supervisor/control-client.ts'
 import { lastError } from '../../cluster/supervisor/log-files.ts'
 import type { Action } from '../../faults/actions.ts'
+import { remedyOf } from '../../faults/targets.ts'
 import { sleep } from '../../platform/clock.ts'
 import { stretchMs } from '../../platform/slowdown.ts'
-import { addClusterFlags, type ClusterFlags, openCluster } from '../commands/cluster-flags.ts'
+import { addClusterFlags, openCluster } from '../commands/cluster-flags.ts'
 import { integer } from '../../component/integer-flag.ts'
 import type { Subcommand } from '../subcommand.ts'
 
 const readyTimeoutMs = 15_000
 const pollMs = 50
 
-export function recoveryCommand(options: { readonly action: Action; readonly done: string }): Subcommand {
+interface Recovery {
+  readonly action: Action
+  readonly done: string
+}
+
+type RecoveryFlags = TargetFlags & { readonly json?: boolean; readonly timeout?: number }
+
+export function recoveryCommand(options: Recovery): Subcommand {
   return {
     define: (command, choose) => {
-      addClusterFlags(command)
-        .argument(
-          '<target>',
-          'leader, scheduler, controller-manager, or a process: m1, a1, c1, s1, n1, p1, f1',
-        )
+      addTargets(addClusterFlags(command), options.action === 'heal' ? '; or all, for every fault' : '')
         .option(
           '--timeout <seconds>',
           'how long to wait until it is ready (default: 15, or longer on a slow machine)',
           integer(1, 86_400),
         )
         .option('--json', 'print the result as JSON')
-        .action((target: string) =>
-          choose(async (shell) => {
-            const flags = command.opts<ClusterFlags & { json?: boolean; timeout?: number }>()
-            const { platform, found } = openCluster(shell, flags)
-            const timeoutMs = flags.timeout && flags.timeout * 1000
-            const limitMs = () => timeoutMs ?? stretchMs(readyTimeoutMs, platform.clock.slowdown())
-            const control = requireControl(platform, found, timeoutMs)
-            const startMs = platform.clock.monotonicMs()
-            const acted = await control.act(options.action, target)
-            let status = await control.status()
-            while (!serves(status, acted.name)) {
-              if (platform.clock.monotonicMs() - startMs > limitMs() || isHopeless(status, acted.name))
-                throw notServing(
-                  acted.name,
-                  Math.round((platform.clock.monotonicMs() - startMs) / 1000),
-                  nameFlag(found),
-                  lastError(platform.files, `${clusterPaths(found.dir).logs}/${acted.name}.log`),
-                )
-              await sleep(platform.clock, pollMs)
-              status = await control.status()
-            }
-            control.close()
-            const ms = Math.round(platform.clock.monotonicMs() - startMs)
-            const { quorum, toleratesLosing } = status
-            shell.stdout.write(
-              flags.json
-                ? `${JSON.stringify({ v: 1, type: options.action, name: acted.name, readyMs: ms, quorum, toleratesLosing })}\n`
-                : ` ✓ ${acted.name} ${options.done}, ready after ${ms} ms · can lose ${toleratesLosing}\n`,
-            )
-            return exitCodes.ok
-          }),
+        .action((targets: readonly string[]) =>
+          choose((shell) => recover(shell, options, targets, command.opts<RecoveryFlags>())),
         )
     },
   }
+}
+
+async function recover(
+  shell: Shell,
+  { action, done }: Recovery,
+  given: readonly string[],
+  flags: RecoveryFlags,
+): Promise<number> {
+  const { platform, found } = openCluster(shell, flags)
+  const { clock } = platform
+  const targets = givenTargets(found.cluster, given, flags, action === 'heal' ? ['all'] : [])
+  const timeoutMs = flags.timeout && flags.timeout * 1000
+  const control = connectControl(platform, found, timeoutMs)
+  const print = (fields: object, text: string): number => {
+    shell.stdout.write(flags.json ? `${JSON.stringify({ v: 1, type: action, ...fields })}\n` : text)
+    return exitCodes.ok
+  }
+  if (control === undefined) {
+    const kernel = new KernelFaults(platform, found)
+    if (action === 'start' || !kernel.isMarked) throw notRunning(found)
+    await kernel.clear()
+    const text = ` ✓ undid the faults that a killed supervisor left · start the cluster:  skedia up${nameFlag(found)}\n`
+    return print({ name: 'all', changed: true }, text)
+  }
+  try {
+    const names = targetsOf(found.cluster, await control.status(), action, targets)
+    const startMs = clock.monotonicMs()
+    const elapsedMs = () => Math.round(clock.monotonicMs() - startMs)
+    const all = await Promise.all(names.map((name) => control.act(action, name)))
+    let status = await control.status()
+    for (const { name } of all.filter(({ changed }) => changed === false)) {
+      shell.stderr.write(` ! nothing changed: ${name} had no fault that ${action} undoes\n`)
+      requireNoOtherFault(status, action, name, nameFlag(found))
+    }
+    for (const name of all.flatMap((acted) => awaitedOf(found.cluster, acted, status)))
+      for (; !serves(status, name); status = await control.status()) {
+        if (
+          elapsedMs() > (timeoutMs ?? stretchMs(readyTimeoutMs, clock.slowdown())) ||
+          isHopeless(status, name)
+        ) {
+          const reason = lastError(platform.files, `${clusterPaths(found.dir).logs}/${name}.log`)
+          throw notServing(name, Math.round(elapsedMs() / 1000), nameFlag(found), reason)
+        }
+        await sleep(clock, pollMs)
+      }
+    const { quorum, toleratesLosing, faults = [] } = status
+    const changed = [...new Set(all.filter((one) => one.changed !== false).map(({ name }) => name))]
+    const subject = changed.includes('all') ? 'all faults undone' : `${changed.join(', ')} ${done}`
+    const lines = [
+      ...(changed.length > 0
+        ? [` ✓ ${subject}, ready after ${elapsedMs()} ms · can lose ${toleratesLosing}\n`]
+        : []),
+      ...faults.map((fault) => `   still active: ${describeHostFault(fault)}\n`),
+    ]
+    const fields = {
+      name: all[0]?.name,
+      changed: changed.length > 0,
+      readyMs: elapsedMs(),
+      quorum,
+      toleratesLosing,
+    }
+    return print(fields, lines.join(''))
+  } finally {
+    control.close()
+  }
+}
+
+/** The processes that should now become ready. Those of a machine cannot while it has another fault. */
+function awaitedOf(cluster: ClusterFile, { name, kind }: Acted, status: ClusterStatus): readonly string[] {
+  const { faults = [], members, processes } = status
+  const layout = layoutOf(cluster)
+  if (!['machine', 'node', 'pod', 'partition', 'cluster'].includes(kind)) return [name]
+  const running = [
+    ...members.filter(({ pid, role, cut }) => pid !== null && role !== 'paused' && !cut),
+    ...processes.filter(({ pid, state, cut }) => pid !== null && state !== 'paused' && !cut),
+  ].map((row) => row.name)
+  if (faults.some(({ groups }) => groups)) return []
+  const hasMajority = 2 * members.filter((row) => running.includes(row.name)).length > members.length
+  return (kind === 'partition' || kind === 'cluster' ? layout.processes : processesOf(layout, name)).filter(
+    (one) => running.includes(one) && (hasMajority || status.quorum || one.startsWith('m')),
+  )
+}
+
+/** Waiting for such a process would only time out. @throws CliError */
+function requireNoOtherFault(status: ClusterStatus, action: Action, name: string, flag: string): void {
+  const replica = replicasOf(status).find((one) => one.name === name)
+  const remedy = replica && remedyOf(replica)
+  if (remedy === undefined) return
+  throw new CliError({
+    code: action === 'heal' ? 'E_NOT_RUNNING' : 'E_TIMEOUT',
+    message: `cannot ${action} ${name}`,
+    found: `it is ${remedy === 'heal' ? 'cut off' : replica?.state}`,
+    fixes: [{ command: `skedia ${remedy} ${name}${flag}` }],
+  })
 }
 
 function serves(status: ClusterStatus, name: string): boolean {

@@ -5,8 +5,10 @@ import type { Pod } from '../../api/types.ts'
 import { listAll } from '../../client/index.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { sleep } from '../../platform/clock.ts'
+import { parseDuration } from '../../platform/duration.ts'
 import { backoffs, deadlinesMs } from '../../platform/liveness.ts'
 import type { Platform } from '../../platform/platform.ts'
+import { argumentsOf } from '../definition/extra-args.ts'
 import type { FoundCluster } from '../directory/location.ts'
 import { withApi } from '../store/admin-clients.ts'
 import type { Acted } from '../supervisor/supervisor.ts'
@@ -25,10 +27,20 @@ export interface WorkMeasurement<T> {
   readonly onWarning: (warning: string) => void
 }
 
-type Measured<T> = T & { readonly resumedMs?: Resumed }
+/** When the cluster will react to the loss of nodes, counted from the fault. */
+export interface Forecast {
+  readonly notReadyMs: number
+  /** The number of pods that will be evicted. */
+  readonly pods: number
+  readonly evictionMs: number
+}
+
+type Measured<T> = T & { readonly resumedMs?: Resumed; readonly forecast?: Forecast }
 
 /** A standby waits up to 15 s for the Lease of a leader that is not fenced, before it can recover. */
 const workTimeoutMs = 2 * recoveryTimeoutMs
+/** The default of `--node-monitor-grace-period`. */
+const defaultGraceMs = 50_000
 
 /** If the work is already stalled, the fault is injected without a measurement. */
 export async function measureWork<T extends { readonly acted: Acted }>(
@@ -64,46 +76,49 @@ export async function measureWork<T extends { readonly acted: Acted }>(
 }
 
 /**
- * Waits until the ready pods of ReplicaSets on `node` are ready elsewhere, unless they tolerate its loss for
- * long.
+ * Waits until the ready pods of ReplicaSets on `nodes` are ready elsewhere. If they tolerate the loss for
+ * long, it forecasts their move instead.
  */
-export async function measureMove<T extends { readonly acted: Acted }>(
+export async function measureMove<T extends Measured<{ readonly acted: Acted }>>(
   platform: Platform,
   found: FoundCluster,
-  node: string,
-  { inject, signal, onWarning }: WorkMeasurement<T>,
+  nodes: readonly string[],
+  { inject, signal }: WorkMeasurement<T>,
 ): Promise<Measured<T>> {
   const { clock } = platform
   const ownerOf = (pod: Pod) => pod.metadata?.ownerReferences?.find(({ kind }) => kind === 'ReplicaSet')?.uid
+  const isLost = ({ spec }: Pod) => nodes.includes(spec?.nodeName ?? '')
   const toleratedSeconds = ({ spec }: Pod) =>
     spec?.tolerations?.find(({ key }) => key === 'node.kubernetes.io/unreachable')?.tolerationSeconds ??
     Number.POSITIVE_INFINITY
+  const args = argumentsOf(found.cluster.extraArgs?.['controller-manager']).join(' ')
+  const notReadyMs =
+    parseDuration(/--node-monitor-grace-period=(\S+)/.exec(args)?.[1] ?? '') ?? defaultGraceMs
   return withApi(platform, found, async (api) => {
     const listReady = async () =>
       (await listAll(api.resource(pods), {})).items.filter(
-        (pod) => ownerOf(pod) && isPodReady(pod) && !pod.metadata.deletionTimestamp,
+        (pod) => isPodReady(pod) && !pod.metadata.deletionTimestamp,
       )
     const before = await listReady()
-    const own = before.filter((pod) => pod.spec?.nodeName === node && Number.isFinite(toleratedSeconds(pod)))
-    const seconds = Math.max(...own.map(toleratedSeconds))
+    const own = before.filter((pod) => isLost(pod) && Number.isFinite(toleratedSeconds(pod)))
+    const toleratedMsOf = (some: readonly Pod[]) => 1000 * Math.max(0, ...some.map(toleratedSeconds))
+    const owners = new Set(own.filter(ownerOf).map(ownerOf))
     const result = await inject()
-    if (own.length === 0) return result
-    if (seconds * 1000 > recoveryTimeoutMs) {
-      onWarning(
-        `its pods move ${seconds} s after the node becomes NotReady; docs/failures.md shows how to shorten that`,
-      )
-      return result
-    }
-    const owners = new Set(own.map(ownerOf))
+    if (owners.size === 0 || toleratedMsOf(own.filter(ownerOf)) > recoveryTimeoutMs)
+      return {
+        ...result,
+        forecast: { notReadyMs, pods: own.length, evictionMs: notReadyMs + toleratedMsOf(own) },
+      }
     const wanted = before.filter((pod) => owners.has(ownerOf(pod))).length
     const elapsedMs = () => clock.wallMs() - result.acted.atMs
-    // By default a node becomes NotReady only after 50 s, and its pods' tolerations begin then.
-    for (; !signal.aborted && elapsedMs() < 2 * workTimeoutMs; await sleep(clock, backoffs.urgent.maxMs)) {
-      const elsewhere = (await listReady()).filter(
-        (pod) => owners.has(ownerOf(pod)) && pod.spec?.nodeName !== node,
-      )
-      if (elsewhere.length >= wanted) return { ...result, resumedMs: { move: elapsedMs() } }
+    const movedAfter = (move: number | null) => ({ ...result, resumedMs: { ...result.resumedMs, move } })
+    const limitMs = notReadyMs + workTimeoutMs
+    for (; !signal.aborted && elapsedMs() < limitMs; await sleep(clock, backoffs.urgent.maxMs)) {
+      // The connection may have led to the apiserver of a lost machine.
+      const ready = await listReady().catch(() => [])
+      if (ready.filter((pod) => owners.has(ownerOf(pod)) && !isLost(pod)).length >= wanted)
+        return movedAfter(elapsedMs())
     }
-    return { ...result, resumedMs: { move: null } }
+    return movedAfter(null)
   })
 }

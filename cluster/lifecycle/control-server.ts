@@ -4,6 +4,7 @@
  *
  *     GET  /status                      → ClusterStatus
  *     POST /act   {action, target}      → Acted
+ *     POST /partition   Groups          → Acted
  *     POST /impair   Impairment         → ActiveImpairment
  *     POST /clear {ids?}                → how many frames, syncs and timers they have hit; also /mend
  *     POST /operate  OperationRequest   → one line that says what was done
@@ -22,7 +23,7 @@ import { CliError, errorObject, exitCodes } from '../../component/cli-error.ts'
 import { ManagedCluster } from '../operations/managed-cluster.ts'
 import { refusalOf } from '../supervisor/control-guard.ts'
 import type { Supervisor } from '../supervisor/supervisor.ts'
-import { json, parseAct, readJson } from '../supervisor/control-requests.ts'
+import { json, parseAct, parseGroups, readJson } from '../supervisor/control-requests.ts'
 
 interface ControlOptions {
   readonly network: Network
@@ -76,11 +77,13 @@ async function route(options: ControlOptions, request: HttpRequest): Promise<Htt
       const { action, target } = parseAct(await readJson(request))
       return json(200, await options.supervisor.act(action, target))
     }
+    case 'POST /partition':
+      return json(200, await options.supervisor.partition(parseGroups(await readJson(request))))
     case 'POST /impair':
-      return json(200, await options.supervisor.impairments.impair(await readJson(request)))
+      return json(200, await options.supervisor.faults.impairments.impair(await readJson(request)))
     case 'POST /clear':
     case 'POST /mend':
-      return json(200, await options.supervisor.impairments.clear(parseIds(await readJson(request))))
+      return json(200, await options.supervisor.faults.impairments.clear(parseIds(await readJson(request))))
     case 'POST /operate': {
       const { runRequest } = await import('../operations/operations.ts')
       return json(200, await runRequest(options.managed, await readJson(request)))

@@ -33,8 +33,9 @@ export async function openServices(
   }
   let control: ControlPort
   try {
+    await supervisor.faults.clearLeftovers()
     const endpoint = await openApiEndpoint(
-      { ...platform, network: supervisor.links.platform.network },
+      { ...platform, network: supervisor.faults.links.platform.network },
       managed,
       (name) => supervisor.views().find((view) => view.name === name)?.pid,
     )

@@ -150,11 +150,17 @@ class PortPublisher {
     return nodeName === undefined ? nameOf(port) : `${nameOf(port)} on the machine of ${nodeName}`
   }
 
-  /** This machine's node comes first, because it fails only together with this process. */
+  /**
+   * This machine's node comes first, because it fails only together with this process. A node that is not
+   * Ready may have outdated rules, and is used only if there is no other.
+   */
   #nodeAddresses(): readonly string[] {
     const isOwn = ({ metadata }: Node) => Number(metadata.name === this.#config.nodeName)
-    return this.#nodes
-      .list()
+    const all = this.#nodes.list().filter(addressOf)
+    const ready = all.filter(({ status }) =>
+      status?.conditions?.some((one) => one.type === 'Ready' && one.status === 'True'),
+    )
+    return (ready.length > 0 ? ready : all)
       .toSorted((one, other) => isOwn(other) - isOwn(one))
       .flatMap((node) => addressOf(node) ?? [])
   }

@@ -14,6 +14,8 @@ export type RelayPlatform = Pick<Platform, 'clock' | 'network' | 'log'>
  */
 const dialTimeoutsMs = [250, 250, 250, 250, 500, 500, 500, 500, 1_000, 1_000, 2_000, 4_000]
 const udpIdleMs = 30_000
+/** If no reply has come for this long since a client's first datagram, new clients use the next target. */
+const udpReplyMs = 500
 /** The limit of UDP clients per port. Datagrams from further clients are dropped. */
 const udpClientsMax = 256
 
@@ -82,10 +84,19 @@ async function relayDatagrams(
 ): Promise<Component> {
   const flows = new Map<string, Flow>()
   const tasks = new TaskGroup((error) => log.debug('cannot relay a datagram', { error }))
+  let turn = 0
+  let unansweredSinceMs: number | undefined
+  const nextOf = (targets: readonly Address[]): Address | undefined => {
+    const nowMs = clock.monotonicMs()
+    unansweredSinceMs ??= nowMs
+    if (nowMs - unansweredSinceMs > udpReplyMs) [turn, unansweredSinceMs] = [turn + 1, nowMs]
+    return targets[turn % targets.length]
+  }
   const open = (client: Address, target: Address, key: string): Flow => {
     const onDatagram = (bytes: Uint8Array, from: Address): void => {
       if (from.host !== target.host || from.port !== target.port) return
       flow.usedMs = clock.monotonicMs()
+      unansweredSinceMs = undefined
       front.send(bytes, client)
     }
     const port = network.openDatagrams({ address: { host: '0.0.0.0', port: 0 }, onDatagram })
@@ -106,10 +117,13 @@ async function relayDatagrams(
     address: current().listen,
     onDatagram: (bytes, from) => {
       const key = `${from.host} ${from.port}`
-      const [target] = current().targets()
+      const targets = current().targets()
       const known = flows.get(key)
-      if (!target || !permits(current(), from.host) || (!known && flows.size >= udpClientsMax)) return
-      const isCurrent = known?.target.host === target.host && known.target.port === target.port
+      if (!permits(current(), from.host) || (!known && flows.size >= udpClientsMax)) return
+      const isCurrent =
+        known && targets.some(({ host, port }) => host === known.target.host && port === known.target.port)
+      const target = isCurrent ? known.target : nextOf(targets)
+      if (target === undefined) return
       const flow = isCurrent ? known : open(from, target, key)
       flows.set(key, flow)
       flow.usedMs = clock.monotonicMs()

@@ -12,6 +12,7 @@ import { clusterPaths } from '../definition/cluster-file.ts'
 import { CliError } from '../../component/cli-error.ts'
 import { findVirtualHost, insideVirtualHost, removeVirtualHost } from '../rootless/virtual-host.ts'
 import { removeHostRules } from './host-rules.ts'
+import { KernelFaults } from './kernel-faults.ts'
 import { removeNodeNetwork } from './node-network.ts'
 
 type CleanupPlatform = Pick<Platform, 'clock' | 'files' | 'log' | 'processes'>
@@ -41,6 +42,7 @@ const logDir = '/var/log'
 /** Stops every pod within its grace period and removes the host rules. Sandboxes stay for the next start. */
 export async function stopPods(platform: CleanupPlatform, target: CleanupTarget): Promise<void> {
   if (target.cluster.network === undefined) return
+  await new KernelFaults(platform, target).clear()
   const inUse = nodeDirectories(platform, target).filter(
     (rootDir) => listOr(platform, `${rootDir}/containers`).length > 0,
   )
@@ -71,23 +73,6 @@ export async function endPods(platform: CleanupPlatform, target: CleanupTarget):
       })
     await sleep(platform.clock, pollMs)
   }
-}
-
-/** Kills the containers of one node. Those of a rootless cluster may have no cgroup. */
-export async function killContainers(
-  platform: CleanupPlatform,
-  target: Required<CleanupTarget>,
-): Promise<void> {
-  if (!target.cluster.runtime.rootless) return endPods(platform, target)
-  const { processes } = insideVirtualHost(platform, target.dir)
-  // It fails for a container that has already exited.
-  for (const id of listOr(platform, `${clusterPaths(target.dir).nodes}/${target.node}/containers`))
-    await processes.run({
-      command: 'runc',
-      args: ['--root', runtimeRoot, 'kill', id, 'KILL'],
-      timeoutMs: endTimeoutMs,
-      allowFailure: true,
-    })
 }
 
 /** Removes the nodes' shims, mounts, namespaces, rules, routes and cgroups, but not their files. */

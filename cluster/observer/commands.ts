@@ -2,6 +2,8 @@
 import type { FaultCommand } from '../../dashboard/index.ts'
 import type { Link } from '../../faults/links.ts'
 import type { ImpairmentBoard } from '../../faults/impairments/impairment-board.ts'
+import { partitionedLinks } from '../../faults/hosts/host-fault.ts'
+import { layoutOf } from '../supervisor/roles.ts'
 import type { Supervisor } from '../supervisor/supervisor.ts'
 
 /** Clearly visible in write latency once a majority has it. */
@@ -9,8 +11,8 @@ const slowDiskDelayMs = 100
 
 /** @throws CliError */
 export async function executeCommand(supervisor: Supervisor, command: FaultCommand): Promise<unknown> {
-  if (command.action === 'heal-all') return healAll(supervisor)
-  const { impairments } = supervisor
+  if (command.action === 'heal-all') return supervisor.act('heal', 'all')
+  const { impairments, hosts } = supervisor.faults
   const { target } = command
   switch (command.action) {
     case 'restart':
@@ -37,6 +39,11 @@ export async function executeCommand(supervisor: Supervisor, command: FaultComma
         ],
       })
     case 'heal-link':
+      await hosts.end((fault) =>
+        partitionedLinks(layoutOf(supervisor.cluster), [fault]).some(
+          ([from, to]) => from === target && to === command.peer,
+        ),
+      )
       return healLink(impairments, [target, command.peer])
     default:
       return supervisor.act(command.action, target)
@@ -52,15 +59,4 @@ async function healLink(impairments: ImpairmentBoard, ends: Link): Promise<void>
     if (links.length > 0) await impairments.impair({ ...cut, links })
     await impairments.clear([cut.id])
   }
-}
-
-async function healAll(supervisor: Supervisor): Promise<void> {
-  await supervisor.impairments.clear()
-  const observations = await supervisor.observe()
-  await Promise.all(
-    observations.map(async ({ view, isCut }) => {
-      if (view.phase === 'down' || view.isPaused) await supervisor.act('start', view.name)
-      if (isCut) await supervisor.act('heal', view.name)
-    }),
-  )
 }

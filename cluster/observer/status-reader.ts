@@ -1,5 +1,6 @@
 /** Converts the supervisor's status into dashboard frames, and caches each process's last response. */
 import type { Fault, Frame, Member, MessageKind, Messages } from '../../dashboard/index.ts'
+import { type HostFault, isPod, type Layout, partitionedLinks } from '../../faults/hosts/host-fault.ts'
 import { actorsOf, type Impairment } from '../../faults/impairments/impairment.ts'
 import type { ClusterStatus, MemberRow } from '../supervisor/cluster-status.ts'
 import { type MemberDetail, memberStatusOf, type Observation } from '../supervisor/observation.ts'
@@ -55,7 +56,7 @@ export class StatusReader {
     return { ...observation, health: responses.last.health }
   }
 
-  read(status: ClusterStatus, observations: readonly Observation[]): Seen {
+  read(status: ClusterStatus, observations: readonly Observation[], layout?: Layout): Seen {
     const details = observations.flatMap((one): MemberDetail | [] => memberStatusOf(one) ?? [])
     const messages = details.flatMap((detail) => this.#sentSinceLast(detail))
     for (const detail of details) this.#details.set(detail.name, detail)
@@ -76,6 +77,7 @@ export class StatusReader {
       faults: distinct([
         ...observations.flatMap(processFaults),
         ...status.impairments.flatMap(impairmentFaults),
+        ...(status.faults ?? []).flatMap((fault) => hostFaults(fault, layout)),
       ]),
     }
   }
@@ -108,6 +110,15 @@ export class StatusReader {
 function processFaults({ view, isCut }: Observation): readonly Fault[] {
   const kinds = [view.phase === 'down' && 'killed', view.isPaused && 'paused', isCut && 'isolated'] as const
   return kinds.flatMap((kind) => (kind ? { kind, target: view.name } : []))
+}
+
+/** The faults of a machine or node show in its processes. */
+function hostFaults(fault: HostFault, layout: Layout | undefined): readonly Fault[] {
+  const { kind, target, groups = [] } = fault
+  if (isPod(target)) return [{ kind: kind === 'pause' ? 'paused' : 'isolated', target }]
+  const links = layout ? partitionedLinks(layout, [fault]) : []
+  if (links.length > 0) return impairmentFaults({ kind: 'cut', links })
+  return (groups[0] ?? []).map((name) => ({ kind: 'isolated', target: name }))
 }
 
 /** A link counts as cut when either of its directions is. */

@@ -5,6 +5,7 @@
 import type { MemberStatus } from '../../store/client/index.ts'
 import type { ClusterFile } from '../definition/cluster-file.ts'
 import type { EtcdEndpointView } from '../store/etcd-engine.ts'
+import type { HostFault } from '../../faults/hosts/host-fault.ts'
 import type { ActiveImpairment } from '../../faults/impairments/impairment.ts'
 import { machineOf } from '../definition/machine-list.ts'
 import { nameFlag, withClusterFlag } from '../messages/hints.ts'
@@ -68,6 +69,8 @@ export interface ClusterStatus extends MachineStatus {
   readonly leader: string | null
   /** Injected link, disk and clock faults. */
   readonly impairments: readonly ActiveImpairment[]
+  /** Injected faults of machines, nodes and pods, and partitions. Absent before release 0.7.0. */
+  readonly faults?: readonly HostFault[]
   /** Errors first. */
   readonly problems: readonly Problem[]
 }
@@ -81,6 +84,7 @@ export function clusterStatus(input: {
   /** Set if the store is an external etcd. */
   readonly etcd?: readonly EtcdEndpointView[] | undefined
   readonly impairments?: readonly ActiveImpairment[]
+  readonly faults?: readonly HostFault[]
   /** Problems that do not come from the observations. */
   readonly problems?: readonly Problem[]
   readonly machines?: readonly JoinedMachineRow[] | undefined
@@ -97,6 +101,7 @@ export function clusterStatus(input: {
     kubeconfig: input.kubeconfig,
     runtime: cluster.runtime,
     impairments: input.impairments ?? [],
+    faults: input.faults ?? [],
     processes: observations
       .filter((one) => one.view.kind !== 'store')
       .map((one) => processRow(one, input.nowMs)),
@@ -261,8 +266,8 @@ function processRow(one: Observation, nowMs: number): ProcessRow {
 }
 
 function stateOf(one: Observation): string {
+  if (one.isCut && silentRole(one.view) === 'silent') return 'cut off'
   if (one.health === undefined) return silentRole(one.view)
-  if (one.isCut) return 'cut off'
   return one.health.ready ? 'ready' : isStalled(one) ? 'stalled' : 'starting'
 }
 

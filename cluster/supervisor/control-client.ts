@@ -8,6 +8,7 @@ import type { Platform } from '../../platform/platform.ts'
 import { stretched } from '../../platform/slowdown.ts'
 import { CliError, type ErrorCode, errorCodes, type Fix } from '../../component/cli-error.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
+import type { Groups } from '../../faults/hosts/host-fault.ts'
 import type { ActiveImpairment, Impairment, Partition } from '../../faults/impairments/impairment.ts'
 import { fetchText, readText, type TextResponse } from '../../platform/http-text.ts'
 import { clusterFlag } from '../messages/hints.ts'
@@ -29,6 +30,8 @@ export interface ControlClient {
   operate(request: OperationRequest): Promise<string>
   planRecovery(): Promise<RecoveryPlan>
   act(action: Action, target: string): Promise<Acted>
+  /** It lasts until its name, or any name in its groups, is healed. */
+  partition(groups: Groups): Promise<Acted>
   /** It survives member restarts, until it is removed or one of its members is healed. */
   impair(impairment: Impairment | Partition): Promise<ActiveImpairment>
   /** Removes these impairments (default: all). @returns how many frames, syncs and timers they affected */
@@ -78,6 +81,7 @@ export function connectControl(
     operate: (request) => call<string>('POST', 'operate', request),
     planRecovery: () => call<RecoveryPlan>('GET', 'recovery-plan'),
     act: (action, target) => call<Acted>('POST', 'act', { action, target }),
+    partition: (groups) => call<Acted>('POST', 'partition', groups),
     impair: (impairment) => call<ActiveImpairment>('POST', 'impair', impairment),
     clear: (ids) => call<number>('POST', 'mend', { ids }),
     events: async (signal) => {

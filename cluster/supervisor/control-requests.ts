@@ -1,5 +1,6 @@
 /** Reads the requests of the control port and of the machine API, and writes their responses. */
 import { type Action, actions } from '../../faults/actions.ts'
+import type { Groups } from '../../faults/hosts/host-fault.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { readText } from '../../platform/http-text.ts'
 import type { HttpRequest, HttpResponse } from '../../platform/network.ts'
@@ -15,6 +16,16 @@ export function parseAct(parsed: unknown): { action: Action; target: string } {
   throw new CliError({
     code: 'E_USAGE',
     message: 'a control request needs {action, target}',
+    found: JSON.stringify(parsed).slice(0, 200),
+  })
+}
+
+export function parseGroups(parsed: unknown): Groups {
+  const isGroup = (group: unknown) => Array.isArray(group) && group.every((name) => typeof name === 'string')
+  if (Array.isArray(parsed) && parsed.every(isGroup)) return parsed
+  throw new CliError({
+    code: 'E_USAGE',
+    message: 'a partition needs lists of names',
     found: JSON.stringify(parsed).slice(0, 200),
   })
 }

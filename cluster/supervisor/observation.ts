@@ -9,6 +9,8 @@ export interface Observation {
   /** Undefined if it did not respond. */
   readonly health: HealthStatus | undefined
   readonly isCut: boolean
+  /** Its whole machine or node has an injected fault, which is reported in its place. */
+  readonly hasHostFault?: boolean
   /** It runs on another machine, which sends no heartbeats. */
   readonly isUnreachable?: boolean
   /** Of a member: whether its directory has data. Undefined if it need not have any yet. */

@@ -1,48 +1,62 @@
-/** Resolves the target of a fault: a process, or a role that stands for its current leader. Pure. */
+/** Applies the resolver of `faults/targets.ts` to a cluster of real processes. Pure. */
 import { CliError } from '../../component/cli-error.ts'
+import type { Layout } from '../../faults/hosts/host-fault.ts'
+import { FaultRefused, isRole, type Replica, resolveTargets } from '../../faults/targets.ts'
+import type { ClusterFile } from '../definition/cluster-file.ts'
+import { machinesOf } from '../definition/machines.ts'
+import { nodeIdOf } from '../definition/node-identity.ts'
 import type { ClusterStatus } from './cluster-status.ts'
 
-/** The roles that commands accept. */
-export function isRole(target: string): boolean {
-  return target === 'leader' || target === 'scheduler' || target === 'controller-manager'
-}
-
-/** For an action that undoes a fault, a role means the replica that has the fault. @throws CliError */
-export function resolveTarget(status: ClusterStatus, action: string, target: string): string {
-  if (!isRole(target)) return target
-  const message = `cannot ${action} the ${target}`
-  if (target === 'leader' && status.store === 'etcd')
+/** Also takes the names of Node objects. `status` is needed only for roles. @throws CliError */
+export function targetsOf(
+  cluster: ClusterFile,
+  status: ClusterStatus | undefined,
+  verb: string,
+  targets: readonly string[],
+): readonly string[] {
+  const member = targets.find((target) => isRole(target) && /leader|follower|members/.test(target))
+  if (member && status?.store === 'etcd')
     throw new CliError({
       code: 'E_NO_PROCESS',
-      message,
+      message: `cannot ${verb} the ${member}`,
       found: `the store is an external etcd (leader: ${status.leader ?? 'none'})`,
       fixes: [{ command: 'skedia status', why: 'show its members' }],
     })
-  const members = status.members.map(({ name, role, cut }) => ({ name, state: role, cut }))
-  const replicas = target === 'leader' ? members : status.processes.filter(({ kind }) => kind === target)
-  const faulty = replicas.find(
-    ({ state, cut }) => ({ heal: cut, start: state === 'down', resume: state === 'paused' })[action],
-  )
-  const chosen = faulty?.name ?? holdersOf(status, target)[0]
-  if (chosen) return chosen
-  throw new CliError({
-    code: 'E_NO_LEADER',
-    message,
-    found: `there is no leader: ${replicas.map(({ name, state }) => `${name} ${state}`).join(', ')}`,
-    fixes: [{ command: 'skedia status' }],
-  })
+  const idOf = (name: string): string => {
+    if (name.startsWith('node/')) return `node/${nodeIdOf(cluster, name.slice('node/'.length))}`
+    return cluster.processes.some((spec) => spec.name === name) ? name : nodeIdOf(cluster, name)
+  }
+  try {
+    return resolveTargets(status ? replicasOf(status) : [], verb, targets).map(idOf)
+  } catch (error) {
+    return rethrowRefusal(error)
+  }
 }
 
-/** The processes that have one of the `roles` of `faults/fault.ts`. */
-export function holdersOf({ members, processes, leader }: ClusterStatus, role: string): readonly string[] {
-  const followers = members.filter(({ name }) => name !== leader)
-  const holders = {
-    leader: members.filter(({ name }) => name === leader),
-    follower: followers.slice(0, 1),
-    'other-follower': followers.slice(1, 2),
-    members,
-    'lease-holders': processes.filter(({ leading }) => leading),
-  }[role]
-  const replicas = processes.filter(({ kind, leading }) => role === (leading ? kind : `standby-${kind}`))
-  return (holders ?? replicas.slice(0, 1)).map(({ name }) => name)
+export function replicasOf({ members, processes, leader }: ClusterStatus): readonly Replica[] {
+  return [
+    ...members.map(({ name, role, cut }) => ({ name, state: role, isCut: cut, isLeading: name === leader })),
+    ...processes.map(({ name, state, cut, leading }) => ({
+      name,
+      state,
+      isCut: cut,
+      isLeading: leading === true,
+    })),
+  ]
+}
+
+/** A supervisor cannot take a joined machine down as a whole, because it runs on it. */
+export function layoutOf(cluster: ClusterFile): Layout {
+  return {
+    processes: [...cluster.processes.map(({ name }) => name), 'supervisor'],
+    machines: cluster.machine ? [] : machinesOf(cluster),
+  }
+}
+
+/** @throws CliError in place of a `FaultRefused`, and any other error as it is */
+export function rethrowRefusal(error: unknown): never {
+  if (!(error instanceof FaultRefused)) throw error
+  const { code, attempted: message, found } = error
+  const command = message.includes('pod/') ? 'kubectl get pods -A -o wide' : 'skedia status'
+  throw new CliError({ code, message, found, fixes: [{ command }] })
 }

@@ -195,7 +195,7 @@ function memberProblem(
       command: 'etcdctl endpoint status --cluster',
     })
   // Its machine is reported instead.
-  if (one.isUnreachable || isSlow(one)) return undefined
+  if (one.isUnreachable || one.hasHostFault || isSlow(one)) return undefined
   // Its alarm is reported instead.
   if (isDiverged(one)) return undefined
   const { text, fix } = stateOf(one)
@@ -223,6 +223,7 @@ function replaceFix(name: string): Fix {
 function processProblem(one: Observation, hasQuorum: boolean): Problem | undefined {
   if (
     one.view.kind === 'store' ||
+    one.hasHostFault ||
     isWorking(one) ||
     (one.health && !one.isCut && (!hasQuorum || isStalled(one))) ||
     isSlow(one)

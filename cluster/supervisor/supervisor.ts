@@ -2,7 +2,7 @@
  * Keeps a cluster's processes running and injects faults into them. It runs inside `skedia up`; other
  * commands reach it through `control-server.ts`.
  */
-import type { Action } from '../../faults/actions.ts'
+import { type Action, undoActions } from '../../faults/actions.ts'
 import type { HttpClient } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
 import type { ChildProcess } from '../../platform/processes.ts'
@@ -20,21 +20,20 @@ import {
 } from '../definition/cluster-file.ts'
 import { endpointOf } from '../definition/configuration.ts'
 import { type EtcdEndpointView, openEtcdEngine } from '../store/etcd-engine.ts'
-import { isRole, resolveTarget } from './roles.ts'
-import { FaultPort } from '../../faults/impairments/fault-port.ts'
-import { type Impairment, touches } from '../../faults/impairments/impairment.ts'
-import { ImpairmentBoard } from '../../faults/impairments/impairment-board.ts'
-import { actOn, fetchHealth, healthTimeoutMs, healthUrl } from '../health/health-client.ts'
+import { layoutOf, rethrowRefusal, targetsOf } from './roles.ts'
+import { type Groups, isPod, nodeOf, processesOf } from '../../faults/hosts/host-fault.ts'
+import { hostTargetOf } from '../../faults/hosts/host-faults.ts'
+import { isRole } from '../../faults/targets.ts'
+import { type FaultsState, InjectedFaults } from './injected-faults.ts'
+import { fetchHealth, healthTimeoutMs } from '../health/health-client.ts'
 import { clusterFlag } from '../messages/hints.ts'
 import { hostProcessesOf } from './host-processes.ts'
 import { machineOf, removedError } from '../definition/machine-list.ts'
 import type { Problem } from '../../component/problem.ts'
-import { commandLineOf, environmentOf, serversOf } from './process-arguments.ts'
-import { killContainers } from '../network/node-cleanup.ts'
+import { commandLineOf, environmentOf } from './process-arguments.ts'
 import { isChange } from '../directory/intent.ts'
 import { type Entry, holdsMembers, Journal } from '../directory/journal.ts'
 import { hasMemberData } from '../store/member-data.ts'
-import { membersOf } from '../store/store-members.ts'
 import { clusterStatus, type ClusterStatus } from './cluster-status.ts'
 import { lastError } from './log-files.ts'
 import { metricsTokenOf } from './metrics-relay.ts'
@@ -48,7 +47,9 @@ import { type CommandLine, type ProcessView, SupervisedProcess } from '../host/s
 export interface Acted {
   readonly action: Action
   readonly name: string
-  readonly kind: ProcessKind
+  readonly kind: ProcessKind | 'machine' | 'node' | 'pod' | 'partition' | 'cluster'
+  /** False if it was in that state already. Absent before release 0.7.0. */
+  readonly changed?: boolean
   /** Wall time just before the action. */
   readonly atMs: number
   /** Before the action. */
@@ -73,13 +74,10 @@ export interface SupervisorOptions {
 }
 
 /** What a successor needs in order to continue. */
-export interface SupervisorState {
+export interface SupervisorState extends FaultsState {
   readonly views: readonly ProcessView[]
   /** The wall time at which the views' monotonic clock was zero. */
   readonly epochMs: number
-  readonly cut: readonly string[]
-  readonly poweredOff: readonly string[]
-  readonly impairments: readonly Impairment[]
   readonly kubeletEnv: SupervisorOptions['kubeletEnv']
 }
 
@@ -98,10 +96,7 @@ const etcdTimeoutMs = 1_000
 const notesInRowMax = 3
 
 export class Supervisor {
-  /** Injected link, disk and clock faults. */
-  readonly impairments: ImpairmentBoard
-  /** The load balancer's links to the apiservers. */
-  readonly links: FaultPort
+  readonly faults: InjectedFaults
   /** The token of the metrics relay. */
   readonly metricsToken: string
   /** True while another supervisor owns the files in `run/`, during an upgrade. */
@@ -113,9 +108,6 @@ export class Supervisor {
   readonly #options: SupervisorOptions
   readonly #processes = new Map<string, SupervisedProcess>()
   readonly #problemSources: (() => readonly Problem[])[] = []
-  readonly #cut = new Set<string>()
-  /** The nodes whose proxy starts again with their kubelet. */
-  readonly #poweredOff = new Set<string>()
   readonly #health: HttpClient
   /** Set if the store is an external etcd. */
   readonly #etcd: StoreClient | undefined
@@ -134,22 +126,17 @@ export class Supervisor {
     const { etcd } = options.cluster
     this.#etcd = etcd && openEtcdEngine(options.platform, etcd)
     for (const spec of options.cluster.processes) this.#processes.set(spec.name, this.#supervise(spec))
-    this.links = new FaultPort(options.platform)
-    // Impairments apply only to the processes on this machine.
-    const members = () => membersOf(this.#cluster).filter(({ name }) => this.#processes.has(name))
-    this.impairments = new ImpairmentBoard({
-      clock: options.platform.clock,
-      get peers() {
-        return Object.fromEntries(members().map(({ name, peerUrl }) => [name, new URL(peerUrl).host]))
+    const currentCluster = () => this.#cluster
+    this.faults = new InjectedFaults({
+      ...options,
+      get cluster() {
+        return currentCluster()
       },
-      others: () => ['supervisor', ...this.#processes.keys()],
-      send: async (actor, given) => {
-        const spec = this.#cluster.processes.find(({ name }) => name === actor)
-        const request = spec?.kind === 'store' ? given : { ...given, peers: serversOf(this.#cluster, spec) }
-        if (actor === 'supervisor') this.links.actions.get('impair')?.(request)
-        return spec ? this.#callFaultPort(spec, 'impair', request) : '{}'
-      },
+      health: this.#health,
+      process: (name) => this.#process(name),
+      onChange: () => this.watchdog?.inform(),
     })
+    this.addProblemSource(() => this.faults.problems())
   }
 
   /** The current definition of the cluster. */
@@ -178,9 +165,7 @@ export class Supervisor {
     return {
       views: this.views(),
       epochMs: platform.clock.wallMs() - platform.clock.monotonicMs(),
-      cut: [...this.#cut],
-      poweredOff: [...this.#poweredOff],
-      impairments: this.impairments.list(),
+      ...this.faults.state(),
       kubeletEnv,
     }
   }
@@ -192,15 +177,12 @@ export class Supervisor {
       await this.#processes
         .get(view.name)
         ?.adopt({ ...view, startedMs: view.startedMs && view.startedMs + shiftMs }, children.get(view.name))
-    for (const name of state.cut) if (children.has(name)) this.#cut.add(name)
-    for (const name of state.poweredOff) this.#poweredOff.add(name)
-    // One that names a removed member is refused.
-    await Promise.allSettled(state.impairments.map((one) => this.impairments.impair(one)))
+    await this.faults.adopt({ ...state, cut: state.cut.filter((name) => children.has(name)) })
   }
 
   /** Stops one process gracefully. A leader transfers leadership first. */
   async stopProcess(name: string): Promise<void> {
-    this.#cut.delete(name)
+    this.faults.noteExit(name)
     await this.#process(name).stop(stopGraceMs)
   }
 
@@ -218,6 +200,10 @@ export class Supervisor {
   /** Spawns the selected processes concurrently. Each retries until its dependencies are up. */
   async start(isSelected: (spec: ProcessSpec) => boolean): Promise<void> {
     const selected = this.#cluster.processes.filter(isSelected)
+    // A process cannot run while its machine is frozen or has no power.
+    const obstacles = selected.flatMap(({ name }) => this.faults.hosts.over(name))
+    if (obstacles.length > 0)
+      await this.faults.hosts.end((one) => one.kind !== 'cut' && obstacles.includes(one))
     await Promise.all(selected.map((spec) => this.#process(spec.name).start()))
   }
 
@@ -282,40 +268,33 @@ export class Supervisor {
       kubeconfig: clusterPaths(dir).kubeconfig,
       observations: seen,
       etcd: (await this.observeEtcd()) ?? remote?.etcd,
-      impairments: this.impairments.list(),
+      impairments: this.faults.impairments.list(),
+      faults: this.faults.hosts.list(),
       nowMs: platform.clock.monotonicMs(),
     })
   }
 
-  /** Applies `action` to `target`, a process name or a role. @throws CliError */
+  /** `target` is as for `targetsOf`. `heal` also takes `all`. @throws CliError */
   async act(action: Action, target: string): Promise<Acted> {
     const status = isRole(target) || /^m\d/.test(target) ? await this.status() : undefined
-    const name = status ? resolveTarget(status, action, target) : target
-    const owner = this.remoteOwnerOf(name)
-    if (owner && this.remote) return this.remote.forward<Acted>(owner, '/act', { action, target: name })
-    const spec = processNamed(this.#cluster, name)
-    const member = status?.members.find((row) => row.name === name)
-    const process = this.#process(name)
-    const acted: Acted = {
-      action,
-      name,
-      kind: spec.kind,
-      atMs: this.#options.platform.clock.wallMs(),
-      pid: process.view().pid ?? null,
-      role: member?.role ?? null,
-      term: member?.term ?? null,
-    }
-    if (spec.kind === 'store' && ['kill', 'pause', 'cut'].includes(action))
-      this.#lastStoreFaultMs = this.#options.platform.clock.monotonicMs()
-    await this.#apply(action, spec, process)
-    this.#record()
-    this.#options.platform.log.info(`${action} ${name}, as requested`, { pid: acted.pid })
+    const [first = target, ...others] = targetsOf(this.#cluster, status, action, [target])
+    const actOn = (name: string) => this.#actOn(action, name, status).catch(rethrowRefusal)
+    const [acted] = await Promise.all([actOn(first), ...others.map(actOn)])
     return acted
+  }
+
+  /** The groups name no roles. @throws CliError */
+  async partition(groups: Groups): Promise<Acted> {
+    const { clock, log } = this.#options.platform
+    const atMs = clock.wallMs()
+    const name = await this.faults.hosts.partition(groups).catch(rethrowRefusal)
+    log.info(`${name} begins, as requested`, { groups: JSON.stringify(groups) })
+    return { action: 'cut', name, kind: 'partition', changed: true, atMs, pid: null, role: null, term: null }
   }
 
   /** SIGTERM group by group. */
   async stop(): Promise<void> {
-    this.impairments.close()
+    await this.faults.close()
     for (const kinds of stopOrder) {
       const group = [...this.#processes.values()].filter((process) =>
         kinds.some((kind) => kind === process.view().kind),
@@ -328,7 +307,7 @@ export class Supervisor {
 
   /** SIGKILL to all at once. */
   async stopNow(): Promise<void> {
-    this.impairments.close()
+    await this.faults.close()
     await Promise.all([...this.#processes.values()].map((process) => process.kill()))
     this.#health.close()
     await this.#etcd?.close()
@@ -337,13 +316,12 @@ export class Supervisor {
   async #observe(spec: ProcessSpec): Promise<Observation> {
     const { platform, dir } = this.#options
     const process = this.#process(spec.name)
-    const view = process.view()
-    const health =
-      view.phase === 'running' && !view.isPaused ? await fetchHealth(platform, this.#health, spec) : undefined
+    const health = this.faults.canReach(spec) ? await fetchHealth(platform, this.#health, spec) : undefined
     const observation = {
       view: process.view(),
       health,
-      isCut: this.#cut.has(spec.name),
+      isCut: this.faults.isCut(spec.name),
+      ...(this.faults.hosts.over(spec.name).length > 0 && { hasHostFault: true }),
       hasData: this.#hasData(spec),
       isJoining: spec.name === this.#cluster.membership?.joining,
     }
@@ -353,41 +331,43 @@ export class Supervisor {
     return { ...observation, lastError: lastError(platform.files, logFile, process.troubleSinceMs) }
   }
 
-  async #apply(action: Action, spec: ProcessSpec, process: SupervisedProcess): Promise<void> {
-    switch (action) {
-      case 'kill':
-        this.#cut.delete(spec.name)
-        return process.kill()
-      case 'power-off':
-        return this.#powerOff(spec)
-      case 'start':
-        this.#requireStartable(spec)
-        if (this.#poweredOff.delete(spec.name)) await this.start(({ node }) => node === spec.name)
-        if (process.view().isPaused) process.resume()
-        return process.start()
-      case 'pause':
-        return this.#requireDone(process.pause(), action, spec)
-      case 'resume':
-        return this.#requireDone(process.resume(), action, spec)
-      case 'cut':
-      case 'heal':
-        return this.#switchLinks(action, spec)
-    }
+  async #actOn(action: Action, target: string, status: ClusterStatus | undefined): Promise<Acted> {
+    const { clock, log } = this.#options.platform
+    const owner = this.remoteOwnerOf(nodeOf(target) ?? target)
+    if (owner && this.remote) return this.remote.forward<Acted>(owner, '/act', { action, target })
+    const base = { action, atMs: clock.wallMs(), pid: null, role: null, term: null }
+    if (action === 'heal' && target === 'all')
+      return { ...base, name: target, kind: 'cluster', changed: await this.#healAll() }
+    const spec = target.includes('/') ? undefined : processNamed(this.#cluster, target)
+    const layout = layoutOf(this.#cluster)
+    const host = hostTargetOf(layout, action, target)
+    const hit = processesOf(layout, host ?? '')
+      .concat(spec?.name ?? [])
+      .map((name) => processNamed(this.#cluster, name))
+    if (action === 'start') for (const one of hit) this.#requireStartable(one)
+    if (action in undoActions && hit.some(({ kind }) => kind === 'store'))
+      this.#lastStoreFaultMs = clock.monotonicMs()
+    const pid = this.#processes.get(target)?.view().pid ?? null
+    const change = await this.faults.act(action, target)
+    this.#record()
+    log.info(`${action} ${change.name}, as requested`, { pid })
+    if (action !== 'kill' && layout.machines.some(({ name }) => name === change.name))
+      return { ...base, ...change, kind: 'machine' }
+    const { role = null, term = null } = status?.members.find((row) => row.name === target) ?? {}
+    const kind = spec?.kind ?? (isPod(target) ? 'pod' : nodeOf(target) ? 'node' : 'partition')
+    return { ...base, ...change, kind, pid, role, term }
   }
 
-  /** @throws CliError */
-  async #powerOff({ name, node }: ProcessSpec): Promise<void> {
-    if (node !== name)
-      throw new CliError({
-        code: 'E_USAGE',
-        message: `cannot power off ${name}`,
-        found: 'only a node (n1, n2, …) has containers',
-        fixes: [{ command: `skedia kill ${name}` }],
-      })
-    this.#poweredOff.add(node)
-    const own = this.#cluster.processes.filter((spec) => spec.node === node)
-    await Promise.all(own.map((spec) => this.#apply('kill', spec, this.#process(spec.name))))
-    await killContainers(this.#options.platform, { cluster: this.#cluster, dir: this.#options.dir, node })
+  /** Undoes every fault on this host. Returns whether there was any. */
+  async #healAll(): Promise<boolean> {
+    const { hosts, impairments } = this.faults
+    const before = this.faults.state()
+    const stopped = this.views().filter(({ phase, isPaused }) => phase === 'down' || isPaused)
+    await impairments.clear()
+    await Promise.all(stopped.map(({ name }) => this.#actOn('start', name, undefined)))
+    await hosts.end(() => true)
+    await Promise.all(before.cut.map((name) => this.#actOn('heal', name, undefined)))
+    return [stopped, ...Object.values(before)].some((list) => list.length > 0)
   }
 
   /** Founders have no data before their first start. */
@@ -419,38 +399,6 @@ export class Supervisor {
       })
   }
 
-  async #switchLinks(action: 'cut' | 'heal', spec: ProcessSpec): Promise<void> {
-    // A kubelet that is cut off still reaches its own pods.
-    const only = spec.kind === 'kubelet' ? Object.values(serversOf(this.#cluster, spec)) : undefined
-    this.#requireDone((await this.#callFaultPort(spec, action, { only })) !== undefined, action, spec)
-    if (action === 'cut') {
-      this.#cut.add(spec.name)
-      return
-    }
-    this.#cut.delete(spec.name)
-    const own = this.impairments.list().filter((impairment) => touches(impairment, spec.name))
-    await this.impairments.clear(own.map(({ id }) => id))
-  }
-
-  async #callFaultPort(spec: ProcessSpec, action: string, request?: unknown): Promise<string | undefined> {
-    const { platform, faultToken: token } = this.#options
-    if (this.#process(spec.name).view().isPaused) return undefined
-    return actOn(platform, this.#health, { url: healthUrl(spec), action, token, request })
-  }
-
-  #requireDone(isDone: boolean, action: Action, spec: ProcessSpec): void {
-    if (isDone) return
-    throw new CliError({
-      code: 'E_NOT_RUNNING',
-      message: `cannot ${action} ${spec.name}`,
-      found: `${spec.name} is not running or not responding`,
-      fixes: [
-        { command: `skedia start ${spec.name}`, why: 'then try again' },
-        { command: 'skedia status', why: 'show the state of each process' },
-      ],
-    })
-  }
-
   #process(name: string): SupervisedProcess {
     const process = this.#processes.get(name)
     if (process === undefined) throw new Error(`no process ${name} under this supervisor`)
@@ -479,7 +427,7 @@ export class Supervisor {
 
   /** Reports only the first few exits of a crash loop. */
   #reportExit(name: string, reason: string, restartMs: number): void {
-    this.#cut.delete(name)
+    this.faults.noteExit(name)
     if (this.#process(name).view().failuresInRow > notesInRowMax) return
     const flag = clusterFlag({ name: this.#cluster.name, dir: this.#options.dir })
     this.#options.onNote(

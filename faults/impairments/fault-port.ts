@@ -23,6 +23,8 @@ export interface FaultPortRequest {
   /** By name, the `host:port` of each process that the receiver dials. */
   readonly peers: Readonly<Record<string, string>>
   readonly impairments: readonly ActiveImpairment[]
+  /** Its machine is cut off, so it must not serve the clients that have no fault port either. */
+  readonly isIsolated?: boolean
 }
 
 /** By impairment id: the number of frames, syncs or clock readings that it affected before this request. */
@@ -51,6 +53,7 @@ export class FaultPort {
   readonly #gate: LinkGate
   /** Set between `POST /cut` and `POST /heal`. */
   #isolation: Isolation | undefined
+  #isMachineIsolated = false
   /** The syncs that wait for a hung disk. */
   readonly #hung: (() => void)[] = []
   #peers: ReadonlyMap<string, unknown> = new Map()
@@ -93,6 +96,7 @@ export class FaultPort {
       .map((each): Counted => ({ ...parse(each), id: Number(each.id), hits: hits[each.id] ?? 0 }))
       .filter((impairment) => !member || actorsOf(impairment).includes(member))
     this.#peers = peers
+    this.#isMachineIsolated = fields.get('isIsolated') === true
     const drift = this.#impairments.findLast((each) => each.kind === 'clock-drift')
     for (const one of this.#drifts) {
       const trueMs = one.clock.monotonicMs()
@@ -127,9 +131,10 @@ export class FaultPort {
 
   #switchLinks(isolation: Isolation | undefined): object {
     const cuts = this.#impairments.filter(({ kind }) => kind === 'cut')
+    const hasNoClients = isolation !== undefined || this.#isMachineIsolated
     this.#isolation = isolation
     this.#gate.set((remote, direction) => {
-      if (remote === undefined) return isolation !== undefined
+      if (remote === undefined) return hasNoClients
       if (isolation && (isolation.only?.includes(remote) ?? true)) return true
       return cuts.some((cut) => this.#isOn(cut, remote, direction))
     })

@@ -4,6 +4,7 @@
  * a restart loses it, and until it is acknowledged, because the member may be paused.
  */
 import type { Clock, Timer } from '../../platform/clock.ts'
+import type { Link } from '../links.ts'
 import type { Undo } from '../target.ts'
 import type { FaultPortRequest } from './fault-port.ts'
 import {
@@ -44,6 +45,7 @@ export class ImpairmentBoard {
    */
   readonly #requests = new Map<string, Promise<void>>()
   readonly #repeats = new Map<string, Timer>()
+  #severed: ActiveImpairment = { kind: 'cut', links: [], id: 0 }
   #lastId = 0
   #isClosed = false
 
@@ -92,6 +94,15 @@ export class ImpairmentBoard {
     return ended.flatMap(({ hits }) => [...hits.values()]).reduce((sum, count) => sum + count, 0)
   }
 
+  /** Replaces the cuts that follow from the faults of machines. `list` and `clear` do not know those. */
+  async sever(links: readonly Link[]): Promise<void> {
+    const before = this.#severed
+    this.#severed = { kind: 'cut', links, id: 0 }
+    if (JSON.stringify(before) === JSON.stringify(this.#severed)) return
+    const actors = new Set([before, this.#severed].flatMap(actorsOf))
+    await Promise.all([...actors].map((actor) => this.#enqueue(actor)))
+  }
+
   /** Stops sending. Members keep their current impairments. */
   close(): void {
     this.#isClosed = true
@@ -108,7 +119,7 @@ export class ImpairmentBoard {
   async #send(member: string): Promise<void> {
     const { clock, peers, send } = this.#options
     this.#repeats.get(member)?.cancel()
-    const impairments = this.list()
+    const impairments = [...this.list(), this.#severed]
       .filter((impairment) => actorsOf(impairment).includes(member))
       .map((one) => shareOf(one, member))
     const response = await send(member, { peers, impairments })

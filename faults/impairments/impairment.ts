@@ -96,7 +96,8 @@ function tierOf(name: string): number {
   return /^([csnpf]\d+|fake|supervisor)$/.test(name) ? 2 : Number(/^a\d+$/.test(name))
 }
 
-function isUsed([from, to]: Link): boolean {
+/** Whether one of the two processes dials the other. */
+export function isUsed([from, to]: Link): boolean {
   return Math.abs(tierOf(from) - tierOf(to)) === 1 || tierOf(from) + tierOf(to) === 0
 }
 

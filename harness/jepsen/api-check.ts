@@ -163,6 +163,7 @@ class ApiCheck {
     const striking = injectApiFaults({
       ...faults,
       leaseMs,
+      hasMachines: this.#subject.hasMachines,
       probe: this.#probe,
       onViolation: (checker, message) => this.#violate(checker, message),
       random: seededRandom(BigInt(seed)),

@@ -2,6 +2,7 @@
  * Injects faults into the control plane of a running cluster, one at a time, and requires progress during
  * each.
  */
+import { numberOf } from '../../cluster/definition/cluster-file.ts'
 import { supervisorTarget } from '../../cluster/faults/supervisor-target.ts'
 import { Nemesis } from '../../faults/nemesis.ts'
 import type { ProgressProbe } from '../../faults/progress/progress-probe.ts'
@@ -22,6 +23,8 @@ export interface ApiFaultOptions {
   readonly random: Random
   readonly control: Pick<ControlClient, 'act' | 'status' | 'impair' | 'clear'>
   readonly probe: ProgressProbe
+  /** Whether the cluster has local machines, and can lose one. */
+  readonly hasMachines: boolean
   /** The longest duration of a leader's Lease. */
   readonly leaseMs: number
   readonly families: readonly ApiFamily[]
@@ -37,14 +40,15 @@ const readyWaitMs = 60_000
 const pollMs = 100
 
 /**
- * In the first round, which always completes, each family hits each kind of process until the work has
- * resumed. A later fault lasts up to half of the remaining time. Returns the reasons why the run is
- * inconclusive.
+ * In the first round, which always completes, each family hits each kind of process, and a whole machine,
+ * until the work has resumed. A later fault lasts up to half of the remaining time. Returns the reasons why
+ * the run is inconclusive.
  */
 export async function injectApiFaults(options: ApiFaultOptions): Promise<readonly string[]> {
   const { clock, random, families, endMs, signal } = options
+  const kinds = [...faultedKinds, ...(options.hasMachines ? ['machine'] : [])]
   const round = families.flatMap((family) =>
-    (apiEffects[family].kind === 'hung-disk' ? ['store'] : faultedKinds).map((kind) => ({ family, kind })),
+    (apiEffects[family].kind === 'hung-disk' ? ['store'] : kinds).map((kind) => ({ family, kind })),
   )
   const briefMs = Math.min(durationMsMax, Math.round((endMs - clock.monotonicMs()) / (2 * round.length)))
   const doubts: string[] = []
@@ -65,7 +69,17 @@ export async function injectApiFaults(options: ApiFaultOptions): Promise<readonl
   return doubts
 }
 
-function replicasOf({ members, processes }: ClusterStatus, kind: string) {
+/** The machine of the store's leader counts as the leading machine. */
+function replicasOf({ members, processes, leader }: ClusterStatus, kind: string) {
+  if (kind === 'machine')
+    return members.map(({ name, healthy }) => {
+      const own = processes.filter((row) => numberOf(row.name) === numberOf(name))
+      return {
+        name: `n${numberOf(name)}`,
+        ready: healthy && own.every(({ ready }) => ready),
+        leading: name === leader,
+      }
+    })
   return kind === 'store'
     ? members.map(({ name, healthy }) => ({ name, ready: healthy, leading: null }))
     : processes.filter((row) => row.kind === kind)
@@ -85,7 +99,9 @@ async function inject(
   const nemesis = new Nemesis({ clock, target: supervisorTarget(control) })
   const status = () => control.status()
   const sinceMs = clock.monotonicMs()
-  const seen = await nemesis.during([{ ...apiEffects[family], target: name }], async () => {
+  const effect =
+    kind === 'machine' && family === 'kill' ? ({ kind: 'power-off' } as const) : apiEffects[family]
+  const seen = await nemesis.during([{ ...effect, target: name }], async () => {
     // Nothing can take over from an only replica.
     const { gaps, violations } =
       rows.length === 1
@@ -107,16 +123,18 @@ async function inject(
 }
 
 /** Waits until the cluster has recovered from the previous fault, and returns the replicas of `kind`. */
-async function untilWhole({ clock, control, probe, signal }: ApiFaultOptions, kind: string) {
+async function untilWhole({ clock, control, probe, signal, hasMachines }: ApiFaultOptions, kind: string) {
   for (const endMs = clock.monotonicMs() + readyWaitMs; ; await sleep(clock, pollMs, signal)) {
     const status = await control.status()
-    const missing = [...new Set([...faultedKinds, kind])].filter((each) => {
-      const rows = replicasOf(status, each)
-      return (
-        rows.some(({ ready }) => !ready) ||
-        (rows[0]?.leading !== null && rows.filter(({ leading }) => leading).length !== 1)
-      )
-    })
+    const missing = [...new Set([...faultedKinds, kind, ...(hasMachines ? ['machine'] : [])])].filter(
+      (each) => {
+        const rows = replicasOf(status, each)
+        return (
+          rows.some(({ ready }) => !ready) ||
+          (rows[0]?.leading !== null && rows.filter(({ leading }) => leading).length !== 1)
+        )
+      },
+    )
     if (missing.length > 0 && clock.monotonicMs() > endMs) throw new Error(`not ready: ${missing.join(', ')}`)
     if (missing.length > 0) continue
     probe.reconnect()

@@ -19,6 +19,8 @@ export interface ApiSubject {
   readonly clients: readonly ApiClient[]
   readonly store: StoreClient
   readonly control: Pick<ControlClient, 'act' | 'status' | 'impair' | 'clear'>
+  /** Whether the cluster has local machines, and can lose one. */
+  readonly hasMachines: boolean
   readonly progressOptions: ProgressOptions
   /** A message for each process that exited unexpectedly. */
   crashes(): Promise<readonly string[]>
@@ -50,6 +52,7 @@ export async function openRunningApi(platform: Platform, found: FoundCluster): P
     clients,
     store,
     control,
+    hasMachines: cluster.shape.hasMachines === true && processesOfKind(cluster, 'store').length >= 3,
     progressOptions: progressOptionsOf(platform, found),
     crashes,
     logLines: () =>

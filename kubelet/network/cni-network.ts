@@ -46,7 +46,7 @@ export interface CniNetworkOptions {
   readonly connectInside: (networkPath: string, port: number) => Promise<PodConnection>
 }
 
-interface StoredSandbox {
+export interface StoredSandbox {
   readonly version: 1
   readonly request: SandboxRequest
   readonly ip: string

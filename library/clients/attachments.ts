@@ -1,7 +1,9 @@
 /** The connections, controllers and invariants that a test has added to its cluster. */
+import type { Action } from '../../faults/actions.ts'
+import type { HostChange } from '../../faults/hosts/host-faults.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { warn, warnOfUnknownOptions } from '../../platform/node/warnings.ts'
-import type { Backend, ProcessAction } from '../backend.ts'
+import type { Backend } from '../backend.ts'
 import type { ProcessState } from '../types.ts'
 import { type OpenConnection, openConnection } from './connection.ts'
 import { ManagedController } from './managed-controller.ts'
@@ -134,12 +136,14 @@ export class Attachments {
     return [...(await this.#backend.status()), ...controllers]
   }
 
-  async #act(action: ProcessAction, name: string): Promise<void> {
+  async #act(action: Action, name: string): Promise<HostChange> {
     const controller = this.#controllers.get(name)
     if (controller === undefined) return this.#backend.act(action, name)
-    if (action === 'kill') return controller.stop()
-    if (action === 'start') return controller.start()
-    throw new Error(`cannot ${action} ${name}: a controller can only be killed and started`)
+    if (action !== 'kill' && action !== 'start')
+      throw new Error(`cannot ${action} ${name}: a controller can only be killed and started`)
+    const changed = controller.isRunning === (action === 'kill')
+    await (action === 'kill' ? controller.stop() : controller.start())
+    return { name, changed }
   }
 
   async #close(): Promise<void> {

@@ -146,7 +146,8 @@ class Rebuilder {
     const supervisor = this.#parts.managed?.supervisor
     switch (step.kind) {
       case 'stop':
-        await supervisor?.impairments.clear()
+        await supervisor?.faults.impairments.clear()
+        await supervisor?.faults.hosts.end(({ kind }) => kind === 'cut' || kind === 'partition')
         await Promise.all(this.facts().active.map(async (name) => supervisor?.stopProcess(name)))
         return
       case 'copy': {

@@ -30,6 +30,8 @@ export interface FakeNodeHostOptions {
 export interface FakeNodeHost extends NodeHost {
   /** Simulates a power failure: containers and sandboxes are lost, data on disk is kept. */
   crash(): void
+  /** Kills the containers of `pod/NAMESPACE/NAME`. False if none is running. */
+  killPod(target: string): Promise<boolean>
 }
 
 const gibibyte = 1024 ** 3
@@ -82,6 +84,10 @@ export function createFakeNodeHost(
     }),
     resolvConf: () => '',
     hosts: () => '',
+    killPod: async (target) => {
+      const own = (await runtime.list()).filter((one) => target === `pod/${one.podNamespace}/${one.podName}`)
+      return (await Promise.all(own.map(({ id }) => runtime.kill(id, 'SIGKILL')))).includes(true)
+    },
     crash: () => {
       runtime.crashAll()
       network.crash()

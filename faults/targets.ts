@@ -1,0 +1,99 @@
+/** Resolves the targets that users name. The commands, the dashboard, the library and schedules share it. */
+import type { Action } from './actions.ts'
+import { roles } from './fault.ts'
+
+export interface Replica {
+  readonly name: string
+  /** Such as `follower`, `down` or `paused`. */
+  readonly state: string
+  /** It leads the store, or holds its component's Lease. */
+  readonly isLeading?: boolean | undefined
+  readonly isCut?: boolean | undefined
+}
+
+/** A request that names nothing, or that this cluster cannot carry out. Nothing has been changed. */
+export class FaultRefused extends Error {
+  readonly code: 'E_USAGE' | 'E_NO_PROCESS' | 'E_NO_LEADER' | 'E_NOT_RUNNING'
+  readonly attempted: string
+  readonly found: string
+
+  constructor(code: FaultRefused['code'], attempted: string, found: string) {
+    super(`${attempted}: ${found}`)
+    this.code = code
+    this.attempted = attempted
+    this.found = found
+  }
+}
+
+export function isRole(target: string): boolean {
+  return target !== 'trigger' && roles.includes(target)
+}
+
+/**
+ * Replaces each role with the processes that have it, and completes the names of pods. A role that is named
+ * twice stands for two processes. If `verb` ends a fault, a role means the replica that has the fault.
+ * @throws FaultRefused if no process has a role
+ */
+export function resolveTargets(
+  replicas: readonly Replica[],
+  verb: string,
+  targets: readonly string[],
+): readonly string[] {
+  const names: string[] = []
+  const taken = new Set(targets)
+  for (const target of targets) {
+    const free = replicas.filter(({ name }) => !taken.has(name))
+    const found = [free, replicas]
+      .map((some) => candidatesOf(some, verb, target))
+      .find((all) => all.length > 0)
+    if (found === undefined) {
+      const states = replicasOf(replicas, target).map(({ name, state }) => `${name} ${state}`)
+      const what = /^(leader|scheduler|controller-manager)$/.test(target) ? 'leader' : `running ${target}`
+      const reason = `there is no ${what}: ${states.join(', ')}`
+      throw new FaultRefused('E_NO_LEADER', `cannot ${verb} the ${target}`, reason)
+    }
+    // This role counts from the first follower.
+    const chosen = target === 'other-follower' ? candidatesOf(replicas, verb, target) : found
+    names.push(...chosen)
+    for (const name of chosen) taken.add(name)
+  }
+  return [...new Set(names)]
+}
+
+/** The processes that have a role at this moment, if any. Any other target stands for itself. */
+export function holdersOf(replicas: readonly Replica[], target: string): readonly string[] {
+  if (!isRole(target)) return [target.replace(/^pod\/([^/]+)$/, 'pod/default/$1')]
+  const own = replicasOf(replicas, target)
+  const leading = own.filter(({ isLeading }) => isLeading)
+  const others = own.filter((one) => !one.isLeading && remedyOf(one) === undefined)
+  const holders = {
+    leader: leading.slice(0, 1),
+    scheduler: leading.slice(0, 1),
+    'controller-manager': leading.slice(0, 1),
+    'lease-holders': leading,
+    'other-follower': others.slice(1, 2),
+    members: own,
+  }[target]
+  return (holders ?? others.slice(0, 1)).map(({ name }) => name)
+}
+
+function candidatesOf(replicas: readonly Replica[], verb: string, target: string): readonly string[] {
+  const own = isRole(target) ? replicasOf(replicas, target) : []
+  const faulty = own.filter((one) => (verb === 'heal' ? one.isCut : remedyOf(one) === verb))
+  if (faulty.length === 0) return holdersOf(replicas, target)
+  return faulty.slice(0, target.endsWith('s') ? undefined : 1).map(({ name }) => name)
+}
+
+function replicasOf(replicas: readonly Replica[], role: string): readonly Replica[] {
+  const component = role.replace('standby-', '')
+  const prefixes = { apiserver: 'a', scheduler: 's', 'controller-manager': 'c', 'lease-holders': 'cs' }
+  const pattern = new RegExp(`^[${new Map(Object.entries(prefixes)).get(component) ?? 'm'}]\\d+$`)
+  return replicas.filter(({ name }) => pattern.test(name))
+}
+
+/** The action that ends a replica's fault, if it has one. */
+export function remedyOf({ state, isCut }: Replica): Action | undefined {
+  if (state === 'down') return 'start'
+  if (state === 'paused') return 'resume'
+  return isCut ? 'heal' : undefined
+}

@@ -1,0 +1,10 @@
+/** The faults of machines and pods, for root. */
+import t from 'tap'
+import { enterUserMachine } from '../host/user-machine.ts'
+import { checkHostFaults } from './host-faults.ts'
+
+const machine = await enterUserMachine(t)
+const timeout = 600_000
+t.setTimeout(timeout)
+
+await t.test('faults reach real containers', { timeout }, (t) => checkHostFaults(t, machine, 'sudo-skedia'))
