@@ -9,9 +9,10 @@ import type { Undo } from './target.ts'
 export const undoActions = { kill: 'start', pause: 'resume', cut: 'heal', 'power-off': 'start' } as const
 
 export type FaultAction = keyof typeof undoActions
-export type Action = FaultAction | (typeof undoActions)[FaultAction]
+/** `reconnect` ends only a `cut`, whereas `heal` also ends the target's partitions and impairments. */
+export type Action = FaultAction | (typeof undoActions)[FaultAction] | 'reconnect'
 
-export const actions = [...new Set(Object.entries(undoActions).flat())] as readonly Action[] // unsafe: a literal
+export const actions = [...new Set(Object.entries(undoActions).flat()), 'reconnect'] as readonly Action[] // unsafe: a literal
 
 export interface Actor {
   act(action: Action, process: string): Promise<unknown>
@@ -24,7 +25,7 @@ export function injectByAction(actor: Actor, fault: UntimedFault): Promise<Undo>
   return action && actor.act(action, fault.target).then(() => undo(action))
 }
 
-function actionOf(fault: UntimedFault): FaultAction | undefined {
+export function actionOf(fault: UntimedFault): FaultAction | undefined {
   if (fault.kind === 'kill' || fault.kind === 'pause' || fault.kind === 'power-off') return fault.kind
   return fault.kind === 'isolate' && fault.direction === 'both' ? 'cut' : undefined
 }

@@ -21,6 +21,7 @@ import type { Run } from './history/run.ts'
 import { readRun, writeRun } from './report/run-directory.ts'
 import { findingsText } from './report/run-text.ts'
 import { schedules, shrinkable } from '../faults/arbitraries.ts'
+import { targetedSchedules } from '../faults/hosts/schedules.ts'
 import type { Fault, FaultKind, Schedule } from '../faults/fault.ts'
 import { parseScenario, runScenario, scenarioOf } from './sim/index.ts'
 import { storeKinds, storeTriggers } from './sim/profiles.ts'
@@ -28,6 +29,7 @@ import { memberNames } from './sim/scenario.ts'
 import { isSimulated } from './sim/faults/sim-target.ts'
 
 export { type StoreClient, StoreError } from '../store/client/store-client.ts'
+export { type Recorder, recorder, type RecorderOptions } from './application-recorder.ts'
 export type { SearchLimits } from './checkers/user-model/check.ts'
 export type { Model, ModelOperation } from './checkers/user-model/model.ts'
 export type { RegisterOperation } from './history/register-history.ts'
@@ -35,6 +37,11 @@ export type { Run } from './history/run.ts'
 export type { Fault, FaultKind, Schedule } from '../faults/fault.ts'
 
 export interface FaultsOptions {
+  /**
+   * Machines, nodes, pods or processes, for `cluster.faults.run`. The kinds are then `kill`, `power-off`,
+   * `pause`, `isolate` and `partition`, and by default there are up to 4 faults in 30,000 ms.
+   */
+  readonly targets?: readonly string[]
   /** Default: all store faults. */
   readonly kinds?: readonly FaultKind[]
   /** As for `simulate`. Default 3. */
@@ -49,9 +56,13 @@ export interface FaultsOptions {
 
 /** Schedules of faults. A failing one shrinks to the faults that matter. @throws RangeError */
 export function faults(options: FaultsOptions = {}): fc.Arbitrary<Schedule> {
-  const { from } = options
+  const { from, targets, kinds, timeMs = 30_000, countMax = 4 } = options
   if (from) warnOfUnknownOptions('faults({ from })', options, ['from'])
-  else warnOfUnknownOptions('faults', options, ['kinds', 'members', 'timeMs', 'countMax', 'from'])
+  else if (targets) {
+    warnOfUnknownOptions('faults({ targets })', options, ['targets', 'kinds', 'timeMs', 'countMax'])
+    return targetedSchedules({ targets, kinds, timeMs, countMax })
+  } else
+    warnOfUnknownOptions('faults', options, ['kinds', 'members', 'timeMs', 'countMax', 'from', 'targets'])
   const remember = (schedule: Schedule): Schedule => {
     for (const fault of schedule) generated.add(fault)
     return schedule
@@ -169,12 +180,25 @@ export function linearizable(
           ...warnOfUnknownOptions('linearizable', limits, ['timeoutMs', 'memoryBytes']),
           nowMs: () => clock.monotonicMs(),
         })
+  return requireHeld(result, findings)
+}
+
+/** Asserts that the result of a `recorder` has lost no acknowledged write. @throws as `linearizable` does */
+export function noLostWrites(run: Run): true {
+  if (run?.checkOptions?.model !== 'set')
+    throw new RangeError('noLostWrites expects the result() of a recorder')
+  return requireHeld(run.verdict.result, findingsText(run.verdict, run.history))
+}
+
+function requireHeld(result: Verdict['result'], findings: string): true {
   if (result === 'held') return true
   if (result === 'violated') throw new Error(`violated\n${findings}`)
   throw Object.assign(new fc.PreconditionFailure(), { message: `inconclusive\n${findings}` })
 }
 
 function checkRun(subject: Run | readonly RegisterOperation[]): ReturnType<typeof checkAgainstModel> {
+  if ('verdict' in subject && subject.checkOptions?.model === 'set')
+    throw new RangeError('this run was not checked for linearizability; pass it to noLostWrites')
   const { verdict, history } = 'verdict' in subject ? subject : evaluate(parseRegisterHistory(subject))
   return { result: verdict.result, findings: findingsText(verdict, history) }
 }

@@ -3,6 +3,7 @@ import type { ApiClient, ClientPlatform } from '../client/index.ts'
 import type { Action } from '../faults/actions.ts'
 import type { Groups } from '../faults/hosts/host-fault.ts'
 import type { HostChange } from '../faults/hosts/host-faults.ts'
+import type { Target } from '../faults/target.ts'
 import type { Clock } from '../platform/clock.ts'
 import type { ByteConnection, HttpClient, HttpClientResponse } from '../platform/network.ts'
 import type { StoreClient } from '../store/client/store-client.ts'
@@ -51,6 +52,8 @@ export interface Backend {
   act(action: Action, name: string): Promise<HostChange>
   /** @returns the name with which the action `heal` ends it */
   partition(groups: Groups): Promise<string>
+  /** Applies a fault of single links, a disk or a clock. Only real processes have those. */
+  readonly impair?: Target['inject']
   /** Undoes every fault that is left once all processes run. */
   healLinks(): Promise<void>
   /** Only in `sim`, because a real client would keep its own clock. */

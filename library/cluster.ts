@@ -17,9 +17,11 @@ const pollMs = 25
 export function createCluster(base: Backend, settings: Settings): Cluster {
   const attachments = new Attachments(base)
   const backend = attachments.extendedBackend()
+  const closed = new AbortController()
   let closing: Promise<void> | undefined
   const close = (): Promise<void> => {
     settings.signal?.removeEventListener('abort', onAbort)
+    closed.abort(new Error('the cluster is closed'))
     closing ??= backend.close()
     return closing
   }
@@ -46,7 +48,7 @@ export function createCluster(base: Backend, settings: Settings): Cluster {
     }
     return waitFor(what, probe, { timeoutMs, signal })
   }
-  const faults = createFaults(open, waitFor, settings)
+  const faults = createFaults(open, waitFor, settings, closed.signal)
   const client = publicClient(backend.client)
   return {
     client,
@@ -72,6 +74,7 @@ export function createCluster(base: Backend, settings: Settings): Cluster {
     invariant: async (name, check) => attached().addInvariant(name, check),
     leader,
     waitFor,
+    nowMs: () => backend.clock.monotonicMs(),
     sleep: async (durationMs) => open().sleep(durationMs),
     close,
     [Symbol.asyncDispose]: close,

@@ -3,10 +3,16 @@ import type { Action } from '../faults/actions.ts'
 import { holdersOf, isRole, type Replica, resolveTargets } from '../faults/targets.ts'
 import { warn } from '../platform/node/warnings.ts'
 import type { Backend } from './backend.ts'
+import { runSchedule } from './scheduled-faults.ts'
 import type { Settings } from './settings.ts'
 import type { Cluster, Faults, ProcessState } from './types.ts'
 
-export function createFaults(open: () => Backend, waitFor: Cluster['waitFor'], settings: Settings): Faults {
+export function createFaults(
+  open: () => Backend,
+  waitFor: Cluster['waitFor'],
+  settings: Settings,
+  closed: AbortSignal,
+): Faults {
   const resolve = createResolver(open, waitFor)
   const act = async (action: Action, target: string): Promise<string> => {
     const before = await open().status()
@@ -41,6 +47,11 @@ export function createFaults(open: () => Backend, waitFor: Cluster['waitFor'], s
         settings.isolation === 'process' && sides.length > 1 && named.every((name) => /^m\d/.test(name))
       await open().partition(hasRest ? [...sides, ['rest']] : sides)
     },
+    run: async (schedule) =>
+      runSchedule(open(), schedule, {
+        resolve: async (name) => holdersOf(isRole(name) ? replicasOf(await open().status()) : [], name),
+        closed,
+      }),
     stepClock: async (offsetMs) => {
       const backend = open()
       if (!Number.isSafeInteger(offsetMs))

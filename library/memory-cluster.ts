@@ -190,8 +190,8 @@ export class MemoryCluster {
     if (ofHost) return ofHost
     if (!this.#processes.has(name) && ['pause', 'resume', 'cut'].includes(action))
       throw new FaultRefused('E_NOT_RUNNING', `cannot ${action} ${name}`, 'it is down; start it first')
-    if (action !== 'cut' && action !== 'heal') return { name, changed: this.#signal(action, name) }
-    const changed = this.#cut.has(name) === (action === 'heal')
+    if (!['cut', 'heal', 'reconnect'].includes(action)) return { name, changed: this.#signal(action, name) }
+    const changed = this.#cut.has(name) === (action !== 'cut')
     if (action === 'cut') this.#cut.add(name)
     else this.#cut.delete(name)
     this.#setLinks(this.#hosts.list())

@@ -4,10 +4,12 @@
  */
 import { mkdtempSync } from 'node:fs'
 import { tmpdir } from 'node:os'
+import { resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { createApiClient } from '../client/index.ts'
 import { clusterPaths } from '../cluster/definition/cluster-file.ts'
 import { endpointOf } from '../cluster/definition/configuration.ts'
+import { supervisorTarget } from '../cluster/faults/supervisor-target.ts'
 import { openStoreOf } from '../cluster/store/open-store.ts'
 import { clusterIdentity } from '../cluster/pki/identities.ts'
 import type { ClusterStatus } from '../cluster/supervisor/cluster-status.ts'
@@ -25,6 +27,7 @@ import type { Settings } from './settings.ts'
 import type { ProcessState } from './types.ts'
 
 const connectTimeoutMs = 10_000
+const imagesTimeoutMs = 30 * 60_000
 
 export async function startProcessBackend(settings: Settings): Promise<Backend> {
   if (process.platform === 'win32')
@@ -33,6 +36,7 @@ export async function startProcessBackend(settings: Settings): Promise<Backend> 
   const ports = await claimPortBlock(platform)
   const dir = mkdtempSync(`${tmpdir()}/skedia-`)
   const backup = `${dir}.tar`
+  const config = `${dir}.json`
   const lines: string[] = []
   let running: EphemeralCluster | undefined
   const stop = async (): Promise<void> => {
@@ -60,21 +64,49 @@ export async function startProcessBackend(settings: Settings): Promise<Backend> 
       await settings.from.save(backup)
       flags.push(`--restore=${backup}`)
     }
+    if (Object.keys(settings.extraArgs).length > 0) {
+      platform.files.write(config, configOf(settings), { mode: 0o600 })
+      flags.push(`--config=${config}`)
+    }
     const { signal } = settings
     const onLine = (line: string): void => void lines.push(line)
     const start = () =>
       startEphemeralCluster(platform, { skedia: skediaCommand(), dir, flags, signal, onLine })
     // Real nodes use the first free address range, so concurrent starts would pick the same one.
     running = await (runtime === 'runc' ? exclusively(platform, settings.timeoutMs, start) : start())
+    if (runtime === 'runc') await loadImages(platform, dir, settings)
     return connect(platform, running, stop)
   } catch (error) {
     await stop()
     if (!platform.files.exists(clusterPaths(dir).clusterFile)) platform.files.removeTree(dir)
-    if (lines.length === 0 || settings.signal?.aborted) throw error
+    if (running || lines.length === 0 || settings.signal?.aborted) throw error
     throw new Error(`the cluster did not start; output of skedia up:\n${lines.join('\n')}`, { cause: error })
   } finally {
-    platform.files.remove(backup)
+    for (const path of [backup, config]) platform.files.remove(path)
   }
+}
+
+/** A relative path in a configuration file would count from that file. */
+function configOf({ extraArgs }: Settings): string {
+  return JSON.stringify({ extraArgs }, (flag, value: unknown) =>
+    /(file|config|dir|path)$/.test(flag) && typeof value === 'string' && /^[^-~]/.test(value)
+      ? resolve(value)
+      : value,
+  )
+}
+
+async function loadImages({ processes }: Platform, dir: string, { images, signal }: Settings): Promise<void> {
+  if (images.length === 0) return
+  const paths = images.map((image) => (typeof image === 'string' ? resolve(image) : fileURLToPath(image)))
+  const [command, ...args] = [...skediaCommand(), 'image', 'load', `--dir=${dir}`, ...paths]
+  const { code, stderr } = await processes.run({
+    command,
+    args,
+    timeoutMs: imagesTimeoutMs,
+    allowFailure: true,
+    signal,
+  })
+  if (code !== 0) throw new Error(`startCluster cannot load its images:\n${stderr}`)
 }
 
 function skediaCommand(): readonly [string, ...string[]] {
@@ -114,6 +146,7 @@ function connect(platform: Platform, { cluster, dir }: EphemeralCluster, stop: (
       return { name, changed }
     },
     partition: async (groups) => (await control.partition(groups).catch(explain)).name,
+    impair: (fault) => supervisorTarget(control).inject(fault),
     healLinks: async () => void (await control.act('heal', 'all')),
     sleep: (durationMs) => sleep(clock, durationMs, closed.signal),
     close: async () => {

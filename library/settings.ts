@@ -8,6 +8,7 @@ import {
 } from '../api/features.ts'
 import { apiserversMax, nodesMax } from '../cluster/definition/cluster-plan.ts'
 import type { DefaultAnnotations } from '../kubelet/runtime/fake/pod-script.ts'
+import { warn } from '../platform/node/warnings.ts'
 import { requireCompatible, type Snapshot } from './snapshot.ts'
 import type { ClusterOptions } from './types.ts'
 
@@ -34,6 +35,8 @@ const defaults: Settings = {
   apiservers: 1,
   nodes: 1,
   runtime: 'fake',
+  images: [],
+  extraArgs: {},
   seed: 1,
   manifests: [],
   timeoutMs: 60_000,
@@ -77,6 +80,13 @@ export function settingsOf(
     'fake, or runc with isolation process',
   )
   check('seed', options.seed === undefined || isolation === 'sim', 'omitted unless isolation is sim')
+  check('images', Array.isArray(settings.images), 'a list of paths')
+  if (settings.images.length > 0 && runtime !== 'runc')
+    warn("startCluster ignores images, because simulated pods need none; real ones need runtime: 'runc'")
+  if (isolation !== 'process' && Object.keys(settings.extraArgs).length > 0)
+    throw new TypeError(
+      `startCluster: extraArgs needs isolation process, because in ${isolation} no component has flags`,
+    )
   check('manifests', Array.isArray(manifests), 'a list of objects and paths')
   const { kubernetesVersion: version, featureGates } = settings
   check(

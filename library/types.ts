@@ -1,4 +1,5 @@
 /** The public types of `startCluster()`. See docs/testing.md. */
+import type { Injection, Schedule } from '../faults/fault.ts'
 import type {
   AnyObject,
   ApiClient,
@@ -55,6 +56,18 @@ export interface ClusterOptions {
   readonly nodes?: number
   /** `fake` (default) simulates pods. `runc` needs Linux and `isolation: 'process'`. */
   readonly runtime?: 'fake' | 'runc'
+  /** OCI layouts or `docker save` archives, which are loaded before the manifests are applied. */
+  readonly images?: readonly (string | URL)[]
+  /** Further flags by component, as in the configuration file. Only with `isolation: 'process'`. */
+  readonly extraArgs?: {
+    readonly [Component in
+      | 'store'
+      | 'apiserver'
+      | 'controllerManager'
+      | 'scheduler'
+      | 'kubelet'
+      | 'proxy']?: Readonly<Record<string, string | number | boolean | readonly string[]>>
+  }
   /** For `sim`: the same seed and the same calls give the same run. Default 1. */
   readonly seed?: number
   /** Applied before `startCluster()` resolves. See `Cluster.apply`. */
@@ -112,6 +125,11 @@ export interface Faults {
    */
   partition(groups: readonly (readonly string[] | 'rest')[]): Promise<void>
   /**
+   * Begins and ends each fault on time, counted from this call. `faults({ targets })` of `skedia/testing`
+   * generates such schedules. @returns the faults that hit something, with their times by `Cluster.nowMs`
+   */
+  run(schedule: Schedule): Promise<readonly Injection[]>
+  /**
    * Steps the wall clock of the cluster and of your controllers, forwards or backwards. Timers are not
    * affected, and `heal` does not undo it. @throws unless the isolation is `sim`
    */
@@ -160,6 +178,8 @@ export interface Cluster {
     probe: () => T | Promise<T>,
     options?: WaitOptions,
   ): Promise<Exclude<NonNullable<T>, false>>
+  /** Reads the cluster's monotonic clock. */
+  nowMs(): number
   /** Uses the cluster's clock, which is virtual in `sim`. There, a long sleep skips idle time. */
   sleep(durationMs: number): Promise<void>
   /** Stops everything and removes all data. Idempotent. */

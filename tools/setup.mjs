@@ -38,6 +38,7 @@ const testPackages = [
   { program: 'chromium', package: 'chromium', why: 'for the dashboard tests' },
   { program: 'etcd', package: 'etcd-server', why: 'for comparisons with the store' },
   { program: 'etcdctl', package: 'etcd-client', why: 'for the etcd API tests' },
+  { program: 'redis-cli', package: 'redis-tools', why: 'for the tutorial on applications' },
   { program: 'containerd', package: 'containerd', why: 'for the CRI tests' },
   { program: 'docker-registry', package: 'docker-registry', why: 'for the tests of image pulls' },
   { program: '/usr/lib/python3/dist-packages/etcd3', package: 'python3-etcd3', why: 'for the etcd API tests' },

@@ -70,6 +70,8 @@ export class InjectedFaults {
   /** Undefined with simulated pods. */
   readonly #kernel: KernelFaults | undefined
   readonly #cut = new Set<string>()
+  /** These were reconnected while they were paused, and have not heard of it. */
+  readonly #healOnResume = new Set<string>()
   /** The processes of machines that are cut off. */
   #isolated: readonly string[] = []
   /** By process, for those without power. */
@@ -95,7 +97,11 @@ export class InjectedFaults {
   }
 
   state(): FaultsState {
-    return { cut: [...this.#cut], impairments: this.impairments.list(), hostFaults: this.hosts.list() }
+    return {
+      cut: [...this.#cut, ...this.#healOnResume],
+      impairments: this.impairments.list(),
+      hostFaults: this.hosts.list(),
+    }
   }
 
   async adopt({ cut, impairments, hostFaults }: FaultsState): Promise<void> {
@@ -135,6 +141,7 @@ export class InjectedFaults {
   /** The cut of a single process ends with it. */
   noteExit(name: string): void {
     this.#cut.delete(name)
+    this.#healOnResume.delete(name)
   }
 
   problems(): readonly Problem[] {
@@ -168,7 +175,7 @@ export class InjectedFaults {
         await process.kill()
         return phase !== 'down'
       case 'start':
-        if (isPaused) process.resume()
+        if (isPaused) await this.#apply('resume', spec)
         await process.start()
         return isPaused || phase !== 'running'
       case 'pause':
@@ -176,17 +183,24 @@ export class InjectedFaults {
         return !isPaused
       case 'resume':
         requireDone(process.resume(), action, spec)
+        if (this.#healOnResume.delete(spec.name)) await this.#switchLinks('heal', spec)
         return isPaused
       case 'cut':
         if (this.#cut.has(spec.name)) return false
         await this.#switchLinks(action, spec)
         this.#cut.add(spec.name)
         return true
+      case 'reconnect': {
+        if (!this.#cut.has(spec.name)) return false
+        if (isPaused) this.#healOnResume.add(spec.name)
+        else await this.#switchLinks('heal', spec)
+        return this.#cut.delete(spec.name)
+      }
       case 'heal': {
-        if (this.#cut.has(spec.name)) await this.#switchLinks(action, spec)
+        const wasCut = await this.#apply('reconnect', spec)
         const own = this.impairments.list().filter((impairment) => touches(impairment, spec.name))
         await this.impairments.clear(own.map(({ id }) => id))
-        return this.#cut.delete(spec.name) || own.length > 0
+        return wasCut || own.length > 0
       }
     }
   }
@@ -218,8 +232,10 @@ export class InjectedFaults {
     return {
       layout: () => layoutOf(options.cluster),
       signal: async (action, name) => {
-        if (action === 'pause' || action === 'resume') options.process(name)[action]()
-        else await this.#apply(action, processNamed(options.cluster, name))
+        const process = options.process(name)
+        if (action === 'pause') process.pause()
+        else if (action !== 'resume' || process.view().isPaused)
+          await this.#apply(action, processNamed(options.cluster, name))
       },
       admit: async (fault) => {
         if (options.cluster.machine && fault.groups) {

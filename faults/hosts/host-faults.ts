@@ -68,7 +68,8 @@ export class HostFaults {
    */
   async act(action: Action, given: string): Promise<HostChange | undefined> {
     const name = hostTargetOf(this.#driver.layout(), action, given)
-    if (action === 'start' || action === 'resume' || action === 'heal') return this.#recover(action, given)
+    if (action === 'start' || action === 'resume' || action === 'heal' || action === 'reconnect')
+      return this.#recover(action, given)
     if (name === undefined) return undefined
     const change = () =>
       action === 'kill' ? this.#driver.killPod(name) : this.#begin({ kind: action, target: name })
@@ -109,7 +110,9 @@ export class HostFaults {
     const isNamed = (name: string) =>
       name === given || processesOf(layout, name).includes(nodeOf(given) ?? given)
     const isSelected = (fault: HostFault) =>
-      (undoActionOf(fault) === action || (action === 'start' && fault.kind === 'pause')) &&
+      (undoActionOf(fault) === action ||
+        (action === 'start' && fault.kind === 'pause') ||
+        (action === 'reconnect' && fault.kind === 'cut')) &&
       [fault.target, ...namesIn(fault)].some(isNamed)
     const [first] = this.#active.some(isSelected) ? await this.end(isSelected) : []
     if (first) return { name: first.groups ? given : first.target, changed: true }

@@ -3,6 +3,7 @@ import { hasWritten, type History, isOk, type ReadMode } from '../history/histor
 import { checkLeases } from './leases.ts'
 import { checkLinearizable } from './linearizable.ts'
 import { checkListAppend } from './list-append.ts'
+import { checkLostWrites } from './lost-writes.ts'
 import { asLinearizableReads } from './serializable-reads.ts'
 import { type StoreLog, storeLogOf } from './store-log.ts'
 import { mergeVerdicts, type Verdict, type Violation, verdictOf } from './verdict.ts'
@@ -16,6 +17,8 @@ export interface CheckOptions {
   readonly isTimeVirtual?: boolean
   /** With `serializable`, such reads are judged as if they were linearizable. */
   readonly reads?: ReadMode | undefined
+  /** Set for the history of a user's application, which is checked only for lost writes. */
+  readonly model?: 'set'
 }
 
 /** The names of the checkers that need only the history. */
@@ -25,6 +28,7 @@ export const historyCheckers: readonly string[] = [
   'leases',
   'list-append',
   'linearizable',
+  'lost-writes',
 ]
 
 /** The limit per checker, because one bug breaks many operations. */
@@ -33,8 +37,9 @@ const violationsMax = 3
 /** The workload must have finished. */
 export function checkHistory(
   history: History,
-  { clockRateMax = 1, isTimeVirtual = false, reads }: CheckOptions = {},
+  { clockRateMax = 1, isTimeVirtual = false, reads, model }: CheckOptions = {},
 ): Verdict {
+  if (model === 'set') return checkLostWrites(history.operations)
   const log = storeLogOf(history)
   const { operations, stalls } = history
   const violations = [

@@ -11,7 +11,8 @@ const headlines: Readonly<Record<Verdict['result'], string>> = {
   unknown: '? inconclusive: no violation was found, but the run tested too little',
 }
 
-export function headlineOf({ verdict: { result }, requests }: Run): string {
+export function headlineOf({ verdict: { result }, requests, checkOptions }: Run): string {
+  if (result === 'held' && checkOptions.model === 'set') return '✓ held: no acknowledged write was lost'
   const isApi = requests !== undefined && result === 'held'
   return isApi ? '✓ held: every response matched the store, and the controllers converged' : headlines[result]
 }
@@ -40,7 +41,9 @@ export function describeInjection({ fault, targets, startMs, endMs, evidence }: 
   const { kind, target, atMs: _atMs, durationMs: _durationMs, ...rest } = fault
   const details = [
     ...(targets.includes(target) ? [] : [target]),
-    ...Object.entries(rest).map((pair) => pair.join(' ')),
+    ...Object.entries(rest)
+      .filter(([, value]) => String(value) !== '')
+      .map((pair) => pair.join(' ')),
   ]
   const what = [kind, ...targets, ...(details.length > 0 ? [`(${details.join(', ')})`] : [])].join(' ')
   return `${what} for ${Math.round(endMs - startMs)} ms: ${evidence ?? 'no effect was seen'}`

@@ -100,7 +100,8 @@ async function checkRecovery(t: Test, site: Site): Promise<void> {
   await site.untilSilent([])
 
   await inject()
-  for (const pid of [...pidsIn('processes').slice(0, 1), ...pidsIn('supervisor')]) process.kill(pid, 'SIGKILL')
+  for (const pid of [...pidsIn('processes').slice(0, 1), ...pidsIn('supervisor')])
+    process.kill(pid, 'SIGKILL')
   t.match(await site.run('heal all'), 'undid the faults that a killed supervisor left')
   await site.untilSilent([], acrossN2)
 }

@@ -27,7 +27,7 @@ export interface UserMachine {
   /** The targets of the CONNECT requests that the proxy received. */
   readonly proxied: readonly string[]
   /** Runs a script as the user; `skedia` and `sudo-skedia` are on its PATH. @throws with its output */
-  sh(script: string): Promise<string>
+  sh(script: string, timeoutMs?: number): Promise<string>
   /** Repeats a script until it succeeds. */
   until(script: string): Promise<string>
 }
@@ -78,7 +78,7 @@ export async function enterUserMachine(t: Test): Promise<UserMachine> {
     args: ['--pdeathsig=KILL', 'nsenter', ...httpd],
   })
   const home = `${dir}/home dir`
-  const sh = async (script: string): Promise<string> => {
+  const sh = async (script: string, timeoutMs = 180_000): Promise<string> => {
     const { code, stdout, stderr } = await platform.processes.run({
       command: 'setpriv',
       args: [`--reuid=${userId}`, '--regid=skedia-test', '--clear-groups', 'bash', '--norc', '-ec', script],
@@ -90,7 +90,7 @@ export async function enterUserMachine(t: Test): Promise<UserMachine> {
         HTTPS_PROXY: `http://127.0.0.1:${proxyPort}`,
         NO_PROXY: 'registry.test',
       },
-      timeoutMs: 180_000,
+      timeoutMs,
       allowFailure: true,
     })
     if (code !== 0) throw new Error(`exit ${code}: ${script}\n${stdout}${stderr}`)

@@ -1,0 +1,29 @@
+/**
+ * Finds acknowledged writes that the last read lacks, as Jepsen's set checker does. Each write adds a key of
+ * its own, so no order has to be searched, and a write with an unknown outcome is right either way.
+ */
+import { isOk, mayWrite, type OkOperation, type Operation } from '../history/history.ts'
+import { type Verdict, verdictOf } from './verdict.ts'
+
+const shownMax = 5
+
+export function checkLostWrites(operations: readonly Operation[]): Verdict {
+  const completed = operations.filter(isOk)
+  const writes = completed.filter(({ request }) => mayWrite(request))
+  const read = completed.findLast(({ request }) => !mayWrite(request))
+  if (writes.length === 0) return verdictOf([], ['no write was acknowledged'])
+  if (read === undefined) return verdictOf([], ['no read succeeded'])
+  const found = new Set(read.outcome.results.flat().map(({ key }) => key))
+  const absent = writes.filter(({ request }) => request.success.some(({ key }) => !found.has(key)))
+  const isBeforeRead = ({ id, returnMs }: OkOperation) => id < read.id && returnMs <= read.callMs
+  const lost = absent.filter(isBeforeRead)
+  const late = absent.length - lost.length
+  const doubts = late > 0 ? [`${late} writes were acknowledged after the last read had begun`] : []
+  const violations = lost.slice(0, 1).map(({ returnMs }) => ({
+    checker: 'lost-writes',
+    message: `${lost.length} of ${writes.length} acknowledged writes are missing from the last read`,
+    atMs: returnMs,
+    operations: [...lost.slice(0, shownMax), read].map(({ id }) => id),
+  }))
+  return verdictOf(violations, doubts)
+}
