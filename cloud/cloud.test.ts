@@ -122,6 +122,10 @@ void t.test(
         'ip route replace 10.64.128.1/32 nexthop via 10.64.0.1 dev br0 nexthop via 10.64.0.2 dev br0',
       ),
     )
+    world.client('10.64.0.1')
+    world.world.network.links.cut('c1', '10.64.0.2')
+    const remaining = 'ip route replace 10.64.128.1/32 nexthop via 10.64.0.1 dev br0'
+    await world.until(() => commands.at(-1) === remaining, 'the route to leave a silent node', 3_000)
     world.cluster.change(services, 'default', 'web', (known) => ({
       ...known,
       spec: { ...known.spec, type: 'ClusterIP' },

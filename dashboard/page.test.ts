@@ -58,6 +58,8 @@ void t.test('2,000 pods need few elements, and a failing one is two clicks away'
   t.equal(await page.textContent('dialog pre'), '<b>web-1007</b> says hello')
   t.match(await page.textContent('dialog'), 'exited with code 1')
   t.same(server.commands, [], 'typing into the filter kills nothing')
+  await Promise.all([page.waitForResponse(/command/), page.click('dialog button.danger')])
+  t.match(server.commands.splice(0), [{ action: 'kill', target: /^pod\/.+\/web-1007$/ }])
   await page.keyboard.press('Escape')
 })
 

@@ -5,7 +5,7 @@ import { dirname } from 'node:path'
 import t from 'tap'
 import { createNodeProcesses } from '../platform/node/processes.ts'
 import { clusterConformance } from './cluster.conformance.ts'
-import { startCluster } from './index.ts'
+import { resources, startCluster } from './index.ts'
 import { snapshotConformance } from './snapshot.conformance.ts'
 
 const timeout = 300_000
@@ -24,7 +24,14 @@ t.test('two clusters start concurrently, and a killed test leaves nothing behind
     stdio: ['ignore', 'pipe', 'inherit'],
   })
   t.teardown(() => other.kill('SIGKILL'))
-  await using cluster = await startCluster({ members: 1, nodes: 0 })
+  const extraArgs = { apiserver: { 'default-unreachable-toleration-seconds': 7 } }
+  await using cluster = await startCluster({ members: 1, nodes: 0, extraArgs })
+  const pod = { metadata: { name: 'a' }, spec: { containers: [{ name: 'a', image: 'a' }] } }
+  const { spec } = await cluster.client.resource(resources.pods, 'default').create(pod)
+  t.ok(
+    spec?.tolerations?.some(({ tolerationSeconds }) => tolerationSeconds === 7),
+    'extraArgs apply',
+  )
   const dir = dirname(String(await once(other.stdout, 'data')))
   const started: { pid: number }[] = ['processes', 'supervisor'].flatMap((name) =>
     JSON.parse(readFileSync(`${dir}/run/${name}.json`, 'utf8')),

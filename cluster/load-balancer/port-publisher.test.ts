@@ -177,3 +177,36 @@ void t.test('a load balancer without NodePorts goes to its ready endpoints', asy
   })
   t.same(port?.targets(), [{ host: '10.0.0.1', port: 8080 }])
 })
+
+void t.test('a node that is not Ready gets no connection, although it still accepts them', async (t) => {
+  const { world, ask } = await setup(5n)
+  for (const node of ['n1', 'n2']) await greet(world, node, [30001])
+  world.cluster.set(services, serviceOf('a', 30001))
+  await world.world.run(500)
+  t.equal(await world.settle(ask(30001)), 'n1:30001')
+  const conditions = [{ type: 'Ready', status: 'True' }]
+  world.cluster.change(nodes, undefined, 'n2', (node) => ({
+    ...node,
+    status: { ...node.status, conditions },
+  }))
+  await world.world.run(500)
+  t.equal(await world.settle(ask(30001)), 'n2:30001')
+})
+
+void t.test('new UDP clients leave a node that does not reply', async (t) => {
+  const { world, platform } = await setup(6n)
+  const echo = await world.client('n2').process.platform.network.openDatagrams({
+    address: { host: 'n2', port: 30001 },
+    onDatagram: (bytes, from) => echo.send(bytes, from),
+  })
+  world.cluster.set(services, serviceOf('a', 30001, 'UDP'))
+  await world.world.run(500)
+  const answered: number[] = []
+  for (const port of [4001, 4002, 4003]) {
+    const address = { host: 'localhost', port }
+    const client = await platform.network.openDatagrams({ address, onDatagram: () => answered.push(port) })
+    client.send(new Uint8Array(1), { host: 'localhost', port: 30001 })
+    await world.world.run(1_000)
+  }
+  t.same(answered, [4002, 4003])
+})

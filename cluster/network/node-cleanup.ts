@@ -42,7 +42,9 @@ const logDir = '/var/log'
 /** Stops every pod within its grace period and removes the host rules. Sandboxes stay for the next start. */
 export async function stopPods(platform: CleanupPlatform, target: CleanupTarget): Promise<void> {
   if (target.cluster.network === undefined) return
-  await new KernelFaults(platform, target).clear()
+  await new KernelFaults(platform, target)
+    .clear()
+    .catch((error: unknown) => platform.log.warn('cannot undo the injected faults', { error }))
   const inUse = nodeDirectories(platform, target).filter(
     (rootDir) => listOr(platform, `${rootDir}/containers`).length > 0,
   )

@@ -43,17 +43,23 @@ export function choicesFor(frame: Frame, target: string): readonly Choice[] {
   ]
 }
 
+/** A simulated pod can only be killed. The kubelet, not the user, starts a killed pod again. */
+export function podChoices(frame: Frame, target: string, isReal: boolean): readonly Choice[] {
+  return choicesFor(frame, target).filter(({ key }) => key === 'k' || (isReal && key !== 'r'))
+}
+
 export function ActionBar(props: {
   readonly frame: Frame
   readonly target: string
   readonly send: Send
-  readonly showLog: (name: string) => void
+  readonly choices?: readonly Choice[]
+  readonly showLog?: (name: string) => void
 }): VNode {
-  const { frame, target, send } = props
+  const { frame, target, send, showLog, choices = choicesFor(frame, target) } = props
   return (
     <div class="actions" role="group" aria-label={`Actions on ${target}`}>
       <b class="name">{target}</b>
-      {choicesFor(frame, target).map(({ key, label, action, isPossible }) => (
+      {choices.map(({ key, label, action, isPossible }) => (
         <button
           key={key}
           class={action === 'kill' ? 'danger' : ''}
@@ -64,9 +70,11 @@ export function ActionBar(props: {
           {label}
         </button>
       ))}
-      <button class="quiet" onClick={() => props.showLog(target)}>
-        Log
-      </button>
+      {showLog && (
+        <button class="quiet" onClick={() => showLog(target)}>
+          Log
+        </button>
+      )}
     </div>
   )
 }

@@ -105,7 +105,7 @@ function Cluster(props: { readonly hello: Hello; readonly live: Recording; reado
       {guide === 'tour' && <Tour frame={present} select={select} onClose={closeGuide} />}
       {guide === 'keys' && <KeysDialog onClose={closeGuide} />}
       {inspected && (
-        <DetailsDialog inspected={inspected} objects={live.objects} onClose={() => inspect(undefined)} />
+        <DetailsDialog {...props} inspected={inspected} send={send} onClose={() => inspect(undefined)} />
       )}
       {commandError && (
         <p class="notice" role="alert">

@@ -2,7 +2,8 @@
 import type { VNode } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import { counted } from '../phrases.ts'
-import type { Details, ObjectRow } from '../protocol.ts'
+import type { Details, Frame, Hello, ObjectRow } from '../protocol.ts'
+import { ActionBar, podChoices, type Send } from './actions.tsx'
 import { fetchDetails } from './connection.ts'
 import { Dialog, Status } from './parts.tsx'
 
@@ -12,13 +13,18 @@ const refreshMs = 2_000
 
 export function DetailsDialog(props: {
   readonly inspected: Inspected
-  readonly objects: ReadonlyMap<string, ObjectRow>
+  readonly hello: Hello
+  readonly live: { readonly objects: ReadonlyMap<string, ObjectRow> }
+  readonly present: Frame
+  readonly send: Send
   readonly onClose: () => void
 }): VNode {
-  const { inspected } = props
+  const { inspected, present: frame, send } = props
+  const hasRealPods = props.hello.runtime === 'runc'
   const isObject = 'uid' in inspected
   const { details, problem } = useDetails(isObject ? `uid=${inspected.uid}` : `process=${inspected.process}`)
-  const row = isObject ? props.objects.get(inspected.uid) : undefined
+  const row = isObject ? props.live.objects.get(inspected.uid) : undefined
+  const pod = row?.kind === 'Pod' && row.node ? `pod/${row.namespace}/${row.name}` : undefined
   return (
     <Dialog
       title={isObject ? `${inspected.kind} ${inspected.name}` : `Process ${inspected.process}`}
@@ -30,6 +36,9 @@ export function DetailsDialog(props: {
         </p>
       )}
       {row?.why && <p>{row.why}</p>}
+      {pod && (
+        <ActionBar frame={frame} target={pod} send={send} choices={podChoices(frame, pod, hasRealPods)} />
+      )}
       {problem && (
         <p role="alert">
           <Status tone="bad" text={problem} />
