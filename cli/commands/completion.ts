@@ -82,7 +82,8 @@ async function wordsAfter(
 function argumentWords(shell: Shell, command: Command): readonly string[] {
   const [argument] = command.registeredArguments
   const meaning = argument?.name()
-  if (meaning !== 'target' && meaning !== 'process') return argument?.argChoices ?? []
+  if (meaning !== 'target' && meaning !== 'targets') return argument?.argChoices ?? []
   const processes = allClusters(shell, createNodeFiles()).flatMap(({ cluster }) => cluster.processes)
-  return [...(meaning === 'target' ? ['leader'] : []), ...processes.map(({ name }) => name)]
+  const roles = ['leader', 'follower', 'apiserver', 'scheduler', 'controller-manager']
+  return [...roles, ...processes.map(({ name }) => name)]
 }
