@@ -21,6 +21,8 @@ export interface BackoffLimits {
 }
 
 export const crashBackoffLimits: BackoffLimits = { initialMs: 10_000, maxMs: 300_000, forgetAfterMs: 600_000 }
+/** For failures that usually resolve quickly, such as a missing ConfigMap, volume or IP address. */
+export const quickBackoff: BackoffLimits = { initialMs: 500, maxMs: 60_000, forgetAfterMs: 600_000 }
 
 /** For a node with a lower maximum (KEP-5593). */
 export function crashBackoffLimitsOf(maxMs = crashBackoffLimits.maxMs): BackoffLimits {

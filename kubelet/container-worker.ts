@@ -9,11 +9,12 @@ import { monotonicTimeOf, sleep } from '../platform/clock.ts'
 import { withAnySignal } from '../platform/signals.ts'
 import type { TaskGroup } from '../platform/tasks.ts'
 import {
-  type BackoffState,
   backoffAfterRestarts,
   type BackoffLimits,
+  type BackoffState,
   crashBackoffLimitsOf,
   nextBackoff,
+  quickBackoff,
 } from './backoff.ts'
 import { GracePeriod, killContainer } from './container-kill.ts'
 import { containerResources, resourceTextsOf } from './container-spec.ts'
@@ -38,8 +39,6 @@ import type { ContainerRecord, ContainerResources, ResourceTexts } from './runti
 import type { PodVolumes } from './volumes/pod-volumes.ts'
 import type { WorkerContext } from './worker-context.ts'
 
-/** For failures that usually resolve quickly, such as a missing ConfigMap, volume or IP address. */
-export const quickBackoff: BackoffLimits = { initialMs: 500, maxMs: 60_000, forgetAfterMs: 600_000 }
 const slowBackoff: BackoffLimits = { initialMs: 10_000, maxMs: 300_000, forgetAfterMs: 1_200_000 }
 
 /** The container worker's view of its pod worker. */

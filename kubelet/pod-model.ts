@@ -11,8 +11,6 @@ import type { Pod } from './pod.ts'
 import type { ContainerKind, ContainerRecord } from './runtime/oci-runtime.ts'
 import { isStaticPod } from './static/local-pod.ts'
 
-export type SandboxOperation = 'creating' | 'removing'
-
 export type ContainerOperation = 'pulling' | 'starting' | 'resizing' | 'killing' | 'removing'
 
 /** The `waiting` state of a container status. */
@@ -75,7 +73,7 @@ export interface ContainerWork {
 export interface PodObservation {
   readonly sandbox: Sandbox | undefined
   readonly sandboxWork: {
-    readonly operation?: SandboxOperation | undefined
+    readonly operation?: 'creating' | 'removing' | undefined
     readonly failure?: Failure | undefined
   }
   /** Includes exited containers. */
@@ -97,6 +95,10 @@ const criticalPriority = 2_000_000_000
 /** Critical pods are admitted under node pressure and are never evicted because of it. */
 export function isCriticalPod(pod: Pod): boolean {
   return isStaticPod(pod) || (pod.spec?.priority ?? 0) >= criticalPriority
+}
+
+export function deadlineMsOf({ startedAtMs, graceSeconds }: Termination): number {
+  return startedAtMs + graceSeconds * 1000
 }
 
 /** A sidecar is a restartable init container (KEP-753). */

@@ -17,7 +17,9 @@ import { sometimes } from '../platform/coverage.ts'
 import { retryAtMs } from './backoff.ts'
 import {
   allContainersOf,
+  deadlineMsOf,
   ephemeralContainersOf,
+  type Failure,
   initContainersOf,
   isAlive,
   isBusy,
@@ -27,7 +29,6 @@ import {
   latestRecord,
   mainContainersOf,
   mustRestartAll,
-  type Failure,
   type PodObservation,
   type PodView,
   presentRecord,
@@ -153,7 +154,7 @@ class Planning {
       .map((container) => container.name)
     const alive = this.#observed.containers.filter(isAlive)
     const first = alive.filter((record) => !sidecarNames.includes(record.containerName))
-    const deadlineMs = termination.startedAtMs + termination.graceSeconds * 1000
+    const deadlineMs = deadlineMsOf(termination)
     const isGraceOver = this.#nowMs >= deadlineMs
     if (first.length > 0 || alive.length === 0) {
       for (const record of first) this.#kill(record, deadlineMs, 'Killing')

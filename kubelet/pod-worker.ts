@@ -15,10 +15,10 @@ import { isPodTerminal } from '../api/core/pod-conditions.ts'
 import { qosClass } from '../api/core/pod-resources.ts'
 import { deepEqual } from '../api/meta/json.ts'
 import type { PodStatus, ResourceRequirements } from '../api/types.ts'
-import { messageOf, unreachable } from '../platform/assert.ts'
+import { assert, messageOf, unreachable } from '../platform/assert.ts'
 import { parseTime, pollingClock, sleep, type Timer } from '../platform/clock.ts'
 import { TaskGroup } from '../platform/tasks.ts'
-import { nextBackoff, retryAtMs } from './backoff.ts'
+import { quickBackoff, retryAtMs } from './backoff.ts'
 import { removeSandboxLater } from './pod-removal.ts'
 import { containerResources } from './container-spec.ts'
 import { pullErrorShownMs } from './container-status.ts'
@@ -27,7 +27,6 @@ import {
   ContainerWorker,
   type PodWorkerHandle,
   type ProbeCount,
-  quickBackoff,
   checkMemoryLimit,
   updateResources,
 } from './container-worker.ts'
@@ -37,16 +36,16 @@ import { withLostRecords } from './lost-records.ts'
 import { type Sandbox, SandboxNetworkError } from './network/pod-network.ts'
 import { newBackoffs, referenceTo, resizeEvents } from './pod-events.ts'
 import {
-  type Failure,
   allContainersOf,
+  isAlive,
   isIdle,
   latestRecord,
   type PodObservation,
-  type SandboxOperation,
   superseded,
   type Termination,
 } from './pod-model.ts'
 import { isPodDone, graceSecondsOf, type PodAction, type PodPlan, planPod } from './pod-plan.ts'
+import { newPodState, observe, type PodState, type PodStateEvent, step } from './pod-state.ts'
 import { podStatusOf } from './pod-status.ts'
 import type { Pod } from './pod.ts'
 import { type ResizePending, withPodResources } from './resize.ts'
@@ -88,28 +87,23 @@ export class PodWorker {
   #superseded: ReadonlySet<string> = new Set()
   /** The pod-level resources that the cgroups have. */
   #podResources: ResourceRequirements | undefined
-  #sandboxOperation: SandboxOperation | undefined
-  #sandboxFailure: Failure | undefined
-  #networkFailure: string | undefined
   #pod: Pod
-  #sandbox: Sandbox | undefined
+  #state: PodState
   #status: PodStatus | undefined
-  #termination: Termination | undefined
   #resizePending: ResizePending | undefined
   #podResizeError: string | undefined
   #timer: Timer | undefined
-  #isSyncing = false
-  #hasSynced = false
-  #hasReported = false
-  #isDirty = false
-  #isFinished = false
+  /** `outdated`: something has changed since the last pass began, so another one follows. */
+  #loop: 'idle' | 'running' | 'outdated' = 'idle'
+  /** The first pass adopts the containers that it finds. Until the first report, the status is the API's. */
+  #progress: 'new' | 'adopted' | 'reported' = 'new'
 
   constructor(options: PodWorkerOptions) {
     const { context, pod } = options
     const { log, clock } = context.platform
     this.#context = context
     this.#pod = pod
-    this.#sandbox = options.sandbox
+    this.#state = newPodState(options.sandbox)
     this.#status = pod.status
     this.#firstSeenAtMs = clock.monotonicMs()
     this.#onFinished = options.onFinished
@@ -138,7 +132,7 @@ export class PodWorker {
       notify: () => this.notify(),
       onFailure: (message) => {
         // What a terminating pod mounts is often deleted with it.
-        if (this.#termination === undefined)
+        if (!this.#hasTermination)
           context.events.eventFor(referenceTo(this.#pod), 'Warning', 'FailedMount', message)
       },
     })
@@ -147,7 +141,7 @@ export class PodWorker {
       tasks: this.#tasks,
       volumes,
       pod: () => this.#pod,
-      sandbox: () => this.#sandbox,
+      sandbox: () => this.sandbox,
       status: () => this.#status,
       loadVolumes: () => this.#upkeep.ready(),
       notify: () => this.notify(),
@@ -163,22 +157,24 @@ export class PodWorker {
   }
 
   get sandbox(): Sandbox | undefined {
-    return this.#sandbox
+    return observe(this.#state).sandbox
   }
 
   /** All containers have exited and the sandbox has been removed. */
   get isFinished(): boolean {
-    return this.#isFinished
+    return this.#state.lifecycle.kind === 'finished'
   }
 
   /** Why the pod cannot run, if that is the node's fault and not the pod's. */
   get nodeFailure(): string | undefined {
-    return this.#termination === undefined ? (this.#networkFailure ?? this.#upkeep.lostVolume) : undefined
+    if (this.#hasTermination) return undefined
+    const failure = 'failure' in this.#state.sandbox ? this.#state.sandbox.failure : undefined
+    return failure?.isOfNetwork ? failure.waiting.message : this.#upkeep.lostVolume
   }
 
   get hasStaleVolumes(): boolean {
-    const hasStarted = this.#pod.status?.phase === 'Running' || this.#sandbox?.isReady === true
-    return hasStarted && !this.#isFinished && this.#termination === undefined && this.#upkeep.isStale
+    const hasStarted = this.#pod.status?.phase === 'Running' || this.sandbox?.isReady === true
+    return hasStarted && this.#state.lifecycle.kind === 'active' && this.#upkeep.isStale
   }
 
   /** What was last reported. */
@@ -194,7 +190,7 @@ export class PodWorker {
     if (!isSame) this.#upkeep.invalidate()
     this.#pod = pod
     // The worker may have begun with a checkpoint, which can be older than the status in the API.
-    if (!this.#hasReported) this.#status = pod.status ?? this.#status
+    if (this.#progress !== 'reported') this.#status = pod.status ?? this.#status
     const { deletionTimestamp, deletionGracePeriodSeconds } = pod.metadata
     if (deletionTimestamp !== undefined)
       this.terminate({ graceSeconds: deletionGracePeriodSeconds ?? graceSecondsOf(pod) })
@@ -203,15 +199,12 @@ export class PodWorker {
   }
 
   /** Starts termination. A later call can shorten the grace period, but not extend it. */
-  terminate(options: { readonly graceSeconds: number; readonly failure?: Termination['failure'] }): void {
-    const nowMs = this.#context.platform.clock.monotonicMs()
-    const { graceSeconds, failure } = options
-    const deadlineMs = nowMs + graceSeconds * 1000
-    const current = this.#termination
-    if (current !== undefined && current.startedAtMs + current.graceSeconds * 1000 <= deadlineMs) return
-    const kept = current?.failure ?? failure
-    this.#termination = { graceSeconds, startedAtMs: nowMs, ...(kept === undefined ? {} : { failure: kept }) }
-    if (failure?.reason === 'Evicted')
+  terminate(request: Omit<Termination, 'startedAtMs'>): void {
+    const before = this.#state
+    this.#step({ kind: 'terminate', ...request })
+    if (this.#state === before) return
+    const deadlineMs = this.#context.platform.clock.monotonicMs() + request.graceSeconds * 1000
+    if (request.failure?.reason === 'Evicted')
       this.#tasks.run('record the eviction', () =>
         this.#context.host.checkpoints.markEvicted(this.#pod.metadata.uid),
       )
@@ -222,19 +215,17 @@ export class PodWorker {
   /** Requests a sync. */
   notify(): void {
     for (const worker of this.#workers.values()) worker.wake()
-    if (this.#isSyncing) {
-      this.#isDirty = true
-      return
-    }
-    this.#isSyncing = true
+    const isUnderWay = this.#loop !== 'idle'
+    this.#loop = 'outdated'
+    if (isUnderWay) return
     this.#tasks.run('pass', async () => {
       try {
-        do {
-          this.#isDirty = false
+        while (this.#loop === 'outdated' && !this.#tasks.isClosed) {
+          this.#loop = 'running'
           await this.#context.metrics.podSync(() => this.#pass())
-        } while (this.#isDirty && !this.#tasks.isClosed)
+        }
       } finally {
-        this.#isSyncing = false
+        this.#loop = 'idle'
       }
     })
   }
@@ -246,13 +237,21 @@ export class PodWorker {
     await this.#tasks.close()
   }
 
+  get #hasTermination(): boolean {
+    return observe(this.#state).termination !== undefined
+  }
+
+  #step(event: PodStateEvent): void {
+    this.#state = step(this.#state, event, this.#context.platform.clock.monotonicMs())
+  }
+
   async #pass(): Promise<void> {
     const { clock } = this.#context.platform
     this.#context.host.runtime.observePod?.(this.#pod)
     const containers = await this.#containers()
     await this.#resizePod(containers)
-    if (this.#sandbox?.isReady && this.#context.host.network.hasEnded?.(this.#sandbox.id))
-      this.#sandbox = { ...this.#sandbox, isReady: false }
+    if (this.sandbox?.isReady && this.#context.host.network.hasEnded?.(this.sandbox.id))
+      this.#step({ kind: 'died' })
     this.#watchDeadline(containers)
     this.#sync(containers)
     const nowMs = clock.monotonicMs()
@@ -261,9 +260,9 @@ export class PodWorker {
     const isCurrent = this.#context.mayStart() || isStaticPod(this.#pod)
     for (const action of plan.actions)
       if (isCurrent || !startActions.has(action.kind)) this.#begin(action, containers)
-    if (plan.isFinished && isIdle(this.#observe(containers))) await this.#finish()
+    if (plan.isFinished && isIdle(this.#observe(containers))) await this.#finish(containers)
     if (isCurrent) this.#report(this.#observe(containers))
-    const refreshInMs = isCurrent && this.#sandbox?.isReady ? this.#upkeep.sync() : undefined
+    const refreshInMs = isCurrent && this.sandbox?.isReady ? this.#upkeep.sync() : undefined
     this.#schedule(plan, refreshInMs)
   }
 
@@ -280,8 +279,10 @@ export class PodWorker {
 
   /** Creates the container workers and updates their probes. */
   #sync(containers: readonly ContainerRecord[]): void {
-    if (!this.#hasSynced) for (const record of containers) this.#workerOf(record.containerName).adopt(record)
-    this.#hasSynced = true
+    if (this.#progress === 'new') {
+      for (const record of containers) this.#workerOf(record.containerName).adopt(record)
+      this.#progress = 'adopted'
+    }
     for (const container of allContainersOf(this.#pod))
       this.#workerOf(container.name).sync(container, latestRecord({ containers }, container.name))
   }
@@ -295,19 +296,13 @@ export class PodWorker {
   }
 
   #observe(containers: readonly ContainerRecord[]): PodObservation {
-    return {
-      sandbox: this.#sandbox,
-      sandboxWork: { operation: this.#sandboxOperation, failure: this.#sandboxFailure },
-      containers,
-      work: this.#workers,
-      termination: this.#termination,
-    }
+    return { ...observe(this.#state), containers, work: this.#workers }
   }
 
   #watchDeadline(containers: readonly ContainerRecord[]): void {
     const seconds = this.#pod.spec?.activeDeadlineSeconds
     const startMs = parseTime(this.#status?.startTime ?? '')
-    if (seconds === undefined || startMs === undefined || this.#termination !== undefined) return
+    if (seconds === undefined || startMs === undefined || this.#hasTermination) return
     if (this.#context.platform.clock.wallMs() < startMs + seconds * 1000) return
     // After a restart, the worker of a pod that finished long ago begins with its checkpoint.
     const isInTime = containers.every(
@@ -327,7 +322,7 @@ export class PodWorker {
     const pod = this.#pod
     const wanted = pod.spec?.resources
     this.#podResizeError = undefined
-    if (!this.#sandbox?.isReady || this.#termination || deepEqual(wanted, this.#podResources)) return
+    if (!this.sandbox?.isReady || this.#hasTermination || deepEqual(wanted, this.#podResources)) return
     const { host, config, nodeMemoryBytes, events } = this.#context
     const { path, resources } = podGroup(pod, config.podPidsLimit, config.cpuPeriodUs)
     const running = records.filter(({ state }) => state === 'running')
@@ -358,9 +353,13 @@ export class PodWorker {
         this.#superseded = new Set(records.map(({ id }) => id))
         return this.notify()
       case 'create-sandbox':
-        return this.#operate('creating', () => this.#createSandbox())
+        return this.#operate(action.kind, () => this.#createSandbox())
       case 'remove-sandbox':
-        return this.#operate('removing', () => this.#removeSandbox())
+        assert(
+          !records.some(isAlive),
+          `pod ${this.#pod.metadata.uid} has no live container in a sandbox to remove`,
+        )
+        return this.#operate(action.kind, () => this.#removeSandbox())
       case 'pull-image':
       case 'start-container':
       case 'resize-container':
@@ -373,23 +372,22 @@ export class PodWorker {
     }
   }
 
-  #operate(operation: SandboxOperation, work: () => Promise<void>): void {
-    if (this.#sandboxOperation !== undefined) return
-    this.#sandboxOperation = operation
-    this.#tasks.run(`${operation} the sandbox`, async (signal) => {
+  #operate(kind: 'create-sandbox' | 'remove-sandbox', work: () => Promise<PodStateEvent>): void {
+    this.#step({ kind })
+    this.#tasks.run(kind, async (signal) => {
       try {
-        await work()
+        this.#step(await work())
       } catch (error) {
         await sleep(this.#context.platform.clock, quickBackoff.initialMs, signal)
+        this.#step({ kind: 'interrupted' })
         throw error
       } finally {
-        this.#sandboxOperation = undefined
         if (!this.#tasks.isClosed) this.notify()
       }
     })
   }
 
-  async #createSandbox(): Promise<void> {
+  async #createSandbox(): Promise<PodStateEvent> {
     const { host, platform, events, config } = this.#context
     const { metadata, spec } = this.#pod
     const nowMs = platform.clock.wallMs()
@@ -404,7 +402,7 @@ export class PodWorker {
       this.#checkSandboxUser()
       const runtimeHandler = await runtimeHandlerOf(this.#context, this.#pod, this.#tasks.signal)
       await this.#context.metrics.cgroup('create', () => host.runtime.setGroup(group.path, group.resources))
-      this.#sandbox = await this.#context.metrics.runtime('run_podsandbox', () =>
+      const sandbox = await this.#context.metrics.runtime('run_podsandbox', () =>
         host.network.setUp(sandboxRequestOf(this.#pod, config, { id, runtimeHandler })),
       )
       const policy = spec?.dnsPolicy
@@ -415,7 +413,7 @@ export class PodWorker {
           "the kubelet has no --cluster-dns, so the pod uses the node's DNS servers and cannot resolve Services"
         events.eventFor(referenceTo(this.#pod), 'Warning', 'MissingClusterDNS', message)
       }
-      this.#sandboxFailure = this.#networkFailure = undefined
+      return { kind: 'created', sandbox }
     } catch (error) {
       const message = messageOf(error)
       const [reason, summary] = !hasVolumes
@@ -425,15 +423,9 @@ export class PodWorker {
           : ['FailedCreatePodSandBox', 'Failed to create pod sandbox']
       if (!this.#tasks.isClosed)
         events.eventFor(referenceTo(this.#pod), 'Warning', reason, `${summary}: ${message}`)
-      this.#networkFailure = error instanceof SandboxNetworkError ? message : undefined
       // A sandbox that failed half-way may hold an address.
       if (hasVolumes) removeSandboxLater(this.#context, id)
-      const atMs = platform.clock.monotonicMs()
-      this.#sandboxFailure = {
-        atMs,
-        backoff: nextBackoff(this.#sandboxFailure?.backoff, atMs, quickBackoff),
-        waiting: { reason: 'ContainerCreating', message },
-      }
+      return { kind: 'not-created', message, isOfNetwork: error instanceof SandboxNetworkError }
     }
   }
 
@@ -452,25 +444,26 @@ export class PodWorker {
     )
   }
 
-  async #removeSandbox(): Promise<void> {
+  async #removeSandbox(): Promise<PodStateEvent> {
     const { network, runtime } = this.#context.host
     await runtime.closePidNamespace(this.#pod.metadata.uid)
-    const id = this.#sandbox?.id
+    const id = this.sandbox?.id
     if (id !== undefined) await network.tearDown(id).catch(() => removeSandboxLater(this.#context, id))
-    this.#sandbox = undefined
+    return { kind: 'removed' }
   }
 
   /** A failure does not keep the pod's status from being reported. */
-  async #finish(): Promise<void> {
+  async #finish(records: readonly ContainerRecord[]): Promise<void> {
     const { metrics, storage, claims, cleanups } = this.#context
     const { uid } = this.#pod.metadata
     const subject = `the volumes and devices of pod ${uid}`
-    if (this.#isFinished || cleanups.isPending(subject)) return
+    if (this.isFinished || cleanups.isPending(subject)) return
+    assert(!this.sandbox && !records.some(isAlive), `nothing still uses ${subject}`)
     const release = async (signal: AbortSignal): Promise<void> => {
       await this.#upkeep.end()
       await metrics.storage('volume_unmount', () => storage.removePod(uid))
       await claims.release(uid, signal)
-      this.#isFinished = true
+      this.#step({ kind: 'released' })
       this.#onFinished()
     }
     await release(this.#tasks.signal).catch(() =>
@@ -481,12 +474,12 @@ export class PodWorker {
   #report(observed: PodObservation): void {
     const { metrics, platform } = this.#context
     const known = this.#status
-    this.#hasReported = true
+    this.#progress = 'reported'
     // A terminal status cannot be derived without records, as after a restart if no container ever ran.
     const final = [known, this.#pod.status].find((status) => isPodTerminal({ ...this.#pod, status }))
     if (final && observed.containers.length === 0) {
       this.#status = final
-      this.#context.report(this.#pod, final, this.#isFinished)
+      this.#context.report(this.#pod, final, this.isFinished)
       return
     }
     const { gates } = this.#context.features
@@ -502,7 +495,7 @@ export class PodWorker {
       resizePending: this.#resizePending,
       podResizeError: this.#podResizeError,
       observedGeneration: gates.PodObservedGenerationTracking ? this.#pod.metadata.generation : undefined,
-      isFinished: this.#isFinished,
+      isFinished: this.isFinished,
       hasRecursiveReadOnly: this.#context.hasRecursiveReadOnly,
     })
     const sized = gates.InPlacePodLevelResourcesVerticalScaling
@@ -517,26 +510,25 @@ export class PodWorker {
       metrics.podStartSeconds.observe((platform.clock.monotonicMs() - this.#firstSeenAtMs) / 1000)
     metrics.countTerminations(this.#status, status)
     this.#status = status
-    this.#context.report(this.#pod, status, this.#isFinished)
+    this.#context.report(this.#pod, status, this.isFinished)
   }
 
   #schedule(plan: PodPlan, refreshInMs = Number.POSITIVE_INFINITY): void {
     const { platform, config } = this.#context
     const nowMs = platform.clock.monotonicMs()
     const delays = [refreshInMs]
-    const failures = [this.#sandboxFailure, ...Array.from(this.#workers.values(), ({ failure }) => failure)]
-    for (const failure of failures) {
+    for (const { failure } of [observe(this.#state).sandboxWork, ...this.#workers.values()]) {
       if (failure === undefined) continue
       const shownUntilMs = failure.atMs + pullErrorShownMs
       delays.push((nowMs < shownUntilMs ? shownUntilMs : retryAtMs(failure.backoff, failure.atMs)) - nowMs)
     }
     const seconds = this.#pod.spec?.activeDeadlineSeconds
     const startMs = parseTime(this.#status?.startTime ?? '')
-    if (seconds !== undefined && startMs !== undefined && this.#termination === undefined)
+    if (seconds !== undefined && startMs !== undefined && !this.#hasTermination)
       delays.push(Math.max(1, startMs + seconds * 1000 - platform.clock.wallMs()))
     if (plan.wakeAtMs !== undefined) delays.push(Math.max(1, plan.wakeAtMs - nowMs))
     const dueInMs = Math.min(...delays.filter((delay) => delay > 0))
-    const periodMs = this.#isFinished ? dueInMs : (config.syncPeriodMs ?? syncPeriodMsDefault)
+    const periodMs = this.isFinished ? dueInMs : (config.syncPeriodMs ?? syncPeriodMsDefault)
     if (periodMs < dueInMs) this.#wakeAfter(periodMs, pollingClock(platform.clock, dueInMs))
     else if (Number.isFinite(dueInMs)) this.#wakeAfter(dueInMs)
   }

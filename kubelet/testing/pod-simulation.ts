@@ -1,6 +1,6 @@
 /**
- * A model of a pod for the property tests of `pod-plan.ts`. It applies actions and external events, and
- * asserts the lifecycle invariants.
+ * A model of a pod for the property tests of `pod-plan.ts` and `pod-state.ts`. It applies actions and
+ * external events, and asserts the lifecycle invariants.
  */
 import { assert } from '../../platform/assert.ts'
 import { nextBackoff } from '../backoff.ts'
@@ -10,13 +10,11 @@ import {
   isSidecar,
   type ContainerOperation,
   type ContainerWork,
-  type Failure,
   type PodObservation,
-  type SandboxOperation,
   shouldRestart,
-  type Termination,
 } from '../pod-model.ts'
 import { type PodAction, planPod } from '../pod-plan.ts'
+import { newPodState, observe, type PodStateEvent, step } from '../pod-state.ts'
 import { podStatusOf } from '../pod-status.ts'
 import type { PodStatus } from '../../api/types.ts'
 import type { Pod } from '../pod.ts'
@@ -37,15 +35,12 @@ const passesMax = 2000
 export class PodSimulation {
   readonly #pod: Pod
   #nowMs = startMs
-  #sandbox: Sandbox | undefined
+  #state = newPodState()
   #sandboxes = 0
   #records: ContainerRecord[] = []
   #inFlight: readonly PodAction[] = []
-  #sandboxWork: { readonly operation?: SandboxOperation; readonly failure?: Failure } = {}
   readonly #work = new Map<string, ContainerWork>()
-  #termination: Termination | undefined
   #status: PodStatus | undefined
-  #isFinished = false
 
   constructor(pod: Pod) {
     this.#pod = pod
@@ -99,32 +94,33 @@ export class PodSimulation {
       case 'reboot':
         for (const record of this.#records.filter(isAlive)) this.#end(record, 137)
         this.#inFlight = []
-        this.#sandboxWork = { ...this.#sandboxWork, operation: undefined }
+        this.#step({ kind: 'interrupted' })
         for (const name of this.#work.keys()) this.#change(name, { operation: undefined })
-        if (this.#sandbox !== undefined) this.#sandbox = { ...this.#sandbox, isReady: false }
-        return
+        return this.#step({ kind: 'died' })
       case 'delete':
-        this.#termination ??= { graceSeconds: event.graceSeconds, startedAtMs: this.#nowMs }
+        this.#step({ kind: 'terminate', graceSeconds: event.graceSeconds })
     }
   }
 
   #observe(): PodObservation {
-    return {
-      sandbox: this.#sandbox,
-      containers: this.#records,
-      sandboxWork: this.#sandboxWork,
-      work: this.#work,
-      termination: this.#termination,
-    }
+    return { ...observe(this.#state), containers: this.#records, work: this.#work }
+  }
+
+  get #sandbox(): Sandbox | undefined {
+    return observe(this.#state).sandbox
+  }
+
+  #step(event: PodStateEvent): void {
+    this.#state = step(this.#state, event, this.#nowMs)
   }
 
   #pass(): number | undefined {
     const observed = this.#observe()
     const plan = planPod({ pod: this.#pod, observed, nowMs: this.#nowMs })
     const isCleaning = plan.actions.every((action) => action.kind === 'remove-container')
-    assert(!this.#isFinished || isCleaning, 'a finished pod was restarted')
+    assert(this.#state.lifecycle.kind !== 'finished' || isCleaning, 'a finished pod was restarted')
     for (const action of plan.actions) this.#begin(action)
-    if (plan.isFinished) this.#isFinished = true
+    if (plan.isFinished) this.#step({ kind: 'released' })
     const before = this.#status?.phase ?? 'Pending'
     this.#status = podStatusOf({
       pod: this.#pod,
@@ -134,7 +130,7 @@ export class PodSimulation {
       hostIP: '10.0.0.1',
       qosClass: 'BestEffort',
       previous: this.#status,
-      isFinished: this.#isFinished,
+      isFinished: this.#state.lifecycle.kind === 'finished',
     })
     const phase = this.#status.phase ?? ''
     assert((phaseOrder[phase] ?? -1) >= (phaseOrder[before] ?? 9), `phase went from ${before} to ${phase}`)
@@ -155,13 +151,10 @@ export class PodSimulation {
     }
     switch (action.kind) {
       case 'create-sandbox':
-        assert(this.#sandbox === undefined, 'a second sandbox')
-        this.#sandboxWork = { ...this.#sandboxWork, operation: 'creating' }
-        return
+        return this.#step(action)
       case 'remove-sandbox':
         assert(!this.#records.some(isAlive), 'the sandbox was removed while a container was running')
-        this.#sandboxWork = { ...this.#sandboxWork, operation: 'removing' }
-        return
+        return this.#step(action)
       case 'pull-image':
         return work(action.container.name, 'pulling')
       case 'start-container':
@@ -183,7 +176,7 @@ export class PodSimulation {
     assert(this.#sandbox?.isReady === true, 'a start without a sandbox')
     const phase = this.#status?.phase
     assert(phase !== 'Succeeded' && phase !== 'Failed', `${container.name} starts in a pod that is ${phase}`)
-    assert(this.#termination === undefined, `${container.name} starts in a terminating pod`)
+    assert(observe(this.#state).termination === undefined, `${container.name} starts in a terminating pod`)
     assert(!own.some(isAlive), `${container.name} is already running`)
     assert(
       !own.some((record) => record.attempt >= attempt),
@@ -215,19 +208,13 @@ export class PodSimulation {
     this.#inFlight = this.#inFlight.filter((one) => one !== action)
     if ('record' in action) this.#change(action.record.containerName, { operation: undefined })
     else if ('container' in action) this.#change(action.container.name, { operation: undefined })
-    else this.#sandboxWork = { ...this.#sandboxWork, operation: undefined }
     switch (action.kind) {
       case 'create-sandbox':
-        if (fails) {
-          this.#sandboxWork = { failure: this.#failureAfter(this.#sandboxWork.failure) }
-          return
-        }
+        if (fails) return this.#step({ kind: 'not-created', message: '', isOfNetwork: false })
         this.#sandboxes += 1
-        this.#sandbox = sandboxOf({ id: `s${this.#sandboxes}` })
-        return
+        return this.#step({ kind: 'created', sandbox: sandboxOf({ id: `s${this.#sandboxes}` }) })
       case 'remove-sandbox':
-        this.#sandbox = undefined
-        return
+        return this.#step({ kind: 'removed' })
       case 'pull-image':
         if (fails) return this.#fail(action.container.name)
         return this.#change(action.container.name, { failure: undefined, imageReadyFor: action.attempt })
@@ -271,25 +258,22 @@ export class PodSimulation {
   }
 
   #fail(name: string): void {
-    this.#change(name, { failure: this.#failureAfter(this.#work.get(name)?.failure) })
-  }
-
-  #failureAfter(last: Failure | undefined): Failure {
-    const backoff = nextBackoff(last?.backoff, this.#nowMs)
-    return { atMs: this.#nowMs, backoff, waiting: { reason: 'Failed', message: '' } }
+    const backoff = nextBackoff(this.#work.get(name)?.failure?.backoff, this.#nowMs)
+    const waiting = { reason: 'Failed', message: '' }
+    this.#change(name, { failure: { atMs: this.#nowMs, backoff, waiting } })
   }
 
   /** After convergence, the pod is either fully running or fully terminated. */
   #checkRest(): void {
     const alive = this.#records.filter(isAlive)
-    if (this.#isFinished) {
+    if (this.#state.lifecycle.kind === 'finished') {
       assert(alive.length === 0 && this.#sandbox === undefined, 'a finished pod left something behind')
       const phase = this.#status?.phase
-      if (this.#termination !== undefined)
+      if (observe(this.#state).termination !== undefined)
         assert(phase === 'Succeeded' || phase === 'Failed', `a deleted pod is stuck in ${phase}`)
       return
     }
-    assert(this.#termination === undefined, 'a deleted pod does not terminate')
+    assert(observe(this.#state).termination === undefined, 'a deleted pod does not terminate')
     const waitsForInit = alive.some((record) => record.kind === 'init')
     for (const container of this.#pod.spec?.containers ?? []) {
       const records = this.#records
