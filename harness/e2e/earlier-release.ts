@@ -16,6 +16,10 @@ export function buildRelease(commit: string, directory: string): string | undefi
   execFileSync('tar', ['-xf', 'source.tar'], { cwd: directory })
   symlinkSync(`${process.cwd()}/node_modules`, `${directory}/node_modules`)
   const build = "import { bundle } from './tools/bundle.mjs'; await bundle(process.cwd())"
-  execFileSync(process.execPath, ['--input-type=module', '-e', build], { cwd: directory })
+  // 0.1.0 has no bundle.
+  const compile = ['node_modules/typescript7/bin/tsc', '--noCheck']
+  execFileSync(process.execPath, commit === release010 ? compile : ['--input-type=module', '-e', build], {
+    cwd: directory,
+  })
   return `${directory}/bin/skedia.js`
 }
