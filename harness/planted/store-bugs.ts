@@ -4,9 +4,9 @@ import type { Patch } from './patch.ts'
 export const storeBugs: readonly Patch[] = [
   {
     name: 'an-uncommitted-entry-counts-as-a-fork',
-    file: 'raft/lineage.ts',
-    find: 'Math.min(one.commitIndex, other.commitIndex)',
-    replace: 'Math.max(one.commitIndex, other.commitIndex)',
+    file: 'raft/driver/fork-guard.ts',
+    find: 'Math.max(log.commitIndex, this.#committedBeforeRestart)',
+    replace: 'log.lastIndex',
   },
   {
     name: 'a-restart-forgets-the-lineage',
