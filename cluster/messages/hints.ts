@@ -1,10 +1,11 @@
-/** Makes suggested commands select the right cluster. */
+/** Makes suggested commands ready to paste: they name the user's program, and select the right cluster. */
+import type { Files } from '../../platform/files.ts'
 import { quoted } from '../../platform/shell-words.ts'
 import type { Fix } from '../../component/cli-error.ts'
 
 /** The commands whose `--name` and `--dir` select a cluster. */
 const clusterCommands = new Set(
-  'backup check cut dashboard down export heal image kill kubeconfig logs machine member node pause recover reset resume start status token top up upgrade why'.split(
+  'backup check cut dashboard down export heal image kill kubeconfig logs machine member node pause profile recover reset resume rotate service slow-disk start status token top up upgrade why'.split(
     ' ',
   ),
 )
@@ -28,7 +29,7 @@ export function forSameCluster(fixes: readonly Fix[], args: readonly string[]): 
 /** Appends `flag` to each `skedia` command that selects no cluster yet. */
 export function withClusterFlag(fixes: readonly Fix[], flag: string): readonly Fix[] {
   return fixes.map((fix) => {
-    const name = /skedia(?:\.js)? (\w+)[^&|]*$/.exec(fix.command)?.[1] ?? ''
+    const name = /skedia(?:\.js)? ([\w-]+)[^&|]*$/.exec(fix.command)?.[1] ?? ''
     if (!clusterCommands.has(name) || / --(name|dir|all|help)\b/.test(fix.command)) return fix
     return { ...fix, command: fix.command + flag }
   })
@@ -40,4 +41,25 @@ export function nameFlag(found: {
   readonly dir: string
 }): string {
   return clusterFlag({ name: found.cluster.name, dir: found.dir })
+}
+
+/** What the user must type to run this Skedia. */
+export function programOf(
+  { env, entry }: { readonly env: Readonly<Record<string, string | undefined>>; readonly entry: string },
+  files: Pick<Files, 'exists'>,
+): string {
+  const manager = env['npm_config_user_agent']?.split('/')[0]
+  const managed = `${{ pnpm: 'pnpm exec', yarn: 'yarn' }[manager ?? ''] ?? 'npx'} skedia`
+  // A package manager extends the PATH only for its own children.
+  if (manager !== undefined || env['npm_command'] !== undefined) return managed
+  const isOnPath = env['PATH']?.split(':').some((directory) => files.exists(`${directory}/skedia`)) ?? true
+  return isOnPath ? 'skedia' : `node ${quoted(entry)}`
+}
+
+/**
+ * Rewrites the commands that a text suggests. A suggestion follows two spaces, `·`, `&&`, `sudo` or a word
+ * such as "run", which a mere mention does not. `join` is for another machine.
+ */
+export function withProgram(text: string, program: string): string {
+  return text.replace(/(?<=(?: |·|&&|\b(?:sudo|run|with)) )skedia(?= (?!join )[a-z-])/g, () => program)
 }

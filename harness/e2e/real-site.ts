@@ -1,6 +1,7 @@
 /** Real clusters as the operator of `operator/advice.ts` reaches them: through the `skedia` command alone. */
 import type { Fix } from '../../component/cli-error.ts'
 import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
+import { actions } from '../../faults/actions.ts'
 import { type Outcome, type Site, tendOnce } from '../operator/advice.ts'
 import { type CommandResult, type E2eCluster, parsed } from './cluster.ts'
 
@@ -21,6 +22,8 @@ export function outcomeOf(command: string, { code, stdout, stderr }: CommandResu
   if ((stdout + stderr).includes('E_BUG')) throw new Error(`skedia ${command}: ${stdout}${stderr}`)
   const error = stdout.split('\n').find((line) => line.startsWith('{"v":1,"type":"error"'))
   if (error) return { isOk: false, advice: [parsed<{ fix: readonly Fix[] }>(error).fix] }
+  if (code === 0 && actions.some((one) => one === command))
+ return { isOk: true, advice: [], acted: parsed<{ name: string }>(stdout) }
   if (command !== 'status')
     return { isOk: code === 0, advice: [], printed: command === 'token' ? stdout.trim() : undefined }
   const status = parsed<ClusterStatus>(stdout)

@@ -30,12 +30,15 @@ const prefix = '/writes/'
 export class Ledger {
   /** It counts only if a new store replaces the old one before the next check. */
   waiver: Waiver | undefined
+  /** The writes above this revision may be on either side of a fork, until the next check. */
+  forkRevision = Number.POSITIVE_INFINITY
   /** For each kind of file, the rounds in which one was reported as stored. */
   readonly rounds: Record<'row' | 'image' | 'backup', number[]> = { row: [], image: [], backup: [] }
   readonly #observer: Observer
   /** In the order of their acknowledgement. */
   readonly #writes: Write[] = []
   readonly #waived = new Set<Write>()
+  readonly #forked = new Set<Write>()
   #attempts = 0
   /** Where the store began that the last check found. */
   #firstRevision = 0
@@ -79,6 +82,11 @@ export class Ledger {
     for (const write of writes)
       if (waiver && write.revision > waiver.keptRevision && write.revision < firstRevision)
         this.#waived.add(write)
+    // Those that the store has kept must stay, but two histories have given out their revisions.
+    for (const write of writes.filter(({ revision }) => revision > this.forkRevision)) {
+      this.#forked.add(write)
+      if (!stored.has(write.name)) this.#waived.add(write)
+    }
     const kept = writes.filter((write) => !this.#waived.has(write))
     const [lost, ...more] = kept.filter(({ name }) => !stored.has(name))
     if (lost)
@@ -92,6 +100,7 @@ export class Ledger {
     )
     this.#checkRevisions(new Set(waiver?.warnsOfOldStore ? kept : writes))
     this.waiver = undefined
+    this.forkRevision = Number.POSITIVE_INFINITY
     this.#firstRevision = firstRevision
   }
 
@@ -155,6 +164,8 @@ export class Ledger {
     const [seen, highest] = [new Set<number>(), [0]]
     for (const write of this.#writes) {
       const { revision, follows } = write
+      highest.push(Math.max(highest.at(-1) ?? 0, ordered.has(write) && !this.#forked.has(write) ? revision : 0))
+      if (this.#forked.has(write)) continue
       if (seen.has(revision)) throw new LifeViolation('one store', `two writes got revision ${revision}`)
       if (ordered.has(write) && revision < (highest[follows] ?? 0))
         throw new LifeViolation(
@@ -162,7 +173,6 @@ export class Ledger {
           `a write got revision ${revision} after one had got ${highest[follows]}`,
         )
       seen.add(revision)
-      highest.push(Math.max(highest.at(-1) ?? 0, ordered.has(write) ? revision : 0))
     }
   }
 }

@@ -8,8 +8,11 @@ import { pods } from '../../api/core/pod.ts'
 import { secrets } from '../../api/core/secret.ts'
 import { services } from '../../api/core/service.ts'
 import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
+import { undoActions } from '../../faults/actions.ts'
 import { describeFault, type Fault, type FaultEffect, type Injection } from '../../faults/fault.ts'
 import type { Random } from '../../platform/random.ts'
+import { Claims } from './claims.ts'
+import { isImpairment } from './events.ts'
 import { checkDuties, PodHistory } from './duties.ts'
 import { Ledger } from './ledger.ts'
 import { checkLeftovers } from './leftovers.ts'
@@ -18,11 +21,14 @@ import { differs, LifeViolation, Observer } from './observer.ts'
 import { Operator } from './operator.ts'
 import * as workload from './workload.ts'
 
+type Perform = (operation: FaultEffect<'operation'>) => Promise<void>
+
 export class Life<M extends Machine = Machine> {
   readonly observer: Observer<M>
   readonly ledger: Ledger
   readonly operator: Operator
   readonly injections: Injection[] = []
+  readonly #claims: Claims
   readonly #random: Random
   readonly log: (line: string) => void
   readonly #history = new PodHistory()
@@ -33,7 +39,8 @@ export class Life<M extends Machine = Machine> {
   constructor(site: Site<M>, random: Random, log: (line: string) => void) {
     this.observer = new Observer(site)
     this.ledger = new Ledger(this.observer)
-    this.operator = new Operator(this.observer, this.ledger)
+    this.#claims = new Claims(this.observer, this.ledger)
+    this.operator = new Operator(this.observer, this.ledger, this.#claims)
     this.#random = random
     this.log = log
   }
@@ -43,6 +50,7 @@ export class Life<M extends Machine = Machine> {
     const { observer } = this
     const { isOk, advice } = await machine.skedia('up', ...flags)
     if (!isOk) throw new LifeViolation('the advice works', `skedia up failed: ${JSON.stringify(advice)}`)
+    if (observer.site.withStore) return
     await observer.eventually('no difference', 'the workload', async () => {
       await observer.create(configMaps, workload.settingsOf('first'))
       await observer.create(secrets, workload.keysOf('first'))
@@ -56,7 +64,7 @@ export class Life<M extends Machine = Machine> {
   /** Overlapping events in the middle of new work, the recovery, and all oracles. @throws LifeViolation */
   async suffer(
     round: readonly Fault[],
-    perform?: (operation: FaultEffect<'operation'>) => Promise<void>,
+    perform?: Perform,
   ): Promise<void> {
     const { observer, operator, ledger } = this
     const { clock } = observer.machine.platform
@@ -72,14 +80,17 @@ export class Life<M extends Machine = Machine> {
       // What is stored between a copy and its return would rightly be lost.
       if (event.kind === 'old-copy' || event.kind === 'move-directory') await work
       const startMs = clock.monotonicMs()
-      await (event.kind === 'operation' && perform
-        ? perform(event)
-        : operator.suffer(observer.machine, event))
+      const targets = await this.#inject(event, perform)
       await observer.sleep(event.durationMs)
-      this.injections.push({ fault: event, targets: [event.target], startMs, endMs: clock.monotonicMs() })
+      this.injections.push({ fault: event, targets, startMs, endMs: clock.monotonicMs() })
     }
+    // An operation stops processes on purpose, and `status` then names only the operation.
+    if (round.every(({ kind }) => !['operation', 'rotate', 'upgrade'].includes(kind))) await this.#claims.checkStatus()
     const status = await this.settle()
     await work
+    await this.#claims.checkTolerance(status)
+    await operator.recover()
+    this.#claims.knowsAllFaults = true
     if (hasPods) await this.#checkStatus(status)
     await operator.endFaults()
     if (hasPods) await this.#checkPods()
@@ -92,6 +103,7 @@ export class Life<M extends Machine = Machine> {
     await operator.endFaults((kind) => kind === 'isolate' || kind === 'pause')
     const status = await operator.recover()
     this.log('status shows ✓')
+    await observer.eventually('status is true', 'a true ✓', async () => this.#claims.findUnnamed(status), 5000)
     await observer.eventually(
       'status is true',
       'a write',
@@ -101,6 +113,25 @@ export class Life<M extends Machine = Machine> {
     await observer.eventually('nothing lost', 'the data', () => ledger.checkWrites())
     await observer.site.check?.()
     return status
+  }
+
+  /** Returns what the event has hit. */
+  async #inject(event: Fault, perform: Perform | undefined): Promise<readonly string[]> {
+    const { observer, operator, ledger } = this
+    const { machine } = observer
+    if (isImpairment(event)) return this.#claims.impair(event)
+    if (event.kind === 'command') {
+      const [command, ...flags] = event.action === 'power-off' ? ['kill', '--power-off'] : [event.action]
+      const unmeasured = event.action in undoActions ? ['--no-measure'] : []
+      await operator.run(machine.address, [command, event.target, ...flags, ...unmeasured])
+      return [event.target]
+    }
+    this.#claims.knowsAllFaults = false
+    if (['kill', 'stop'].includes(event.kind) && !machine.processes().some(({ name }) => name === event.target)) return []
+    // With another member down, this one forgets writes that no majority has without it.
+    if (event.kind === 'old-copy' && event.when) ledger.forkRevision = ledger.highestRevision
+    await (event.kind === 'operation' && perform ? perform(event) : operator.suffer(machine, event))
+    return [event.target]
   }
 
   async #checkPods(): Promise<void> {
@@ -123,7 +154,7 @@ export class Life<M extends Machine = Machine> {
     const { observer } = this
     const first = this.#random.int(members.length)
     const lost = [...members, ...members].slice(first, first + toleratesLosing).map(({ name }) => name)
-    for (const name of lost) await observer.machine.skedia('kill', name)
+    for (const name of lost) await observer.machine.skedia('kill', name, '--no-measure')
     this.#newcomers = observer.nodes.map((node) => `newcomer-${this.#round}-${node}`)
     for (const [at, name] of this.#newcomers.entries()) {
       const pod = workload.newcomerOf(name, observer.nodes[at] ?? '', this.#recentImages)

@@ -3,6 +3,7 @@ import { mutatingWebhookConfigurations } from '../../api/admissionregistration/m
 import { validatingAdmissionPolicies } from '../../api/admissionregistration/validating-admission-policy.ts'
 import { validatingAdmissionPolicyBindings } from '../../api/admissionregistration/validating-admission-policy-binding.ts'
 import { configMaps } from '../../api/core/config-map.ts'
+import { nodes } from '../../api/core/node.ts'
 import { secrets } from '../../api/core/secret.ts'
 import type { FaultEffect, UntimedFault } from '../../faults/fault.ts'
 import { type Undo, UnsupportedFault } from '../../faults/target.ts'
@@ -45,6 +46,7 @@ export async function injectInto(
     case 'full-disk':
     case 'no-inodes':
     case 'read-only-disk':
+      if (fault.kind === 'read-only-disk' && fault.target.startsWith('n')) return breakNodeDisk(observer, fault.target)
       return machine.impairDisk(fault.kind)
     case 'absent-disk':
       return reboot().then(() => machine.hide(`${machine.dir}/${fault.directory}`))
@@ -63,6 +65,15 @@ export async function injectInto(
   }
 }
 
+async function breakNodeDisk(observer: Observer, name: string): Promise<Undo> {
+  const undo = await observer.machine.makeReadOnly(`${observer.machine.dir}/nodes/${name}`)
+  await observer.eventually('status is true', `${name} to stop attracting pods`, async () => {
+    const { spec } = await observer.all(nodes).get(name)
+    return !spec?.taints?.some(({ effect }) => effect === 'NoSchedule') && 'it has no taint'
+  })
+  return undo
+}
+
 async function move({ machine }: Observer, keepsOld: boolean): Promise<void> {
   const [from, to] = [machine.dir, machine.dir.replace(/\d*$/, (number) => `${Number(number) + 1}`)]
   await (await machine.copy(from))(to)
@@ -73,17 +84,19 @@ async function move({ machine }: Observer, keepsOld: boolean): Promise<void> {
 async function revertMember(observer: Observer, name: string): Promise<void> {
   const { machine } = observer
   const directory = `${machine.dir}/data/${name}`
-  await machine.skedia('kill', name)
+  await machine.skedia('kill', name, '--no-measure')
   const putBack = await machine.copy(directory)
   await machine.skedia('start', name)
   await observer.eventually('the advice works', `${name} to catch up`, async () => {
-    await observer
+    // The stand-ins of the apiservers write all the time.
+    if (observer.site.withStore) await observer.sleep(2000)
+    else await observer
       .all(configMaps)
       .create({ apiVersion: 'v1', kind: 'ConfigMap', metadata: { generateName: 'later-' } })
     const { status } = await machine.skedia('status')
-    return !status?.members.every(({ healthy }) => healthy) && 'it is not healthy'
+    return !status?.members.some((row) => row.name === name && row.healthy) && 'it is not healthy'
   })
-  await machine.skedia('kill', name)
+  await machine.skedia('kill', name, '--no-measure')
   await putBack(directory)
 }
 

@@ -19,6 +19,13 @@ export interface ContainerShell {
   readonly fetch?: (url: string) => Promise<string>
 }
 
+export interface ProcessEntry {
+  readonly name: string
+  readonly pid: number
+  readonly startTicks: number
+  readonly isPaused: boolean
+}
+
 export interface Site<M extends Machine = Machine> {
   /** Those that have not been destroyed. */
   readonly machines: readonly M[]
@@ -32,8 +39,8 @@ export interface Site<M extends Machine = Machine> {
 
 export interface Machine {
   readonly address: string
-  /** The observer's platform. Its `files` see the machine's paths below `root`. */
-  readonly platform: Pick<Platform, 'clock' | 'crypto' | 'files'>
+  /** The observer's platform. It reaches the machine's addresses, and sees its paths below `root`. */
+  readonly platform: Platform
   readonly root: string
   /** The cluster's directory. */
   dir: string
@@ -47,6 +54,8 @@ export interface Machine {
   /** By default with the administrator's present credentials. */
   api(identity?: TlsIdentity): ApiClient
   shell(containerId: string): ContainerShell
+  /** The cluster's processes, from the kernel's table. */
+  processes(): readonly ProcessEntry[]
   mountPoints(): readonly string[]
   /** The firewall rules of a node. Absent in the simulation. */
   readonly rulesOf?: (node: string) => Promise<string>
@@ -62,6 +71,8 @@ export interface Machine {
   stepClock(offsetMs: number): void
   /** Resolves with a function that makes the disk well again. */
   impairDisk(trouble: DiskTrouble): Promise<() => Promise<void>>
+  /** Like `impairDisk`, for a directory that is a file system of its own. */
+  makeReadOnly(directory: string): Promise<() => Promise<void>>
   /** Covers a directory with an empty one, and resolves with a function that uncovers it. */
   hide(directory: string): Promise<() => Promise<void>>
   /** Resolves with a function that puts the copy in place of what is then at `to`. */

@@ -13,6 +13,7 @@ export type Oracle =
   | 'no difference'
   | 'nothing left over'
   | 'nothing lost'
+  | 'commands are true'
   | 'one store'
   | 'status is true'
   | 'the advice works'

@@ -3,8 +3,11 @@ import { clusterPaths } from '../../cluster/definition/cluster-file.ts'
 import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
 import type { FaultKind, UntimedFault } from '../../faults/fault.ts'
 import type { Undo } from '../../faults/target.ts'
+import { sometimes } from '../../platform/coverage.ts'
+import type { Problem } from '../../component/problem.ts'
 import { defined } from '../../platform/assert.ts'
 import { type Outcome, type Site, tendOnce } from '../operator/advice.ts'
+import type { Claims } from './claims.ts'
 import type { Ledger } from './ledger.ts'
 import { type Machine, userDirectory } from './machine.ts'
 import { injectInto } from './machine-target.ts'
@@ -34,11 +37,13 @@ export class Operator implements Site {
   backup: { readonly bytes: Uint8Array; readonly revision: number } | undefined
   readonly #observer: Observer
   readonly #ledger: Ledger
+  readonly #claims: Claims
   readonly #lasting = new Set<{ readonly machine: Machine; readonly kind: FaultKind; readonly undo: Undo }>()
   #status: ClusterStatus | undefined
   #complaint = ''
 
-  constructor(observer: Observer, ledger: Ledger) {
+  constructor(observer: Observer, ledger: Ledger, claims: Claims) {
+    this.#claims = claims
     this.#observer = observer
     this.#ledger = ledger
   }
@@ -93,10 +98,10 @@ export class Operator implements Site {
         warnsOfOldStore: observer.controlPlane.length > 1,
       }
     }
-    const outcome = await machine.skedia(...args)
+    const outcome = await this.#claims.run(machine, args)
     // The machine that runs the test may itself be short of CPU.
     const problems = outcome.status?.problems.filter(({ code }) => code !== 'cpu-shortage')
-    const advice = problems?.map(({ fixes }) => fixes) ?? outcome.advice
+    const advice = problems?.map((problem) => this.#choose(problem)) ?? outcome.advice
     // Refusals that redirect a recovery to another machine are the user's own choice.
     const advisesRecovery = advice
       .flat()
@@ -110,6 +115,16 @@ export class Operator implements Site {
       this.#complaint = problems?.map(({ message }) => message).join('; ') ?? JSON.stringify(advice)
     this.#status = outcome.status ?? this.#status
     return { ...outcome, advice }
+  }
+
+  /** A fork comes with one sequence of commands for each history. @throws LifeViolation */
+  #choose({ code, message, fixes }: Problem): Problem['fixes'] {
+    if (code !== 'member-forked') return fixes
+    const { forkRevision } = this.#ledger
+    if (!Number.isFinite(forkRevision)) throw new LifeViolation('status is true', `a false alarm: ${message}`)
+    sometimes('life: status reports a fork')
+    const purposes = fixes.map(({ why }) => why?.split(',')[0])
+    return fixes.filter((_, at) => purposes[at] === purposes.at(-(forkRevision % 2)))
   }
 
   isPermanentlyLost(subject: string): boolean {

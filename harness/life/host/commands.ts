@@ -11,6 +11,7 @@ import { enroll } from '../../../cluster/machine-api/join.ts'
 import { defaultTokenTtlMs } from '../../../cluster/machines/join-token.ts'
 import { issueToken } from '../../../cluster/machines/token-list.ts'
 import { CliError } from '../../../component/cli-error.ts'
+import { forSameCluster } from '../../../cluster/messages/hints.ts'
 import { fullDiskError } from '../../../cluster/messages/full-disk.ts'
 import { describeRecovery, operationNames } from '../../../cluster/supervisor/operation-requests.ts'
 import { bringUp } from '../../../cluster/lifecycle/bring-up.ts'
@@ -50,7 +51,7 @@ export function runCommand(host: Host, args: readonly string[], hooks: CommandHo
       process.end(1)
       if (!(error instanceof CliError) || error.code === 'E_BUG') throw error
       hooks.onNote(`${error.code}: ${error.message}: ${error.found}`)
-      return { isOk: false, advice: [error.fixes] }
+      return { isOk: false, advice: [forSameCluster(error.fixes, [...args, '--dir', host.directory])] }
     },
   )
   return Promise.race([outcome, process.exited.then(({ signal }) => (signal ? killed : outcome))])
@@ -78,7 +79,7 @@ async function command(
   }
   const control = requireControl(platform, found)
   const action = actions.find((one) => one === name)
-  if (action) return control.act(action, second).then(() => ok)
+  if (action) return control.act(args.includes('--power-off') ? 'power-off' : action, second).then((acted) => ({ ...ok, acted }))
   if (name === 'status') {
     const status = await withAdmissionProblem(platform, found, await control.status())
     const { quorum, problems } = status
@@ -134,6 +135,7 @@ async function supervise(
     ...{ platform, shell, dir, signal, onStop, onNote: hooks.onNote, onStep: () => {} },
     requested: {
       name: 'skedia',
+      machines: Number(flag('--machines')) || undefined,
       members: Number(members) || undefined,
       ...(address && { advertiseAddress: address }),
     },

@@ -75,8 +75,6 @@ interface Entry {
 /** Unwinds the stack of a process that the simulation killed in the middle of an event. */
 class Killed extends Error {}
 
-export const stateHome = '/state/skedia'
-export const clusterDirectory = `${stateHome}/skedia`
 const spawnMs = 30
 const roomyBytes = 2 ** 34
 
@@ -101,7 +99,7 @@ export function installSystem(files: Files): void {
 export class Host {
   readonly machine: SimMachine
   readonly shell: Shell
-  directory = clusterDirectory
+  directory = '/state/cluster'
   readonly #options: HostOptions
   readonly #table = new Map<number, Entry>()
   #address: string
@@ -117,7 +115,7 @@ export class Host {
     installSystem(this.machine.files.view({ name: 'installer', isAlive: true, isPaused: false }))
     const output = { isTty: false, columns: () => 100, write: () => {} }
     this.shell = {
-      ...{ args: [], env: { XDG_STATE_HOME: '/state' }, cwd: '/', uid: 0, platform: 'linux x64' },
+      ...{ args: [], env: { XDG_STATE_HOME: '/state', npm_command: 'exec' }, cwd: '/', uid: 0, platform: 'linux x64' },
       ...{
         nodePath: 'node',
         nodeVersion: '20',
@@ -141,6 +139,10 @@ export class Host {
     this.#options.lan.hosts.delete(this.#address)
     this.#options.lan.hosts.set(address, this.machine.name)
     this.#address = address
+  }
+
+  isPaused(pid: number): boolean {
+    return this.#table.get(pid)?.sim.isPaused ?? false
   }
 
   processes(): readonly HostProcess[] {

@@ -1,6 +1,6 @@
 /** A machine with real processes, containers and system calls. */
 import { type ApiClient, createApiClient } from '../../../client/index.ts'
-import { type ClusterFile, readClusterFile } from '../../../cluster/definition/cluster-file.ts'
+import { type ClusterFile, portOf, type ProcessSpec, readClusterFile } from '../../../cluster/definition/cluster-file.ts'
 import { defaultBasePort } from '../../../cluster/host/ports.ts'
 import { clusterIdentity } from '../../../cluster/pki/identities.ts'
 import { readState } from '../../../kubelet/state-files.ts'
@@ -16,6 +16,7 @@ import {
   type DiskTrouble,
   diskDirectory,
   type Machine,
+  type ProcessEntry,
   userDirectory,
 } from '../machine.ts'
 import { Namespaces } from './namespaces.ts'
@@ -27,14 +28,16 @@ const fillScripts = {
 } as const
 
 export class RealLifeMachine implements Machine {
-  readonly platform: Platform = createNodePlatform({ component: 'life', logLevel: 'silent' })
+  readonly #host = createNodePlatform({ component: 'life', logLevel: 'silent' })
+  readonly #namespaces = new Namespaces(this.#host)
+  readonly #tunnel = { socketPath: this.#namespaces.tunnelSocket, cidrs: ['0.0.0.0/0'] }
+  readonly platform: Platform = { ...this.#host, network: withTunnel(this.#host.network, this.#tunnel) }
   readonly address = '127.0.0.1'
   readonly quotaBytes: number = 32 * 2 ** 20
   readonly busybox: Uint8Array = this.platform.files.readBytes('/bin/busybox')
   /** For the first `skedia up`. They lower the quota, and leave all else at its default. */
   readonly flags: readonly string[] = ['--config', `${userDirectory}/cluster.yaml`]
   dir = `${diskDirectory}/cluster`
-  readonly #namespaces = new Namespaces(this.platform)
   #client: { readonly api: ApiClient; readonly credentials: string } | undefined
   #copies = 0
 
@@ -80,9 +83,8 @@ export class RealLifeMachine implements Machine {
     // The observer's clock does not step, so it cannot judge the dates of a certificate.
     const tls = { ...identity, isUnverified: true }
     if (this.#client?.credentials === tls.certificate) return this.#client.api
-    const tunnel = { socketPath: this.#namespaces.tunnelSocket, cidrs: ['127.0.0.1/32'] }
     // The tunnel does not carry the HTTP/2 that the client would choose.
-    const http = withTunnel(platform.network, tunnel).httpClient({ tls, connectTimeoutMs: 10_000 })
+    const http = platform.network.httpClient({ tls, connectTimeoutMs: 10_000 })
     const api = createApiClient(platform, {
       servers: [`https://127.0.0.1:${defaultBasePort}`],
       http,
@@ -118,15 +120,32 @@ export class RealLifeMachine implements Machine {
     this.platform.files.write(this.root + path, content, { isDurable: true })
   }
 
+  processes(): readonly ProcessEntry[] {
+    const { files } = this.platform
+    const specs = this.#cluster?.processes ?? []
+    const supervisor = readState<ProcessEntry>(files, `${this.root}${this.dir}/run/supervisor.json`)
+    const read = (pid: number, file: string): string => {
+      try {
+        return files.readText(`${this.root}/proc/${pid}/${file}`)
+      } catch {
+        return '' // It has exited.
+      }
+    }
+    const pids = files.list(`${this.root}/proc`).map(Number).filter(Boolean)
+    return pids.flatMap((pid) => {
+      const [state, parent, ...fields] = read(pid, 'stat').replace(/^.*\) /, '').split(' ')
+      const [startTicks, commandLine] = [Number(fields[17]), read(pid, 'cmdline')]
+      // A child has its parent's command line between fork and exec.
+      if (commandLine === '' || commandLine === read(Number(parent), 'cmdline') && pid !== supervisor?.pid) return []
+      const isSupervisor = supervisor?.pid === pid && supervisor.startTicks === startTicks
+      const name = isSupervisor ? 'supervisor' : specs.find((spec) => isCommandLineOf(spec, commandLine))?.name
+      return name ? { name, pid, startTicks, isPaused: state === 'T' } : []
+    })
+  }
+
   async signal(name: string, signal: string): Promise<void> {
-    const path = `${this.root}${this.dir}/run/${name === 'supervisor' ? name : 'processes'}.json`
-    type Recorded = { readonly name?: string; readonly pid: number; readonly startTicks: number }
-    const all = [readState<Recorded | Recorded[]>(this.platform.files, path) ?? []].flat()
-    // After a reboot, a recorded pid belongs to another process.
-    for (const { pid, startTicks } of all.filter((one) => (one.name ?? name) === name))
-      await this.#sh(
-        `if grep -qsw ${startTicks} /proc/${pid}/stat; then kill -s ${signal.slice(3)} ${pid}; fi`,
-      )
+    for (const { pid } of this.processes().filter((one) => one.name === name))
+      await this.#sh(`kill -s ${signal.slice(3)} ${pid} || [ ! -d /proc/${pid} ]`)
   }
 
   async reboot(options: { readonly losesUnsynced: boolean }): Promise<void> {
@@ -148,6 +167,11 @@ export class RealLifeMachine implements Machine {
     }
     await this.#sh(`mkdir ${filler}; ${fillScripts[trouble]}`)
     return () => this.remove(filler)
+  }
+
+  async makeReadOnly(directory: string): Promise<() => Promise<void>> {
+    await this.#sh(`mount --rbind ${directory} ${directory}; mount -o remount,bind,ro ${directory}`)
+    return () => this.reboot({ losesUnsynced: false })
   }
 
   async hide(directory: string): Promise<() => Promise<void>> {
@@ -191,4 +215,10 @@ export class RealLifeMachine implements Machine {
   async #run(...command: readonly string[]): Promise<string> {
     return (await this.#namespaces.run(command)).stdout
   }
+}
+
+/** The processes of two nodes have the same ports, but their own kubeconfigs. */
+function isCommandLineOf(spec: ProcessSpec, commandLine: string): boolean {
+  const own = spec.node ? `/${spec.name}.kubeconfig` : `--healthz-bind-address=[\\d.]+:${portOf(spec, 'health')}\\b`
+  return new RegExp(own).test(commandLine)
 }

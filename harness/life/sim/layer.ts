@@ -2,7 +2,7 @@
 import { trusted } from '../../../api/meta/json.ts'
 import { type Fault, operationNames } from '../../../faults/fault.ts'
 import { messageOf } from '../../../platform/assert.ts'
-import { seededRandom } from '../../../platform/random.ts'
+import { pick, seededRandom } from '../../../platform/random.ts'
 import type { BaseScenario, Layer } from '../../sim/layer.ts'
 import { between, checkScenario, hourMs, listOf, oneOf, optional, record } from '../../sim/scenario-rules.ts'
 import { Simulation } from '../../sim/simulation.ts'
@@ -12,6 +12,7 @@ import { Operations } from './operations.ts'
 import { SimSite } from './site.ts'
 
 const roundsPerSeed = 3
+const layouts = ['--members 3', '--members 3', '--machines 3', '--machines 3', '--members 5']
 const atOnce = { target: 'machine', atMs: 0, durationMs: 0 }
 
 /** Up to release 0.6.0, a scenario listed its operations apart from its schedule. */
@@ -54,11 +55,12 @@ export function lifeLayer(scope: Mix): Layer {
   }
 }
 
-async function live(site: SimSite, { schedule }: BaseScenario): Promise<void> {
+async function live(site: SimSite, { scope, schedule }: BaseScenario): Promise<void> {
   const hasPods = !site.withStore
   if (!hasPods) site.simulation.drawLimits()
   const operations = new Operations(site)
-  await (hasPods ? site.life.begin(site.addMachine()) : operations.createCluster())
+  const flags = hasPods ? [] : ['--runtime', 'fake', ...pick(site.simulation.world.random.fork('layout'), layouts).split(' ')]
+  await (scope === 'operations' ? operations.createCluster() : site.life.begin(site.addMachine(), ...flags))
   for (const round of roundsOf(schedule)) await site.life.suffer(round, (event) => operations.perform(event))
   if (hasPods) return
   await Promise.all(site.machines.map((machine) => machine.reboot({ losesUnsynced: true })))

@@ -1,6 +1,7 @@
 /** A simulated machine, on which the real supervisor runs the real components. */
 import { type ApiClient, createApiClient } from '../../../client/index.ts'
 import { defaultBasePort } from '../../../cluster/host/ports.ts'
+import { programOf, withProgram } from '../../../cluster/messages/hints.ts'
 import { clusterIdentity } from '../../../cluster/pki/identities.ts'
 import { ChangeObserver } from '../../../cluster/simulated/changes.ts'
 import { linksOf } from '../../../faults/links.ts'
@@ -17,9 +18,11 @@ import {
   type ContainerShell,
   type DiskTrouble,
   type Machine,
+  type ProcessEntry,
   registryDirectory,
   userDirectory,
 } from '../machine.ts'
+import { LifeViolation } from '../observer.ts'
 import { realComponents } from './components.ts'
 import { SimKernel } from './kernel.ts'
 
@@ -100,7 +103,7 @@ export class SimLifeMachine implements Machine {
     })
     // A bug fails the run even if the caller tries again.
     outcome.catch((error: Error) => simulation.violate('crash', error.stack ?? messageOf(error)))
-    return outcome.finally(() => deadline.cancel())
+    return outcome.finally(() => deadline.cancel()).then((result) => this.#requirePasteable(result))
   }
 
   api(tls: TlsIdentity = clusterIdentity(this.platform.files, this.dir, 'admin')): ApiClient {
@@ -117,6 +120,10 @@ export class SimLifeMachine implements Machine {
 
   shell(containerId: string): ContainerShell {
     return this.#kernel.containers.shell(this.platform.files, containerId)
+  }
+
+  processes(): readonly ProcessEntry[] {
+    return this.host.processes().map((one) => ({ ...one, isPaused: this.host.isPaused(one.pid) }))
   }
 
   mountPoints(): readonly string[] {
@@ -157,6 +164,11 @@ export class SimLifeMachine implements Machine {
     return async () => void Object.assign(this.host.machine.disk.faults, well)
   }
 
+  async makeReadOnly(directory: string): Promise<() => Promise<void>> {
+    this.#kernel.mounts.readOnly = directory
+    return async () => (this.#kernel.mounts.readOnly = undefined)
+  }
+
   async hide(directory: string): Promise<() => Promise<void>> {
     const putBack = await this.copy(directory)
     await this.remove(directory)
@@ -173,6 +185,17 @@ export class SimLifeMachine implements Machine {
     this.platform.files.removeTree(directory)
   }
 
+  /** The user has typed `npx skedia`, and the cluster is not the default one. @throws LifeViolation */
+  #requirePasteable(outcome: Outcome): Outcome {
+    const program = programOf(this.host.shell, this.platform.files)
+    for (const { command } of outcome.advice.flat()) {
+      const printed = withProgram(`  fix    ${command}`, program)
+      if (/skedia (?!ls|doctor|join|.*--help)/.test(printed) && !/npx skedia .*--(dir|name) /.test(printed))
+        throw new LifeViolation('the advice works', `this cannot be pasted: ${printed}`)
+    }
+    return outcome
+  }
+
   /** The faults of the cluster's disk do not apply to `write`. */
   #onSystemDisk<T>(write: () => T): T {
     const { faults } = this.host.machine.disk
@@ -187,7 +210,7 @@ export class SimLifeMachine implements Machine {
   #apiserver(): Address {
     const { observer } = this.#life
     for (const machine of [this, ...observer.site.machines]) {
-      const running = machine.host.processes().find(({ name }) => /^a\d/.test(name))
+      const running = machine.processes().find(({ name, isPaused }) => /^a\d/.test(name) && !isPaused)
       if (running === undefined) continue
       const host = observer.definitionOf(machine)?.machine?.address
       return { host: host ?? '127.0.0.1', port: defaultBasePort + (host ? 1 : Number(running.name.slice(1))) }

@@ -15,6 +15,8 @@ const memoryRoots = /^\/(proc|sys|run)(\/|$)/
 
 export class Mounts {
   readonly table = new Map<string, Mount>()
+  /** A directory whose own file system refuses changes until the next boot. */
+  readOnly: string | undefined
   /** A second disk, which every boot wipes. */
   readonly #memory: SimMachine
 
@@ -24,6 +26,7 @@ export class Mounts {
 
   clear(): void {
     this.table.clear()
+    this.readOnly = undefined
     this.#memory.disk.wipe()
   }
 
@@ -46,23 +49,28 @@ export class Mounts {
         throw new FilesError({ code: 'EBUSY', path, attempted: 'remove' })
       return at(path)
     }
+    const writableAt = (path: string): Files => {
+      if (this.readOnly && path.startsWith(this.readOnly) && at(path) === disk)
+        throw new FilesError({ code: 'EROFS', path, attempted: 'change' })
+      return at(path)
+    }
     return {
       readText: (path) => (path === mountInfoPath ? this.#mountInfo() : at(path).readText(path)),
       readBytes: (path, range) => at(path).readBytes(path, range),
       openForReading: (path) => at(path).openForReading(path),
-      write: (path, content, options) => at(path).write(path, content, options),
+      write: (path, content, options) => writableAt(path).write(path, content, options),
       makeDirectory: (path, options) => at(path).makeDirectory(path, options),
       list: (path) => at(path).list(path),
       stat: (path) => at(path).stat(path),
       exists: (path) => path === mountInfoPath || at(path).exists(path),
-      symlink: (target, path) => at(path).symlink(target, path),
+      symlink: (target, path) => writableAt(path).symlink(target, path),
       readLink: (path) => at(path).readLink(path),
       link: (existing, path) => at(path).link(existing, path),
       rename: (from, to) => at(from).rename(from, to),
       remove: (path) => unmountedAt(path).remove(path),
       removeTree: (...parts) => unmountedAt(parts.join('/')).removeTree(...parts),
       chmod: (path, mode) => at(path).chmod(path, mode),
-      chown: (path, uid, gid) => at(path).chown(path, uid, gid),
+      chown: (path, uid, gid) => writableAt(path).chown(path, uid, gid),
       makeFifo: (path) => at(path).makeFifo(path),
       watch: (path, onChange) => at(path).watch(path, onChange),
     }

@@ -2,7 +2,8 @@
 import { withStoreMember } from '../../../cluster/store/admin-clients.ts'
 import { openStoreOf } from '../../../cluster/store/open-store.ts'
 import { membersOf } from '../../../cluster/store/store-members.ts'
-import type { StoreClient } from '../../../store/client/index.ts'
+import { clusterIdentity } from '../../../cluster/pki/identities.ts'
+import { createStoreClient, type StoreClient } from '../../../store/client/index.ts'
 import { Lan } from '../host/lan.ts'
 import type { Simulation } from '../../sim/simulation.ts'
 import { Life } from '../life.ts'
@@ -47,7 +48,7 @@ export class SimSite implements Site<SimLifeMachine> {
     return machine
   }
 
-  /** All machines belong to one store, which has the members that they list. */
+  /** All machines belong to one store, which has the members that they list, and they have one history. */
   async check(): Promise<void> {
     const { observer } = this.life
     const { machine, cluster } = observer
@@ -65,6 +66,17 @@ export class SimSite implements Site<SimLifeMachine> {
         .toSorted(),
     )
     if (problem) throw new LifeViolation('one store', `the members are not those of cluster.json: ${problem}`)
+    const tls = clusterIdentity(machine.platform.files, machine.dir, 'admin-store', 'store-ca')
+    const all = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0), keysOnly: true }
+    await observer.eventually('one store', 'the same keys from each member', async () => {
+      const { revision } = await this.#withStore((store) => store.range({ key: all.key }))
+      const lists = membersOf(cluster).map(async ({ client }) => {
+        const store = createStoreClient(machine.platform, { endpoints: [client], tls })
+        const { kvs } = await store.range({ ...all, revision }).finally(() => store.close())
+        return kvs.map(({ key, modRevision }) => `${Buffer.from(key).toString()} ${modRevision}`).join()
+      })
+      return new Set(await Promise.all(lists)).size > 1 && `they differ at revision ${revision}`
+    }, 10_000)
   }
 
   async #withStore<T>(use: (store: StoreClient) => Promise<T>): Promise<T> {

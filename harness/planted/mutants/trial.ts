@@ -26,7 +26,7 @@ export interface Trial {
 }
 
 /** A seed of these costs as much as dozens of others, so they are the last resort, in this order. */
-const slowLayers = ['components', 'operations', 'life', 'plane', 'progress']
+const slowLayers = ['components', 'operations', 'commands', 'life', 'plane', 'progress']
 
 /** Runs the unmodified code, and records which guards it reaches. @throws if it has a violation */
 export async function surveyLayer(build: Build, { name, testSeeds }: LayerEntry): Promise<LayerSurvey> {

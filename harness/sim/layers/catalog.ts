@@ -87,6 +87,13 @@ export const layers: readonly LayerEntry[] = [
     load: () => loadLife('operations'),
   },
   {
+    name: 'commands',
+    summary: 'what status and the fault commands say, with overlapping faults and commands in any order',
+    share: 1,
+    testSeeds: 5,
+    load: () => loadLife('commands'),
+  },
+  {
     name: 'life',
     summary:
       'a whole cluster with its node, through restarts, power cuts, failing disks and steps of the clock',
