@@ -34,7 +34,7 @@ void t.test('unknown commands and flags are usage errors with a fix', async (t) 
     t.equal(await main(shell), 64, args.join(' '))
     t.match(
       shell.err.join(''),
-      /✗ .*\n {2}fix {4}skedia .*\n[^]* {2}code {3}E_USAGE {4}docs\/errors.md#e_usage\n/,
+      /✗ .*\n {2}fix {4}.*skedia(\.js)? .*\n[^]* {2}code {3}E_USAGE {4}docs\/errors.md#e_usage\n/,
       args.join(' '),
     )
   }
@@ -118,7 +118,7 @@ void t.test('completion offers commands, subcommands, flags, choices and targets
 void t.test('a fix selects the same cluster as the failed command', async (t) => {
   const shell = fakeShell({ args: ['status', '--dir=/no where'] })
   await main(shell)
-  t.match(shell.err.join(''), "skedia up --dir '/no where'")
+  t.match(shell.err.join(''), /skedia(\.js)? up --dir '\/no where'/)
 })
 
 void t.test('all unknown flags are reported at once', async (t) => {

@@ -4,8 +4,8 @@
  */
 import { type Command, CommanderError } from 'commander'
 import { CliError, errorObject, exitCodes, formatError } from '../component/cli-error.ts'
-import { forSameCluster } from '../cluster/messages/hints.ts'
-import type { Shell } from '../cluster/host/shell.ts'
+import { forSameCluster, programOf, withProgram } from '../cluster/messages/hints.ts'
+import type { Output, Shell } from '../cluster/host/shell.ts'
 import { fullDiskError } from '../cluster/messages/full-disk.ts'
 import { version } from '../cluster/version.ts'
 import { messageOf } from '../platform/assert.ts'
@@ -17,7 +17,7 @@ import type { Run, SubcommandEntry } from './subcommand.ts'
 
 /** Runs a command line and returns its exit code. Never throws. */
 export async function main(rawShell: Shell): Promise<number> {
-  const shell = { ...rawShell, stdout: escapeOutput(rawShell.stdout), stderr: escapeOutput(rawShell.stderr) }
+  const shell = withOutputs(rawShell)
   const [name, ...rest] = shell.args
   try {
     if (name === undefined || name === 'help' || name === '--help' || name === '-h') {
@@ -32,6 +32,21 @@ export async function main(rawShell: Shell): Promise<number> {
   } catch (error) {
     return report(shell, error)
   }
+}
+
+/** Suggested commands begin as the user's own did. Data, help and JSON are left as they are. */
+function withOutputs(shell: Shell): Shell {
+  const [name = 'help', ...flags] = shell.args
+  const isData =
+    /^(-|help|logs|completion|kubeconfig)/.test(name) ||
+    flags.some((flag) => /^(-h|--help|(--|-o|--output=)?json)$/.test(flag))
+  const program = programOf(shell, createNodeFiles())
+  const advising = (output: Output): Output => ({
+    ...output,
+    write: (text) => output.write(withProgram(text, program)),
+  })
+  const [stdout, stderr] = [escapeOutput(shell.stdout), escapeOutput(shell.stderr)]
+  return { ...shell, stdout: isData ? stdout : advising(stdout), stderr: advising(stderr) }
 }
 
 function commandNamed(name: string): SubcommandEntry {

@@ -37,7 +37,7 @@ import { runImageGc } from './images/image-gc.ts'
 import { NodeAgent } from './node/node-agent.ts'
 import { allocatableOf, capacityOf } from './node/node-object.ts'
 import type { MachineFacts, NodeHost } from './node-host.ts'
-import { type NodeProblem, nodeProblems, obstacleOf } from './node/node-problems.ts'
+import { type NodeProblem, diskFailureOf, nodeProblems, obstacleOf } from './node/node-problems.ts'
 import { PodManager } from './pod-manager.ts'
 import type { Pod } from './pod.ts'
 import { KubeletMetrics } from './stats/kubelet-metrics.ts'
@@ -72,6 +72,8 @@ export interface Kubelet extends Component {
   hasStaleVolumes(): boolean
   /** What keeps this node from running a new pod, or from cleaning up after one. */
   problems(): readonly NodeProblem[]
+  /** Set while the node's disk refuses writes, which makes the Node not Ready. */
+  diskFailure(): string | undefined
 }
 
 /** @throws NetworkError if the port is in use; Error if the runtime is unreachable */
@@ -145,6 +147,7 @@ class RunningKubelet implements Kubelet {
       tasks: this.#tasks,
       port: () => this.port ?? 0,
       pressures: () => this.#eviction.pressures(),
+      diskFailure: () => this.diskFailure(),
       devices: () => this.#context.devices?.counts(),
       volumesInUse: () => this.#context.storage.volumesInUse(),
       watched: () => own.list().find((node) => node.metadata.name === config.nodeName),
@@ -196,6 +199,10 @@ class RunningKubelet implements Kubelet {
     return (
       !this.#mayStart || manager.pods.some(({ metadata }) => manager.worker(metadata.uid)?.hasStaleVolumes)
     )
+  }
+
+  diskFailure(): string | undefined {
+    return diskFailureOf(this.#context)
   }
 
   problems(): readonly NodeProblem[] {

@@ -81,7 +81,7 @@ async function startOne(
   )
   const standby = await standbyDns(platform, flags)
   return {
-    stall: () => client.pool.outage,
+    stall: () => client.pool.outage ?? running.diskFailure(),
     killPod: host.killPod,
     problems: () => running.problems(),
     detail: () => ({ hasStaleVolumes: running.hasStaleVolumes() }),

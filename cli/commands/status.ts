@@ -2,7 +2,6 @@
 import { Option } from 'commander'
 import { CliError, exitCodes } from '../../component/cli-error.ts'
 import { clusterPaths } from '../../cluster/definition/cluster-file.ts'
-import { nameFlag } from '../../cluster/messages/hints.ts'
 import { limitationsOf } from '../../cluster/lifecycle/limitations.ts'
 import { withAdmissionProblem } from '../../cluster/supervisor/admission-check.ts'
 import { connectControl, notRunning } from '../../cluster/supervisor/control-client.ts'
@@ -49,7 +48,7 @@ export const status: Subcommand = {
           shell.stdout.write(
             isJson
               ? `${JSON.stringify({ v: 1, ...current, limitations }, undefined, 2)}\n`
-              : renderStatus(current, nameFlag(found)) + limitations.map((text) => ` ! ${text}\n`).join(''),
+              : renderStatus(current) + limitations.map((text) => ` ! ${text}\n`).join(''),
           )
           return current.quorum ? exitCodes.ok : exitCodes.noQuorum
         }),

@@ -271,7 +271,7 @@ async function runInForeground(
   const stopRequested = new Promise<void>((resolve) =>
     stopping.signal.addEventListener('abort', () => resolve(), { once: true }),
   )
-  const started: { cluster?: RunningCluster } = {}
+  const started: { cluster?: RunningCluster; isStoppedFromOutside?: boolean } = {}
   const requestStop = () => {
     if (stopping.signal.aborted) {
       shell.stderr.write('killing everything now\n')
@@ -293,7 +293,10 @@ async function runInForeground(
     timeoutMs: flags.timeout * 1000,
     stepTimeoutMs: flags.stepTimeout && flags.stepTimeout * 1000,
     onStep: (step) => write(renderStep(form, step)),
-    onStop: () => stopping.abort(interrupted()),
+    onStop: () => {
+      started.isStoppedFromOutside = true
+      stopping.abort(interrupted())
+    },
     signal: stopping.signal,
   })
   started.cluster = running
@@ -305,11 +308,13 @@ async function runInForeground(
   if (form !== 'json') write('\nstopping processes, then pods (press Ctrl-C again to kill them)\n')
   const startMs = platform.clock.monotonicMs()
   await running.stop()
+  // That command may be `down --purge`, and says itself what becomes of the data.
+  const fate = started.isStoppedFromOutside ? 'as another command asked' : `all data kept in ${dir}`
   const stopMs = Math.round(platform.clock.monotonicMs() - startMs)
   write(
     form === 'json'
       ? `${JSON.stringify({ v: 1, type: 'stopped', ms: stopMs })}\n`
-      : ` stopped in ${stopMs} ms · ${flags.ephemeral ? 'removing' : 'all data kept in'} ${dir}\n`,
+      : ` stopped in ${stopMs} ms · ${flags.ephemeral ? `removing ${dir}` : fate}\n`,
   )
   return code
 }

@@ -1,19 +1,16 @@
 /** The text output of `skedia status`. */
-import type { Impairment } from '../../faults/impairments/impairment.ts'
 import type { Problem } from '../../component/problem.ts'
 import type { ClusterStatus, MemberRow, ProcessRow } from '../../cluster/supervisor/cluster-status.ts'
 import type { MachineRow } from '../../cluster/supervisor/machine-status.ts'
 import { formatAge, renderTable } from './table.ts'
 
-/** Ends with a line break. `nameFlag` is appended to suggested commands. */
-export function renderStatus(status: ClusterStatus, nameFlag: string): string {
+/** Ends with a line break. */
+export function renderStatus(status: ClusterStatus): string {
   return [
     headline(status),
     machinesTable(status.machines ?? []),
     membersTable(status.members),
     processesTable(status),
-    status.impairments.map((one) => ` ! ${impairmentText(one)}\n`).join(''),
-    footer(status, nameFlag),
   ]
     .filter((part) => part !== '')
     .join('\n')
@@ -35,13 +32,13 @@ function headline(status: ClusterStatus): string {
   return `${renderProblems(status.problems)} ${mark} ${status.name}: ${leadership} · ${up} of ${total} members up · can lose ${more}${pods}\n`
 }
 
+/** A fix of several problems appears under the first. */
 export function renderProblems(problems: readonly Problem[]): string {
-  return problems
-    .flatMap(({ severity, message, fixes }) => [
-      ` ${severity === 'error' ? '✗' : '!'} ${message}\n`,
-      ...fixes.map(({ command, why }) => `   fix     ${command}${why ? `   ${why}` : ''}\n`),
-    ])
-    .join('')
+  const lines = problems.flatMap(({ severity, message, fixes }) => [
+    ` ${severity === 'error' ? '✗' : '!'} ${message}\n`,
+    ...fixes.map(({ command, why }) => `   fix     ${command}${why ? `   ${why}` : ''}\n`),
+  ])
+  return [...new Set(lines)].join('')
 }
 
 export function machinesTable(machines: readonly MachineRow[]): string {
@@ -96,34 +93,6 @@ function processesTable({ processes, machines = [] }: ClusterStatus): string {
       .map((row, at) => [at === 0 ? (machine?.node ?? 'host') : '', ...cellsOf(row)]),
   )
   return renderTable([['machine', ...heading], ...grouped], '   ')
-}
-
-function impairmentText(impairment: Impairment): string {
-  const whose =
-    'links' in impairment ? impairment.links.map((link) => link.join('→')).join(' ') : impairment.member
-  switch (impairment.kind) {
-    case 'cut':
-      return `links are cut: ${whose}`
-    case 'delay':
-      return `links are ${impairment.delayMs} ms slower: ${whose}`
-    case 'slow-disk':
-      return `the disk of ${whose} is ${impairment.delayMs} ms slower`
-    case 'hung-disk':
-      return `the disk of ${whose} hangs`
-    case 'clock-jump':
-      return `the clock of ${whose} is off by ${impairment.offsetMs} ms`
-    case 'clock-drift':
-      return `the clock of ${whose} runs at ${impairment.ratePercent} %`
-  }
-}
-
-function footer(status: ClusterStatus, nameFlag: string): string {
-  const targetOf = (one: Impairment) =>
-    'links' in one ? one.links.flat().find((name) => name !== 'supervisor') : one.member
-  const commands = status.impairments.map((one) => `skedia heal ${targetOf(one)}${nameFlag}`)
-  return [...new Set(commands)]
-    .map((line, index) => `   ${index === 0 ? 'fix    ' : '       '} ${line}\n`)
-    .join('')
 }
 
 function cell(value: number | null): string {

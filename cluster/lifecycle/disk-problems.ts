@@ -16,7 +16,10 @@ export function diskProblems(
   const byDevice = new Map<number | undefined, readonly Problem[]>()
   for (const directory of directories) {
     const space = spaceAt(directory)
-    if (!byDevice.has(space?.device)) byDevice.set(space?.device, problemsOf(space, quoted(directory)))
+    // One mount of a device can be read-only while another is not.
+    const known = byDevice.get(space?.device)
+    if (known === undefined || (known[0]?.code !== 'disk-failed' && space?.isReadOnly))
+      byDevice.set(space?.device, problemsOf(space, quoted(directory)))
   }
   return [...byDevice.values()].flat()
 }

@@ -26,9 +26,23 @@ const addonCheckMs = 30_000
 /** Starts with the processes, which may need an unfinished operation to become ready. */
 export function resumeInBackground(managed: ManagedCluster): void {
   const { supervisor, journal, platform, paths } = managed
+  const ownDirectories = () =>
+    managed.cluster.processes
+      .flatMap(({ name, kind }) =>
+        kind === 'store' || kind === 'kubelet'
+          ? `${kind === 'store' ? paths.data : paths.nodes}/${name}`
+          : [],
+      )
+      .filter((path) => platform.files.exists(path))
   let faults: readonly CertificateFault[] = []
   supervisor.addProblemSource(() => [
-    ...diskProblems(platform.spaceAt, [paths.data, paths.nodes, paths.images, paths.run]),
+    ...diskProblems(platform.spaceAt, [
+      paths.data,
+      paths.nodes,
+      paths.images,
+      paths.run,
+      ...ownDirectories(),
+    ]),
     ...certificateProblems(faults),
     ...interruptionOf(managed),
     ...rotationProblems(managed),

@@ -123,6 +123,8 @@ export class MachineAgent implements RemoteMachines {
       wallMs: clock.wallMs(),
       monotonicMs: clock.monotonicMs(),
       problems: supervisor.localProblems(),
+      impairments: supervisor.impairments.list(),
+      unheard: this.reports.unheard(cluster),
     }
   }
 

@@ -1,5 +1,6 @@
 /** The latest heartbeat of each other machine, and its part of the cluster's status. */
 import type { Clock } from '../../platform/clock.ts'
+import type { ActiveImpairment, Impairment } from '../../faults/impairments/impairment.ts'
 import type { Fix } from '../../component/cli-error.ts'
 import {
   type ClusterFile,
@@ -11,7 +12,7 @@ import type { EtcdEndpointView } from '../store/etcd-engine.ts'
 import type { Problem } from '../../component/problem.ts'
 import type { Observation } from '../supervisor/observation.ts'
 import type { RemoteState } from '../supervisor/remote-machines.ts'
-import { clockSkewProblems } from '../supervisor/status-problems.ts'
+import { clockSkewProblems, impairmentProblem } from '../supervisor/status-problems.ts'
 import type { ProcessView } from '../host/supervised-process.ts'
 import { version } from '../version.ts'
 import { progressOf, type RotationProgress } from '../definition/rotation-goal.ts'
@@ -25,6 +26,10 @@ export interface MachineReport {
   readonly isRebuilding?: boolean | undefined
   /** Since release 0.6.0. */
   readonly rotation?: RotationProgress | undefined
+  /** Since release 0.7.0. */
+  readonly impairments?: readonly ActiveImpairment[]
+  /** The numbers of the control-plane machines that it cannot reach. Since release 0.7.0. */
+  readonly unheard?: readonly number[]
   readonly registryVersion: number
   readonly wallMs: number
   readonly monotonicMs: number
@@ -78,6 +83,11 @@ export class Reports {
     return [...this.#received.keys()].filter((number) => this.of({ number }))
   }
 
+  unheard(cluster: ClusterFile): readonly number[] {
+    if (this.#clock.monotonicMs() - this.#sinceMs < staleAfterMinMs) return []
+    return controlPlaneOf(cluster).flatMap(({ number }) => (number === cluster.machine?.number || this.of({ number }) ? [] : number))
+  }
+
   summarize(cluster: ClusterFile): RemoteState {
     const all = cluster.registry?.machines ?? []
     const isSelf = ({ number }: MachineRecord) => number === cluster.machine?.number
@@ -94,7 +104,10 @@ export class Reports {
         !this.of(peer) && this.#received.get(peer.number)?.report.isRebuilding ? peer.address : [],
       ),
       observations: peers.flatMap((peer) => this.#observationsOf(peer, !cluster.etcd && !etcd)),
-      problems: peers.flatMap((peer) => problemsOf(cluster, peer, this.of(peer))),
+      problems: peers.flatMap((peer) => [
+        ...problemsOf(cluster, peer, this.of(peer)),
+        ...peers.filter(({ number }) => this.#cutFrom(peer).includes(number)).map((other) => linkProblem(peer, other)),
+      ]),
       machines: all.map((one) => ({
         address: one.address,
         role: one.role,
@@ -103,6 +116,15 @@ export class Reports {
         version: isSelf(one) ? version : (this.of(one)?.version ?? null),
       })),
     }
+  }
+
+  /**
+   * The machines with a higher number that this one reaches and `peer` does not. Raft would notice only at
+   * the next election, because followers send each other nothing.
+   */
+  #cutFrom(peer: MachineRecord): readonly number[] {
+    const unheard = this.of(peer)?.unheard ?? []
+    return unheard.filter((number) => number > peer.number && this.of({ number })?.unheard?.includes(peer.number))
   }
 
   #observationsOf(peer: MachineRecord, hasMembers: boolean): readonly Observation[] {
@@ -119,8 +141,10 @@ export class Reports {
           ]
         : []
     const shiftMs = (this.#received.get(peer.number)?.atMs ?? 0) - report.monotonicMs
+    const cuts = this.#cutFrom(peer).map((number): Impairment => ({ kind: 'cut', links: [[`m${peer.number}`, `m${number}`]] }))
     return report.observations.map(({ view, ...rest }) => ({
       ...rest,
+      impairments: [...(report.impairments ?? []), ...cuts],
       view: { ...view, startedMs: view.startedMs && view.startedMs + shiftMs },
     }))
   }
@@ -145,6 +169,7 @@ function problemsOf(
       message: `machine ${address}: ${problem.message}`,
       fixes: [{ command: 'skedia status', why: `on ${address}` }],
     })),
+    ...(report.impairments ?? []).map(impairmentProblem),
     ...clockSkewProblems(`machine ${address}`, report.offsetMs ?? 0, {
       command: 'timedatectl set-ntp true',
       why: 'on both machines',
@@ -158,6 +183,15 @@ function problemsOf(
           }),
         ]),
   ]
+}
+
+function linkProblem(one: MachineRecord, other: MachineRecord): Problem {
+  return {
+    code: 'machine-unreachable',
+    severity: 'warning',
+    message: `the machines ${one.address} and ${other.address} cannot reach each other`,
+    fixes: [{ command: `ping -c 3 ${other.address}`, why: `on ${one.address}; check its routes and firewall` }],
+  }
 }
 
 function unreachableProblem(cluster: ClusterFile, { address, number, role }: MachineRecord): Problem {

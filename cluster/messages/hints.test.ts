@@ -1,5 +1,5 @@
 import t from 'tap'
-import { clusterFlag, forSameCluster } from './hints.ts'
+import { clusterFlag, forSameCluster, programOf, withProgram } from './hints.ts'
 
 void t.test('a cluster outside the state directory is selected with --dir', async (t) => {
   t.equal(clusterFlag({ name: 'skedia', dir: '/state/skedia/skedia' }), '')
@@ -19,4 +19,20 @@ void t.test('cluster flags are added only to fixes that need them and have none'
     fixes,
     "a member's --name is not mistaken for a cluster name",
   )
+})
+
+void t.test('the program is one that the shell of the user can find', async (t) => {
+  const programWith = (env: Record<string, string>) =>
+    programOf({ env, entry: '/a b/skedia.js' }, { exists: (path) => path === '/opt/skedia' })
+  t.equal(programWith({ PATH: '/bin:/opt' }), 'skedia')
+  t.equal(programWith({ PATH: '/bin' }), "node '/a b/skedia.js'")
+  t.equal(programWith({ PATH: '/opt', npm_command: 'exec' }), 'npx skedia')
+  t.equal(programWith({ npm_config_user_agent: 'pnpm/9.0.0 npm/?' }), 'pnpm exec skedia')
+})
+
+void t.test('suggestions get the program, and mentions and names do not', async (t) => {
+  const rewritten = withProgram('  fix    skedia down && skedia up · skedia ls', 'npx skedia')
+  t.equal(rewritten, '  fix    npx skedia down && npx skedia up · npx skedia ls')
+  for (const text of [rewritten, '✗ skedia up timed out', '   skedia: m1 leads', '  skedia stopped'])
+    t.equal(withProgram(text, 'npx skedia'), text)
 })

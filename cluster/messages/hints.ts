@@ -10,6 +10,12 @@ const clusterCommands = new Set(
   ),
 )
 
+const otherCommands = new Set(
+  '--help apiserver completion controller-manager dns doctor envtest front kubelet ls proxy replay scheduler snapshot store test-controller'.split(
+    ' ',
+  ),
+)
+
 /** Empty for the default cluster, ` --name x` for others in the state directory, and otherwise ` --dir …`. */
 export function clusterFlag({ name, dir }: { readonly name: string; readonly dir: string }): string {
   if (!dir.endsWith(`/skedia/${name}`)) return ` --dir ${quoted(dir)}`
@@ -61,5 +67,7 @@ export function programOf(
  * such as "run", which a mere mention does not. `join` is for another machine.
  */
 export function withProgram(text: string, program: string): string {
-  return text.replace(/(?<=(?: |·|&&|\b(?:sudo|run|with)) )skedia(?= (?!join )[a-z-])/g, () => program)
+  return text.replace(/(?<=(?: |·|&&|\b(?:sudo|run|with)) )skedia(?= ([a-z-]+))/g, (word, next: string) =>
+    clusterCommands.has(next) || otherCommands.has(next) ? program : word,
+  )
 }

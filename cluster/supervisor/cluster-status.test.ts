@@ -1,5 +1,6 @@
 import t from 'tap'
 import { renderStatus } from '../../cli/output/status-text.ts'
+import type { Impairment } from '../../faults/impairments/impairment.ts'
 import type { MemberStatus } from '../../store/client/index.ts'
 import { planCluster } from '../definition/cluster-plan.ts'
 import type { EtcdEndpointView } from '../store/etcd-engine.ts'
@@ -69,8 +70,9 @@ function member(name: string, seen: Seen): Observation {
   }
 }
 
-function statusOf(observations: readonly Observation[]) {
+function statusOf(observations: readonly Observation[], ...impairments: readonly Impairment[]) {
   return clusterStatus({
+    impairments: impairments.map((one, id) => ({ ...one, id })),
     cluster,
     dir: '/d',
     endpoint: 'https://127.0.0.1:6443',
@@ -90,7 +92,7 @@ void t.test('three of three members tolerate one failure', async (t) => {
   t.equal(status.toleratesLosing, 1)
   t.equal(status.leader, 'm2')
   t.equal(status.members[0]?.lag, 2)
-  t.match(renderStatus(status, ''), /m2 leads term 2 · 3 of 3 members up · can lose 1 more member/)
+  t.match(renderStatus(status), /m2 leads term 2 · 3 of 3 members up · can lose 1 more member/)
 })
 
 void t.test('a member that does not vote yet adds no fault tolerance', async (t) => {
@@ -106,7 +108,7 @@ void t.test('two of three members are a quorum that tolerates no failure', async
   ])
   t.equal(status.quorum, true)
   t.equal(status.toleratesLosing, 0)
-  t.match(renderStatus(status, ' --name x'), /skedia start m1 --dir \/d/)
+  t.match(renderStatus(status), /skedia start m1 --dir \/d/)
 })
 
 void t.test('one of three: no quorum, and a fix is suggested', async (t) => {
@@ -117,7 +119,7 @@ void t.test('one of three: no quorum, and a fix is suggested', async (t) => {
   ])
   t.equal(status.quorum, false)
   t.equal(status.toleratesLosing, 0)
-  const text = renderStatus(status, '')
+  const text = renderStatus(status)
   t.match(text, /no quorum: 1 of 3 members up/)
   t.match(text, /skedia start m1/)
   t.match(text, /skedia resume m2/)
@@ -144,7 +146,7 @@ void t.test('a follower of another leader does not count towards the quorum', as
 
 void t.test('the fake runtime is reported', async (t) => {
   t.match(
-    renderStatus(statusOf([member('m1', { role: 'leader', leaderId: 'm1' })]), ''),
+    renderStatus(statusOf([member('m1', { role: 'leader', leaderId: 'm1' })])),
     /SIMULATED by the fake runtime \(runc missing\)/,
   )
 })
@@ -187,7 +189,7 @@ void t.test('external etcd members are shown without skedia commands as fixes', 
     { endpoint: '10.0.0.3:2379', error: 'connect ECONNREFUSED' },
   ])
   t.match(two, { store: 'etcd', quorum: true, toleratesLosing: 0, leader: '10.0.0.1:2379' })
-  const text = renderStatus(two, '')
+  const text = renderStatus(two)
   t.match(text, /10\.0\.0\.1:2379 leads term 3/)
   t.match(text, /10\.0\.0\.3:2379 +unreachable/)
   t.notMatch(text, /fix +skedia/)
@@ -206,13 +208,13 @@ void t.test('a member that its peers refuse is reported and does not count', asy
   const lastError = 'member m3 came back with another data directory'
   const status = statusOf([leading, following, { ...member('m3', { role: 'follower' }), lastError }])
   t.match(status, { toleratesLosing: 0, problems: [{ code: 'member-refused' }] })
-  t.notMatch(renderStatus(status, ''), '✓')
+  t.notMatch(renderStatus(status), '✓')
 })
 
 void t.test('a missing scheduler leader is the headline', async (t) => {
   const down = member('s1', {})
   const status = statusOf([leading, { ...down, view: { ...down.view, kind: 'scheduler' } }])
-  t.match(renderStatus(status, ''), /^ ✗ no scheduler is the leader.*\n +fix +skedia start s1/)
+  t.match(renderStatus(status), /^ ✗ no scheduler is the leader.*\n +fix +skedia start s1/)
 })
 
 const advice = (...members: readonly Observation[]) =>
@@ -251,7 +253,7 @@ void t.test('a process that answers but cannot work is named, and does not count
     },
   ])
   t.match(status, { quorum: true, toleratesLosing: 0 })
-  const text = renderStatus(status, '')
+  const text = renderStatus(status)
   t.match(text, '✗ the leading scheduler s1 is not ready, so new pods stay Pending')
   t.match(text, '! m3: its disk hangs')
   t.notMatch(text, '✓')
@@ -264,4 +266,27 @@ t.test('a member that cannot take new entries does not count towards the toleran
     member('m3', { role: 'follower', leaderId: 'm1' }),
   ])
   t.match(status, { quorum: true, toleratesLosing: 0, problems: [{ message: /^m3 has not caught up/ }] })
+})
+
+void t.test('the tolerance counts only members that could elect a leader among themselves', async (t) => {
+  const five = [1, 2, 3, 4, 5].map((n) =>
+    member(`m${n}`, { role: n === 1 ? 'leader' : 'follower', leaderId: 'm1' }),
+  )
+  const three = five.slice(0, 3)
+  const cut: Impairment = { kind: 'cut', links: [['m2', 'm3']] }
+  t.match(statusOf(three, cut), { quorum: true, toleratesLosing: 0 })
+  t.match(
+    renderStatus(statusOf(three, cut)),
+    /^ ! links are cut: m2→m3\n +fix +skedia heal m2 --dir \/d\n {3}skedia:/,
+  )
+  t.equal(statusOf(five, cut).toleratesLosing, 1)
+  t.equal(statusOf(three, { kind: 'hung-disk', member: 'm3' }).toleratesLosing, 0)
+  t.equal(statusOf(three, { kind: 'slow-disk', member: 'm3', delayMs: 100 }).toleratesLosing, 1)
+})
+
+void t.test('a fix of two problems is printed once', async (t) => {
+  const text = renderStatus(
+    statusOf([member('m1', {}), member('m2', {}), member('m3', { role: 'candidate' })]),
+  )
+  t.same(text.match(/skedia start m\d/g), ['skedia start m1', 'skedia start m2'])
 })

@@ -14,6 +14,7 @@ import { isStalled, isWorking, type MemberDetail, memberStatusOf, type Observati
 import { isForked, lossOf, votersAmong } from './quorum-diagnosis.ts'
 import { machineStatus, type MachineStatus } from './machine-status.ts'
 import type { JoinedMachineRow } from './remote-machines.ts'
+import { toleranceOf } from './tolerance.ts'
 import { findProblems } from './status-problems.ts'
 import type { ProcessView } from '../host/supervised-process.ts'
 
@@ -64,7 +65,7 @@ export interface ClusterStatus extends MachineStatus {
   readonly members: readonly MemberRow[]
   readonly processes: readonly ProcessRow[]
   readonly quorum: boolean
-  /** How many more members may be lost before writes stop. */
+  /** How many more members may be lost before writes stop, whichever they are. */
   readonly toleratesLosing: number
   readonly leader: string | null
   /** Injected link, disk and clock faults. */
@@ -145,6 +146,7 @@ function unlistedVoters(cluster: ClusterFile, observations: readonly Observation
 type StoreHealth = Pick<ClusterStatus, 'members' | 'quorum' | 'toleratesLosing' | 'leader'>
 
 function ownHealth(input: {
+  readonly impairments?: readonly ActiveImpairment[]
   readonly observations: readonly Observation[]
   readonly nowMs: number
 }): StoreHealth {
@@ -158,13 +160,16 @@ function ownHealth(input: {
   const voters = members.filter((one) => !memberStatusOf(one)?.isLearner)
   const voterCount = leaderStatus?.voterCount ?? voters.length
   // A new member follows the leader before it learns that it is a learner.
-  const following = Math.min(voterCount, voters.filter((one) => follows(one, leaderStatus)).length)
+  const following = voters
+    .flatMap((one) => (follows(one, leaderStatus) ? one.view.name : []))
+    .slice(0, voterCount)
+  const impairments = [input, ...members].flatMap((one) => one.impairments ?? [])
   const majority = Math.floor(voterCount / 2) + 1
-  const hasQuorum = leader !== undefined && following >= majority
+  const hasQuorum = leader !== undefined && following.length >= majority
   return {
     members: members.map((one) => memberRow(one, leaderStatus, input.nowMs)),
     quorum: hasQuorum,
-    toleratesLosing: hasQuorum ? following - majority : 0,
+    toleratesLosing: hasQuorum ? toleranceOf(following, majority, impairments) : 0,
     leader: leader?.view.name ?? null,
   }
 }

@@ -1,6 +1,7 @@
 /** The state of one process: as the supervisor sees it, and as its health endpoint reports it. */
 import type { MemberStatus } from '../../store/client/index.ts'
 import type { HealthStatus } from '../../component/health-server.ts'
+import type { Impairment } from '../../faults/impairments/impairment.ts'
 import type { ProcessView } from '../host/supervised-process.ts'
 import type { MemberDetail } from '../../store/startup/member-detail.ts'
 
@@ -19,6 +20,8 @@ export interface Observation {
   readonly isJoining?: boolean | undefined
   /** Its machine is short of CPU, so silence does not show a failure. */
   readonly isStarved?: boolean | undefined
+  /** Of a member on another machine: what is wrong with its links, disk and clock there. */
+  readonly impairments?: readonly Impairment[]
   /** The last error in its log, while it is not working. */
   readonly lastError?: string | undefined
 }

@@ -40,12 +40,34 @@ export function findProblems(evidence: Evidence): readonly Problem[] {
     ...observations.flatMap((one) => reportedProblems(one, evidence.quorum)),
     ...evidence.members.flatMap((row) => memberProblem(row, evidence) ?? []),
     ...observations.flatMap((one) => processProblem(one, evidence.quorum) ?? []),
-    ...evidence.impairments.flatMap((one) =>
-      one.kind === 'clock-jump'
-        ? clockSkewProblems(one.member, one.offsetMs, { command: `skedia heal ${one.member}` })
-        : [],
-    ),
+    ...evidence.impairments.map(impairmentProblem),
   ]
+}
+
+export function impairmentProblem(one: ActiveImpairment): Problem {
+  const target = 'links' in one ? one.links.flat().find((name) => name !== 'supervisor') : one.member
+  const fix = { command: `skedia heal ${target}` }
+  const [skew] = one.kind === 'clock-jump' ? clockSkewProblems(one.member, one.offsetMs, fix) : []
+  return skew ?? { code: 'fault-injected', severity: 'warning', message: impairmentText(one), fixes: [fix] }
+}
+
+function impairmentText(impairment: ActiveImpairment): string {
+  const whose =
+    'links' in impairment ? impairment.links.map((link) => link.join('→')).join(' ') : impairment.member
+  switch (impairment.kind) {
+    case 'cut':
+      return `links are cut: ${whose}`
+    case 'delay':
+      return `links are ${impairment.delayMs} ms slower: ${whose}`
+    case 'slow-disk':
+      return `the disk of ${whose} is ${impairment.delayMs} ms slower`
+    case 'hung-disk':
+      return `the disk of ${whose} hangs`
+    case 'clock-jump':
+      return `the clock of ${whose} is off by ${impairment.offsetMs} ms`
+    case 'clock-drift':
+      return `the clock of ${whose} runs at ${impairment.ratePercent} %`
+  }
 }
 
 function reportedProblems(one: Observation, hasQuorum: boolean): readonly Problem[] {
@@ -91,6 +113,11 @@ function quorumProblems(evidence: Evidence): readonly Problem[] {
     one.isUnreachable ? { command: 'skedia status', why: `on ${addressOf(one.view.name)}` } : stateOf(one).fix
   switch (verdict) {
     case 'electing':
+      if (evidence.impairments.length > 0)
+        return problem(
+          'and injected faults may keep them from electing a leader',
+          ...evidence.impairments.flatMap((one) => impairmentProblem(one).fixes),
+        )
       return problem('and they are electing a leader', { command: 'skedia status', why: 'in a few seconds' })
     case 'missing': {
       const isHidden = missing.filter(({ isUnreachable }) => isUnreachable).length >= majority
@@ -244,8 +271,9 @@ function stateOf(one: Observation): { readonly text: string; readonly fix: Fix }
     text,
     fix: { command: `skedia ${command} ${view.name}` },
   })
+  // A paused process cannot be healed.
+  if (view.isPaused) return state(one.isCut ? 'is paused and partitioned' : 'is paused', 'resume')
   if (one.isCut) return state('is partitioned', 'heal')
-  if (view.isPaused) return state('is paused', 'resume')
   if (isHeldDown(one)) return state('is down', 'start')
   if (view.phase === 'waiting') return state(`is restarting: ${one.lastError ?? view.lastExit}`, 'logs')
   return state(one.health ? 'is not ready' : 'is not responding', 'logs')

@@ -87,6 +87,8 @@ export class E2eCluster {
     )
     return {
       ...Object.fromEntries(inherited),
+      // Advice then begins with `npx skedia`, however the test was started.
+      npm_config_user_agent: 'npm',
       XDG_STATE_HOME: this.stateHome,
       KUBECONFIG: this.kubeconfig,
     }

@@ -64,7 +64,7 @@ void t.test(
       rmSync(`${cluster.dir}/data/${name}`, { recursive: true })
     }
     await cluster.waitFor('the advice', 30_000, async () =>
-      /fix +skedia recover/.test((await cluster.skedia('status')).stdout),
+      /fix +npx skedia recover/.test((await cluster.skedia('status')).stdout),
     )
     // The watchdog would finish the recovery by itself.
     const watchdog = Number(cluster.pids().get('watchdog'))
@@ -92,7 +92,7 @@ void t.test(
 
     const { id } = cluster.file
     writeFileSync(`${cluster.dir}/cluster.json`, readFileSync(`${cluster.dir}/cluster.json`).subarray(0, 100))
-    t.match(await cluster.skedia('up', '--detach'), { code: 73, stderr: /fix +skedia up --restore FILE/ })
+    t.match(await cluster.skedia('up', '--detach'), { code: 73, stderr: /fix +npx skedia up --restore FILE/ })
     await cluster.up('--restore', `${scratch}/stopped.tar`)
     t.equal(cluster.file.id, id, 'a damaged cluster.json is replaced by that of the same cluster')
     t.ok((await write('second-restore')) > highest)

@@ -119,7 +119,7 @@ interrupted(
     for (const [at, machine] of [second, third].entries())
       rmSync(`${machine.dir}/data/m${at + 2}`, { recursive: true })
     await first.waitFor('the advice', 60_000, async () =>
-      /fix +skedia recover/.test((await first.skedia('status')).stdout),
+      /fix +npx skedia recover/.test((await first.skedia('status')).stdout),
     )
   },
 )

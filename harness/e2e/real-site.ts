@@ -23,7 +23,7 @@ export function outcomeOf(command: string, { code, stdout, stderr }: CommandResu
   const error = stdout.split('\n').find((line) => line.startsWith('{"v":1,"type":"error"'))
   if (error) return { isOk: false, advice: [parsed<{ fix: readonly Fix[] }>(error).fix] }
   if (code === 0 && actions.some((one) => one === command))
- return { isOk: true, advice: [], acted: parsed<{ name: string }>(stdout) }
+    return { isOk: true, advice: [], acted: parsed<{ name: string }>(stdout) }
   if (command !== 'status')
     return { isOk: code === 0, advice: [], printed: command === 'token' ? stdout.trim() : undefined }
   const status = parsed<ClusterStatus>(stdout)

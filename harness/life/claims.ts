@@ -46,8 +46,8 @@ export class Claims {
     this.#ledger = ledger
   }
 
-  /** Injects a fault of a link, a disk or a clock, as the dashboard does. Returns the processes that it hit. */
-  async impair({ durationMs: _, ...fault }: Fault): Promise<readonly string[]> {
+  /** Injects a fault of a link, a disk or a clock, as the dashboard does. Returns what it hit. */
+  async impair(fault: Fault): Promise<readonly string[]> {
     const { machine, cluster } = this.#observer
     const find = (pid: number) => machine.processes().find((one) => one.pid === pid)
     const platform = { ...machine.platform, processes: { ...machine.platform.processes, find } }
@@ -56,7 +56,7 @@ export class Claims {
     let names: readonly string[] = []
     const impair: typeof control.impair = (one) => {
       names = 'member' in one ? [one.member] : [...new Set(('links' in one ? one.links : one.groups).flat())]
-      return control.impair(one)
+      return control.impair({ ...one, forMs: undefined })
     }
     try {
       await supervisorTarget({ ...control, impair }).inject(fault)
@@ -81,17 +81,21 @@ export class Claims {
     const { name = target, changed = true } = outcome.acted ?? {}
     const hit = action === 'kill' && !args.includes('--power-off') ? [name] : this.#processesOf(name)
     const own = roles.includes(target) ? hit : this.#processesOf(target)
-    const touched = hidden.filter(({ names }) => roles.includes(name) || names.some((one) => own.includes(one)))
+    const touched = hidden.filter(
+      ({ names }) => roles.includes(name) || names.some((one) => own.includes(one)),
+    )
     if (action === 'heal') this.#hidden = hidden.filter((one) => !touched.includes(one))
     if (action === 'cut' && outcome.isOk) this.#hide(hit, hit.length > 1 ? 'supervisor' : name)
-    if (action === 'heal' && (!outcome.isOk || (roles.includes(target) && hit.length > 1))) this.knowsAllFaults = false
+    if (action === 'heal' && (!outcome.isOk || (roles.includes(target) && hit.length > 1)))
+      this.knowsAllFaults = false
     if (!outcome.isOk || !this.knowsAllFaults || action === 'cut') return outcome
     const after = this.#states()
     const hasChanged = action === 'heal' ? touched.length > 0 : hit.some((one) => before(one) !== after(one))
     const isReached = action === 'heal' || !changed || hit.some((one) => after(one) === statesAfter[action])
     sometimes('life: a fault command changes nothing', !hasChanged)
     // A machine can also be paused or lose its power when its processes are in that state already.
-    if ((changed === hasChanged && isReached) || (changed && hit.length > 1 && before(name) !== 'running')) return outcome
+    if ((changed === hasChanged && isReached) || (changed && (hit.length > 1 || args.includes('--power-off')) && before(name) !== 'running'))
+      return outcome
     throw new LifeViolation(
       'commands are true',
       `skedia ${action} ${target} reports ${changed ? 'a' : 'no'} change of ${name}, which was ${before(name)} with ${touched.length} other faults, and is ${after(name)}`,
@@ -107,7 +111,12 @@ export class Claims {
       return status && (this.findUnnamed(status) ?? (await this.#findUnready(status)))
     }
     // A process that nobody has commanded can exit or start between the two observations.
-    await observer.eventually(oracle, 'a true status', findFalsehood, this.knowsAllFaults ? 5000 : failoverMaxMs)
+    await observer.eventually(
+      oracle,
+      'a true status',
+      findFalsehood,
+      this.knowsAllFaults ? 5000 : failoverMaxMs,
+    )
     if (status?.problems.every(({ severity }) => severity === 'warning') && this.knowsAllFaults)
       await this.checkTolerance(status)
   }
@@ -115,10 +124,15 @@ export class Claims {
   /** Describes a fault that is active, and that no problem names. */
   findUnnamed({ problems }: ClusterStatus): string | undefined {
     const text = problems.map(({ message }) => message).join('; ')
-    const named = (text.match(/\b[a-z]\d+\b/g) ?? []).flatMap((name) => this.#processesOf(name))
+    // The name of a machine or a node stands for its processes too.
+    const named = (text.match(/\b[a-z]\d+\b/g) ?? []).flatMap((name) => [...this.#processesOf(name), name.replace('n', 'p')])
     const stateOf = this.#states()
-    const stopped = this.#observer.cluster.processes.flatMap(({ name }) => (stateOf(name) === 'running' ? [] : name))
-    const unnamed = [...stopped, ...this.#active().flatMap(({ names }) => names)].find((name) => !named.includes(name))
+    const stopped = this.#observer.cluster.processes.flatMap(({ name }) =>
+      stateOf(name) === 'running' ? [] : name,
+    )
+    const unnamed = [...stopped, ...this.#active().flatMap(({ names }) => names)].find(
+      (name) => !named.includes(name),
+    )
     return unnamed && `it does not name the fault of ${unnamed}: ${text || '✓'}`
   }
 
@@ -131,7 +145,8 @@ export class Claims {
       Promise.all(observer.site.machines.flatMap((one) => names.map((name) => one.signal(name, which))))
     for (const lost of toleratesLosing > 0 ? subsetsOf(running, toleratesLosing) : []) {
       await signal(lost, 'SIGSTOP')
-      const write = async () => !(await this.#ledger.write()) && `status says that it can lose ${toleratesLosing}`
+      const write = async () =>
+        !(await this.#ledger.write()) && `status says that it can lose ${toleratesLosing}`
       await observer.eventually(oracle, `a write without ${lost.join(' and ')}`, write, failoverMaxMs)
       await signal(lost, 'SIGCONT')
     }
@@ -142,13 +157,16 @@ export class Claims {
     const client = machine.platform.network.httpClient({ connectTimeoutMs: 5000 })
     const claimed = new Map([
       ...members.filter(({ healthy }) => healthy).map(({ name }) => [name, true] as const),
-      ...processes.filter(({ state }) => /ready|stalled/.test(state)).map(({ name, ready }) => [name, ready] as const),
+      ...processes
+        .filter(({ state }) => /ready|stalled/.test(state))
+        .map(({ name, ready }) => [name, ready] as const),
     ])
     try {
       for (const spec of cluster.processes.filter(({ name }) => claimed.has(name))) {
         const request = { method: 'GET', url: `${healthUrl(spec)}/readyz`, timeoutMs: 5000 }
         const { status } = await fetchText(machine.platform, client, request)
-        if ((status === 200) !== claimed.get(spec.name)) return `it disagrees with /readyz of ${spec.name}, which is ${status}`
+        if ((status === 200) !== claimed.get(spec.name))
+          return `it disagrees with /readyz of ${spec.name}, which is ${status}`
       }
       return undefined
     } finally {

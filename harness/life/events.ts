@@ -34,14 +34,28 @@ const mishaps: readonly Row[] = [
 const members = ['m1', 'm2', 'm3']
 const impairments: readonly Row[] = [
   ['cut', 5, members],
-  ...(['partition', 'bridge', 'delay', 'slow-disk', 'hung-disk', 'clock-jump'] as const).map((kind): Row => [kind, 1, members]),
+  ...(['partition', 'bridge', 'delay', 'slow-disk', 'hung-disk', 'clock-jump'] as const).map(
+    (kind): Row => [kind, 1, members],
+  ),
 ]
-const commands: readonly Row[] = [['command', 24, ['leader', 'leader', ...members, 'scheduler', 'c1', 'a2', 'n1', 'n2']], ...impairments]
-const restarts: readonly Row[] = [['kill', 2, processes], ['power-cut', 1], ['down-and-up', 1], ['upgrade', 1]]
+const commands: readonly Row[] = [
+  ['command', 24, ['leader', 'leader', ...members, 'scheduler', 'c1', 'a2', 'n1', 'n2']],
+  ...impairments,
+]
+const restarts: readonly Row[] = [
+  ['kill', 2, processes],
+  ['power-cut', 1],
+  ['down-and-up', 1],
+  ['upgrade', 1],
+]
 
 /** The events that begin a round, and those that follow before the cluster has recovered. */
 const mixes = {
-  life: { first: [...accidents, ...mishaps, ['command', 3, members]], later: [...accidents, ...commands], laterMax: 3 },
+  life: {
+    first: [...accidents, ...mishaps, ['command', 3, members]],
+    later: [...accidents, ...commands],
+    laterMax: 3,
+  },
   operations: { first: [['operation', 1]], later: accidents, laterMax: 1 },
   commands: { first: commands, later: [...commands, ...restarts], laterMax: 7 },
 } as const
@@ -50,28 +64,37 @@ export type Mix = keyof typeof mixes
 
 /** The work that precedes an event is in full swing for about this long. */
 const offsetMaxMs = 2500
+/** The pauses after an event. */
+const shortMs = [10, 100, 2500]
+const longMs = [100, 5000, 25_000]
 
 /** `atMs` counts from the start of the round or from the previous event, so any event can be left out. */
 export function sampleEvents(mix: Mix, rounds: number, seed: number): readonly Fault[] {
   const { first, later, laterMax } = mixes[mix]
-  const overlapping = eventsOf(later).map((fault): Fault => ({ ...fault, durationMs: fault.durationMs / 10, when: 'previous-fault' }))
-  const round = fc.tuple(eventsOf(first), fc.array(overlapping, { maxLength: laterMax }))
+  const overlapping = eventsOf(later, shortMs).map(
+    (fault): Fault => ({ ...fault, when: 'previous-fault' }),
+  )
+  const round = fc.tuple(eventsOf(first, mix === 'commands' ? shortMs : longMs), fc.array(overlapping, { maxLength: laterMax }))
   const rare = { weight: mix === 'commands' ? 1 : 0, arbitrary: forks }
-  return fc.sample(fc.noBias(fc.oneof({ weight: 12, arbitrary: round }, rare)), { seed, numRuns: rounds }).flat(2)
+  return fc
+    .sample(fc.noBias(fc.oneof({ weight: 12, arbitrary: round }, rare)), { seed, numRuns: rounds })
+    .flat(2)
 }
 
 /** Two members elect a leader without writes that the third has acknowledged. Chance alone is too slow. */
-const forks = fc.shuffledSubarray(members, { minLength: 3 }).map(([absent = '', reverted = '', witness = '']): Fault[] => {
-  const timing = { atMs: 0, durationMs: 0 }
-  const later = { ...timing, when: 'previous-fault' } as const
-  return [
-    { ...timing, kind: 'command', action: 'kill', target: absent },
-    { ...later, kind: 'old-copy', target: reverted },
-    { ...later, kind: 'command', action: 'kill', target: witness },
-    { ...later, kind: 'command', action: 'start', target: reverted },
-    { ...later, kind: 'command', action: 'start', target: absent, durationMs: 5000 },
-  ]
-})
+const forks = fc
+  .shuffledSubarray(members, { minLength: 3 })
+  .map(([absent = '', reverted = '', witness = '']): Fault[] => {
+    const timing = { atMs: 0, durationMs: 0 }
+    const later = { ...timing, when: 'previous-fault' } as const
+    return [
+      { ...timing, kind: 'command', action: 'kill', target: absent },
+      { ...later, kind: 'old-copy', target: reverted },
+      { ...later, kind: 'command', action: 'kill', target: witness },
+      { ...later, kind: 'command', action: 'start', target: reverted },
+      { ...later, kind: 'command', action: 'start', target: absent, durationMs: 5000 },
+    ]
+  })
 
 /** Whether the user injects it through the supervisor, and ends it with `skedia heal`. */
 export function isImpairment(event: Fault): boolean {
@@ -83,16 +106,16 @@ export function roundsOf(events: readonly Fault[]): readonly (readonly Fault[])[
   return starts.map((start, at) => events.slice(start, starts[at + 1]))
 }
 
-function eventsOf(rows: readonly Row[]): fc.Arbitrary<Fault> {
-  const options = { members, startMs: 0, endMs: 1000 * offsetMaxMs, durationsMs: [100, 5000, 25_000] }
+function eventsOf(rows: readonly Row[], durationsMs: readonly number[]): fc.Arbitrary<Fault> {
+  const options = { members, startMs: 0, endMs: 1000 * offsetMaxMs, durationsMs }
   const choices = rows.map(([kind, weight, targets = ['machine']]) => ({
     weight,
     arbitrary: fc.tuple(singleFaults({ ...options, kinds: [kind] }), fc.constantFrom(...targets)).map(
       ([fault, target]): Fault => ({
         ...fault,
         ...(fault.kind === 'operation' && { seed: fault.atMs, durationMs: 0 }),
-          ...(fault.kind === 'cut' && { to: members.filter((name) => name !== target)[fault.atMs % 2] ?? '' }),
-          target,
+        ...(fault.kind === 'cut' && { to: members.filter((name) => name !== target)[fault.atMs % 2] ?? '' }),
+        target,
         atMs: fault.atMs % offsetMaxMs,
       }),
     ),

@@ -164,7 +164,9 @@ export class Ledger {
     const [seen, highest] = [new Set<number>(), [0]]
     for (const write of this.#writes) {
       const { revision, follows } = write
-      highest.push(Math.max(highest.at(-1) ?? 0, ordered.has(write) && !this.#forked.has(write) ? revision : 0))
+      highest.push(
+        Math.max(highest.at(-1) ?? 0, ordered.has(write) && !this.#forked.has(write) ? revision : 0),
+      )
       if (this.#forked.has(write)) continue
       if (seen.has(revision)) throw new LifeViolation('one store', `two writes got revision ${revision}`)
       if (ordered.has(write) && revision < (highest[follows] ?? 0))

@@ -62,10 +62,7 @@ export class Life<M extends Machine = Machine> {
   }
 
   /** Overlapping events in the middle of new work, the recovery, and all oracles. @throws LifeViolation */
-  async suffer(
-    round: readonly Fault[],
-    perform?: Perform,
-  ): Promise<void> {
+  async suffer(round: readonly Fault[], perform?: Perform): Promise<void> {
     const { observer, operator, ledger } = this
     const { clock } = observer.machine.platform
     const hasPods = !observer.site.withStore
@@ -85,7 +82,8 @@ export class Life<M extends Machine = Machine> {
       this.injections.push({ fault: event, targets, startMs, endMs: clock.monotonicMs() })
     }
     // An operation stops processes on purpose, and `status` then names only the operation.
-    if (round.every(({ kind }) => !['operation', 'rotate', 'upgrade'].includes(kind))) await this.#claims.checkStatus()
+    if (round.every(({ kind }) => !['operation', 'rotate', 'upgrade'].includes(kind)))
+      await this.#claims.checkStatus()
     const status = await this.settle()
     await work
     await this.#claims.checkTolerance(status)
@@ -103,7 +101,12 @@ export class Life<M extends Machine = Machine> {
     await operator.endFaults((kind) => kind === 'isolate' || kind === 'pause')
     const status = await operator.recover()
     this.log('status shows ✓')
-    await observer.eventually('status is true', 'a true ✓', async () => this.#claims.findUnnamed(status), 5000)
+    await observer.eventually(
+      'status is true',
+      'a true ✓',
+      async () => this.#claims.findUnnamed(status),
+      5000,
+    )
     await observer.eventually(
       'status is true',
       'a write',
@@ -127,7 +130,11 @@ export class Life<M extends Machine = Machine> {
       return [event.target]
     }
     this.#claims.knowsAllFaults = false
-    if (['kill', 'stop'].includes(event.kind) && !machine.processes().some(({ name }) => name === event.target)) return []
+    if (
+      ['kill', 'stop'].includes(event.kind) &&
+      !machine.processes().some(({ name }) => name === event.target)
+    )
+      return []
     // With another member down, this one forgets writes that no majority has without it.
     if (event.kind === 'old-copy' && event.when) ledger.forkRevision = ledger.highestRevision
     await (event.kind === 'operation' && perform ? perform(event) : operator.suffer(machine, event))

@@ -46,7 +46,8 @@ export async function injectInto(
     case 'full-disk':
     case 'no-inodes':
     case 'read-only-disk':
-      if (fault.kind === 'read-only-disk' && fault.target.startsWith('n')) return breakNodeDisk(observer, fault.target)
+      if (fault.kind === 'read-only-disk' && fault.target.startsWith('n'))
+        return breakNodeDisk(observer, fault.target)
       return machine.impairDisk(fault.kind)
     case 'absent-disk':
       return reboot().then(() => machine.hide(`${machine.dir}/${fault.directory}`))
@@ -90,9 +91,10 @@ async function revertMember(observer: Observer, name: string): Promise<void> {
   await observer.eventually('the advice works', `${name} to catch up`, async () => {
     // The stand-ins of the apiservers write all the time.
     if (observer.site.withStore) await observer.sleep(2000)
-    else await observer
-      .all(configMaps)
-      .create({ apiVersion: 'v1', kind: 'ConfigMap', metadata: { generateName: 'later-' } })
+    else
+      await observer
+        .all(configMaps)
+        .create({ apiVersion: 'v1', kind: 'ConfigMap', metadata: { generateName: 'later-' } })
     const { status } = await machine.skedia('status')
     return !status?.members.some((row) => row.name === name && row.healthy) && 'it is not healthy'
   })

@@ -1,6 +1,6 @@
 /** All planted bugs. `mutants/` generates many more, but no nightly run checks those. */
 import { etcdBugs } from './etcd-bugs.ts'
-import { lifeBugs } from './life-bugs.ts'
+import { claimBugs, lifeBugs } from './life-bugs.ts'
 import { operationsBugs } from './operations-bugs.ts'
 import type { Bug, Patch } from './patch.ts'
 import { planeBugs } from './plane-bugs.ts'
@@ -13,6 +13,7 @@ export const bugs: readonly Bug[] = [
     ...patch,
     layers: layersOf(patch),
   })),
+  ...claimBugs.map((patch) => ({ ...patch, layers: ['commands'] })),
   ...lifeBugs.map((patch) => ({ ...patch, layers: ['life'] })),
 ]
 

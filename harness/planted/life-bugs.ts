@@ -21,3 +21,31 @@ export const lifeBugs: readonly Patch[] = [
     replace: '',
   },
 ]
+
+/** False claims of `status` and the fault commands. Release 0.6.0 made all of them. */
+export const claimBugs: readonly Patch[] = [
+  {
+    name: 'the-tolerance-ignores-cut-links',
+    file: 'cluster/supervisor/cluster-status.ts',
+    find: 'toleranceOf(following, majority, impairments)',
+    replace: 'following.length - majority',
+  },
+  {
+    name: 'status-does-not-name-an-impairment',
+    file: 'cluster/supervisor/status-problems.ts',
+    find: '...evidence.impairments.map(impairmentProblem),',
+    replace: '',
+  },
+  {
+    name: 'a-running-process-is-reported-as-started',
+    file: 'cluster/supervisor/injected-faults.ts',
+    find: "return isPaused || phase !== 'running'",
+    replace: 'return true',
+  },
+  {
+    name: 'advice-lacks-the-npx-that-the-user-typed',
+    file: 'cluster/messages/hints.ts',
+    find: 'return managed',
+    replace: "return 'skedia'",
+  },
+]

@@ -45,6 +45,7 @@ export interface NodeAgentOptions {
   readonly tasks: TaskGroup
   readonly port: () => number
   readonly pressures: () => ReadonlySet<Pressure>
+  readonly diskFailure: () => string | undefined
   readonly devices: () => DeviceCounts | undefined
   readonly volumesInUse: () => readonly string[]
   /** The Node from the informer, which includes other writers' changes to capacity, labels and taints. */
@@ -172,7 +173,7 @@ export class NodeAgent {
 
   async #observe(): Promise<NodeObservation> {
     const { config, host, platform, port, volumesInUse } = this.#options
-    const problem = host.network.problem()
+    const problem = host.network.problem() ?? this.#options.diskFailure()
     const [facts, runtime, images] = await Promise.all([
       host.facts(),
       host.runtime.info(),

@@ -1,5 +1,6 @@
 /** What keeps a node from running a new pod, or from cleaning up, in the form that `skedia status` shows. */
 import type { Node } from '../../api/types.ts'
+import { FilesError } from '../../platform/files.ts'
 import { quoted } from '../../platform/shell-words.ts'
 import type { PressureState } from '../eviction/eviction-manager.ts'
 import type { WorkerContext } from '../worker-context.ts'
@@ -26,6 +27,17 @@ export function obstacleOf(node: Node | undefined): string | undefined {
   if (node === undefined) return 'it is not registered'
   const taint = node.spec?.taints?.find(({ key }) => automaticTaints.test(key))
   return taint && `it has the taint ${taint.key}`
+}
+
+/** Why the node can start no pod on its disk. A change of nothing fails only on a broken file system. */
+export function diskFailureOf({ platform, config, isSimulated }: WorkerContext): string | undefined {
+  try {
+    if (!isSimulated) platform.files.chown(`${config.rootDir}/.`, -1, -1)
+    return undefined
+  } catch (error) {
+    const isBroken = error instanceof FilesError && (error.code === 'EROFS' || error.code === 'EIO')
+    return isBroken ? `${config.rootDir} is on a read-only file system` : undefined
+  }
 }
 
 export function nodeProblems(

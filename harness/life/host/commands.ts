@@ -79,7 +79,10 @@ async function command(
   }
   const control = requireControl(platform, found)
   const action = actions.find((one) => one === name)
-  if (action) return control.act(args.includes('--power-off') ? 'power-off' : action, second).then((acted) => ({ ...ok, acted }))
+  if (action)
+    return control
+      .act(args.includes('--power-off') ? 'power-off' : action, second)
+      .then((acted) => ({ ...ok, acted }))
   if (name === 'status') {
     const status = await withAdmissionProblem(platform, found, await control.status())
     const { quorum, problems } = status

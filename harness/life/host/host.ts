@@ -40,6 +40,7 @@ export interface HostProcess {
 export interface Kernel {
   /** The files as a process sees them, given its view of the disk. */
   filesOf(disk: Files, owner: SimProcess): Files
+  isReadOnly(path: string): boolean
   /** Undefined for a program that it does not model. */
   run(caller: HostProcess, options: Parameters<Processes['run']>[0]): ReturnType<Processes['run']> | undefined
 }
@@ -115,7 +116,13 @@ export class Host {
     installSystem(this.machine.files.view({ name: 'installer', isAlive: true, isPaused: false }))
     const output = { isTty: false, columns: () => 100, write: () => {} }
     this.shell = {
-      ...{ args: [], env: { XDG_STATE_HOME: '/state', npm_command: 'exec' }, cwd: '/', uid: 0, platform: 'linux x64' },
+      ...{
+        args: [],
+        env: { XDG_STATE_HOME: '/state', npm_command: 'exec' },
+        cwd: '/',
+        uid: 0,
+        platform: 'linux x64',
+      },
       ...{
         nodePath: 'node',
         nodeVersion: '20',
@@ -179,9 +186,14 @@ export class Host {
       log: this.#logOf(sim, pid, logFile),
       x509: simX509(sim.platform),
       backendAt: (directory) => fileBackendHost({ clock: sim.platform.clock, disk }, directory),
-      spaceAt: () => {
+      spaceAt: (path) => {
         const { freeBytes = roomyBytes, lacksInodes, isReadOnly } = this.machine.disk.faults
-        return { freeBytes, freeInodes: lacksInodes ? 0 : undefined, isReadOnly, device: 1 }
+        return {
+          freeBytes,
+          freeInodes: lacksInodes ? 0 : undefined,
+          isReadOnly: isReadOnly || kernel?.isReadOnly(path),
+          device: 1,
+        }
       },
     }
     const process: HostProcess = {

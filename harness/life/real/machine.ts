@@ -1,6 +1,11 @@
 /** A machine with real processes, containers and system calls. */
 import { type ApiClient, createApiClient } from '../../../client/index.ts'
-import { type ClusterFile, portOf, type ProcessSpec, readClusterFile } from '../../../cluster/definition/cluster-file.ts'
+import {
+  type ClusterFile,
+  portOf,
+  type ProcessSpec,
+  readClusterFile,
+} from '../../../cluster/definition/cluster-file.ts'
 import { defaultBasePort } from '../../../cluster/host/ports.ts'
 import { clusterIdentity } from '../../../cluster/pki/identities.ts'
 import { readState } from '../../../kubelet/state-files.ts'
@@ -133,12 +138,17 @@ export class RealLifeMachine implements Machine {
     }
     const pids = files.list(`${this.root}/proc`).map(Number).filter(Boolean)
     return pids.flatMap((pid) => {
-      const [state, parent, ...fields] = read(pid, 'stat').replace(/^.*\) /, '').split(' ')
+      const [state, parent, ...fields] = read(pid, 'stat')
+        .replace(/^.*\) /, '')
+        .split(' ')
       const [startTicks, commandLine] = [Number(fields[17]), read(pid, 'cmdline')]
       // A child has its parent's command line between fork and exec.
-      if (commandLine === '' || commandLine === read(Number(parent), 'cmdline') && pid !== supervisor?.pid) return []
+      if (commandLine === '' || (commandLine === read(Number(parent), 'cmdline') && pid !== supervisor?.pid))
+        return []
       const isSupervisor = supervisor?.pid === pid && supervisor.startTicks === startTicks
-      const name = isSupervisor ? 'supervisor' : specs.find((spec) => isCommandLineOf(spec, commandLine))?.name
+      const name = isSupervisor
+        ? 'supervisor'
+        : specs.find((spec) => isCommandLineOf(spec, commandLine))?.name
       return name ? { name, pid, startTicks, isPaused: state === 'T' } : []
     })
   }
@@ -219,6 +229,9 @@ export class RealLifeMachine implements Machine {
 
 /** The processes of two nodes have the same ports, but their own kubeconfigs. */
 function isCommandLineOf(spec: ProcessSpec, commandLine: string): boolean {
-  const own = spec.node ? `/${spec.name}.kubeconfig` : `--healthz-bind-address=[\\d.]+:${portOf(spec, 'health')}\\b`
-  return new RegExp(own).test(commandLine)
+  const port = /--healthz-bind-address=[\d.]+:(\d+)/.exec(commandLine)?.[1]
+  return (
+    Number(port) === portOf(spec, 'health') &&
+    (!spec.node || commandLine.includes(`/${spec.name}.kubeconfig`))
+  )
 }

@@ -50,6 +50,10 @@ export class SimKernel implements Kernel {
     return this.#init
   }
 
+  isReadOnly(path: string): boolean {
+    return path === this.mounts.readOnly
+  }
+
   filesOf(disk: Files, owner: SimProcess): Files {
     return this.mounts.view(disk, owner)
   }

@@ -57,12 +57,14 @@ export function lifeLayer(scope: Mix): Layer {
 
 async function live(site: SimSite, { scope, schedule }: BaseScenario): Promise<void> {
   const hasPods = !site.withStore
-  if (!hasPods) site.simulation.drawLimits()
+  if (scope === 'operations') site.simulation.drawLimits()
   const operations = new Operations(site)
-  const flags = hasPods ? [] : ['--runtime', 'fake', ...pick(site.simulation.world.random.fork('layout'), layouts).split(' ')]
+  const flags = hasPods
+    ? []
+    : ['--runtime', 'fake', ...pick(site.simulation.world.random.fork('layout'), layouts).split(' ')]
   await (scope === 'operations' ? operations.createCluster() : site.life.begin(site.addMachine(), ...flags))
   for (const round of roundsOf(schedule)) await site.life.suffer(round, (event) => operations.perform(event))
-  if (hasPods) return
+  if (scope !== 'operations') return
   await Promise.all(site.machines.map((machine) => machine.reboot({ losesUnsynced: true })))
   await site.life.settle()
 }

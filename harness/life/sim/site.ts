@@ -68,15 +68,20 @@ export class SimSite implements Site<SimLifeMachine> {
     if (problem) throw new LifeViolation('one store', `the members are not those of cluster.json: ${problem}`)
     const tls = clusterIdentity(machine.platform.files, machine.dir, 'admin-store', 'store-ca')
     const all = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0), keysOnly: true }
-    await observer.eventually('one store', 'the same keys from each member', async () => {
-      const { revision } = await this.#withStore((store) => store.range({ key: all.key }))
-      const lists = membersOf(cluster).map(async ({ client }) => {
-        const store = createStoreClient(machine.platform, { endpoints: [client], tls })
-        const { kvs } = await store.range({ ...all, revision }).finally(() => store.close())
-        return kvs.map(({ key, modRevision }) => `${Buffer.from(key).toString()} ${modRevision}`).join()
-      })
-      return new Set(await Promise.all(lists)).size > 1 && `they differ at revision ${revision}`
-    }, 10_000)
+    await observer.eventually(
+      'one store',
+      'the same keys from each member',
+      async () => {
+        const { revision } = await this.#withStore((store) => store.range({ key: all.key }))
+        const lists = membersOf(cluster).map(async ({ client }) => {
+          const store = createStoreClient(machine.platform, { endpoints: [client], tls })
+          const { kvs } = await store.range({ ...all, revision }).finally(() => store.close())
+          return kvs.map(({ key, modRevision }) => `${Buffer.from(key).toString()} ${modRevision}`).join()
+        })
+        return new Set(await Promise.all(lists)).size > 1 && `they differ at revision ${revision}`
+      },
+      10_000,
+    )
   }
 
   async #withStore<T>(use: (store: StoreClient) => Promise<T>): Promise<T> {
