@@ -282,10 +282,9 @@ async function statusAfterElection(
 }
 
 /** Without a quorum there is no failover to measure. */
-function endsQuorum({ quorum, members, toleratesLosing }: ClusterStatus, hit: readonly string[]): boolean {
-  return (
-    quorum && members.filter(({ name, healthy }) => healthy && hit.includes(name)).length > toleratesLosing
-  )
+function endsQuorum({ quorum, members }: ClusterStatus, hit: readonly string[]): boolean {
+  const voters = members.filter(({ role }) => role !== 'learner')
+  return quorum && 2 * voters.filter(({ name, healthy }) => healthy && !hit.includes(name)).length <= voters.length
 }
 
 function actedFields(acted: Acted) {

@@ -2,7 +2,7 @@
 import t from 'tap'
 import { E2eCluster, testTimeoutMs } from './cluster.ts'
 
-const cluster = new E2eCluster('advice', 27_350)
+const cluster = new E2eCluster('advice', 26_900)
 const shell = (line: string) => cluster.run('sh', ['-c', `unset npm_command npm_config_user_agent; ${line}`])
 
 t.setTimeout(testTimeoutMs)
@@ -10,7 +10,7 @@ t.before(() => cluster.purge())
 t.teardown(() => cluster.purge())
 
 void t.test('advice runs as it is printed', { timeout: testTimeoutMs }, async (t) => {
-  const flags = ['--name', cluster.name, '--base-port', '27350', '--minimal', '--runtime', 'fake']
+  const flags = ['--name', cluster.name, '--base-port', '26900', '--minimal', '--runtime', 'fake']
   const up = await cluster.spawn(process.execPath, ['bin/skedia.js', 'up', ...flags])
   let output = ''
   up.onLine = (line) => (output += `${line}\n`)
