@@ -284,7 +284,9 @@ async function statusAfterElection(
 /** Without a quorum there is no failover to measure. */
 function endsQuorum({ quorum, members }: ClusterStatus, hit: readonly string[]): boolean {
   const voters = members.filter(({ role }) => role !== 'learner')
-  return quorum && 2 * voters.filter(({ name, healthy }) => healthy && !hit.includes(name)).length <= voters.length
+  return (
+    quorum && 2 * voters.filter(({ name, healthy }) => healthy && !hit.includes(name)).length <= voters.length
+  )
 }
 
 function actedFields(acted: Acted) {

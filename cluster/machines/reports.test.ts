@@ -36,11 +36,19 @@ void t.test('a machine that is cut off while it replaces its store is remembered
 
 void t.test('a broken link between two other machines is reported once both have noticed it', async (t) => {
   const reports = new Reports(trusted<Clock>({ monotonicMs: () => 0 }))
-  const problems = () => reports.summarize(cluster).problems.filter(({ code }) => code === 'machine-unreachable')
-  reports.receive(rival, { ...report, unheard: [3], observations: [trusted<Observation>({ view: { name: 'm2' } })] })
+  const problems = () =>
+    reports.summarize(cluster).problems.filter(({ code }) => code === 'machine-unreachable')
+  reports.receive(rival, {
+    ...report,
+    unheard: [3],
+    observations: [trusted<Observation>({ view: { name: 'm2' } })],
+  })
   reports.receive(other, report)
   t.same(problems(), [])
   reports.receive(other, { ...report, unheard: [2] })
-  t.same(problems().map(({ message }) => message), ['the machines 10.0.0.2 and 10.0.0.3 cannot reach each other'])
+  t.same(
+    problems().map(({ message }) => message),
+    ['the machines 10.0.0.2 and 10.0.0.3 cannot reach each other'],
+  )
   t.same(reports.summarize(cluster).observations[0]?.impairments, [{ kind: 'cut', links: [['m2', 'm3']] }])
 })

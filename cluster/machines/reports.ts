@@ -85,7 +85,9 @@ export class Reports {
 
   unheard(cluster: ClusterFile): readonly number[] {
     if (this.#clock.monotonicMs() - this.#sinceMs < staleAfterMinMs) return []
-    return controlPlaneOf(cluster).flatMap(({ number }) => (number === cluster.machine?.number || this.of({ number }) ? [] : number))
+    return controlPlaneOf(cluster).flatMap(({ number }) =>
+      number === cluster.machine?.number || this.of({ number }) ? [] : number,
+    )
   }
 
   summarize(cluster: ClusterFile): RemoteState {
@@ -106,7 +108,9 @@ export class Reports {
       observations: peers.flatMap((peer) => this.#observationsOf(peer, !cluster.etcd && !etcd)),
       problems: peers.flatMap((peer) => [
         ...problemsOf(cluster, peer, this.of(peer)),
-        ...peers.filter(({ number }) => this.#cutFrom(peer).includes(number)).map((other) => linkProblem(peer, other)),
+        ...peers
+          .filter(({ number }) => this.#cutFrom(peer).includes(number))
+          .map((other) => linkProblem(peer, other)),
       ]),
       machines: all.map((one) => ({
         address: one.address,
@@ -124,7 +128,9 @@ export class Reports {
    */
   #cutFrom(peer: MachineRecord): readonly number[] {
     const unheard = this.of(peer)?.unheard ?? []
-    return unheard.filter((number) => number > peer.number && this.of({ number })?.unheard?.includes(peer.number))
+    return unheard.filter(
+      (number) => number > peer.number && this.of({ number })?.unheard?.includes(peer.number),
+    )
   }
 
   #observationsOf(peer: MachineRecord, hasMembers: boolean): readonly Observation[] {
@@ -141,7 +147,9 @@ export class Reports {
           ]
         : []
     const shiftMs = (this.#received.get(peer.number)?.atMs ?? 0) - report.monotonicMs
-    const cuts = this.#cutFrom(peer).map((number): Impairment => ({ kind: 'cut', links: [[`m${peer.number}`, `m${number}`]] }))
+    const cuts = this.#cutFrom(peer).map(
+      (number): Impairment => ({ kind: 'cut', links: [[`m${peer.number}`, `m${number}`]] }),
+    )
     return report.observations.map(({ view, ...rest }) => ({
       ...rest,
       impairments: [...(report.impairments ?? []), ...cuts],
@@ -190,7 +198,9 @@ function linkProblem(one: MachineRecord, other: MachineRecord): Problem {
     code: 'machine-unreachable',
     severity: 'warning',
     message: `the machines ${one.address} and ${other.address} cannot reach each other`,
-    fixes: [{ command: `ping -c 3 ${other.address}`, why: `on ${one.address}; check its routes and firewall` }],
+    fixes: [
+      { command: `ping -c 3 ${other.address}`, why: `on ${one.address}; check its routes and firewall` },
+    ],
   }
 }
 

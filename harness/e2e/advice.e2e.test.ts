@@ -24,7 +24,10 @@ void t.test('advice runs as it is printed', { timeout: testTimeoutMs }, async (t
     const typed = await shell(commands.map((one) => `${program} ${one} --name ${cluster.name}`).join('; '))
     const advice = pattern.exec(typed.stdout + typed.stderr)?.[1] ?? 'false'
     t.match(await shell(advice), { code: 0 }, advice)
-    t.match((await cluster.status()).processes.find(({ name }) => name === 's1'), { ready: true })
+    t.match(
+      (await cluster.status()).processes.find(({ name }) => name === 's1'),
+      { ready: true },
+    )
   }
   await cluster.purge()
   await cluster.waitFor('the last line', 30_000, async () => output.includes('stopped in'))

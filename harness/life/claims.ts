@@ -94,7 +94,10 @@ export class Claims {
     const isReached = action === 'heal' || !changed || hit.some((one) => after(one) === statesAfter[action])
     sometimes('life: a fault command changes nothing', !hasChanged)
     // A machine can also be paused or lose its power when its processes are in that state already.
-    if ((changed === hasChanged && isReached) || (changed && (hit.length > 1 || args.includes('--power-off')) && before(name) !== 'running'))
+    if (
+      (changed === hasChanged && isReached) ||
+      (changed && (hit.length > 1 || args.includes('--power-off')) && before(name) !== 'running')
+    )
       return outcome
     throw new LifeViolation(
       'commands are true',
@@ -125,7 +128,10 @@ export class Claims {
   findUnnamed({ problems }: ClusterStatus): string | undefined {
     const text = problems.map(({ message }) => message).join('; ')
     // The name of a machine or a node stands for its processes too.
-    const named = (text.match(/\b[a-z]\d+\b/g) ?? []).flatMap((name) => [...this.#processesOf(name), name.replace('n', 'p')])
+    const named = (text.match(/\b[a-z]\d+\b/g) ?? []).flatMap((name) => [
+      ...this.#processesOf(name),
+      name.replace('n', 'p'),
+    ])
     const stateOf = this.#states()
     const stopped = this.#observer.cluster.processes.flatMap(({ name }) =>
       stateOf(name) === 'running' ? [] : name,

@@ -71,10 +71,11 @@ const longMs = [100, 5000, 25_000]
 /** `atMs` counts from the start of the round or from the previous event, so any event can be left out. */
 export function sampleEvents(mix: Mix, rounds: number, seed: number): readonly Fault[] {
   const { first, later, laterMax } = mixes[mix]
-  const overlapping = eventsOf(later, shortMs).map(
-    (fault): Fault => ({ ...fault, when: 'previous-fault' }),
+  const overlapping = eventsOf(later, shortMs).map((fault): Fault => ({ ...fault, when: 'previous-fault' }))
+  const round = fc.tuple(
+    eventsOf(first, mix === 'commands' ? shortMs : longMs),
+    fc.array(overlapping, { maxLength: laterMax }),
   )
-  const round = fc.tuple(eventsOf(first, mix === 'commands' ? shortMs : longMs), fc.array(overlapping, { maxLength: laterMax }))
   const rare = { weight: mix === 'commands' ? 1 : 0, arbitrary: forks }
   return fc
     .sample(fc.noBias(fc.oneof({ weight: 12, arbitrary: round }, rare)), { seed, numRuns: rounds })
