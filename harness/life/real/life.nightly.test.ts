@@ -1,4 +1,4 @@
-/** One life with fifty generated events. `SKEDIA_SEED` repeats the events of an earlier run. */
+/** Lives with fifty generated events each. `SKEDIA_SEED` repeats the events of an earlier run. */
 import t from 'tap'
 import { sampleEvents } from '../events.ts'
 import { liveThrough } from './live.ts'
@@ -8,6 +8,10 @@ const timeout = 7_000_000
 
 t.setTimeout(timeout)
 t.comment(`SKEDIA_SEED=${seed}`)
-void t.test('a cluster is as good after each event as before', { timeout }, async (t) => {
-  await liveThrough(t, sampleEvents('life', 50, seed).slice(0, 50))
+void t.test('all oracles hold when events overlap', { timeout }, async (t) => {
+  await liveThrough(t, sampleEvents('life', 50, seed, 8).slice(0, 50))
+})
+
+void t.test('all oracles hold after each single event', { timeout }, async (t) => {
+  await liveThrough(t, sampleEvents('life', 50, seed, 0))
 })
