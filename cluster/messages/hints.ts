@@ -24,7 +24,7 @@ export function clusterFlag({ name, dir }: { readonly name: string; readonly dir
 
 /** Copies `--name` and `--dir` from the failed command line to its fixes. */
 export function forSameCluster(fixes: readonly Fix[], args: readonly string[]): readonly Fix[] {
-  if (!clusterCommands.has(args[0] ?? '')) return fixes
+  if (!clusterCommands.has(args[0] ?? '') && args[0] !== 'join') return fixes
   const words = args.flatMap((arg) => /^(--name|--dir)=(.*)$/.exec(arg)?.slice(1) ?? arg)
   const flags = words.flatMap((word, at) =>
     /^--(name|dir)$/.test(word) ? [word, quoted(words[at + 1] ?? '')] : [],

@@ -69,7 +69,12 @@ const shortMs = [10, 100, 2500]
 const longMs = [100, 5000, 25_000]
 
 /** `atMs` counts from the start of the round or from the previous event, so any event can be left out. */
-export function sampleEvents(mix: Mix, rounds: number, seed: number, laterMax: number = mixes[mix].laterMax): readonly Fault[] {
+export function sampleEvents(
+  mix: Mix,
+  rounds: number,
+  seed: number,
+  laterMax: number = mixes[mix].laterMax,
+): readonly Fault[] {
   const { first, later } = mixes[mix]
   const overlapping = eventsOf(later, shortMs).map((fault): Fault => ({ ...fault, when: 'previous-fault' }))
   const round = fc.tuple(

@@ -31,7 +31,7 @@ async function checkPods(t: Test, site: Site): Promise<void> {
   await site.run('cut pod/a')
   await site.untilSilent(links.filter((link) => /\ba\b/.test(link)))
   t.equal(await site.growthOf('stream'), 0, 'an open connection stalls')
-  t.match(await site.run('status || true'), /pod\/default\/a is cut off\n.*skedia heal pod\/default\/a/)
+  t.match(await site.run('status || true'), /pod\/default\/a is cut off\n.*skedia\S* heal pod\/default\/a/)
   await site.run('cut pod/b --from rest')
   await site.run('heal pod/default/a')
   await site.untilSilent(['a>b', 'b>a', 'b>c', 'c>b'])
@@ -57,7 +57,7 @@ async function checkPartitions(t: Test, site: Site): Promise<void> {
   ] as const) {
     const printed = await site.run(`cut ${groups} --no-measure`)
     await site.untilSilent([...acrossN2, ...api])
-    t.match(await site.run(`${/skedia (heal .*)/.exec(printed)?.[1]} --timeout 60`), '✓', groups)
+    t.match(await site.run(`${/skedia\S* (heal .*)/.exec(printed)?.[1]} --timeout 60`), '✓', groups)
   }
 }
 

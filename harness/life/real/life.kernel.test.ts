@@ -5,17 +5,17 @@ import { liveThrough } from './live.ts'
 const timing = { target: 'machine', atMs: 1200, durationMs: 100 }
 const overlapping = { ...timing, kind: 'command', atMs: 100, when: 'previous-fault' } as const
 
-const timeout = 440_000
+const timeout = 380_000
 
 t.setTimeout(timeout)
 void t.test('a cluster is as good as before', { timeout }, async (t) => {
   await liveThrough(t, [
-    { ...timing, kind: 'kill', target: 'n1' },
     { ...timing, kind: 'cut', target: 'm1', to: 'm2' },
     { ...overlapping, action: 'pause', target: 'leader' },
     { ...overlapping, action: 'kill', target: 'scheduler' },
     { ...overlapping, action: 'resume', target: 'c1' },
     { ...overlapping, action: 'start', target: 'leader' },
+    { ...timing, kind: 'kill', target: 'n1', atMs: 0, when: 'previous-fault' },
     { ...timing, kind: 'power-cut' },
     { ...timing, kind: 'move-directory', keepsOld: false },
     { ...timing, kind: 'rotate', by: 'kill', steps: 14 },
