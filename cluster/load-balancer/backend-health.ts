@@ -92,5 +92,5 @@ export function shouldEvict(health: Health, circumstances: Circumstances): boole
   if (mayBeBusy) return false
   // Traffic does not prove that an apiserver is healthy. It keeps delivering watch events after it has lost
   // the ability to write to the store, so traffic delays the eviction by only a few seconds.
-  return isOver(lastDataMs, silencesMs.watches) || isOver(health.sinceMs, deadlinesMs.stall)
+  return isOver(lastDataMs, silencesMs.requests) || isOver(health.sinceMs, deadlinesMs.stall)
 }
