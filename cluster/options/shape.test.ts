@@ -2,6 +2,7 @@ import t from 'tap'
 import type { ClusterFile } from '../definition/cluster-file.ts'
 import { planCluster, replan } from '../definition/cluster-plan.ts'
 import { machinesOf } from '../definition/machines.ts'
+import { planCertificates } from '../pki/certificate-plan.ts'
 import { resolveShape, type ShapeOptions } from './shape.ts'
 
 function up(requested: ShapeOptions, previous?: ClusterFile, networkIndex?: number): ClusterFile {
@@ -67,4 +68,11 @@ void t.test('options that contradict local machines are refused', async (t) => {
     t.throws(() => up(conflict, three), /cannot/)
   }
   t.throws(() => up({ machines: 5 }, three), { code: 'E_MEMBERS_FIXED' })
+})
+
+void t.test("the apiservers' certificate is valid for a machine that is added later", async (t) => {
+  const certificate = planCertificates(up({ machines: 3 }, undefined, 0)).find(
+    ({ name }) => name === 'apiserver',
+  )
+  t.ok(certificate?.ipAddresses?.includes('10.64.0.4'))
 })

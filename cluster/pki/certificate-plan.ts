@@ -5,7 +5,7 @@
  * Source: Kubernetes "PKI certificates and requirements".
  */
 import { type ClusterFile, isWorker, processesOfKind } from '../definition/cluster-file.ts'
-import { apiserverAliasesOf, bridgeAddressOf } from '../definition/cluster-plan.ts'
+import { apiserverAliasesOf, apiserversMax, bridgeAddressOf } from '../definition/cluster-plan.ts'
 import { controlPlaneOf, groupOf } from '../definition/machine-list.ts'
 import { nodeNameOf } from '../definition/node-identity.ts'
 
@@ -126,11 +126,10 @@ function controlPlaneCertificates(cluster: ClusterFile): readonly CertificateSpe
 function endpointAddresses(cluster: ClusterFile): readonly string[] {
   const { network, registry, machine } = cluster
   if (network === undefined) return []
+  // On local machines an apiserver of any number can be added while the others run.
+  const count = cluster.shape.hasMachines ? apiserversMax : cluster.shape.apiservers
   if (registry === undefined)
-    return [
-      network.bridgeAddress,
-      ...apiserverAliasesOf(network.index, cluster.shape.apiservers).map(({ address }) => address),
-    ]
+    return [network.bridgeAddress, ...apiserverAliasesOf(network.index, count).map(({ address }) => address)]
   return [
     ...registry.machines.map(({ number }) => bridgeAddressOf(network.index, number)),
     ...controlPlaneOf(cluster).map((one) => (one.number === machine.number ? machine : one).address),

@@ -1,4 +1,5 @@
 import t from 'tap'
+import type { HostFault } from '../../faults/hosts/host-fault.ts'
 import type { Link } from '../../faults/links.ts'
 import { planCluster } from '../definition/cluster-plan.ts'
 import { machineStatus } from './machine-status.ts'
@@ -12,7 +13,12 @@ const cluster = planCluster({
 })
 
 function statusWith(
-  { down = /^$/, links = [], args }: { down?: RegExp; links?: Link[]; args?: string[] },
+  {
+    down = /^$/,
+    links = [],
+    args,
+    faults = [],
+  }: { faults?: HostFault[]; down?: RegExp; links?: Link[]; args?: string[] },
   members = 2,
 ) {
   const observations = cluster.processes.map(
@@ -26,7 +32,7 @@ function statusWith(
       isCut: false,
     }),
   )
-  return machineStatus({ cluster, observations, impairments: [{ kind: 'cut', links }] }, members)
+  return machineStatus({ cluster, observations, faults, impairments: [{ kind: 'cut', links }] }, members)
 }
 
 void t.test('the scarcest component decides how many machines can be lost', async (t) => {
@@ -45,6 +51,14 @@ void t.test('an apiserver counts only for the clients that know and reach it', a
   const args = ['--master=https://127.0.0.1:6444,https://127.0.0.1:6445']
   t.equal(statusWith({ args }).toleratesLosingMachines, 1)
   t.equal(statusWith({ down: /a[123]/, links: [['supervisor', 'a4']] }).toleratesLosingMachines, 0)
+})
+
+void t.test('a node that a partition separates from the API does not count', async (t) => {
+  const groups = [['node/n1', 'node/n2', 'node/n3'], ['api']]
+  t.equal(
+    statusWith({ faults: [{ kind: 'partition', target: 'partition/1', groups }] }).toleratesLosingMachines,
+    1,
+  )
 })
 
 void t.test('a machine is down only if all of its processes are', async (t) => {

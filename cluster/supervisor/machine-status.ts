@@ -2,6 +2,8 @@
 import { type ClusterFile, portOf, processesOfKind } from '../definition/cluster-file.ts'
 import { type Machine, machinesOf } from '../definition/machines.ts'
 import { nodeNameOf } from '../definition/node-identity.ts'
+import { type HostFault, severedLinks } from '../../faults/hosts/host-fault.ts'
+import type { Link } from '../../faults/links.ts'
 import type { Impairment } from '../../faults/impairments/impairment.ts'
 import type { ProcessView } from '../host/supervised-process.ts'
 import { isWorking, type Observation } from './observation.ts'
@@ -27,16 +29,25 @@ interface Evidence {
   readonly cluster: ClusterFile
   readonly observations: readonly Observation[]
   readonly impairments?: readonly Impairment[]
+  readonly faults?: readonly HostFault[]
   readonly machines?: readonly JoinedMachineRow[] | undefined
 }
 
 /** A machine has at most one member, so the store bounds the tolerance at `toleratesLosing` members. */
 export function machineStatus(evidence: Evidence, toleratesLosing: number): MachineStatus {
-  const machines = machinesOf(evidence.cluster)
+  const { cluster, impairments = [], faults = [] } = evidence
+  const machines = machinesOf(cluster)
   if (machines.length === 0) return {}
   const controlPlane = machines.filter(({ role }) => role === 'control-plane')
+  const layout = { processes: ['supervisor', ...cluster.processes.map(({ name }) => name)], machines }
+  // The other faults show in the state of their processes.
+  const partitions = faults.filter(({ kind }) => kind === 'partition')
+  const cuts = [
+    ...impairments.flatMap((one) => (one.kind === 'cut' ? one.links : [])),
+    ...severedLinks(layout, partitions),
+  ]
   const canLose = (count: number) =>
-    subsetsOf(controlPlane, count).every((lost) => worksWithout(evidence, lost))
+    subsetsOf(controlPlane, count).every((lost) => worksWithout(evidence, cuts, lost))
   let tolerated = 0
   while (tolerated < toleratesLosing && canLose(tolerated + 1)) tolerated += 1
   return { machines: machines.map((machine) => rowOf(evidence, machine)), toleratesLosingMachines: tolerated }
@@ -54,7 +65,8 @@ export function apiserversUnknownTo(cluster: ClusterFile, { args }: ProcessView)
 
 /** Whether kubectl, a controller-manager, a scheduler and a kubelet would still have a path to the store. */
 function worksWithout(
-  { cluster, observations, impairments = [] }: Evidence,
+  { cluster, observations }: Evidence,
+  cuts: readonly Link[],
   lost: readonly Machine[],
 ): boolean {
   const gone = new Set(lost.flatMap(({ processes }) => processes))
@@ -62,7 +74,6 @@ function worksWithout(
     observations.flatMap((one) =>
       one.view.kind === kind && isWorking(one) && !gone.has(one.view.name) ? one.view : [],
     )
-  const cuts = impairments.flatMap((one) => (one.kind === 'cut' ? one.links : []))
   const isLinked = (one: string, other: string) =>
     !cuts.some((link) => link.includes(one) && link.includes(other))
   // A worker is not told of an external etcd, but sees that there are no members.

@@ -26,10 +26,10 @@ export async function loseEachMachine(t: Test, cluster: E2eCluster): Promise<voi
   try {
     await probe.start()
     const { machines = [] } = await control.status()
-    for (const { name, processes = [] } of machines.filter(({ role }) => role === 'control-plane')) {
+    for (const { name } of machines.filter(({ role }) => role === 'control-plane')) {
       await trials.untilWhole()
       t.equal((await control.status()).toleratesLosingMachines, 1)
-      await Promise.all(processes.map((process) => control.act('kill', process)))
+      await control.act('power-off', name)
       await trials.untilWorking()
       const status = await control.status()
       t.equal(status.toleratesLosingMachines, 0)
@@ -38,7 +38,7 @@ export async function loseEachMachine(t: Test, cluster: E2eCluster): Promise<voi
         'down',
         `work goes on without ${name}`,
       )
-      await Promise.all(processes.map((process) => control.act('start', process)))
+      await control.act('start', name)
     }
     await trials.untilWhole()
     t.equal(probe.lostWrites, 0)
