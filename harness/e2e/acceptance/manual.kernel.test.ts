@@ -11,7 +11,7 @@ import { Reader } from './reader.ts'
 if (!hasKubectl()) skipFile(t, 'needs kubectl')
 
 const reader = new Reader()
-t.setTimeout(2 * testTimeoutMs)
+t.setTimeout(3 * testTimeoutMs)
 t.teardown(() => reader.close())
 
 async function step(name: string, body: (t: Test) => Promise<unknown>): Promise<void> {
@@ -24,11 +24,15 @@ await step('the quick start', async (t) => {
   await follow('Start a cluster')
   t.match(await follow('Deploy an application'), /successfully rolled out/)
   t.match(await follow('Send it a request'), /web version 1 on pod/)
-  t.match(await follow('Look at the control plane'), /3 of 3 members up/)
+  t.match(await follow('Look at the control plane'), /3 of 3 members up.*1 more machine/)
 })
 
 await step('the failover tutorial', async (t) => {
   const follow = (heading: string) => reader.follow('docs/failover.md', heading, { failing: /timeout=/ })
+  t.match(
+    await follow("Power off the leader's machine"),
+    /lost power.* 0 lost.*NotReady in.*web version 1.*has no power/s,
+  )
   t.match(await follow("Kill the store's leader"), / 0 lost.*scaled.*2 of 3 members up/s)
   t.match(await follow('Freeze it, or cut it off'), /paused.* 0 lost.*partitioned.* 0 lost/s)
   t.match(await follow('Kill the scheduler'), /pod scheduling resumed/)
@@ -68,7 +72,11 @@ await step('a backup, and the kubeconfig', async (t) => {
 
 await step('the README', async (t) => {
   // The cluster is running, as after `npm start`.
-  t.match(await reader.follow('README.md', 'Skedia', { skipped: /^npm / }), /0 lost.*linearizable.*\.html/s)
+  await reader.run('skedia down --purge && skedia up --detach --default-machines 3')
+  t.match(
+    await reader.follow('README.md', 'Skedia', { skipped: /^npm / }),
+    /n3 +Ready.*lost power.*0 lost.*linearizable.*\.html/s,
+  )
   t.notMatch(await reader.run('skedia ls'), /running/)
 })
 
