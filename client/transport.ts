@@ -9,9 +9,10 @@
  *
  * Source: client-go `rest/with_retry.go`; Kubernetes API conventions (Status).
  */
+import { AdmissionFailed, admissionFailureHeader } from '../api/admissionregistration/admission-failure.ts'
 import { fencedPath, fencingHeader } from '../api/coordination/leader-term.ts'
 import { parseJsonText, stringifyJson } from '../api/meta/json-text.ts'
-import { fieldOf } from '../api/meta/json.ts'
+import { fieldOf, trusted } from '../api/meta/json.ts'
 import type { Status } from '../api/types.ts'
 import {
   ApiError,
@@ -139,12 +140,15 @@ export class Transport {
     const timeoutMs = request.timeoutMs ?? stretchMs(deadlinesMs.request, this.platform.clock.slowdown())
     const sent = { ...request, path: withTimeout(request.path, timeoutMs) }
     for (let retries = 0; ; retries += 1) {
-      const { status, retryAfter, text } = await this.#attempts(sent, async (response, signal) => ({
+      const { status, retryAfter, failure, text } = await this.#attempts(sent, async (response, signal) => ({
         status: response.status,
         retryAfter: response.headers['retry-after'],
+        failure: response.headers[admissionFailureHeader],
         text: await readAllText(response.body, { sizeBytesMax: responseBytesMax, signal }),
       }))
       if (status < 400) return parseJson(text, attempted)
+      if (failure)
+        throw new AdmissionFailed(errorOf(status, text, attempted), trusted(parseJson(failure, attempted)))
       const waitMs = Number(retryAfter ?? Number.NaN) * 1000
       if (status !== 429 || !(waitMs >= 0) || retries >= retriesMax) throw errorOf(status, text, attempted)
       sometimes('client: a request is repeated after 429')

@@ -61,6 +61,7 @@ export class Baseline {
       lastStep,
       isCold: true,
       waitMs: (step, monitor) => precedents.waitMs(step, monitor),
+      races: (step, snapshot) => precedents.races(step, snapshot),
       endsAfter: (step, outcome, trace) => {
         precedents.add(step, outcome)
         isBlocked ||=
@@ -170,14 +171,17 @@ export class Baseline {
     return problems.filter((one) => !comparedTypes.includes(one.type) || haveCommonProblem(now, [one]))
   }
 
-  /** Adds a fault-free run that waits for `waitMs` in `lastStep`. Returns whether it got that far. */
-  async control(lastStep: number, waitMs: number): Promise<boolean> {
+  /**
+   * Adds a fault-free run that waits for `waitMs` in `lastStep`. Returns whether it got that far.
+   * It leaves an earlier step as soon as that has the expected state, or with `isUnhurried` once it is idle.
+   */
+  async control(lastStep: number, waitMs: number, { isUnhurried = false } = {}): Promise<boolean> {
     const earlier = this.#controls.get(lastStep) ?? []
     const control = await this.#run('one more run without faults', {
       seed: seeds.control + earlier.length,
       lastStep,
-      waitMs: () => waitMs,
-      oracle: (step) => (step < lastStep ? this.oracle(step) : undefined),
+      waitMs: (step) => (step === lastStep ? waitMs : undefined),
+      oracle: (step) => (step < lastStep && !isUnhurried ? this.oracle(step) : undefined),
     })
     if (control.problems.length > 0 || control.doubt) return false
     this.#controls.set(lastStep, [...earlier, control])

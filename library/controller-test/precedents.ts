@@ -1,14 +1,15 @@
 /**
  * Tells a fault-free run how long to wait in a step that another one has finished. It can move on as soon as
- * it has the same state, and must be patient if a custom resource reports another phase.
+ * it has the same state, and must be patient if the difference looks like a race.
  */
 import { differencesOf } from './differences.ts'
 import type { Monitor } from './monitor.ts'
 import type { Snapshot } from './snapshot.ts'
 import type { StepOutcome, TrialResult } from './trial.ts'
+import type { Problem } from './types.ts'
 import { racesOf, variationsOf } from './verdict.ts'
 
-type Likeness = 'same' | 'different' | 'other phase'
+type Likeness = 'same' | 'different' | 'race'
 
 export class Precedents {
   readonly #outcomes = new Map<number, StepOutcome>()
@@ -39,13 +40,18 @@ export class Precedents {
     const judged = this.#judged.get(snapshot) ?? new Map()
     const result = judged.get(step) ?? this.#judge(precedent.snapshot, snapshot)
     this.#judged.set(snapshot, judged.set(step, result))
-    if (result === 'other phase') return this.#patienceMs
+    if (result === 'race') return this.#patienceMs
     const mayHurry = step === 0 ? precedent.watched.size > 0 : this.#mayHurry
     return result === 'same' && mayHurry && monitor.watchesAll(precedent.watched) ? 0 : undefined
   }
 
+  races(step: number, snapshot: Snapshot): readonly Problem[] {
+    const precedent = this.#outcomes.get(step)
+    return precedent ? racesOf({ references: [precedent.snapshot] }, snapshot) : []
+  }
+
   #judge(precedent: Snapshot, snapshot: Snapshot): Likeness {
-    if (racesOf({ references: [precedent] }, snapshot).length > 0) return 'other phase'
+    if (racesOf({ references: [precedent] }, snapshot).length > 0) return 'race'
     const { counts, fields } = variationsOf([precedent, snapshot])
     const isSame =
       counts.length === 0 &&

@@ -21,6 +21,7 @@ import { placeholderPod, redirectServices, StandIn, type StandInParts } from './
 import { namespaceProblem, Sandbox, type SandboxOptions } from './sandbox/sandbox.ts'
 import { isLock, Normalizer } from './snapshot.ts'
 import { Trial, type TrialPlan, type TrialResult } from './trial.ts'
+import type { UnfinishedRun } from './unfinished-run.ts'
 
 interface Placement {
   /** Undefined if the controller simply runs on the machine. */
@@ -37,6 +38,8 @@ export class Runner {
   inconclusiveTrace: TrialResult['trace'] | undefined
   /** Told as soon as a fault-free run shows that the controller lacks something. */
   onAdvice: (text: string) => void = () => {}
+  /** The runs that were in progress when the test ended, as they were at that moment. */
+  readonly unfinished: UnfinishedRun[] = []
   readonly placement: Placement
   readonly #config: Config
   readonly #permits: Semaphore
@@ -139,6 +142,7 @@ export class Runner {
         sleep: (ms) => backend.track(sleepOnAll([backend.platform.clock, ...realClocks], ms)),
       }
       trial = new Trial(config, plan, parts)
+      cleanups.push(this.#keepIfCutShort(trial))
       result = await trial.run(cluster, async ({ writes }) => {
         // A snapshot has no Leases, but it would keep an older kind of lock held.
         const isUseful = project && plan.isCold && writes.length > 0 && !observer.objects.some(isLock)
@@ -150,6 +154,12 @@ export class Runner {
         this.inconclusiveTrace ??= trial?.trace
       for (const cleanup of cleanups.reverse()) await cleanup()
     }
+  }
+
+  #keepIfCutShort(trial: Trial): () => void {
+    const keep = (): void => void this.unfinished.push(trial.soFar())
+    this.#config.signal?.addEventListener('abort', keep)
+    return () => this.#config.signal?.removeEventListener('abort', keep)
   }
 
   /** Makes the controller start in the sandbox, and as the Deployment's container if there is one. */

@@ -3,7 +3,6 @@ import { readdirSync, statSync } from 'node:fs'
 import { basename, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { DefaultAnnotations } from '../../kubelet/runtime/fake/pod-script.ts'
-import { messageOf } from '../../platform/assert.ts'
 import { startCommand } from '../clients/program.ts'
 import type { ClusterState } from '../clients/types.ts'
 import { deleteObjects, isFirst, type NamedObject, parseManifests, readManifests } from '../manifests.ts'
@@ -11,6 +10,7 @@ import type { Cluster } from '../types.ts'
 import { unmetCondition } from './condition.ts'
 import { parsePodRules, readPodRules } from './pod-rules.ts'
 import type { ScenarioStep } from './types.ts'
+import { isWebhookFailure } from './webhook-errors.ts'
 
 export interface Step extends ScenarioStep {
   /** What it applies, if it is a manifest. */
@@ -85,10 +85,7 @@ async function despiteRestarts(cluster: Cluster, write: () => Promise<void>): Pr
     try {
       return await write()
     } catch (error) {
-      const isUnavailable = /failed calling webhook|conversion webhook for .* failed: Post/.test(
-        messageOf(error),
-      )
-      if (!isUnavailable || attempt === webhookRetry.attemptsMax) throw error
+      if (!isWebhookFailure(error) || attempt === webhookRetry.attemptsMax) throw error
       await cluster.sleep(webhookRetry.delayMs)
     }
   }

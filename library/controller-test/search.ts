@@ -33,6 +33,7 @@ import { stepsOfFiles } from './scenario.ts'
 import { TimeBudget, TimeShortage } from './time-budget.ts'
 import type { TrialResult } from './trial.ts'
 import type { ControllerTestProgress, ControllerTestReport, Finding, Problem } from './types.ts'
+import { describeUnfinished, keepsExiting } from './unfinished-run.ts'
 import { variationsOf } from './verdict.ts'
 
 type Run = readonly Perturbation[]
@@ -124,6 +125,7 @@ class Search {
       await this.#test()
     } catch (error) {
       const isCutShort = ended.aborted || error instanceof TimeShortage
+      this.#noteUnfinishedRuns()
       if (!isCutShort) this.#doubts.add(messageOf(error))
       else if (this.#config.signal?.aborted) this.#doubts.add('the test was interrupted')
       else this.#noteTimeLimit()
@@ -159,6 +161,22 @@ class Search {
     }
   }
 
+  /**
+   * A wrong state is only noted, because a correct controller may take until the recovery time to repair it.
+   */
+  #noteUnfinishedRuns(): void {
+    const { runner } = this.#baseline
+    for (const run of runner.unfinished) {
+      for (const { id } of run.injected)
+        if (this.#planned?.some((one) => one.id === id)) this.#injected.add(id)
+      const text = describeUnfinished(run)
+      // Once the search has stopped, runs only repeat what is reported already.
+      if (text === undefined || this.#isStopped) continue
+      if (keepsExiting(run)) this.#doubt(text, run)
+      else this.#notes.add(text)
+    }
+  }
+
   #noteTimeLimit(): void {
     const { done, total } = this.#runs
     const tested = this.#config.steps[this.#testedStep]
@@ -172,7 +190,8 @@ class Search {
         `the time limit ended the test after ${done} of ${total} perturbed runs${this.#timeLeft()}`,
       )
     else {
-      const extent = tested ? `the steps after ${tested.name}` : 'any fault'
+      const faults = this.#injected.size > 0 ? 'the recovery from any fault' : 'any fault'
+      const extent = tested ? `the steps after ${tested.name}` : faults
       this.#doubts.add(`the time limit is too short to test ${extent}; ${this.#budget.advice}`)
     }
   }
@@ -241,8 +260,11 @@ class Search {
     if (holdsPods)
       this.#advise('without a stub the controller stops working, so its pods are kept from becoming ready')
     if (changes.length === 0)
-      this.#notes.add('no change to the samples was accepted, so updates were not tested')
-    if (!badChange) this.#notes.add('no bad value for the samples was accepted, so recovery was not tested')
+      this.#notes.add(
+        'no valid change to the samples was found, so updates were not tested; add one to the files of --save-steps',
+      )
+    if (!badChange)
+      this.#notes.add('no bad value was found that the samples may have, so recovery was not tested')
   }
 
   /** Records and checks the references up to a step. Returns their review, if faults can be tested. */
@@ -254,8 +276,9 @@ class Search {
     if (failed) this.#add(baseline.findingOf(failed), this.#outline)
     const review = failed ? undefined : this.#review()
     if (!review?.isTestable) return undefined
-    this.#expect((this.#budget.elapsedMs - startMs) / runCount)
+    const runMs = (this.#budget.elapsedMs - startMs) / runCount
     for (let step = 0; step <= lastStep; step += 1) await this.#checkRace(step)
+    this.#expect(runMs)
     return this.#isStopped ? undefined : review
   }
 
@@ -306,8 +329,9 @@ class Search {
     const title = `${titleOf(baseline.findingOf(seen))} (${seen.problems[0]?.details.join(', ')})`
     this.#unconfirmed.add(title)
     const isLate = (): boolean => baseline.lateChangeMs(step) > this.#config.settleMs
+    // A race may depend on how soon a step follows the one before it, so both paces are tried.
     for (let count = 0; count < raceRunsMax && !baseline.race(step, patienceMs) && !isLate(); count += 1)
-      await baseline.control(step, patienceMs)
+      await baseline.control(step, patienceMs, { isUnhurried: count % 2 === 0 })
     this.#unconfirmed.delete(title)
     const race = baseline.race(step, patienceMs)
     const causes = ['none: two identical runs settled differently']
@@ -511,7 +535,7 @@ class Search {
     this.#report({ text: `found ${finding.problems.slice(0, 1).map(problemTitle)}`, finding })
   }
 
-  #doubt(text: string, { trace }: TrialResult): void {
+  #doubt(text: string, { trace }: Pick<TrialResult, 'trace'>): void {
     this.#doubts.add(text)
     this.#baseline.runner.inconclusiveTrace ??= trace
   }

@@ -10,6 +10,7 @@ import { missingThings } from './project/missing-things.ts'
 import type { Step } from './scenario.ts'
 import type { Snapshot } from './snapshot.ts'
 import type { Problem, TraceEntry } from './types.ts'
+import type { UnfinishedRun } from './unfinished-run.ts'
 
 /** Exits per step that are tolerated, in addition to one for each injected fault. */
 const exitsMax = 4
@@ -35,6 +36,8 @@ export interface TrialPlan {
   readonly isCold?: boolean
   /** For a step without an oracle: how long its present state must last, if the usual rule does not apply. */
   readonly waitMs?: (step: number, monitor: Monitor) => number | undefined
+  /** For a step without an oracle: what to report of its state if the run is cut short. */
+  readonly races?: (step: number, snapshot: Snapshot) => readonly Problem[]
   /** Told of each finished step. The run ends if it returns true. */
   readonly endsAfter?: (step: number, outcome: StepOutcome, trace: readonly TraceEntry[]) => boolean
 }
@@ -74,6 +77,7 @@ export class Trial {
   readonly #ended = new AbortController()
   /** The perturbations that are holding back watch events. */
   #holds: Extract<Perturbation, { kind: 'delay' | 'expire' | 'skip' }>[] = []
+  #stepIndex = 0
   #isActing = false
   /** What the running step is waiting for. */
   #unmet: string | undefined
@@ -91,6 +95,22 @@ export class Trial {
 
   get trace(): readonly TraceEntry[] {
     return [...this.#monitor.trace]
+  }
+
+  /** What the run has shown so far. A state counts only once the controller has stopped working on it. */
+  soFar(): UnfinishedRun {
+    const [monitor, index] = [this.#monitor, this.#stepIndex]
+    const isAtRest = monitor.stalledMs >= this.#config.settleMs && this.#holds.length === 0
+    const oracle = this.#plan.oracle?.(index)
+    const problemsOf = (snapshot: Snapshot) =>
+      oracle ? oracle.withoutKnown(oracle.compare(snapshot)) : (this.#plan.races?.(index, snapshot) ?? [])
+    return {
+      step: this.#config.steps[index]?.name ?? '',
+      injected: this.#injected,
+      exits: [...monitor.step.exits],
+      problems: isAtRest ? problemsOf(monitor.snapshot()) : [],
+      trace: this.trace,
+    }
   }
 
   get #isOver(): boolean {
@@ -149,6 +169,7 @@ export class Trial {
     const { proxy, controller, observer } = this.#parts
     const own = (this.#plan.perturbations ?? []).filter((one) => one.step === index)
     const isAfterSkip = this.#holds.length > 0
+    this.#stepIndex = index
     this.#monitor.beginStep(step.name)
     if (index === this.#plan.omittedStep) return
     // What a controller misses in a short downtime depends on the machine, so a replay could miss less.

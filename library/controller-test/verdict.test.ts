@@ -146,6 +146,34 @@ t.test('a phase that differs between identical runs is a race, and excuses no th
   t.equal(verdictOf({ references: [running, pending] }, phase('Failed', { id: 3 })).problems.length, 1)
 })
 
+t.test('a spec that differs between identical runs is a race, unless chance explains it', async (t) => {
+  const owner = object('Thing', 'a', {
+    spec: { size: 4, branch: 'release', port: 80, zones: ['east', 'west'] },
+  })
+  const run = (spec: object) => state(owner, object('Deployment', 'a', { spec }))
+  const isRace = (one: object, other: object) => racesOf({ references: [run(one)] }, run(other)).length > 0
+  t.ok(isRace({ replicas: 3 }, { replicas: 4 }))
+  t.ok(isRace({ containers: [{ image: 'a:1' }] }, { containers: [{ image: 'a:2' }] }))
+  t.ok(isRace({ args: ['--branch=main'] }, { args: ['--branch=release'] }))
+  t.ok(isRace({ port: 80 }, { port: 81 }))
+  const harmless = {
+    name: ['release-x7k2p', 'release-9qwe4'],
+    password: ['hunter2', 'swordfish'],
+    startedAt: [1767225600, 1767225601],
+    nodePort: [30001, 31234],
+    shard: [4, 2],
+    zone: ['east', 'west'],
+    keys: [{ x7k2p: 'release' }, { q9we4: 'release' }],
+    env: [
+      ['release', 'hunter2'],
+      ['swordfish', 'release'],
+    ],
+  }
+  for (const [key, [one, other]] of Object.entries(harmless))
+    t.notOk(isRace({ [key]: one }, { [key]: other }), key)
+  t.same(racesOf({ references: [passwords('a')] }, passwords('b')), [])
+})
+
 t.test('times, the order of conditions and ignored fields are not differences', async (t) => {
   const after = (tries: number) => thing({ status: { tries, at: `2026-01-01T00:00:0${tries}Z` } })
   t.same(problemsOf(after(1), after(2)), [])

@@ -12,7 +12,8 @@ import {
   subjectsOf,
   textAt,
 } from './differences.ts'
-import { type Circumstances, type Exemption, exemptions, summaryPath } from './exemptions.ts'
+import { type Circumstances, type Exemption, exemptions } from './exemptions.ts'
+import { isRace } from './races.ts'
 import type { Snapshot } from './snapshot.ts'
 import type { Problem } from './types.ts'
 
@@ -44,10 +45,12 @@ export function verdictOf(evidence: Evidence, actual: Snapshot): Verdict {
   }
 }
 
-/** Between identical runs, a custom resource must not settle in different phases or states of readiness. */
+/** Identical runs must not settle with different specs, or with a custom resource in different phases. */
 export function racesOf(evidence: Evidence, actual: Snapshot): readonly Problem[] {
+  // How far such a controller gets depends on when its connections time out.
+  if (evidence.lacksStub) return []
   return judge(evidence, actual)
-    .filter(({ exemption, found, path }) => !exemption && found[0]?.isCustom && summaryPath.test(path))
+    .filter((difference) => !difference.exemption && isRace(difference, [...evidence.references, actual]))
     .map((difference) => problemOf(difference, [difference]))
 }
 

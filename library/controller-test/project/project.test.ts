@@ -16,6 +16,19 @@ t.test("the command inherits the container's arguments, except those that the us
   t.same(inheritedArguments({ name: 'a', command: ['sh', '-c', 'manager'] }, ['./manager']), [])
 })
 
+t.test('a Deployment is read with the defaults and aliases of the apiserver', async (t) => {
+  const spec = { serviceAccount: 'operator', serviceAccountName: '', containers: [{ name: 'a', args: null }] }
+  const given = {
+    apiVersion: 'apps/v1',
+    kind: 'Deployment',
+    metadata: { name: 'a' },
+    spec: { template: { spec } },
+  }
+  const workload = findWorkload([given], ['x'], undefined)
+  t.equal(workload?.template.spec?.serviceAccountName, 'operator')
+  t.same(workload && inheritedArguments(workload.container, ['x']), [])
+})
+
 t.test('among several Deployments, the one with the binary is chosen, or the user is asked', async (t) => {
   const other = parseManifests(operatorManifests(1).replaceAll('manager', 'other'), 'the fixture')
   t.equal(findWorkload([...other, ...objects], ['./bin/manager'], undefined)?.name, 'manager')

@@ -2,6 +2,7 @@
 import { isArray, trusted, valueAt } from '../../../api/meta/json.ts'
 import type { Service } from '../../../api/types.ts'
 import type { NamedObject } from '../../manifests.ts'
+import { storedFormOf } from './stored-form.ts'
 import type { Workload } from './workload.ts'
 
 /** The part of an object that tells the apiserver whom to call and trust. */
@@ -39,7 +40,7 @@ export function routesTo(
   const ports = template.spec?.containers.flatMap((container) => container.ports ?? []) ?? []
   return objects.flatMap((object) => {
     if (object.kind !== 'Service' || (object.metadata.namespace ?? 'default') !== namespace) return []
-    const { spec } = trusted<Service>(object)
+    const { spec } = storedFormOf<Service>(object)
     const selector = Object.entries(spec?.selector ?? {})
     if (selector.length === 0 || selector.some(([key, value]) => labels[key] !== value)) return []
     return (spec?.ports ?? []).flatMap(({ port, targetPort: target = port }) => {

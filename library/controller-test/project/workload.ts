@@ -4,6 +4,7 @@ import { trusted } from '../../../api/meta/json.ts'
 import type { Container, Deployment, PodTemplateSpec } from '../../../api/types.ts'
 import { prefix } from '../../../kubelet/runtime/fake/pod-script.ts'
 import type { NamedObject } from '../../manifests.ts'
+import { storedFormOf } from './stored-form.ts'
 
 export interface Workload {
   /** A Deployment or a StatefulSet. */
@@ -47,7 +48,7 @@ export function findWorkload(
 function workloadOf(object: NamedObject): Workload | undefined {
   if (object.apiVersion !== 'apps/v1' || !['Deployment', 'StatefulSet'].includes(object.kind))
     return undefined
-  const template = trusted<Deployment>(object).spec?.template
+  const template = storedFormOf<Deployment>(object).spec?.template
   const containers = template?.spec?.containers ?? []
   const preferred = template?.metadata?.annotations?.['kubectl.kubernetes.io/default-container'] ?? 'manager'
   const container =

@@ -28,9 +28,7 @@ const metadataDepthMax = 5
  * fields. The best switch comes first, because it makes a controller both create and delete objects.
  */
 export function proposeChanges(sample: object, schema: JSONSchemaProps, random: Random): readonly Change[] {
-  // Not every kind has a spec.
-  const changes = fieldsOf({ path: [], schema, value: sample })
-    .filter(({ path }) => !/^(apiVersion|kind|metadata|status)$/.test(String(path[0])))
+  const changes = inputsOf(sample, schema)
     .flatMap((field) => {
       const isTypical = isSwitch(field) || /replicas$|size$|image$/i.test(String(field.path.at(-1)))
       const weight =
@@ -45,6 +43,27 @@ export function proposeChanges(sample: object, schema: JSONSchemaProps, random: 
     .map(({ change }) => change)
   const best = changes.find((change) => !change.isBad && isSwitch(change))
   return best ? [best, ...changes.filter((change) => change !== best)] : changes
+}
+
+/**
+ * Changes words such as a branch. The schema does not say which words the controller understands, so this is
+ * the last resort. It spares what looks like a reference, an identity or one of a few choices.
+ */
+export function proposeTextChanges(sample: object, schema: JSONSchemaProps): readonly Change[] {
+  const spared =
+    /(name|namespace|ref|key|secret|configMap|class|account|kind|group|version|type|mode|policy)$/i
+  return inputsOf(sample, schema).flatMap(({ path, value }) =>
+    typeof value === 'string' && /^[a-z][\w /-]*$/i.test(value) && !spared.test(String(path.at(-1)))
+      ? { path, value: `${value}-changed`, isBad: false }
+      : [],
+  )
+}
+
+/** Not every kind has a spec. */
+function inputsOf(sample: object, schema: JSONSchemaProps): readonly Field[] {
+  return fieldsOf({ path: [], schema, value: sample }).filter(
+    ({ path }) => !/^(apiVersion|kind|metadata|status)$/.test(String(path[0])),
+  )
 }
 
 function isSwitch({ path }: Pick<Change, 'path'>): boolean {

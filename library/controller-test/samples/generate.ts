@@ -1,13 +1,13 @@
 /** Chooses the changes of a generated scenario, in dry runs that the controller's webhooks see. */
 import { trusted } from '../../../api/meta/json.ts'
 import type { CustomResourceDefinition, JSONSchemaProps } from '../../../api/types.ts'
-import { messageOf } from '../../../platform/assert.ts'
 import { seededRandom } from '../../../platform/random.ts'
 import { applyObject, type NamedObject } from '../../manifests.ts'
 import type { Cluster } from '../../types.ts'
 import type { Workload } from '../project/workload.ts'
 import type { Snapshot } from '../snapshot.ts'
-import { type Change, proposeChanges, proposeMetadataChanges } from './changes.ts'
+import { isWebhookFailure } from '../webhook-errors.ts'
+import { type Change, proposeChanges, proposeMetadataChanges, proposeTextChanges } from './changes.ts'
 import { changed, type Outline, type SampleChange } from './outline.ts'
 
 /** The controller is tried with each, until enough of them have had an effect. */
@@ -67,16 +67,17 @@ export async function chooseOutline(
           await applyObject(client, changed(change.sample, changes), { dryRun: true })
         chosen.push(change)
       } catch (error) {
-        if (/failed calling webhook|does not support dry run/.test(messageOf(error))) throw error
+        if (isWebhookFailure(error)) throw error
       }
     }
     return chosen
   }
   const proposals = propose((sample, schema) => proposeChanges(sample, schema, random))
   const [good, bad] = [proposals.filter(({ isBad }) => !isBad), proposals.filter(({ isBad }) => isBad)]
+  const changes = await choose(good, candidatesMax)
   return {
     samples,
-    changes: await choose(good, candidatesMax),
+    changes: changes.length > 0 ? changes : await choose(propose(proposeTextChanges), candidatesMax),
     badChange: (await choose(bad, 1))[0],
     metadataChanges: await choose(propose(proposeMetadataChanges), metadataChangesMax),
   }

@@ -1,0 +1,73 @@
+/**
+ * Finds the differences between two identical runs that chance cannot excuse. A controller may draw names,
+ * secrets, times and ports at random, so only fields that its inputs are known to determine count.
+ */
+import { allEqual, type Difference, textAt, valuesAt } from './differences.ts'
+import { summaryPath } from './exemptions.ts'
+import type { Snapshot } from './snapshot.ts'
+
+/** The size of a workload, and what it runs. */
+const workloadPath = /\.(\w*[rR]eplicas|parallelism|completions|suspend|paused|image|(requests|limits)\.\w+)$/
+/** A random token is unlikely to contain a text of this length. */
+const embeddedLengthMin = 6
+
+export function isRace(difference: Difference, states: readonly Snapshot[]): boolean {
+  const { aspect, id, found, path } = difference
+  if (summaryPath.test(path)) return found[0]?.isCustom === true
+  // ReplicaSets and generated pods only repeat the spec of their owner.
+  const isDerived = /^(ReplicaSet |ControllerRevision |Pod .*\*$)/.test(id)
+  if (aspect !== 'field' || !/^(spec|data)\./.test(path) || isDerived) return false
+  return (workloadPath.test(path) || isCopyInOneRun(difference, states)) && !isPermuted(difference, states)
+}
+
+/** Whether just one of the runs has a value here that comes from the spec of a custom resource. */
+function isCopyInOneRun(
+  { expected, found, path }: Difference,
+  [first, ...others]: readonly Snapshot[],
+): boolean {
+  const values = [...expected, found].map((group) => textAt(group, path))
+  // The path may have a random key.
+  if (values.includes('')) return false
+  const isCommon = (id: string, source: string, input: string): boolean =>
+    others.every(({ objects }) => objects.some((one) => one.id === id && one.fields[source] === input))
+  return (first?.objects ?? []).some(
+    ({ id, fields, isCustom }) =>
+      isCustom &&
+      Object.entries(fields).some(
+        ([source, input]) =>
+          // A controller may choose any item of a list, such as a zone.
+          /^spec\.[^[]*$/.test(source) &&
+          new Set(values.map((value) => isCopy({ path, value }, { source, input }))).size > 1 &&
+          isCommon(id, source, input),
+      ),
+  )
+}
+
+/** Numbers and booleans are often equal by chance, so their fields must have the same name too. */
+function isCopy(
+  { path, value }: Record<'path' | 'value', string>,
+  { source, input }: Record<'source' | 'input', string>,
+): boolean {
+  const [text, wanted] = [value.replaceAll('"', ''), input.replaceAll('"', '')]
+  if (!/^".*[a-z]/i.test(input)) return text === wanted && path.split('.').at(-1) === source.split('.').at(-1)
+  return text === wanted || (wanted.length >= embeddedLengthMin && text.includes(wanted))
+}
+
+/**
+ * Whether a value has only moved. Go iterates a map in random order, and a controller may give a role to any
+ * one of its objects.
+ */
+function isPermuted({ id, path, expected, found }: Difference, states: readonly Snapshot[]): boolean {
+  const withoutIndexes = (one: string): string => one.replace(/\[\d+\]/g, '[]')
+  const countIn = ({ objects }: Snapshot, value: string): number =>
+    objects
+      .filter((object) => object.id.split(' ')[0] === id.split(' ')[0])
+      .flatMap(({ fields }) => Object.entries(fields))
+      .filter(([other, text]) => text === value && withoutIndexes(other) === withoutIndexes(path)).length
+  return [...expected, found].some((group) => {
+    const values = valuesAt(group, path)
+    return (
+      values.length > 0 && values.every((value) => allEqual(states.map((state) => countIn(state, value))))
+    )
+  })
+}
