@@ -9,7 +9,16 @@ import type { OwnerReference } from '../../api/types.ts'
 import { widgetDefinition, widgets } from '../../client/model/widgets.ts'
 import { collector } from './applications.ts'
 import { hold } from './manifests.ts'
+import type { User } from './user.ts'
 import { flag, rarely, verb, type Workload } from './workload.ts'
+
+interface Chain {
+  readonly kinds: string
+  readonly lifeMs: number
+  readonly propagationPolicy: 'Orphan' | 'Foreground' | 'Background'
+  readonly blocks: boolean
+  readonly isHeld: boolean
+}
 
 const kindOf = (name: string) => (name === 'widget' ? widgets : anyKind(configMaps))
 
@@ -17,7 +26,6 @@ export const customOwnersWorkload: Workload = {
   name: 'custom-owners',
   controllers: [collector],
   verbs: {
-    // Each object of the chain owns the next one, and the first is deleted after `lifeMs`.
     chain: verb(
       {
         kinds: ['map widget', 'widget map', 'widget widget', 'map map widget', 'map widget map'],
@@ -26,21 +34,37 @@ export const customOwnersWorkload: Workload = {
         blocks: flag,
         isHeld: rarely,
       },
-      async (user, { kinds, lifeMs, propagationPolicy, blocks, isHeld }) => {
-        await user.ensure(customResourceDefinitions, 'widgets.example.com', { spec: widgetDefinition.spec })
-        const chain = kinds.split(' ').map(kindOf)
-        let ownerReferences: OwnerReference[] = []
-        for (const [depth, each] of chain.entries()) {
-          const name = `chain-${user.serial}-${depth}`
-          const finalizers = isHeld && depth === chain.length - 1 ? [hold] : undefined
-          const { apiVersion, kind, metadata } = await user.create(each, name, {
-            metadata: { ownerReferences, finalizers },
-          })
-          ownerReferences = [{ apiVersion, kind, name, uid: metadata.uid, blockOwnerDeletion: blocks }]
-        }
-        await user.sleep(lifeMs)
-        if (chain[0]) await user.delete(chain[0], `chain-${user.serial}-0`, { propagationPolicy })
-      },
+      deleteChain,
+    ),
+    // The deletion stays in progress, so that a later leader finds it before it has discovered widgets.
+    block: verb({}, (user) =>
+      deleteChain(user, {
+        kinds: 'map widget',
+        lifeMs: 300,
+        propagationPolicy: 'Foreground',
+        blocks: true,
+        isHeld: true,
+      }),
     ),
   },
+}
+
+/** Each object of the chain owns the next one, and the first is deleted after `lifeMs`. */
+async function deleteChain(
+  user: User,
+  { kinds, lifeMs, propagationPolicy, blocks, isHeld }: Chain,
+): Promise<void> {
+  await user.ensure(customResourceDefinitions, 'widgets.example.com', { spec: widgetDefinition.spec })
+  const chain = kinds.split(' ').map(kindOf)
+  let ownerReferences: OwnerReference[] = []
+  for (const [depth, each] of chain.entries()) {
+    const name = `chain-${user.serial}-${depth}`
+    const finalizers = isHeld && depth === chain.length - 1 ? [hold] : undefined
+    const { apiVersion, kind, metadata } = await user.create(each, name, {
+      metadata: { ownerReferences, finalizers },
+    })
+    ownerReferences = [{ apiVersion, kind, name, uid: metadata.uid, blockOwnerDeletion: blocks }]
+  }
+  await user.sleep(lifeMs)
+  if (chain[0]) await user.delete(chain[0], `chain-${user.serial}-0`, { propagationPolicy })
 }

@@ -24,7 +24,7 @@ import { planeNames } from '../scenario.ts'
 import { Simulation } from '../simulation.ts'
 import { Slot } from '../slot.ts'
 import { Cluster } from './cluster.ts'
-import { modelBackend } from './model-client.ts'
+import { delayingDiscovery, modelBackend } from './model-client.ts'
 import { checkingOwnWrites } from './own-writes.ts'
 
 const choices = {
@@ -70,6 +70,7 @@ function scenarioOf(seed: bigint): ControllersScenario {
     ...scheduleOf(profile, random, actionsEndMs),
     ...outageOf(random, names),
     ...cronCrashOf(random, names),
+    ...handOversOf(names),
   ]
   return {
     scope: 'controllers',
@@ -141,6 +142,15 @@ function cronCrashOf(random: Random, workloads: readonly string[]): Schedule {
   return [{ kind: 'kill', target: 'trigger', when: 'api-write', atMs: firstMinuteMs, durationMs: 5 }]
 }
 
+/**
+ * A garbage collector lacks a custom kind only just after it has become the leader. The last hand-over
+ * follows the faults of requests, when no stale cache can excuse what it does.
+ */
+function handOversOf(workloads: readonly string[]): Schedule {
+  if (!workloads.includes('custom-owners')) return []
+  return [6000, 19_000].map((atMs) => ({ kind: 'stop', target: 'lease-holders', atMs, durationMs: 400 }))
+}
+
 async function run(
   scenario: ControllersScenario,
   options: LayerRunOptions,
@@ -191,7 +201,8 @@ async function run(
         if (problem) simulation.violate('volume data', problem)
         return backend.write(request)
       }
-      return clientOf(adjust({ ...backend, write }), originOf, discoveryClientOf(objects))
+      const discovery = delayingDiscovery(discoveryClientOf(objects), process.platform.clock)
+      return clientOf(adjust({ ...backend, write }), originOf, discovery)
     },
   })
   // The slot lets faults find the model's links and its gate.

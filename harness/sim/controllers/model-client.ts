@@ -2,6 +2,7 @@
 import type { KubeObject } from '../../../api/kind.ts'
 import { ApiError, expired, serviceUnavailable, timeout, tooManyRequests } from '../../../api/meta/status.ts'
 import {
+  type ApiClient,
   type CallOptions,
   type ListOptions,
   type WatchEvent,
@@ -13,7 +14,7 @@ import type { ModelApi } from '../../../client/model/model-api.ts'
 import { isLogged } from '../../../client/model/object-log.ts'
 import { Selection } from '../../../client/model/read-model.ts'
 import { assert } from '../../../platform/assert.ts'
-import { sleep } from '../../../platform/clock.ts'
+import { type Clock, sleep } from '../../../platform/clock.ts'
 import { NetworkError } from '../../../platform/network.ts'
 import { pick } from '../../../platform/random.ts'
 import { type ModelLink, Notifier } from '../model-link.ts'
@@ -21,6 +22,8 @@ import { type ModelLink, Notifier } from '../model-link.ts'
 const timeoutMsDefault = 10_000
 /** The longest backoff of a reflector. */
 const reconnectMs = 6000
+/** Longer than a few other requests, and well within the lag that the invariants allow any cache. */
+const discoveryMs = 20
 
 const lost = (): NetworkError =>
   new NetworkError({ code: 'ECONNRESET', message: 'the connection was lost', maybeDelivered: true })
@@ -34,6 +37,17 @@ function refuseSometimes(faults: ModelLink['faults']): void {
     serviceUnavailable(message),
     timeout(message),
   ])
+}
+
+/** Discovery takes time, in which a controller can act on the kinds that it already knows. */
+export function delayingDiscovery(client: ApiClient, clock: Clock): ApiClient {
+  return {
+    ...client,
+    read: async (path, options) => {
+      if (path === '/apis') await sleep(clock, discoveryMs)
+      return client.read(path, options)
+    },
+  }
 }
 
 /** While `gate` is closed, watches deliver nothing. */
