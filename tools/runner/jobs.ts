@@ -35,6 +35,7 @@ const slowTests = new Set([
   'harness/upstream/oldest.test.ts',
   'kubelet/perl.test.ts',
   'library/controller-test/search.test.ts',
+  'library/controller-test/small-operators.test.ts',
   'library/controller-test/waiting.test.ts',
   'library/machine-faults.test.ts',
   'library/memory.test.ts',
