@@ -1,4 +1,4 @@
-/** `skedia logs [-f] [process]`: prints process logs, merged by time. */
+/** `skedia logs [-f] [targets…]`: prints process logs, merged by time. */
 
 import { CliError, exitCodes } from '../../component/cli-error.ts'
 import { clusterPaths, processNamed } from '../../cluster/definition/cluster-file.ts'

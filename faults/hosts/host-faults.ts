@@ -2,7 +2,7 @@
  * Begins and ends the faults of `host-fault.ts`, for a supervisor and for an in-memory cluster alike. The
  * state of the network is always derived from the whole list, so overlapping faults do not undo each other.
  */
-import { type Action, undoActions } from '../actions.ts'
+import { type Action, type FaultAction, undoActions } from '../actions.ts'
 import { FaultRefused } from '../targets.ts'
 import {
   areApart,
@@ -42,6 +42,14 @@ export interface HostChange {
   readonly changed: boolean
 }
 
+type Recovery = Exclude<Action, FaultAction>
+
+const endedBy: Readonly<Record<Recovery, readonly HostFault['kind'][]>> = {
+  start: ['power-off', 'pause'],
+  resume: ['pause'],
+  reconnect: ['cut'],
+  heal: ['power-off', 'pause', 'cut', 'partition'],
+}
 const faultsMax = 256
 
 export class HostFaults {
@@ -104,16 +112,13 @@ export class HostFaults {
     })
   }
 
-  /** A process cannot recover without its machine. As for a process, `start` also ends a pause. */
-  async #recover(action: Action, given: string): Promise<HostChange | undefined> {
+  /** A process cannot recover without its machine. */
+  async #recover(action: Recovery, given: string): Promise<HostChange | undefined> {
     const layout = this.#driver.layout()
     const isNamed = (name: string) =>
       name === given || processesOf(layout, name).includes(nodeOf(given) ?? given)
     const isSelected = (fault: HostFault) =>
-      (undoActionOf(fault) === action ||
-        (action === 'start' && fault.kind === 'pause') ||
-        (action === 'reconnect' && fault.kind === 'cut')) &&
-      [fault.target, ...namesIn(fault)].some(isNamed)
+      endedBy[action].includes(fault.kind) && [fault.target, ...namesIn(fault)].some(isNamed)
     const [first] = this.#active.some(isSelected) ? await this.end(isSelected) : []
     if (first) return { name: first.groups ? given : first.target, changed: true }
     return /^(pod|node|partition)\//.test(given) ? { name: given, changed: false } : undefined

@@ -1,7 +1,10 @@
 /** The faults of machines and pods, for root. */
 import t from 'tap'
+import { skipFile } from '../../../platform/testing/skip.ts'
 import { enterUserMachine } from '../host/user-machine.ts'
 import { checkHostFaults } from './host-faults.ts'
+
+if (process.getuid?.() !== 0) skipFile(t, 'needs root')
 
 const machine = await enterUserMachine(t)
 const timeout = 600_000

@@ -67,7 +67,7 @@ async function checkMachine(t: Test, site: Site): Promise<void> {
   await site.untilSilent([...acrossN2, 'c>api'])
   await site.run('pause n2 --no-measure')
   t.equal(await site.growthOf('c>api'), 0)
-  await site.run('heal all --timeout 60')
+  await site.run('heal n2 --timeout 60')
   await site.untilSilent([])
 
   await until('kubectl exec a -- touch /dev/shm/mark')
