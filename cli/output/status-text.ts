@@ -17,7 +17,7 @@ export function renderStatus(status: ClusterStatus): string {
 }
 
 function headline(status: ClusterStatus): string {
-  const up = status.members.filter((row) => row.term !== null).length
+  const up = status.members.filter((row) => row.term !== null && row.role !== 'forked').length
   const total = status.members.length
   const pods =
     status.runtime.kind === 'fake'

@@ -290,3 +290,9 @@ void t.test('a fix of two problems is printed once', async (t) => {
   )
   t.same(text.match(/skedia start m\d/g), ['skedia start m1', 'skedia start m2'])
 })
+
+void t.test('a forked member does not count as up', async (t) => {
+  const roles = ['leader', 'follower', 'forked']
+  const status = statusOf(roles.map((role, at) => member(`m${at + 1}`, { role, leaderId: 'm1' })))
+  t.match(renderStatus(status), '2 of 3 members up')
+})
