@@ -80,6 +80,11 @@ export class Nemesis {
     }
   }
 
+  /** For faults that overlap without nesting. The caller must call `end` once. */
+  begin(faults: readonly UntimedFault[]): Promise<{ readonly end: () => Promise<void> }> {
+    return this.#begin(faults)
+  }
+
   async #play(fault: Fault, delayMs: number, endMs: number): Promise<void> {
     const { clock, target, signal } = this.#options
     await this.#wait(delayMs)

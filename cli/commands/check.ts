@@ -152,6 +152,7 @@ async function perform(
       onWarning,
       command: `skedia check${target.flagsText} --faults ${faults} --time ${timeMs / 1000}s --clients ${clients} --seed ${seed}${reads === 'serializable' ? ' --reads serializable' : ''}`,
       onInjection: (injection) => print(timedLine(injection.startMs, describeInjection(injection))),
+      onSequence: (title) => print(`   ${title}:\n`),
       onProgress: (done) => {
         progress ??= new Progress(platform.clock, shell.stderr, eraseLine())
         progress.update({ ...done, unit: 'operations' })

@@ -5,10 +5,11 @@
  * watches all keys on each member. Together the witnesses capture the store's log, which has no gaps because
  * compaction never passes the most advanced one.
  */
+import { defined } from '../../platform/assert.ts'
 import { type Clock, sleep } from '../../platform/clock.ts'
 import { pick, type Random } from '../../platform/random.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
-import type { StoreClient } from '../../store/client/index.ts'
+import { type StoreClient, StoreError } from '../../store/client/index.ts'
 import { type History, type OkOutcome, type ReadMode, type Request, steps } from './history.ts'
 import { type RecordedWatch, Recorder } from './recorder.ts'
 import { StoreSession } from './store-session.ts'
@@ -68,6 +69,8 @@ const retryMs = 50
 const pastRevisionsMax = 30
 
 export class Workload {
+  /** While this is set, the clients that write begin no further iteration. */
+  isHeld = false
   readonly #options: WorkloadOptions
   readonly #recorder: Recorder
   readonly #sessions: StoreSession[] = []
@@ -112,6 +115,34 @@ export class Workload {
     const witness: Witness = { session: this.#connect('witness', member), revision: 0 }
     this.#witnesses.set(member, witness)
     this.#watchers.run('witness', (signal) => this.#witness(witness, signal))
+  }
+
+  /** One more recorded write. Undefined unless it was acknowledged. */
+  async writeAt(member: string): Promise<OkOutcome | undefined> {
+    if (this.#startRevision === 0) return undefined
+    const put = steps({ type: 'put', key: 'probe', value: `v${this.#nextSerial()}` })
+    return this.#send(this.#sessionAt(member), put)
+  }
+
+  /** Reads or writes the key of `writeAt` on a connection that is already open, without waiting. */
+  startProbeAt(member: string, kind: 'read' | 'write'): void {
+    this.#clients.run('probe', async () => {
+      if (kind === 'write') await this.writeAt(member)
+      else await this.#send(this.#sessionAt(member), steps({ type: 'get', key: 'probe' }))
+    })
+  }
+
+  /** Sends a write that changes nothing, and so needs no record. It still takes an entry of Raft's log. */
+  padLogAt(member: string): void {
+    this.#clients.run('padding', async () => {
+      try {
+        await this.#sessionAt(member).send(steps({ type: 'delete', key: 'absent' }), {
+          timeoutMs: this.#timeoutMs,
+        })
+      } catch (error) {
+        if (!(error instanceof StoreError)) throw error
+      }
+    })
   }
 
   /** The history so far. Its lists keep growing until the workload is closed. */
@@ -210,7 +241,7 @@ export class Workload {
     const { burstMs, clientsFromMs = 0, clientsUntilMs = Infinity } = this.#options
     if (clientsFromMs > clock.monotonicMs()) await sleep(clock, clientsFromMs - clock.monotonicMs(), signal)
     while (!signal.aborted && clock.monotonicMs() < clientsUntilMs) {
-      await pick(random, lots)(actor)
+      if (!this.isHeld) await pick(random, lots)(actor)
       if (random.int(16) === 0) watch?.requestProgress()
       const nextMs = clock.monotonicMs() + random.float() * 2 * pauseMs
       await sleep(clock, (burstMs ? Math.ceil(nextMs / burstMs) * burstMs : nextMs) - clock.monotonicMs())
@@ -288,6 +319,10 @@ export class Workload {
     const session = new StoreSession(connect({ name, member }), { name, prefix })
     this.#sessions.push(session)
     return session
+  }
+
+  #sessionAt(member: string): StoreSession {
+    return defined(this.#witnesses.get(member), `the witness of ${member}`).session
   }
 
   #nextSerial(): number {

@@ -2,7 +2,7 @@ import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import t from 'tap'
 import { createNodeProcesses } from '../../platform/node/processes.ts'
-import { faultFamilies } from './plan.ts'
+import { faultFamilies } from './families.ts'
 
 const timeout = 300_000
 t.setTimeout(4 * timeout)

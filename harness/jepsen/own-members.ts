@@ -8,6 +8,7 @@ import type { Action } from '../../faults/actions.ts'
 import { ImpairmentBoard, impairThrough } from '../../faults/impairments/impairment-board.ts'
 import { v8Flags } from '../../cluster/definition/memory-settings.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
+import { lastError } from '../../cluster/supervisor/log-files.ts'
 import type { Impairment } from '../../faults/impairments/impairment.ts'
 import { defined } from '../../platform/assert.ts'
 import { toHex } from '../../platform/hex.ts'
@@ -17,9 +18,9 @@ import { createEtcdClient, createStoreClient, type StoreClient } from '../../sto
 import { StoreCluster } from '../processes/store-cluster.ts'
 import { FakeTime, findFakeTime } from './fake-time.ts'
 import { Namespaces } from './namespaces.ts'
-import type { FaultFamily } from './plan.ts'
+import type { FaultFamily } from './families.ts'
 import { mountSmallDisk, type SmallDisk } from './small-disk.ts'
-import type { Subject } from './subject.ts'
+import { logLimits, type Subject } from './subject.ts'
 import type { Undo } from '../../faults/target.ts'
 
 interface OwnMembersOptions {
@@ -40,6 +41,14 @@ interface Member {
 /** For clients, peers and the health endpoint. */
 export const portsPerMember = 3
 const restartDelayMs = 300
+const flagsOf = {
+  skedia: [
+    `--snapshot-count=${logLimits.snapshotEntries}`,
+    `--snapshot-catchup-entries=${logLimits.catchUpEntries}`,
+  ],
+  // With etcd's default timeouts, most faults would end before an election.
+  etcd: ['--snapshot-count=500', '--heartbeat-interval=50', '--election-timeout=400'],
+}
 
 /**
  * Resolves when the processes have started. Cleans up on failure.
@@ -61,6 +70,7 @@ class OwnMembers implements Subject {
   readonly members: readonly string[]
   readonly isShared = false
   readonly isCompacted: boolean
+  readonly hasExactTerms: boolean
   readonly #platform: Platform
   readonly #options: OwnMembersOptions
   readonly #dir: string
@@ -80,6 +90,7 @@ class OwnMembers implements Subject {
     // A control must be free of known bugs: etcd 3.4.23 drops a delete from a watch that starts at the
     // compact revision.
     this.isCompacted = program === 'skedia'
+    this.hasExactTerms = program === 'skedia'
     this.#platform = platform
     this.#options = options
     this.#dir = `${shell.env['TMPDIR'] ?? '/tmp'}/skedia-check-${secret(6)}`
@@ -92,11 +103,7 @@ class OwnMembers implements Subject {
       hostOf: this.#namespaces?.hostOf.bind(this.#namespaces),
       health: program === 'skedia' ? { firstPort: basePort + 2 * count, token: secret(16) } : undefined,
       isDetached: true,
-      // With etcd's default timeouts, most faults would end before an election.
-      flags: [
-        '--snapshot-count=500',
-        ...(program === 'etcd' ? ['--heartbeat-interval=50', '--election-timeout=400'] : []),
-      ],
+      flags: flagsOf[program],
     })
   }
 
@@ -216,14 +223,23 @@ class OwnMembers implements Subject {
     const isWanted = (): boolean => this.#store.child(index) === child
     child.once('exit', (code, signal) => {
       time?.cleanUpAfter(child.pid ?? 0)
-      if (!isWanted()) return
-      // Exiting is a valid response to a full disk.
-      const diskFullLines = this.#countDiskFullLines(name)
-      if (diskFullLines === (this.#diskFullCounts.get(name) ?? 0))
-        this.#crashes.push(`${name} exited unexpectedly (${signal ?? `exit ${code}`})`)
-      this.#diskFullCounts.set(name, diskFullLines)
-      this.#platform.clock.setTimer(restartDelayMs, () => isWanted() && this.#spawn(name))
+      // A member that has an exit code ended by itself, even if a kill was on its way.
+      if (isWanted() || code !== null) this.#noteExit(name, signal ?? `exit ${code}`)
+      if (isWanted()) this.#platform.clock.setTimer(restartDelayMs, () => isWanted() && this.#spawn(name))
     })
+  }
+
+  /** Exiting is a valid response to a full disk, unless an assertion has failed. */
+  #noteExit(name: string, status: string): void {
+    const diskFullLines = this.#countDiskFullLines(name)
+    const wasDiskFull = diskFullLines > (this.#diskFullCounts.get(name) ?? 0)
+    this.#diskFullCounts.set(name, diskFullLines)
+    const { files } = this.#platform
+    if (wasDiskFull && !files.readText(this.logFileOf(name)).includes('assertion failed')) return
+    const error = lastError(files, this.logFileOf(name))
+    this.#crashes.push(
+      `${name} exited unexpectedly (${status})${error ? `; its last error was: ${error}` : ''}`,
+    )
   }
 
   /** Undefined if the member is down or paused. */

@@ -1,10 +1,12 @@
 import t from 'tap'
-import { faultFamilies as families, kindsOf, planFaults, timeMsMin } from './plan.ts'
+import { faultFamilies as families, kindsOf } from './families.ts'
+import { planFaults, timeMsMin } from './plan.ts'
+import { sequences } from './sequences.ts'
 
 const members = ['m1', 'm2', 'm3']
 
 t.test('in the shortest conclusive run, each fault family hits the leader without overlap', async (t) => {
-  const schedule = planFaults({ families, members, timeMs: timeMsMin(families), seed: 1 })
+  const { firstRound: schedule } = planFaults({ families, members, timeMs: timeMsMin(families), seed: 1 })
   t.same(
     schedule.map(({ kind, target }) => [kind, target]),
     families.map((family) => [kindsOf[family][0], 'leader']),
@@ -20,6 +22,26 @@ t.test('the seed determines the schedule, and a long one includes every possible
   const plan = (seed: number) => planFaults({ families: ['partition'], members, timeMs: 120_000, seed })
   t.same(plan(1), plan(1))
   t.notSame(plan(1), plan(2))
-  t.same([...new Set(plan(1).map(({ kind }) => kind))].sort(), ['bridge', 'cut', 'isolate', 'partition'])
-  t.same(planFaults({ families: [], members, timeMs: 30_000, seed: 1 }), [])
+  t.same([...new Set(plan(1).rest.map(({ kind }) => kind))].sort(), ['bridge', 'cut', 'isolate', 'partition'])
+  t.same(planFaults({ families: [], members, timeMs: 30_000, seed: 1 }), {
+    firstRound: [],
+    sequences: [],
+    rest: [],
+  })
 })
+
+t.test(
+  'a default check has every sequence and random faults, and no check has other faults than it names',
+  async (t) => {
+    const defaults = {
+      families: families.filter((one) => one !== 'full-disk'),
+      members,
+      timeMs: 30_000,
+      seed: 1,
+    }
+    t.same(planFaults(defaults).sequences, sequences)
+    t.equal(planFaults(defaults).rest.length, 2)
+    t.same(planFaults({ ...defaults, families: ['kill'] }).sequences, [])
+    t.same(planFaults({ ...defaults, members: ['m1', 'm2'] }).sequences, [])
+  },
+)

@@ -1,25 +1,21 @@
 /**
- * Plans the faults of a check on real processes. A run has time for only about a dozen, so they are scheduled
- * in rounds. In the first round each family hits the leader without overlap. Later faults have any target and
- * may overlap.
+ * Plans the faults of a check on real processes, in three phases. In the first round each family hits the
+ * leader without overlap. As many of `sequences.ts` follow as fit. Random faults fill the rest of the time;
+ * they have any target and may overlap.
  */
 import fc from 'fast-check'
 import { singleFaults } from '../../faults/arbitraries.ts'
 import type { FaultEffect, FaultKind, Schedule } from '../../faults/fault.ts'
+import { type FaultFamily, kindsOf } from './families.ts'
+import type { Sequence } from './sequence-run.ts'
+import { sequences as allSequences } from './sequences.ts'
 
-/** By value of `--faults`. A run is conclusive only if the first kind of each family took effect. */
-export const kindsOf = {
-  kill: ['kill'],
-  partition: ['partition', 'isolate', 'bridge', 'cut', 'ring'],
-  pause: ['pause'],
-  delay: ['delay'],
-  clock: ['clock-jump', 'clock-drift'],
-  'slow-disk': ['slow-disk'],
-  'full-disk': ['full-disk'],
-} as const satisfies Record<string, readonly FaultKind[]>
-
-export type FaultFamily = keyof typeof kindsOf
-export const faultFamilies = Object.keys(kindsOf) as readonly FaultFamily[] // unsafe: the keys of a literal
+/** The times of a schedule count from the start of its phase. */
+export interface FaultPlan {
+  readonly firstRound: Schedule
+  readonly sequences: readonly Sequence[]
+  readonly rest: Schedule
+}
 
 /**
  * The faults of `--target api`. There, `slow-disk` hangs the disk, because a mere delay would need no
@@ -41,8 +37,10 @@ const warmUpMs = 1_000
 const slotMs = 2_400
 const shortMs = 1_500
 const overlappingMs = 3_500
+/** About what a sequence takes on an idle machine. */
+const sequenceMs = 2_050
 
-/** The time that the first round takes. */
+/** The time that the first round needs. */
 export function timeMsMin(families: readonly FaultFamily[]): number {
   return warmUpMs + families.length * slotMs
 }
@@ -52,27 +50,31 @@ export function planFaults(options: {
   readonly members: readonly string[]
   readonly timeMs: number
   readonly seed: number
-}): Schedule {
+}): FaultPlan {
   const { families, members, timeMs, seed } = options
-  const slots = Array.from({ length: Math.floor((timeMs - warmUpMs) / slotMs) }, (_, slot) => slot).flatMap(
-    (slot) => {
-      const family = families[slot % families.length]
-      if (family === undefined) return []
-      const place = { members, startMs: warmUpMs + slot * slotMs, endMs: timeMs }
-      const kinds = kindsOf[family].filter((kind) => members.length >= (membersMin[kind] ?? 1))
-      const isFirst = slot < families.length
-      return fc
-        .tuple(
-          singleFaults({ ...place, kinds: isFirst ? kinds.slice(0, 1) : kinds }),
-          fc.constantFrom(shortMs, shortMs, overlappingMs),
-        )
-        .map(([fault, durationMs]) => ({
-          ...fault,
-          atMs: place.startMs,
-          target: isFirst ? 'leader' : fault.target,
-          durationMs: isFirst ? shortMs : Math.min(durationMs, timeMs - place.startMs),
-        }))
-    },
+  const sequences = allSequences
+    .filter(({ needs }) => members.length >= 3 && needs.every((family) => families.includes(family)))
+    .filter((_, index) => timeMsMin(families) + (index + 1) * sequenceMs <= timeMs)
+  // To leave time for random faults, each of the first round then begins as soon as the store has recovered.
+  const firstSlotMs = sequences.length > 0 ? shortMs : slotMs
+  const restMs = timeMs - warmUpMs - families.length * firstSlotMs - sequences.length * sequenceMs
+  const faultAt = (atMs: number, kinds: readonly FaultKind[]) =>
+    singleFaults({ members, kinds, startMs: atMs, endMs: atMs + 1 })
+  const first = families.slice(0, Math.floor((timeMs - warmUpMs) / slotMs)).map((family, slot) =>
+    faultAt(warmUpMs + slot * firstSlotMs, [kindsOf[family][0]]).map((fault) => ({
+      ...fault,
+      target: 'leader',
+      durationMs: shortMs,
+    })),
   )
-  return fc.sample(fc.tuple(...slots), { seed, numRuns: 1, unbiased: true }).flat()
+  const random = Array.from({ length: Math.floor(restMs / slotMs) }).flatMap((_, slot) => {
+    const family = families[slot % families.length]
+    if (family === undefined) return []
+    const kinds = kindsOf[family].filter((kind) => members.length >= (membersMin[kind] ?? 1))
+    return fc
+      .tuple(faultAt(slot * slotMs, kinds), fc.constantFrom(shortMs, shortMs, overlappingMs))
+      .map(([fault, durationMs]) => ({ ...fault, durationMs: Math.min(durationMs, restMs - fault.atMs) }))
+  })
+  const faults = fc.sample(fc.tuple(...first, ...random), { seed, numRuns: 1, unbiased: true }).flat()
+  return { firstRound: faults.slice(0, first.length), sequences, rest: faults.slice(first.length) }
 }

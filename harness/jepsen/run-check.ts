@@ -3,10 +3,7 @@
  */
 import { CliError } from '../../component/cli-error.ts'
 import { lastLines } from '../../cluster/supervisor/log-files.ts'
-import { describeFault, type Fault, type Injection } from '../../faults/fault.ts'
-import { Nemesis } from '../../faults/nemesis.ts'
-import type { Target } from '../../faults/target.ts'
-import { messageOf } from '../../platform/assert.ts'
+import type { Injection } from '../../faults/fault.ts'
 import { type Clock, sleep } from '../../platform/clock.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { seededRandom, uuid } from '../../platform/random.ts'
@@ -19,8 +16,10 @@ import type { Run } from '../history/run.ts'
 import { StoreSession } from '../history/store-session.ts'
 import { allKeys } from '../history/traffic.ts'
 import { Workload } from '../history/workload.ts'
+import { type FaultFamily, kindsOf } from './families.ts'
+import { FaultPlayer } from './fault-player.ts'
 import { membersTarget } from './members-target.ts'
-import { type FaultFamily, kindsOf, planFaults } from './plan.ts'
+import { planFaults } from './plan.ts'
 import { Sampler } from './sampler.ts'
 import type { Subject } from './subject.ts'
 
@@ -35,6 +34,8 @@ export interface CheckPlan {
   /** Ends the run early. Faults are still removed and the history is still checked. */
   readonly signal: AbortSignal
   readonly onInjection: (injection: Injection) => void
+  /** Called when a sequence of overlapping faults begins. */
+  readonly onSequence?: (title: string) => void
   readonly onProgress: (done: { readonly fraction: number; readonly count: number }) => void
   readonly onWarning: (warning: string) => void
 }
@@ -42,8 +43,8 @@ export interface CheckPlan {
 type CheckPlatform = Pick<Platform, 'clock' | 'random' | 'files'>
 
 const waitMsMax = 60_000
-/** How long a fault waits for a successful write and for its target to be available. */
-const recoveryMsMax = 10_000
+/** A member that has halted will not catch up, and the verdict is known. */
+const waitAfterViolationMsMax = 3_000
 const pollMs = 100
 /** The history is kept in memory, so clients are slowed down to stay below this. */
 const turnsMax = 150_000
@@ -70,9 +71,9 @@ export async function runCheck(platform: CheckPlatform, subject: Subject, plan: 
       if (crash !== undefined || clock.monotonicMs() > waitMsMax) throw notReady(crash, logs())
       await sleep(clock, pollMs)
     }
-    return record({ ...platform, clock }, subject, membersTarget(subject, sampler), plan)
+    return record({ ...platform, clock }, subject, sampler, plan)
   }
-  const { history, strikes, problems } = await recordWhenReady().finally(() => {
+  const { history, strikes, misses, problems } = await recordWhenReady().finally(() => {
     done.abort()
     return sampling
   })
@@ -91,11 +92,14 @@ export async function runCheck(platform: CheckPlatform, subject: Subject, plan: 
       plan.families.map((family) => kindsOf[family][0]),
       strikes,
     ),
-    verdictOf(crashes, [
-      ...problems,
-      ...checkProgress(history, strikes),
-      ...(plan.signal.aborted ? ['the run was interrupted'] : []),
-    ]),
+    verdictOf(
+      [...sampler.violations, ...crashes],
+      [
+        ...problems,
+        ...checkProgress(history, strikes),
+        ...(plan.signal.aborted ? ['the run was interrupted'] : []),
+      ],
+    ),
   ])
   return {
     title: subject.title,
@@ -103,16 +107,17 @@ export async function runCheck(platform: CheckPlatform, subject: Subject, plan: 
     history,
     checkOptions,
     strikes,
+    misses,
     samples: sampler.samples,
     verdict,
     log: logs(),
   }
 }
 
-/** `strikes` includes the faults that hit no member. `problems` are those that could not be injected. */
-async function record({ clock, random }: CheckPlatform, subject: Subject, target: Target, plan: CheckPlan) {
+/** Ends early once a member has crashed or shown a violation, so that the last log lines are about that. */
+async function record({ clock, random }: CheckPlatform, subject: Subject, sampler: Sampler, plan: CheckPlan) {
   const { members, isShared } = subject
-  const { clients, timeMs, signal } = plan
+  const { clients, timeMs } = plan
   const prefix = `/skedia/check/${uuid(random).slice(0, 8)}/`
   const pauseMs = Math.max(15, ((clients + members.length) * timeMs) / turnsMax)
   const workload = new Workload({
@@ -129,43 +134,40 @@ async function record({ clock, random }: CheckPlatform, subject: Subject, target
     compactEveryMs: subject.isCompacted ? 3_000 : undefined,
     timeoutMs: 2_000,
   })
-  const schedule = planFaults({ ...plan, members })
+  const faults = planFaults({ ...plan, members })
+  const plannedCount = faults.firstRound.length + faults.sequences.length + faults.rest.length
   const startMs = clock.monotonicMs()
   workload.start()
   const { operations } = workload.history()
-  const strikes: Injection[] = []
-  const problems: string[] = []
-  const nemesis = new Nemesis({
+  const ended = new AbortController()
+  const player = new FaultPlayer({
+    ...plan,
     clock,
-    target,
-    signal,
-    onChange: (change, injection) => {
-      if (change === 'begins') return
-      strikes.push(injection)
-      plan.onInjection(injection)
-    },
-    onError: (error, fault) =>
-      problems.push(`fault injection failed (${describeFault(fault)}): ${messageOf(error)}`),
+    random: seededRandom(BigInt(plan.seed)).fork('sequences'),
+    signal: ended.signal,
+    subject,
+    sampler,
+    workload,
+    target: membersTarget(subject, sampler),
   })
-  const untilRecovered = async (next: Fault): Promise<void> => {
-    const [from, endMs] = [operations.length, clock.monotonicMs() + recoveryMsMax]
-    const isWriting = (): boolean => operations.slice(from).filter(isOk).some(hasWritten)
-    for (; !signal.aborted && clock.monotonicMs() < endMs; await sleep(clock, pollMs / 5))
-      if (isWriting() && (await target.resolve(next.target)).length > 0) return
-  }
-  const striking = nemesis.run(schedule, { untilRecovered })
-  while (!signal.aborted) {
-    // The schedule may have stretched, so cap progress at the end of the next fault.
-    const next = schedule[strikes.length]
-    const doneMs = Math.min(clock.monotonicMs() - startMs, next ? next.atMs + next.durationMs : timeMs)
-    if (doneMs >= timeMs) break
-    plan.onProgress({ fraction: doneMs / timeMs, count: operations.length })
+  const playing = player.play(faults)
+  let isViolated = false
+  while (!plan.signal.aborted && !isViolated) {
+    const elapsed = (clock.monotonicMs() - startMs) / timeMs
+    // The faults take longer than planned on a slow machine.
+    const fraction = Math.min(elapsed, (player.playedCount + 1) / (plannedCount + 1))
+    if (fraction >= 1) break
+    plan.onProgress({ fraction, count: operations.length })
     await sleep(clock, pollMs)
+    // The supervisor of a running cluster is asked for crashes only at the end.
+    isViolated = sampler.violations.length > 0 || (!isShared && (await subject.crashes()).length > 0)
   }
-  await striking
-  const history = await workload.finish({ timeoutMs: waitMsMax })
+  if (plan.signal.aborted || isViolated) ended.abort()
+  await playing
+  const history = await workload.finish({ timeoutMs: isViolated ? waitAfterViolationMsMax : waitMsMax })
   if (isShared) await removeKeys(subject, prefix, plan.onWarning)
-  return { history, strikes: strikes.sort((one, other) => one.startMs - other.startMs), problems }
+  const { strikes, misses, problems } = player
+  return { history, strikes: strikes.sort((one, other) => one.startMs - other.startMs), misses, problems }
 }
 
 async function removeKeys(

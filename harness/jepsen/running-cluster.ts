@@ -27,6 +27,7 @@ export async function openRunningCluster(platform: Platform, found: FoundCluster
     members: specs.map(({ name }) => name),
     isShared: true,
     isCompacted: false,
+    hasExactTerms: true,
     connect: (member) => {
       const endpoints = specs
         .filter(({ name }) => name === (member ?? name))

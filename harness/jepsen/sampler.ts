@@ -1,6 +1,11 @@
-/** Polls each member's role and term ten times a second through the client API. */
+/**
+ * Polls each member's status ten times a second through the client API, and finds the violations that clients
+ * may not notice: two leaders in one term, and a member that reports a fork or other corruption.
+ */
+import { defined } from '../../platform/assert.ts'
 import { type Clock, sleep } from '../../platform/clock.ts'
-import type { MemberStatus } from '../../store/client/index.ts'
+import type { MemberStatus, StoreClient } from '../../store/client/index.ts'
+import type { Violation } from '../checkers/verdict.ts'
 import type { MemberSample } from '../history/run.ts'
 import type { Subject } from './subject.ts'
 
@@ -9,6 +14,10 @@ const timeoutMs = 500
 
 export class Sampler {
   readonly samples: MemberSample[] = []
+  readonly violations: Violation[] = []
+  readonly #clients = new Map<string, StoreClient>()
+  readonly #leadersByTerm = new Map<number, string>()
+  readonly #alarms = new Set<string>()
   readonly #clock: Clock
   readonly #subject: Subject
   /** Only members that responded to the last poll. */
@@ -36,21 +45,44 @@ export class Sampler {
       .map(([member]) => member)
   }
 
+  /** Undefined if none was seen, or the members do not report exact terms. */
+  leaderOf(term: number): string | undefined {
+    return this.#leadersByTerm.get(term)
+  }
+
+  violate(message: string): void {
+    if (!this.violations.some((known) => known.message === message))
+      this.violations.push({ checker: 'members', message, atMs: this.#clock.monotonicMs(), operations: [] })
+  }
+
+  /** Polls a member at once. Undefined if it does not respond. */
+  async sample(member: string): Promise<MemberStatus | undefined> {
+    const status = (await defined(this.#clients.get(member), member).status({ timeoutMs }))[0]?.status
+    if (status) this.#statuses.set(member, status)
+    else this.#statuses.delete(member)
+    const { term, commitIndex, appliedIndex } = status ?? {}
+    const role = status ? roleOf(status) : 'silent'
+    this.samples.push({ atMs: this.#clock.monotonicMs(), member, role, term, commitIndex, appliedIndex })
+    if (status) this.#check(member, status)
+    return status
+  }
+
+  #check(member: string, { alarms, role, term }: MemberStatus): void {
+    for (const alarm of alarms.filter((one) => /corrupt/i.test(one) && !this.#alarms.has(one))) {
+      this.#alarms.add(alarm)
+      this.violate(`${member} reports that the members' histories or data differ (${alarm.trim()})`)
+    }
+    if (role !== 'leader' || !this.#subject.hasExactTerms) return
+    const first = this.#leadersByTerm.get(term) ?? member
+    this.#leadersByTerm.set(term, first)
+    if (first !== member) this.violate(`both ${first} and ${member} were leaders in term ${term}`)
+  }
+
   async #follow(member: string, signal: AbortSignal): Promise<void> {
     const client = this.#subject.connect(member)
+    this.#clients.set(member, client)
     while (!signal.aborted) {
-      const status = (await client.status({ timeoutMs }))[0]?.status
-      if (status) this.#statuses.set(member, status)
-      else this.#statuses.delete(member)
-      const { term, commitIndex, appliedIndex } = status ?? {}
-      this.samples.push({
-        atMs: this.#clock.monotonicMs(),
-        member,
-        role: status ? roleOf(status) : 'silent',
-        term,
-        commitIndex,
-        appliedIndex,
-      })
+      await this.sample(member)
       await sleep(this.#clock, everyMs)
     }
     await client.close()

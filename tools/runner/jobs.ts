@@ -29,6 +29,7 @@ const slowTests = new Set([
   'dashboard/page.test.ts',
   'harness/application-recorder.test.ts',
   'harness/corpus/corpus.test.ts',
+  'harness/jepsen/run-check.test.ts',
   'harness/sim/controllers/model-faults.test.ts',
   'harness/sim/search.test.ts',
   'harness/sim/slow-cluster.test.ts',

@@ -1,0 +1,16 @@
+/** The values of `--faults`. */
+import type { FaultKind } from '../../faults/fault.ts'
+
+/** A run is conclusive only if the first kind of each family took effect. */
+export const kindsOf = {
+  kill: ['kill'],
+  partition: ['partition', 'isolate', 'bridge', 'cut', 'ring'],
+  pause: ['pause'],
+  delay: ['delay'],
+  clock: ['clock-jump', 'clock-drift'],
+  'slow-disk': ['slow-disk'],
+  'full-disk': ['full-disk'],
+} as const satisfies Record<string, readonly FaultKind[]>
+
+export type FaultFamily = keyof typeof kindsOf
+export const faultFamilies = Object.keys(kindsOf) as readonly FaultFamily[] // unsafe: the keys of a literal

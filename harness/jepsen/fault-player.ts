@@ -1,0 +1,93 @@
+/** Plays the phases of a check's plan, and records what each fault did. */
+import { describeFault, type Fault, type Injection, type Schedule } from '../../faults/fault.ts'
+import { type Miss, missesOf } from '../../faults/misses.ts'
+import { Nemesis } from '../../faults/nemesis.ts'
+import { messageOf } from '../../platform/assert.ts'
+import { sleep } from '../../platform/clock.ts'
+import { hasWritten, isOk } from '../history/history.ts'
+import type { FaultPlan } from './plan.ts'
+import { type Sequence, type SequenceParts, SequenceRun } from './sequence-run.ts'
+
+interface PlayerParts extends Omit<SequenceParts, 'onChange'> {
+  readonly signal: AbortSignal
+  readonly onInjection: (injection: Injection) => void
+  readonly onSequence?: (title: string) => void
+}
+
+/** How long a fault waits for a successful write and for its target to be available. */
+const recoveryMsMax = 10_000
+const pollMs = 20
+
+export class FaultPlayer {
+  /** In the order in which they ended, including those that hit no member. */
+  readonly strikes: Injection[] = []
+  readonly misses: Miss[] = []
+  /** The faults that could not be injected. */
+  readonly problems: string[] = []
+  /** The number of scheduled faults and sequences that have ended. */
+  playedCount = 0
+  readonly #parts: PlayerParts
+
+  constructor(parts: PlayerParts) {
+    this.#parts = parts
+  }
+
+  async play({ firstRound, sequences, rest }: FaultPlan): Promise<void> {
+    await this.#playSchedule(firstRound)
+    for (const sequence of sequences) {
+      await this.#playSequence(sequence).catch((error: unknown) => this.#noteFailure(sequence.title, error))
+      this.playedCount += 1
+    }
+    await this.#playSchedule(rest)
+  }
+
+  async #playSchedule(schedule: Schedule): Promise<void> {
+    const nemesis = new Nemesis({
+      ...this.#parts,
+      onChange: (change, injection) => {
+        if (change === 'begins') return
+        this.playedCount += 1
+        this.#record(injection)
+      },
+      onError: (error, fault) => this.#noteFailure(describeFault(fault), error),
+    })
+    await nemesis.run(schedule, { untilRecovered: (next) => this.#untilRecovered(next) })
+    if (!this.#parts.signal.aborted) this.misses.push(...missesOf(schedule, nemesis.injections))
+  }
+
+  /** On a busy machine, an election that no fault has caused can disturb it, so it gets a second attempt. */
+  async #playSequence(sequence: Sequence): Promise<void> {
+    const { signal, onSequence } = this.#parts
+    const onChange: SequenceParts['onChange'] = (change, injection) => {
+      const durationMs = Math.round(injection.endMs - injection.startMs)
+      if (change === 'ends') this.#record({ ...injection, fault: { ...injection.fault, durationMs } })
+    }
+    const attempt = async (title: string): Promise<string | undefined> => {
+      if (signal.aborted) return undefined
+      onSequence?.(title)
+      return new SequenceRun({ ...this.#parts, onChange }).play(sequence)
+    }
+    const first = await attempt(sequence.title)
+    const second = first && (await attempt(`once more (${first})`))
+    if (second && !signal.aborted)
+      this.misses.push({ message: `not tested: ${sequence.title} (${second})`, isMistake: false })
+  }
+
+  async #untilRecovered(next: Fault): Promise<void> {
+    const { clock, signal, target, workload } = this.#parts
+    const { operations } = workload.history()
+    const [from, endMs] = [operations.length, clock.monotonicMs() + recoveryMsMax]
+    const isWriting = (): boolean => operations.slice(from).filter(isOk).some(hasWritten)
+    for (; !signal.aborted && clock.monotonicMs() < endMs; await sleep(clock, pollMs))
+      if (isWriting() && (await target.resolve(next.target)).length > 0) return
+  }
+
+  #record(injection: Injection): void {
+    this.strikes.push(injection)
+    this.#parts.onInjection(injection)
+  }
+
+  #noteFailure(attempted: string, error: unknown): void {
+    this.problems.push(`fault injection failed (${attempted}): ${messageOf(error)}`)
+  }
+}

@@ -1,0 +1,89 @@
+import t from 'tap'
+import type { Platform } from '../../platform/platform.ts'
+import type { MemberStatus } from '../../store/client/index.ts'
+import { type CheckPlan, runCheck } from './run-check.ts'
+import { sequences } from './sequences.ts'
+import { withSimulatedMembers } from './simulated-members.fixture.ts'
+import type { Subject } from './subject.ts'
+
+const timeout = 300_000
+t.setTimeout(timeout)
+
+function check(plan: Partial<CheckPlan>, adapt?: (subject: Subject, platform: Platform) => Subject) {
+  return withSimulatedMembers({}, (platform, subject) =>
+    runCheck(platform, adapt?.(subject, platform) ?? subject, {
+      families: [],
+      timeMs: 1_000,
+      clients: 1,
+      seed: 1,
+      command: '',
+      signal: new AbortController().signal,
+      onInjection: () => {},
+      onProgress: () => {},
+      onWarning: () => {},
+      ...plan,
+    }),
+  )
+}
+
+function reporting(change: Partial<MemberStatus>): (subject: Subject) => Subject {
+  return (subject) => ({
+    ...subject,
+    connect: (member) => {
+      const client = subject.connect(member)
+      const statuses = client.status.bind(client)
+      client.status = async (options) =>
+        (await statuses(options)).map((one) =>
+          one.status ? { ...one, status: { ...one.status, ...change } } : one,
+        )
+      return client
+    },
+  })
+}
+
+t.test('correct members pass every sequence at its first attempt', { timeout }, async (t) => {
+  const titles: string[] = []
+  const { verdict, misses } = await check({
+    families: ['kill', 'partition', 'delay', 'clock', 'slow-disk'],
+    timeMs: 27_500,
+    onSequence: (title) => titles.push(title),
+  })
+  t.same(verdict, { result: 'held', violations: [], doubts: [] })
+  t.same({ titles, misses }, { titles: sequences.map(({ title }) => title), misses: [] })
+})
+
+t.test(
+  'a fork, a second leader or a crash is a violation although no client notices',
+  { timeout },
+  async (t) => {
+    const cases = [
+      [reporting({ alarms: ['memberID:1 alarm:CORRUPT '] }), /histories or data differ/],
+      [reporting({ role: 'leader' }), /were leaders in term/],
+      [
+        (subject: Subject, { clock }: Platform) => ({
+          ...subject,
+          crashes: async () => (clock.monotonicMs() > 1_200 ? ['m1 exited'] : []),
+        }),
+        /m1 exited/,
+      ],
+    ] as const
+    for (const [adapt, message] of cases)
+      t.match((await check({}, adapt)).verdict, { result: 'violated', violations: [{ message }] })
+  },
+)
+
+t.test(
+  'faults that hit nothing are reported, and so is the sequence that needed them',
+  { timeout },
+  async (t) => {
+    const run = await check({ families: ['partition'], timeMs: 6_300, clients: 0 }, (subject) => ({
+      ...subject,
+      impair: async () => undefined,
+    }))
+    t.match(run.misses, [
+      { message: /hit nothing.*partition leader/ },
+      { message: /not tested: a member lags.*to lose its leader/ },
+    ])
+    t.equal(run.verdict.result, 'unknown')
+  },
+)

@@ -1,0 +1,154 @@
+/**
+ * Faults that overlap in the order which a textbook bug of Raft needs. A dozen random faults rarely do. Each
+ * step waits for a state of the members instead of a time, so the order also holds on a busy machine.
+ * Sections are those of the Raft paper.
+ */
+import type { UntimedFault } from '../../faults/fault.ts'
+import type { Roles, Sequence, SequenceRun } from './sequence-run.ts'
+
+export const sequences: readonly Sequence[] = [
+  {
+    title: 'a member lags, and campaigns when its leader is lost',
+    needs: ['partition'],
+    play: async (run, { leader, follower }) => {
+      await leaveBehind(run, { leader, follower })
+      await campaignWithStaleLog(run, follower, leader)
+    },
+  },
+  {
+    title: 'a deposed leader gets reads and writes, and campaigns with the longest log',
+    needs: ['partition'],
+    play: deposeLeader,
+  },
+  {
+    title: 'a member restarts after its vote, and meets another candidate of that term',
+    needs: ['partition', 'kill', 'delay', 'clock'],
+    play: restartVoter,
+  },
+  {
+    title: 'a follower dies during a sync, and returns without its leader',
+    needs: ['partition', 'kill'],
+    play: (run, roles) => killDuringSync(run, roles, roles.others),
+  },
+  {
+    title: 'a leader dies during a sync, and returns to a member that lags',
+    needs: ['partition', 'kill'],
+    play: (run, roles) => killDuringSync(run, roles, [roles.leader]),
+  },
+  { title: 'a leader commits writes, and cannot tell its successor', needs: ['partition'], play: muteLeader },
+  { title: 'a leader hears nothing, and later needs a snapshot', needs: ['partition'], play: deafenLeader },
+]
+
+/** Finds reads without a quorum (8), commits without one, and conflicting entries that survive (5.3). */
+async function deposeLeader(run: SequenceRun, { leader }: Roles): Promise<void> {
+  // A slow clock or a pause keeps it from noticing that it has lost its quorum.
+  const [reconnect, resetClock] = await Promise.all([
+    run.inject(isolate(leader)),
+    run.inject(slowClock(leader, 10)),
+  ])
+  await run.makeLogLongest(leader)
+  const resume = run.allows('clock') ? undefined : await run.inject({ kind: 'pause', target: leader })
+  const successor = await run.untilLeaderOtherThan(leader)
+  await run.write(successor)
+  await run.whileReading([leader], async () => resume?.())
+  await Promise.all([resetClock(), run.inject(...cutBetween(leader, successor))])
+  await reconnect()
+  await campaignWithStaleLog(run, leader, successor)
+}
+
+/** Finds a vote that is not durable, or is given twice (5.2). Either makes two leaders in one term. */
+async function restartVoter(run: SequenceRun, { leader, follower, others }: Roles): Promise<void> {
+  const rejoin = await leaveBehind(run, { leader, follower })
+  // The voter must die before it gets an entry of the new term, or it would refuse the old leader for its
+  // log. The delay leaves time for that, and with a slow clock the candidate waits for the delayed vote.
+  const speedUp = await run.inject(
+    ...others.flatMap((target) => [{ kind: 'delay', target, delayMs: 120 } as const, slowClock(target, 30)]),
+  )
+  const reconnect = await run.inject(isolate(leader))
+  const successor = await run.untilLeaderOtherThan(leader)
+  const [restart] = await Promise.all([run.kill([follower]), run.inject(isolate(successor))])
+  await Promise.all([rejoin(), reconnect(), speedUp(), restart()])
+  await run.write(await run.untilLeaderOtherThan(successor))
+}
+
+/**
+ * Finds entries that count towards a commit before they are written. A kill spares the page cache, but it
+ * loses the entries that wait in memory for a slow sync to end. The next leader then lacks them.
+ */
+async function killDuringSync(run: SequenceRun, roles: Roles, victims: readonly string[]): Promise<void> {
+  const { leader, others } = roles
+  const [survivor = leader] = [leader, ...others].filter((member) => !victims.includes(member))
+  const rejoin = await leaveBehind(run, roles)
+  const speedUp = await run.inject(
+    ...victims.map((target) => ({ kind: 'slow-disk', target, delayMs: 250 }) as const),
+  )
+  // Otherwise it could pass its entries on before it is cut off.
+  if (survivor !== leader) await run.inject(...cutBetween(survivor, roles.follower))
+  // The first write starts a sync, and the second waits for it.
+  await run.write(survivor)
+  await run.write(survivor)
+  const [restart] = await Promise.all([run.kill(victims), run.inject(isolate(survivor))])
+  await Promise.all([rejoin(), speedUp(), restart()])
+  await run.write(await run.untilLeaderOtherThan(survivor))
+}
+
+/**
+ * Finds a new leader that serves reads before it knows what is committed (8). Slow disks keep writes in
+ * flight at the cut, and delay the new leader's first commit but not its reads.
+ */
+async function muteLeader(run: SequenceRun, { leader, follower, others }: Roles): Promise<void> {
+  const followers = [follower, ...others]
+  await run.inject(...followers.map((target) => ({ kind: 'slow-disk', target, delayMs: 150 }) as const))
+  await run.whileWriting(leader, () => run.inject({ kind: 'isolate', target: leader, direction: 'outbound' }))
+  await run.whileReading(followers, async () => run.write(await run.untilLeaderOtherThan(leader)))
+}
+
+/**
+ * Finds what a snapshot breaks: the watches of its receiver, and the writes that were committed without the
+ * receiver's knowledge. A slow clock keeps the leader from ending those when it loses its quorum.
+ */
+async function deafenLeader(run: SequenceRun, { leader }: Roles): Promise<void> {
+  await run.inject(slowClock(leader, 10), { kind: 'isolate', target: leader, direction: 'inbound' })
+  await run.whileWriting(leader, () => run.inject(isolate(leader)))
+  const successor = await run.untilLeaderOtherThan(leader)
+  await run.write(successor)
+  await run.outgrowLog(successor)
+}
+
+/** Makes the follower miss a committed write. It stays connected to the other followers. */
+async function leaveBehind(run: SequenceRun, { leader, follower }: Omit<Roles, 'others'>) {
+  const rejoin = await run.inject(...cutBetween(leader, follower))
+  await run.untilLeaderless(follower)
+  await run.write(leader)
+  return rejoin
+}
+
+/**
+ * Finds voters that compare logs wrongly (5.4.1). `stale` is cut off from `leader`, and has missed one of its
+ * writes. Slow clocks on the voters let it campaign first.
+ */
+async function campaignWithStaleLog(run: SequenceRun, stale: string, leader: string): Promise<void> {
+  const term = await run.confirmLag(stale, leader)
+  const voters = run.members.filter((member) => member !== stale && member !== leader)
+  const resetClocks = await run.inject(...voters.map((voter) => slowClock(voter, 20)))
+  await run.inject(isolate(leader))
+  const successor = await run.untilLeaderOtherThan(leader)
+  run.checkNotElected(stale, term + 1)
+  await resetClocks()
+  await run.write(successor)
+}
+
+function isolate(target: string): UntimedFault {
+  return { kind: 'partition', target, size: 1 }
+}
+
+function cutBetween(one: string, other: string): readonly UntimedFault[] {
+  return [
+    { kind: 'cut', target: one, to: other },
+    { kind: 'cut', target: other, to: one },
+  ]
+}
+
+function slowClock(target: string, ratePercent: number): UntimedFault {
+  return { kind: 'clock-drift', target, ratePercent }
+}
