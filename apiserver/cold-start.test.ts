@@ -1,12 +1,11 @@
 /** An apiserver that starts in a large cluster, whose clients all list at once. */
 import t from 'tap'
 import { deferred } from '../platform/deferred.ts'
-import { simIdentity, simTokenKey, SimWorld } from '../platform/sim/index.ts'
 import { ServerWorld } from './server.fixture.ts'
 import { keyText } from './storage/keys.ts'
 
 function worldOf(): ServerWorld {
-  return new ServerWorld({ world: new SimWorld(3n), identity: simIdentity, tokenKey: simTokenKey })
+  return new ServerWorld(3n)
 }
 
 t.test('startup does not read the ConfigMaps of users', async (t) => {

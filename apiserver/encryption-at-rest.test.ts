@@ -1,6 +1,5 @@
 /** Tests encryption at rest through two replicas, and by inspecting the store. */
 import t from 'tap'
-import { simIdentity, simTokenKey, SimWorld } from '../platform/sim/index.ts'
 import { readEvents, ServerWorld } from './server.fixture.ts'
 import { parseEncryptionConfiguration } from './storage/encryption-configuration.ts'
 import { keyBytes } from './storage/keys.ts'
@@ -25,7 +24,7 @@ function encryption(...names: readonly string[]) {
 }
 
 function newWorld(): ServerWorld {
-  return new ServerWorld({ world: new SimWorld(11n), identity: simIdentity, tokenKey: simTokenKey })
+  return new ServerWorld(11n)
 }
 
 async function storedText(world: ServerWorld, name: string): Promise<string> {

@@ -5,6 +5,7 @@ import { type Metrics, silentMetrics } from '../platform/metrics.ts'
 import type { ByteSource, HttpClient, TlsIdentity } from '../platform/network.ts'
 import type { Platform } from '../platform/platform.ts'
 import { readAllText } from '../platform/read-all.ts'
+import { SimWorld, simIdentity, simTokenKey } from '../platform/sim/index.ts'
 import { MemoryStore } from './memory-store.fixture.ts'
 import { type Apiserver, type ApiserverConfig, startApiserver } from './index.ts'
 
@@ -34,23 +35,8 @@ export interface CallOptions {
   readonly ca?: string
 }
 
-/** Declared structurally, because only test files may import the simulation. */
-export interface Simulation {
-  readonly world: {
-    machine(name: string): unknown
-    startProcess(options: { name: string; machine: unknown }): { readonly platform: Platform }
-    run(durationMs: number): Promise<void>
-    runUntil(condition: () => boolean, timeoutMs: number): Promise<boolean>
-    readonly nowMs: number
-    readonly violations: readonly { readonly message: string }[]
-  }
-  identity(ca: string, commonName: string, organizations?: readonly string[]): TlsIdentity
-  tokenKey(seed: string): { readonly privateKey: string; readonly publicKey: string }
-}
-
 export class ServerWorld {
-  readonly world: Simulation['world']
-  readonly #simulation: Simulation
+  readonly world: SimWorld
   readonly store: MemoryStore
   /** Set this before calling `start`. */
   serviceCidr = '10.96.0.0/16'
@@ -58,9 +44,9 @@ export class ServerWorld {
   readonly #clients = new Map<string, HttpClient>()
   readonly #servers: Apiserver[] = []
 
-  constructor(simulation: Simulation, store = new MemoryStore()) {
-    this.#simulation = simulation
-    this.world = simulation.world
+  /** `world` can be the seed of a new one. */
+  constructor(world: SimWorld | bigint, store = new MemoryStore()) {
+    this.world = world instanceof SimWorld ? world : new SimWorld(world)
     this.store = store
   }
 
@@ -87,16 +73,16 @@ export class ServerWorld {
   }
 
   configOf(name: string): ApiserverConfig {
-    const key = this.#simulation.tokenKey('service accounts')
+    const key = simTokenKey('service accounts')
     return {
       name,
       bindAddresses: [{ host: name, port: 6443 }],
       advertiseAddress: { host: `10.0.0.${name.slice(1)}`, port: 6443 },
-      tls: this.#simulation.identity(ca, `apiserver ${name}`),
+      tls: simIdentity(ca, `apiserver ${name}`),
       store: this.store,
       serviceAccountKey: { privateKey: key.privateKey, publicKeys: [key.publicKey] },
       serviceAccountIssuer: 'https://kubernetes.default.svc',
-      kubeletClientTls: this.#simulation.identity(ca, 'kube-apiserver-kubelet-client', ['system:masters']),
+      kubeletClientTls: simIdentity(ca, 'kube-apiserver-kubelet-client', ['system:masters']),
       serviceCidr: this.serviceCidr,
       clusterDomain: 'cluster.local',
     }
@@ -109,21 +95,12 @@ export class ServerWorld {
 
   /** Issues a certificate from the cluster CA. */
   identity(commonName: string, organizations: readonly string[] = []): TlsIdentity {
-    return this.#simulation.identity(ca, commonName, organizations)
+    return simIdentity(ca, commonName, organizations)
   }
 
   /** Runs the simulation until the promise settles. */
   async settle<T>(promise: Promise<T>, timeoutMs = 120_000): Promise<T> {
-    let isSettled = false
-    const watched = promise.finally(() => {
-      isSettled = true
-    })
-    watched.catch(() => {})
-    if (!(await this.world.runUntil(() => isSettled, timeoutMs)))
-      throw new Error(
-        `the promise never settled: ${this.world.violations.map((found) => found.message).join('; ')}`,
-      )
-    return await promise
+    return await this.world.settle(promise, timeoutMs)
   }
 
   async close(): Promise<void> {
@@ -175,7 +152,7 @@ export class ServerWorld {
       name: `client ${this.#clients.size}`,
       machine: this.world.machine('client'),
     })
-    const identity = user === '' ? {} : this.#simulation.identity(issuer, user, groups)
+    const identity = user === '' ? {} : simIdentity(issuer, user, groups)
     const tls = { ...identity, certificateAuthority: ca }
     const client = platform.network.httpClient({ tls, connectTimeoutMs: 1000 })
     this.#clients.set(key, client)

@@ -1,5 +1,4 @@
 import t from 'tap'
-import { simIdentity, simTokenKey, SimWorld } from '../platform/sim/index.ts'
 import { readEvents, ServerWorld } from './server.fixture.ts'
 
 const pods = '/api/v1/namespaces/default/pods'
@@ -19,8 +18,7 @@ function pod(name: string, spec: Readonly<Record<string, unknown>> = {}) {
 }
 
 async function started(): Promise<ServerWorld> {
-  const simulation = { world: new SimWorld(7n), identity: simIdentity, tokenKey: simTokenKey }
-  const world = await new ServerWorld(simulation).start()
+  const world = await new ServerWorld(7n).start()
   await world.call('POST', '/api/v1/namespaces/default/serviceaccounts', {
     apiVersion: 'v1',
     kind: 'ServiceAccount',

@@ -1,5 +1,4 @@
 import t from 'tap'
-import { simIdentity, simTokenKey, SimWorld } from '../platform/sim/index.ts'
 import type { SideServer } from './config.ts'
 import { definitionOf } from './custom-resources/definitions.fixture.ts'
 import { startSideServer } from './index.ts'
@@ -13,7 +12,7 @@ function configMap(name: string, bytes: number) {
 
 /** Starts an API server with a side server, and records the offloaded requests. */
 async function started() {
-  const world = new ServerWorld({ world: new SimWorld(7n), identity: simIdentity, tokenKey: simTokenKey })
+  const world = new ServerWorld(7n)
   const server = startSideServer(world.platformOn('a1'), world.configOf('a1'))
   const received: string[] = []
   const side: SideServer = {
@@ -56,7 +55,7 @@ void t.test('offloads large requests only, with the same response', async (t) =>
 })
 
 void t.test('falls back to the main thread for resources that the side server lacks', async (t) => {
-  const world = new ServerWorld({ world: new SimWorld(7n), identity: simIdentity, tokenKey: simTokenKey })
+  const world = new ServerWorld(7n)
   const side: SideServer = { serve: () => Promise.resolve(undefined), close: () => Promise.resolve() }
   const running = await world.settle(world.launch('a1', { side }))
   await world.world.runUntil(() => running.isReady(), 10_000)

@@ -2,13 +2,13 @@ import t from 'tap'
 import { pods } from '../api/core/pod.ts'
 import { tooManyRequests } from '../api/meta/status.ts'
 import { createAccountClients } from './account-clients.ts'
-import { testWorld } from './testing/world.ts'
+import { TestWorld } from './testing/world.ts'
 
 t.test('a token request is shared, and ends when the last request that needs it is aborted', async (t) => {
-  const base = await testWorld(1n, 1)
-  const { process, client: root } = base.client('c1')
+  const world = await new TestWorld(1n).serve(1)
+  const { process, client: root } = world.client('c1')
   let requestCount = 0
-  base.cluster.intercept = () => {
+  world.api.intercept = () => {
     requestCount += 1
     return { type: 'refuse', error: tooManyRequests(1) }
   }
@@ -24,12 +24,12 @@ t.test('a token request is shared, and ends when the last request that needs it 
   const outcomes = [first, second].map(({ signal }) =>
     client.get('web', { signal }).catch((error: unknown) => error),
   )
-  await base.world.run(500)
+  await world.run(500)
   t.equal(requestCount, 1)
   first.abort('first')
-  await base.until(() => requestCount === 2, 'a retry for the second request')
+  await world.until(() => requestCount === 2, 'a retry for the second request')
   second.abort('second')
-  await base.world.run(30_000)
+  await world.run(30_000)
   t.equal(requestCount, 2)
   t.same(await Promise.all(outcomes), ['first', 'second'])
 })

@@ -6,7 +6,7 @@ import type { Node, Service } from '../api/persisted.ts'
 import { persistedMeta } from '../api/testing/persisted-meta.ts'
 import type { ServiceSpec } from '../api/types.ts'
 import { startControllerManager } from '../controllers/index.ts'
-import { testWorld } from '../client/testing/world.ts'
+import { TestWorld } from '../client/testing/world.ts'
 import type { Processes } from '../platform/processes.ts'
 import { cloudControllers, createLocalCloud } from './index.ts'
 import { chooseAddress, parseRoutes } from './local-cloud.ts'
@@ -88,7 +88,7 @@ void t.test('a new Node gets its provider ID and loses the uninitialized taint',
 void t.test(
   'the address appears within a second, is routed to the nodes, and is removed with the Service',
   async (t) => {
-    const world = await testWorld(1n)
+    const world = await new TestWorld(1n).serve()
     const { process, client } = world.client('c1')
     const commands: string[] = []
     const processes: Processes = {
@@ -101,8 +101,8 @@ void t.test(
     const platform = { ...process.platform, processes }
     const cloud = createLocalCloud(platform, { balancerRange: '10.64.128.0/17', bridge: 'br0' })
     const controllers = cloudControllers(cloud)
-    world.cluster.set(nodes, nodeOf('n1', '10.64.0.1'))
-    world.cluster.set(nodes, nodeOf('n2', '10.64.0.2'))
+    world.api.set(nodes, nodeOf('n1', '10.64.0.1'))
+    world.api.set(nodes, nodeOf('n2', '10.64.0.2'))
     await startControllerManager(platform, {
       identity: 'c1',
       client,
@@ -111,9 +111,9 @@ void t.test(
       cloudControllers: controllers,
     })
     await world.until(() => commands.length > 0, 'the first term')
-    const current = () => world.cluster.all(services)[0]
+    const current = () => world.api.all(services)[0]
     const { uid: _uid, ...metadata } = serviceOf('web').metadata
-    world.cluster.set(services, { ...serviceOf('web'), metadata })
+    world.api.set(services, { ...serviceOf('web'), metadata })
     await world.until(() => current()?.status?.loadBalancer?.ingress !== undefined, 'the address', 1_000)
     t.same(current()?.status?.loadBalancer?.ingress, [{ ip: '10.64.128.1', ipMode: 'VIP' }])
     t.same(current()?.metadata.finalizers, [cleanupFinalizer])
@@ -123,16 +123,16 @@ void t.test(
       ),
     )
     world.client('10.64.0.1')
-    world.world.network.links.cut('c1', '10.64.0.2')
+    world.network.links.cut('c1', '10.64.0.2')
     const remaining = 'ip route replace 10.64.128.1/32 nexthop via 10.64.0.1 dev br0'
     await world.until(() => commands.at(-1) === remaining, 'the route to leave a silent node', 3_000)
-    world.cluster.change(services, 'default', 'web', (known) => ({
+    world.api.change(services, 'default', 'web', (known) => ({
       ...known,
       spec: { ...known.spec, type: 'ClusterIP' },
     }))
     await world.until(() => !current()?.metadata.finalizers?.length, 'the end', 1_000)
     t.same(current()?.status?.loadBalancer?.ingress, undefined)
     t.equal(commands.at(-1), 'ip route del 10.64.128.1/32')
-    t.same(world.world.violations, [])
+    t.same(world.violations, [])
   },
 )

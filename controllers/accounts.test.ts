@@ -2,7 +2,7 @@ import t from 'tap'
 import { defaultRulesOf } from '../apiserver/bootstrap/rbac-objects.ts'
 import { ServerWorld } from '../apiserver/server.fixture.ts'
 import { createAccountClients, createApiClient } from '../client/index.ts'
-import { simIdentity, simTokenKey, SimWorld } from '../platform/sim/index.ts'
+import { simIdentity, SimWorld } from '../platform/sim/index.ts'
 import { accountOf } from './accounts.ts'
 import { controllers } from './catalog.ts'
 import { startControllerManager } from './manager.ts'
@@ -58,7 +58,7 @@ const objects: readonly (readonly [string, string, object])[] = [
 
 void t.test('controllers work with only the permissions of their own ServiceAccounts', async (t) => {
   const sim = new SimWorld(51n)
-  const world = await new ServerWorld({ world: sim, identity: simIdentity, tokenKey: simTokenKey }).start()
+  const world = await new ServerWorld(sim).start()
   const platform = world.platformOn('c1')
   const servers = ['https://a1:6443']
   const root = createApiClient(platform, {

@@ -17,15 +17,15 @@ for (const { name } of controllers) {
     const world = await ClusterWorld.start(1n, { controllers: [name] })
     world.createDeployment(deploymentOf('web'))
     await world.until(() => world.managers[0]?.manager.status().running === true, 'the controller to run')
-    await world.base.world.run(6000)
-    world.cluster.writes.length = 0
-    await world.base.world.run(16_000)
+    await world.run(6000)
+    world.api.writes.length = 0
+    await world.run(16_000)
     t.same(
-      world.cluster.writes.filter((write) => !write.endsWith(' leases')),
+      world.api.writes.filter((write) => !write.endsWith(' leases')),
       [],
     )
-    await world.base.settle(world.managers[0]?.manager.close() ?? Promise.resolve(), 5000)
+    await world.settle(world.managers[0]?.manager.close() ?? Promise.resolve(), 5000)
     t.notOk(world.managers[0]?.manager.isLeading())
-    t.same(world.base.world.violations, [])
+    t.same(world.violations, [])
   })
 }

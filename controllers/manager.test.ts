@@ -21,7 +21,7 @@ t.setTimeout(240_000)
 const web = { namespace: 'default', name: 'web' }
 
 function changeSpec(world: ClusterWorld, change: Partial<Deployment['spec']>): void {
-  world.cluster.change(deployments, web.namespace, web.name, (deployment) => {
+  world.api.change(deployments, web.namespace, web.name, (deployment) => {
     const generation = (deployment.metadata.generation ?? 1) + 1
     return trustedSpec(
       { ...deployment, metadata: persistedMeta({ ...deployment.metadata, generation }) },
@@ -42,7 +42,7 @@ const imageTemplate = (image: string) => ({
 })
 
 function isRolledOut(world: ClusterWorld, replicas: number, image: string): boolean {
-  const deployment = world.cluster.get(deployments, web.namespace, web.name)
+  const deployment = world.api.get(deployments, web.namespace, web.name)
   const { status, metadata } = deployment ?? {}
   const running = world.activePods().filter(({ spec }) => spec?.containers[0]?.image === image)
   return (
@@ -57,7 +57,7 @@ function isRolledOut(world: ClusterWorld, replicas: number, image: string): bool
 t.test('a lost response causes no duplicate pod or ReplicaSet', async (t) => {
   const world = await ClusterWorld.start(2n)
   let lost = 0
-  world.cluster.intercept = ({ method, target }) => {
+  world.api.intercept = ({ method, target }) => {
     if (method !== 'POST' || lost >= 4 || !['pods', 'replicasets'].includes(target.kind.resource))
       return undefined
     lost += 1
@@ -73,7 +73,7 @@ t.test('a lost response causes no duplicate pod or ReplicaSet', async (t) => {
     'the rollout',
     120_000,
   )
-  await world.base.world.run(30_000)
+  await world.run(30_000)
   t.equal(lost, 4)
   t.ok(most <= 3, `${most} pods at once`)
   t.equal(world.replicaSetCount(), 1)
@@ -84,7 +84,7 @@ for (const seed of [31n, 32n, 33n, 34n]) {
     const world = await ClusterWorld.start(seed, { managers: 2 })
     const random = seededRandom(seed)
     let isFaulty = true
-    world.cluster.intercept = ({ method, target }) => {
+    world.api.intercept = ({ method, target }) => {
       if (!isFaulty || target.kind.resource === 'leases') return undefined
       const draw = random.int(20)
       if (draw === 0) return { type: 'refuse', error: serviceUnavailable('not now') }
@@ -94,21 +94,21 @@ for (const seed of [31n, 32n, 33n, 34n]) {
     }
     world.createDeployment(deploymentOf('web'))
     for (let round = 1; round <= 6; round += 1) {
-      await world.base.world.run(random.int(6000))
+      await world.run(random.int(6000))
       changeSpec(world, { replicas: random.int(7), template: imageTemplate(`web:${random.int(3)}`) })
       const leader = world.managers.find(({ manager }) => manager.isLeading())
       if (leader && random.int(2) === 0) {
-        world.kill(leader)
+        world.killManager(leader)
         await world.startManager(`c${round + 10}`)
       }
     }
     isFaulty = false
-    const { replicas = 0, template } = world.cluster.get(deployments, web.namespace, web.name)?.spec ?? {}
+    const { replicas = 0, template } = world.api.get(deployments, web.namespace, web.name)?.spec ?? {}
     const image = template?.spec?.containers[0]?.image ?? ''
     await world.until(() => isRolledOut(world, replicas, image), 'the last state', 120_000)
-    const owned = world.cluster.all(replicaSets).filter(({ spec }) => (spec?.replicas ?? 0) > 0)
+    const owned = world.api.all(replicaSets).filter(({ spec }) => (spec?.replicas ?? 0) > 0)
     t.ok(owned.length <= 1)
-    t.same(world.base.world.violations, [])
+    t.same(world.violations, [])
   })
 }
 
@@ -129,31 +129,31 @@ function jobOf(name: string, spec: Partial<Job['spec']>): Job {
 }
 
 const isDone = (world: ClusterWorld, name: string, type: string) =>
-  world.cluster.get(jobs, 'default', name)?.status?.conditions?.some((each) => each.type === type) ?? false
+  world.api.get(jobs, 'default', name)?.status?.conditions?.some((each) => each.type === type) ?? false
 
 t.test('every pod of a job is counted exactly once though the leader dies in between', async (t) => {
   const world = await ClusterWorld.start(3n, { managers: 2 })
   world.outcomeOf = () => 'Succeeded'
   const random = seededRandom(3n)
   let isFaulty = true
-  world.cluster.intercept = ({ target }) =>
+  world.api.intercept = ({ target }) =>
     isFaulty && target.kind.resource !== 'leases' && random.int(6) === 0
       ? { type: 'refuse', error: serviceUnavailable('not now') }
       : undefined
   world.createJob(jobOf('count', { completions: 20, parallelism: 4 }))
   for (let round = 0; round < 4; round += 1) {
-    await world.base.world.run(700)
+    await world.run(700)
     const leader = world.managers.find(({ manager }) => manager.isLeading())
     if (!leader) continue
-    world.kill(leader)
+    world.killManager(leader)
     await world.startManager(`c${round + 10}`)
   }
   isFaulty = false
   await world.until(() => isDone(world, 'count', 'Complete'), 'the job', 180_000)
-  const status = world.cluster.get(jobs, 'default', 'count')?.status
+  const status = world.api.get(jobs, 'default', 'count')?.status
   t.equal(status?.succeeded, 20)
   t.equal(status?.failed ?? 0, 0)
-  const all = world.cluster.all(pods)
+  const all = world.api.all(pods)
   t.equal(all.length, 20)
   t.ok(all.every(({ metadata }) => (metadata.finalizers ?? []).length === 0))
 })
@@ -164,10 +164,10 @@ t.test('an Indexed Job runs each index once, and a failing Job stops at its back
   world.createJob(jobOf('indexed', { completions: 5, parallelism: 3, completionMode: 'Indexed' }))
   world.createJob(jobOf('bad', { backoffLimit: 2 }))
   await world.until(() => isDone(world, 'indexed', 'Complete'), 'the indexed job')
-  t.equal(world.cluster.get(jobs, 'default', 'indexed')?.status?.completedIndexes, '0-4')
+  t.equal(world.api.get(jobs, 'default', 'indexed')?.status?.completedIndexes, '0-4')
   await world.until(() => isDone(world, 'bad', 'Failed'), 'the failed job', 180_000)
-  t.match(world.cluster.get(jobs, 'default', 'bad')?.status, { failed: 3 })
-  t.equal(world.cluster.all(pods).filter(({ metadata }) => metadata.name?.startsWith('bad')).length, 3)
+  t.match(world.api.get(jobs, 'default', 'bad')?.status, { failed: 3 })
+  t.equal(world.api.all(pods).filter(({ metadata }) => metadata.name?.startsWith('bad')).length, 3)
 })
 
 t.test('an unresponsive node is tainted and its pods are replaced elsewhere', async (t) => {
@@ -176,7 +176,7 @@ t.test('an unresponsive node is tainted and its pods are replaced elsewhere', as
   await world.until(() => isRolledOut(world, 6, 'web:1'), 'the rollout')
   world.deadNodes.add('n1')
   const isUnreachable = () =>
-    world.cluster
+    world.api
       .get(nodes, undefined, 'n1')
       ?.spec?.taints?.some(({ key, effect }) => key.endsWith('/unreachable') && effect === 'NoExecute') ??
     false
@@ -194,24 +194,24 @@ t.test('an unresponsive node is tainted and its pods are replaced elsewhere', as
 
 t.test('user-created Endpoints are kept, and managed ones are deleted with their Service', async (t) => {
   const world = await ClusterWorld.start(14n, { controllers: ['endpoints-controller'] })
-  const { cluster } = world
+  const { api } = world
   const written = (name: string) => ({
     apiVersion: 'v1',
     kind: 'Endpoints',
     metadata: { name, namespace: 'default' },
   })
-  cluster.set(endpoints, written('lonely'))
+  api.set(endpoints, written('lonely'))
   const spec = { selector: { app: 'web' }, ports: [{ port: 80 }] }
-  cluster.set(services, { ...written('web'), kind: 'Service', spec })
-  await world.until(() => cluster.get(endpoints, 'default', 'web') !== undefined, 'endpoints of the Service')
-  cluster.change(endpoints, 'default', 'lonely', ({ metadata, ...rest }) => ({
+  api.set(services, { ...written('web'), kind: 'Service', spec })
+  await world.until(() => api.get(endpoints, 'default', 'web') !== undefined, 'endpoints of the Service')
+  api.change(endpoints, 'default', 'lonely', ({ metadata, ...rest }) => ({
     ...rest,
     metadata: { ...metadata, labels: { a: 'b' } },
   }))
-  cluster.remove(services, 'default', 'web')
-  await world.until(() => cluster.get(endpoints, 'default', 'web') === undefined, 'them to go')
-  await world.base.world.run(5000)
-  t.ok(cluster.get(endpoints, 'default', 'lonely'))
+  api.remove(services, 'default', 'web')
+  await world.until(() => api.get(endpoints, 'default', 'web') === undefined, 'them to go')
+  await world.run(5000)
+  t.ok(api.get(endpoints, 'default', 'lonely'))
 })
 
 t.test('controllers are selected by name, and an unknown name is rejected with the valid ones', (t) => {
@@ -237,16 +237,16 @@ t.test('no pod is evicted after the manager was partitioned for a minute', async
   const uids = () => new Set(world.activePods().map(({ metadata }) => metadata.uid))
   const before = uids()
   for (const server of ['a1', 'a2']) {
-    world.base.world.network.links.cut('c1', server)
-    world.base.world.network.links.cut(server, 'c1')
+    world.network.links.cut('c1', server)
+    world.network.links.cut(server, 'c1')
   }
-  await world.base.world.run(70_000)
+  await world.run(70_000)
   t.notOk(world.managers[0]?.manager.isLeading(), 'it has stopped meanwhile')
-  world.base.world.network.links.healAll()
+  world.network.links.healAll()
   await world.until(() => world.managers[0]?.manager.status().running === true, 'the manager to run again')
-  await world.base.world.run(120_000)
+  await world.run(120_000)
   t.same(uids(), before)
-  const taints = world.cluster.all(nodes).flatMap(({ spec }) => spec?.taints ?? [])
+  const taints = world.api.all(nodes).flatMap(({ spec }) => spec?.taints ?? [])
   t.same(
     taints.filter(({ effect }) => effect === 'NoExecute'),
     [],
@@ -257,12 +257,12 @@ t.test('a ReplicaSet name collision leads to a new hash', async (t) => {
   const world = await ClusterWorld.start(9n)
   world.createDeployment(deploymentOf('web'))
   await world.until(() => isRolledOut(world, 3, 'web:1'), 'the rollout')
-  const [first] = world.cluster.all(replicaSets)
+  const [first] = world.api.all(replicaSets)
   const name = first?.metadata.name ?? ''
-  world.cluster.remove(deployments, web.namespace, web.name)
+  world.api.remove(deployments, web.namespace, web.name)
   await world.until(() => world.replicaSetCount() === 0, 'the collection')
   const foreign = { labels: { app: 'foreign' } }
-  world.cluster.set(replicaSets, {
+  world.api.set(replicaSets, {
     apiVersion: 'apps/v1',
     kind: 'ReplicaSet',
     metadata: { name, namespace: 'default', ...foreign },
@@ -274,6 +274,6 @@ t.test('a ReplicaSet name collision leads to a new hash', async (t) => {
   })
   world.createDeployment(deploymentOf('web'))
   await world.until(() => isRolledOut(world, 3, 'web:1'), 'the rollout despite the foreign ReplicaSet')
-  t.equal(world.cluster.get(deployments, web.namespace, web.name)?.status?.collisionCount, 1)
-  t.equal(world.cluster.get(replicaSets, 'default', name)?.spec?.replicas, 0)
+  t.equal(world.api.get(deployments, web.namespace, web.name)?.status?.collisionCount, 1)
+  t.equal(world.api.get(replicaSets, 'default', name)?.spec?.replicas, 0)
 })

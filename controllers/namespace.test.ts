@@ -43,37 +43,32 @@ t.test('each stored collection of a namespace is emptied once', (t) => {
 
 t.test('pods are deleted first, then other content, then the namespace', async (t) => {
   const world = await ClusterWorld.start(1n, { controllers: ['namespace-controller'] })
-  const { cluster } = world
-  cluster.set(namespaces, namespaceOf('team'))
-  cluster.set(configMaps, { apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: 'a', namespace: 'team' } })
-  cluster.kinds = [...commonKinds, widgets]
+  const { api } = world
+  api.set(namespaces, namespaceOf('team'))
+  api.set(configMaps, { apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: 'a', namespace: 'team' } })
+  api.kinds = [...commonKinds, widgets]
   const widget = { apiVersion: 'example.com/v1', kind: 'Widget' }
-  cluster.set(widgets, { ...widget, metadata: { name: 'w', namespace: 'team' } })
-  cluster.set(
-    pods,
-    podOf({ name: 'slow', namespace: 'team', finalizers: ['example.com/hold'], nodeName: 'n1' }),
-  )
-  cluster.set(configMaps, {
+  api.set(widgets, { ...widget, metadata: { name: 'w', namespace: 'team' } })
+  api.set(pods, podOf({ name: 'slow', namespace: 'team', finalizers: ['example.com/hold'], nodeName: 'n1' }))
+  api.set(configMaps, {
     apiVersion: 'v1',
     kind: 'ConfigMap',
     metadata: { name: 'b', namespace: 'default' },
   })
   // Act as the apiserver: deleting a namespace with `spec.finalizers` only marks it.
-  cluster.change(namespaces, undefined, 'team', (namespace) => ({
+  api.change(namespaces, undefined, 'team', (namespace) => ({
     ...namespace,
     metadata: { ...namespace.metadata, deletionTimestamp: '2026-01-01T00:00:00Z' },
   }))
   const isHeld = () =>
-    findCondition(
-      cluster.get(namespaces, undefined, 'team')?.status?.conditions,
-      'NamespaceFinalizersRemaining',
-    )?.status === 'True'
+    findCondition(api.get(namespaces, undefined, 'team')?.status?.conditions, 'NamespaceFinalizersRemaining')
+      ?.status === 'True'
   await world.until(isHeld, 'the condition about the pod')
-  t.ok(cluster.get(configMaps, 'team', 'a'), 'the ConfigMap outlives the pod')
-  cluster.change(pods, 'team', 'slow', (pod) => ({ ...pod, metadata: { ...pod.metadata, finalizers: [] } }))
-  await world.until(() => cluster.get(namespaces, undefined, 'team') === undefined, 'the namespace to go')
-  t.equal(cluster.get(configMaps, 'team', 'a'), undefined)
-  t.same(cluster.all(widgets), [], 'custom resources too')
-  t.ok(cluster.get(configMaps, 'default', 'b'), 'another namespace is unaffected')
+  t.ok(api.get(configMaps, 'team', 'a'), 'the ConfigMap outlives the pod')
+  api.change(pods, 'team', 'slow', (pod) => ({ ...pod, metadata: { ...pod.metadata, finalizers: [] } }))
+  await world.until(() => api.get(namespaces, undefined, 'team') === undefined, 'the namespace to go')
+  t.equal(api.get(configMaps, 'team', 'a'), undefined)
+  t.same(api.all(widgets), [], 'custom resources too')
+  t.ok(api.get(configMaps, 'default', 'b'), 'another namespace is unaffected')
   t.ok(anyKind(configMaps).namespaced)
 })

@@ -12,7 +12,7 @@ t.test('the TTL has hysteresis, so one node more or less does not flip it', (t) 
 t.test('every node is annotated', async (t) => {
   const world = await ClusterWorld.start(1n, { controllers: ['ttl-controller'] })
   const isAnnotated = () =>
-    world.cluster.all(nodes).every(({ metadata }) => metadata.annotations?.[ttlAnnotation] === '0')
+    world.api.all(nodes).every(({ metadata }) => metadata.annotations?.[ttlAnnotation] === '0')
   await world.until(isAnnotated, 'the annotation')
   t.pass()
 })

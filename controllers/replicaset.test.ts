@@ -94,15 +94,15 @@ t.test(
     const world = await ClusterWorld.start(1n, { controllers: ['replicaset-controller'] })
     let isClosed = true
     let attempts = 0
-    world.cluster.intercept = ({ method, target }) => {
+    world.api.intercept = ({ method, target }) => {
       if (!isClosed || method !== 'POST' || target.kind.resource !== 'pods') return undefined
       attempts += 1
       return { type: 'refuse', error: forbidden(target.kind, '', 'exceeded quota') }
     }
-    world.cluster.set(replicaSets, setOf(20))
-    const condition = () => world.cluster.get(replicaSets, 'default', 'web')?.status?.conditions?.[0]?.reason
+    world.api.set(replicaSets, setOf(20))
+    const condition = () => world.api.get(replicaSets, 'default', 'web')?.status?.conditions?.[0]?.reason
     await world.until(() => condition() === 'FailedCreate', 'the condition')
-    await world.base.world.run(2000)
+    await world.run(2000)
     t.ok(attempts < 15, `${attempts} requests`)
     isClosed = false
     await world.until(() => world.activePods().length === 20, 'all pods', 120_000)
@@ -115,18 +115,18 @@ t.test(
   async (t) => {
     const world = await ClusterWorld.start(3n, { controllers: ['replicaset-controller'] })
     let attempts = 0
-    world.cluster.intercept = ({ method, target }) => {
+    world.api.intercept = ({ method, target }) => {
       if (method !== 'POST' || target.kind.resource !== 'pods') return undefined
       attempts += 1
       const error = attempts === 1 ? forbidden(target.kind, '', 'exceeded quota') : timeout('no response')
       return { type: 'refuse', error }
     }
-    const current = () => world.cluster.get(replicaSets, 'default', 'web')
+    const current = () => world.api.get(replicaSets, 'default', 'web')
     const failure = () => current()?.status?.conditions?.[0]?.message
-    world.cluster.set(replicaSets, setOf(1))
+    world.api.set(replicaSets, setOf(1))
     await world.until(() => attempts === 4, 'two grace periods')
     t.match(failure(), /exceeded quota/)
-    world.cluster.set(replicaSets, { ...setOf(0), ...current(), spec: setOf(0).spec })
+    world.api.set(replicaSets, { ...setOf(0), ...current(), spec: setOf(0).spec })
     await world.until(() => failure() === undefined, 'the condition to go', uncertainGraceMs / 2)
   },
 )
@@ -134,13 +134,13 @@ t.test(
 t.test('creates are not retried in a terminating namespace', async (t) => {
   const world = await ClusterWorld.start(2n, { controllers: ['replicaset-controller'] })
   let attempts = 0
-  world.cluster.intercept = ({ method, target }) => {
+  world.api.intercept = ({ method, target }) => {
     if (method !== 'POST' || target.kind.resource !== 'pods') return undefined
     attempts += 1
     return { type: 'refuse', error: namespaceTerminating(target.kind, '', 'default') }
   }
-  world.cluster.set(replicaSets, setOf(3))
-  await world.base.world.run(20_000)
+  world.api.set(replicaSets, setOf(3))
+  await world.run(20_000)
   t.ok(attempts <= 3, `${attempts} requests`)
-  t.equal(world.cluster.all(pods).length, 0)
+  t.equal(world.api.all(pods).length, 0)
 })

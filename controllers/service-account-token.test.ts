@@ -39,13 +39,14 @@ t.test('a token Secret is populated once and deleted with its ServiceAccount', (
 })
 
 t.test('the token of a recreated ServiceAccount is kept while the cache shows the earlier one', async (t) => {
-  const { cluster, base } = await ClusterWorld.start(1n, { controllers: ['serviceaccount-token-controller'] })
-  cluster.set(serviceAccounts, account)
-  await base.world.run(3000)
+  const world = await ClusterWorld.start(1n, { controllers: ['serviceaccount-token-controller'] })
+  const { api } = world
+  api.set(serviceAccounts, account)
+  await world.run(3000)
   const recreated = { ...account, metadata: { ...account.metadata, uid: 'uid-new' } }
-  cluster.serve = (path) => (path.endsWith('/serviceaccounts/robot') ? recreated : undefined)
+  api.serve = (path) => (path.endsWith('/serviceaccounts/robot') ? recreated : undefined)
   const annotations = { ...secret.metadata.annotations, 'kubernetes.io/service-account.uid': 'uid-new' }
-  cluster.set(secrets, { ...secret, metadata: { ...secret.metadata, annotations } })
-  await base.world.run(3000)
-  t.ok(cluster.get(secrets, 'default', 'tok')?.data?.['token'])
+  api.set(secrets, { ...secret, metadata: { ...secret.metadata, annotations } })
+  await world.run(3000)
+  t.ok(api.get(secrets, 'default', 'tok')?.data?.['token'])
 })

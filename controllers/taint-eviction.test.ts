@@ -52,30 +52,30 @@ for (const timeAdded of [undefined, '2026-01-01T00:00:00Z'])
   t.test(`a toleration counts from when the taint appears, with timeAdded ${timeAdded}`, async (t) => {
     const world = await ClusterWorld.start(1n, { controllers: ['taint-eviction-controller'] })
     const tolerations = [{ key: 'k', operator: 'Exists', tolerationSeconds: 10 }]
-    world.cluster.set(pods, podOf({ name: 'p', nodeName: 'n3', spec: { tolerations } }))
-    await world.base.world.run(20_000)
-    world.cluster.set(nodes, {
+    world.api.set(pods, podOf({ name: 'p', nodeName: 'n3', spec: { tolerations } }))
+    await world.run(20_000)
+    world.api.set(nodes, {
       ...nodeOf('n3'),
       spec: { taints: [{ key: 'k', effect: 'NoExecute', timeAdded }] },
     })
-    await world.base.world.run(8000)
+    await world.run(8000)
     t.equal(world.activePods().length, 1)
-    await world.base.world.run(5000)
+    await world.run(5000)
     t.equal(world.activePods().length, 0)
   })
 
 t.test('a new leader does not restart a toleration', async (t) => {
   const world = await ClusterWorld.start(1n, { controllers: ['taint-eviction-controller'] })
   const tolerations = [{ key: 'k', operator: 'Exists', tolerationSeconds: 300 }]
-  world.cluster.set(pods, podOf({ name: 'p', nodeName: 'n3', spec: { tolerations } }))
-  await world.base.world.run(290_000)
+  world.api.set(pods, podOf({ name: 'p', nodeName: 'n3', spec: { tolerations } }))
+  await world.run(290_000)
   // The controller finds the node with its taint, as a new leader does.
   const taints = [{ key: 'k', effect: 'NoExecute', timeAdded: '2026-01-01T00:00:00Z' }]
-  world.cluster.remove(nodes, '', 'n3')
-  world.cluster.set(nodes, { ...nodeOf('n3'), spec: { taints } })
-  await world.base.world.run(25_000)
+  world.api.remove(nodes, '', 'n3')
+  world.api.set(nodes, { ...nodeOf('n3'), spec: { taints } })
+  await world.run(25_000)
   t.equal(world.activePods().length, 1)
-  await world.base.world.run(10_000)
+  await world.run(10_000)
   t.equal(world.activePods().length, 0)
 })
 
@@ -88,8 +88,8 @@ t.test('a new leader does not evict a terminating pod again', async (t) => {
     ...pod.metadata,
     deletionTimestamp: '2026-01-01T00:00:30Z',
   }
-  world.cluster.set(pods, { ...pod, metadata, status: { conditions } })
-  world.cluster.set(nodes, { ...nodeOf('n3'), spec: { taints: [taint] } })
-  await world.base.world.run(1000)
-  t.same(findCondition(world.cluster.all(pods)[0]?.status?.conditions, 'DisruptionTarget'), conditions[0])
+  world.api.set(pods, { ...pod, metadata, status: { conditions } })
+  world.api.set(nodes, { ...nodeOf('n3'), spec: { taints: [taint] } })
+  await world.run(1000)
+  t.same(findCondition(world.api.all(pods)[0]?.status?.conditions, 'DisruptionTarget'), conditions[0])
 })

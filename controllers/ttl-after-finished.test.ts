@@ -23,12 +23,11 @@ t.test('only a finished Job with a TTL expires', (t) => {
 
 t.test('a Job is deleted when its TTL expires, and not before', async (t) => {
   const world = await ClusterWorld.start(1n, { controllers: ['ttl-after-finished-controller'] })
-  world.cluster.set(jobs, job)
-  await world.base.world.run(59_000 - world.nowMs)
-  t.ok(world.cluster.get(jobs, 'default', 'j'))
+  world.api.set(jobs, job)
+  await world.run(59_000 - world.nowMs)
+  t.ok(world.api.get(jobs, 'default', 'j'))
   // The deletion is in the foreground, and no garbage collector runs here to remove the finalizer.
-  const isTerminating = () =>
-    world.cluster.get(jobs, 'default', 'j')?.metadata.deletionTimestamp !== undefined
+  const isTerminating = () => world.api.get(jobs, 'default', 'j')?.metadata.deletionTimestamp !== undefined
   await world.until(isTerminating, 'the deletion', 10_000)
   t.ok(world.nowMs >= 60_000)
 })

@@ -4,7 +4,7 @@ import { nodes } from '../api/core/node.ts'
 import { services } from '../api/core/service.ts'
 import { endpointSlices } from '../api/discovery/endpoint-slice.ts'
 import { createInformers } from '../client/index.ts'
-import { testWorld, type TestWorld } from '../client/testing/world.ts'
+import { TestWorld } from '../client/testing/world.ts'
 import type { Metrics } from '../platform/metrics.ts'
 import { createNodeMetrics } from '../platform/node/metrics.ts'
 import type { Address } from '../platform/network.ts'
@@ -36,13 +36,13 @@ interface Setup {
 }
 
 async function setup(seed: bigint, upstreams: readonly Address[] = []): Promise<Setup> {
-  const world = await testWorld(seed)
+  const world = await new TestWorld(seed).serve()
   const { process: host } = world.client('n1')
   host.platform.files.makeDirectory('/node')
   const { process: pod } = world.client('pod')
   const metrics = createNodeMetrics()
   const start: Setup['start'] = (name, withInformers) => {
-    const process = world.world.startProcess({ name, machine: host.machine })
+    const process = world.startProcess({ name, machine: host.machine })
     const { client } = world.client(`${name}-client`)
     const tasks = new TaskGroup((error) => process.platform.fatal(error))
     const informers = withInformers ? createInformers(process.platform, client, tasks) : undefined
@@ -64,7 +64,7 @@ async function setup(seed: bigint, upstreams: readonly Address[] = []): Promise<
   const primary = start('p1', true)
   const query: Setup['query'] = (name, more = {}) =>
     world.settle(lookUp(pod.platform.network, { server: address, name, ...more }))
-  world.cluster.set(services, serviceOf('web', { clusterIP: '10.96.3.4' }))
+  world.api.set(services, serviceOf('web', { clusterIP: '10.96.3.4' }))
   await world.until(() => primary.dns.isServing(), 'the primary')
   return { world, metrics, primary, query, start }
 }
@@ -73,23 +73,23 @@ void t.test('records follow the API, and a negative answer has an SOA record', a
   const { world, query } = await setup(1n)
   t.same((await query('web.default.svc.cluster.local')).records, ['A 10.96.3.4'])
   t.match(await query('db.default.svc.cluster.local'), { code: 'NXDOMAIN', authorities: ['SOA'] })
-  world.cluster.set(services, serviceOf('db', { clusterIP: 'None' }))
-  world.cluster.set(endpointSlices, sliceOf('db', [{ ip: '10.244.1.7' }]))
-  await world.world.run(100)
+  world.api.set(services, serviceOf('db', { clusterIP: 'None' }))
+  world.api.set(endpointSlices, sliceOf('db', [{ ip: '10.244.1.7' }]))
+  await world.run(100)
   t.same((await query('db.default.svc.cluster.local')).records, ['A 10.244.1.7'])
   t.same((await query('db.default.svc.cluster.local', { transport: 'tcp' })).records, ['A 10.244.1.7'])
-  world.cluster.remove(services, 'default', 'db')
-  await world.world.run(100)
+  world.api.remove(services, 'default', 'db')
+  await world.run(100)
   t.equal((await query('db.default.svc.cluster.local')).code, 'NXDOMAIN')
-  t.same(world.world.violations, [])
+  t.same(world.violations, [])
 })
 
 void t.test('records are served while the API is unavailable, even after a restart', async (t) => {
   const { world, primary, query, start } = await setup(2n)
-  await world.world.run(1_000)
-  for (const server of world.servers) world.world.kill(server)
+  await world.run(1_000)
+  for (const server of world.servers) world.kill(server)
   t.same((await query('web.default.svc.cluster.local')).records, ['A 10.96.3.4'])
-  world.world.kill(primary.process)
+  world.kill(primary.process)
   const next = start('p1-again', true)
   await world.until(() => next.dns.isServing(), 'the next primary')
   t.same((await query('web.default.svc.cluster.local')).records, ['A 10.96.3.4'])
@@ -98,23 +98,23 @@ void t.test('records are served while the API is unavailable, even after a resta
 void t.test('the standby takes over when the primary dies, and yields when it returns', async (t) => {
   const { world, primary, query, start } = await setup(3n)
   const standby = start('k1', false)
-  await world.world.run(3_000)
+  await world.run(3_000)
   t.same([primary.dns.isServing(), standby.dns.isServing()], [true, false], 'the primary serves again')
-  world.world.kill(primary.process)
+  world.kill(primary.process)
   t.same((await query('web.default.svc.cluster.local')).records, ['A 10.96.3.4'])
   await world.until(() => standby.dns.isServing(), 'the standby over TCP', 2_000)
   t.same((await query('web.default.svc.cluster.local', { transport: 'tcp' })).records, ['A 10.96.3.4'])
   const next = start('p1-again', true)
   await world.until(() => next.dns.isServing() && !standby.dns.isServing(), 'the primary', 3_000)
-  t.same(world.world.violations, [])
+  t.same(world.violations, [])
 })
 
 void t.test('the standby takes over UDP from a hung primary', async (t) => {
   const { world, primary, query, start } = await setup(4n)
   start('k1', false)
-  await world.world.run(3_000)
-  world.world.pause(primary.process)
-  await world.world.run(2_000)
+  await world.run(3_000)
+  world.pause(primary.process)
+  await world.run(2_000)
   t.same((await query('web.default.svc.cluster.local')).records, ['A 10.96.3.4'])
 })
 
@@ -136,7 +136,7 @@ void t.test('external names are forwarded once, including negative answers', asy
   t.same((await query('example.org')).records, ['A 192.0.2.1'])
   t.same((await query('EXAMPLE.org')).records, ['A 192.0.2.1'])
   t.same(outside.queries, ['example.org'], 'the answer is cached')
-  await world.world.run(21_000)
+  await world.run(21_000)
   t.same((await query('example.org')).records, ['A 192.0.2.1'])
   t.equal(outside.queries.length, 2, 'the cache entry expires')
   t.equal((await query('nobody.example.org')).code, 'NXDOMAIN')
@@ -156,16 +156,16 @@ void t.test('external names are forwarded once, including negative answers', asy
   const big = await query('big.example.org')
   t.equal(big.isTruncated, true)
   t.equal((await query('big.example.org', { transport: 'tcp' })).records.length, 60)
-  world.cluster.set(services, serviceOf('far', { type: 'ExternalName', externalName: 'example.org' }))
-  await world.world.run(100)
+  world.api.set(services, serviceOf('far', { type: 'ExternalName', externalName: 'example.org' }))
+  await world.run(100)
   t.same((await query('far.default.svc.cluster.local')).records, ['CNAME example.org', 'A 192.0.2.1'])
 })
 
 void t.test('without a responding upstream, SERVFAIL arrives before the client times out', async (t) => {
   const { world, query } = await setup(6n, [{ host: 'silent', port: 53 }])
-  const startMs = world.world.nowMs
+  const startMs = world.nowMs
   t.equal((await query('example.org')).code, 'SERVFAIL')
-  t.ok(world.world.nowMs - startMs < 4_000)
+  t.ok(world.nowMs - startMs < 4_000)
 })
 
 void t.test('queries from an upstream are refused, which prevents loops', async (t) => {
@@ -174,7 +174,7 @@ void t.test('queries from an upstream are refused, which prevents loops', async 
 })
 
 void t.test('resolvers on the host’s loopback are reached through the relay', async (t) => {
-  const world = await testWorld(8n)
+  const world = await new TestWorld(8n).serve()
   const { process: host } = world.client('host')
   host.platform.files.makeDirectory('/etc')
   host.platform.files.write('/etc/resolv.conf', 'nameserver 127.0.0.11\n')
@@ -189,12 +189,12 @@ void t.test('resolvers on the host’s loopback are reached through the relay', 
   const dns = startDns(node.platform, { ...config, relay: 'bridge' })
   informers.start()
   await world.until(() => dns.isServing(), 'the DNS server')
-  await world.world.run(500)
+  await world.run(500)
   const { platform } = world.client('pod').process
   const answer = await world.settle(lookUp(platform.network, { server: address, name: 'example.org' }))
   t.same(answer.records, ['A 192.0.2.1'])
   await world.settle(relay.close())
-  t.same(world.world.violations, [])
+  t.same(world.violations, [])
 })
 
 void t.test('an alias resolves to its address, or through its name', async (t) => {
@@ -212,15 +212,15 @@ void t.test("a node's name resolves to its address while the Node exists, on the
       { type: 'Hostname', address: name },
       { type: 'InternalIP', address: `10.64.0.${index + 2}` },
     ]
-    world.cluster.set(nodes, { apiVersion: 'v1', kind: 'Node', metadata: { name }, status: { addresses } })
+    world.api.set(nodes, { apiVersion: 'v1', kind: 'Node', metadata: { name }, status: { addresses } })
   }
-  await world.world.run(100)
+  await world.run(100)
   t.same((await query('N3')).records, ['A 10.64.0.3'])
   t.match(await query('n3', { type: 'AAAA' }), { code: 'NOERROR', records: { length: 0 } })
-  world.cluster.remove(nodes, undefined, 'n3')
+  world.api.remove(nodes, undefined, 'n3')
   const standby = start('k1', false)
-  await world.world.run(3_000)
-  world.world.kill(primary.process)
+  await world.run(3_000)
+  world.kill(primary.process)
   await world.until(() => standby.dns.isServing(), 'the standby')
   t.same((await query('n2')).records, ['A 10.64.0.2'])
   t.same((await query('n3')).records, [])

@@ -37,7 +37,7 @@ t.test('a private image on the node serves only pods with credentials that have 
       ? pull(name, options)
       : Promise.reject(new Error('denied'))
   }
-  const { platform } = node.world.startProcess({ name: 'images', machine: node.world.machine('n1') })
+  const { platform } = node.startProcess({ name: 'images', machine: node.machine('n1') })
   Object.assign(node.host, { pullRecords: new PullRecords(platform, '/pulled-with') })
   await node.start()
   for (const password of ['right', 'wrong']) {

@@ -26,7 +26,7 @@ async function outdateCheckpoints(node: SimulatedNode): Promise<void> {
 
 t.test('the node registers, reports its capacity, and renews its lease every 10 s', async (t) => {
   const node = await nodeWith()
-  const found = await node.get(nodes, 'n1')
+  const found = node.api.get(nodes, undefined, 'n1')
   t.match(found?.status, {
     capacity: { cpu: '2', pods: '110' },
     nodeInfo: { containerRuntimeVersion: 'simulated://1.0.0' },
@@ -34,9 +34,9 @@ t.test('the node registers, reports its capacity, and renews its lease every 10 
   const ready = found?.status?.conditions?.find((condition) => condition.type === 'Ready')
   t.match(ready, { status: 'True', reason: 'KubeletReady' })
   t.match(ready?.message, /simulated/, 'it reports that containers are simulated')
-  const first = (await node.get(leases, 'n1', 'kube-node-lease'))?.spec?.renewTime
+  const first = node.api.get(leases, 'kube-node-lease', 'n1')?.spec?.renewTime
   await node.run(11_000)
-  const second = (await node.get(leases, 'n1', 'kube-node-lease'))?.spec?.renewTime
+  const second = node.api.get(leases, 'kube-node-lease', 'n1')?.spec?.renewTime
   t.ok((second ?? '') > (first ?? ''), `${second} is after ${first}`)
   await node.stop()
 })
@@ -295,9 +295,9 @@ t.test('memory pressure evicts pods one at a time and rejects BestEffort pods', 
   await node.create('late')
   await node.run(10_000)
   t.match((await node.pod('late'))?.status, { phase: 'Failed', reason: 'Evicted' })
-  const pressure = (await node.get(nodes, 'n1'))?.status?.conditions?.find(
-    ({ type }) => type === 'MemoryPressure',
-  )
+  const pressure = node.api
+    .get(nodes, undefined, 'n1')
+    ?.status?.conditions?.find(({ type }) => type === 'MemoryPressure')
   t.equal(pressure?.status, 'True', 'the condition lasts five minutes')
   await node.stop()
 })
@@ -442,9 +442,9 @@ t.test('a pod for another operating system is refused', async (t) => {
 t.test('the Node owns its Lease and reports its features', async (t) => {
   const node = await nodeWith()
   await node.run(11_000)
-  const found = await node.get(nodes, 'n1')
+  const found = node.api.get(nodes, undefined, 'n1')
   t.same(found?.status?.features, { supplementalGroupsPolicy: true })
-  const lease = await node.get(leases, 'n1', 'kube-node-lease')
+  const lease = node.api.get(leases, 'kube-node-lease', 'n1')
   t.same(lease?.metadata.ownerReferences, [
     { apiVersion: 'v1', kind: 'Node', name: 'n1', uid: found?.metadata.uid },
   ])

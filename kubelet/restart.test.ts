@@ -45,7 +45,7 @@ async function restart(node: SimulatedNode, meanwhile: () => unknown = () => {})
 }
 
 function stepClock(node: SimulatedNode, byMs: number): void {
-  node.world.machine('n1').clock.wallOffsetMs += byMs
+  node.machine('n1').clock.wallOffsetMs += byMs
 }
 
 t.test('an adopted pod gets new ConfigMap values and tokens', async (t) => {

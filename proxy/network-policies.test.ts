@@ -5,7 +5,7 @@ import { pods } from '../api/core/pod.ts'
 import { networkPolicies } from '../api/networking/network-policy.ts'
 import type { NetworkPolicy, Pod } from '../api/types.ts'
 import { createInformers } from '../client/index.ts'
-import { testWorld } from '../client/testing/world.ts'
+import { TestWorld } from '../client/testing/world.ts'
 import { TaskGroup } from '../platform/tasks.ts'
 import { createFakeKernelRules } from './kernel-rules.ts'
 import { startNetworkPolicies } from './network-policies.ts'
@@ -26,20 +26,20 @@ const policyOf = (spec: NetworkPolicy['spec']): NetworkPolicy => ({
 })
 
 async function setup(seed: bigint) {
-  const world = await testWorld(seed)
-  world.cluster.set(nodes, {
+  const world = await new TestWorld(seed).serve()
+  world.api.set(nodes, {
     apiVersion: 'v1',
     kind: 'Node',
     metadata: { name: 'n1' },
     spec: { podCIDR: '10.244.1.0/24' },
   })
   for (const name of ['default', 'kube-system'])
-    world.cluster.set(namespaces, {
+    world.api.set(namespaces, {
       apiVersion: 'v1',
       kind: 'Namespace',
       metadata: { name, labels: { 'kubernetes.io/metadata.name': name } },
     })
-  world.cluster.set(pods, podOf('web', '10.244.1.5'))
+  world.api.set(pods, podOf('web', '10.244.1.5'))
   const { process, client } = world.client('p1')
   const informers = createInformers(
     process.platform,
@@ -56,16 +56,16 @@ async function setup(seed: bigint) {
 
 void t.test('rules follow policies and pods, and are removed with the last policy', async (t) => {
   const { world, kernel, recorded } = await setup(1n)
-  await world.world.run(1_000)
+  await world.run(1_000)
   t.notMatch(kernel.nftScripts.join('\n'), /add chain/, 'without a policy there is no rule')
-  world.cluster.set(networkPolicies, policyOf({ podSelector: {}, policyTypes: ['Ingress'] }))
+  world.api.set(networkPolicies, policyOf({ podSelector: {}, policyTypes: ['Ingress'] }))
   await recorded('add element ip kube-network-policies ingress-pods { 10.244.1.5 : goto', 'the first pod')
-  world.cluster.set(pods, podOf('db', '10.244.1.6'))
+  world.api.set(pods, podOf('db', '10.244.1.6'))
   await recorded('add element ip kube-network-policies ingress-pods { 10.244.1.6 : goto', 'a later pod')
-  world.cluster.remove(networkPolicies, 'default', 'p')
+  world.api.remove(networkPolicies, 'default', 'p')
   const removal = 'add table ip kube-network-policies\ndelete table ip kube-network-policies\n'
   await world.until(() => kernel.nftScripts.at(-1) === removal, 'the end', 1_000)
-  t.same(world.world.violations, [])
+  t.same(world.violations, [])
 })
 
 void t.test('egress to the kube-dns pods also allows the node’s DNS server', async (t) => {
@@ -76,7 +76,7 @@ void t.test('egress to the kube-dns pods also allows the node’s DNS server', a
       podSelector: { matchLabels: { 'k8s-app': 'kube-dns' } },
     },
   ]
-  world.cluster.set(networkPolicies, policyOf({ podSelector: {}, policyTypes: ['Egress'], egress: [{ to }] }))
+  world.api.set(networkPolicies, policyOf({ podSelector: {}, policyTypes: ['Egress'], egress: [{ to }] }))
   await recorded('/0/peers { 10.96.0.10 }', 'the DNS server')
-  t.same(world.world.violations, [])
+  t.same(world.violations, [])
 })

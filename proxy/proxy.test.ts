@@ -2,7 +2,7 @@ import t from 'tap'
 import { nodes } from '../api/core/node.ts'
 import { services } from '../api/core/service.ts'
 import { endpointSlices } from '../api/discovery/endpoint-slice.ts'
-import { testWorld, type TestWorld } from '../client/testing/world.ts'
+import { TestWorld } from '../client/testing/world.ts'
 import { createInformers } from '../client/index.ts'
 import { TaskGroup } from '../platform/tasks.ts'
 import { createFakeKernelRules, type FakeKernelRules } from './kernel-rules.ts'
@@ -21,8 +21,8 @@ async function setup(
   config: Partial<ProxyConfig> = {},
   kernel = createFakeKernelRules(),
 ): Promise<Setup> {
-  const world = await testWorld(seed)
-  world.cluster.set(nodes, {
+  const world = await new TestWorld(seed).serve()
+  world.api.set(nodes, {
     apiVersion: 'v1',
     kind: 'Node',
     metadata: { name: 'n1' },
@@ -50,16 +50,16 @@ void t.test(
   async (t) => {
     const { world, kernel, proxy } = await setup(1n)
     await world.until(() => proxy.health().isHealthy, 'the first sync')
-    world.cluster.set(services, serviceOf({ name: 'web', nodePort: 30080 }))
-    world.cluster.set(endpointSlices, sliceOf('web', [{ ip: '10.244.1.5' }]))
+    world.api.set(services, serviceOf({ name: 'web', nodePort: 30080 }))
+    world.api.set(endpointSlices, sliceOf('web', [{ ip: '10.244.1.5' }]))
     await world.until(() => kernel.nftScripts.join().includes('dnat to 10.244.1.5:8080'), 'the endpoint', 500)
-    world.cluster.remove(services, 'default', 'web')
+    world.api.remove(services, 'default', 'web')
     await world.until(() => /delete chain ip kube-proxy service-/.test(lastScript(kernel)), 'the end', 500)
     t.match(
       kernel.nftScripts.join(),
       /delete element ip kube-proxy service-ips \{ 10\.96\.0\.10 \. tcp \. 80 :/,
     )
-    t.same(world.world.violations, [])
+    t.same(world.violations, [])
   },
 )
 
@@ -68,7 +68,7 @@ void t.test('a burst of changes is applied in one sync', async (t) => {
   await world.until(() => proxy.health().isHealthy, 'the first sync')
   const before = kernel.nftScripts.length
   for (let index = 1; index <= 50; index += 1) {
-    world.cluster.set(services, serviceOf({ name: `s${index}`, clusterIP: `10.96.1.${index}` }))
+    world.api.set(services, serviceOf({ name: `s${index}`, clusterIP: `10.96.1.${index}` }))
   }
   await world.until(() => kernel.nftScripts.join().includes('10.96.1.50'), 'all of them')
   t.ok(kernel.nftScripts.length - before <= 3)
@@ -78,8 +78,8 @@ void t.test('a failed sync is retried as a full sync', async (t) => {
   const { world, kernel, proxy } = await setup(3n)
   await world.until(() => proxy.health().isHealthy, 'the first sync')
   kernel.failure = new Error('nft: out of memory')
-  world.cluster.set(services, serviceOf({ name: 'web' }))
-  await world.world.run(61_000)
+  world.api.set(services, serviceOf({ name: 'web' }))
+  await world.run(61_000)
   t.equal(proxy.health().isHealthy, false)
   kernel.failure = undefined
   await world.until(() => lastScript(kernel).includes('10.96.0.10'), 'the repetition')
@@ -93,9 +93,9 @@ void t.test('without nftables the proxy falls back to iptables and logs it', asy
   kernel.hasNft = false
   const { world, proxy } = await setup(4n, {}, kernel)
   t.equal(proxy.mode, 'iptables')
-  t.match(world.world.logLines.join('\n'), /nftables does not work on this kernel: using iptables/)
-  world.cluster.set(services, serviceOf({ name: 'web' }))
-  world.cluster.set(endpointSlices, sliceOf('web', [{ ip: '10.244.1.5' }]))
+  t.match(world.logLines.join('\n'), /nftables does not work on this kernel: using iptables/)
+  world.api.set(services, serviceOf({ name: 'web' }))
+  world.api.set(endpointSlices, sliceOf('web', [{ ip: '10.244.1.5' }]))
   await world.until(
     () => kernel.iptablesInputs.join().includes('--to-destination 10.244.1.5:8080'),
     'the endpoint',
@@ -115,16 +115,16 @@ void t.test('without any backend the start fails with advice', async (t) => {
 void t.test('conntrack entries of a removed UDP endpoint are deleted', async (t) => {
   const { world, kernel, proxy } = await setup(6n)
   await world.until(() => proxy.health().isHealthy, 'the first sync')
-  world.cluster.set(services, serviceOf({ name: 'dns', protocol: 'UDP', port: 53 }))
+  world.api.set(services, serviceOf({ name: 'dns', protocol: 'UDP', port: 53 }))
   const slice = (...ips: string[]) =>
     sliceOf(
       'dns',
       ips.map((ip) => ({ ip })),
       { protocol: 'UDP', port: 53 },
     )
-  world.cluster.set(endpointSlices, slice('10.244.1.5', '10.244.1.6'))
+  world.api.set(endpointSlices, slice('10.244.1.5', '10.244.1.6'))
   await world.until(() => kernel.nftScripts.join().includes('10.244.1.6:53'), 'both endpoints')
-  world.cluster.set(endpointSlices, slice('10.244.1.5'))
+  world.api.set(endpointSlices, slice('10.244.1.5'))
   await world.until(
     () => kernel.deletedFlows.some(({ endpointIp }) => endpointIp === '10.244.1.6'),
     'the end',
@@ -140,14 +140,14 @@ void t.test('both probes fail once a change has waited for a minute, also while 
   await world.until(() => proxy.health().isHealthy, 'the first sync')
   const hung = deferred<void>()
   Object.assign(kernel, { nft: () => hung.promise })
-  world.cluster.set(services, serviceOf({ name: 'web' }))
-  await world.world.run(59_000)
+  world.api.set(services, serviceOf({ name: 'web' }))
+  await world.run(59_000)
   t.same(codesOf(proxy), [200, 200])
-  await world.world.run(2000)
+  await world.run(2000)
   t.same(codesOf(proxy), [503, 503])
   t.match(proxy.stall(), /a change has waited for 61 s/)
   hung.resolve()
-  await world.world.run(500)
+  await world.run(500)
   t.same([codesOf(proxy), proxy.stall()], [[200, 200], undefined])
 })
 
@@ -160,8 +160,8 @@ void t.test('only /healthz fails for a node that is being deleted', async (t) =>
     [{}, 200],
     [{ metadata }, 503],
   ] as const) {
-    world.cluster.set(nodes, { apiVersion: 'v1', kind: 'Node', metadata: { name: 'n1' }, ...node })
-    await world.world.run(500)
+    world.api.set(nodes, { apiVersion: 'v1', kind: 'Node', metadata: { name: 'n1' }, ...node })
+    await world.run(500)
     t.same(codesOf(proxy), [code, 200])
   }
 })
@@ -176,7 +176,7 @@ void t.test('a proxy removes the rules of other modes, and keeps its own', async
 void t.test('the health check port reports whether this node has endpoints', async (t) => {
   const { world, kernel } = await setup(9n)
   const spec = { type: 'LoadBalancer', externalTrafficPolicy: 'Local', healthCheckNodePort: 31_000 }
-  world.cluster.set(services, serviceOf({ name: 'web', spec }))
+  world.api.set(services, serviceOf({ name: 'web', spec }))
   const { process } = world.client('balancer')
   const http = process.platform.network.httpClient({ connectTimeoutMs: 1000 })
   const responderAt = async () => {
@@ -187,20 +187,17 @@ void t.test('the health check port reports whether this node has endpoints', asy
     body.cancel()
     return [status, headers['x-load-balancing-endpoint-weight']]
   }
-  await world.world.run(500)
+  await world.run(500)
   t.same(await world.settle(responderAt()), [503, '0'])
-  world.cluster.set(
-    endpointSlices,
-    sliceOf('web', [{ ip: '10.244.1.5' }, { ip: '10.244.2.6', nodeName: 'n2' }]),
-  )
-  await world.world.run(500)
+  world.api.set(endpointSlices, sliceOf('web', [{ ip: '10.244.1.5' }, { ip: '10.244.2.6', nodeName: 'n2' }]))
+  await world.run(500)
   t.same(await world.settle(responderAt()), [200, '1'])
   kernel.failure = new Error('nft: out of memory')
-  await world.world.run(91_000)
+  await world.run(91_000)
   t.same(await world.settle(responderAt()), [503, '1'], 'the rules are out of date')
   kernel.failure = undefined
-  world.cluster.remove(services, 'default', 'web')
-  await world.world.run(31_000)
+  world.api.remove(services, 'default', 'web')
+  await world.run(31_000)
   await t.rejects(world.settle(responderAt()), /refused/)
 })
 
@@ -209,10 +206,10 @@ void t.test('a dual-stack Service has rules in both families, and IPv6 is set up
   await world.until(() => proxy.health().isHealthy, 'the first sync')
   t.notMatch(kernel.nftScripts.join(), /add chain ip6/)
   const clusterIPs = ['10.96.0.10', 'fd00:96::10']
-  world.cluster.set(services, serviceOf({ name: 'web', spec: { clusterIPs, ipFamilies: ['IPv4', 'IPv6'] } }))
+  world.api.set(services, serviceOf({ name: 'web', spec: { clusterIPs, ipFamilies: ['IPv4', 'IPv6'] } }))
   const { metadata, ...slice } = sliceOf('web', [{ ip: 'fd00:244::5' }])
-  world.cluster.set(endpointSlices, sliceOf('web', [{ ip: '10.244.1.5' }]))
-  world.cluster.set(endpointSlices, {
+  world.api.set(endpointSlices, sliceOf('web', [{ ip: '10.244.1.5' }]))
+  world.api.set(endpointSlices, {
     ...slice,
     metadata: { ...metadata, name: 'web-6' },
     addressType: 'IPv6',
@@ -224,5 +221,5 @@ void t.test('a dual-stack Service has rules in both families, and IPv6 is set up
     1_000,
   )
   t.ok(recorded('add element ip6 kube-proxy service-ips { fd00:96::10 . tcp . 80 :'))
-  t.same(world.world.violations, [])
+  t.same(world.violations, [])
 })

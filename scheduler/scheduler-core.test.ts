@@ -1,221 +1,196 @@
 import fc from 'fast-check'
 import t from 'tap'
 import { labelSelectorFrom } from '../api/meta/selector.ts'
-import { SimWorld } from '../platform/sim/index.ts'
 import { runs } from '../platform/testing/runs.ts'
 import { podAmounts } from './cache/amounts.ts'
+import { configuredCluster } from './testing/configured-cluster.ts'
 import { type BindResult, CoreCluster } from './testing/core-cluster.ts'
 import { bindingsMax } from './scheduler-core.ts'
 import { nodeOf, podOf } from './testing/objects.ts'
 
-async function withCluster(seed: bigint, work: (cluster: CoreCluster) => Promise<void>): Promise<void> {
-  const world = new SimWorld(seed)
-  const cluster = new CoreCluster(world)
-  try {
-    await work(cluster)
-  } finally {
-    await cluster.close()
-  }
-  t.same(world.violations, [])
-}
-
 void t.test('a pod is bound within milliseconds, and the event names the node', async (t) => {
-  await withCluster(1n, async (cluster) => {
-    cluster.setNode(nodeOf({ name: 'n1' }))
-    cluster.setPod(podOf({ name: 'web' }))
-    await cluster.run(5)
-    t.equal(cluster.nodeOf('web'), 'n1')
-    t.same(cluster.messagesOf('web', 'Scheduled'), ['Successfully assigned default/web to n1'])
-  })
+  const cluster = configuredCluster(t, undefined, 1n)
+  cluster.setNode(nodeOf({ name: 'n1' }))
+  cluster.setPod(podOf({ name: 'web' }))
+  await cluster.run(5)
+  t.equal(cluster.nodeOf('web'), 'n1')
+  t.same(cluster.messagesOf('web', 'Scheduled'), ['Successfully assigned default/web to n1'])
 })
 
 void t.test('an unschedulable pod gets the upstream message', async (t) => {
-  await withCluster(2n, async (cluster) => {
-    const taints = [{ key: 'k', value: 'v', effect: 'NoSchedule' }]
-    cluster.setNode(nodeOf({ name: 'n1', cpu: '2' }))
-    cluster.setNode(nodeOf({ name: 'n2', taints }))
-    cluster.setNode(nodeOf({ name: 'n3', taints }))
-    cluster.setPod(podOf({ name: 'resident', cpu: '1', nodeName: 'n1' }))
-    cluster.setPod(podOf({ name: 'web', cpu: '1500m' }))
-    await cluster.run(20)
-    const text =
-      '0/3 nodes are available: 1 Insufficient cpu, 2 node(s) had untolerated taint {k: v}. ' +
-      'preemption: 0/3 nodes are available: 1 No preemption victims found for incoming pod, ' +
-      '2 Preemption is not helpful for scheduling.'
-    t.same(cluster.messagesOf('web'), [text])
-    const condition = cluster.pod('web')?.status?.conditions?.[0]
-    t.match(condition, { type: 'PodScheduled', status: 'False', reason: 'Unschedulable', message: text })
-  })
+  const cluster = configuredCluster(t, undefined, 2n)
+  const taints = [{ key: 'k', value: 'v', effect: 'NoSchedule' }]
+  cluster.setNode(nodeOf({ name: 'n1', cpu: '2' }))
+  cluster.setNode(nodeOf({ name: 'n2', taints }))
+  cluster.setNode(nodeOf({ name: 'n3', taints }))
+  cluster.setPod(podOf({ name: 'resident', cpu: '1', nodeName: 'n1' }))
+  cluster.setPod(podOf({ name: 'web', cpu: '1500m' }))
+  await cluster.run(20)
+  const text =
+    '0/3 nodes are available: 1 Insufficient cpu, 2 node(s) had untolerated taint {k: v}. ' +
+    'preemption: 0/3 nodes are available: 1 No preemption victims found for incoming pod, ' +
+    '2 Preemption is not helpful for scheduling.'
+  t.same(cluster.messagesOf('web'), [text])
+  const condition = cluster.pod('web')?.status?.conditions?.[0]
+  t.match(condition, { type: 'PodScheduled', status: 'False', reason: 'Unschedulable', message: text })
 })
 
 void t.test('three full nodes produce the upstream message', async (t) => {
-  await withCluster(3n, async (cluster) => {
-    for (const name of ['n1', 'n2', 'n3']) {
-      cluster.setNode(nodeOf({ name, cpu: '1' }))
-      cluster.setPod(podOf({ name: `on-${name}`, cpu: '1', nodeName: name }))
-    }
-    cluster.setPod(podOf({ name: 'web', cpu: '1' }))
-    await cluster.run(20)
-    t.same(cluster.messagesOf('web'), [
-      '0/3 nodes are available: 3 Insufficient cpu. preemption: 0/3 nodes are available: ' +
-        '3 No preemption victims found for incoming pod.',
-    ])
-  })
+  const cluster = configuredCluster(t, undefined, 3n)
+  for (const name of ['n1', 'n2', 'n3']) {
+    cluster.setNode(nodeOf({ name, cpu: '1' }))
+    cluster.setPod(podOf({ name: `on-${name}`, cpu: '1', nodeName: name }))
+  }
+  cluster.setPod(podOf({ name: 'web', cpu: '1' }))
+  await cluster.run(20)
+  t.same(cluster.messagesOf('web'), [
+    '0/3 nodes are available: 3 Insufficient cpu. preemption: 0/3 nodes are available: ' +
+      '3 No preemption victims found for incoming pod.',
+  ])
 })
 
 void t.test('a pod created before any node is bound as soon as one is added', async (t) => {
-  await withCluster(4n, async (cluster) => {
-    cluster.setPod(podOf({ name: 'web' }))
-    await cluster.run(50)
-    t.same(cluster.messagesOf('web'), ['no nodes available to schedule pods'])
-    cluster.setNode(nodeOf({ name: 'n1' }))
-    await cluster.run(5)
-    t.equal(cluster.nodeOf('web'), 'n1')
-  })
+  const cluster = configuredCluster(t, undefined, 4n)
+  cluster.setPod(podOf({ name: 'web' }))
+  await cluster.run(50)
+  t.same(cluster.messagesOf('web'), ['no nodes available to schedule pods'])
+  cluster.setNode(nodeOf({ name: 'n1' }))
+  await cluster.run(5)
+  t.equal(cluster.nodeOf('web'), 'n1')
 })
 
 void t.test('a pod with scheduling gates waits until the last one is gone', async (t) => {
-  await withCluster(5n, async (cluster) => {
-    cluster.setNode(nodeOf({ name: 'n1' }))
-    cluster.setPod(podOf({ name: 'web', spec: { schedulingGates: [{ name: 'g' }] } }))
-    await cluster.run(100)
-    t.equal(cluster.nodeOf('web'), undefined)
-    t.equal(cluster.core.queue.lengths.gated, 1)
-    cluster.setPod(podOf({ name: 'web', spec: { schedulingGates: [] } }))
-    await cluster.run(5)
-    t.equal(cluster.nodeOf('web'), 'n1')
-  })
+  const cluster = configuredCluster(t, undefined, 5n)
+  cluster.setNode(nodeOf({ name: 'n1' }))
+  cluster.setPod(podOf({ name: 'web', spec: { schedulingGates: [{ name: 'g' }] } }))
+  await cluster.run(100)
+  t.equal(cluster.nodeOf('web'), undefined)
+  t.equal(cluster.core.queue.lengths.gated, 1)
+  cluster.setPod(podOf({ name: 'web', spec: { schedulingGates: [] } }))
+  await cluster.run(5)
+  t.equal(cluster.nodeOf('web'), 'n1')
 })
 
 void t.test('replicas of one owner spread evenly over equal nodes', async (t) => {
-  await withCluster(6n, async (cluster) => {
-    const selector = labelSelectorFrom({ matchLabels: { app: 'web' } })
-    cluster.selectorOf = () => selector
-    for (const name of ['n1', 'n2', 'n3']) cluster.setNode(nodeOf({ name }))
-    for (let index = 0; index < 9; index += 1) {
-      cluster.setPod(podOf({ name: `web-${index}`, labels: { app: 'web' }, owner: 'web' }))
-    }
-    await cluster.run(50)
-    const counts = new Map<string, number>()
-    for (const { nodeName } of cluster.bindings) counts.set(nodeName, (counts.get(nodeName) ?? 0) + 1)
-    t.same([...counts.values()], [3, 3, 3])
-  })
+  const cluster = configuredCluster(t, undefined, 6n)
+  const selector = labelSelectorFrom({ matchLabels: { app: 'web' } })
+  cluster.selectorOf = () => selector
+  for (const name of ['n1', 'n2', 'n3']) cluster.setNode(nodeOf({ name }))
+  for (let index = 0; index < 9; index += 1) {
+    cluster.setPod(podOf({ name: `web-${index}`, labels: { app: 'web' }, owner: 'web' }))
+  }
+  await cluster.run(50)
+  const counts = new Map<string, number>()
+  for (const { nodeName } of cluster.bindings) counts.set(nodeName, (counts.get(nodeName) ?? 0) + 1)
+  t.same([...counts.values()], [3, 3, 3])
 })
 
 void t.test('a pod that another scheduler has bound is not bound again', async (t) => {
-  await withCluster(7n, async (cluster) => {
-    cluster.informerDelayMs = 1000
-    cluster.setNode(nodeOf({ name: 'n1' }))
-    cluster.setNode(nodeOf({ name: 'n2', unschedulable: true }))
-    cluster.setPod(podOf({ name: 'web' }))
-    await cluster.run(999)
-    cluster.setPod(podOf({ name: 'web', nodeName: 'n2' }))
-    await cluster.run(5000)
-    t.same(cluster.bindings, [])
-    t.equal(cluster.core.cache.nodeOf('uid-web'), 'n2')
-    t.same(cluster.core.queue.lengths, { active: 0, backoff: 0, unschedulable: 0, gated: 0, inFlight: 0 })
-  })
+  const cluster = configuredCluster(t, undefined, 7n)
+  cluster.informerDelayMs = 1000
+  cluster.setNode(nodeOf({ name: 'n1' }))
+  cluster.setNode(nodeOf({ name: 'n2', unschedulable: true }))
+  cluster.setPod(podOf({ name: 'web' }))
+  await cluster.run(999)
+  cluster.setPod(podOf({ name: 'web', nodeName: 'n2' }))
+  await cluster.run(5000)
+  t.same(cluster.bindings, [])
+  t.equal(cluster.core.cache.nodeOf('uid-web'), 'n2')
+  t.same(cluster.core.queue.lengths, { active: 0, backoff: 0, unschedulable: 0, gated: 0, inFlight: 0 })
 })
 
 void t.test('after a lost bind response, the pod is read back instead of bound again', async (t) => {
-  await withCluster(8n, async (cluster) => {
-    cluster.outcomeOf = () => 'lost after'
-    cluster.setNode(nodeOf({ name: 'n1' }))
-    cluster.setNode(nodeOf({ name: 'n2' }))
-    cluster.setPod(podOf({ name: 'web' }))
-    await cluster.run(5000)
-    t.equal(cluster.bindings.length, 1)
-    t.same(cluster.messagesOf('web'), [])
-    t.equal(cluster.messagesOf('web', 'Scheduled').length, 1)
-  })
+  const cluster = configuredCluster(t, undefined, 8n)
+  cluster.outcomeOf = () => 'lost after'
+  cluster.setNode(nodeOf({ name: 'n1' }))
+  cluster.setNode(nodeOf({ name: 'n2' }))
+  cluster.setPod(podOf({ name: 'web' }))
+  await cluster.run(5000)
+  t.equal(cluster.bindings.length, 1)
+  t.same(cluster.messagesOf('web'), [])
+  t.equal(cluster.messagesOf('web', 'Scheduled').length, 1)
 })
 
 void t.test('a bind request that was lost is repeated without the backoff of the queue', async (t) => {
-  await withCluster(8n, async (cluster) => {
-    const outcomes: BindResult[] = ['lost before']
-    cluster.outcomeOf = () => outcomes.shift() ?? 'ok'
-    cluster.setNode(nodeOf({ name: 'n1' }))
-    cluster.setPod(podOf({ name: 'web' }))
-    await cluster.run(500)
-    t.equal(cluster.nodeOf('web'), 'n1')
-  })
+  const cluster = configuredCluster(t, undefined, 8n)
+  const outcomes: BindResult[] = ['lost before']
+  cluster.outcomeOf = () => outcomes.shift() ?? 'ok'
+  cluster.setNode(nodeOf({ name: 'n1' }))
+  cluster.setPod(podOf({ name: 'web' }))
+  await cluster.run(500)
+  t.equal(cluster.nodeOf('web'), 'n1')
 })
 
 void t.test('a pod deleted during binding releases its resources', async (t) => {
-  await withCluster(9n, async (cluster) => {
-    cluster.setNode(nodeOf({ name: 'n1', cpu: '1' }))
-    cluster.setPod(podOf({ name: 'web', cpu: '1' }))
-    await cluster.run(1)
-    cluster.removePod('default', 'web')
-    await cluster.run(100)
-    t.equal(cluster.core.cache.nodeOf('uid-web'), undefined)
-    cluster.setPod(podOf({ name: 'next', cpu: '1' }))
-    await cluster.run(100)
-    t.equal(cluster.nodeOf('next'), 'n1')
-  })
+  const cluster = configuredCluster(t, undefined, 9n)
+  cluster.setNode(nodeOf({ name: 'n1', cpu: '1' }))
+  cluster.setPod(podOf({ name: 'web', cpu: '1' }))
+  await cluster.run(1)
+  cluster.removePod('default', 'web')
+  await cluster.run(100)
+  t.equal(cluster.core.cache.nodeOf('uid-web'), undefined)
+  cluster.setPod(podOf({ name: 'next', cpu: '1' }))
+  await cluster.run(100)
+  t.equal(cluster.nodeOf('next'), 'n1')
 })
 
 void t.test('preemption deletes the lower-priority pod and schedules the preemptor', async (t) => {
-  await withCluster(10n, async (cluster) => {
-    cluster.setNode(nodeOf({ name: 'n1', cpu: '1' }))
-    cluster.setPod(podOf({ name: 'low', cpu: '1', priority: 1, nodeName: 'n1' }))
-    await cluster.run(10)
-    cluster.setPod(podOf({ name: 'high', cpu: '1', priority: 100 }))
-    await cluster.run(2000)
-    t.equal(cluster.pod('low'), undefined)
-    t.equal(cluster.nodeOf('high'), 'n1')
-    t.same(cluster.messagesOf('low', 'Preempted'), ['Preempted by pod uid-high on node n1'])
-    t.equal(cluster.messagesOf('high')[0], '0/1 nodes are available: 1 Insufficient cpu.')
-  })
+  const cluster = configuredCluster(t, undefined, 10n)
+  cluster.setNode(nodeOf({ name: 'n1', cpu: '1' }))
+  cluster.setPod(podOf({ name: 'low', cpu: '1', priority: 1, nodeName: 'n1' }))
+  await cluster.run(10)
+  cluster.setPod(podOf({ name: 'high', cpu: '1', priority: 100 }))
+  await cluster.run(2000)
+  t.equal(cluster.pod('low'), undefined)
+  t.equal(cluster.nodeOf('high'), 'n1')
+  t.same(cluster.messagesOf('low', 'Preempted'), ['Preempted by pod uid-high on node n1'])
+  t.equal(cluster.messagesOf('high')[0], '0/1 nodes are available: 1 Insufficient cpu.')
 })
 
 void t.test('a preemptor does not preempt again while its victims terminate', async (t) => {
   for (const informerDelayMs of [0, 5, 700]) {
-    await withCluster(12n, async (cluster) => {
-      cluster.graceMs = 3000
-      for (const name of ['n1', 'n2', 'n3']) {
-        cluster.setNode(nodeOf({ name, cpu: '1' }))
-        cluster.setPod(podOf({ name: `low-${name}`, cpu: '1', priority: 1, nodeName: name }))
-      }
-      await cluster.run(10)
-      cluster.informerDelayMs = informerDelayMs
-      cluster.setPod(podOf({ name: 'high', cpu: '1', priority: 100 }))
-      await cluster.run(1500)
-      cluster.setNode(nodeOf({ name: 'n4', cpu: '500m' }))
-      await cluster.run(6000)
-      t.equal(cluster.events.filter(({ event }) => event.reason === 'Preempted').length, 1)
-      t.equal(cluster.pods().length, 3)
-      t.ok(cluster.nodeOf('high'))
-    })
+    const cluster = configuredCluster(t, undefined, 12n)
+    cluster.graceMs = 3000
+    for (const name of ['n1', 'n2', 'n3']) {
+      cluster.setNode(nodeOf({ name, cpu: '1' }))
+      cluster.setPod(podOf({ name: `low-${name}`, cpu: '1', priority: 1, nodeName: name }))
+    }
+    await cluster.run(10)
+    cluster.informerDelayMs = informerDelayMs
+    cluster.setPod(podOf({ name: 'high', cpu: '1', priority: 100 }))
+    await cluster.run(1500)
+    cluster.setNode(nodeOf({ name: 'n4', cpu: '500m' }))
+    await cluster.run(6000)
+    t.equal(cluster.events.filter(({ event }) => event.reason === 'Preempted').length, 1)
+    t.equal(cluster.pods().length, 3)
+    t.ok(cluster.nodeOf('high'))
   }
 })
 
 void t.test('hung bindings are limited in number and do not block shutdown', async (t) => {
-  await withCluster(13n, async (cluster) => {
-    cluster.outcomeOf = () => 'hangs'
-    for (let index = 0; index < 4; index += 1) cluster.setNode(nodeOf({ name: `n${index}` }))
-    for (let index = 0; index < bindingsMax + 20; index += 1) cluster.setPod(podOf({ name: `p${index}` }))
-    await cluster.run(1000)
-    t.equal(cluster.core.queue.lengths.inFlight, bindingsMax)
-    t.equal(cluster.core.queue.lengths.active, 20)
-    await cluster.close()
-    t.ok(cluster.hasEnded)
-  })
+  const cluster = configuredCluster(t, undefined, 13n)
+  cluster.outcomeOf = () => 'hangs'
+  for (let index = 0; index < 4; index += 1) cluster.setNode(nodeOf({ name: `n${index}` }))
+  for (let index = 0; index < bindingsMax + 20; index += 1) cluster.setPod(podOf({ name: `p${index}` }))
+  await cluster.run(1000)
+  t.equal(cluster.core.queue.lengths.inFlight, bindingsMax)
+  t.equal(cluster.core.queue.lengths.active, 20)
+  await cluster.close()
+  t.ok(cluster.hasEnded)
 })
 
 void t.test('a pod with preemptionPolicy Never preempts nothing and reports why', async (t) => {
-  await withCluster(11n, async (cluster) => {
-    cluster.setNode(nodeOf({ name: 'n1', cpu: '1' }))
-    cluster.setPod(podOf({ name: 'low', cpu: '1', priority: 1, nodeName: 'n1' }))
-    await cluster.run(10)
-    cluster.setPod(podOf({ name: 'high', cpu: '1', priority: 100, spec: { preemptionPolicy: 'Never' } }))
-    await cluster.run(2000)
-    t.equal(cluster.nodeOf('low'), 'n1')
-    t.match(
-      cluster.messagesOf('high')[0],
-      /Insufficient cpu\. preemption: not eligible due to preemptionPolicy=Never\./,
-    )
-  })
+  const cluster = configuredCluster(t, undefined, 11n)
+  cluster.setNode(nodeOf({ name: 'n1', cpu: '1' }))
+  cluster.setPod(podOf({ name: 'low', cpu: '1', priority: 1, nodeName: 'n1' }))
+  await cluster.run(10)
+  cluster.setPod(podOf({ name: 'high', cpu: '1', priority: 100, spec: { preemptionPolicy: 'Never' } }))
+  await cluster.run(2000)
+  t.equal(cluster.nodeOf('low'), 'n1')
+  t.match(
+    cluster.messagesOf('high')[0],
+    /Insufficient cpu\. preemption: not eligible due to preemptionPolicy=Never\./,
+  )
 })
 
 const podPlan = fc.record({
@@ -243,8 +218,7 @@ void t.test(
       fc.integer({ min: 0, max: 300 }),
       fc.bigInt({ min: 0n, max: 1n << 32n }),
       async (plans, planned, informerDelayMs, seed) => {
-        const world = new SimWorld(seed)
-        const cluster = new CoreCluster(world)
+        const cluster = new CoreCluster(seed)
         cluster.informerDelayMs = informerDelayMs
         const left = [...planned]
         cluster.outcomeOf = () => left.shift() ?? 'ok'
@@ -269,7 +243,6 @@ void t.test(
         if (boundTwice.length > 0) throw new Error(`bound twice: ${JSON.stringify(boundTwice)}`)
         assertNothingFits(cluster)
         await cluster.close()
-        if (world.violations.length > 0) throw new Error(JSON.stringify(world.violations))
       },
     )
     await fc.assert(property, {
@@ -320,34 +293,33 @@ function assertNothingFits(cluster: CoreCluster): void {
 void t.test(
   'a resized pod keeps its allocation until it has shrunk, and an infeasible resize reserves nothing',
   async (t) => {
-    await withCluster(1n, async (cluster) => {
-      const resize = async ({
-        requested,
-        actual,
-        reason,
-      }: {
-        requested: string
-        actual: string
-        reason?: string
-      }) => {
-        const resources = { requests: { cpu: actual } }
-        const containerStatuses = [
-          { name: 'c', image: 'i', imageID: '', ready: true, restartCount: 0, resources },
-        ]
-        const conditions = reason ? [{ type: 'PodResizePending', status: 'True', reason }] : []
-        cluster.setPod({
-          ...podOf({ name: 'old', nodeName: 'n1', cpu: requested }),
-          status: { containerStatuses, conditions },
-        })
-        await cluster.runUntilIdle()
-        return cluster.nodeOf('new')
-      }
-      cluster.setNode(nodeOf({ name: 'n1', cpu: '4' }))
-      await resize({ requested: '4', actual: '4' })
-      cluster.setPod(podOf({ name: 'new', cpu: '2' }))
-      t.equal(await resize({ requested: '1', actual: '4' }), undefined)
-      t.equal(await resize({ requested: '99', actual: '1' }), undefined)
-      t.equal(await resize({ requested: '99', actual: '1', reason: 'Infeasible' }), 'n1')
-    })
+    const cluster = configuredCluster(t, undefined, 1n)
+    const resize = async ({
+      requested,
+      actual,
+      reason,
+    }: {
+      requested: string
+      actual: string
+      reason?: string
+    }) => {
+      const resources = { requests: { cpu: actual } }
+      const containerStatuses = [
+        { name: 'c', image: 'i', imageID: '', ready: true, restartCount: 0, resources },
+      ]
+      const conditions = reason ? [{ type: 'PodResizePending', status: 'True', reason }] : []
+      cluster.setPod({
+        ...podOf({ name: 'old', nodeName: 'n1', cpu: requested }),
+        status: { containerStatuses, conditions },
+      })
+      await cluster.runUntilIdle()
+      return cluster.nodeOf('new')
+    }
+    cluster.setNode(nodeOf({ name: 'n1', cpu: '4' }))
+    await resize({ requested: '4', actual: '4' })
+    cluster.setPod(podOf({ name: 'new', cpu: '2' }))
+    t.equal(await resize({ requested: '1', actual: '4' }), undefined)
+    t.equal(await resize({ requested: '99', actual: '1' }), undefined)
+    t.equal(await resize({ requested: '99', actual: '1', reason: 'Infeasible' }), 'n1')
   },
 )

@@ -4,7 +4,7 @@ import { nodes } from '../api/core/node.ts'
 import { pods } from '../api/core/pod.ts'
 import { conflict, serviceUnavailable } from '../api/meta/status.ts'
 import type { Pod } from '../api/persisted.ts'
-import { testWorld, type TestWorld } from '../client/testing/world.ts'
+import { TestWorld } from '../client/testing/world.ts'
 import type { SimProcess } from '../platform/sim/index.ts'
 import { defaultSettings } from './configuration/plugin-selection.ts'
 import { type Scheduler, startScheduler } from './scheduler.ts'
@@ -24,13 +24,13 @@ async function replica(world: TestWorld, identity: string): Promise<Replica> {
 /** Binds every pod to n1 but responds with a Conflict, as a retrying proxy might. */
 function loseBindResponses(world: TestWorld): string[] {
   const bound: string[] = []
-  world.cluster.intercept = ({ method, target }) => {
+  world.api.intercept = ({ method, target }) => {
     if (method !== 'POST' || target.subresource !== 'binding') return undefined
     const name = target.name ?? ''
-    const pod = world.cluster.get(pods, target.namespace, name)
+    const pod = world.api.get(pods, target.namespace, name)
     if (pod && !pod.spec?.nodeName) {
       bound.push(name)
-      world.cluster.set(pods, {
+      world.api.set(pods, {
         ...pod,
         spec: { ...pod.spec, containers: pod.spec?.containers ?? [], nodeName: 'n1' },
       })
@@ -41,73 +41,73 @@ function loseBindResponses(world: TestWorld): string[] {
 }
 
 void t.test('only the leader binds, and the standby takes over when it is killed', async (t) => {
-  const world = await testWorld(1n)
+  const world = await new TestWorld(1n).serve()
   const bound = loseBindResponses(world)
-  world.cluster.set(nodes, nodeOf({ name: 'n1' }))
+  world.api.set(nodes, nodeOf({ name: 'n1' }))
   const replicas = [await replica(world, 's1'), await replica(world, 's2')]
-  world.cluster.set(pods, podOf({ name: 'first' }))
+  world.api.set(pods, podOf({ name: 'first' }))
   await world.until(() => bound.includes('first'), 'the first pod is bound')
   const leader = replicas.find(({ scheduler }) => scheduler.isLeading())
   t.equal(replicas.filter(({ scheduler }) => scheduler.isLeading()).length, 1)
-  if (leader) world.world.kill(leader.process)
-  world.cluster.set(pods, podOf({ name: 'second' }))
+  if (leader) world.kill(leader.process)
+  world.api.set(pods, podOf({ name: 'second' }))
   await world.until(() => bound.includes('second'), 'the second pod is bound')
   t.same(bound, ['first', 'second'])
-  t.same(world.world.violations, [])
+  t.same(world.violations, [])
 })
 
 void t.test('a closed scheduler releases its Lease within seconds and stops binding', async (t) => {
-  const world = await testWorld(2n)
+  const world = await new TestWorld(2n).serve()
   const bound = loseBindResponses(world)
-  world.cluster.set(nodes, nodeOf({ name: 'n1' }))
+  world.api.set(nodes, nodeOf({ name: 'n1' }))
   const first = await replica(world, 's1')
   await world.until(() => first.scheduler.isLeading(), 'the first leads')
   const second = await replica(world, 's2')
   await world.settle(first.scheduler.close())
-  const sinceMs = world.world.nowMs
-  world.cluster.set(pods, podOf({ name: 'late' }))
+  const sinceMs = world.nowMs
+  world.api.set(pods, podOf({ name: 'late' }))
   await world.until(() => bound.includes('late'), 'the second takes over')
   t.ok(second.scheduler.isLeading())
-  t.ok(world.world.nowMs - sinceMs < 6000)
+  t.ok(world.nowMs - sinceMs < 6000)
 })
 
 void t.test('a scheduler that has lost its Lease stops writing events', async (t) => {
-  const world = await testWorld(3n)
+  const world = await new TestWorld(3n).serve()
   const leaderElection = { leaseDurationMs: 900, renewDeadlineMs: 600, retryPeriodMs: 200 }
   const { process, client } = world.client('s1')
   const scheduler = await startScheduler(process.platform, { identity: 's1', client, leaderElection })
   let eventCount = 0
   // From the first event on, all writes fail: the event is retried, and the Lease is lost.
-  world.cluster.intercept = ({ target }) => {
+  world.api.intercept = ({ target }) => {
     if (target.kind.resource === 'events') eventCount += 1
     return eventCount > 0 ? { type: 'refuse', error: serviceUnavailable('try again') } : undefined
   }
-  world.cluster.set(pods, podOf({ name: 'pending' }))
+  world.api.set(pods, podOf({ name: 'pending' }))
   await world.until(() => eventCount > 0 && !scheduler.isLeading(), 'the Lease is lost')
-  await world.world.run(10)
+  await world.run(10)
   const countAtLoss = eventCount
-  await world.world.run(30_000)
+  await world.run(30_000)
   t.equal(eventCount, countAtLoss)
 })
 
 void t.test('a pod that names another scheduler is left alone', async (t) => {
-  const world = await testWorld(3n)
+  const world = await new TestWorld(3n).serve()
   const bound = loseBindResponses(world)
-  world.cluster.set(nodes, nodeOf({ name: 'n1' }))
+  world.api.set(nodes, nodeOf({ name: 'n1' }))
   await replica(world, 's1')
-  world.cluster.set(pods, podOf({ name: 'foreign', spec: { schedulerName: 'other' } }))
-  world.cluster.set(pods, podOf({ name: 'ours' }))
+  world.api.set(pods, podOf({ name: 'foreign', spec: { schedulerName: 'other' } }))
+  world.api.set(pods, podOf({ name: 'ours' }))
   await world.until(() => bound.includes('ours'), 'our pod is bound')
-  await world.world.run(5000)
+  await world.run(5000)
   t.same(bound, ['ours'])
 })
 
 void t.test('without leader election it schedules and takes no Lease', async (t) => {
-  const world = await testWorld(4n)
+  const world = await new TestWorld(4n).serve()
   const bound = loseBindResponses(world)
   const { process, client } = world.client('s1')
-  world.cluster.set(nodes, nodeOf({ name: 'n1' }))
-  world.cluster.set(pods, podOf({ name: 'p' }))
+  world.api.set(nodes, nodeOf({ name: 'n1' }))
+  world.api.set(pods, podOf({ name: 'p' }))
   const scheduler = await startScheduler(process.platform, {
     identity: 's1',
     client,
@@ -115,15 +115,15 @@ void t.test('without leader election it schedules and takes no Lease', async (t)
   })
   await world.until(() => bound.includes('p'), 'the pod is bound')
   await world.settle(scheduler.close())
-  t.same([world.cluster.all(leases), world.world.violations], [[], []])
+  t.same([world.api.all(leases), world.violations], [[], []])
 })
 
 void t.test('a dry run does not count a scheduled pod against itself, and does not preempt', async (t) => {
-  const world = await testWorld(5n)
+  const world = await new TestWorld(5n).serve()
   const { process, client } = world.client('cli')
-  world.cluster.set(nodes, nodeOf({ name: 'n1' }))
-  world.cluster.set(pods, podOf({ name: 'placed', nodeName: 'n1', cpu: '4' }))
-  const before = world.cluster.all(pods)
+  world.api.set(nodes, nodeOf({ name: 'n1' }))
+  world.api.set(pods, podOf({ name: 'placed', nodeName: 'n1', cpu: '4' }))
+  const before = world.api.all(pods)
   const explain = (pod: Pod) =>
     world.settle(
       decideAgain(
@@ -137,5 +137,5 @@ void t.test('a dry run does not count a scheduled pod against itself, and does n
     refused: [{ node: 'n1', reason: 'Insufficient cpu' }],
   })
   t.equal(await explain(podOf({ name: 'foreign', spec: { schedulerName: 'other' } })), undefined)
-  t.same(world.cluster.all(pods), before)
+  t.same(world.api.all(pods), before)
 })

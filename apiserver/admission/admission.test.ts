@@ -5,7 +5,6 @@ import { trusted } from '../../api/meta/json.ts'
 import type { KubeObject } from '../../api/kind.ts'
 import type { Node, Pod } from '../../api/types.ts'
 import { defined } from '../../platform/assert.ts'
-import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
 import type { User } from '../authn/user.ts'
 import { KindRegistry } from '../kind-registry.ts'
 import { ServerWorld } from '../server.fixture.ts'
@@ -159,11 +158,7 @@ void t.test('upstream plugins can be enabled and disabled by name', async (t) =>
 })
 
 void t.test('pod creation waits briefly for the default ServiceAccount', async (t) => {
-  const world = await new ServerWorld({
-    world: new SimWorld(1n),
-    identity: simIdentity,
-    tokenKey: simTokenKey,
-  }).start()
+  const world = await new ServerWorld(1n).start()
   const pod = { metadata: { name: 'a' }, spec: { containers: [{ name: 'c', image: 'x' }] } }
   const create = async () => (await world.call('POST', '/api/v1/namespaces/default/pods', pod)).status
   t.equal(await create(), 403)

@@ -1,13 +1,11 @@
 /** Tests LimitRange defaulting and enforcement through the API. */
 import t from 'tap'
-import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
 import { type Reply, ServerWorld } from '../server.fixture.ts'
 
 const core = '/api/v1/namespaces/default'
 
 async function limited(...limits: readonly object[]): Promise<ServerWorld> {
-  const simulation = { world: new SimWorld(12n), identity: simIdentity, tokenKey: simTokenKey }
-  const world = await new ServerWorld(simulation).start('a1')
+  const world = await new ServerWorld(12n).start('a1')
   const account = { apiVersion: 'v1', kind: 'ServiceAccount', metadata: { name: 'default' } }
   await world.call('POST', `${core}/serviceaccounts`, account)
   const range = { apiVersion: 'v1', kind: 'LimitRange', metadata: { name: 'r' }, spec: { limits } }

@@ -3,7 +3,6 @@ import { findKind } from '../../api/catalog.ts'
 import type { KubeObject } from '../../api/kind.ts'
 import { certificateRequest } from '../../api/testing/certificate-requests.ts'
 import { defined } from '../../platform/assert.ts'
-import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
 import { ServerWorld } from '../server.fixture.ts'
 import { isKubeletLabel } from '../../api/core/kubelet-labels.ts'
 import { problemOf } from './node-restriction.ts'
@@ -222,8 +221,7 @@ const pods = '/api/v1/namespaces/default/pods'
 const kubelet = { user: 'system:node:n1', groups: ['system:nodes'] }
 
 async function started(): Promise<ServerWorld> {
-  const simulation = { world: new SimWorld(11n), identity: simIdentity, tokenKey: simTokenKey }
-  const world = await new ServerWorld(simulation).start()
+  const world = await new ServerWorld(11n).start()
   for (const name of ['default', 'boss'])
     await world.call(
       'POST',

@@ -1,5 +1,4 @@
 import t from 'tap'
-import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
 import { ServerWorld } from '../server.fixture.ts'
 
 const group = 'admissionregistration.k8s.io'
@@ -7,11 +6,7 @@ const rbac = 'rbac.authorization.k8s.io'
 
 /** `eve` can write policies, read all ConfigMaps, and read Secrets in `default`. */
 async function started(): Promise<ServerWorld> {
-  const world = await new ServerWorld({
-    world: new SimWorld(71n),
-    identity: simIdentity,
-    tokenKey: simTokenKey,
-  }).start()
+  const world = await new ServerWorld(71n).start()
   const give = async (name: string, rules: readonly object[], binding: string, path: string) => {
     const apiVersion = `${rbac}/v1`
     const clusterRole = { apiVersion, kind: 'ClusterRole', metadata: { name }, rules }

@@ -1,5 +1,4 @@
 import t from 'tap'
-import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
 import { ServerWorld } from '../server.fixture.ts'
 
 const group = 'rbac.authorization.k8s.io'
@@ -24,8 +23,7 @@ function binding(name: string, to: string, kind = 'RoleBinding', roleKind = 'Clu
 
 /** Starts a server that grants `rules` to `eve` cluster-wide. */
 async function withEve(rules: readonly object[]): Promise<ServerWorld> {
-  const simulation = { world: new SimWorld(21n), identity: simIdentity, tokenKey: simTokenKey }
-  const world = await new ServerWorld(simulation).start()
+  const world = await new ServerWorld(21n).start()
   await world.call('POST', `${api}/clusterroles`, role('eve', rules, {}, 'ClusterRole'))
   await world.call('POST', `${api}/clusterrolebindings`, binding('eve', 'eve', 'ClusterRoleBinding'))
   await world.world.run(100)

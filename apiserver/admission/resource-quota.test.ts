@@ -1,14 +1,12 @@
 /** Tests ResourceQuota admission through the API. */
 import t from 'tap'
-import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
 import { StoreError, type TxnRequest } from '../../store/client/store-client.ts'
 import { ServerWorld } from '../server.fixture.ts'
 
 const core = '/api/v1/namespaces/default'
 
 async function limited(hard: object, used: object): Promise<ServerWorld> {
-  const simulation = { world: new SimWorld(11n), identity: simIdentity, tokenKey: simTokenKey }
-  const world = await new ServerWorld(simulation).start('a1')
+  const world = await new ServerWorld(11n).start('a1')
   await world.start('a2')
   const quota = { apiVersion: 'v1', kind: 'ResourceQuota', metadata: { name: 'few' }, spec: { hard } }
   const made = await world.call('POST', `${core}/resourcequotas`, quota)

@@ -1,6 +1,5 @@
 /** Tests API aggregation: proxying, discovery and availability. */
 import t from 'tap'
-import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
 import type { HttpRequest } from '../../platform/network.ts'
 import { readBody } from '../pipeline/read-body.ts'
 import { ServerWorld } from '../server.fixture.ts'
@@ -21,8 +20,7 @@ const resources = {
 
 /** A cluster with the APIService, its Service and one endpoint. */
 async function started() {
-  const simulation = { world: new SimWorld(3n), identity: simIdentity, tokenKey: simTokenKey }
-  const world = await new ServerWorld(simulation).start()
+  const world = await new ServerWorld(3n).start()
   await world.call('POST', '/api/v1/namespaces/default/services', {
     apiVersion: 'v1',
     kind: 'Service',

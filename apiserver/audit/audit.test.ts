@@ -1,7 +1,7 @@
 import t from 'tap'
 import { silentLog } from '../../platform/log.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
-import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
+import { SimWorld } from '../../platform/sim/index.ts'
 import type { User } from '../authn/user.ts'
 import { parseRequestInfo } from '../pipeline/request-info.ts'
 import { type Body, ServerWorld } from '../server.fixture.ts'
@@ -54,7 +54,7 @@ void t.test('an empty or invalid policy is rejected', (t) => {
 
 /** Starts an API server with log and webhook backends, and captures their events. */
 async function audited(rules: string) {
-  const world = new ServerWorld({ world: new SimWorld(7n), identity: simIdentity, tokenKey: simTokenKey })
+  const world = new ServerWorld(7n)
   const sent: Body[] = []
   const collector = world.platformOn('collector').network.listenHttp({
     address: { host: 'collector', port: 80 },

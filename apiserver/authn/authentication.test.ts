@@ -1,5 +1,4 @@
 import t from 'tap'
-import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
 import { type CallOptions, ServerWorld } from '../server.fixture.ts'
 import type { AuthenticationOptions } from './catalog.ts'
 import { parseTokenFile } from './opaque-tokens.ts'
@@ -9,8 +8,7 @@ const who = '/apis/authentication.k8s.io/v1/selfsubjectreviews'
 const proxies = 'proxy-ca'
 
 async function started(authentication: AuthenticationOptions): Promise<ServerWorld> {
-  const simulation = { world: new SimWorld(61n), identity: simIdentity, tokenKey: simTokenKey }
-  return await new ServerWorld(simulation).start('a1', { authentication })
+  return await new ServerWorld(61n).start('a1', { authentication })
 }
 
 /** Returns the authenticated identity as `name (groups)`, or the HTTP status on failure. */

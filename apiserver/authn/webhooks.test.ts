@@ -1,5 +1,5 @@
 import t from 'tap'
-import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
+import { SimWorld } from '../../platform/sim/index.ts'
 import { ServerWorld } from '../server.fixture.ts'
 
 interface Review {
@@ -29,7 +29,7 @@ function response({ kind, spec }: Review): object {
 void t.test('delegates authentication and authorization to webhooks', async (t) => {
   const sim = new SimWorld(62n)
   const webhook = { url: 'http://guard:8080/review', tls: {}, version: 'v1' } as const
-  const world = new ServerWorld({ world: sim, identity: simIdentity, tokenKey: simTokenKey })
+  const world = new ServerWorld(sim)
   const access = {
     authentication: { webhook: { ...webhook, cacheTtlMs: 60_000 } },
     authorization: [

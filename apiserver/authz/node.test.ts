@@ -1,6 +1,5 @@
 import t from 'tap'
 import { parseFieldSelector } from '../../api/meta/field-selector.ts'
-import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
 import { ServerWorld } from '../server.fixture.ts'
 import { type Verdict, verdictOf } from './node.ts'
 
@@ -90,8 +89,7 @@ void t.test('access to pod dependencies requires a relationship to the node', (t
 void t.test(
   'a kubelet can read the PersistentVolumes of its pods and the Secrets needed to mount them',
   async (t) => {
-    const simulation = { world: new SimWorld(12n), identity: simIdentity, tokenKey: simTokenKey }
-    const world = await new ServerWorld(simulation).start()
+    const world = await new ServerWorld(12n).start()
     const core = '/api/v1'
     const own = `${core}/namespaces/default`
     const make = async (path: string, kind: string, name: string, fields: object = {}) => {

@@ -2,7 +2,6 @@ import t from 'tap'
 import { aliasTargetOf } from '../../api/discovery/apiserver-aliases.ts'
 import { fieldOf, trusted } from '../../api/meta/json.ts'
 import { formatMicroTime } from '../../platform/clock.ts'
-import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
 import { uncovered } from '../authz/cover.ts'
 import { ServerWorld } from '../server.fixture.ts'
 import { withDefaults } from './bootstrap.ts'
@@ -10,7 +9,7 @@ import { addressesOf, Renewals, sliceObjects } from './identity.ts'
 import { defaultRulesOf as rules } from './rbac-objects.ts'
 
 function worldOf(): ServerWorld {
-  return new ServerWorld({ world: new SimWorld(11n), identity: simIdentity, tokenKey: simTokenKey })
+  return new ServerWorld(11n)
 }
 
 const slicePath = '/apis/discovery.k8s.io/v1/namespaces/default/endpointslices'

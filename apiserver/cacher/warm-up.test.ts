@@ -1,15 +1,13 @@
 import t from 'tap'
-import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
 import { MemoryStore } from '../memory-store.fixture.ts'
 import { readEvents, ServerWorld } from '../server.fixture.ts'
 import { busyRevisions } from './warm-up.ts'
 
 async function afterWrites(replicas: readonly string[], writes: number) {
   const store = new MemoryStore()
-  const simulation = { world: new SimWorld(3n), identity: simIdentity, tokenKey: simTokenKey }
-  const world = new ServerWorld(simulation, store)
+  const world = new ServerWorld(3n, store)
   for (const name of replicas) await world.start(name)
-  await simulation.world.run(11_000)
+  await world.world.run(11_000)
   const revision = store.revision
   const watches = t.capture(store, 'watch', store.watch)
   await world.call('POST', '/api/v1/namespaces/default/podtemplates', {
@@ -17,7 +15,7 @@ async function afterWrites(replicas: readonly string[], writes: number) {
     template: { spec: { containers: [{ name: 'c', image: 'i' }] } },
   })
   for (let i = 0; i < writes; i += 1) store.put('/other', `${i}`)
-  await simulation.world.run(11_000)
+  await world.world.run(11_000)
   const watched = watches().map(({ args: [{ key }] }) => Buffer.from(key).toString())
   return { world, revision, watched }
 }

@@ -1,7 +1,6 @@
 /** Tests conversion webhooks with a server that converts between `size` (v1) and `length` (v2). */
 import t from 'tap'
 import type { HttpRequest } from '../../platform/network.ts'
-import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
 import { readBody } from '../pipeline/read-body.ts'
 import { type Body, readEvents, ServerWorld } from '../server.fixture.ts'
 import { definitionOf, widgetVersion } from './definitions.fixture.ts'
@@ -45,8 +44,7 @@ function convert(object: Body, apiVersion: unknown): Json {
 
 /** Starts an API server with the CRD and its webhook. `calls` records the object count of each review. */
 async function started(change: (object: Json) => Json = (object) => object) {
-  const simulation = { world: new SimWorld(5n), identity: simIdentity, tokenKey: simTokenKey }
-  const world = await new ServerWorld(simulation).start()
+  const world = await new ServerWorld(5n).start()
   const calls: number[] = []
   const handler = {
     request: async (http: HttpRequest) => {

@@ -1,6 +1,5 @@
 import t from 'tap'
 import { createNodeMetrics } from '../../platform/node/metrics.ts'
-import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
 import { type Reply, type Body, readEvents, ServerWorld } from '../server.fixture.ts'
 import { definitionOf, widgetVersion } from './definitions.fixture.ts'
 
@@ -10,8 +9,7 @@ const merge = { headers: { 'content-type': 'application/merge-patch+json' } }
 const apply = { headers: { 'content-type': 'application/apply-patch+yaml' } }
 
 async function started(...names: readonly string[]): Promise<ServerWorld> {
-  const simulation = { world: new SimWorld(11n), identity: simIdentity, tokenKey: simTokenKey }
-  const world = await new ServerWorld(simulation).start()
+  const world = await new ServerWorld(11n).start()
   for (const name of names) await world.start(name)
   return world
 }
@@ -249,7 +247,7 @@ void t.test('a CRD cannot shadow or delete a built-in resource', async (t) => {
 })
 
 void t.test('the metric series of a CRD are removed with it', async (t) => {
-  const world = new ServerWorld({ world: new SimWorld(11n), identity: simIdentity, tokenKey: simTokenKey })
+  const world = new ServerWorld(11n)
   world.metrics = createNodeMetrics()
   await define(await world.start(), definitionOf())
   await world.call('POST', widgets, widget('a', { size: 3 }))

@@ -1,6 +1,5 @@
 /** Tests typical operator workflows through the API. */
 import t from 'tap'
-import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
 import { ServerWorld } from '../server.fixture.ts'
 import { certificates, largeDefinition } from './operators.fixture.ts'
 
@@ -9,8 +8,7 @@ const path = '/apis/operators.test/v1/namespaces/default'
 const merge = { headers: { 'content-type': 'application/merge-patch+json' } }
 
 async function started(definition: object): Promise<ServerWorld> {
-  const simulation = { world: new SimWorld(17n), identity: simIdentity, tokenKey: simTokenKey }
-  const world = await new ServerWorld(simulation).start()
+  const world = await new ServerWorld(17n).start()
   const made = await world.call('POST', definitions, definition)
   if (made.status !== 201) throw new Error(made.text)
   await world.world.run(500)

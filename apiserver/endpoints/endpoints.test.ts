@@ -1,6 +1,6 @@
 import t from 'tap'
 import { createNodeMetrics } from '../../platform/node/metrics.ts'
-import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
+import { SimWorld } from '../../platform/sim/index.ts'
 import { StoreError } from '../../store/client/store-client.ts'
 import { pluginTimer } from '../admission/measured-plugins.ts'
 import { admissionChain, type Attributes } from '../admission/plugin.ts'
@@ -15,7 +15,7 @@ function clock() {
 }
 
 void t.test('health endpoints name a failed check, and only its own path gives the reason', async (t) => {
-  const world = new ServerWorld({ world: new SimWorld(7n), identity: simIdentity, tokenKey: simTokenKey })
+  const world = new ServerWorld(7n)
   await world.start()
   const anonymous = { user: '' }
   const verbose = await world.call('GET', '/readyz?verbose', undefined, anonymous)

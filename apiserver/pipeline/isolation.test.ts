@@ -1,9 +1,8 @@
 import t from 'tap'
-import { SimWorld, simIdentity, simTokenKey } from '../../platform/sim/index.ts'
 import { ServerWorld } from '../server.fixture.ts'
 
 t.test('an apiserver that reaches no member is unready, and then sends its clients away', async (t) => {
-  const servers = new ServerWorld({ world: new SimWorld(1n), identity: simIdentity, tokenKey: simTokenKey })
+  const servers = new ServerWorld(1n)
   let isConnected = true
   Object.assign(servers.store, { isConnected: () => isConnected })
   await servers.start()

@@ -2,7 +2,6 @@ import t from 'tap'
 import type { IpFamily } from '../../api/meta/ip-address.ts'
 import type { ServiceSpec } from '../../api/types.ts'
 import { sleep } from '../../platform/clock.ts'
-import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
 import { ServerWorld } from '../server.fixture.ts'
 import { keyText } from '../storage/keys.ts'
 import { parseIpRanges } from './ip-range.ts'
@@ -12,7 +11,7 @@ const path = '/api/v1/namespaces/default/services'
 const merge = { headers: { 'content-type': 'application/merge-patch+json' } }
 
 async function started(serviceCidr: string): Promise<ServerWorld> {
-  const world = new ServerWorld({ world: new SimWorld(7n), identity: simIdentity, tokenKey: simTokenKey })
+  const world = new ServerWorld(7n)
   world.serviceCidr = serviceCidr
   return world.start()
 }

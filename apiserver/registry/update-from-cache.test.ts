@@ -1,5 +1,4 @@
 import t from 'tap'
-import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
 import { keyText } from '../storage/keys.ts'
 import { ServerWorld } from '../server.fixture.ts'
 
@@ -10,8 +9,7 @@ const jsonPatch = { headers: { 'content-type': 'application/json-patch+json' } }
 
 /** The watch cache holds `a` with `{ v: '1' }`, and receives no later change. */
 async function withStalledCache() {
-  const simulation = { world: new SimWorld(9n), identity: simIdentity, tokenKey: simTokenKey }
-  const world = await new ServerWorld(simulation).start()
+  const world = await new ServerWorld(9n).start()
   const object = { metadata: { name: 'a', finalizers: ['example.test/x'] }, data: { v: '1' } }
   const { json: cached } = await world.call('POST', collection, object)
   await world.call('GET', collection)

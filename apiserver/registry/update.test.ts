@@ -1,5 +1,4 @@
 import t from 'tap'
-import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
 import { definitionOf, widgetVersion } from '../custom-resources/definitions.fixture.ts'
 import { ServerWorld } from '../server.fixture.ts'
 
@@ -8,7 +7,7 @@ const apply = { headers: { 'content-type': 'application/apply-patch+yaml' } }
 const merge = { headers: { 'content-type': 'application/merge-patch+json' } }
 
 function started(): Promise<ServerWorld> {
-  return new ServerWorld({ world: new SimWorld(9n), identity: simIdentity, tokenKey: simTokenKey }).start()
+  return new ServerWorld(9n).start()
 }
 
 /** Writes directly to the store, to simulate an earlier release or a concurrent request. */

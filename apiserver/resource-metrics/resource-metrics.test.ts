@@ -1,5 +1,4 @@
 import t from 'tap'
-import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
 import { ServerWorld } from '../server.fixture.ts'
 
 const path = '/apis/metrics.k8s.io/v1beta1'
@@ -10,8 +9,7 @@ const used = (nanoCores: number) => ({
 
 /** Starts a cluster with two nodes and a pod on each. `n2` has no kubelet. */
 async function started(): Promise<ServerWorld> {
-  const simulation = { world: new SimWorld(3n), identity: simIdentity, tokenKey: simTokenKey }
-  const world = await new ServerWorld(simulation).start()
+  const world = await new ServerWorld(3n).start()
   const core = '/api/v1'
   const account = { apiVersion: 'v1', kind: 'ServiceAccount', metadata: { name: 'default' } }
   await world.call('POST', `${core}/namespaces/default/serviceaccounts`, account)

@@ -1,6 +1,5 @@
 import t from 'tap'
 import { certificateRequest } from '../../api/testing/certificate-requests.ts'
-import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
 import { type CallOptions, ServerWorld } from '../server.fixture.ts'
 
 const path = '/apis/certificates.k8s.io/v1/certificatesigningrequests'
@@ -23,8 +22,7 @@ function csr(name: string, signerName = signer, organization = 'web') {
  * For example.com signers, `approver` can approve and `signer` can sign. Both can write both subresources.
  */
 async function started(): Promise<ServerWorld> {
-  const simulation = { world: new SimWorld(31n), identity: simIdentity, tokenKey: simTokenKey }
-  const world = await new ServerWorld(simulation).start()
+  const world = await new ServerWorld(31n).start()
   const apiGroups = ['certificates.k8s.io']
   const resources = ['approval', 'status'].map((part) => `certificatesigningrequests/${part}`)
   for (const [name, verb, resourceNames] of [

@@ -1,13 +1,11 @@
 import t from 'tap'
-import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
 import { ServerWorld } from '../server.fixture.ts'
 
 const pods = '/api/v1/namespaces/default/pods'
 const strategic = { headers: { 'content-type': 'application/strategic-merge-patch+json' } }
 
 async function withPod(metadata: object = {}, nodeName?: string): Promise<ServerWorld> {
-  const simulation = { world: new SimWorld(32n), identity: simIdentity, tokenKey: simTokenKey }
-  const world = await new ServerWorld(simulation).start()
+  const world = await new ServerWorld(32n).start()
   const account = { apiVersion: 'v1', kind: 'ServiceAccount', metadata: { name: 'default' } }
   await world.call('POST', '/api/v1/namespaces/default/serviceaccounts', account)
   const resources = { requests: { cpu: '100m', memory: '64Mi' }, limits: { cpu: '200m', memory: '128Mi' } }

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
+import { simIdentity } from '../../platform/sim/index.ts'
 import { proxyResponseHeaders } from '../forwarded-headers.ts'
 import { readBody } from '../pipeline/read-body.ts'
 import { ServerWorld } from '../server.fixture.ts'
@@ -11,8 +11,7 @@ const slices = '/apis/discovery.k8s.io/v1/namespaces/default/endpointslices'
 
 /** Starts a cluster with one pod serving at 10.1.0.5:8080 and one that reports a forbidden IP. */
 async function started(): Promise<ServerWorld> {
-  const simulation = { world: new SimWorld(41n), identity: simIdentity, tokenKey: simTokenKey }
-  const world = await new ServerWorld(simulation).start()
+  const world = await new ServerWorld(41n).start()
   const make = async (path: string, kind: string, name: string, fields: object = {}) =>
     await world.call('POST', `${core}/${path}`, { apiVersion: 'v1', kind, metadata: { name }, ...fields })
   await make('serviceaccounts', 'ServiceAccount', 'default')

@@ -1,12 +1,10 @@
 import t from 'tap'
-import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
 import { ServerWorld } from '../server.fixture.ts'
 
 const group = 'authorization.k8s.io'
 
 void t.test('an access review takes the field selector into account', async (t) => {
-  const simulation = { world: new SimWorld(71n), identity: simIdentity, tokenKey: simTokenKey }
-  const world = await new ServerWorld(simulation).start()
+  const world = await new ServerWorld(71n).start()
   const mayList = async (fieldSelector?: object) => {
     const resourceAttributes = { verb: 'list', version: 'v1', resource: 'pods', fieldSelector }
     const spec = { user: 'system:node:n1', groups: ['system:nodes'], resourceAttributes }

@@ -1,5 +1,4 @@
 import t from 'tap'
-import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
 import type { ByteConnection } from '../../platform/network.ts'
 import { ServerWorld } from '../server.fixture.ts'
 import { spend } from './eviction.ts'
@@ -9,8 +8,7 @@ const encoder = new TextEncoder()
 const decoder = new TextDecoder()
 
 async function started(): Promise<ServerWorld> {
-  const simulation = { world: new SimWorld(5n), identity: simIdentity, tokenKey: simTokenKey }
-  const world = await new ServerWorld(simulation).start()
+  const world = await new ServerWorld(5n).start()
   await world.call('POST', '/api/v1/namespaces/default/serviceaccounts', {
     apiVersion: 'v1',
     kind: 'ServiceAccount',

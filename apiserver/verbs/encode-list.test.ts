@@ -5,7 +5,6 @@ import type { Kind } from '../../api/kind.ts'
 import { encode, jsonMediaType, protobufMediaType } from '../../api/meta/codec.ts'
 import { apiVersionOf } from '../../api/meta/owner.ts'
 import { defined } from '../../platform/assert.ts'
-import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
 import type { MediaType, Representation } from '../pipeline/negotiation.ts'
 import { ServerWorld } from '../server.fixture.ts'
 import { encodeForStore, StoredObject } from '../storage/stored-object.ts'
@@ -80,7 +79,7 @@ void t.test("a built-in list's items have a type unless the cluster names a rele
     [undefined, 'Namespace'],
     ['1.36', undefined],
   ] as const) {
-    const world = new ServerWorld({ world: new SimWorld(1n), identity: simIdentity, tokenKey: simTokenKey })
+    const world = new ServerWorld(1n)
     await world.start('a1', { features: resolveFeatures({ version }) })
     const item = (await world.call('GET', '/api/v1/namespaces')).json['items']?.['0']
     t.strictSame([item?.['metadata']?.['name'], item?.['kind']], ['default', kind])

@@ -1,5 +1,4 @@
 import t from 'tap'
-import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
 import { MemoryStore } from '../memory-store.fixture.ts'
 import { type Body, readEvents, ServerWorld } from '../server.fixture.ts'
 
@@ -10,8 +9,7 @@ const secrets = '/api/v1/namespaces/default/secrets'
 async function started(): Promise<ServerWorld> {
   const store = new MemoryStore()
   store.supportsProgress = false
-  const simulation = { world: new SimWorld(11n), identity: simIdentity, tokenKey: simTokenKey }
-  const world = await new ServerWorld(simulation, store).start()
+  const world = await new ServerWorld(11n, store).start()
   await world.call('POST', configMaps, object('ConfigMap', 'a'))
   await world.call('GET', `${configMaps}?resourceVersion=0`)
   // Advance the store's revision without an event for the ConfigMap cache.

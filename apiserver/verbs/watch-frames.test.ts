@@ -3,7 +3,6 @@ import { protobufMediaType } from '../../api/meta/codec.ts'
 import { fieldOf, trusted } from '../../api/meta/json.ts'
 import { bytes, text } from '../../platform/protobuf/field.ts'
 import { decodeMessage, type MessageTable, one } from '../../platform/protobuf/sparse.ts'
-import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
 import { definitionOf } from '../custom-resources/definitions.fixture.ts'
 import { readBody } from '../pipeline/read-body.ts'
 import { readEvents, ServerWorld } from '../server.fixture.ts'
@@ -17,7 +16,7 @@ const watchEvent: MessageTable = {
 }
 
 function started(): Promise<ServerWorld> {
-  return new ServerWorld({ world: new SimWorld(3n), identity: simIdentity, tokenKey: simTokenKey }).start()
+  return new ServerWorld(3n).start()
 }
 
 void t.test('protobuf and JSON watchers each receive an event in their own encoding', async (t) => {

@@ -1,6 +1,5 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
 import { runs } from '../../platform/testing/runs.ts'
 import { type Body, readEvents, ServerWorld } from '../server.fixture.ts'
 
@@ -21,8 +20,7 @@ const step: fc.Arbitrary<Step> = fc.record({
 })
 
 async function twoServers(): Promise<ServerWorld> {
-  const simulation = { world: new SimWorld(3n), identity: simIdentity, tokenKey: simTokenKey }
-  const world = await new ServerWorld(simulation).start('a1')
+  const world = await new ServerWorld(3n).start('a1')
   return await world.start('a2')
 }
 

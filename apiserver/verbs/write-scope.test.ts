@@ -1,5 +1,4 @@
 import t from 'tap'
-import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
 import { ServerWorld } from '../server.fixture.ts'
 
 const group = 'rbac.authorization.k8s.io'
@@ -10,8 +9,7 @@ const apply = { ...robot, headers: { 'content-type': 'application/apply-patch+ya
 
 /** A cluster where `robot` has one role in `default`. */
 async function withRobot(rule: object): Promise<ServerWorld> {
-  const simulation = { world: new SimWorld(22n), identity: simIdentity, tokenKey: simTokenKey }
-  const world = await new ServerWorld(simulation).start()
+  const world = await new ServerWorld(22n).start()
   const path = `/apis/${group}/v1/namespaces/default`
   const of = (kind: string, more: object) => ({
     apiVersion: `${group}/v1`,

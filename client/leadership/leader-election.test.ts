@@ -3,7 +3,7 @@ import { leases } from '../../api/coordination/lease.ts'
 import type { SimProcess } from '../../platform/sim/index.ts'
 import { seededRandom } from '../../platform/random.ts'
 import { type LeaderElection, runLeaderElection } from './leader-election.ts'
-import { testWorld, type TestWorld } from '../testing/world.ts'
+import { TestWorld } from '../testing/world.ts'
 
 t.setTimeout(240_000)
 
@@ -36,84 +36,84 @@ function candidate(world: TestWorld, name: string): Candidate {
   return self
 }
 
-const holder = (world: TestWorld) => world.cluster.get(leases, 'kube-system', 'test')?.spec?.holderIdentity
+const holder = (world: TestWorld) => world.api.get(leases, 'kube-system', 'test')?.spec?.holderIdentity
 
 t.test(
   'one of two candidates leads, and the other takes over as soon as it releases the Lease',
   async (t) => {
-    const world = await testWorld(1n)
+    const world = await new TestWorld(1n).serve()
     const candidates = [candidate(world, 'c1'), candidate(world, 'c2')]
     await world.until(() => candidates.some(({ isActing }) => isActing), 'a leader')
     t.equal(candidates.filter(({ isActing }) => isActing).length, 1)
     const leader = candidates.find(({ isActing }) => isActing)
     const other = candidates.find(({ isActing }) => !isActing)
-    const sinceMs = world.world.nowMs
+    const sinceMs = world.nowMs
     await world.settle(leader?.election.close() ?? Promise.resolve())
     await world.until(() => other?.isActing === true, 'the other to lead')
-    t.ok(world.world.nowMs - sinceMs < 6000)
+    t.ok(world.nowMs - sinceMs < 6000)
     t.equal(holder(world), other?.name)
-    t.equal(world.cluster.get(leases, 'kube-system', 'test')?.spec?.leaseTransitions, 1)
+    t.equal(world.api.get(leases, 'kube-system', 'test')?.spec?.leaseTransitions, 1)
   },
 )
 
 t.test('a killed leader is replaced after the lease duration, not before', async (t) => {
-  const world = await testWorld(2n)
+  const world = await new TestWorld(2n).serve()
   const first = candidate(world, 'c1')
   await world.until(() => first.isActing, 'a leader')
   const second = candidate(world, 'c2')
-  await world.world.run(20_000)
+  await world.run(20_000)
   t.notOk(second.isActing)
-  world.world.kill(first.process)
-  const sinceMs = world.world.nowMs
+  world.kill(first.process)
+  const sinceMs = world.nowMs
   await world.until(() => second.isActing, 'the second to lead')
-  const tookMs = world.world.nowMs - sinceMs
+  const tookMs = world.nowMs - sinceMs
   t.ok(tookMs > 12_000 && tookMs < 21_000, `took ${tookMs} ms`)
 })
 
 t.test('a partitioned leader stops before another can lead', async (t) => {
-  const world = await testWorld(3n)
+  const world = await new TestWorld(3n).serve()
   const first = candidate(world, 'c1')
   await world.until(() => first.isActing, 'a leader')
   const second = candidate(world, 'c2')
-  await world.world.run(5000)
+  await world.run(5000)
   for (const server of ['a1', 'a2']) {
-    world.world.network.links.cut('c1', server)
-    world.world.network.links.cut(server, 'c1')
+    world.network.links.cut('c1', server)
+    world.network.links.cut(server, 'c1')
   }
   await world.until(() => !first.isActing, 'the first to stop')
   t.notOk(second.isActing)
   await world.until(() => second.isActing, 'the second to lead')
-  world.world.network.links.healAll()
-  await world.world.run(60_000)
+  world.network.links.healAll()
+  await world.run(60_000)
   t.notOk(first.isActing)
 })
 
 t.test('a leader that was paused stops before any work that was due after its deadline', async (t) => {
-  const world = await testWorld(7n)
+  const world = await new TestWorld(7n).serve()
   const first = candidate(world, 'c1')
   await world.until(() => first.isActing, 'a leader')
   const seen: boolean[] = []
   first.process.platform.clock.setTimer(12_000, () => seen.push(first.isActing))
-  world.world.pause(first.process)
-  await world.world.run(20_000)
-  world.world.resume(first.process)
-  await world.world.run(1)
+  world.pause(first.process)
+  await world.run(20_000)
+  world.resume(first.process)
+  await world.run(1)
   t.same(seen, [false])
 })
 
 const leaseSeconds = (world: TestWorld) =>
-  world.cluster.get(leases, 'kube-system', 'test')?.spec?.leaseDurationSeconds ?? 0
+  world.api.get(leases, 'kube-system', 'test')?.spec?.leaseDurationSeconds ?? 0
 
 t.test('a starved leader lengthens its Lease, which a healthy candidate honours', async (t) => {
-  const world = await testWorld(4n)
+  const world = await new TestWorld(4n).serve()
   const first = candidate(world, 'c1')
   await world.until(() => first.isActing, 'a leader')
   const second = candidate(world, 'c2')
   first.process.machine.busyLoops = 120
-  await world.world.run(120_000)
+  await world.run(120_000)
   t.ok(first.isActing)
   t.ok(leaseSeconds(world) > 30, `${leaseSeconds(world)} s`)
-  for (const server of ['a1', 'a2']) world.world.network.links.cut('c1', server)
+  for (const server of ['a1', 'a2']) world.network.links.cut('c1', server)
   await world.until(() => !first.isActing || second.isActing, 'the first to stop', 120_000)
   t.notOk(second.isActing)
   await world.until(() => second.isActing, 'the second to lead')
@@ -122,30 +122,30 @@ t.test('a starved leader lengthens its Lease, which a healthy candidate honours'
 
 t.test('a slow renewal lengthens the Lease only on a machine that is short of CPU', async (t) => {
   for (const slowdown of [1, 2]) {
-    const world = await testWorld(6n)
+    const world = await new TestWorld(6n).serve()
     const first = candidate(world, 'c1')
     first.process.platform.clock.slowdown = () => slowdown
-    await world.world.run(5000)
-    for (const server of world.servers) world.world.pause(server)
-    await world.world.run(4000)
-    for (const server of world.servers) world.world.resume(server)
-    await world.world.run(3000)
+    await world.run(5000)
+    for (const server of world.servers) world.pause(server)
+    await world.run(4000)
+    for (const server of world.servers) world.resume(server)
+    await world.run(3000)
     t.equal(leaseSeconds(world) > 25, slowdown > 1, `${leaseSeconds(world)} s at a slowdown of ${slowdown}`)
   }
 })
 
 t.test('a leader whose Lease was shortened without its knowledge stops in time', async (t) => {
-  const world = await testWorld(5n)
+  const world = await new TestWorld(5n).serve()
   const first = candidate(world, 'c1')
   await world.until(() => first.isActing, 'a leader')
   const { clock } = first.process.platform
   clock.slowdown = () => 30
   await world.until(() => leaseSeconds(world) > 60, 'a long Lease')
   const second = candidate(world, 'c2')
-  await world.world.run(1000)
+  await world.run(1000)
   clock.slowdown = () => 1
   // Its next renewal is written, but the response is lost.
-  for (const server of ['a1', 'a2']) world.world.network.links.cut(server, 'c1')
+  for (const server of ['a1', 'a2']) world.network.links.cut(server, 'c1')
   await world.until(() => leaseSeconds(world) === 15, 'a short Lease')
   await world.until(() => second.isActing, 'the second to lead')
   t.notOk(first.isActing)
@@ -155,14 +155,14 @@ for (const seed of [21n, 22n, 23n, 24n, 25n, 26n, 27n, 28n]) {
   t.test(
     `partitions and kills never cause two leaders, and one is eventually elected, seed ${seed}`,
     async (t) => {
-      const world = await testWorld(seed)
+      const world = await new TestWorld(seed).serve()
       const random = seededRandom(seed)
       const candidates = ['c1', 'c2', 'c3'].map((name) => candidate(world, name))
       let worst = 0
       let healFromStep = 0
       let takeovers = 0
       for (let step = 0; step < 300; step += 1) {
-        const { links } = world.world.network
+        const { links } = world.network
         const server = `a${random.int(2) + 1}`
         const index = random.int(3)
         const name = `c${index + 1}`
@@ -178,21 +178,21 @@ for (const seed of [21n, 22n, 23n, 24n, 25n, 26n, 27n, 28n]) {
         }
         const known = candidates[index]
         if (random.int(40) === 0 && known) {
-          world.world.kill(known.process)
+          world.kill(known.process)
           known.isActing = false
           candidates[index] = candidate(world, name)
         }
         for (let look = 0; look < 10; look += 1) {
-          await world.world.run(random.int(200))
+          await world.run(random.int(200))
           worst = Math.max(worst, candidates.filter(({ isActing }) => isActing).length)
         }
         if (step < healFromStep && !leader && candidates.some(({ isActing }) => isActing)) takeovers += 1
       }
       t.ok(takeovers > 0, 'another took over while the leader was cut off')
       t.ok(worst <= 1, `${worst} acted at once`)
-      world.world.network.links.healAll()
+      world.network.links.healAll()
       await world.until(() => candidates.some(({ isActing }) => isActing), 'a leader in the end')
-      t.same(world.world.violations, [])
+      t.same(world.violations, [])
     },
   )
 }

@@ -1,63 +1,39 @@
-/** A simulated world with replicas of a fake API server and clients, for tests only. */
+/**
+ * The world of a component's unit tests: virtual time and the model API. A test reaches the API directly, or
+ * through the real client and fake apiservers. Subclasses add the component under test.
+ */
 import { type SimProcess, SimWorld } from '../../platform/sim/index.ts'
 import type { ApiClient, ApiClientConfig } from '../api-client.ts'
 import { createApiClient } from '../create-client.ts'
 import { FakeCluster, startFakeApiserver } from './fake-apiserver.ts'
 
-export interface TestWorld {
-  readonly world: SimWorld
-  readonly cluster: FakeCluster
-  readonly servers: readonly SimProcess[]
-  /** A new process with a client of its own. */
-  client(
-    name: string,
-    config?: Partial<ApiClientConfig>,
-  ): { readonly process: SimProcess; readonly client: ApiClient }
-  /** Runs until `condition` holds. @throws when it does not in time, with the last log lines */
-  until(condition: () => boolean, what: string, timeoutMs?: number): Promise<void>
-  /** Awaits a promise while virtual time runs. */
-  settle<T>(promise: Promise<T>, timeoutMs?: number): Promise<T>
-}
+export class TestWorld extends SimWorld {
+  /** The process that holds the objects. */
+  readonly store: SimProcess
+  readonly api: FakeCluster
+  readonly servers: SimProcess[] = []
 
-/** Replicas a1, a2, … on one cluster. */
-export async function testWorld(seed: bigint, replicas = 2): Promise<TestWorld> {
-  const world = new SimWorld(seed)
-  const storeProcess = world.startProcess({ name: 'store', machine: world.machine('store') })
-  const cluster = new FakeCluster(storeProcess.platform.clock)
-  const names = Array.from({ length: replicas }, (_, index) => `a${index + 1}`)
-  const servers: SimProcess[] = []
-  for (const name of names) {
-    const process = world.startProcess({ name, machine: world.machine(name) })
-    servers.push(process)
-    await startFakeApiserver(process.platform, cluster, { host: name, port: 6443 })
+  /** The API reads the clock of the machine `machineName`. */
+  constructor(seed = 1n, machineName = 'store') {
+    super(seed)
+    this.store = this.startProcess({ name: machineName })
+    this.api = new FakeCluster(this.store.platform.clock)
   }
-  const until: TestWorld['until'] = async (condition, what, timeoutMs = 60_000) => {
-    if (await world.runUntil(condition, timeoutMs)) return
-    const log = world.logLines.slice(-20).join('\n')
-    throw new Error(`${what}: not within ${timeoutMs} ms\n${JSON.stringify(world.violations)}\n${log}`)
+
+  /** Starts the apiservers a1, a2, … */
+  async serve(replicas = 2): Promise<this> {
+    for (let index = 1; index <= replicas; index += 1) {
+      const process = this.startProcess({ name: `a${index}` })
+      this.servers.push(process)
+      await startFakeApiserver(process.platform, this.api, { host: process.name, port: 6443 })
+    }
+    return this
   }
-  return {
-    world,
-    cluster,
-    servers,
-    client: (name, config) => {
-      const process = world.startProcess({ name, machine: world.machine(name) })
-      const client = createApiClient(process.platform, {
-        servers: names.map((server) => `http://${server}:6443`),
-        userAgent: name,
-        ...config,
-      })
-      return { process, client }
-    },
-    until,
-    settle: async (promise, timeoutMs = 60_000) => {
-      let isSettled = false
-      const watched = promise.finally(() => {
-        isSettled = true
-      })
-      watched.catch(() => {})
-      await until(() => isSettled, 'a promise', timeoutMs)
-      return promise
-    },
+
+  /** A new process with a client of its own. */
+  client(name: string, config?: Partial<ApiClientConfig>): { process: SimProcess; client: ApiClient } {
+    const process = this.startProcess({ name })
+    const servers = this.servers.map((server) => `http://${server.name}:6443`)
+    return { process, client: createApiClient(process.platform, { servers, userAgent: name, ...config }) }
   }
 }

@@ -5,7 +5,7 @@ import { pods } from '../../api/core/pod.ts'
 import { services } from '../../api/core/service.ts'
 import type { Pod, Service } from '../../api/persisted.ts'
 import { createEventRecorder, createInformers } from '../../client/index.ts'
-import { testWorld, type TestWorld } from '../../client/testing/world.ts'
+import { TestWorld } from '../../client/testing/world.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
 import { startPortPublisher } from './port-publisher.ts'
 import { nameOf, permits, publishedPorts } from './published-ports.ts'
@@ -18,12 +18,12 @@ const serviceOf = (name: string, nodePort: number, protocol = 'TCP'): Service =>
 })
 
 async function setup(seed: bigint) {
-  const world = await testWorld(seed)
+  const world = await new TestWorld(seed).serve()
   const { process, client } = world.client('host')
   const { platform } = process
   const informers = createInformers(platform, client, new TaskGroup((error) => platform.fatal(error)))
   for (const name of ['n1', 'n2'])
-    world.cluster.set(nodes, {
+    world.api.set(nodes, {
       apiVersion: 'v1',
       kind: 'Node',
       metadata: { name },
@@ -51,13 +51,13 @@ void t.test('a connection to loopback is forwarded to a node that accepts it', a
     address: { host: 'n2', port: 30080 },
     onConnection: (connection) => void connection.write(new TextEncoder().encode('hello')),
   })
-  world.cluster.set(services, serviceOf('web', 30080))
-  await world.world.run(500)
+  world.api.set(services, serviceOf('web', 30080))
+  await world.run(500)
   t.equal(await world.settle(ask(30080)), 'hello')
-  world.cluster.remove(services, 'default', 'web')
-  await world.world.run(500)
+  world.api.remove(services, 'default', 'web')
+  await world.run(500)
   await t.rejects(world.settle(ask(30080)), /refused/)
-  t.same(world.world.violations, [])
+  t.same(world.violations, [])
 })
 
 void t.test('a busy port causes an event and is retried', async (t) => {
@@ -71,13 +71,13 @@ void t.test('a busy port causes an event and is retried', async (t) => {
     address: { host: 'localhost', port: 30081 },
     onConnection: () => {},
   })
-  world.cluster.set(services, serviceOf('web', 30081))
-  await world.until(() => world.cluster.all(events).length > 0, 'the event', 2_000)
-  t.match(world.cluster.all(events)[0], { reason: 'NodePortTaken', involvedObject: { name: 'web' } })
+  world.api.set(services, serviceOf('web', 30081))
+  await world.until(() => world.api.all(events).length > 0, 'the event', 2_000)
+  t.match(world.api.all(events)[0], { reason: 'NodePortTaken', involvedObject: { name: 'web' } })
   await other.close()
-  await world.world.run(11_000)
+  await world.run(11_000)
   t.equal(await world.settle(ask(30081)), 'web')
-  t.equal(world.cluster.all(events).length, 1)
+  t.equal(world.api.all(events).length, 1)
 })
 
 const balancerOf = (name: string, nodePort: number, more: Service['spec'] = {}): Service => {
@@ -113,17 +113,17 @@ void t.test(
   async (t) => {
     const { world, ask } = await setup(3n)
     await greet(world, 'n1', [30001, 30002])
-    world.cluster.set(services, balancerOf('a', 30001))
-    await world.world.run(2_000)
-    world.cluster.set(services, balancerOf('b', 30002))
-    await world.world.run(2_000)
+    world.api.set(services, balancerOf('a', 30001))
+    await world.run(2_000)
+    world.api.set(services, balancerOf('b', 30002))
+    await world.run(2_000)
     t.equal(await world.settle(ask(80)), 'n1:30001')
-    const warnings = world.cluster.all(events).filter(({ type }) => type === 'Warning')
+    const warnings = world.api.all(events).filter(({ type }) => type === 'Warning')
     t.match(warnings, [
       { involvedObject: { name: 'b' }, message: /Service default\/a has it.*localhost:30002$/ },
     ])
-    world.cluster.remove(services, 'default', 'a')
-    await world.world.run(500)
+    world.api.remove(services, 'default', 'a')
+    await world.run(500)
     t.equal(await world.settle(ask(80)), 'n1:30002')
   },
 )
@@ -132,11 +132,11 @@ void t.test('a hostPort is served for as long as its pod runs', async (t) => {
   const { world, ask } = await setup(4n)
   await greet(world, 'pod', [9000])
   const published = { ...podWith(''), status: { podIP: 'pod' } }
-  world.cluster.set(pods, published)
-  await world.world.run(500)
+  world.api.set(pods, published)
+  await world.run(500)
   t.equal(await world.settle(ask(81)), 'pod:9000')
-  world.cluster.set(pods, { ...published, status: { ...published.status, phase: 'Succeeded' } })
-  await world.world.run(500)
+  world.api.set(pods, { ...published, status: { ...published.status, phase: 'Succeeded' } })
+  await world.run(500)
   await t.rejects(world.settle(ask(81)), /refused/)
 })
 
@@ -181,15 +181,15 @@ void t.test('a load balancer without NodePorts goes to its ready endpoints', asy
 void t.test('a node that is not Ready gets no connection, although it still accepts them', async (t) => {
   const { world, ask } = await setup(5n)
   for (const node of ['n1', 'n2']) await greet(world, node, [30001])
-  world.cluster.set(services, serviceOf('a', 30001))
-  await world.world.run(500)
+  world.api.set(services, serviceOf('a', 30001))
+  await world.run(500)
   t.equal(await world.settle(ask(30001)), 'n1:30001')
   const conditions = [{ type: 'Ready', status: 'True' }]
-  world.cluster.change(nodes, undefined, 'n2', (node) => ({
+  world.api.change(nodes, undefined, 'n2', (node) => ({
     ...node,
     status: { ...node.status, conditions },
   }))
-  await world.world.run(500)
+  await world.run(500)
   t.equal(await world.settle(ask(30001)), 'n2:30001')
 })
 
@@ -199,14 +199,14 @@ void t.test('new UDP clients leave a node that does not reply', async (t) => {
     address: { host: 'n2', port: 30001 },
     onDatagram: (bytes, from) => echo.send(bytes, from),
   })
-  world.cluster.set(services, serviceOf('a', 30001, 'UDP'))
-  await world.world.run(500)
+  world.api.set(services, serviceOf('a', 30001, 'UDP'))
+  await world.run(500)
   const answered: number[] = []
   for (const port of [4001, 4002, 4003]) {
     const address = { host: 'localhost', port }
     const client = await platform.network.openDatagrams({ address, onDatagram: () => answered.push(port) })
     client.send(new Uint8Array(1), { host: 'localhost', port: 30001 })
-    await world.world.run(1_000)
+    await world.run(1_000)
   }
   t.same(answered, [4002, 4003])
 })

@@ -1,18 +1,13 @@
 import t from 'tap'
 import { ServerWorld } from '../../apiserver/server.fixture.ts'
 import { defined } from '../../platform/assert.ts'
-import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
 import { findProblem } from './admission-check.ts'
 
 const api = '/apis/admissionregistration.k8s.io/v1'
 const rule = { apiGroups: [''], apiVersions: ['v1'], operations: ['CREATE'], resources: ['pods'] }
 
 async function started(): Promise<ServerWorld> {
-  const world = await new ServerWorld({
-    world: new SimWorld(1n),
-    identity: simIdentity,
-    tokenKey: simTokenKey,
-  }).start()
+  const world = await new ServerWorld(1n).start()
   await world.call('POST', '/api/v1/namespaces/default/serviceaccounts', { metadata: { name: 'default' } })
   return world
 }

@@ -29,11 +29,11 @@ t.test('a Deployment follows its metric up, waits five minutes, and follows it d
   const names = ['deployment-controller', 'replicaset-controller', 'horizontal-pod-autoscaler-controller']
   const world = await ClusterWorld.start(1n, { controllers: names })
   let load = 500
-  const count = () => world.cluster.all(pods).length
-  world.cluster.serve = (path) =>
+  const count = () => world.api.all(pods).length
+  world.api.serve = (path) =>
     path === '/apis/metrics.k8s.io/v1beta1/namespaces/default/pods?labelSelector=app%3Dweb'
       ? {
-          items: world.cluster.all(pods).map(({ metadata }) => ({
+          items: world.api.all(pods).map(({ metadata }) => ({
             metadata,
             timestamp: formatTime(world.nowMs),
             window: '15s',
@@ -43,14 +43,14 @@ t.test('a Deployment follows its metric up, waits five minutes, and follows it d
       : undefined
   world.createDeployment(deploymentOf('web', { replicas: 2 }))
   await world.until(() => count() === 2, 'two pods')
-  world.cluster.set(horizontalPodAutoscalers, autoscaler)
-  const found = () => world.cluster.get(horizontalPodAutoscalers, 'default', 'web')?.status
+  world.api.set(horizontalPodAutoscalers, autoscaler)
+  const found = () => world.api.get(horizontalPodAutoscalers, 'default', 'web')?.status
   await world.until(() => count() === 5, 'five pods for 500 MiB')
   await world.until(() => found()?.currentReplicas === 5, 'the status')
   t.ok(found()?.lastScaleTime)
   t.equal(findCondition(found()?.conditions, 'ScalingActive')?.status, 'True')
   load = 100
-  await world.base.world.run(240_000)
+  await world.run(240_000)
   t.equal(count(), 5)
   await world.until(() => count() === 1, 'one pod', 90_000)
 })
@@ -58,11 +58,11 @@ t.test('a Deployment follows its metric up, waits five minutes, and follows it d
 t.test('without a metrics API, the condition reports the failure and the scale is unchanged', async (t) => {
   const world = await ClusterWorld.start(2n, { controllers: ['horizontal-pod-autoscaler-controller'] })
   world.createDeployment(deploymentOf('web', { replicas: 2 }))
-  world.cluster.set(horizontalPodAutoscalers, autoscaler)
+  world.api.set(horizontalPodAutoscalers, autoscaler)
   const condition = (type: string) =>
-    findCondition(world.cluster.get(horizontalPodAutoscalers, 'default', 'web')?.status?.conditions, type)
+    findCondition(world.api.get(horizontalPodAutoscalers, 'default', 'web')?.status?.conditions, type)
   await world.until(() => condition('ScalingActive') !== undefined, 'the condition')
   t.match(condition('ScalingActive'), { status: 'False', reason: 'FailedGetResourceMetric' })
   t.match(condition('AbleToScale'), { status: 'True' })
-  t.equal(world.cluster.get(deployments, 'default', 'web')?.spec?.replicas, 2)
+  t.equal(world.api.get(deployments, 'default', 'web')?.spec?.replicas, 2)
 })

@@ -54,14 +54,14 @@ t.test('only valid, unexpired signing tokens are used', (t) => {
 t.test('cluster-info tracks the tokens, and expired tokens are deleted', async (t) => {
   const names = ['bootstrap-signer-controller', 'token-cleaner-controller']
   const world = await ClusterWorld.start(1n, { controllers: names })
-  const { cluster } = world
+  const { api } = world
   const metadata = { name: 'cluster-info', namespace: 'kube-public' }
-  cluster.set(configMaps, { apiVersion: 'v1', kind: 'ConfigMap', metadata, data: { kubeconfig: 'text' } })
+  api.set(configMaps, { apiVersion: 'v1', kind: 'ConfigMap', metadata, data: { kubeconfig: 'text' } })
   const wallMs = world.managers[0]?.process.platform.clock.wallMs() ?? 0
-  cluster.set(secrets, tokenOf('abcdef', { expiration: formatTime(wallMs + 60_000) }))
-  const keys = () => Object.keys(cluster.get(configMaps, 'kube-public', 'cluster-info')?.data ?? {})
+  api.set(secrets, tokenOf('abcdef', { expiration: formatTime(wallMs + 60_000) }))
+  const keys = () => Object.keys(api.get(configMaps, 'kube-public', 'cluster-info')?.data ?? {})
   await world.until(() => keys().includes('jws-kubeconfig-abcdef'), 'the signature')
-  await world.until(() => cluster.all(secrets).length === 0, 'the token to go', 70_000)
+  await world.until(() => api.all(secrets).length === 0, 'the token to go', 70_000)
   await world.until(() => keys().length === 1, 'the signature to go')
   t.pass()
 })

@@ -7,7 +7,7 @@ import type { CertificateSigningRequestSpec } from '../../api/types.ts'
 import { ServerWorld } from '../../apiserver/server.fixture.ts'
 import { createAccountClients, createApiClient } from '../../client/index.ts'
 import type { CertificateOptions } from '../../platform/crypto.ts'
-import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
+import { simIdentity, SimWorld } from '../../platform/sim/index.ts'
 import { startControllerManager } from '../manager.ts'
 import { epochMs } from '../testing/objects.ts'
 import { approvalRules } from './approving.ts'
@@ -88,7 +88,7 @@ void t.test('CSRs are deleted an hour after a decision, or after a day without o
 
 void t.test('an authorized kubelet renews its own certificate', async (t) => {
   const sim = new SimWorld(61n)
-  const world = await new ServerWorld({ world: sim, identity: simIdentity, tokenKey: simTokenKey }).start()
+  const world = await new ServerWorld(sim).start()
   const platform = world.platformOn('c1')
   const servers = ['https://a1:6443']
   const root = createApiClient(platform, {

@@ -33,18 +33,18 @@ t.test(
     const world = await ClusterWorld.start(1n, { managers: 2, controllers: names })
     world.outcomeOf = () => 'Succeeded'
     const made: string[] = []
-    world.cluster.objects.onChangeOf(jobs, ({ before, after }) => {
+    world.api.objects.onChangeOf(jobs, ({ before, after }) => {
       if (after && !before) made.push(after.metadata.name)
     })
-    world.cluster.set(cronJobs, minutely)
+    world.api.set(cronJobs, minutely)
     for (let minute = 0; minute < 4; minute += 1) {
-      await world.base.world.run(58_000 + minute * 1000)
+      await world.run(58_000 + minute * 1000)
       const leader = world.managers.find(({ manager }) => manager.isLeading())
       if (!leader) continue
-      world.kill(leader)
+      world.killManager(leader)
       await world.startManager(`c${minute + 10}`)
     }
-    await world.base.world.run(10_000)
+    await world.run(10_000)
     const minutes = made.map((name) => Number(name.slice('cj-'.length)))
     t.ok(minutes.length >= 4, `${minutes.length} Jobs`)
     t.same(
@@ -52,27 +52,27 @@ t.test(
       Array.from(minutes, (_, index) => (minutes[0] ?? 0) + index),
       'in consecutive minutes',
     )
-    t.equal(world.cluster.all(jobs).length, 0, 'the history limit is zero')
-    t.equal(world.cluster.get(cronJobs, 'default', 'cj')?.status?.active, undefined)
+    t.equal(world.api.all(jobs).length, 0, 'the history limit is zero')
+    t.equal(world.api.get(cronJobs, 'default', 'cj')?.status?.active, undefined)
   },
 )
 
 for (const end of ['finishes', 'is deleted'])
   t.test(`a Job that has lost its owner reference forbids other runs only until it ${end}`, async (t) => {
     const world = await ClusterWorld.start(1n, { controllers: ['cronjob-controller', 'job-controller'] })
-    const { cluster } = world
-    cluster.set(cronJobs, { ...minutely, spec: { ...minutely.spec, concurrencyPolicy: 'Forbid' } } as CronJob)
-    await world.base.world.run(65_000)
-    const name = cluster.all(jobs)[0]?.metadata.name ?? ''
-    const others = () => cluster.all(jobs).filter(({ metadata }) => metadata.name !== name)
-    cluster.change(jobs, 'default', name, (job) => ({
+    const { api } = world
+    api.set(cronJobs, { ...minutely, spec: { ...minutely.spec, concurrencyPolicy: 'Forbid' } } as CronJob)
+    await world.run(65_000)
+    const name = api.all(jobs)[0]?.metadata.name ?? ''
+    const others = () => api.all(jobs).filter(({ metadata }) => metadata.name !== name)
+    api.change(jobs, 'default', name, (job) => ({
       ...job,
       metadata: { ...job.metadata, ownerReferences: [] },
     }))
-    await world.base.world.run(120_000)
+    await world.run(120_000)
     t.same(others(), [])
-    if (end === 'is deleted') cluster.remove(jobs, 'default', name)
+    if (end === 'is deleted') api.remove(jobs, 'default', name)
     world.outcomeOf = ({ metadata }) => (metadata.name?.startsWith(name) ? 'Succeeded' : undefined)
-    await world.base.world.run(120_000)
+    await world.run(120_000)
     t.equal(others().length, 1)
   })

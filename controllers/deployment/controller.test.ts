@@ -16,10 +16,10 @@ async function setNames(isCacheStale: boolean): Promise<string[]> {
   await world.until(() => world.replicaSetCount() === 1, 'the controller to run')
   const status = { collisionCount: 1 }
   world.createDeployment({ ...deploymentOf('web'), ...(!isCacheStale && { status }) })
-  const run = () => void world.cluster.change(deployments, 'default', 'web', (web) => ({ ...web, status }))
-  if (isCacheStale) world.base.world.loop.schedule({ delayUs: 50, label: 'collision', run })
+  const run = () => void world.api.change(deployments, 'default', 'web', (web) => ({ ...web, status }))
+  if (isCacheStale) world.loop.schedule({ delayUs: 50, label: 'collision', run })
   await world.until(() => world.replicaSetCount() > 1, 'a ReplicaSet')
-  return world.cluster.all(replicaSets).map(({ metadata }) => metadata.name)
+  return world.api.all(replicaSets).map(({ metadata }) => metadata.name)
 }
 
 t.test('a ReplicaSet is not named after a collision count that only the cache still has', async (t) => {
@@ -28,37 +28,37 @@ t.test('a ReplicaSet is not named after a collision count that only the cache st
 
 t.test('an orphan that the cache has not seen yet is adopted, and is no hash collision', async (t) => {
   const world = await ClusterWorld.start(2n, { controllers: ['deployment-controller'] })
-  world.cluster.intercept = ({ method, target, body }) => {
+  world.api.intercept = ({ method, target, body }) => {
     if (method === 'POST' && target.kind.resource === 'replicasets' && world.replicaSetCount() === 0) {
       const set = trusted<ReplicaSet>(body)
-      world.cluster.set(replicaSets, { ...set, metadata: { ...set.metadata, ownerReferences: undefined } })
+      world.api.set(replicaSets, { ...set, metadata: { ...set.metadata, ownerReferences: undefined } })
     }
     return undefined
   }
   world.createDeployment(deploymentOf('web'))
-  const status = () => world.cluster.get(deployments, 'default', 'web')?.status
-  await world.until(() => world.cluster.all(replicaSets).some(controllerOf), 'a ReplicaSet with an owner')
+  const status = () => world.api.get(deployments, 'default', 'web')?.status
+  await world.until(() => world.api.all(replicaSets).some(controllerOf), 'a ReplicaSet with an owner')
   t.equal(world.replicaSetCount(), 1)
   t.equal(status()?.collisionCount, undefined)
 })
 
 t.test('an adopted ReplicaSet is not scaled by a cache that lacks its sibling', async (t) => {
   const world = await ClusterWorld.start(3n, { controllers: ['deployment-controller'] })
-  const sets = () => world.cluster.all(replicaSets)
+  const sets = () => world.api.all(replicaSets)
   const total = () => sets().reduce((sum, { spec }) => sum + (spec?.replicas ?? 0), 0)
   world.createDeployment(deploymentOf('web', { replicas: 3 }))
   await world.until(() => sets().length === 1, 'the first ReplicaSet')
   const [first] = sets()
   assert(first)
-  world.cluster.remove(deployments, 'default', 'web')
-  await world.base.world.run(1000)
-  world.cluster.change(replicaSets, 'default', first.metadata.name, (set) => ({
+  world.api.remove(deployments, 'default', 'web')
+  await world.run(1000)
+  world.api.change(replicaSets, 'default', first.metadata.name, (set) => ({
     ...set,
     metadata: { ...set.metadata, ownerReferences: undefined },
   }))
   const totals: number[] = []
-  world.cluster.intercept = ({ method, target }) => {
-    const web = world.cluster.get(deployments, 'default', 'web')
+  world.api.intercept = ({ method, target }) => {
+    const web = world.api.get(deployments, 'default', 'web')
     if (web && method === 'PATCH' && target.kind.resource === 'replicasets' && sets().length === 1) {
       const [create] = planDeployment({
         deployment: web,
@@ -67,7 +67,7 @@ t.test('an adopted ReplicaSet is not scaled by a cache that lacks its sibling', 
         nowMs: 0,
       }).actions
       assert(create?.type === 'create-replica-set')
-      world.cluster.set(replicaSets, create.replicaSet)
+      world.api.set(replicaSets, create.replicaSet)
     }
     totals.push(total())
     return undefined

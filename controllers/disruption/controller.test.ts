@@ -15,7 +15,7 @@ t.test("a PDB uses a custom resource's scale, and notices when a pod stops match
     '/apis/x.test/v1': { resources: [{ name: 'herds', kind: 'Herd', namespaced: true }] },
     '/apis/x.test/v1/namespaces/default/herds/h/scale': { metadata: { uid: 'uid-h' }, spec: { replicas: 2 } },
   }
-  world.cluster.serve = (path) => served[path]
+  world.api.serve = (path) => served[path]
   const ownerReferences = [
     { apiVersion: 'x.test/v1', kind: 'Herd', name: 'h', uid: 'uid-h', controller: true },
   ]
@@ -23,18 +23,18 @@ t.test("a PDB uses a custom resource's scale, and notices when a pod stops match
     const pod = podOf({ name, nodeName: 'n1' })
     return { ...pod, metadata: { ...pod.metadata, labels: { app }, ownerReferences } }
   }
-  for (const name of ['a', 'b']) world.cluster.set(pods, member(name, 'herd'))
-  world.cluster.set(podDisruptionBudgets, {
+  for (const name of ['a', 'b']) world.api.set(pods, member(name, 'herd'))
+  world.api.set(podDisruptionBudgets, {
     apiVersion: 'policy/v1',
     kind: 'PodDisruptionBudget',
     metadata: { name: 'b', namespace: 'default' },
     spec: { maxUnavailable: 1, selector: { matchLabels: { app: 'herd' } } },
   })
-  const status = () => world.cluster.get(podDisruptionBudgets, 'default', 'b')?.status
-  await world.base.world.run(3000)
+  const status = () => world.api.get(podDisruptionBudgets, 'default', 'b')?.status
+  await world.run(3000)
   t.match(status(), { expectedPods: 2, disruptionsAllowed: 1 })
-  world.cluster.set(pods, member('b', 'other'))
-  await world.base.world.run(1000)
+  world.api.set(pods, member('b', 'other'))
+  await world.run(1000)
   t.match(status(), { currentHealthy: 1, disruptionsAllowed: 0 })
 })
 
@@ -44,18 +44,18 @@ t.test('a PDB allows no disruption once the owner of its pods is deleted', async
     { apiVersion: 'apps/v1', kind: 'Deployment', name: 'web', uid: 'uid-web', controller: true },
   ]
   const pod = podOf({ name: 'a', nodeName: 'n1' })
-  world.cluster.set(deployments, deploymentOf('web', { replicas: 1 }))
-  world.cluster.set(pods, { ...pod, metadata: { ...pod.metadata, ownerReferences } })
-  world.cluster.set(podDisruptionBudgets, {
+  world.api.set(deployments, deploymentOf('web', { replicas: 1 }))
+  world.api.set(pods, { ...pod, metadata: { ...pod.metadata, ownerReferences } })
+  world.api.set(podDisruptionBudgets, {
     apiVersion: 'policy/v1',
     kind: 'PodDisruptionBudget',
     metadata: { name: 'b', namespace: 'default' },
     spec: { maxUnavailable: 1, selector: {} },
   })
-  const status = () => world.cluster.get(podDisruptionBudgets, 'default', 'b')?.status
-  await world.base.world.run(3000)
+  const status = () => world.api.get(podDisruptionBudgets, 'default', 'b')?.status
+  await world.run(3000)
   t.equal(status()?.disruptionsAllowed, 1)
-  world.cluster.remove(deployments, 'default', 'web')
+  world.api.remove(deployments, 'default', 'web')
   await world.until(() => status()?.disruptionsAllowed === 0, 'the PDB to close')
   t.match(status()?.conditions, [{ reason: 'SyncFailed' }])
 })
@@ -67,16 +67,16 @@ t.test('a stale DisruptionTarget condition is reset', async (t) => {
     const conditions = [
       { type: 'DisruptionTarget', status: 'True', reason, lastTransitionTime: '2020-01-01T00:00:00Z' },
     ]
-    world.cluster.set(pods, {
+    world.api.set(pods, {
       ...podOf({ name: reason.toLowerCase(), nodeName: 'n1' }),
       status: { phase: 'Running', conditions },
     })
   }
-  await world.base.world.run(3000)
+  await world.run(3000)
   const targets = reasons.map(
     (reason) =>
       findCondition(
-        world.cluster.get(pods, 'default', reason.toLowerCase())?.status?.conditions,
+        world.api.get(pods, 'default', reason.toLowerCase())?.status?.conditions,
         'DisruptionTarget',
       )?.status,
   )

@@ -24,17 +24,9 @@ const scratchPod = podOf({
 const cases: readonly [controller: string, created: Kind, setUp?: (world: ClusterWorld) => unknown][] = [
   ['serviceaccount-controller', anyKind(serviceAccounts)],
   ['root-ca-certificate-publisher-controller', anyKind(configMaps)],
-  [
-    'ephemeral-volume-controller',
-    anyKind(persistentVolumeClaims),
-    ({ cluster }) => cluster.set(pods, scratchPod),
-  ],
-  ['statefulset-controller', anyKind(pods), ({ cluster }) => cluster.set(statefulSets, statefulSetOf('web'))],
-  [
-    'deployment-controller',
-    anyKind(replicaSets),
-    ({ cluster }) => cluster.set(deployments, deploymentOf('web')),
-  ],
+  ['ephemeral-volume-controller', anyKind(persistentVolumeClaims), ({ api }) => api.set(pods, scratchPod)],
+  ['statefulset-controller', anyKind(pods), ({ api }) => api.set(statefulSets, statefulSetOf('web'))],
+  ['deployment-controller', anyKind(replicaSets), ({ api }) => api.set(deployments, deploymentOf('web'))],
 ]
 
 for (const [controller, kind, setUp] of cases) {
@@ -42,15 +34,15 @@ for (const [controller, kind, setUp] of cases) {
     `${controller} creates a ${kind.kind} again whose creation and deletion no watch has shown`,
     async (t) => {
       const world = await ClusterWorld.start(1n, { controllers: [controller], managers: 0 })
-      const { cluster } = world
-      const created = () => cluster.all(kind).filter(({ metadata }) => metadata.namespace === 'default')
+      const { api } = world
+      const created = () => api.all(kind).filter(({ metadata }) => metadata.namespace === 'default')
       setUp?.(world)
-      cluster.intercept = ({ method, target, body }) =>
+      api.intercept = ({ method, target, body }) =>
         method === 'POST' && target.kind.kind === kind.kind ? { type: 'respond', body } : undefined
       await world.startManager('c1')
-      await world.base.world.run(10_000)
+      await world.run(10_000)
       t.same(created(), [])
-      cluster.intercept = () => undefined
+      api.intercept = () => undefined
       await world.until(() => created().length > 0, `a new ${kind.kind}`)
       t.equal(created().length, 1)
     },
@@ -59,9 +51,9 @@ for (const [controller, kind, setUp] of cases) {
 
 const metadata = { name: 'unseen', namespace: 'default', uid: 'u1', resourceVersion: '1' }
 const ownerReferences = [{ apiVersion: 'batch/v1', kind: 'Job', name: 'unseen', uid: 'u1', controller: true }]
-const setOwnedPod = ({ cluster }: ClusterWorld, finalizers: string[]) => {
+const setOwnedPod = ({ api }: ClusterWorld, finalizers: string[]) => {
   const pod = podOf({ name: 'p' })
-  cluster.set(pods, { ...pod, metadata: { ...pod.metadata, ownerReferences, finalizers } })
+  api.set(pods, { ...pod, metadata: { ...pod.metadata, ownerReferences, finalizers } })
 }
 
 const waiting: readonly [
@@ -85,20 +77,20 @@ const waiting: readonly [
   [
     'persistentvolume-binder-controller',
     anyKind(persistentVolumeClaims),
-    ({ cluster }) =>
-      cluster.set(persistentVolumes, {
+    ({ api }) =>
+      api.set(persistentVolumes, {
         apiVersion: 'v1',
         kind: 'PersistentVolume',
         metadata: { name: 'v' },
         spec: { claimRef: metadata, persistentVolumeReclaimPolicy: 'Retain' },
       }),
-    ({ cluster }) => cluster.all(persistentVolumes)[0]?.status?.phase === 'Released',
+    ({ api }) => api.all(persistentVolumes)[0]?.status?.phase === 'Released',
   ],
   [
     'serviceaccount-token-controller',
     anyKind(serviceAccounts),
-    ({ cluster }) =>
-      cluster.set(secrets, {
+    ({ api }) =>
+      api.set(secrets, {
         apiVersion: 'v1',
         kind: 'Secret',
         type: 'kubernetes.io/service-account-token',
@@ -108,7 +100,7 @@ const waiting: readonly [
           annotations: { 'kubernetes.io/service-account.name': 'unseen' },
         },
       }),
-    ({ cluster }) => cluster.all(secrets).length === 0,
+    ({ api }) => api.all(secrets).length === 0,
   ],
 ]
 
@@ -118,15 +110,15 @@ for (const [controller, kind, setUp, isDone] of waiting) {
     async (t) => {
       const world = await ClusterWorld.start(1n, { controllers: [controller], managers: 0 })
       setUp(world)
-      world.cluster.serve = (path) =>
+      world.api.serve = (path) =>
         path.endsWith(`/${kind.resource}/unseen`)
           ? { apiVersion: 'v1', kind: kind.kind, metadata }
           : undefined
       await world.startManager('c1')
-      await world.base.world.run(10_000)
+      await world.run(10_000)
       t.notOk(isDone(world))
-      world.cluster.serve = () => undefined
-      await world.base.world.run(10_000)
+      world.api.serve = () => undefined
+      await world.run(10_000)
       t.ok(isDone(world))
     },
   )

@@ -89,23 +89,23 @@ for (const kind of [anyKind(statefulSets), anyKind(daemonSets)]) {
       nodes: 0,
       controllers: [`${kind.kind.toLowerCase()}-controller`],
     })
-    const { cluster } = world
+    const { api } = world
     const { metadata, spec } = statefulSetOf('web')
     const create = (uid: string) =>
-      cluster.set(kind, {
+      api.set(kind, {
         apiVersion: 'apps/v1',
         kind: kind.kind,
         metadata: { ...metadata, uid },
         spec: { ...spec, replicas: 0 },
       })
-    const owners = () => cluster.all(controllerRevisions).map((revision) => controllerOf(revision)?.uid)
+    const owners = () => api.all(controllerRevisions).map((revision) => controllerOf(revision)?.uid)
     create('first')
     await world.until(() => owners().length > 0, 'a revision')
-    cluster.remove(kind, 'default', 'web')
+    api.remove(kind, 'default', 'web')
     create('second')
-    await world.base.world.run(5000)
+    await world.run(5000)
     t.same(owners(), ['first'])
-    cluster.remove(controllerRevisions, 'default', cluster.all(controllerRevisions)[0]?.metadata.name ?? '')
+    api.remove(controllerRevisions, 'default', api.all(controllerRevisions)[0]?.metadata.name ?? '')
     await world.until(() => owners().length > 0, 'a new revision')
     t.same(owners(), ['second'])
   })
@@ -115,29 +115,29 @@ for (const kind of [anyKind(statefulSets), anyKind(daemonSets)]) {
       nodes: 0,
       controllers: [`${kind.kind.toLowerCase()}-controller`],
     })
-    const { cluster } = world
+    const { api } = world
     const { metadata, spec } = statefulSetOf('web')
-    cluster.set(kind, { apiVersion: 'apps/v1', kind: kind.kind, metadata, spec: { ...spec, replicas: 0 } })
-    await world.base.world.run(5000)
-    const current = defined(cluster.all(controllerRevisions)[0], 'a revision')
+    api.set(kind, { apiVersion: 'apps/v1', kind: kind.kind, metadata, spec: { ...spec, replicas: 0 } })
+    await world.run(5000)
+    const current = defined(api.all(controllerRevisions)[0], 'a revision')
     const late = { ...current.metadata, name: 'web-late', uid: 'late' }
     const data = templatePatch(template('other'), 36)
-    cluster.set(controllerRevisions, { ...current, metadata: late, data, revision: 2 })
-    await world.base.world.run(5000)
-    t.equal(cluster.all(controllerRevisions).find((each) => each.metadata.name !== late.name)?.revision, 3)
+    api.set(controllerRevisions, { ...current, metadata: late, data, revision: 2 })
+    await world.run(5000)
+    t.equal(api.all(controllerRevisions).find((each) => each.metadata.name !== late.name)?.revision, 3)
   })
 
   t.test(`a ${kind.kind} that is being deleted does not create its revision again`, async (t) => {
     const world = await ClusterWorld.start(1n, { controllers: [`${kind.kind.toLowerCase()}-controller`] })
     const { metadata, spec } = statefulSetOf('web')
     const deletion = { deletionTimestamp: '2026-01-01T00:00:00Z', finalizers: ['foregroundDeletion'] }
-    world.cluster.set(kind, {
+    world.api.set(kind, {
       apiVersion: 'apps/v1',
       kind: kind.kind,
       metadata: { ...metadata, ...deletion },
       spec,
     })
-    await world.until(() => world.cluster.get(kind, 'default', 'web')?.['status'] !== undefined, 'a status')
-    t.same(world.cluster.all(controllerRevisions), [])
+    await world.until(() => world.api.get(kind, 'default', 'web')?.['status'] !== undefined, 'a status')
+    t.same(world.api.all(controllerRevisions), [])
   })
 }

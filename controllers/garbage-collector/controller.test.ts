@@ -32,13 +32,13 @@ function put(
   uid = `uid-${name}`,
 ): void {
   const metadata = { name, namespace: 'default', uid, ownerReferences: owners }
-  world.cluster.set(kind, { apiVersion: 'v1', kind: 'ConfigMap', metadata })
+  world.api.set(kind, { apiVersion: 'v1', kind: 'ConfigMap', metadata })
 }
 
 const find = (world: ClusterWorld, name: string): ConfigMap | undefined =>
-  world.cluster.get(kind, 'default', name)
+  world.api.get(kind, 'default', name)
 const names = (world: ClusterWorld) =>
-  world.cluster
+  world.api
     .all(kind)
     .map(({ metadata }) => metadata.name)
     .toSorted()
@@ -49,7 +49,7 @@ function remove(
   name: string,
   propagationPolicy: 'Background' | 'Foreground' | 'Orphan',
 ): void {
-  world.cluster.delete(configMaps, 'default', name, { propagationPolicy })
+  world.api.delete(configMaps, 'default', name, { propagationPolicy })
 }
 
 async function started(seed: bigint): Promise<ClusterWorld> {
@@ -64,7 +64,7 @@ t.test('background deletion cascades through all levels of dependents', async (t
   put(world, 'b', [reference('a')])
   put(world, 'c', [reference('b')])
   put(world, 'free')
-  await world.base.world.run(1000)
+  await world.run(1000)
   remove(world, 'a', 'Background')
   await world.until(() => names(world).join() === 'free', 'only the free one')
   t.pass('collected')
@@ -83,7 +83,7 @@ t.test('an owner that never existed, or has a different uid, counts as deleted',
 t.test('an owner of an unknown kind is left alone', async (t) => {
   const world = await started(6n)
   put(world, 'a', [{ apiVersion: 'example.com/v1', kind: 'Widget', name: 'w', uid: 'uid-w' }])
-  await world.base.world.run(20_000)
+  await world.run(20_000)
   t.ok(find(world, 'a'))
 })
 
@@ -92,18 +92,18 @@ t.test('custom resources can be owners and dependents, even if their CRD is crea
   const owner = { apiVersion: 'example.com/v1', kind: 'Widget', name: 'w', uid: 'uid-w' }
   const apiVersion = 'example.com/v1'
   put(world, 'early', [owner])
-  await world.base.world.run(1000)
-  world.cluster.kinds = [...commonKinds, widgets]
+  await world.run(1000)
+  world.api.kinds = [...commonKinds, widgets]
   const metadata = { name: 'w', namespace: 'default', uid: 'uid-w' }
-  world.cluster.set(widgets, { apiVersion, kind: 'Widget', metadata })
+  world.api.set(widgets, { apiVersion, kind: 'Widget', metadata })
   put(world, 'late', [owner])
   const owned = { name: 'owned', namespace: 'default', ownerReferences: [reference('late')] }
-  world.cluster.set(widgets, { apiVersion, kind: 'Widget', metadata: owned })
-  await world.base.world.run(20_000)
+  world.api.set(widgets, { apiVersion, kind: 'Widget', metadata: owned })
+  await world.run(20_000)
   t.same(names(world), ['early', 'late'])
-  t.equal(world.cluster.all(widgets).length, 2)
-  world.cluster.remove(widgets, 'default', 'w')
-  await world.until(() => names(world).length + world.cluster.all(widgets).length === 0, 'all to go')
+  t.equal(world.api.all(widgets).length, 2)
+  world.api.remove(widgets, 'default', 'w')
+  await world.until(() => names(world).length + world.api.all(widgets).length === 0, 'all to go')
   put(world, 'orphan', [owner])
   await world.until(() => names(world).length === 0, 'the dependent created after its owner was deleted')
 })
@@ -113,7 +113,7 @@ for (const seed of [41n, 42n, 43n, 44n, 45n]) {
     const world = await started(seed)
     const random = seededRandom(seed)
     const violations: string[] = []
-    world.cluster.intercept = ({ method, target }) => {
+    world.api.intercept = ({ method, target }) => {
       if (method !== 'DELETE' || target.kind.resource !== 'configmaps') return undefined
       const owners = find(world, target.name ?? '')?.metadata.ownerReferences ?? []
       const existing = owners.filter(({ name, uid }) => {
@@ -139,7 +139,7 @@ for (const seed of [41n, 42n, 43n, 44n, 45n]) {
       } else if (find(world, name) && !find(world, name)?.metadata.deletionTimestamp) {
         remove(world, name, random.int(2) === 0 ? 'Foreground' : 'Background')
       }
-      await world.base.world.run(random.int(500))
+      await world.run(random.int(500))
     }
     const isSettled = () =>
       names(world).every((name) => {
@@ -148,7 +148,7 @@ for (const seed of [41n, 42n, 43n, 44n, 45n]) {
         return ownerReferences.every((owner) => find(world, owner.name)?.metadata.uid === owner.uid)
       })
     await world.until(isSettled, 'every reference to point to an existing owner', 120_000)
-    await world.base.world.run(2000)
+    await world.run(2000)
     t.ok(isSettled())
     t.same(violations, [])
   })
@@ -169,11 +169,11 @@ t.test(
     const world = await ClusterWorld.start(1n, { controllers })
     put(world, 'owner')
     put(world, 'valid', [reference('owner')])
-    await world.base.world.run(5000)
+    await world.run(5000)
     const ownerReferences = [reference('owner')]
     const metadata = { name: 'elsewhere', namespace: 'kube-system', ownerReferences }
-    world.cluster.set(kind, { apiVersion: 'v1', kind: 'ConfigMap', metadata })
-    world.cluster.set(nodes, { ...nodeOf('n9'), metadata: { name: 'n9', ownerReferences } })
+    world.api.set(kind, { apiVersion: 'v1', kind: 'ConfigMap', metadata })
+    world.api.set(nodes, { ...nodeOf('n9'), metadata: { name: 'n9', ownerReferences } })
     put(world, 'misnamed', [reference('other', { uid: 'uid-owner' })])
     for (const namespace of ['kube-system', ''])
       await untilEvent(
@@ -182,17 +182,17 @@ t.test(
       )
     await world.until(() => names(world).length === 2, 'two deletions')
     t.same(names(world), ['owner', 'valid'])
-    t.ok(world.cluster.get(nodes, undefined, 'n9'), 'a cluster-scoped dependent is kept')
+    t.ok(world.api.get(nodes, undefined, 'n9'), 'a cluster-scoped dependent is kept')
   },
 )
 
 t.test('a wrong reference that is seen first does not harm the valid dependents', async (t) => {
   const world = await ClusterWorld.start(1n, { controllers })
-  await world.base.world.run(5000)
+  await world.run(5000)
   put(world, 'misnamed', [reference('other', { uid: 'uid-owner' })])
   put(world, 'valid', [reference('owner')])
   put(world, 'owner')
-  await world.base.world.run(5000)
+  await world.run(5000)
   t.same(names(world), ['owner', 'valid'])
   remove(world, 'owner', 'Background')
   await world.until(() => names(world).length === 0, 'the dependent to be collected')

@@ -17,21 +17,21 @@ const maps = anyKind(configMaps)
 
 async function started(managers = 1, controller = 'garbage-collector-controller'): Promise<ClusterWorld> {
   const world = await ClusterWorld.start(1n, { controllers: [controller], nodes: 0, managers })
-  await world.base.world.run(5000)
+  await world.run(5000)
   return world
 }
 
-function define({ cluster }: ClusterWorld): void {
-  cluster.kinds = [...catalog, widgets]
+function define({ api }: ClusterWorld): void {
+  api.kinds = [...catalog, widgets]
   const status = { conditions: [{ type: 'Established', status: 'True' }] }
-  cluster.set(customResourceDefinitions, { ...widgetDefinition, status })
+  api.set(customResourceDefinitions, { ...widgetDefinition, status })
 }
 
-function put({ cluster }: ClusterWorld, kind: Kind, name: string, ...owners: ApiObject[]): ApiObject {
+function put({ api }: ClusterWorld, kind: Kind, name: string, ...owners: ApiObject[]): ApiObject {
   const ownerReferences = owners.map(({ apiVersion, kind, metadata: { name = '', uid = '' } }) => {
     return { apiVersion, kind, name, uid, blockOwnerDeletion: true }
   })
-  return cluster.set(kind, {
+  return api.set(kind, {
     apiVersion: apiVersionOf(kind),
     kind: kind.kind,
     metadata: { name, ownerReferences },
@@ -66,22 +66,23 @@ for (const [fault, serve] of Object.entries(faults))
     for (const occasion of ['of a new kind', 'at a takeover'])
       t.test(`${propagationPolicy} deletion finds a dependent ${occasion} when ${fault}`, async (t) => {
         const world = await started(occasion === 'at a takeover' ? 2 : 1)
-        const { cluster } = world
+        const { api } = world
         define(world)
         const owner = put(world, maps, 'owner')
         put(world, widgets, 'child', owner)
         put(world, widgets, 'grandchild', put(world, maps, 'middle', owner))
         if (occasion === 'at a takeover') {
-          await world.base.world.run(3000)
-          for (const each of world.managers.filter(({ manager }) => manager.isLeading())) world.kill(each)
+          await world.run(3000)
+          for (const each of world.managers.filter(({ manager }) => manager.isLeading()))
+            world.killManager(each)
         }
-        cluster.serve = serve
-        cluster.delete(maps, 'default', 'owner', { propagationPolicy })
-        await world.base.world.run(10_000)
-        cluster.serve = () => undefined
-        await world.until(() => !cluster.get(maps, 'default', 'owner'), 'the deletion', 60_000)
-        await world.base.world.run(35_000)
-        const deleted = cluster.objects.changes
+        api.serve = serve
+        api.delete(maps, 'default', 'owner', { propagationPolicy })
+        await world.run(10_000)
+        api.serve = () => undefined
+        await world.until(() => !api.get(maps, 'default', 'owner'), 'the deletion', 60_000)
+        await world.run(35_000)
+        const deleted = api.objects.changes
           .filter(({ after }) => !after)
           .map(({ before }) => before?.metadata.name)
         if (propagationPolicy === 'Orphan') t.same(deleted, ['owner'])
@@ -96,14 +97,14 @@ for (const [fault, serve] of Object.entries(faults))
 
 t.test('orphaning finds a dependent that a broken watch has not delivered', async (t) => {
   const world = await started()
-  world.cluster.serve = failing(/\/widgets\?watch/)
+  world.api.serve = failing(/\/widgets\?watch/)
   define(world)
-  await world.base.world.run(3000)
+  await world.run(3000)
   put(world, widgets, 'child', put(world, maps, 'owner'))
-  world.cluster.delete(maps, 'default', 'owner', { propagationPolicy: 'Orphan' })
-  await world.until(() => world.cluster.all(maps).length === 0, 'the deletion')
+  world.api.delete(maps, 'default', 'owner', { propagationPolicy: 'Orphan' })
+  await world.until(() => world.api.all(maps).length === 0, 'the deletion')
   t.same(
-    world.cluster.all(widgets).map(({ metadata }) => metadata.ownerReferences),
+    world.api.all(widgets).map(({ metadata }) => metadata.ownerReferences),
     [undefined],
   )
 })
@@ -111,20 +112,20 @@ t.test('orphaning finds a dependent that a broken watch has not delivered', asyn
 t.test('a kind that stays unreadable holds up only orphaning, and an Event names it', async (t) => {
   const world = await started()
   const names = () =>
-    world.cluster
+    world.api
       .all(maps)
       .map(({ metadata }) => metadata.name)
       .toSorted()
-  world.cluster.serve = failing(/\/widgets\?/)
+  world.api.serve = failing(/\/widgets\?/)
   define(world)
   for (const propagationPolicy of ['Orphan', 'Foreground', 'Background'] as const) {
     const name = propagationPolicy.toLowerCase()
     put(world, maps, `${name}-child`, put(world, maps, name))
-    world.cluster.delete(maps, 'default', name, { propagationPolicy })
+    world.api.delete(maps, 'default', name, { propagationPolicy })
   }
-  await world.base.world.run(1000)
+  await world.run(1000)
   t.same(names(), ['foreground', 'foreground-child', 'orphan', 'orphan-child'])
-  await world.base.world.run(31_000)
+  await world.run(31_000)
   t.same(names(), ['orphan', 'orphan-child'])
   await untilEvent(
     world,
@@ -134,11 +135,11 @@ t.test('a kind that stays unreadable holds up only orphaning, and an Event names
 
 t.test('an unavailable metrics API holds up nothing', async (t) => {
   const world = await started()
-  world.cluster.serve = discovering('metrics.k8s.io', 'external.metrics.k8s.io')
+  world.api.serve = discovering('metrics.k8s.io', 'external.metrics.k8s.io')
   put(world, maps, 'owner')
-  world.cluster.delete(maps, 'default', 'owner', { propagationPolicy: 'Orphan' })
-  await world.base.world.run(1000)
-  t.same(world.cluster.all(maps), [])
+  world.api.delete(maps, 'default', 'owner', { propagationPolicy: 'Orphan' })
+  await world.run(1000)
+  t.same(world.api.all(maps), [])
 })
 
 t.test('an owner whose version is not served counts as deleted only once its CRD is', async (t) => {
@@ -146,18 +147,18 @@ t.test('an owner whose version is not served counts as deleted only once its CRD
   define(world)
   const owner = put(world, widgets, 'owner')
   put(world, maps, 'child', owner, put(world, maps, 'other'))
-  await world.base.world.run(3000)
-  world.cluster.kinds = catalog
-  world.cluster.remove(maps, 'default', 'other')
-  await world.base.world.run(40_000)
-  t.equal(world.cluster.all(maps).length, 1)
-  world.cluster.remove(customResourceDefinitions, undefined, 'widgets.example.com')
-  await world.until(() => world.cluster.all(maps).length === 0, 'the collection', 70_000)
+  await world.run(3000)
+  world.api.kinds = catalog
+  world.api.remove(maps, 'default', 'other')
+  await world.run(40_000)
+  t.equal(world.api.all(maps).length, 1)
+  world.api.remove(customResourceDefinitions, undefined, 'widgets.example.com')
+  await world.until(() => world.api.all(maps).length === 0, 'the collection', 70_000)
 })
 
 t.test('a namespace is not finalized while discovery omits an extension server', async (t) => {
   const world = await started(1, 'namespace-controller')
-  world.cluster.set(apiServices, {
+  world.api.set(apiServices, {
     apiVersion: 'apiregistration.k8s.io/v1',
     kind: 'APIService',
     metadata: { name: 'v1.example.com' },
@@ -170,24 +171,24 @@ t.test('a namespace is not finalized while discovery omits an extension server',
     },
   })
   put(world, widgets, 'content')
-  world.cluster.delete(namespaces, undefined, 'default')
-  await world.base.world.run(5000)
-  t.match(world.cluster.get(namespaces, undefined, 'default')?.status?.conditions, [
+  world.api.delete(namespaces, undefined, 'default')
+  await world.run(5000)
+  t.match(world.api.get(namespaces, undefined, 'default')?.status?.conditions, [
     { reason: 'DiscoveryFailed' },
   ])
-  world.cluster.kinds = [...catalog, widgets]
-  await world.until(() => !world.cluster.get(namespaces, undefined, 'default'), 'the deletion')
-  t.same(world.cluster.all(widgets), [])
+  world.api.kinds = [...catalog, widgets]
+  await world.until(() => !world.api.get(namespaces, undefined, 'default'), 'the deletion')
+  t.same(world.api.all(widgets), [])
 })
 
 t.test('a namespace is emptied of a kind that discovery does not list yet', async (t) => {
   const world = await started(1, 'namespace-controller')
   define(world)
   put(world, widgets, 'content')
-  world.cluster.serve = discovering()
-  world.cluster.delete(namespaces, undefined, 'default')
-  await world.base.world.run(5000)
-  world.cluster.serve = () => undefined
-  await world.until(() => !world.cluster.get(namespaces, undefined, 'default'), 'the deletion')
-  t.same(world.cluster.all(widgets), [])
+  world.api.serve = discovering()
+  world.api.delete(namespaces, undefined, 'default')
+  await world.run(5000)
+  world.api.serve = () => undefined
+  await world.until(() => !world.api.get(namespaces, undefined, 'default'), 'the deletion')
+  t.same(world.api.all(widgets), [])
 })

@@ -10,33 +10,33 @@ void t.test(
   'the tracking finalizer is removed from an orphaned pod every time that it is added',
   async (t) => {
     const world = await ClusterWorld.start(1n, { controllers: ['job-controller'] })
-    const { cluster } = world
-    cluster.set(pods, { ...podOf({ name: 'a' }), metadata: { name: 'a', namespace: 'default' } })
+    const { api } = world
+    api.set(pods, { ...podOf({ name: 'a' }), metadata: { name: 'a', namespace: 'default' } })
     const finalizers = ['batch.kubernetes.io/job-tracking']
     // In some rounds, the watch event arrives before the patch response.
     for (let round = 0; round < 20; round += 1) {
-      cluster.change(pods, 'default', 'a', (pod) => ({ ...pod, metadata: { ...pod.metadata, finalizers } }))
-      await world.base.world.run(2_000)
-      t.same(cluster.get(pods, 'default', 'a')?.metadata.finalizers ?? [], [])
+      api.change(pods, 'default', 'a', (pod) => ({ ...pod, metadata: { ...pod.metadata, finalizers } }))
+      await world.run(2_000)
+      t.same(api.get(pods, 'default', 'a')?.metadata.finalizers ?? [], [])
     }
   },
 )
 
 void t.test('the removal of a finalizer is repeated after an admission policy has refused it', async (t) => {
   const world = await ClusterWorld.start(1n, { controllers: ['job-controller'] })
-  const { cluster } = world
+  const { api } = world
   const denial = new ApiError({
     ...invalid(pods, 'a', []).status,
     details: { causes: [{ message: 'denied' }] },
   })
-  cluster.intercept = ({ method }) => (method === 'PATCH' ? { type: 'refuse', error: denial } : undefined)
+  api.intercept = ({ method }) => (method === 'PATCH' ? { type: 'refuse', error: denial } : undefined)
   const finalizers = ['batch.kubernetes.io/job-tracking']
-  cluster.set(pods, { ...podOf({ name: 'a' }), metadata: { name: 'a', namespace: 'default', finalizers } })
-  await world.base.world.run(5_000)
-  t.same(cluster.get(pods, 'default', 'a')?.metadata.finalizers, finalizers)
-  cluster.intercept = () => undefined
-  await world.base.world.run(20_000)
-  t.same(cluster.get(pods, 'default', 'a')?.metadata.finalizers ?? [], [])
+  api.set(pods, { ...podOf({ name: 'a' }), metadata: { name: 'a', namespace: 'default', finalizers } })
+  await world.run(5_000)
+  t.same(api.get(pods, 'default', 'a')?.metadata.finalizers, finalizers)
+  api.intercept = () => undefined
+  await world.run(20_000)
+  t.same(api.get(pods, 'default', 'a')?.metadata.finalizers ?? [], [])
 })
 
 void t.test('a pod that its release has deleted is not counted again while the cache has it', async (t) => {
@@ -52,7 +52,7 @@ void t.test('a pod that its release has deleted is not counted again while the c
 
 void t.test('a Job does not wait for a pod that its predecessor of the same name has created', async (t) => {
   const world = await ClusterWorld.start(1n, { controllers: ['job-controller'] })
-  const { cluster } = world
+  const { api } = world
   const jobOf = (run: string) => {
     const labels = { run }
     const template = { metadata: { labels }, spec: { containers: [{ name: 'c', image: 'c:1' }] } }
@@ -64,14 +64,14 @@ void t.test('a Job does not wait for a pod that its predecessor of the same name
       spec,
     } as const
   }
-  cluster.intercept = ({ method, target, body }) => {
+  api.intercept = ({ method, target, body }) => {
     if (method !== 'POST' || target.kind.resource !== 'pods') return undefined
-    cluster.intercept = () => undefined
-    cluster.remove(jobs, 'default', 'a')
-    cluster.set(jobs, jobOf('second'))
+    api.intercept = () => undefined
+    api.remove(jobs, 'default', 'a')
+    api.set(jobs, jobOf('second'))
     return { type: 'respond', body }
   }
-  cluster.set(jobs, jobOf('first'))
-  await world.base.world.run(5_000)
-  t.match(cluster.all(pods), [{ metadata: { labels: { run: 'second' } } }])
+  api.set(jobs, jobOf('first'))
+  await world.run(5_000)
+  t.match(api.all(pods), [{ metadata: { labels: { run: 'second' } } }])
 })

@@ -15,25 +15,25 @@ const quota: ResourceQuota = {
 
 t.test('the status tracks creations and deletions, and an unused charge is refunded', async (t) => {
   const world = await ClusterWorld.start(1n, { controllers: ['resourcequota-controller'] })
-  const { cluster } = world
+  const { api } = world
   const add = (name: string) => {
     const { uid: _, resourceVersion: __, ...metadata } = podOf({ name }).metadata
-    cluster.set(pods, { ...podOf({ name }), metadata })
+    api.set(pods, { ...podOf({ name }), metadata })
   }
   add('a')
   add('b')
-  cluster.set(resourceQuotas, quota)
-  const used = () => cluster.get(resourceQuotas, 'default', 'q')?.status?.used ?? {}
+  api.set(resourceQuotas, quota)
+  const used = () => api.get(resourceQuotas, 'default', 'q')?.status?.used ?? {}
   await world.until(() => used()['pods'] === '2', 'the first count')
   t.same(used(), { pods: '2', configmaps: '0' })
-  cluster.remove(pods, 'default', 'a')
+  api.remove(pods, 'default', 'a')
   await world.until(() => used()['pods'] === '1', 'one pod fewer', 2000)
-  cluster.change(resourceQuotas, 'default', 'q', (known) => ({
+  api.change(resourceQuotas, 'default', 'q', (known) => ({
     ...known,
     status: { ...known.status, used: { ...known.status?.used, configmaps: '1' } },
   }))
-  await world.base.world.run(20_000)
+  await world.run(20_000)
   t.equal(used()['configmaps'], '1', 'its write may be in flight')
-  t.equal(cluster.all(configMaps).length, 0)
+  t.equal(api.all(configMaps).length, 0)
   await world.until(() => used()['configmaps'] === '0', 'the recount', 90_000)
 })

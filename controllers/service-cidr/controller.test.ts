@@ -17,9 +17,9 @@ t.test(
   'a ServiceCIDR becomes Ready and cannot be deleted while needed, and IPAddresses track Services',
   async (t) => {
     const world = await ClusterWorld.start(1n, { controllers: ['service-cidr-controller'] })
-    const { cluster } = world
-    cluster.set(serviceCIDRs, rangeOf('kubernetes', '10.96.0.0/16'))
-    cluster.set(serviceCIDRs, rangeOf('more', '10.97.0.0/16'))
+    const { api } = world
+    api.set(serviceCIDRs, rangeOf('kubernetes', '10.96.0.0/16'))
+    api.set(serviceCIDRs, rangeOf('more', '10.97.0.0/16'))
     const metadata = { name: 'web', namespace: 'default' }
     const service: Service = {
       apiVersion: 'v1',
@@ -27,23 +27,20 @@ t.test(
       metadata,
       spec: { clusterIPs: ['10.96.0.9'] },
     }
-    cluster.set(services, service)
-    const ready = (name: string) => cluster.get(serviceCIDRs, undefined, name)?.status?.conditions?.[0]
+    api.set(services, service)
+    const ready = (name: string) => api.get(serviceCIDRs, undefined, name)?.status?.conditions?.[0]
     await world.until(() => ready('kubernetes') !== undefined && ready('more') !== undefined, 'conditions')
     t.match([ready('kubernetes'), ready('more')], [{ status: 'True' }, { status: 'True' }])
-    t.same(cluster.get(serviceCIDRs, undefined, 'more')?.metadata.finalizers, [serviceCidrFinalizer])
+    t.same(api.get(serviceCIDRs, undefined, 'more')?.metadata.finalizers, [serviceCidrFinalizer])
     for (const name of ['kubernetes', 'more']) {
-      cluster.delete(serviceCIDRs, undefined, name)
+      api.delete(serviceCIDRs, undefined, name)
     }
-    await world.until(
-      () => cluster.get(serviceCIDRs, undefined, 'more') === undefined,
-      'the free range to go',
-    )
+    await world.until(() => api.get(serviceCIDRs, undefined, 'more') === undefined, 'the free range to go')
     await world.until(() => ready('kubernetes')?.reason === 'Terminating', 'the other to wait')
-    cluster.set(serviceCIDRs, rangeOf('wide', '10.96.0.0/12'))
+    api.set(serviceCIDRs, rangeOf('wide', '10.96.0.0/12'))
     await world.until(() => ready('kubernetes') === undefined, 'it to go too')
-    t.match(cluster.all(ipAddresses), [{ metadata: { name: '10.96.0.9' }, spec: { parentRef: metadata } }])
-    cluster.remove(services, 'default', 'web')
-    await world.until(() => cluster.all(ipAddresses).length === 0, 'the address to go with its Service')
+    t.match(api.all(ipAddresses), [{ metadata: { name: '10.96.0.9' }, spec: { parentRef: metadata } }])
+    api.remove(services, 'default', 'web')
+    await world.until(() => api.all(ipAddresses).length === 0, 'the address to go with its Service')
   },
 )

@@ -59,24 +59,24 @@ t.test('scale-down applies the retention policy, and a new pod gets a new PVC', 
     ],
   })
   const names = () =>
-    world.cluster
+    world.api
       .all(persistentVolumeClaims)
       .map(({ metadata }) => metadata.name)
       .toSorted()
   const scale = (replicas: number, policy = policyOf('Retain', 'Delete')) =>
-    world.cluster.set(statefulSets, setOf(policy, replicas))
+    world.api.set(statefulSets, setOf(policy, replicas))
   scale(2)
-  await world.until(() => world.cluster.all(pods).length === 2, 'two pods')
+  await world.until(() => world.api.all(pods).length === 2, 'two pods')
   t.same(names(), ['data-db-0', 'data-db-1'])
-  const before = world.cluster.get(persistentVolumeClaims, 'default', 'data-db-1')?.metadata.uid
+  const before = world.api.get(persistentVolumeClaims, 'default', 'data-db-1')?.metadata.uid
   scale(1)
   await world.until(() => names().length === 1, 'the second claim to go')
   scale(2)
-  await world.until(() => world.cluster.all(pods).length === 2, 'the pod to come again')
-  t.not(world.cluster.get(persistentVolumeClaims, 'default', 'data-db-1')?.metadata.uid, before)
+  await world.until(() => world.api.all(pods).length === 2, 'the pod to come again')
+  t.not(world.api.get(persistentVolumeClaims, 'default', 'data-db-1')?.metadata.uid, before)
   scale(1, policyOf('Retain', 'Retain'))
-  await world.until(() => world.cluster.all(pods).length === 1, 'the pod to go')
-  await world.base.world.run(10_000)
+  await world.until(() => world.api.all(pods).length === 1, 'the pod to go')
+  await world.run(10_000)
   t.same(names(), ['data-db-0', 'data-db-1'])
 })
 
@@ -84,15 +84,15 @@ t.test(
   'a pod that has waited long for the deletion of its PVC is created as soon as it is gone',
   async (t) => {
     const world = await ClusterWorld.start(3n, { controllers: ['statefulset-controller'] })
-    const { cluster } = world
+    const { api } = world
     const claim = claimOf('data-db-0')
     const ownerReferences = [{ apiVersion: 'v1', kind: 'Pod', name: 'db-0', uid: 'earlier' }]
-    cluster.set(persistentVolumeClaims, { ...claim, metadata: { ...claim.metadata, ownerReferences } })
-    cluster.set(statefulSets, setOf(policyOf('Retain', 'Delete'), 1))
-    await world.base.world.run(100_000)
-    t.same(cluster.all(pods), [])
-    cluster.remove(persistentVolumeClaims, 'default', 'data-db-0')
-    await world.base.world.run(1000)
-    t.equal(cluster.all(pods).length, 1)
+    api.set(persistentVolumeClaims, { ...claim, metadata: { ...claim.metadata, ownerReferences } })
+    api.set(statefulSets, setOf(policyOf('Retain', 'Delete'), 1))
+    await world.run(100_000)
+    t.same(api.all(pods), [])
+    api.remove(persistentVolumeClaims, 'default', 'data-db-0')
+    await world.run(1000)
+    t.equal(api.all(pods).length, 1)
   },
 )

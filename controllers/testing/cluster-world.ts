@@ -13,7 +13,7 @@ import { formatTime } from '../../api/meta/time.ts'
 import type { Deployment, Job, Namespace, Node, Pod, Unsaved } from '../../api/persisted.ts'
 import { type ControllerManager, startControllerManager } from '../manager.ts'
 import { isNodeReady } from '../framework/node-state.ts'
-import { type TestWorld, testWorld } from '../../client/testing/world.ts'
+import { TestWorld } from '../../client/testing/world.ts'
 import type { SimProcess } from '../../platform/sim/index.ts'
 import { simTokenKey } from '../../platform/sim/index.ts'
 import { nodeOf } from './objects.ts'
@@ -26,8 +26,7 @@ export interface Manager {
   readonly manager: ControllerManager
 }
 
-export class ClusterWorld {
-  readonly base: TestWorld
+export class ClusterWorld extends TestWorld {
   readonly managers: Manager[] = []
   /** The final phase of a pod; undefined if it keeps running. */
   outcomeOf: (pod: Pod) => 'Succeeded' | 'Failed' | undefined = () => undefined
@@ -36,8 +35,8 @@ export class ClusterWorld {
   readonly #podNumbers = new Map<string, number>()
   readonly #controllers: readonly string[] | undefined
 
-  private constructor(base: TestWorld, controllers: readonly string[] | undefined) {
-    this.base = base
+  private constructor(seed: bigint, controllers: readonly string[] | undefined) {
+    super(seed)
     this.#controllers = controllers
   }
 
@@ -49,27 +48,19 @@ export class ClusterWorld {
       readonly controllers?: readonly string[]
     } = {},
   ): Promise<ClusterWorld> {
-    const world = new ClusterWorld(await testWorld(seed), options.controllers)
-    world.base.cluster.set(namespaces, namespaceOf('default'))
-    world.base.cluster.set(namespaces, namespaceOf('kube-system'))
+    const world = await new ClusterWorld(seed, options.controllers).serve()
+    world.api.set(namespaces, namespaceOf('default'))
+    world.api.set(namespaces, namespaceOf('kube-system'))
     for (let index = 1; index <= (options.nodes ?? 2); index += 1) {
-      world.base.cluster.set(nodes, { ...nodeOf(`n${index}`), metadata: { name: `n${index}` } })
+      world.api.set(nodes, { ...nodeOf(`n${index}`), metadata: { name: `n${index}` } })
     }
     for (let index = 1; index <= (options.managers ?? 1); index += 1) await world.startManager(`c${index}`)
     world.#beat()
     return world
   }
 
-  get cluster() {
-    return this.base.cluster
-  }
-
-  get nowMs(): number {
-    return this.base.world.nowMs
-  }
-
   async startManager(identity: string): Promise<Manager> {
-    const { process, client } = this.base.client(identity)
+    const { process, client } = this.client(identity)
     const manager = await startControllerManager(process.platform, {
       identity,
       client,
@@ -83,23 +74,23 @@ export class ClusterWorld {
     return started
   }
 
-  kill(manager: Manager): void {
-    this.base.world.kill(manager.process)
+  killManager(manager: Manager): void {
+    this.kill(manager.process)
     this.managers.splice(this.managers.indexOf(manager), 1)
   }
 
   createDeployment(deployment: Deployment): void {
     const { uid: _, resourceVersion: __, ...metadata } = deployment.metadata
-    this.cluster.set(deployments, { ...deployment, metadata })
+    this.api.set(deployments, { ...deployment, metadata })
   }
 
   createJob(job: Job): void {
-    this.cluster.set(jobs, job)
+    this.api.set(jobs, job)
   }
 
   /** The active pods in the default namespace. */
   activePods(): readonly Pod[] {
-    return this.cluster.all(pods).filter(({ metadata, status }) => {
+    return this.api.all(pods).filter(({ metadata, status }) => {
       return (
         metadata.deletionTimestamp === undefined &&
         status?.phase !== 'Succeeded' &&
@@ -109,24 +100,19 @@ export class ClusterWorld {
   }
 
   replicaSetCount(): number {
-    return this.cluster.all(replicaSets).length
-  }
-
-  until(condition: () => boolean, what: string, timeoutMs?: number): Promise<void> {
-    return this.base.until(condition, what, timeoutMs)
+    return this.api.all(replicaSets).length
   }
 
   /**
    * Acts as the scheduler and kubelets: advances pods one step every 50 ms, and renews Leases every second.
    */
   #beat(): void {
-    const { loop } = this.base.world
     let turn = 0
     const tick = () => {
       turn += 1
-      for (const pod of this.cluster.all(pods)) this.#advance(pod)
+      for (const pod of this.api.all(pods)) this.#advance(pod)
       if (turn % 20 === 0) this.#renew()
-      loop.schedule({ delayUs: 50_000, label: 'kubelets', run: tick })
+      this.loop.schedule({ delayUs: 50_000, label: 'kubelets', run: tick })
     }
     tick()
   }
@@ -136,13 +122,13 @@ export class ClusterWorld {
     const nodeName = pod.spec?.nodeName
     if (nodeName !== undefined && this.deadNodes.has(nodeName)) return
     if (deletionTimestamp !== undefined && (finalizers ?? []).length === 0) {
-      this.cluster.remove(pods, namespace, name)
+      this.api.remove(pods, namespace, name)
       return
     }
     if (nodeName === undefined) {
       const node = this.#pickNode(pod)
       if (node)
-        this.cluster.change(pods, namespace, name, (known) => ({
+        this.api.change(pods, namespace, name, (known) => ({
           ...known,
           spec: { containers: [], ...known.spec, nodeName: node },
         }))
@@ -156,10 +142,10 @@ export class ClusterWorld {
   }
 
   #setPhase(pod: Pod, phase: string): void {
-    const now = formatTime(this.base.world.nowMs + epochOf(this.base))
+    const now = formatTime(this.store.platform.clock.wallMs())
     const ready = phase === 'Running' ? 'True' : 'False'
     const ip = `10.0.0.${(this.#numberOf(pod) % 250) + 1}`
-    this.cluster.change(pods, pod.metadata.namespace, pod.metadata.name, (known) => ({
+    this.api.change(pods, pod.metadata.namespace, pod.metadata.name, (known) => ({
       ...known,
       status: {
         ...known.status,
@@ -180,7 +166,7 @@ export class ClusterWorld {
   }
 
   #pickNode(pod: Pod): string | undefined {
-    const candidates = this.cluster
+    const candidates = this.api
       .all(nodes)
       .filter((node) => !this.deadNodes.has(node.metadata.name) && isSchedulable(node))
     return candidates[this.#numberOf(pod) % Math.max(candidates.length, 1)]?.metadata.name
@@ -188,22 +174,20 @@ export class ClusterWorld {
 
   /** Restores the Ready condition, as a kubelet does after its node was marked Unknown. */
   #reportReady(name: string): void {
-    const node = this.cluster.get(nodes, undefined, name)
+    const node = this.api.get(nodes, undefined, name)
     if (!node || isNodeReady(node)) return
-    const conditions = [
-      { type: 'Ready', status: 'True', lastHeartbeatTime: formatTime(this.base.world.nowMs) },
-    ]
-    this.cluster.set(nodes, { ...node, status: { ...node.status, conditions } })
+    const conditions = [{ type: 'Ready', status: 'True', lastHeartbeatTime: formatTime(this.nowMs) }]
+    this.api.set(nodes, { ...node, status: { ...node.status, conditions } })
   }
 
   #renew(): void {
-    for (const { metadata } of this.cluster.all(nodes)) {
+    for (const { metadata } of this.api.all(nodes)) {
       const { name } = metadata
       if (this.deadNodes.has(name)) continue
       this.#reportReady(name)
-      const renewTime = String(this.base.world.nowMs)
+      const renewTime = String(this.nowMs)
       const spec = { holderIdentity: name, renewTime }
-      this.cluster.set(leases, {
+      this.api.set(leases, {
         apiVersion: 'coordination.k8s.io/v1',
         kind: 'Lease',
         metadata: { name, namespace: 'kube-node-lease' },
@@ -215,11 +199,6 @@ export class ClusterWorld {
 
 function isSchedulable(node: Node): boolean {
   return !node.spec?.unschedulable && !node.spec?.taints?.some(({ effect }) => effect !== 'PreferNoSchedule')
-}
-
-function epochOf({ servers }: TestWorld): number {
-  const [first] = servers
-  return first ? first.platform.clock.wallMs() - Math.floor(first.platform.clock.monotonicMs()) : 0
 }
 
 export function namespaceOf(name: string): Unsaved<Namespace> {

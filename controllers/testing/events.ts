@@ -5,6 +5,6 @@ import type { ClusterWorld } from './cluster-world.ts'
 /** Waits for an Event whose `type reason: message` starts with `text`. */
 export function untilEvent(world: ClusterWorld, text: string): Promise<void> {
   const lines = () =>
-    world.cluster.all(events).map(({ type, reason, message }) => `${type} ${reason}: ${message}`)
+    world.api.all(events).map(({ type, reason, message }) => `${type} ${reason}: ${message}`)
   return world.until(() => lines().some((line) => line.startsWith(text)), text)
 }

@@ -46,7 +46,7 @@ t.test('nodes with the same topology share a segment, and unlabeled nodes are sk
 t.test('capacity is published per zone, refreshed, and deleted with its StorageClass', async (t) => {
   const world = await ClusterWorld.start(1n, { controllers: ['persistentvolume-binder-controller'] })
   let freeInA = 5 * gibibyte
-  world.cluster.intercept = ({ target, body }) => {
+  world.api.intercept = ({ target, body }) => {
     if (target.subresource !== 'storage') return undefined
     const { zone } = Object(body).request.accessibleTopology.segments
     // proto3 omits zero values.
@@ -56,19 +56,19 @@ t.test('capacity is published per zone, refreshed, and deleted with its StorageC
     ['n1', 'a'],
     ['n2', 'b'],
   ] as const) {
-    world.cluster.set(nodes, inZone(name, zone))
-    world.cluster.set(csiNodes, driverOn(name, ['zone']))
+    world.api.set(nodes, inZone(name, zone))
+    world.api.set(csiNodes, driverOn(name, ['zone']))
   }
-  world.cluster.set(csiDrivers, {
+  world.api.set(csiDrivers, {
     apiVersion: 'storage.k8s.io/v1',
     kind: 'CSIDriver',
     metadata: { name: driver },
     spec: { storageCapacity: true },
   })
-  world.cluster.set(storageClasses, classOf('disks', { provisioner: driver }))
+  world.api.set(storageClasses, classOf('disks', { provisioner: driver }))
   const published = () =>
     Object.fromEntries(
-      world.cluster
+      world.api
         .all(csiStorageCapacities)
         .map(({ nodeTopology, capacity }) => [nodeTopology?.matchLabels?.['zone'], capacity]),
     )
@@ -76,6 +76,6 @@ t.test('capacity is published per zone, refreshed, and deleted with its StorageC
   t.same(published(), { a: '5Gi', b: '0' })
   freeInA = 2 * gibibyte
   await world.until(() => published()['a'] === '2Gi', 'the next poll')
-  world.cluster.remove(storageClasses, undefined, 'disks')
+  world.api.remove(storageClasses, undefined, 'disks')
   await world.until(() => Object.keys(published()).length === 0, 'the capacities to go')
 })

@@ -106,7 +106,7 @@ t.test('topology becomes node affinity, and secret name templates are expanded',
 /** Acts as the kubelets. Only n2 has the driver's controller service. */
 function serveDriver(world: ClusterWorld): string[] {
   const calls: string[] = []
-  world.cluster.intercept = ({ target, body }) => {
+  world.api.intercept = ({ target, body }) => {
     if (target.subresource !== 'storage') return undefined
     if (target.name !== 'n2') return { type: 'refuse', error: notFound(csiDrivers, driver) }
     const { method } = Object(body)
@@ -129,27 +129,27 @@ t.test('a CSI volume is provisioned, attached, detached and deleted', async (t) 
   ]
   const world = await ClusterWorld.start(1n, { controllers })
   const calls = serveDriver(world)
-  world.cluster.set(nodes, nodeOf('n1'))
+  world.api.set(nodes, nodeOf('n1'))
   for (const name of ['n1', 'n2'])
-    world.cluster.set(csiNodes, {
+    world.api.set(csiNodes, {
       apiVersion: 'storage.k8s.io/v1',
       kind: 'CSINode',
       metadata: { name },
       spec: { drivers: [{ name: driver, nodeID: `id-${name}` }] },
     })
-  world.cluster.set(storageClasses, classOf('disks', { provisioner: driver }))
-  world.cluster.set(persistentVolumeClaims, claimOf('c', { storageClassName: 'disks' }))
-  const phase = () => world.cluster.get(persistentVolumeClaims, 'default', 'c')?.status?.phase
+  world.api.set(storageClasses, classOf('disks', { provisioner: driver }))
+  world.api.set(persistentVolumeClaims, claimOf('c', { storageClassName: 'disks' }))
+  const phase = () => world.api.get(persistentVolumeClaims, 'default', 'c')?.status?.phase
   await world.until(() => phase() === 'Bound', 'the claim to be bound')
-  t.match(world.cluster.all(persistentVolumes)[0]?.spec?.csi, {
+  t.match(world.api.all(persistentVolumes)[0]?.spec?.csi, {
     driver,
     volumeHandle: 'disk-1',
     volumeAttributes: { size: 'big' },
   })
   const spec = { volumes: [{ name: 'd', persistentVolumeClaim: { claimName: 'c' } }] }
   const { uid: _, resourceVersion: __, ...metadata } = podOf({ name: 'user' }).metadata
-  world.cluster.set(pods, { ...podOf({ name: 'user', nodeName: 'n1', spec }), metadata })
-  const requested = () => world.cluster.all(volumeAttachments)
+  world.api.set(pods, { ...podOf({ name: 'user', nodeName: 'n1', spec }), metadata })
+  const requested = () => world.api.all(volumeAttachments)
   await world.until(() => requested()[0]?.status?.attached === true, 'the volume to be attached')
   t.match(requested(), [
     {
@@ -158,14 +158,14 @@ t.test('a CSI volume is provisioned, attached, detached and deleted', async (t) 
       metadata: { finalizers: ['external-attacher/disks-example-com'] },
     },
   ])
-  const hangingOn = () => world.cluster.get(nodes, undefined, 'n1')?.status?.volumesAttached
+  const hangingOn = () => world.api.get(nodes, undefined, 'n1')?.status?.volumesAttached
   await world.until(() => hangingOn() !== undefined, 'the Node to list the volume')
   t.same(hangingOn(), [{ name: `kubernetes.io/csi/${driver}^disk-1`, devicePath: '' }])
-  world.cluster.remove(pods, 'default', 'user')
+  world.api.remove(pods, 'default', 'user')
   await world.until(() => requested().length === 0, 'the volume to be detached')
   await world.until(() => hangingOn() === undefined, 'the Node to stop listing the volume')
-  world.cluster.remove(persistentVolumeClaims, 'default', 'c')
-  await world.until(() => world.cluster.all(persistentVolumes).length === 0, 'the volume to go')
+  world.api.remove(persistentVolumeClaims, 'default', 'c')
+  await world.until(() => world.api.all(persistentVolumes).length === 0, 'the volume to go')
   t.same(
     calls.filter((method) => method !== 'ControllerGetCapabilities'),
     ['CreateVolume', 'ControllerPublishVolume', 'ControllerUnpublishVolume', 'DeleteVolume'],
@@ -176,19 +176,19 @@ t.test('a CSI volume is provisioned, attached, detached and deleted', async (t) 
 async function worldWithDriver(topologyKeys: readonly string[] = []) {
   const controllers = ['persistentvolume-binder-controller', 'persistentvolume-expander-controller']
   const world = await ClusterWorld.start(1n, { controllers })
-  const { cluster } = world
+  const { api } = world
   const spec = { drivers: [{ name: driver, nodeID: 'n2', topologyKeys }] }
-  cluster.set(nodes, nodeOf('n2'))
-  cluster.set(csiNodes, { apiVersion: 'storage.k8s.io/v1', kind: 'CSINode', metadata: { name: 'n2' }, spec })
-  cluster.set(storageClasses, classOf('disks', { provisioner: driver }))
-  const claim = () => defined(cluster.get(persistentVolumeClaims, 'default', 'c'), 'the claim')
-  return { world, cluster, claim, calls: serveDriver(world) }
+  api.set(nodes, nodeOf('n2'))
+  api.set(csiNodes, { apiVersion: 'storage.k8s.io/v1', kind: 'CSINode', metadata: { name: 'n2' }, spec })
+  api.set(storageClasses, classOf('disks', { provisioner: driver }))
+  const claim = () => defined(api.get(persistentVolumeClaims, 'default', 'c'), 'the claim')
+  return { world, api, claim, calls: serveDriver(world) }
 }
 
 t.test('a volume is created with the attributes of its class, and follows a change of class', async (t) => {
-  const { world, cluster, claim, calls } = await worldWithDriver()
+  const { world, api, claim, calls } = await worldWithDriver()
   const addClass = (name: string) =>
-    cluster.set(volumeAttributesClasses, {
+    api.set(volumeAttributesClasses, {
       apiVersion: 'storage.k8s.io/v1',
       kind: 'VolumeAttributesClass',
       metadata: { name },
@@ -196,7 +196,7 @@ t.test('a volume is created with the attributes of its class, and follows a chan
       parameters: { tier: name },
     })
   addClass('slow')
-  cluster.set(
+  api.set(
     persistentVolumeClaims,
     claimOf('c', { storageClassName: 'disks', volumeAttributesClassName: 'slow' }),
   )
@@ -204,7 +204,7 @@ t.test('a volume is created with the attributes of its class, and follows a chan
     () => claim().status?.currentVolumeAttributesClassName === 'slow',
     'the claim to be bound',
   )
-  cluster.set(persistentVolumeClaims, {
+  api.set(persistentVolumeClaims, {
     ...claim(),
     spec: { ...claim().spec, volumeAttributesClassName: 'fast' },
   })
@@ -215,7 +215,7 @@ t.test('a volume is created with the attributes of its class, and follows a chan
   addClass('fast')
   await world.until(() => claim().status?.currentVolumeAttributesClassName === 'fast', 'the modification')
   t.equal(claim().status?.modifyVolumeStatus, undefined)
-  t.equal(cluster.all(persistentVolumes)[0]?.spec?.volumeAttributesClassName, 'fast')
+  t.equal(api.all(persistentVolumes)[0]?.spec?.volumeAttributesClassName, 'fast')
   t.same(calls, ['CreateVolume', 'ControllerModifyVolume'])
 })
 
@@ -224,15 +224,15 @@ t.test('the built-in provisioner stands back for a driver that brings its own', 
     [driver, []],
     [`other.${driver}`, ['CreateVolume']],
   ] as const) {
-    const { world, cluster, calls } = await worldWithDriver()
+    const { world, api, calls } = await worldWithDriver()
     const containers = [
       { name: 'plugin', image: 'plugin:1', args: [`--drivername=${named}`] },
       { name: 'sidecar', image: 'registry.k8s.io/sig-storage/csi-provisioner:v5' },
     ]
-    cluster.set(pods, podOf({ name: 'driver', spec: { containers } }))
-    await world.base.world.run(1000)
-    cluster.set(persistentVolumeClaims, claimOf('c', { storageClassName: 'disks' }))
-    await world.base.world.run(10_000)
+    api.set(pods, podOf({ name: 'driver', spec: { containers } }))
+    await world.run(1000)
+    api.set(persistentVolumeClaims, claimOf('c', { storageClassName: 'disks' }))
+    await world.run(10_000)
     t.same(calls, expected, named)
   }
 })
@@ -244,15 +244,14 @@ t.test('only a lack of space in its topology costs a claim its selected node', a
     ['ResourceExhausted', [], 'n2'],
     ['ResourceExhausted', ['zone'], undefined],
   ] as const) {
-    const { world, cluster, claim } = await worldWithDriver(keys)
+    const { world, api, claim } = await worldWithDriver(keys)
     const error = internalError(`CreateVolume: rpc error: code = ${code} desc = no`)
-    cluster.intercept = ({ target }) =>
-      target.subresource === 'storage' ? { type: 'refuse', error } : undefined
-    cluster.set(
+    api.intercept = ({ target }) => (target.subresource === 'storage' ? { type: 'refuse', error } : undefined)
+    api.set(
       persistentVolumeClaims,
       claimOf('c', { storageClassName: 'disks' }, { annotations: { [selected]: 'n2' } }),
     )
-    await world.base.world.run(10_000)
+    await world.run(10_000)
     t.equal(claim().metadata.annotations?.[selected], node, `${code} with [${keys}]`)
   }
 })
@@ -260,25 +259,25 @@ t.test('only a lack of space in its topology costs a claim its selected node', a
 t.test('an attachment of this controller does not outlive its volume, unlike that of a user', async (t) => {
   const world = await ClusterWorld.start(1n, { controllers: ['persistentvolume-attach-detach-controller'] })
   for (const name of [`csi-${'0'.repeat(64)}`, 'manual'])
-    world.cluster.set(volumeAttachments, { ...attachmentOf('n1'), metadata: { name } })
-  await world.until(() => world.cluster.all(volumeAttachments).length === 1, 'the attachment to be deleted')
-  t.equal(world.cluster.all(volumeAttachments)[0]?.metadata.name, 'manual')
+    world.api.set(volumeAttachments, { ...attachmentOf('n1'), metadata: { name } })
+  await world.until(() => world.api.all(volumeAttachments).length === 1, 'the attachment to be deleted')
+  t.equal(world.api.all(volumeAttachments)[0]?.metadata.name, 'manual')
 })
 
 t.test('a volume that reaches the cache after its claim and its pod is attached', async (t) => {
   const world = await ClusterWorld.start(1n, { controllers: ['persistentvolume-attach-detach-controller'] })
-  const { cluster } = world
+  const { api } = world
   serveDriver(world)
-  cluster.set(csiNodes, registrationOf('n2'))
+  api.set(csiNodes, registrationOf('n2'))
   const volumes = [{ name: 'data', persistentVolumeClaim: { claimName: 'data' } }]
-  cluster.set(persistentVolumeClaims, claimOf('data', { volumeName: 'v' }))
-  cluster.set(pods, podOf({ name: 'web', nodeName: 'n1', spec: { volumes } }))
-  await world.base.world.run(5000)
-  cluster.set(persistentVolumes, volumeOf('v', { csi, claimRef: { namespace: 'default', name: 'data' } }))
-  await world.until(() => cluster.all(volumeAttachments).length > 0, 'an attachment')
-  t.match(cluster.all(volumeAttachments), [{ spec: { nodeName: 'n1' } }])
-  await world.until(() => cluster.all(volumeAttachments)[0]?.status?.attachError !== undefined, 'an error')
-  t.notMatch(world.base.world.logLines.join('\n'), /unexpectedly/, 'a missing driver is not logged as a bug')
+  api.set(persistentVolumeClaims, claimOf('data', { volumeName: 'v' }))
+  api.set(pods, podOf({ name: 'web', nodeName: 'n1', spec: { volumes } }))
+  await world.run(5000)
+  api.set(persistentVolumes, volumeOf('v', { csi, claimRef: { namespace: 'default', name: 'data' } }))
+  await world.until(() => api.all(volumeAttachments).length > 0, 'an attachment')
+  t.match(api.all(volumeAttachments), [{ spec: { nodeName: 'n1' } }])
+  await world.until(() => api.all(volumeAttachments)[0]?.status?.attachError !== undefined, 'an error')
+  t.notMatch(world.logLines.join('\n'), /unexpectedly/, 'a missing driver is not logged as a bug')
 })
 
 t.test('an attachment whose creation timed out does not attach a single-node volume twice', async (t) => {
@@ -288,22 +287,22 @@ t.test('an attachment whose creation timed out does not attach a single-node vol
     ['ReadWriteMany', true, 2],
   ] as const) {
     const world = await ClusterWorld.start(1n, { controllers: ['persistentvolume-attach-detach-controller'] })
-    const { cluster } = world
+    const { api } = world
     const calls = serveDriver(world)
     const volumes = [{ name: 'data', persistentVolumeClaim: { claimName: 'data' } }]
     const claimRef = { namespace: 'default', name: 'data' }
-    const attached = () => cluster.all(volumeAttachments).filter(({ status }) => status?.attached)
-    cluster.set(persistentVolumes, volumeOf('v', { csi, claimRef, accessModes: [mode] }))
-    for (const name of ['n1', 'n2']) cluster.set(csiNodes, registrationOf(name))
-    await world.base.world.run(1000)
+    const attached = () => api.all(volumeAttachments).filter(({ status }) => status?.attached)
+    api.set(persistentVolumes, volumeOf('v', { csi, claimRef, accessModes: [mode] }))
+    for (const name of ['n1', 'n2']) api.set(csiNodes, registrationOf(name))
+    await world.run(1000)
     for (const [index, nodeName] of ['n1', 'n2'].entries()) {
       const metadata = { name: `csi-${String(index).repeat(64)}` }
-      cluster.set(volumeAttachments, { ...attachmentOf(nodeName), metadata })
-      cluster.set(pods, podOf({ name: nodeName, nodeName, spec: { volumes } }))
+      api.set(volumeAttachments, { ...attachmentOf(nodeName), metadata })
+      api.set(pods, podOf({ name: nodeName, nodeName, spec: { volumes } }))
       if (isLate) await world.until(() => attached().length > 0, 'the first attachment')
     }
-    await world.base.world.run(10_000)
-    t.same([cluster.all(volumeAttachments).length, attached().length], [left, left], mode)
+    await world.run(10_000)
+    t.same([api.all(volumeAttachments).length, attached().length], [left, left], mode)
     t.notOk(calls.includes('ControllerUnpublishVolume'), 'the driver never attached the other one')
   }
 })
@@ -311,30 +310,27 @@ t.test('an attachment whose creation timed out does not attach a single-node vol
 t.test('a claim is expanded whether its volume or its driver appears last', async (t) => {
   for (const last of ['volume', 'driver']) {
     const world = await ClusterWorld.start(1n, { controllers: ['persistentvolume-expander-controller'] })
-    const { cluster } = world
+    const { api } = world
     serveDriver(world)
     const status = { phase: 'Bound', capacity: { storage: '1Gi' } }
-    cluster.set(persistentVolumeClaims, {
+    api.set(persistentVolumeClaims, {
       ...claimBoundTo(claimOf('data', { storage: '3Gi' }), volumeOf('v')),
       status,
     })
-    const claim = () => cluster.get(persistentVolumeClaims, 'default', 'data')
+    const claim = () => api.get(persistentVolumeClaims, 'default', 'data')
     const claimRef = { namespace: 'default', name: 'data', uid: defined(claim(), 'the claim').metadata.uid }
     const annotations = { [provisionedByAnnotation]: driver }
     const steps = [
       () =>
-        cluster.set(
-          persistentVolumes,
-          volumeOf('v', { csi, hostPath: undefined, claimRef }, { annotations }),
-        ),
-      () => cluster.set(csiNodes, registrationOf('n2')),
+        api.set(persistentVolumes, volumeOf('v', { csi, hostPath: undefined, claimRef }, { annotations })),
+      () => api.set(csiNodes, registrationOf('n2')),
     ]
     for (const step of last === 'volume' ? steps.toReversed() : steps) {
-      await world.base.world.run(5000)
+      await world.run(5000)
       step()
     }
     await world.until(() => claim()?.status?.capacity?.['storage'] === '3Gi', 'the claim to grow', 1000)
-    t.same(cluster.get(persistentVolumes, undefined, 'v')?.spec?.capacity, { storage: '3Gi' }, last)
+    t.same(api.get(persistentVolumes, undefined, 'v')?.spec?.capacity, { storage: '3Gi' }, last)
   }
 })
 
@@ -343,123 +339,123 @@ t.test('a node that lists a detached volume is corrected, if the controller mana
   const node = nodeOf('n1')
   const volumesAttached = [{ name: `kubernetes.io/csi/${driver}^h`, devicePath: '' }]
   const status = { ...node.status, volumesAttached }
-  world.cluster.set(nodes, { ...nodeOf('other'), status })
+  world.api.set(nodes, { ...nodeOf('other'), status })
   const metadata = { ...node.metadata, annotations: { [managedAttachAnnotation]: 'true' } }
   for (const change of ['a new node', 'a late update']) {
-    world.cluster.set(nodes, { ...node, metadata, status })
-    await world.base.world.run(5000)
-    t.equal(world.cluster.get(nodes, undefined, 'n1')?.status?.volumesAttached, undefined, change)
+    world.api.set(nodes, { ...node, metadata, status })
+    await world.run(5000)
+    t.equal(world.api.get(nodes, undefined, 'n1')?.status?.volumesAttached, undefined, change)
   }
-  t.same(world.cluster.get(nodes, undefined, 'other')?.status?.volumesAttached, volumesAttached)
+  t.same(world.api.get(nodes, undefined, 'other')?.status?.volumesAttached, volumesAttached)
 })
 
 t.test('an attachment is removed when a late CSIDriver says that none is required', async (t) => {
   const world = await ClusterWorld.start(1n, { controllers: ['persistentvolume-attach-detach-controller'] })
-  const { cluster } = world
+  const { api } = world
   serveDriver(world)
-  cluster.set(csiNodes, registrationOf('n2'))
+  api.set(csiNodes, registrationOf('n2'))
   const volumes = [{ name: 'data', persistentVolumeClaim: { claimName: 'data' } }]
-  cluster.set(persistentVolumeClaims, claimOf('data', { volumeName: 'v' }))
-  cluster.set(persistentVolumes, volumeOf('v', { csi, claimRef: { namespace: 'default', name: 'data' } }))
-  cluster.set(pods, podOf({ name: 'web', nodeName: 'n2', spec: { volumes } }))
-  await world.base.world.run(60_000)
-  t.match(cluster.all(volumeAttachments), [{ status: { attached: true } }])
-  cluster.set(csiDrivers, {
+  api.set(persistentVolumeClaims, claimOf('data', { volumeName: 'v' }))
+  api.set(persistentVolumes, volumeOf('v', { csi, claimRef: { namespace: 'default', name: 'data' } }))
+  api.set(pods, podOf({ name: 'web', nodeName: 'n2', spec: { volumes } }))
+  await world.run(60_000)
+  t.match(api.all(volumeAttachments), [{ status: { attached: true } }])
+  api.set(csiDrivers, {
     apiVersion: 'storage.k8s.io/v1',
     kind: 'CSIDriver',
     metadata: { name: driver },
     spec: { attachRequired: false },
   })
-  await world.base.world.run(5000)
-  t.same(cluster.all(volumeAttachments), [])
+  await world.run(5000)
+  t.same(api.all(volumeAttachments), [])
 })
 
 t.test('a failing expansion is retried with backoff, and keeps its error', async (t) => {
   const world = await ClusterWorld.start(1n, { controllers: ['persistentvolume-expander-controller'] })
-  const { cluster } = world
+  const { api } = world
   let calls = 0
-  cluster.intercept = ({ target }) => {
+  api.intercept = ({ target }) => {
     if (target.subresource !== 'storage') return undefined
     calls += 1
     return { type: 'refuse', error: internalError('the pool is full') }
   }
-  cluster.set(csiNodes, registrationOf('n2'))
+  api.set(csiNodes, registrationOf('n2'))
   const status = { phase: 'Bound', capacity: { storage: '1Gi' } }
-  cluster.set(persistentVolumeClaims, {
+  api.set(persistentVolumeClaims, {
     ...claimBoundTo(claimOf('data', { storage: '3Gi' }), volumeOf('v')),
     status,
   })
-  const claim = () => defined(cluster.get(persistentVolumeClaims, 'default', 'data'), 'the claim')
+  const claim = () => defined(api.get(persistentVolumeClaims, 'default', 'data'), 'the claim')
   const claimRef = { namespace: 'default', name: 'data', uid: claim().metadata.uid }
   const annotations = { [provisionedByAnnotation]: driver }
-  cluster.set(persistentVolumes, volumeOf('v', { csi, claimRef }, { annotations }))
-  await world.base.world.run(30_000)
+  api.set(persistentVolumes, volumeOf('v', { csi, claimRef }, { annotations }))
+  await world.run(30_000)
   t.ok(calls > 5 && calls < 30, `${calls} calls`)
   t.match(claim().status?.conditions, [{ type: 'Resizing', message: /the pool is full/ }])
 })
 
 t.test('an attachment is attached when its driver is registered later', async (t) => {
   const world = await ClusterWorld.start(1n, { controllers: ['persistentvolume-attach-detach-controller'] })
-  const { cluster } = world
+  const { api } = world
   serveDriver(world)
   const volumes = [{ name: 'data', persistentVolumeClaim: { claimName: 'data' } }]
-  cluster.set(persistentVolumeClaims, claimOf('data', { volumeName: 'v' }))
-  cluster.set(persistentVolumes, volumeOf('v', { csi, claimRef: { namespace: 'default', name: 'data' } }))
-  cluster.set(pods, podOf({ name: 'web', nodeName: 'n2', spec: { volumes } }))
-  await world.base.world.run(60_000)
-  cluster.set(csiNodes, registrationOf('n2'))
-  await world.base.world.run(1000)
-  t.match(cluster.all(volumeAttachments), [{ status: { attached: true } }])
+  api.set(persistentVolumeClaims, claimOf('data', { volumeName: 'v' }))
+  api.set(persistentVolumes, volumeOf('v', { csi, claimRef: { namespace: 'default', name: 'data' } }))
+  api.set(pods, podOf({ name: 'web', nodeName: 'n2', spec: { volumes } }))
+  await world.run(60_000)
+  api.set(csiNodes, registrationOf('n2'))
+  await world.run(1000)
+  t.match(api.all(volumeAttachments), [{ status: { attached: true } }])
 })
 
 t.test('a released volume is deleted when its driver is registered later', async (t) => {
   const world = await ClusterWorld.start(1n, { controllers: ['persistentvolume-binder-controller'] })
-  const { cluster } = world
+  const { api } = world
   const calls = serveDriver(world)
   const claimRef = { namespace: 'default', name: 'data', uid: 'gone' }
   const source = { csi, hostPath: undefined, claimRef, persistentVolumeReclaimPolicy: 'Delete' }
   const annotations = { [provisionedByAnnotation]: driver }
-  cluster.set(persistentVolumes, volumeOf('v', source, { annotations, phase: 'Bound' }))
-  await world.base.world.run(60_000)
-  t.match(cluster.all(persistentVolumes), [{ status: { phase: 'Released' } }])
-  cluster.set(csiNodes, registrationOf('n2'))
-  await world.base.world.run(1000)
+  api.set(persistentVolumes, volumeOf('v', source, { annotations, phase: 'Bound' }))
+  await world.run(60_000)
+  t.match(api.all(persistentVolumes), [{ status: { phase: 'Released' } }])
+  api.set(csiNodes, registrationOf('n2'))
+  await world.run(1000)
   t.same(calls, ['DeleteVolume'])
-  t.same(cluster.all(persistentVolumes), [])
+  t.same(api.all(persistentVolumes), [])
 })
 
 t.test('a pending claim is provisioned as soon as its driver is registered', async (t) => {
   const world = await ClusterWorld.start(1n, { controllers: ['persistentvolume-binder-controller'] })
-  const { cluster } = world
+  const { api } = world
   serveDriver(world)
-  cluster.set(nodes, nodeOf('n2'))
-  cluster.set(storageClasses, classOf('disks', { provisioner: driver }))
-  cluster.set(persistentVolumeClaims, claimOf('c', { storageClassName: 'disks' }))
-  await world.base.world.run(10_000)
-  cluster.set(csiNodes, registrationOf('n2'))
-  await world.base.world.run(1000)
-  t.match(cluster.all(persistentVolumeClaims), [{ status: { phase: 'Bound' } }])
+  api.set(nodes, nodeOf('n2'))
+  api.set(storageClasses, classOf('disks', { provisioner: driver }))
+  api.set(persistentVolumeClaims, claimOf('c', { storageClassName: 'disks' }))
+  await world.run(10_000)
+  api.set(csiNodes, registrationOf('n2'))
+  await world.run(1000)
+  t.match(api.all(persistentVolumeClaims), [{ status: { phase: 'Bound' } }])
 })
 
 t.test('an attachment that fails with a new error each time is retried with backoff', async (t) => {
   const world = await ClusterWorld.start(1n, { controllers: ['persistentvolume-attach-detach-controller'] })
-  const { cluster } = world
+  const { api } = world
   serveDriver(world)
-  const serve = defined(cluster.intercept, 'the driver')
+  const serve = defined(api.intercept, 'the driver')
   let calls = 0
-  cluster.intercept = (request) => {
+  api.intercept = (request) => {
     if (Object(request.body).method !== 'ControllerPublishVolume') return serve(request)
     calls += 1
     return { type: 'refuse', error: internalError(`request ${calls} failed`) }
   }
-  cluster.set(csiNodes, registrationOf('n2'))
+  api.set(csiNodes, registrationOf('n2'))
   const volumes = [{ name: 'data', persistentVolumeClaim: { claimName: 'data' } }]
-  cluster.set(persistentVolumeClaims, claimOf('data', { volumeName: 'v' }))
-  cluster.set(persistentVolumes, volumeOf('v', { csi, claimRef: { namespace: 'default', name: 'data' } }))
-  cluster.set(pods, podOf({ name: 'web', nodeName: 'n2', spec: { volumes } }))
-  await world.base.world.run(30_000)
+  api.set(persistentVolumeClaims, claimOf('data', { volumeName: 'v' }))
+  api.set(persistentVolumes, volumeOf('v', { csi, claimRef: { namespace: 'default', name: 'data' } }))
+  api.set(pods, podOf({ name: 'web', nodeName: 'n2', spec: { volumes } }))
+  await world.run(30_000)
   t.ok(calls > 5 && calls < 30, `${calls} calls`)
-  cluster.intercept = serve
-  await world.base.world.run(60_000)
-  t.match(cluster.all(volumeAttachments), [{ status: { attached: true } }])
+  api.intercept = serve
+  await world.run(60_000)
+  t.match(api.all(volumeAttachments), [{ status: { attached: true } }])
 })

@@ -17,8 +17,8 @@ function scratchPod(name: string): Pod {
 
 t.test('an ephemeral volume gets a PVC that the pod owns, which is recreated if deleted', async (t) => {
   const world = await ClusterWorld.start(1n, { controllers: ['ephemeral-volume-controller'] })
-  const find = () => world.cluster.get(persistentVolumeClaims, 'default', 'web-tmp')
-  world.cluster.set(pods, scratchPod('web'))
+  const find = () => world.api.get(persistentVolumeClaims, 'default', 'web-tmp')
+  world.api.set(pods, scratchPod('web'))
   await world.until(() => find() !== undefined, 'the claim')
   t.match(find(), {
     metadata: {
@@ -28,18 +28,15 @@ t.test('an ephemeral volume gets a PVC that the pod owns, which is recreated if 
     spec: { accessModes: ['ReadWriteOnce'] },
   })
   const before = find()?.metadata.uid
-  world.cluster.remove(persistentVolumeClaims, 'default', 'web-tmp')
+  world.api.remove(persistentVolumeClaims, 'default', 'web-tmp')
   await world.until(() => find() !== undefined, 'the claim again')
   t.not(find()?.metadata.uid, before)
 })
 
 t.test('an unrelated PVC with the same name is not modified', async (t) => {
   const world = await ClusterWorld.start(2n, { controllers: ['ephemeral-volume-controller'] })
-  world.cluster.set(persistentVolumeClaims, claimOf('web-tmp'))
-  world.cluster.set(pods, scratchPod('web'))
-  await world.base.world.run(5000)
-  t.equal(
-    world.cluster.get(persistentVolumeClaims, 'default', 'web-tmp')?.metadata.ownerReferences,
-    undefined,
-  )
+  world.api.set(persistentVolumeClaims, claimOf('web-tmp'))
+  world.api.set(pods, scratchPod('web'))
+  await world.run(5000)
+  t.equal(world.api.get(persistentVolumeClaims, 'default', 'web-tmp')?.metadata.ownerReferences, undefined)
 })

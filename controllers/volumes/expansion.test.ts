@@ -40,14 +40,14 @@ t.test('a local-path PVC and its PV are expanded immediately', async (t) => {
   const claim = claimOf('c')
   const volume = volumeBoundTo(volumeOf('v', {}, { annotations }), claim)
   const status = { phase: 'Bound', capacity: { storage: '1Gi' } }
-  world.cluster.set(persistentVolumes, volume)
-  world.cluster.set(persistentVolumeClaims, { ...claimBoundTo(claim, volume), status })
-  await world.base.world.run(5000)
-  world.cluster.change(persistentVolumeClaims, 'default', 'c', (known) => ({
+  world.api.set(persistentVolumes, volume)
+  world.api.set(persistentVolumeClaims, { ...claimBoundTo(claim, volume), status })
+  await world.run(5000)
+  world.api.change(persistentVolumeClaims, 'default', 'c', (known) => ({
     ...known,
     spec: { ...known.spec, resources: { requests: { storage: '3Gi' } } },
   }))
-  const capacity = () => world.cluster.get(persistentVolumeClaims, 'default', 'c')?.status?.capacity
+  const capacity = () => world.api.get(persistentVolumeClaims, 'default', 'c')?.status?.capacity
   await world.until(() => capacity()?.['storage'] === '3Gi', 'the claim to grow')
-  t.same(world.cluster.get(persistentVolumes, undefined, 'v')?.spec?.capacity, { storage: '3Gi' })
+  t.same(world.api.get(persistentVolumes, undefined, 'v')?.spec?.capacity, { storage: '3Gi' })
 })

@@ -40,23 +40,23 @@ t.test('a PVC and its PV are deleted only after their pod', async (t) => {
   const gone = { deletionTimestamp }
   const volume = volumeOf('v', {}, { finalizers: ['kubernetes.io/pv-protection'] })
   const claim = claimOf('c', {}, { finalizers: ['kubernetes.io/pvc-protection'] })
-  world.cluster.set(persistentVolumes, volume)
-  world.cluster.set(persistentVolumeClaims, claim)
-  const findClaim = () => world.cluster.get(persistentVolumeClaims, 'default', 'c')
+  world.api.set(persistentVolumes, volume)
+  world.api.set(persistentVolumeClaims, claim)
+  const findClaim = () => world.api.get(persistentVolumeClaims, 'default', 'c')
   await world.until(() => findClaim()?.status?.phase === 'Bound', 'the claim to be bound')
   const volumes = [{ name: 'd', persistentVolumeClaim: { claimName: 'c' } }]
   const { uid: _, resourceVersion: __, ...metadata } = podOf({ name: 'user' }).metadata
-  world.cluster.set(pods, { ...podOf({ name: 'user', nodeName: 'n1', spec: { volumes } }), metadata })
+  world.api.set(pods, { ...podOf({ name: 'user', nodeName: 'n1', spec: { volumes } }), metadata })
   const leave = <T extends { readonly metadata: object }>(object: T): T => ({
     ...object,
     metadata: { ...object.metadata, ...gone },
   })
-  world.cluster.change(persistentVolumeClaims, 'default', 'c', leave)
-  world.cluster.change(persistentVolumes, undefined, 'v', leave)
-  await world.base.world.run(5000)
+  world.api.change(persistentVolumeClaims, 'default', 'c', leave)
+  world.api.change(persistentVolumes, undefined, 'v', leave)
+  await world.run(5000)
   t.ok(findClaim(), 'the claim waits for the pod')
-  t.ok(world.cluster.get(persistentVolumes, undefined, 'v'), 'the volume waits for the claim')
-  world.cluster.remove(pods, 'default', 'user')
+  t.ok(world.api.get(persistentVolumes, undefined, 'v'), 'the volume waits for the claim')
+  world.api.remove(pods, 'default', 'user')
   await world.until(() => findClaim() === undefined, 'the claim to go')
-  await world.until(() => world.cluster.all(persistentVolumes).length === 0, 'the volume to go')
+  await world.until(() => world.api.all(persistentVolumes).length === 0, 'the volume to go')
 })

@@ -6,7 +6,6 @@ import { sleep } from '../../platform/clock.ts'
 import type { HttpHandler, Listener } from '../../platform/network.ts'
 import { createSelfSigned } from '../../platform/node/certificates.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
-import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
 import { findKubeApiserver } from '../e2e/kube-apiserver.ts'
 import { hasEtcd } from '../processes/store-tools.ts'
 import { UpstreamPlane } from '../processes/upstream-plane.ts'
@@ -28,7 +27,7 @@ export function featuresOf(version: KubernetesVersion, isLenient = false): Featu
 export const runtimeConfig = { 'admissionregistration.k8s.io/v1alpha1': true }
 
 export async function startSkedia(features: Features, ...disabledPlugins: string[]): Promise<Server> {
-  const world = new ServerWorld({ world: new SimWorld(1n), identity: simIdentity, tokenKey: simTokenKey })
+  const world = new ServerWorld(1n)
   await world.start('a1', {
     features,
     runtimeConfig,

@@ -85,13 +85,7 @@ async function registryWith(respond: Responder, mirrors: Readonly<Record<string,
       signal: new AbortController().signal,
       storeLayer: (_, download) => download('/tmp/layer'),
     }
-    let isSettled = false
-    const fetching = registry.fetch(parseReference(name), options).finally(() => {
-      isSettled = true
-    })
-    fetching.catch(() => {}) // awaited below
-    await world.runUntil(() => isSettled, 60_000)
-    const image = await fetching
+    const image = await world.settle(registry.fetch(parseReference(name), options))
     assert(image !== undefined, 'there is no local copy')
     return image
   }

@@ -1,11 +1,9 @@
 /** A kubelet on a fake machine, for tests. */
 import { pods } from '../../api/core/pod.ts'
-import type { Resource } from '../../api/kind.ts'
 import type { Pod, PodSpec } from '../../api/types.ts'
-import type { ApiObject } from '../../client/index.ts'
-import { TestApi } from '../../client/testing/test-api.ts'
+import { TestWorld } from '../../client/testing/world.ts'
 import type { Files } from '../../platform/files.ts'
-import { type SimProcess, SimWorld, simIdentity } from '../../platform/sim/index.ts'
+import { simIdentity } from '../../platform/sim/index.ts'
 import {
   createFakeNodeHost,
   type FakeNodeHost,
@@ -17,20 +15,15 @@ import type { MachineFacts, MachineUsage } from '../node-host.ts'
 import { podOf } from './pod-fixtures.ts'
 
 /** One node with its API, in virtual time. */
-export class SimulatedNode {
-  readonly world = new SimWorld(1n)
-  readonly api: TestApi
+export class SimulatedNode extends TestWorld {
   readonly host: FakeNodeHost
   /** Overrides the machine's resource usage. */
   usage: Partial<MachineUsage> = {}
   kubelet: Kubelet | undefined
-  #process: SimProcess
 
   constructor(facts: Partial<MachineFacts> = {}) {
-    const hardware = this.world.startProcess({ name: 'hardware', machine: this.world.machine('n1') })
-    this.#process = hardware
-    this.api = new TestApi(hardware.platform.clock)
-    this.host = createFakeNodeHost(hardware.platform, {
+    super(1n, 'n1')
+    this.host = createFakeNodeHost(this.store.platform, {
       podCidr: '10.244.1.0/24',
       facts: { cpuMillis: 2000, ...facts },
       usage: () => this.usage,
@@ -38,13 +31,13 @@ export class SimulatedNode {
   }
 
   get files(): Files {
-    return this.#process.platform.files
+    return this.store.platform.files
   }
 
   async start(config: Partial<KubeletConfig> = {}): Promise<void> {
-    this.#process = this.world.startProcess({ name: 'kubelet', machine: this.world.machine('n1') })
+    const { platform } = this.startProcess({ name: 'kubelet', machine: this.machine('n1') })
     const starting = startKubelet(
-      this.#process.platform,
+      platform,
       {
         nodeName: 'n1',
         client: this.api.client,
@@ -57,18 +50,14 @@ export class SimulatedNode {
       },
       this.host,
     )
-    await this.world.run(100)
+    await this.run(100)
     this.kubelet = await starting
   }
 
   async stop(): Promise<void> {
     const closing = this.kubelet?.close()
-    await this.world.run(100)
+    await this.run(100)
     await closing
-  }
-
-  async run(ms: number): Promise<void> {
-    await this.world.run(ms)
   }
 
   async create(name: string, spec: Partial<PodSpec> = {}): Promise<void> {
@@ -76,19 +65,7 @@ export class SimulatedNode {
   }
 
   async pod(name: string): Promise<Pod | undefined> {
-    return await this.get(pods, name, 'default')
-  }
-
-  async get<T extends ApiObject>(
-    resource: Resource<T>,
-    name: string,
-    namespace?: string,
-  ): Promise<T | undefined> {
-    try {
-      return await this.api.client.resource(resource, namespace).get(name)
-    } catch {
-      return undefined
-    }
+    return this.api.get(pods, 'default', name)
   }
 
   async running(): Promise<readonly string[]> {

@@ -16,15 +16,7 @@ function simulated(): Promise<NetworkUnderTest> {
     host: 'server',
     identity: tls,
     untrusted: simIdentity('other ca', 'untrusted'),
-    settle: async (promise) => {
-      let isSettled = false
-      const watched = promise.finally(() => {
-        isSettled = true
-      })
-      watched.catch(() => {}) // the caller sees the error by awaiting `promise`
-      if (!(await world.runUntil(() => isSettled, 60_000))) throw new Error('it never settled')
-      return promise
-    },
+    settle: (promise) => world.settle(promise),
   })
 }
 

@@ -3,8 +3,7 @@
  * runs in it unchanged, because it uses only its `Platform`.
  *
  *     const world = new SimWorld(7n)
- *     const machine = world.machine('m1')
- *     const process = world.startProcess({ name: 'm1', machine })
+ *     const process = world.startProcess({ name: 'm1' })
  *     void startStoreMember(process.platform, …)
  *     await world.run(20_000)
  */
@@ -114,11 +113,12 @@ export class SimWorld {
   /** Starts a process on a machine. Its timers and connections end when it dies. */
   startProcess(options: {
     readonly name: string
-    readonly machine: SimMachine
+    /** Default: the machine of the same name. */
+    readonly machine?: SimMachine
     /** Receives fatal and uncaught errors. Without it, they are violations. */
     readonly onCrash?: (error: unknown) => void
   }): SimProcess {
-    const { name, machine, onCrash } = options
+    const { name, machine = this.machine(name), onCrash } = options
     this.#starts += 1
     this.loop.noteDisturbance()
     this.network.setHostUp(machine.name, true)
@@ -208,6 +208,22 @@ export class SimWorld {
       await this.run(Math.min(stepMs, deadlineMs - this.nowMs))
     }
     return true
+  }
+
+  /** Like `runUntil`. @throws Error with the last log lines, where that would return false */
+  async until(condition: () => boolean, what: string, timeoutMs = 60_000, stepMs?: number): Promise<void> {
+    if (await this.runUntil(condition, timeoutMs, stepMs)) return
+    const log = this.logLines.slice(-20).join('\n')
+    throw new Error(`${what}: not within ${timeoutMs} ms\n${JSON.stringify(this.violations)}\n${log}`)
+  }
+
+  /** Awaits a promise while virtual time runs. @throws like `until` */
+  async settle<T>(promise: Promise<T>, timeoutMs?: number, stepMs?: number): Promise<T> {
+    let isSettled = false
+    const end = (): void => void (isSettled = true)
+    promise.then(end, end)
+    await this.until(() => isSettled, 'a promise', timeoutMs, stepMs)
+    return promise
   }
 
   log(name: string, level: string, message: string, fields?: Readonly<Record<string, unknown>>): void {

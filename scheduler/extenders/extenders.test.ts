@@ -2,7 +2,6 @@ import t, { type Test } from 'tap'
 import { sleep } from '../../platform/clock.ts'
 import type { HttpRequest, HttpResponse } from '../../platform/network.ts'
 import { readAllText } from '../../platform/read-all.ts'
-import { SimWorld } from '../../platform/sim/index.ts'
 import { configuredCluster } from '../testing/configured-cluster.ts'
 import { nodeOf, podOf } from '../testing/objects.ts'
 
@@ -10,8 +9,8 @@ const responseDelayMs = 200
 
 /** Three nodes, and an extender that returns `answers` by verb, or 500 for other verbs. */
 async function setup(t: Test, fields: string, responses: Record<string, unknown>) {
-  const world = new SimWorld(1n)
-  const { network, clock } = world.startProcess({ name: 'x', machine: world.machine('x') }).platform
+  const cluster = configuredCluster(t, `extenders: [{urlPrefix: "http://x:8888/api/", ${fields}}]`)
+  const { network, clock } = cluster.startProcess({ name: 'x' }).platform
   const calls: unknown[] = []
   const request = async ({ url, body, signal }: HttpRequest): Promise<HttpResponse> => {
     calls.push(JSON.parse(await readAllText(body, { sizeBytesMax: 1e6, signal })))
@@ -20,7 +19,6 @@ async function setup(t: Test, fields: string, responses: Record<string, unknown>
     return { status: response === undefined ? 500 : 200, headers: {}, body: JSON.stringify(response ?? null) }
   }
   await network.listenHttp({ address: { host: 'x', port: 8888 }, tls: undefined, handler: { request } })
-  const cluster = configuredCluster(t, `extenders: [{urlPrefix: "http://x:8888/api/", ${fields}}]`, world)
   for (const name of ['n1', 'n2', 'n3']) cluster.setNode(nodeOf({ name }))
   return { cluster, calls }
 }

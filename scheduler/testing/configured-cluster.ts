@@ -1,6 +1,5 @@
 /** A `CoreCluster` whose scheduler has read a configuration file. */
 import type { Test } from 'tap'
-import { SimWorld } from '../../platform/sim/index.ts'
 import { parseConfiguration, type SchedulerConfiguration } from '../configuration/configuration-file.ts'
 import { CoreCluster } from './core-cluster.ts'
 
@@ -10,12 +9,9 @@ export function configurationOf(body: string): SchedulerConfiguration {
   return parseConfiguration(text, { readText: (path) => path })
 }
 
-/** The cluster ends with the test, which fails if the scheduler has crashed. */
-export function configuredCluster(t: Test, body: string, world: SimWorld = new SimWorld(1n)): CoreCluster {
-  const cluster = new CoreCluster(world, configurationOf(body).settings)
-  t.teardown(async () => {
-    await cluster.close()
-    if (world.violations.length > 0) throw new Error(JSON.stringify(world.violations))
-  })
+/** Without `body` there is no file. The cluster ends with the test, which fails if the scheduler crashed. */
+export function configuredCluster(t: Test, body?: string, seed?: bigint): CoreCluster {
+  const cluster = new CoreCluster(seed, body === undefined ? undefined : configurationOf(body).settings)
+  t.teardown(() => cluster.close())
   return cluster
 }

@@ -11,11 +11,9 @@ import type { Node, Persisted, Pod } from '../../api/persisted.ts'
 import { csiNodes } from '../../api/storage/csi-node.ts'
 import { storageClasses } from '../../api/storage/storage-class.ts'
 import { type ApiObject, Cache } from '../../client/index.ts'
-import { TestApi } from '../../client/testing/test-api.ts'
+import { TestWorld } from '../../client/testing/world.ts'
 import { sleep } from '../../platform/clock.ts'
 import { NetworkError } from '../../platform/network.ts'
-import type { Platform } from '../../platform/platform.ts'
-import type { SimWorld } from '../../platform/sim/index.ts'
 import type { PodInfo } from '../cache/pod-info.ts'
 import { feedCore } from '../cluster-events.ts'
 import { defaultSettings } from '../configuration/plugin-selection.ts'
@@ -27,9 +25,8 @@ import { emptyStorage } from './empty-storage.ts'
 /** The injected outcome of a bind request. */
 export type BindResult = 'ok' | 'refused' | 'lost before' | 'lost after' | 'hangs'
 
-export class CoreCluster {
-  readonly platform: Platform
-  readonly api: TestApi
+export class CoreCluster extends TestWorld {
+  readonly platform = this.store.platform
   readonly core: SchedulerCore
   readonly events: { readonly pod: string; readonly event: EventText }[] = []
   readonly bindings: { readonly pod: string; readonly nodeName: string }[] = []
@@ -42,15 +39,12 @@ export class CoreCluster {
   hasEnded = false
   outcomeOf: () => BindResult = () => 'ok'
   selectorOf: (pod: PodInfo) => Selector = () => nothing
-  readonly #world: SimWorld
   readonly #stop = new AbortController()
   /** Pending requests, pod terminations and informer events. */
   #inFlight = 0
 
-  constructor(world: SimWorld, settings = defaultSettings()) {
-    this.#world = world
-    this.platform = world.startProcess({ name: 's1', machine: world.machine('s1') }).platform
-    this.api = new TestApi(this.platform.clock)
+  constructor(seed = 1n, settings = defaultSettings()) {
+    super(seed, 's1')
     const caches = { nodes: new Cache<Node>(), pods: new Cache<Pod>(), storage: this.storage }
     this.core = new SchedulerCore({
       platform: this.platform,
@@ -106,24 +100,20 @@ export class CoreCluster {
       .map(({ event }) => event.message)
   }
 
-  async run(durationMs: number): Promise<void> {
-    await this.#world.run(durationMs)
-  }
-
   /** Advances virtual time until no pod is active, in backoff or in flight. Throws after ten minutes. */
-  async runUntilIdle(): Promise<void> {
-    const endMs = this.platform.clock.monotonicMs() + 600_000
-    for (; ; await this.run(100)) {
+  runUntilIdle(): Promise<void> {
+    const isIdle = (): boolean => {
       const { active, backoff, inFlight } = this.core.queue.lengths
-      if (this.#inFlight + active + backoff + inFlight === 0) return
-      if (this.platform.clock.monotonicMs() > endMs)
-        throw new Error(`still busy after ten minutes: ${JSON.stringify(this.core.queue.lengths)}`)
+      return this.#inFlight + active + backoff + inFlight === 0
     }
+    return this.until(isIdle, 'the queue is empty', 600_000, 100)
   }
 
+  /** @throws Error if the scheduler has crashed */
   async close(): Promise<void> {
     this.#stop.abort(new Error('the test has ended'))
     await this.run(1)
+    if (this.violations.length > 0) throw new Error(JSON.stringify(this.violations))
   }
 
   #later(delayMs: number, then: () => void): void {

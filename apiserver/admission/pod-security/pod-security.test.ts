@@ -2,7 +2,6 @@
 import t from 'tap'
 import type { PodSpec } from '../../../api/types.ts'
 import { trusted } from '../../../api/meta/json.ts'
-import { simIdentity, simTokenKey, SimWorld } from '../../../platform/sim/index.ts'
 import { type Reply, ServerWorld } from '../../server.fixture.ts'
 import { violationsOf, violationText } from './checks.ts'
 import { type Level, policyOf } from './policy.ts'
@@ -95,8 +94,7 @@ void t.test('an invalid label is an error and never relaxes enforcement', async 
 void t.test(
   'rejects pods, warns about workloads, and lists violating pods when a level is raised',
   async (t) => {
-    const simulation = { world: new SimWorld(9n), identity: simIdentity, tokenKey: simTokenKey }
-    const world = await new ServerWorld(simulation).start()
+    const world = await new ServerWorld(9n).start()
     const namespace = (name: string, labels: object): Promise<Reply> =>
       world.call('POST', '/api/v1/namespaces', {
         apiVersion: 'v1',

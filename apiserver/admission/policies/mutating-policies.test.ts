@@ -1,7 +1,6 @@
 /** Tests MutatingAdmissionPolicy through the API: mutations, ordering and failure handling. */
 import t from 'tap'
 import { resolveFeatures } from '../../../api/features.ts'
-import { simIdentity, simTokenKey, SimWorld } from '../../../platform/sim/index.ts'
 import { type Reply, ServerWorld } from '../../server.fixture.ts'
 
 const group = '/apis/admissionregistration.k8s.io/v1'
@@ -17,7 +16,7 @@ const labelling = (entries: string): object =>
   applying(`Object{metadata: Object.metadata{labels: {${entries}}}}`)
 
 function started(hasMutatingPolicies = true): Promise<ServerWorld> {
-  const world = new ServerWorld({ world: new SimWorld(5n), identity: simIdentity, tokenKey: simTokenKey })
+  const world = new ServerWorld(5n)
   return world.start('a1', {
     features: resolveFeatures({ gates: { MutatingAdmissionPolicy: hasMutatingPolicies } }),
     admission: { disabled: ['ServiceAccount'] },

@@ -1,7 +1,6 @@
 /** Tests ValidatingAdmissionPolicy through the API. */
 import t from 'tap'
 import { certificateRequest } from '../../../api/testing/certificate-requests.ts'
-import { simIdentity, simTokenKey, SimWorld } from '../../../platform/sim/index.ts'
 import { definitionOf } from '../../custom-resources/definitions.fixture.ts'
 import { type Reply, ServerWorld } from '../../server.fixture.ts'
 
@@ -16,8 +15,7 @@ const rule = {
 }
 
 async function started(): Promise<ServerWorld> {
-  const simulation = { world: new SimWorld(5n), identity: simIdentity, tokenKey: simTokenKey }
-  return await new ServerWorld(simulation).start()
+  return await new ServerWorld(5n).start()
 }
 
 async function policy(world: ServerWorld, name: string, spec: object, binding: object = {}): Promise<Reply> {

@@ -1,7 +1,6 @@
 /** Tests admission webhooks through the API, against a test webhook server. */
 import t from 'tap'
 import { createNodeMetrics } from '../../../platform/node/metrics.ts'
-import { simIdentity, simTokenKey, SimWorld } from '../../../platform/sim/index.ts'
 import { readBody } from '../../pipeline/read-body.ts'
 import { definitionOf } from '../../custom-resources/definitions.fixture.ts'
 import { type Reply, type Body, ServerWorld } from '../../server.fixture.ts'
@@ -23,8 +22,7 @@ type Respond = (request: Body, path: string) => HookResponse | Promise<HookRespo
 
 /** Starts an API server, and a webhook server at `hook:8443` that records its requests. */
 async function started(respond: Respond): Promise<{ world: ServerWorld; received: Body[] }> {
-  const simulation = { world: new SimWorld(3n), identity: simIdentity, tokenKey: simTokenKey }
-  const world = new ServerWorld(simulation)
+  const world = new ServerWorld(3n)
   world.metrics = createNodeMetrics()
   await world.start()
   const received: Body[] = []

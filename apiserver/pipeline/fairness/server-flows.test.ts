@@ -1,13 +1,11 @@
 import t from 'tap'
-import { simIdentity, simTokenKey, SimWorld } from '../../../platform/sim/index.ts'
 import { ServerWorld } from '../../server.fixture.ts'
 
 const api = '/apis/flowcontrol.apiserver.k8s.io/v1'
 const jane = { user: 'jane', groups: ['devs'] }
 
 function started(): Promise<ServerWorld> {
-  const simulation = { world: new SimWorld(7n), identity: simIdentity, tokenKey: simTokenKey }
-  return new ServerWorld(simulation).start()
+  return new ServerWorld(7n).start()
 }
 
 function schema(name: string, level: string) {

@@ -25,13 +25,7 @@ function openModel() {
     'm1',
   )
   const client = modelStoreClient(new ModelStore(), link, { gate: { isClosed: false }, hasProgress: true })
-  const settle = async <T>(promise: Promise<T>): Promise<T> => {
-    let isSettled = false
-    promise.catch(() => {}).finally(() => (isSettled = true))
-    if (!(await world.runUntil(() => isSettled, 60_000))) throw new Error('the model store did not respond')
-    return promise
-  }
-  return { client, clock: process.platform.clock, settle }
+  return { client, clock: process.platform.clock, settle: world.settle.bind(world) }
 }
 
 storageConformance('the model store', async () => ({

@@ -17,7 +17,7 @@ import { defined } from '../../../platform/assert.ts'
 import { formatMicroTime, sleep } from '../../../platform/clock.ts'
 import { deferred } from '../../../platform/deferred.ts'
 import { type HttpClient, NetworkError } from '../../../platform/network.ts'
-import { SimWorld, simIdentity, simTokenKey } from '../../../platform/sim/index.ts'
+import { SimWorld } from '../../../platform/sim/index.ts'
 
 t.setTimeout(600_000)
 
@@ -27,7 +27,7 @@ const mapOf = (name: string) => ({ apiVersion: 'v1', kind: 'ConfigMap', metadata
 /** c1 leads through a1, and c2 stands by on a2. */
 async function setUp(first: Partial<LeaderElectionOptions> = {}) {
   const world = new SimWorld(1n)
-  const servers = new ServerWorld({ world, identity: simIdentity, tokenKey: simTokenKey })
+  const servers = new ServerWorld(world)
   await servers.start('a1')
   await servers.start('a2')
   const connect = (name: string, server: string, tls = adminIdentity) => {

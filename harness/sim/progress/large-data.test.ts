@@ -8,7 +8,7 @@ import { listAll } from '../../../client/index.ts'
 import { adminIdentity, simApiClient, startSimControllers } from '../../../cluster/simulated/components.ts'
 import type { ControllerManager } from '../../../controllers/index.ts'
 import { type HttpClient, NetworkError } from '../../../platform/network.ts'
-import { SimWorld, simIdentity, simTokenKey } from '../../../platform/sim/index.ts'
+import { SimWorld, simTokenKey } from '../../../platform/sim/index.ts'
 
 t.setTimeout(600_000)
 
@@ -16,7 +16,7 @@ const apiservers = ['a1']
 
 async function setUp() {
   const world = new SimWorld(1n)
-  const servers = await new ServerWorld({ world, identity: simIdentity, tokenKey: simTokenKey }).start()
+  const servers = await new ServerWorld(world).start()
   const client = simApiClient({ platform: servers.platformOn('user'), apiservers }, adminIdentity, 'user')
   const startManager = (name: string, tap: (inner: HttpClient) => HttpClient['request']) => {
     const base = servers.platformOn(name)

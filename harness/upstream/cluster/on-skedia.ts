@@ -8,7 +8,7 @@ import {
   userIdentity,
 } from '../../../cluster/simulated/components.ts'
 import { sleep } from '../../../platform/clock.ts'
-import { simIdentity, simTokenKey, SimWorld } from '../../../platform/sim/index.ts'
+import { simTokenKey, SimWorld } from '../../../platform/sim/index.ts'
 import { startScheduler } from '../../../scheduler/index.ts'
 import { createSharedObjects, nodeMonitor, recordedVersion, tickMs } from './control-plane.ts'
 import { playAll } from './player.ts'
@@ -30,11 +30,7 @@ export async function playOnSkedia(scenarios: readonly Scenario[], seed = 1n): P
 
 async function playBatch(scenarios: readonly Scenario[], seed: bigint): Promise<Transcript[]> {
   const features = resolveFeatures({ version: recordedVersion, isLenient: false, gates: {} })
-  const world = new ServerWorld({
-    world: new SimWorld(seed, { startMs }),
-    identity: simIdentity,
-    tokenKey: simTokenKey,
-  })
+  const world = new ServerWorld(new SimWorld(seed, { startMs }))
   await world.start('a1', { features, admission: { disabled: ['ServiceAccount'] } })
   const place = (name: string) => ({
     platform: world.platformOn(name),

@@ -108,13 +108,6 @@ export class ScriptedEtcd {
 
   /** Runs the world until the promise settles. */
   async settle<T>(promise: Promise<T>): Promise<T> {
-    let isSettled = false
-    const watched = promise.finally(() => {
-      isSettled = true
-    })
-    watched.catch(() => {})
-    if (!(await this.world.runUntil(() => isSettled, 60_000, 1)))
-      throw new Error(`never settled: ${JSON.stringify(this.world.violations)}`)
-    return await promise
+    return await this.world.settle(promise, 60_000, 1)
   }
 }
