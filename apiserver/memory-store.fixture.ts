@@ -1,7 +1,8 @@
 /**
  * Test fixture: a client of the model store with scripted faults. Watch events arrive on the next microtask.
  */
-import { ModelStore, matcherOf } from '../store/client/model-store.ts'
+import { containsOf } from '../store/model/key-space.ts'
+import { ModelStore } from '../store/model/model-store.ts'
 import {
   type RangeRequest,
   type RangeResponse,
@@ -79,7 +80,7 @@ export class MemoryStore implements StoreClient {
   }
 
   watch(request: WatchRequest): Watch {
-    const matches = matcherOf(request)
+    const matches = containsOf(request)
     const queue: WatchBatch[] = []
     let failure: unknown
     let wake = (): void => {}

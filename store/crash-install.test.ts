@@ -7,7 +7,7 @@ import { defined } from '../platform/assert.ts'
 import { CrashPoints } from '../platform/sim/index.ts'
 import { ClusterFixture, type FixtureMember, putOf } from './cluster.fixture.ts'
 import { crashingHost } from './crash-backend.fixture.ts'
-import { showKeyValue } from './mvcc/model.fixture.ts'
+import { showKeyValue } from './mvcc/real.fixture.ts'
 import { toKeyValue } from './mvcc/record.ts'
 
 // Dozens of cluster simulations can be slow on a busy machine.

@@ -9,7 +9,7 @@ import { CrashPoints } from '../platform/sim/index.ts'
 import type { StoreClient } from './client/index.ts'
 import { bytes, ClusterFixture, deleteOf, putOf } from './cluster.fixture.ts'
 import { crashingHost } from './crash-backend.fixture.ts'
-import { showKeyValue } from './mvcc/model.fixture.ts'
+import { showKeyValue } from './mvcc/real.fixture.ts'
 import { toKeyValue } from './mvcc/record.ts'
 
 // Hundreds of simulated runs can be slow on a busy machine.

@@ -9,7 +9,7 @@ import { bytes, ClusterFixture, type FixtureMember, putOf } from './cluster.fixt
 import { openStoreMachine } from './machine/boot.ts'
 import { encodeFrame } from './machine/command.ts'
 import type { StoreMachine } from './machine/state-machine.ts'
-import { showKeyValue } from './mvcc/model.fixture.ts'
+import { showKeyValue } from './mvcc/real.fixture.ts'
 import { toKeyValue } from './mvcc/record.ts'
 import { encodeTxn } from './txn/txn-codec.ts'
 

@@ -2,7 +2,7 @@
 import type { TxnRequest } from '../client/store-client.ts'
 import type { CommandOutcome } from '../machine/apply.ts'
 import type { PlainCommand } from '../machine/command.ts'
-import { Real } from '../mvcc/model.fixture.ts'
+import { Real } from '../mvcc/real.fixture.ts'
 import { encodeTxn } from '../txn/txn-codec.ts'
 import type { AuthAction, Caller, Permission } from './actions.ts'
 

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { bytes, putOf } from '../cluster.fixture.ts'
-import { Real } from '../mvcc/model.fixture.ts'
+import { Real } from '../mvcc/real.fixture.ts'
 import { toTerm } from '../../raft/index.ts'
 import { LeaseTable } from './lease-table.ts'
 import { LeaseClock } from '../server/lease-clock.ts'

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { putOf } from '../cluster.fixture.ts'
-import { Real } from '../mvcc/model.fixture.ts'
+import { Real } from '../mvcc/real.fixture.ts'
 import { StoreState } from './apply.ts'
 import { decodeMetadata, encodeMetadata, restoreMetadata } from './metadata.ts'
 

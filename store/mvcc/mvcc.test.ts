@@ -4,16 +4,17 @@ import { defined } from '../../platform/assert.ts'
 import { runs } from '../../platform/testing/runs.ts'
 import type { Compare, Operation, TxnRequest } from '../client/store-client.ts'
 import { bytes } from '../cluster.fixture.ts'
-import type { OperationOutcome } from '../txn/txn.ts'
-import { Model, Real, showKeyValue } from './model.fixture.ts'
+import { bytesOf, keysIn, textOf } from '../model/key-space.ts'
+import { type ModelCommand, StoreModel } from '../model/model.ts'
+import { findMismatch } from '../model/outcomes.ts'
+import { Real, showKeyValue } from './real.fixture.ts'
 import { recordChecksum, recordFields, recordKeyText, toKeyValue } from './record.ts'
 import { scrambled } from './space-hash.ts'
 
 const keyText = fc.constantFrom('a', 'b', 'aa', 'ab', 'b\0', 'c', '\xff', '\xff\xff')
-const latin1 = (text: string) => Uint8Array.from(text, (c) => c.charCodeAt(0))
-const key = keyText.map(latin1)
+const key = keyText.map(bytesOf)
 const rangeEnd = fc.option(fc.oneof(key, fc.constant(Uint8Array.of(0))), { nil: undefined })
-const value = fc.string({ unit: fc.constantFrom('x', 'y', '\0'), maxLength: 3 }).map(latin1)
+const value = fc.string({ unit: fc.constantFrom('x', 'y', '\0'), maxLength: 3 }).map(bytesOf)
 
 const withEnd = ([key, rangeEnd]: [Uint8Array, Uint8Array | undefined]) =>
   rangeEnd === undefined ? { key } : { key, rangeEnd }
@@ -122,48 +123,25 @@ function pinned(request: TxnRequest, revision: number): TxnRequest {
   return { ...request, success: request.success.map(pin), failure: request.failure.map(pin) }
 }
 
-function readsOf(results: readonly OperationOutcome[]): readonly string[] {
-  return results.flatMap((result) => {
-    if (result.type === 'txn') return readsOf(result.results)
-    if (result.type !== 'range') return []
-    const lines = result.records.map((record) => showKeyValue(toKeyValue(record)))
-    return [`${lines.join('; ')} more ${result.more} count ${result.count}`]
-  })
+/** Applies a command to both, and compares the responses. */
+function apply(command: ModelCommand, model: StoreModel, real: Real): void {
+  const outcome = command.kind === 'txn' ? real.txn(command.request) : real.command(command)
+  const mismatch = findMismatch(outcome, model.apply(command, undefined))
+  if (mismatch) throw new Error(`${command.kind} ${mismatch}`)
 }
 
-/** Errors that the model does not implement. They leave the state unchanged. */
-const refusals: readonly string[] = ['duplicate-key', 'key-not-found']
-
-function run(step: Step, model: Model, real: Real): void {
+function run(step: Step, model: StoreModel, real: Real): void {
+  const { revision: latest, compactRevision } = model.state
   switch (step.do) {
-    case 'txn': {
-      const request = pinned(step.request, model.revision)
-      const outcome = real.txn(request)
-      if (!outcome.ok) {
-        if (!refusals.includes(outcome.refusal.code)) throw outcome.refusal
-        return
-      }
-      const { succeeded, reads } = model.txn(request)
-      const found = readsOf(outcome.txn?.results ?? [])
-      if (found.join('\n') !== reads.join('\n'))
-        throw new Error(`reads ${found.join(' / ')} instead of ${reads.join(' / ')}`)
-      if (outcome.txn?.succeeded !== succeeded) throw new Error(`succeeded: ${outcome.txn?.succeeded}`)
-      return
-    }
+    case 'txn':
+      return apply({ kind: 'txn', request: pinned(step.request, latest) }, model, real)
     case 'compact': {
-      const span = model.revision - model.compactRevision
-      const revision = model.compactRevision + Math.round(span * step.share)
-      const outcome = real.command({ kind: 'compact', revision })
-      if (outcome.ok !== revision > model.compactRevision)
-        throw new Error(`compact ${revision}: ${outcome.ok}`)
-      if (outcome.ok) model.compact(revision)
-      return
+      const revision = compactRevision + Math.round((latest - compactRevision) * step.share)
+      return apply({ kind: 'compact', revision }, model, real)
     }
     case 'lease':
-      real.command({ kind: 'lease-revoke', id: step.id })
-      model.endLease(step.id)
-      real.command({ kind: 'lease-grant', id: step.id, ttlMs: 1000 })
-      return
+      apply({ kind: 'lease-revoke', id: step.id }, model, real)
+      return apply({ kind: 'lease-grant', id: step.id, ttlMs: 1000 }, model, real)
     case 'garbage':
       real.removeGarbage(step.count)
       return
@@ -196,7 +174,7 @@ function compareHashes({ revision, compactRevision, hash }: Real['state']['mvcc'
   }
 }
 
-function compareAll(model: Model, real: Real): void {
+function compareAll(model: StoreModel, real: Real): void {
   compareHashes(real.state.mvcc, real)
   const everything: [Uint8Array, Uint8Array | undefined][] = [
     [Uint8Array.of(0), Uint8Array.of(0)],
@@ -204,11 +182,15 @@ function compareAll(model: Model, real: Real): void {
     [bytes('a'), undefined],
     [bytes('b'), Uint8Array.of(0)],
   ]
-  if (real.state.mvcc.revision !== model.revision)
-    throw new Error(`revision ${real.state.mvcc.revision}, not ${model.revision}`)
-  for (let revision = Math.max(1, model.compactRevision); revision <= model.revision; revision += 1) {
+  if (real.state.mvcc.revision !== model.state.revision)
+    throw new Error(`revision ${real.state.mvcc.revision}, not ${model.state.revision}`)
+  for (
+    let revision = Math.max(1, model.state.compactRevision);
+    revision <= model.state.revision;
+    revision += 1
+  ) {
     for (const [key, end] of everything) {
-      const wanted = model.range(key, end, revision)
+      const wanted = keysIn(model.keysAt(revision), { key, rangeEnd: end }).map(showKeyValue)
       const found = real.range(key, end, revision)
       if (found.lines.join('; ') !== wanted.join('; ')) {
         throw new Error(`at ${revision}: ${found.lines.join('; ')} instead of ${wanted.join('; ')}`)
@@ -225,9 +207,9 @@ function compareAll(model: Model, real: Real): void {
 void t.test('every key at every readable revision matches the model, across compaction and reload', (t) => {
   fc.assert(
     fc.property(fc.array(step, { minLength: 1, maxLength: 60, size: 'max' }), (steps) => {
-      const model = new Model()
+      const model = new StoreModel()
       const real = new Real()
-      for (const id of leaseIds) real.command({ kind: 'lease-grant', id, ttlMs: 1000 })
+      for (const id of leaseIds) apply({ kind: 'lease-grant', id, ttlMs: 1000 }, model, real)
       for (const step of steps) {
         run(step, model, real)
         compareAll(model, real)
@@ -235,7 +217,9 @@ void t.test('every key at every readable revision matches the model, across comp
       const events = real.changes.flatMap(({ revision, changes }) =>
         changes.map(({ key }) => `${key} ${revision}`),
       )
-      const wanted = model.events.map((event) => `${event.key} ${event.mod}`)
+      const wanted = Array.from({ length: model.state.revision + 1 }, (_, at) => model.eventsAt(at))
+        .flat()
+        .map(({ kv }) => `${textOf(kv.key)} ${kv.modRevision}`)
       if (events.sort().join() !== wanted.sort().join()) throw new Error('events')
     }),
     { numRuns: runs(200), seed: 7 },

@@ -4,7 +4,7 @@ import { simTokenKey } from '../../platform/sim/crypto.ts'
 import { SimWorld } from '../../platform/sim/index.ts'
 import { Jwt } from '../auth/jwt.ts'
 import type { StoreError } from '../client/store-client.ts'
-import { Real } from '../mvcc/model.fixture.ts'
+import { Real } from '../mvcc/real.fixture.ts'
 import { AuthOperations, type AuthReplica } from './auth.ts'
 
 /** Builds the auth operations on real state. Commands apply immediately unless the test holds them back. */

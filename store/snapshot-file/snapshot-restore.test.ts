@@ -8,7 +8,7 @@ import { bytes, ClusterFixture, deleteOf, putOf, text } from '../cluster.fixture
 import { crashingHost } from '../crash-backend.fixture.ts'
 import type { StoreState } from '../machine/apply.ts'
 import { toKeyText } from '../mvcc/key.ts'
-import { Real } from '../mvcc/model.fixture.ts'
+import { Real } from '../mvcc/real.fixture.ts'
 import { backendKeyOf } from '../mvcc/record.ts'
 import type { ByteSource } from './bolt-reader.ts'
 import { restoreSnapshot, type RestoreOptions } from './snapshot-restore.ts'

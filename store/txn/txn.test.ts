@@ -1,7 +1,7 @@
 import t from 'tap'
 import type { Operation, TxnRequest } from '../client/store-client.ts'
 import { bytes, deleteOf, putOf } from '../cluster.fixture.ts'
-import { Real } from '../mvcc/model.fixture.ts'
+import { Real } from '../mvcc/real.fixture.ts'
 import { checkTxnReads } from './read-cost.ts'
 import { readTxn } from './txn.ts'
 import { decodeTxn, encodeTxn } from './txn-codec.ts'

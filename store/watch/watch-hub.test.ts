@@ -5,7 +5,7 @@ import { runs } from '../../platform/testing/runs.ts'
 import type { StoreError } from '../client/store-client.ts'
 import { bytes } from '../cluster.fixture.ts'
 import { isInRange, type KeyRange, toKeyText } from '../mvcc/key.ts'
-import { Real } from '../mvcc/model.fixture.ts'
+import { Real } from '../mvcc/real.fixture.ts'
 import type { Change } from '../mvcc/mvcc.ts'
 import { isTombstone, backendKeyOf, recordKeyText, recordValue, toKeyValue } from '../mvcc/record.ts'
 import {

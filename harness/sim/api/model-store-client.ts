@@ -8,7 +8,8 @@ import {
   type WatchBatch,
   type WatchRequest,
 } from '../../../store/client/index.ts'
-import { type ModelStore, matcherOf } from '../../../store/client/model-store.ts'
+import { containsOf } from '../../../store/model/key-space.ts'
+import type { ModelStore } from '../../../store/model/model-store.ts'
 import { type ModelLink, Notifier } from '../model-link.ts'
 
 const timeoutMsDefault = 5000
@@ -67,7 +68,7 @@ function openWatch(
   request: WatchRequest,
   { gate, hasProgress }: ModelStoreOptions,
 ): Watch {
-  const matches = matcherOf(request)
+  const matches = containsOf(request)
   const notifier = new Notifier()
   let position = (request.startRevision ?? store.revision + 1) - 1
   let state: 'idle' | 'due' | 'cancelled' = 'due'

@@ -7,7 +7,7 @@ import { type ActionScenario, actionLayer, type Player } from '../actions.ts'
 import type { Layer } from '../layer.ts'
 import { CommandLog, commandKinds } from '../machine/log.ts'
 import { Replica } from '../machine/replica.ts'
-import { showRequest } from '../machine/text.ts'
+import { showRequest } from '../../../store/model/text.ts'
 import { SnapshotTransfer } from '../machine/transfer.ts'
 import type { Simulation } from '../simulation.ts'
 

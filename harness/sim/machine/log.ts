@@ -5,8 +5,8 @@ import { type AppliedEntry, toLogIndex, toMemberId, toTerm } from '../../../raft
 import type { AuthAction, Caller } from '../../../store/auth/actions.ts'
 import { commandAs, encodeFrame } from '../../../store/machine/command.ts'
 import { encodeTxn } from '../../../store/txn/txn-codec.ts'
-import { textOf } from './key-space.ts'
-import { type Expected, type ModelCommand, type ModelState, StoreModel } from './model.ts'
+import { textOf } from '../../../store/model/key-space.ts'
+import { type Expected, type ModelCommand, type ModelState, StoreModel } from '../../../store/model/model.ts'
 import { drawSpan, drawTxn, near, type RequestContext } from './requests.ts'
 
 export const commandKinds = ['txn', 'lease', 'compact', 'alarm', 'auth'] as const

@@ -3,7 +3,7 @@
  */
 import { pick, type Random } from '../../../platform/random.ts'
 import type { Compare, KeyValue, Operation, RangeRequest, TxnRequest } from '../../../store/client/index.ts'
-import { bytesOf, type Keys, type Span, textOf } from './key-space.ts'
+import { bytesOf, type Keys, type Span, textOf } from '../../../store/model/key-space.ts'
 
 export interface RequestContext {
   readonly random: Random

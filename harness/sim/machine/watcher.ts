@@ -4,10 +4,10 @@ import type { WatchEvent } from '../../../store/client/index.ts'
 import { toKeyRange } from '../../../store/mvcc/key.ts'
 import { isTombstone, toKeyValue } from '../../../store/mvcc/record.ts'
 import type { OutgoingBatch, Watcher, WatchHub } from '../../../store/watch/watch-hub.ts'
-import { containsOf, textOf } from './key-space.ts'
-import type { ModelState, StoreModel } from './model.ts'
+import { containsOf, textOf } from '../../../store/model/key-space.ts'
+import type { ModelState, StoreModel } from '../../../store/model/model.ts'
 import { drawSpan, type RequestContext } from './requests.ts'
-import { showEvent, showRequest } from './text.ts'
+import { showEvent, showRequest } from '../../../store/model/text.ts'
 
 interface Surroundings {
   readonly hub: WatchHub

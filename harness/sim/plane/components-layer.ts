@@ -5,7 +5,7 @@
  */
 import type { Nemesis } from '../../../faults/nemesis.ts'
 import { pick, seededRandom } from '../../../platform/random.ts'
-import { ModelStore } from '../../../store/client/model-store.ts'
+import { ModelStore } from '../../../store/model/model-store.ts'
 import { sampleActions } from '../../workloads/actions.ts'
 import { clusterWorkloads } from '../../workloads/catalog.ts'
 import { type ActionScenario, actionLayer } from '../action-scenario.ts'

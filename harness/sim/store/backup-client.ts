@@ -13,8 +13,8 @@ import { fetchSnapshot, MemoryBackendHost, restoreSnapshot, SnapshotRefused } fr
 import { openStoreMachine } from '../../../store/machine/boot.ts'
 import { toKeyValue } from '../../../store/mvcc/record.ts'
 import { readTxn } from '../../../store/txn/txn.ts'
-import { bytesOf, textOf } from '../machine/key-space.ts'
-import { showKeyValues } from '../machine/text.ts'
+import { bytesOf, textOf } from '../../../store/model/key-space.ts'
+import { showKeyValues } from '../../../store/model/text.ts'
 import type { Simulation } from '../simulation.ts'
 import type { StoreCluster } from './cluster.ts'
 

@@ -17,7 +17,7 @@ import {
 } from '../../../store/etcd-protocol/concurrency.ts'
 import { HeaderOnly } from '../../../store/etcd-protocol/header.ts'
 import { LeaseTimeToLiveRequest, LeaseTimeToLiveResponse } from '../../../store/etcd-protocol/lease.ts'
-import { bytesOf, textOf } from '../machine/key-space.ts'
+import { bytesOf, textOf } from '../../../store/model/key-space.ts'
 import type { Simulation } from '../simulation.ts'
 import type { StoreCluster } from './cluster.ts'
 

@@ -19,9 +19,9 @@ import {
   keysIn,
   refusalsOf,
   textOf,
-} from '../machine/key-space.ts'
+} from '../../../store/model/key-space.ts'
 import { drawRange, drawTxn, type RequestContext } from '../machine/requests.ts'
-import { showEvent, showKeyValues, showRequest, showResponse } from '../machine/text.ts'
+import { showEvent, showKeyValues, showRequest, showResponse } from '../../../store/model/text.ts'
 import type { Simulation } from '../simulation.ts'
 
 const prefix = '/features/'

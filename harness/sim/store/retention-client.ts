@@ -2,7 +2,7 @@
 import { sometimes } from '../../../platform/coverage.ts'
 import type { Random } from '../../../platform/random.ts'
 import { type StoreClient, StoreError } from '../../../store/client/index.ts'
-import { bytesOf } from '../machine/key-space.ts'
+import { bytesOf } from '../../../store/model/key-space.ts'
 import type { Simulation } from '../simulation.ts'
 import { retentionMs, type StoreCluster } from './cluster.ts'
 

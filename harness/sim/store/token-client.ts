@@ -7,7 +7,7 @@ import { GrpcError, grpcCodes } from '../../../platform/grpc.ts'
 import { pick, type Random } from '../../../platform/random.ts'
 import * as auth from '../../../store/etcd-protocol/auth.ts'
 import { PutRequest, RangeRequest } from '../../../store/etcd-protocol/kv.ts'
-import { bytesOf } from '../machine/key-space.ts'
+import { bytesOf } from '../../../store/model/key-space.ts'
 import type { Simulation } from '../simulation.ts'
 import { clientName, type StoreCluster } from './cluster.ts'
 

@@ -9,10 +9,11 @@ import type {
   OperationResult,
   RangeRequest,
   RangeResponse,
+  StoreErrorCode,
   TxnRequest,
   TxnResponse,
   WatchEvent,
-} from '../../../store/client/index.ts'
+} from '../client/store-client.ts'
 
 /** By `textOf` the key. */
 export type Keys = ReadonlyMap<string, KeyValue>
@@ -64,7 +65,7 @@ export function keysIn(keys: Keys, span: Span): readonly KeyValue[] {
 }
 
 /** Every error code that applies. The store may return any of them, and must refuse if there is one. */
-export function refusalsOf(space: KeySpace, request: TxnRequest): readonly string[] {
+export function refusalsOf(space: KeySpace, request: TxnRequest): readonly StoreErrorCode[] {
   const keys = space.keysAt(space.revision)
   const codes = everyOperation(request).flatMap(invalidityOf)
   if (everyCompare(request).some(({ key }) => key.length === 0)) codes.push('key-not-provided')
@@ -168,13 +169,13 @@ function chosenOperations(keys: Keys, { compare, success, failure }: TxnRequest)
   return branch.flatMap((each) => (each.type === 'txn' ? chosenOperations(keys, each.request) : each))
 }
 
-function invalidityOf(operation: Operation): string[] {
+function invalidityOf(operation: Operation): StoreErrorCode[] {
   if (operation.type === 'txn') return []
   const isPut = operation.type === 'put'
   return [
-    ...(operation.key.length === 0 ? ['key-not-provided'] : []),
-    ...(isPut && operation.ignoreValue && operation.value.length > 0 ? ['value-provided'] : []),
-    ...(isPut && operation.ignoreLease && operation.lease !== undefined ? ['lease-provided'] : []),
+    ...(operation.key.length === 0 ? ['key-not-provided' as const] : []),
+    ...(isPut && operation.ignoreValue && operation.value.length > 0 ? ['value-provided' as const] : []),
+    ...(isPut && operation.ignoreLease && operation.lease !== undefined ? ['lease-provided' as const] : []),
   ]
 }
 

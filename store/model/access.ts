@@ -1,5 +1,5 @@
 /** A model of users, roles and permissions, as immutable data. Source: etcd `auth/store.go`. */
-import type { AuthAction, Caller, Permission } from '../../../store/auth/actions.ts'
+import type { AuthAction, Caller, Permission } from '../auth/actions.ts'
 import { bytesOf, containsOf, type Span, textOf } from './key-space.ts'
 
 export interface Access {

@@ -1,8 +1,8 @@
 /** Converts what the store's state machine returns into the text that the model predicts. */
-import type { OperationResult } from '../../../store/client/index.ts'
-import type { CommandOutcome, StoreState } from '../../../store/machine/apply.ts'
-import { toKeyValue } from '../../../store/mvcc/record.ts'
-import type { OperationOutcome } from '../../../store/txn/txn.ts'
+import type { OperationResult } from '../client/index.ts'
+import type { CommandOutcome, StoreState } from '../machine/apply.ts'
+import { toKeyValue } from '../mvcc/record.ts'
+import type { OperationOutcome } from '../txn/txn.ts'
 import { anyAuthError, type Expected, type ModelState } from './model.ts'
 import { showResponse } from './text.ts'
 

@@ -1,8 +1,8 @@
 /** A model of the store's replicated state, with its whole history: the expected outcome of each command. */
-import { defined } from '../../../platform/assert.ts'
-import type { Caller } from '../../../store/auth/actions.ts'
-import type { KeyValue, TxnRequest, WatchEvent } from '../../../store/client/index.ts'
-import type { PlainCommand } from '../../../store/machine/command.ts'
+import { defined } from '../../platform/assert.ts'
+import type { Caller } from '../auth/actions.ts'
+import type { KeyValue, TxnRequest, WatchEvent } from '../client/index.ts'
+import type { PlainCommand } from '../machine/command.ts'
 import { type Access, changeAccess, initialAccess, isAdmin, isKnown, mayAccess } from './access.ts'
 import {
   deleteKeys,

@@ -1,5 +1,5 @@
 /** Canonical text for requests and responses, so that they can be compared and then shown whole. */
-import type { KeyValue, OperationResult, TxnResponse, WatchEvent } from '../../../store/client/index.ts'
+import type { KeyValue, OperationResult, TxnResponse, WatchEvent } from '../client/index.ts'
 import { textOf } from './key-space.ts'
 
 export function showRequest(request: unknown): string {
