@@ -11,7 +11,7 @@
  * It also abandons the requests in flight there, which suits only callers that retry. It probes soonest while
  * a request waits, and latest when its watches have had little traffic.
  */
-import { messageOf } from '../platform/assert.ts'
+import { codeOf, messageOf } from '../platform/assert.ts'
 import { sometimes } from '../platform/coverage.ts'
 import { absenceLevel, deadlinesMs, FailureDetector, StallRecord, silencesMs } from '../platform/liveness.ts'
 import { NetworkError } from '../platform/network.ts'
@@ -222,7 +222,7 @@ function failAll(waiting: Set<Fail> | undefined, error: NetworkError): void {
 export function asNetworkError(error: unknown, attempted: string): NetworkError {
   if (error instanceof NetworkError) return error
   const message = messageOf(error)
-  const isDeadline = error instanceof Error && 'code' in error && error.code === 'E_DEADLINE_EXCEEDED'
+  const isDeadline = codeOf(error) === 'E_DEADLINE_EXCEEDED'
   return new NetworkError({
     code: isDeadline ? 'ETIMEDOUT' : 'ECONNRESET',
     message: isDeadline ? message : `${attempted}: ${message}`,

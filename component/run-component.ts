@@ -3,7 +3,6 @@ import { CliError, type ErrorCode } from './cli-error.ts'
 import { listenHealth, listenMetrics, type HealthSource } from './health-server.ts'
 import type { Problem } from './problem.ts'
 import { messageOf } from '../platform/assert.ts'
-import { DiskError } from '../platform/disk.ts'
 import { FilesError } from '../platform/files.ts'
 import { type Listener, NetworkError, type Network } from '../platform/network.ts'
 import type { Component, Platform } from '../platform/platform.ts'
@@ -210,8 +209,7 @@ function diagnose(error: unknown): { code: ErrorCode; fixes: readonly { command:
 
 /** The errno name, or the code of a store error. */
 function codeOf(error: unknown): string {
-  if (error instanceof NetworkError || error instanceof DiskError || error instanceof FilesError)
-    return error.code
+  if (error instanceof NetworkError || error instanceof FilesError) return error.code
   return isDataError(error) && error instanceof Error && 'code' in error ? String(error.code) : ''
 }
 

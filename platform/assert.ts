@@ -36,3 +36,8 @@ export function defined<T>(value: T | undefined | null, what: string, which?: nu
 export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error)
 }
+
+/** The code of whatever was thrown, such as `ENOENT`, if it has one. */
+export function codeOf(error: unknown): string | undefined {
+  return error instanceof Error && 'code' in error ? String(error.code) : undefined
+}

@@ -1,6 +1,7 @@
 /** Conformance tests for every `Disk` implementation. */
 import t from 'tap'
-import { type Disk, DiskError } from './disk.ts'
+import type { Disk } from './disk.ts'
+import type { FilesError } from './files.ts'
 
 export interface DiskUnderTest {
   readonly disk: Disk
@@ -12,15 +13,6 @@ export interface DiskUnderTest {
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)
 const text = (content: Uint8Array): string => new TextDecoder().decode(content)
-
-function codeOf(work: () => unknown): string | undefined {
-  try {
-    work()
-  } catch (error) {
-    return error instanceof DiskError ? error.code : `not a DiskError: ${String(error)}`
-  }
-  return undefined
-}
 
 export function diskConformance(name: string, create: () => DiskUnderTest): void {
   t.test(`${name}: reads return what was written at each position`, async (t) => {
@@ -61,19 +53,10 @@ export function diskConformance(name: string, create: () => DiskUnderTest): void
 
   t.test(`${name}: error codes distinguish missing and existing files`, async (t) => {
     const { disk, directory } = create()
-    t.equal(
-      codeOf(() => disk.open(`${directory}/none`)),
-      'ENOENT',
-    )
-    t.equal(
-      codeOf(() => disk.readFile(`${directory}/none`)),
-      'ENOENT',
-    )
+    t.throws(() => disk.open(`${directory}/none`), { name: 'FilesError', code: 'ENOENT' })
+    t.throws(() => disk.readFile(`${directory}/none`), { name: 'FilesError', code: 'ENOENT' })
     disk.open(`${directory}/a`, { create: true }).close()
-    t.equal(
-      codeOf(() => disk.open(`${directory}/a`, { create: true })),
-      'EEXIST',
-    )
+    t.throws(() => disk.open(`${directory}/a`, { create: true }), { name: 'FilesError', code: 'EEXIST' })
   })
 
   t.test(`${name}: names are listed in order, renamed and removed`, async (t) => {
@@ -93,14 +76,17 @@ export function diskConformance(name: string, create: () => DiskUnderTest): void
     disk.rename(`${directory}/d`, `${directory}/e`)
     t.same(disk.list(`${directory}/e`), ['c', 'z'])
     t.notOk(disk.exists(`${directory}/d/z`))
-    disk.remove(`${directory}/e`)
+    t.throws(() => disk.remove(`${directory}/e`), { code: 'ENOTEMPTY' })
+    t.throws(() => disk.removeTree(`${directory}/e`, ''), /is not a file name/)
+    t.same(disk.list(`${directory}/e`), ['c', 'z'])
+    disk.removeTree(directory, 'e')
     t.notOk(disk.exists(`${directory}/e`))
   })
 
   t.test(`${name}: asynchronous rename and remove report success and failure`, async (t) => {
     const { disk, directory, settle } = create()
     const outcomes: (string | undefined)[] = []
-    const done = (error: DiskError | undefined) => outcomes.push(error?.code)
+    const done = (error: FilesError | undefined) => outcomes.push(error?.code)
     const until = async (count: number) => {
       while (outcomes.length < count) await settle()
     }

@@ -5,22 +5,12 @@
  * Bytes written before a successful `sync` are durable. A create, rename or remove is durable after a
  * successful `syncDirectory` of the parent. Any other write may be lost, in whole or in any part.
  */
-export class DiskError extends Error {
-  /** The operating system's code: ENOENT, ENOSPC, EIO, EACCES, EEXIST… */
-  readonly code: string
-  readonly path: string
-  constructor(options: { code: string; path: string; attempted: string; cause?: unknown }) {
-    super(`cannot ${options.attempted} ${options.path}: ${options.code}`, { cause: options.cause })
-    this.name = 'DiskError'
-    this.code = options.code
-    this.path = options.path
-  }
-}
+import type { FilesError, FileTree } from './files.ts'
 
 export interface DiskFile {
   readonly path: string
   /**
-   * Writes at byte offset `position`. Returns once the OS has the data, without syncing. @throws DiskError
+   * Writes at byte offset `position`. Returns once the OS has the data, without syncing. @throws FilesError
    */
   write(bytes: Uint8Array, position: number): void
   /**
@@ -28,41 +18,37 @@ export interface DiskFile {
    * syncs have been fast and the caller is idle: the sync may then run on the calling thread, which saves two
    * thread handoffs. `done` is still called asynchronously.
    */
-  sync(done: (error: DiskError | undefined) => void, options?: { readonly isBrief: boolean }): void
-  /** Reads at most `length` bytes at `position`; shorter at the end of the file. @throws DiskError */
+  sync(done: (error: FilesError | undefined) => void, options?: { readonly isBrief: boolean }): void
+  /** Reads at most `length` bytes at `position`; shorter at the end of the file. @throws FilesError */
   read(position: number, length: number): Uint8Array
-  /** @throws DiskError */
+  /** @throws FilesError */
   truncate(sizeBytes: number): void
   sizeBytes(): number
   close(): void
 }
 
-export interface Disk {
+export interface Disk extends FileTree {
   /**
    * Opens a file for reading and writing. With `create`, it fails with EEXIST if the file exists.
-   * `preallocateBytes` fills it with zeros, so that later syncs need no metadata update. @throws DiskError
+   * `preallocateBytes` fills it with zeros, so that later syncs need no metadata update. @throws FilesError
    */
   open(path: string, options?: { create?: boolean; preallocateBytes?: number }): DiskFile
-  /** Reads the whole file. @throws DiskError, with ENOENT if it does not exist */
+  /** Reads the whole file. @throws FilesError, with ENOENT if it does not exist */
   readFile(path: string): Uint8Array
   /** Atomically replaces a small file: temporary file, fsync, rename, directory fsync. */
   replaceFile(path: string, bytes: Uint8Array): void
   /** Names in a directory, sorted; empty when it does not exist. */
   list(directory: string): readonly string[]
-  exists(path: string): boolean
   /** Also creates missing parents. What it creates is durable. */
   makeDirectory(directory: string): void
-  rename(from: string, to: string): void
-  /** Removes a file or directory recursively. A missing path is ignored. */
-  remove(path: string): void
   syncDirectory(directory: string): void
   /** Asynchronously renames, then syncs the directory of `to`. */
-  renameSoon(from: string, to: string, done: (error: DiskError | undefined) => void): void
+  renameSoon(from: string, to: string, done: (error: FilesError | undefined) => void): void
   /** Asynchronously removes a file. */
-  removeSoon(path: string, done: (error: DiskError | undefined) => void): void
+  removeSoon(path: string, done: (error: FilesError | undefined) => void): void
   /**
    * Locks the directory for this process until `release`.
-   * @throws DiskError ELOCKED, naming the holder, if a running process has the lock
+   * @throws FilesError ELOCKED, naming the holder, if a running process has the lock
    */
   lock(directory: string): { release(): void }
 }

@@ -25,9 +25,21 @@ export interface OpenFile {
   close(): void
 }
 
-/** `code` is the OS error code, as in `DiskError`. */
-export interface Files {
-  /** Every call below throws `FilesError` with the OS's code (ENOENT, EACCES, ENOSPC…). */
+/** The calls that `Files` shares with `Disk`. */
+export interface FileTree {
+  exists(path: string): boolean
+  rename(from: string, to: string): void
+  /** Removes a file, a symbolic link or an empty directory. A missing path is ignored. */
+  remove(path: string): void
+  /**
+   * Recursively removes `treePath(directory, ...ids)`, if it exists. Refuses (EBUSY) a tree that contains a
+   * mount point.
+   */
+  removeTree(directory: string, ...ids: readonly string[]): void
+}
+
+/** Every call can throw `FilesError`. */
+export interface Files extends FileTree {
   /** Honours and removes a byte order mark. */
   readText(path: string): string
   readBytes(path: string, range?: { readonly position: number; readonly length: number }): Uint8Array
@@ -47,20 +59,11 @@ export interface Files {
   list(path: string): readonly string[]
   /** Does not follow a symbolic link. Undefined if the path does not exist. */
   stat(path: string): FileStat | undefined
-  exists(path: string): boolean
   /** Creates or replaces (by rename) a symbolic link at `path` to `target`. */
   symlink(target: string, path: string): void
   readLink(path: string): string
   /** Creates a hard link. */
   link(existing: string, path: string): void
-  rename(from: string, to: string): void
-  /** Removes a file, a symbolic link or an empty directory. A missing path is ignored. */
-  remove(path: string): void
-  /**
-   * Recursively removes `treePath(directory, ...ids)`, if it exists. Refuses (EBUSY) a tree that contains a
-   * mount point.
-   */
-  removeTree(directory: string, ...ids: readonly string[]): void
   chmod(path: string, mode: number): void
   chown(path: string, uid: number, gid: number): void
   /** Creates a FIFO, socket-like or device node where the OS can; used by container shims. */
@@ -71,7 +74,9 @@ export interface Files {
   watch(path: string, onChange: () => void): { close(): void }
 }
 
+/** A call of `Files` or `Disk` has failed. */
 export class FilesError extends Error {
+  /** The operating system's code: ENOENT, ENOSPC, EIO, EACCES, EEXIST… */
   readonly code: string
   readonly path: string
   constructor(options: { code: string; path: string; attempted: string; cause?: unknown }) {

@@ -50,7 +50,7 @@ export async function snapshotStopped(
     if (2 * voting.length > all.length && !cluster.isRemoved) return undefined
     return `it has the data of ${best.name}, and lacks writes that reached only ${unread.join(' and ') || 'other members'}`
   } finally {
-    platform.disk.remove(scratch)
+    platform.disk.removeTree(scratch)
     lock.release()
   }
 }

@@ -1,6 +1,5 @@
 /** Creates, validates and locks a cluster's directory. */
 import type { Disk } from '../../platform/disk.ts'
-import { DiskError } from '../../platform/disk.ts'
 import { type Files, FilesError } from '../../platform/files.ts'
 import type { Processes } from '../../platform/processes.ts'
 import { CliError } from '../../component/cli-error.ts'
@@ -51,7 +50,7 @@ export function lockDirectory(
   try {
     if (running === undefined) return platform.disk.lock(paths.run)
   } catch (error) {
-    if (!(error instanceof DiskError) || error.code !== 'ELOCKED') throw error
+    if (!(error instanceof FilesError) || error.code !== 'ELOCKED') throw error
     throw alreadyRunning(options.name, error.message)
   }
   throw alreadyRunning(options.name, `its supervisor is process ${running.pid}`)

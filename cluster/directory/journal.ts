@@ -3,7 +3,7 @@
  * is read each time, because two supervisors use it during an upgrade; `lockOperations` orders their writes.
  */
 import { messageOf } from '../../platform/assert.ts'
-import { DiskError } from '../../platform/disk.ts'
+import { FilesError } from '../../platform/files.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
 import { CliError } from '../../component/cli-error.ts'
@@ -99,7 +99,7 @@ export function lockOperations(
   try {
     return disk.lock(path)
   } catch (error) {
-    if (error instanceof DiskError && error.code === 'ELOCKED') return undefined
+    if (error instanceof FilesError && error.code === 'ELOCKED') return undefined
     throw error
   }
 }

@@ -10,7 +10,6 @@
 import { messageOf } from '../../platform/assert.ts'
 import { sleep } from '../../platform/clock.ts'
 import { sometimes } from '../../platform/coverage.ts'
-import { DiskError } from '../../platform/disk.ts'
 import { FilesError } from '../../platform/files.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { stretchMs } from '../../platform/slowdown.ts'
@@ -118,8 +117,7 @@ class Run {
         if (isWait(next)) found = next.found
         else if (await this.#perform(next, () => operation.perform(next, callTimeoutMs))) continue
       } catch (error) {
-        if (error instanceof CliError || error instanceof DiskError || error instanceof FilesError)
-          throw error
+        if (error instanceof CliError || error instanceof FilesError) throw error
         found = messageOf(error)
       }
       if (clock.monotonicMs() - startMs >= callTimeoutMs) this.#slowCalls += 1

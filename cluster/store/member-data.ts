@@ -63,7 +63,7 @@ export async function copyMember(
       await sleep(clock, 0)
     }
   }
-  disk.remove(to)
+  disk.removeTree(to)
   await copy(`${clusterPaths(dir).data}/${name}`, to)
   return offlineMemberAt(platform, cluster, { name, directory: to })
 }

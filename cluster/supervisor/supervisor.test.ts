@@ -101,6 +101,7 @@ async function running(responses: Replies) {
       makeDirectory: refused,
       rename: refused,
       remove: refused,
+      removeTree: refused,
       syncDirectory: refused,
       renameSoon: refused,
       removeSoon: refused,

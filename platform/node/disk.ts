@@ -4,23 +4,11 @@
  */
 import fs from 'node:fs'
 import { dirname } from 'node:path'
-import { type Disk, DiskError, type DiskFile } from '../disk.ts'
+import type { Disk, DiskFile } from '../disk.ts'
+import { FilesError } from '../files.ts'
+import { failureOf, fileTree, guarded, readAt, replace, syncDirectory } from './file-calls.ts'
 import { makeDirectories } from './make-directories.ts'
 import { processStartTicks } from './process-table.ts'
-import { removeTree } from './remove-tree.ts'
-
-function codeOf(error: unknown): string {
-  return error instanceof Error && 'code' in error ? String(error.code) : 'EIO'
-}
-
-function guarded<T>(attempted: string, path: string, work: () => T): T {
-  try {
-    return work()
-  } catch (error) {
-    if (error instanceof DiskError) throw error
-    throw new DiskError({ code: codeOf(error), path, attempted, cause: error })
-  }
-}
 
 function writeAll(fd: number, bytes: Uint8Array, position: number): void {
   let written = 0
@@ -37,23 +25,11 @@ function preallocate(fd: number, sizeBytes: number): void {
   fs.fsyncSync(fd)
 }
 
-function syncDirectory(directory: string): void {
-  guarded('sync directory', directory, () => {
-    const fd = fs.openSync(directory, 'r')
-    try {
-      fs.fsyncSync(fd)
-    } finally {
-      fs.closeSync(fd)
-    }
-  })
-}
+type Done = (error: FilesError | undefined) => void
 
-type Done = (error: DiskError | undefined) => void
-
-/** Wraps a `node:fs` callback's error in a `DiskError`. */
+/** Wraps a `node:fs` callback's error in a `FilesError`. */
 function reporting(attempted: string, path: string, done: Done): (error: Error | null) => void {
-  return (error) =>
-    done(error ? new DiskError({ code: codeOf(error), path, attempted, cause: error }) : undefined)
+  return (error) => done(error ? failureOf(attempted, path, error) : undefined)
 }
 
 function syncDirectorySoon(directory: string, done: Done): void {
@@ -103,36 +79,11 @@ function openFile(path: string, options: { create?: boolean; preallocateBytes?: 
       if (options?.isBrief) syncInline(fd, report)
       else fs.fdatasync(fd, report)
     },
-    read: (position, length) =>
-      guarded('read', path, () => {
-        const bytes = new Uint8Array(length)
-        let filled = 0
-        while (filled < length) {
-          const count = fs.readSync(fd, bytes, filled, length - filled, position + filled)
-          if (count === 0) break
-          filled += count
-        }
-        return bytes.subarray(0, filled)
-      }),
+    read: (position, length) => guarded('read', path, () => readAt(fd, position, length)),
     truncate: (sizeBytes) => guarded('truncate', path, () => fs.ftruncateSync(fd, sizeBytes)),
     sizeBytes: () => guarded('stat', path, () => fs.fstatSync(fd).size),
     close: () => guarded('close', path, () => fs.closeSync(fd)),
   }
-}
-
-function replaceFile(path: string, bytes: Uint8Array): void {
-  const temporary = `${path}.new`
-  guarded('replace', path, () => {
-    const fd = fs.openSync(temporary, 'w')
-    try {
-      writeAll(fd, bytes, 0)
-      fs.fsyncSync(fd)
-    } finally {
-      fs.closeSync(fd)
-    }
-    fs.renameSync(temporary, path)
-  })
-  syncDirectory(dirname(path))
 }
 
 function makeDirectory(directory: string): void {
@@ -153,7 +104,7 @@ function lock(directory: string): { release(): void } {
   const path = `${directory}/LOCK.pid`
   const holder = holderOf(path)
   if (holder && processStartTicks(holder.pid) === holder.startTicks) {
-    throw new DiskError({
+    throw new FilesError({
       code: 'ELOCKED',
       path: directory,
       attempted: `lock, which process ${holder.pid} holds: stop it or choose another directory;`,
@@ -168,15 +119,15 @@ function lock(directory: string): { release(): void } {
 
 export function createNodeDisk(): Disk {
   return {
+    ...fileTree,
     open: (path, options = {}) => openFile(path, options),
     readFile: (path) => guarded('read', path, () => new Uint8Array(fs.readFileSync(path))),
-    replaceFile,
+    // The directory's lock admits one writer, so the next call can overwrite what a crash has left.
+    replaceFile: (path, bytes) =>
+      guarded('replace', path, () => replace(path, bytes, { temporary: `${path}.new`, isDurable: true })),
     list: (directory) =>
       guarded('list', directory, () => (fs.existsSync(directory) ? fs.readdirSync(directory).sort() : [])),
-    exists: (path) => fs.existsSync(path),
     makeDirectory,
-    rename: (from, to) => guarded(`rename to ${to}`, from, () => fs.renameSync(from, to)),
-    remove: (path) => guarded('remove', path, () => removeTree(path)),
     syncDirectory,
     renameSoon,
     removeSoon: (path, done) => fs.unlink(path, reporting('remove', path, done)),

@@ -1,5 +1,6 @@
 /** Free space of a file system. */
 import { chownSync, statfsSync, statSync } from 'node:fs'
+import { codeOf } from '../assert.ts'
 
 export interface Space {
   /** Available to unprivileged users. */
@@ -35,6 +36,6 @@ function refusesChanges(path: string): boolean {
     chownSync(path, -1, -1)
     return false
   } catch (error) {
-    return error instanceof Error && 'code' in error && (error.code === 'EROFS' || error.code === 'EIO')
+    return codeOf(error) === 'EROFS' || codeOf(error) === 'EIO'
   }
 }

@@ -3,6 +3,7 @@
  * later, and comparing device numbers (`rm --one-file-system`) misses bind mounts.
  */
 import fs from 'node:fs'
+import { codeOf } from '../assert.ts'
 import { mountInfoPath, parseMountPoints } from '../mounts.ts'
 import { treePath } from '../tree-path.ts'
 
@@ -21,6 +22,6 @@ export function removeTree(directory: string, ...ids: readonly string[]): void {
       throw Object.assign(new Error(`${mountPoint} is a mount point; unmount it first`), { code: 'EBUSY' })
     fs.rmSync(path, { recursive: true, force: true })
   } catch (error) {
-    if (!(error instanceof Error && 'code' in error && error.code === 'ENOENT')) throw error
+    if (codeOf(error) !== 'ENOENT') throw error
   }
 }

@@ -62,6 +62,7 @@ export class CrashPoints {
       },
       rename: (from, to) => guard('rename', from, () => disk.rename(from, to)),
       remove: (path) => guard('remove', path, () => disk.remove(path)),
+      removeTree: (...parts) => guard('remove', parts.join('/'), () => disk.removeTree(...parts)),
       syncDirectory: (path) => guard('sync directory', path, () => disk.syncDirectory(path)),
       renameSoon: (from, to, done) =>
         guard('rename', from, () =>

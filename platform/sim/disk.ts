@@ -3,9 +3,10 @@
  * loss keeps synced data and any subset of the other sectors, torn at any byte. Creates, renames and removes
  * are journalled, so a power loss keeps a prefix of the unsynced ones.
  */
-import { type Disk, DiskError, type DiskFile } from '../disk.ts'
-import type { FileStat } from '../files.ts'
+import type { Disk, DiskFile } from '../disk.ts'
+import { FilesError, type FileStat } from '../files.ts'
 import type { Random } from '../random.ts'
+import { treePath } from '../tree-path.ts'
 import type { EventLoop, EventOwner } from './event-loop.ts'
 
 interface PendingWrite {
@@ -206,7 +207,7 @@ export class SimDisk {
     return false
   }
 
-  /** Creates or atomically replaces an entry of any type. @throws DiskError */
+  /** Creates or atomically replaces an entry of any type. @throws FilesError */
   put(
     path: string,
     entry: Pick<Inode, 'type' | 'mode'> & {
@@ -272,7 +273,11 @@ export class SimDisk {
       exists: (path) => this.#names.has(path) || this.hasEntriesBelow(path),
       makeDirectory: () => {},
       rename: (from, to) => this.#rename(from, to),
-      remove: (path) => this.#remove(path),
+      remove: (path) => {
+        if (this.hasEntriesBelow(path)) throw new FilesError({ code: 'ENOTEMPTY', path, attempted: 'remove' })
+        this.#remove(path)
+      },
+      removeTree: (...parts) => this.#remove(treePath(...parts)),
       syncDirectory: (directory) => this.#syncDirectory(directory),
       renameSoon: (from, to, done) =>
         this.#soonUnlessFailed(owner, done, () => {
@@ -295,18 +300,18 @@ export class SimDisk {
 
   #inode(path: string, attempted: string): Inode {
     const inode = this.#names.get(path)
-    if (inode === undefined) throw new DiskError({ code: 'ENOENT', path, attempted })
+    if (inode === undefined) throw new FilesError({ code: 'ENOENT', path, attempted })
     return inode
   }
 
   #newInode(path: string): Inode {
-    if (this.faults.lacksInodes) throw new DiskError({ code: 'ENOSPC', path, attempted: 'create' })
+    if (this.faults.lacksInodes) throw new FilesError({ code: 'ENOSPC', path, attempted: 'create' })
     const modifiedMs = Math.floor(this.#loop.nowUs / 1000)
     return Object.assign(new Inode(), { number: ++this.#inodeCount, modifiedMs })
   }
 
   #requireWritable(path: string): void {
-    if (this.faults.isReadOnly) throw new DiskError({ code: 'EROFS', path, attempted: 'write' })
+    if (this.faults.isReadOnly) throw new FilesError({ code: 'EROFS', path, attempted: 'write' })
   }
 
   #change(directory: string, change: (names: Names) => void): void {
@@ -319,13 +324,13 @@ export class SimDisk {
   #charge(path: string, sizeBytes: number): void {
     const { freeBytes } = this.faults
     if (freeBytes === undefined) return
-    if (sizeBytes > freeBytes) throw new DiskError({ code: 'ENOSPC', path, attempted: 'write' })
+    if (sizeBytes > freeBytes) throw new FilesError({ code: 'ENOSPC', path, attempted: 'write' })
     this.faults.freeBytes = freeBytes - sizeBytes
   }
 
   #open(owner: EventOwner, path: string, options: { create?: boolean; preallocateBytes?: number }): DiskFile {
     if (options.create) {
-      if (this.#names.has(path)) throw new DiskError({ code: 'EEXIST', path, attempted: 'create' })
+      if (this.#names.has(path)) throw new FilesError({ code: 'EEXIST', path, attempted: 'create' })
       this.link(path, this.#newInode(path))
     }
     const inode = this.#inode(path, 'open')
@@ -353,7 +358,7 @@ export class SimDisk {
   #sync(
     owner: EventOwner,
     { path, inode }: { readonly path: string; readonly inode: Inode },
-    done: (error: DiskError | undefined) => void,
+    done: (error: FilesError | undefined) => void,
   ): void {
     const written = inode.pending.slice()
     this.#soon(owner, () => {
@@ -361,7 +366,7 @@ export class SimDisk {
       const count = inode.pending.filter((write) => written.includes(write)).length
       if (this.faults.failsSyncs) {
         inode.pending.splice(0, count)
-        done(new DiskError({ code: 'EIO', path, attempted: 'sync' }))
+        done(new FilesError({ code: 'EIO', path, attempted: 'sync' }))
       } else {
         inode.settle(count)
         this.#durableVersion += 1
@@ -381,12 +386,12 @@ export class SimDisk {
   }
 
   /** `run`, whose errors go to `done`. */
-  #soonUnlessFailed(owner: EventOwner, done: (error: DiskError | undefined) => void, run: () => void): void {
+  #soonUnlessFailed(owner: EventOwner, done: (error: FilesError | undefined) => void, run: () => void): void {
     this.#soon(owner, () => {
       try {
         run()
       } catch (error) {
-        if (!(error instanceof DiskError)) throw error
+        if (!(error instanceof FilesError)) throw error
         done(error)
       }
     })
@@ -403,7 +408,7 @@ export class SimDisk {
 
   #rename(from: string, to: string): void {
     const moved = this.entriesAt(from).map(([path]) => path)
-    if (moved.length === 0) throw new DiskError({ code: 'ENOENT', path: from, attempted: `rename to ${to}` })
+    if (moved.length === 0) throw new FilesError({ code: 'ENOENT', path: from, attempted: `rename to ${to}` })
     this.#change(parentOf(to), (names) => {
       for (const path of moved) {
         const inode = names.get(path)
@@ -430,7 +435,7 @@ export class SimDisk {
   #lock(owner: EventOwner, directory: string): { release(): void } {
     const holder = this.#locks.get(directory)
     if (holder?.isAlive && holder !== owner) {
-      throw new DiskError({
+      throw new FilesError({
         code: 'ELOCKED',
         path: directory,
         attempted: `lock, which ${holder.name} holds;`,

@@ -2,7 +2,6 @@
  * `Files` on a simulated disk. Both interfaces see the same tree, and a power cut tears whatever was not
  * synced. Directories that `Disk` made exist only while they have content.
  */
-import { DiskError } from '../disk.ts'
 import { type Files, FilesError, type FileStat, type OpenFile } from '../files.ts'
 import { decodeText } from '../text-encoding.ts'
 import { treePath } from '../tree-path.ts'
@@ -28,14 +27,12 @@ export class SimFiles {
       try {
         work(resolved)
       } catch (cause) {
-        throw cause instanceof DiskError
+        throw cause instanceof FilesError
           ? new FilesError({ code: cause.code, path, attempted, cause })
           : cause
       }
       this.#changed(resolved)
     }
-    const removeTree: Files['removeTree'] = (...parts) =>
-      change('remove', treePath(...parts), (resolved) => disk.exists(resolved) && disk.remove(resolved))
     return {
       readText: (path) => decodeText(this.#file(path).read()),
       readBytes: (path, range) => this.#file(path).read(range?.position, range?.length),
@@ -72,8 +69,9 @@ export class SimFiles {
         )
         this.#changed(this.#entryPath(to))
       },
-      remove: (path) => removeTree(this.#childless(path)),
-      removeTree,
+      remove: (path) => change('remove', path, (found) => disk.exists(found) && disk.remove(found)),
+      removeTree: (...parts) =>
+        change('remove', treePath(...parts), (found) => disk.exists(found) && disk.removeTree(found)),
       chmod: (path, mode) => {
         const entry = this.#existing(path)
         if (entry) entry.mode = mode
@@ -116,12 +114,6 @@ export class SimFiles {
   #placed(path: string): string {
     if (this.#stat(parentOf(path))?.type === 'directory') return path
     throw new FilesError({ code: 'ENOENT', path, attempted: 'write' })
-  }
-
-  /** @throws FilesError if the path is a directory that is not empty */
-  #childless(path: string): string {
-    if (!this.#disk.hasEntriesBelow(this.#entryPath(path))) return path
-    throw new FilesError({ code: 'ENOTEMPTY', path, attempted: 'remove' })
   }
 
   /** Undefined for a directory that has no entry of its own. */

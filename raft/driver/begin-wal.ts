@@ -18,7 +18,7 @@ export interface BeginWalOptions {
   readonly position: LogPosition
 }
 
-/** Resolves when the WAL is durable. @throws WalError, DiskError */
+/** Resolves when the WAL is durable. @throws WalError, FilesError */
 export function beginWal({ platform, directory, clusterId, id, position }: BeginWalOptions): Promise<void> {
   return new Promise((resolve, reject) => {
     const wal = new Wal({

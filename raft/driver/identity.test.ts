@@ -1,5 +1,6 @@
 import t from 'tap'
-import { type Disk, DiskError } from '../../platform/disk.ts'
+import type { Disk } from '../../platform/disk.ts'
+import { FilesError } from '../../platform/files.ts'
 import { seededRandom } from '../../platform/random.ts'
 import { SimWorld } from '../../platform/sim/index.ts'
 import { toMemberId } from '../types.ts'
@@ -12,7 +13,7 @@ void t.test('a peer is remembered only after it is written to disk', (t) => {
   const breaking: Disk = {
     ...disk,
     replaceFile: (path, bytes) => {
-      if (isBroken) throw new DiskError({ code: 'EIO', path, attempted: 'replace' })
+      if (isBroken) throw new FilesError({ code: 'EIO', path, attempted: 'replace' })
       disk.replaceFile(path, bytes)
     },
   }

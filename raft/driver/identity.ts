@@ -3,7 +3,8 @@
  * UUID. The UUID is generated once per directory. A member that returns with a different UUID has lost its
  * votes and acknowledged entries (see `transport/handshake.ts`).
  */
-import { type Disk, DiskError } from '../../platform/disk.ts'
+import type { Disk } from '../../platform/disk.ts'
+import { FilesError } from '../../platform/files.ts'
 import type { Random } from '../../platform/random.ts'
 import { uuid } from '../../platform/random.ts'
 import { openSealedJson, sealJson } from '../../platform/sealed-json.ts'
@@ -122,7 +123,7 @@ function read(disk: Disk, path: string): IdentityFile | undefined {
   try {
     bytes = disk.readFile(path)
   } catch (error) {
-    if (error instanceof DiskError && error.code === 'ENOENT') return undefined
+    if (error instanceof FilesError && error.code === 'ENOENT') return undefined
     throw error
   }
   const file = parse(bytes)

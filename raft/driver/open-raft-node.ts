@@ -57,7 +57,7 @@ export interface RaftNodeOptions {
 /**
  * Opens the WAL and checks it against the state machine. The node is inactive until `start` is called.
  * @throws WalError if the directory is corrupt, foreign or inconsistent with the state machine
- * @throws DiskError, or RangeError for invalid tuning
+ * @throws FilesError, or RangeError for invalid tuning
  */
 export async function openRaftNode(options: RaftNodeOptions): Promise<RaftNode> {
   const { platform, id, clusterId } = options

@@ -79,7 +79,7 @@ export function segmentPath(directory: string, sequence: number): string {
 
 /**
  * Reads all segments of `directory`, and removes those that were prepared and never used.
- * Undefined when there is no WAL. @throws WalError, DiskError
+ * Undefined when there is no WAL. @throws WalError, FilesError
  */
 export function recoverWal(disk: Disk, directory: string, owner: number): RecoveredWal | undefined {
   const paths = disk

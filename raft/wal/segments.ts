@@ -10,7 +10,8 @@
  * system's journal. A new salt invalidates their old frames. Only the writes to the page cache block the
  * calling thread.
  */
-import type { Disk, DiskError, DiskFile } from '../../platform/disk.ts'
+import type { Disk, DiskFile } from '../../platform/disk.ts'
+import type { FilesError } from '../../platform/files.ts'
 import type { Random } from '../../platform/random.ts'
 import { tunable } from '../../platform/tunable.ts'
 import type { SegmentHeader } from './frame.ts'
@@ -69,7 +70,7 @@ export class SegmentAllocator {
   #onIdle: (() => void) | undefined
   #isClosed = false
 
-  /** @throws DiskError */
+  /** @throws FilesError */
   constructor(options: SegmentAllocatorOptions) {
     this.#options = options
     const { disk, directory } = options
@@ -197,7 +198,7 @@ export class SegmentAllocator {
   }
 
   /** Starts an asynchronous disk operation and calls `then` on completion, unless closed in the meantime. */
-  #runAsync(effect: (done: (error: DiskError | undefined) => void) => void, then: () => void): void {
+  #runAsync(effect: (done: (error: FilesError | undefined) => void) => void, then: () => void): void {
     this.#inFlight += 1
     effect((error) => {
       this.#inFlight -= 1

@@ -106,7 +106,7 @@ export class Wal {
   #inFlight: Batch | undefined
   #state: 'open' | 'failed' | 'closed' = 'open'
 
-  /** Opens or creates the WAL in `directory`. @throws WalError, DiskError */
+  /** Opens or creates the WAL in `directory`. @throws WalError, FilesError */
   constructor(options: WalOptions) {
     this.#options = options
     const { disk, directory } = options
@@ -252,7 +252,7 @@ export class Wal {
   /**
    * Reads entries in [from, to] from disk: about `bytesMax` in total, but at least one. They must be durable
    * and not released.
-   * @throws WalError if they are missing or corrupt; DiskError
+   * @throws WalError if they are missing or corrupt; FilesError
    */
   read(from: LogIndex, to: LogIndex, bytesMax: number): readonly Entry[] {
     const entries: Entry[] = []

@@ -26,7 +26,7 @@ import {
 
 const firstDatabase = 'db-1'
 
-/** @throws BackendError or DiskError, with recovery advice in the message */
+/** @throws BackendError or FilesError, with recovery advice in the message */
 export async function openStoreMachine(
   platform: MachinePlatform,
   options: MachineOptions,

@@ -7,7 +7,8 @@
  * would make every table overlap all others, forcing LevelDB to merge tables instead of moving them.
  */
 import { messageOf } from '../../platform/assert.ts'
-import { type Disk, DiskError } from '../../platform/disk.ts'
+import type { Disk } from '../../platform/disk.ts'
+import { FilesError } from '../../platform/files.ts'
 import { openSealedJson, sealJson } from '../../platform/sealed-json.ts'
 import { BackendError } from '../errors.ts'
 
@@ -27,14 +28,14 @@ export function checkpointPath(directory: string): string {
   return `${directory}/checkpoint`
 }
 
-/** Undefined when there is none. @throws BackendError `corrupt`; DiskError */
+/** Undefined when there is none. @throws BackendError `corrupt`; FilesError */
 export function readCheckpointFile(disk: Disk, directory: string): FoundCheckpoint | undefined {
   const path = checkpointPath(directory)
   let bytes: Uint8Array
   try {
     bytes = disk.readFile(path)
   } catch (error) {
-    if (error instanceof DiskError && error.code === 'ENOENT') return undefined
+    if (error instanceof FilesError && error.code === 'ENOENT') return undefined
     throw error
   }
   try {
@@ -71,7 +72,7 @@ function parse(value: unknown): FoundCheckpoint {
   return { database, index, metadata: new Uint8Array(Buffer.from(metadata, 'base64')) }
 }
 
-/** @throws DiskError */
+/** @throws FilesError */
 export function writeCheckpointFile(disk: Disk, directory: string, file: CheckpointFile): void {
   disk.replaceFile(checkpointPath(directory), encode(file))
 }
@@ -85,7 +86,7 @@ export function writeCheckpointFileSoon(
   directory: string,
   options: {
     readonly file: CheckpointFile
-    readonly done: (error: DiskError | undefined) => void
+    readonly done: (error: FilesError | undefined) => void
   },
 ): void {
   const { file, done } = options
@@ -106,7 +107,7 @@ export function writeCheckpointFileSoon(
       else disk.renameSoon(path, checkpointPath(directory), done)
     })
   } catch (error) {
-    if (!(error instanceof DiskError)) throw error
+    if (!(error instanceof FilesError)) throw error
     done(error)
   }
 }

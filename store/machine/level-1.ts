@@ -31,7 +31,7 @@ interface DataDirectory {
   readonly backend: Backend
 }
 
-/** Converts everything except the records, and returns the checkpoint. @throws BackendError, DiskError */
+/** Converts everything except the records, and returns the checkpoint. @throws BackendError, FilesError */
 export async function convertMetadata(
   { disk, directory, backend }: DataDirectory,
   found: FoundCheckpoint,

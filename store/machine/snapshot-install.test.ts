@@ -1,6 +1,7 @@
 /** Streams snapshots from one state machine and installs them in another. */
 import t from 'tap'
-import { type Disk, DiskError } from '../../platform/disk.ts'
+import type { Disk } from '../../platform/disk.ts'
+import { FilesError } from '../../platform/files.ts'
 import type { SnapshotMeta } from '../../raft/index.ts'
 import { openStoreMachine } from './boot.ts'
 import type { StoreMachine } from './state-machine.ts'
@@ -179,7 +180,7 @@ void t.test('a switch with unknown durability halts the member without losing da
     ...platform.disk,
     replaceFile: (path, content) => {
       platform.disk.replaceFile(path, content)
-      if (isBroken) throw new DiskError({ code: 'EIO', path, attempted: 'sync the directory of' })
+      if (isBroken) throw new FilesError({ code: 'EIO', path, attempted: 'sync the directory of' })
     },
   }
   const machine = await openStoreMachine(

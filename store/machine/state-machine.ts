@@ -359,7 +359,7 @@ export class StoreMachine implements StateMachine {
    * Points the checkpoint file at a new database.
    * @returns false if the file was replaced but the directory sync failed. The next start may find either
    * version, so both databases must be kept and the member must halt.
-   * @throws DiskError if the old file is still in place
+   * @throws FilesError if the old file is still in place
    */
   #switchCheckpointFile(file: CheckpointFile): boolean {
     const { disk, fatal } = this.#platform

@@ -5,7 +5,8 @@
  */
 import { messageOf } from '../../platform/assert.ts'
 import type { Crypto } from '../../platform/crypto.ts'
-import { type Disk, DiskError } from '../../platform/disk.ts'
+import type { Disk } from '../../platform/disk.ts'
+import { FilesError } from '../../platform/files.ts'
 import { toHex } from '../../platform/hex.ts'
 import { openSealedJson, sealJson } from '../../platform/sealed-json.ts'
 import { type MemberId, toMemberId } from '../../raft/types.ts'
@@ -68,7 +69,7 @@ export function lockDirectory(disk: Disk, directory: string): { release(): void 
     disk.makeDirectory(directory)
     return disk.lock(directory)
   } catch (error) {
-    const isLocked = error instanceof DiskError && error.code === 'ELOCKED'
+    const isLocked = error instanceof FilesError && error.code === 'ELOCKED'
     throw new DataDirectoryError({
       code: isLocked ? 'locked' : 'unwritable',
       directory,
@@ -149,7 +150,7 @@ function readIdentity(disk: Disk, directory: string): Identity | undefined {
   try {
     bytes = disk.readFile(path)
   } catch (error) {
-    if (error instanceof DiskError && error.code === 'ENOENT') return undefined
+    if (error instanceof FilesError && error.code === 'ENOENT') return undefined
     throw error
   }
   try {

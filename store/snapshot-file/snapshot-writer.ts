@@ -10,7 +10,8 @@
 import { messageOf } from '../../platform/assert.ts'
 import type { Clock, Timer } from '../../platform/clock.ts'
 import type { Crypto } from '../../platform/crypto.ts'
-import { type Disk, DiskError, type DiskFile } from '../../platform/disk.ts'
+import type { Disk, DiskFile } from '../../platform/disk.ts'
+import { FilesError } from '../../platform/files.ts'
 import type { Log } from '../../platform/log.ts'
 import { StoreError } from '../client/store-client.ts'
 import { BackendError } from '../errors.ts'
@@ -36,7 +37,7 @@ export interface SnapshotFile {
   readonly sizeBytes: number
   /**
    * Returns up to `bytesMax` bytes, or undefined at the end.
-   * @throws DiskError, or StoreError `closed` after `close`
+   * @throws FilesError, or StoreError `closed` after `close`
    */
   read(bytesMax: number): Uint8Array | undefined
   /** Removes the file. Idempotent. */
@@ -99,7 +100,7 @@ export class SnapshotFiles {
         `${openMax} snapshots are already being sent; try again later`,
       )
     }
-    if (this.#count === 0) disk.remove(directory)
+    if (this.#count === 0) disk.removeTree(directory)
     disk.makeDirectory(directory)
     this.#count += 1
     const path = `${directory}/${this.#count}.db`
@@ -123,7 +124,7 @@ interface StagedSnapshotOptions extends SnapshotFilesOptions {
 function toStoreError(error: unknown): StoreError {
   if (error instanceof StoreError) return error
   const text = `cannot create the snapshot file: ${messageOf(error)}`
-  const isFull = error instanceof DiskError && error.code === 'ENOSPC'
+  const isFull = error instanceof FilesError && error.code === 'ENOSPC'
   const isCorrupt = error instanceof BackendError && error.code === 'corrupt'
   return new StoreError(isFull ? 'no-space' : isCorrupt ? 'corrupt' : 'unavailable', text, { cause: error })
 }

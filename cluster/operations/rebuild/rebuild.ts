@@ -205,7 +205,7 @@ class Rebuilder {
     } finally {
       file.close()
     }
-    platform.disk.remove(directory)
+    platform.disk.removeTree(directory)
   }
 
   async #build(name: string): Promise<void> {
@@ -218,7 +218,7 @@ class Rebuilder {
       Math.max(formerRevision, complete(readSnapshotStatus(platform.crypto, source)).revision),
     )
     const directory = treePath(this.#staging, 'members', name)
-    platform.disk.remove(directory)
+    platform.disk.removeTree(directory)
     platform.files.makeDirectory(directory, { mode: 0o700 })
     // Like any member, it would end the process if its disk failed.
     await new Promise((resolve, reject) => {
@@ -350,7 +350,7 @@ class Rebuilder {
   /** Durably, because the next rebuild installs whatever it finds there. */
   #removeStaging(): void {
     const { platform, dir } = this.#site
-    platform.disk.remove(this.#staging)
+    platform.disk.removeTree(this.#staging)
     platform.disk.syncDirectory(clusterPaths(dir).data)
   }
 

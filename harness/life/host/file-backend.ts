@@ -14,7 +14,7 @@ export function fileBackendHost(
   const pathOf = (database: string) => `${directory}/${database}/state`
   return {
     list: async () => disk.list(directory).filter((name) => disk.exists(pathOf(name))),
-    remove: async (database) => disk.remove(`${directory}/${database}`),
+    remove: async (database) => disk.removeTree(directory, database),
     open: async (database, events) => {
       const path = pathOf(database)
       const backend = await new MemoryBackendHost({ clock }).open(database, events)

@@ -22,6 +22,7 @@ export function watchedDisk(disk: Disk, beforeChange: () => void): Disk {
     replaceFile: watched(disk.replaceFile),
     rename: watched(disk.rename),
     remove: watched(disk.remove),
+    removeTree: watched(disk.removeTree),
     syncDirectory: watched(disk.syncDirectory),
   }
 }

@@ -1,5 +1,6 @@
 /** Non-blocking writes to a container's stdin. */
 import { closeSync, constants, openSync, writeSync } from 'node:fs'
+import { codeOf } from '../../../platform/assert.ts'
 import { type Clock, sleep } from '../../../platform/clock.ts'
 import { RuntimeError } from '../oci-runtime.ts'
 
@@ -32,7 +33,7 @@ function tryWrite(fd: number, bytes: Uint8Array): number {
   try {
     return writeSync(fd, bytes)
   } catch (error) {
-    if (error instanceof Error && 'code' in error && error.code === 'EAGAIN') return 0
+    if (codeOf(error) === 'EAGAIN') return 0
     throw error
   }
 }

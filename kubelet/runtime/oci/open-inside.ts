@@ -17,6 +17,7 @@ import {
   readlinkSync,
 } from 'node:fs'
 import { pid } from 'node:process'
+import { codeOf } from '../../../platform/assert.ts'
 
 /** Linux's O_PATH, for which Node has no constant. */
 const pathOnly = 0o10000000
@@ -110,8 +111,4 @@ function openStep(entryPath: string, makeMode: number | undefined): number {
   // `mkdir` applied the umask.
   if (fstatSync(descriptor).isDirectory()) chmodSync(`/proc/self/fd/${descriptor}`, makeMode)
   return descriptor
-}
-
-function codeOf(error: unknown): unknown {
-  return error instanceof Error && 'code' in error ? error.code : undefined
 }

@@ -1,7 +1,8 @@
 import { createHash } from 'node:crypto'
 import t from 'tap'
 import { defined } from '../../../platform/assert.ts'
-import { type Disk, DiskError } from '../../../platform/disk.ts'
+import type { Disk } from '../../../platform/disk.ts'
+import { FilesError } from '../../../platform/files.ts'
 import { Empty } from '../../etcd-protocol/header.ts'
 import { KeyValue } from '../../etcd-protocol/kv.ts'
 import { SnapshotResponse } from '../../etcd-protocol/maintenance.ts'
@@ -147,7 +148,7 @@ void t.test('failing to delete snapshot files does not block later snapshots', a
   let failures = 0
   const removeSoon: Disk['removeSoon'] = (file, done) => {
     failures += 1
-    done(new DiskError({ code: 'EIO', path: file, attempted: 'remove' }))
+    done(new FilesError({ code: 'EIO', path: file, attempted: 'remove' }))
   }
   const world = new EtcdWorld({
     seed: 7n,
