@@ -91,19 +91,26 @@ export function parseImpairment(
   return trusted<Impairment>({ kind, ...scope, ...(field && { [field[0]]: number(...field) }), forMs })
 }
 
-/** Members serve the apiservers, which serve all other processes. */
-function tierOf(name: string): number {
-  return /^([csnpf]\d+|fake|supervisor)$/.test(name) ? 2 : Number(/^a\d+$/.test(name))
+/** Whom each tier dials. Members serve each other and the apiservers, which serve all other processes. */
+const dialedTiers = { member: 'member', apiserver: 'member', client: 'apiserver' } as const
+
+function tierOf(name: string): keyof typeof dialedTiers {
+  if (/^([csnpf]\d+|fake|supervisor)$/.test(name)) return 'client'
+  return /^a\d+$/.test(name) ? 'apiserver' : 'member'
+}
+
+function dials(from: string, to: string): boolean {
+  return dialedTiers[tierOf(from)] === tierOf(to)
 }
 
 /** Whether one of the two processes dials the other. */
 export function isUsed([from, to]: Link): boolean {
-  return Math.abs(tierOf(from) - tierOf(to)) === 1 || tierOf(from) + tierOf(to) === 0
+  return dials(from, to) || dials(to, from)
 }
 
 /** A link is impaired by the side that dials, which between two members is the sender. */
 function actorOf([from, to]: Link): string {
-  return tierOf(to) > tierOf(from) ? to : from
+  return dials(from, to) ? from : to
 }
 
 /** What `actor` applies of an impairment. */
