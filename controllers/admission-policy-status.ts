@@ -65,8 +65,8 @@ export const admissionPolicyStatusController: Controller = {
     const queue = context.reconciler('validatingadmissionpolicy-status', {
       reconcile: (name, signal) => reconcile(context, name, signal),
     })
-    const syncContext = (policy: ValidatingAdmissionPolicy) => queue.add(keyOf(policy))
-    policies.onChange({ add: syncContext, update: (_, policy) => syncContext(policy) })
+    const enqueue = (policy: ValidatingAdmissionPolicy) => queue.add(keyOf(policy))
+    policies.onChange({ add: enqueue, update: (_, policy) => enqueue(policy) })
   },
 }
 

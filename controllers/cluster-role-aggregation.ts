@@ -31,10 +31,10 @@ export const clusterRoleAggregationController: Controller = {
     const queue = context.reconciler('clusterrole-aggregation', {
       reconcile: (name, signal) => reconcile(context, name, signal),
     })
-    const syncContext = () => {
+    const enqueue = () => {
       for (const role of all.list()) if (role.aggregationRule) queue.add(keyOf(role))
     }
-    all.onChange({ add: syncContext, update: syncContext, delete: syncContext })
+    all.onChange({ add: enqueue, update: enqueue, delete: enqueue })
   },
 }
 

@@ -133,14 +133,14 @@ export const namespaceController: Controller = {
       reconcile: (key, signal) => reconcile(context, key, signal),
       workers: 10,
     })
-    const syncContext = (namespace: Namespace) => {
+    const enqueue = (namespace: Namespace) => {
       if (namespace.metadata.deletionTimestamp !== undefined) queue.add(keyOf(namespace))
     }
-    all.onChange({ add: syncContext, update: (_, next) => syncContext(next) })
+    all.onChange({ add: enqueue, update: (_, next) => enqueue(next) })
     context.informer(podResource).onChange({
       delete: (pod) => {
         const namespace = all.get(undefined, pod.metadata.namespace ?? '')
-        if (namespace) syncContext(namespace)
+        if (namespace) enqueue(namespace)
       },
     })
   },

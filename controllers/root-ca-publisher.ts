@@ -54,10 +54,8 @@ export const rootCaPublisher: Controller = {
       add: (namespace) => queue.add(keyOf(namespace)),
       update: (_, namespace) => queue.add(keyOf(namespace)),
     })
-    const syncContext = ({ metadata }: ConfigMap) => queue.add(metadata.namespace ?? '')
-    context
-      .informer(configMaps, published)
-      .onChange({ update: (_, map) => syncContext(map), delete: syncContext })
+    const enqueue = ({ metadata }: ConfigMap) => queue.add(metadata.namespace ?? '')
+    context.informer(configMaps, published).onChange({ update: (_, map) => enqueue(map), delete: enqueue })
   },
 }
 

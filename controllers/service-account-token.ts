@@ -77,19 +77,19 @@ export const serviceAccountTokenController: Controller = {
       reconcile: (key, signal) => reconcile(context, serviceAccountPrivateKey, key, signal),
     })
     const all = context.informer(secrets, tokenSecrets)
-    const syncContext = (secret: Secret) => queue.add(keyOf(secret))
+    const enqueue = (secret: Secret) => queue.add(keyOf(secret))
     const references = context.reconciler('serviceaccount-token-references', {
       reconcile: (key, signal) => removeReference(context, key, signal),
     })
     all.onChange({
-      add: syncContext,
-      update: (_, secret) => syncContext(secret),
+      add: enqueue,
+      update: (_, secret) => enqueue(secret),
       delete: (secret) =>
         references.add(`${keyOf(secret)}/${secret.metadata.annotations?.[accountNameAnnotation]}`),
     })
     context.informer(serviceAccounts).onChange({
-      add: ({ metadata }) => all.list(metadata.namespace).forEach(syncContext),
-      delete: ({ metadata }) => all.list(metadata.namespace).forEach(syncContext),
+      add: ({ metadata }) => all.list(metadata.namespace).forEach(enqueue),
+      delete: ({ metadata }) => all.list(metadata.namespace).forEach(enqueue),
     })
   },
 }

@@ -28,12 +28,12 @@ export const ttlAfterFinishedController: Controller = {
     const queue = context.reconciler('ttl-after-finished', {
       reconcile: (key, signal) => reconcile(context, key, signal),
     })
-    const syncContext = (job: Job) => {
+    const enqueue = (job: Job) => {
       if (expiryMs(job) !== undefined) queue.add(keyOf(job))
     }
     context.informer(jobs).onChange({
-      add: syncContext,
-      update: (_, job) => syncContext(job),
+      add: enqueue,
+      update: (_, job) => enqueue(job),
       delete: (job) => queue.cancelDelay(keyOf(job)),
     })
   },

@@ -45,9 +45,9 @@ export const bootstrapSignerController: Controller = {
     const queue = context.reconciler('bootstrap-signer', {
       reconcile: (_, signal) => reconcile(context, signal),
     })
-    const syncContext = () => queue.add(clusterInfoKey.name)
-    tokenInformer(context).onChange({ add: syncContext, update: syncContext, delete: syncContext })
-    clusterInfo(context).onChange({ add: syncContext, update: syncContext })
+    const enqueue = () => queue.add(clusterInfoKey.name)
+    tokenInformer(context).onChange({ add: enqueue, update: enqueue, delete: enqueue })
+    clusterInfo(context).onChange({ add: enqueue, update: enqueue })
   },
 }
 

@@ -52,14 +52,14 @@ export const cronJobController: Controller = {
       delete: (cronJob) => queue.cancelDelay(keyOf(cronJob)),
     })
     const ownerKey = ownerKeyIn(all, 'CronJob')
-    const syncContext = (job: Job) => {
+    const enqueue = (job: Job) => {
       const key = ownerKey(job)
       if (key !== undefined) queue.add(key)
     }
     jobs.onChange({
-      add: syncContext,
-      update: (old, job) => [old, job].forEach(syncContext),
-      delete: syncContext,
+      add: enqueue,
+      update: (old, job) => [old, job].forEach(enqueue),
+      delete: enqueue,
     })
   },
 }

@@ -26,11 +26,11 @@ export const disruptionController: Controller = {
       add: (budget) => queue.add(keyOf(budget)),
       update: (_, budget) => queue.add(keyOf(budget)),
     })
-    const syncContext = (...versions: readonly Pod[]) => {
+    const enqueue = (...versions: readonly Pod[]) => {
       for (const budget of budgets.list(versions[0]?.metadata.namespace))
         if (versions.some((pod) => selects(budget, pod))) queue.add(keyOf(budget))
     }
-    context.informer(podResource).onChange({ add: syncContext, update: syncContext, delete: syncContext })
+    context.informer(podResource).onChange({ add: enqueue, update: enqueue, delete: enqueue })
     const enqueueNamespace = ({ metadata }: ApiObject): void => {
       for (const budget of budgets.list(metadata.namespace)) queue.add(keyOf(budget))
     }

@@ -20,10 +20,10 @@ export function resetStaleTargets(context: ControllerContext): void {
     reconcile: (key, signal) => reconcile(context, key, signal),
     workers: 1,
   })
-  const syncContext = (pod: Pod) => {
+  const enqueue = (pod: Pod) => {
     if (staleAtMs(pod) !== undefined) queue.add(keyOf(pod))
   }
-  context.informer(pods).onChange({ add: syncContext, update: (_, pod) => syncContext(pod) })
+  context.informer(pods).onChange({ add: enqueue, update: (_, pod) => enqueue(pod) })
 }
 
 /** Undefined if it never becomes stale, as when the kubelet terminates a pod without deleting it. */

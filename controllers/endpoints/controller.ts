@@ -43,14 +43,14 @@ export const endpointSliceController: Controller = {
       reconcile: (key, signal) => reconcileSlices(context, times, key, signal),
     })
     watchBackends(context, queue)
-    const syncContext = (slice: EndpointSlice) => {
+    const enqueue = (slice: EndpointSlice) => {
       const name = ownService(slice)
       if (name !== undefined) queue.add(name)
     }
     slices.onChange({
-      add: syncContext,
-      update: (old, slice) => [old, slice].forEach(syncContext),
-      delete: syncContext,
+      add: enqueue,
+      update: (old, slice) => [old, slice].forEach(enqueue),
+      delete: enqueue,
     })
     watchZones(context, queue)
   },
@@ -65,12 +65,12 @@ export const endpointsController: Controller = {
     })
     watchBackends(context, queue)
     // Ignore Endpoints that have no Service and were not created by this controller.
-    const syncContext = (object: Endpoints) => {
+    const enqueue = (object: Endpoints) => {
       if (isProvisionedHere(object) || managedService(context, keyOf(object))) queue.add(keyOf(object))
     }
     context
       .informer(endpoints)
-      .onChange({ add: syncContext, update: (_, object) => syncContext(object), delete: syncContext })
+      .onChange({ add: enqueue, update: (_, object) => enqueue(object), delete: enqueue })
   },
 }
 
@@ -89,17 +89,17 @@ function watchBackends(context: ControllerContext, queue: WorkQueue): void {
     update: (_, service) => queue.add(keyOf(service)),
     delete: (service) => queue.add(keyOf(service)),
   })
-  const syncContext = (pod: Pod) => {
+  const enqueue = (pod: Pod) => {
     for (const service of all.list(pod.metadata.namespace))
       if (selects(service, pod)) queue.add(keyOf(service))
   }
   context.informer(podResource).onChange({
-    add: syncContext,
+    add: enqueue,
     update: (previous, next) => {
-      if (previous.metadata.labels !== next.metadata.labels) syncContext(previous)
-      syncContext(next)
+      if (previous.metadata.labels !== next.metadata.labels) enqueue(previous)
+      enqueue(next)
     },
-    delete: syncContext,
+    delete: enqueue,
   })
 }
 

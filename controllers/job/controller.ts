@@ -109,12 +109,12 @@ function watchOrphans(
   orphans: WorkQueue,
   ownerKey: (pod: Pod) => string | undefined,
 ): void {
-  const syncContext = (pod: Pod) => {
+  const enqueue = (pod: Pod) => {
     if (!isTracked(pod) || ownerKey(pod) !== undefined) return
     const controller = controllerOf(pod)
     if (controller === undefined || controller.kind === 'Job') orphans.add(keyOf(pod))
   }
-  context.informer(podResource).onChange({ add: syncContext, update: (_, pod) => syncContext(pod) })
+  context.informer(podResource).onChange({ add: enqueue, update: (_, pod) => enqueue(pod) })
 }
 
 async function releaseOrphan(

@@ -74,13 +74,13 @@ export const nodeLifecycleController: Controller = {
       },
     })
     context.every('node-monitor', context.config.nodeMonitor?.periodMs || monitorPeriodMs, (signal) =>
-      syncContext(monitor, signal),
+      monitorNodes(monitor, signal),
     )
   },
 }
 
 /** Checks all nodes, in name order. */
-async function syncContext(monitor: Monitor, signal: AbortSignal): Promise<void> {
+async function monitorNodes(monitor: Monitor, signal: AbortSignal): Promise<void> {
   const { context } = monitor
   const nodes = [...context.informer(nodeResource).list()].sort(byName)
   // A node or pod whose writes are refused must not keep the others from being checked.

@@ -17,12 +17,14 @@ export function publishAddresses(context: ControllerContext): void {
   const queue = context.reconciler('ip-addresses', {
     reconcile: (name, signal) => reconcile(context, name, signal),
   })
-  const syncContext = (...changed: readonly Service[]) => {
+  const enqueueAddresses = (...changed: readonly Service[]) => {
     for (const address of changed.flatMap(addressesOf)) queue.add(address)
   }
   const enqueue = (address: IPAddress) => queue.add(keyOf(address))
   context.informer(services).addIndex(addressIndex, addressesOf)
-  context.informer(services).onChange({ add: syncContext, update: syncContext, delete: syncContext })
+  context
+    .informer(services)
+    .onChange({ add: enqueueAddresses, update: enqueueAddresses, delete: enqueueAddresses })
   context.informer(ipAddresses).onChange({ add: enqueue, delete: enqueue })
 }
 

@@ -69,14 +69,14 @@ export function publishCapacities(context: ControllerContext): void {
   const enqueueAll = () => {
     for (const { metadata } of classes.list()) queue.add(metadata.name)
   }
-  const syncContext = (name: string | undefined) => queue.add(name ?? '')
+  const enqueue = (name: string | undefined) => queue.add(name ?? '')
   classes.onChange({
-    add: ({ metadata }) => syncContext(metadata.name),
-    delete: ({ metadata }) => syncContext(metadata.name),
+    add: ({ metadata }) => enqueue(metadata.name),
+    delete: ({ metadata }) => enqueue(metadata.name),
   })
   published.onChange({
-    add: ({ storageClassName }) => syncContext(storageClassName),
-    delete: ({ storageClassName }) => syncContext(storageClassName),
+    add: ({ storageClassName }) => enqueue(storageClassName),
+    delete: ({ storageClassName }) => enqueue(storageClassName),
   })
   for (const informer of [context.informer(csiDrivers), context.informer(csiNodes)])
     informer.onChange({ add: enqueueAll, update: enqueueAll, delete: enqueueAll })
@@ -87,8 +87,8 @@ export function publishCapacities(context: ControllerContext): void {
   })
   // Creating or deleting a volume changes the free capacity.
   context.informer(persistentVolumes).onChange({
-    add: (volume) => syncContext(volumeClassOf(volume)),
-    delete: (volume) => syncContext(volumeClassOf(volume)),
+    add: (volume) => enqueue(volumeClassOf(volume)),
+    delete: (volume) => enqueue(volumeClassOf(volume)),
   })
 }
 

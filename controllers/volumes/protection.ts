@@ -60,8 +60,8 @@ export const claimProtectionController: Controller = {
     const queue = context.reconciler('claim-protection', {
       reconcile: (key, signal) => reconcileClaim(context, key, signal),
     })
-    const syncContext = (claim: PersistentVolumeClaim) => queue.add(keyOf(claim))
-    claims.onChange({ add: syncContext, update: (_, claim) => syncContext(claim) })
+    const enqueue = (claim: PersistentVolumeClaim) => queue.add(keyOf(claim))
+    claims.onChange({ add: enqueue, update: (_, claim) => enqueue(claim) })
     const enqueueForPod = (pod: Pod) => {
       for (const key of claimKeysOf(pod)) queue.add(key)
     }
@@ -115,8 +115,8 @@ export const volumeProtectionController: Controller = {
         await ignoreNotFound(context.client.resource(persistentVolumes).update(next, { signal }))
       },
     })
-    const syncContext = (volume: PersistentVolume) => queue.add(keyOf(volume))
-    volumes.onChange({ add: syncContext, update: (_, volume) => syncContext(volume) })
+    const enqueue = (volume: PersistentVolume) => queue.add(keyOf(volume))
+    volumes.onChange({ add: enqueue, update: (_, volume) => enqueue(volume) })
   },
 }
 
