@@ -6,6 +6,7 @@
  *
  * Source: container-storage-interface/spec, csi.proto (service Controller).
  */
+import { ApiError, internalError } from '../meta/status.ts'
 
 /** The local directory driver built into every kubelet. */
 export const localPathDriver = 'skedia.dev/local-path'
@@ -144,3 +145,12 @@ export interface CsiCall<M extends CsiMethod = CsiMethod> {
 
 /** A call of any method. Checking `method` narrows `request`. */
 export type AnyCsiCall = { [M in CsiMethod]: CsiCall<M> }[CsiMethod]
+
+/** The response to a call that the driver has failed. `code` is the name of a gRPC status code. */
+export function driverFailure(code: string, message: string): ApiError {
+  return new ApiError({ ...internalError(message).status, details: { causes: [{ reason: code, message }] } })
+}
+
+export function isDriverFailure(error: unknown, code: 'InvalidArgument' | 'ResourceExhausted'): boolean {
+  return error instanceof ApiError && error.status.details?.causes?.[0]?.reason === code
+}

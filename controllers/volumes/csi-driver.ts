@@ -9,14 +9,13 @@
 import { secrets } from '../../api/core/secret.ts'
 import { requestedStorage, volumeClassOf } from '../../api/core/volume-binding.ts'
 import { formatQuantity, quantityOf, toWhole } from '../../api/meta/quantity.ts'
-import type { CreateVolumeRequest, CsiTopology } from '../../api/storage/csi-calls.ts'
+import { type CreateVolumeRequest, type CsiTopology, isDriverFailure } from '../../api/storage/csi-calls.ts'
 import { csiNodes } from '../../api/storage/csi-node.ts'
 import { volumeCapabilityOf } from '../../api/storage/csi-volumes.ts'
 import { storageClasses } from '../../api/storage/storage-class.ts'
 import type { Node, PersistentVolumeClaim, Unsaved } from '../../api/persisted.ts'
 import { volumeAttributesClasses } from '../../api/storage/volume-attributes-class.ts'
 import type { SecretReference, VolumeNodeAffinity } from '../../api/types.ts'
-import { messageOf } from '../../platform/assert.ts'
 import type { ControllerContext } from '../framework/controller.ts'
 import {
   callAnywhere,
@@ -35,8 +34,7 @@ export function csiStorageDriver(context: ControllerContext, driver: string): St
   return {
     refusal: () => undefined,
     blamesNode: ({ node }, error) =>
-      topologyFor(context, driver, node) !== undefined &&
-      messageOf(error).includes('code = ResourceExhausted'),
+      topologyFor(context, driver, node) !== undefined && isDriverFailure(error, 'ResourceExhausted'),
     create: (request, signal) => create(context, driver, request, signal),
     expand: async ({ spec = {} }, sizeBytes, signal) => {
       const { csi } = spec

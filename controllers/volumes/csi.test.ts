@@ -4,6 +4,7 @@ import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.t
 import { persistentVolumes } from '../../api/core/persistent-volume.ts'
 import { pods } from '../../api/core/pod.ts'
 import { claimBoundTo, provisionedByAnnotation } from '../../api/core/volume-binding.ts'
+import { driverFailure } from '../../api/storage/csi-calls.ts'
 import { csiDrivers } from '../../api/storage/csi-driver.ts'
 import { csiNodes } from '../../api/storage/csi-node.ts'
 import { managedAttachAnnotation } from '../../api/storage/csi-volumes.ts'
@@ -245,7 +246,7 @@ t.test('only a lack of space in its topology costs a claim its selected node', a
     ['ResourceExhausted', ['zone'], undefined],
   ] as const) {
     const { world, api, claim } = await worldWithDriver(keys)
-    const error = internalError(`CreateVolume: rpc error: code = ${code} desc = no`)
+    const error = driverFailure(code, 'the backend said: rpc error: code = ResourceExhausted')
     api.intercept = ({ target }) => (target.subresource === 'storage' ? { type: 'refuse', error } : undefined)
     api.set(
       persistentVolumeClaims,

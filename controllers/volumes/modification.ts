@@ -4,6 +4,7 @@ import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.t
 import { withFields } from '../../api/meta/json.ts'
 import { isConflict, isNotFound } from '../../api/meta/status.ts'
 import type { PersistentVolumeClaim } from '../../api/persisted.ts'
+import { isDriverFailure } from '../../api/storage/csi-calls.ts'
 import { splitKey } from '../../client/index.ts'
 import { messageOf } from '../../platform/assert.ts'
 import type { ControllerContext } from '../framework/controller.ts'
@@ -57,7 +58,7 @@ export async function modifyVolume(
         'waiting for an external controller to modify this PVC',
       )
     recorder.event(claim, 'Warning', 'VolumeModifyFailed', messageOf(error))
-    const isRefused = messageOf(error).includes('code = InvalidArgument')
+    const isRefused = isDriverFailure(error, 'InvalidArgument')
     const status = isNotFound(error) ? 'Pending' : isRefused ? 'Infeasible' : 'InProgress'
     await write({ modifyVolumeStatus: { targetVolumeAttributesClassName: target, status } })
     throw error

@@ -38,10 +38,16 @@ export type ImageSummary = Omit<Image, 'config' | 'layers'>
 /** An image is unavailable. `reason` becomes the container's waiting reason. */
 export class ImageError extends Error {
   readonly reason: 'ErrImagePull' | 'InvalidImageName' | 'ErrImageNeverPull' | 'RegistryUnavailable'
-  constructor(reason: ImageError['reason'], message: string, options?: { cause?: unknown }) {
+  readonly httpStatus: number | undefined
+  constructor(
+    reason: ImageError['reason'],
+    message: string,
+    options?: { cause?: unknown; httpStatus?: number },
+  ) {
     super(message, options)
     this.name = 'ImageError'
     this.reason = reason
+    this.httpStatus = options?.httpStatus
   }
 }
 

@@ -7,7 +7,7 @@
  * Source: OCI distribution-spec "Pull"; Docker token authentication.
  */
 import { isObject } from '../../api/meta/json.ts'
-import { messageOf } from '../../platform/assert.ts'
+import { codeOf, messageOf } from '../../platform/assert.ts'
 import type { Clock } from '../../platform/clock.ts'
 import { sleep, withDeadline } from '../../platform/clock.ts'
 import type { Crypto } from '../../platform/crypto.ts'
@@ -134,7 +134,8 @@ export function createRegistry(options: RegistryOptions): Registry {
 function mayNeedTls(endpoint: string, error: unknown, { hostLoopback }: RegistryOptions): boolean {
   const { protocol, hostname } = new URL(endpoint)
   const isLocal = isLoopback(hostname) || hostname === hostName || hostname === hostLoopback
-  return protocol === 'http:' && isLocal && /HTTP 400|ECONNRESET|socket hang up/.test(messageOf(error))
+  const isRejected = error instanceof ImageError ? error.httpStatus === 400 : codeOf(error) === 'ECONNRESET'
+  return protocol === 'http:' && isLocal && isRejected
 }
 
 /** @throws ImageError if a file is malformed */
@@ -373,7 +374,7 @@ class Session {
         redirects = 0
         busyTries += 1
         url = start
-      } else throw new ImageError('ErrImagePull', statusText(status, path, body))
+      } else throw new ImageError('ErrImagePull', statusText(status, path, body), { httpStatus: status })
     }
   }
 

@@ -30,12 +30,14 @@ const socketPathBytesMax = 107
 export class RpcError extends Error {
   /** One of `grpcCodes`. */
   readonly code: number
+  readonly codeName: string
   constructor(method: string, error: GrpcError) {
     const [name = 'unknown'] = Object.entries(grpcCodes).find(([, code]) => code === error.code) ?? []
     const codeName = `${name.charAt(0).toUpperCase()}${name.slice(1)}`
     super(`${method}: rpc error: code = ${codeName} desc = ${error.message}`, { cause: error })
     this.name = 'RpcError'
     this.code = error.code
+    this.codeName = codeName
   }
 }
 

@@ -4,11 +4,12 @@
  */
 import { fieldOf, isObject, trusted } from '../../api/meta/json.ts'
 import { ApiError, badRequest, internalError, notFound } from '../../api/meta/status.ts'
-import { type AnyCsiCall, localPathDriver } from '../../api/storage/csi-calls.ts'
+import { type AnyCsiCall, driverFailure, localPathDriver } from '../../api/storage/csi-calls.ts'
 import { csiDrivers } from '../../api/storage/csi-driver.ts'
 import { messageOf } from '../../platform/assert.ts'
 import type { ByteSource, HttpRequest, HttpResponse } from '../../platform/network.ts'
 import { readAllText } from '../../platform/read-all.ts'
+import { RpcError } from '../rpc/socket-rpc.ts'
 import type { StorageHost } from './storage-host.ts'
 
 const bodyBytesMax = 1 << 20
@@ -21,6 +22,7 @@ export async function serveDriverCall(request: HttpRequest, handle: DriverCall):
     if (request.method !== 'POST') throw badRequest('storage driver calls must use POST')
     return json(200, await handle(parseCall(await readText(request.body)), request.signal))
   } catch (error) {
+    if (error instanceof RpcError) return json(500, driverFailure(error.codeName, error.message).status)
     const refusal = error instanceof ApiError ? error : internalError(messageOf(error))
     return json(refusal.code, refusal.status)
   }
