@@ -175,7 +175,12 @@ export class FailoverListener {
         const one = this.#options.respond(message, connection.remote, 'tcp').then(async (reply) => {
           if (reply) await connection.write(framed(reply))
         })
-        const tracked = one.catch(() => connection.cancel()).finally(() => answering.delete(tracked))
+        const tracked = one
+          .catch((error: unknown) => {
+            this.#platform.log.debug('cannot answer a DNS query over TCP', { error })
+            connection.cancel()
+          })
+          .finally(() => answering.delete(tracked))
         answering.add(tracked)
       }
       await Promise.all(answering)

@@ -7,9 +7,9 @@
  *
  * Limits: `inFlightMax` concurrent queries (then SERVFAIL), and `cacheEntriesMax` responses (oldest evicted).
  */
-import { type Clock, sleep } from '../platform/clock.ts'
-import { type Address, type ByteConnection, formatAddress, type Network } from '../platform/network.ts'
-import type { Random } from '../platform/random.ts'
+import { sleep } from '../platform/clock.ts'
+import { type Address, type ByteConnection, formatAddress } from '../platform/network.ts'
+import type { Platform } from '../platform/platform.ts'
 import { isReplyTo, isTruncated, type Query, questionKey, readdressed, writeQuery } from './message.ts'
 import type { CacheMetrics, CacheType } from './metrics.ts'
 import { framed, readFrames } from './stream.ts'
@@ -21,11 +21,7 @@ export interface ForwarderOptions {
   readonly cacheMetrics?: CacheMetrics
 }
 
-export type ForwarderPlatform = {
-  readonly clock: Clock
-  readonly random: Random
-  readonly network: Pick<Network, 'openDatagrams' | 'dialBytes'>
-}
+export type ForwarderPlatform = Pick<Platform, 'clock' | 'random' | 'network' | 'log'>
 
 /** The timeout per server. */
 const waitMsMax = 1_000
@@ -138,8 +134,9 @@ export class Forwarder {
       const reply = await this.#overUdp(server, query, id)
       if (reply === undefined || !isTruncated(reply)) return checked(reply)
       return checked((await this.#overTcp(server, query, id)) ?? reply)
-    } catch {
-      return undefined // unreachable, or the response is malformed
+    } catch (error) {
+      this.#platform.log.debug('an upstream DNS server failed', { server, error })
+      return undefined
     }
   }
 

@@ -52,6 +52,7 @@ export class Cleanups {
           if (failures >= quietFailures) this.#pending.set(subject, messageOf(error))
           if (failures === quietFailures)
             log.warn('a cleanup keeps failing; retrying', { subject, error: messageOf(error) })
+          else log.debug('a cleanup failed; retrying', { subject, error: messageOf(error) })
         }
         await sleep(clock, backoffMs(retries, failures), signal)
       }

@@ -146,7 +146,10 @@ async function stopSignalOf(
   container: Container | undefined,
 ): Promise<string> {
   if (container?.lifecycle?.stopSignal) return signalText(container.lifecycle.stopSignal)
-  const image = await context.host.images.find(record.image).catch(() => undefined)
+  const image = await context.host.images.find(record.image).catch((error: unknown) => {
+    context.platform.log.warn("cannot read the image's stop signal", { image: record.image, error })
+    return undefined
+  })
   return signalText(image?.config.stopSignal ?? 'SIGTERM')
 }
 

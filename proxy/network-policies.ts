@@ -227,7 +227,8 @@ class PolicyWorker implements NetworkPolicies {
   async #verify(family: IpFamily): Promise<void> {
     try {
       await this.#config.kernel.nft(`list chain ${policyTables[family].table} ingress-forward\n`)
-    } catch {
+    } catch (error) {
+      this.#platform.log.debug('cannot find the NetworkPolicy rules', { family, error })
       this.#applied.delete(family)
     }
   }

@@ -253,6 +253,7 @@ export class Cacher {
       afterRevision,
       wantsBookmarks: start.wantsBookmarks,
       queuedEventsMax: this.#options.limits.queuedEventsMax,
+      log: this.#options.log,
       onClose: (closed) => this.#watchers.delete(closed),
     })
     if (start.withInitial) watcher.begin(this.#initialItems(start))

@@ -6,7 +6,9 @@
  * A watcher that falls behind is closed, and its client resumes from its last resourceVersion. Bookmarks go
  * through the same queue, so one at revision R is read after every selected change up to R.
  */
+import { messageOf } from '../../platform/assert.ts'
 import { sometimes } from '../../platform/coverage.ts'
+import type { Log } from '../../platform/log.ts'
 import type { StoredObject } from '../storage/stored-object.ts'
 import { type CacheEvent, viewOf, type WatcherEvent } from './cache-event.ts'
 
@@ -24,6 +26,7 @@ export interface WatcherOptions {
   readonly afterRevision: number
   readonly wantsBookmarks: boolean
   readonly queuedEventsMax: number
+  readonly log: Log
   readonly onClose: (watcher: Watcher) => void
 }
 
@@ -114,7 +117,9 @@ export class Watcher {
   #viewOf(event: CacheEvent): WatcherEvent | undefined {
     try {
       return viewOf(event, this.#options.matches)
-    } catch {
+    } catch (error) {
+      const { log, prefix } = this.#options
+      log.warn('ending a watch at an object that cannot be decoded', { prefix, error: messageOf(error) })
       this.close('reset')
       return undefined
     }

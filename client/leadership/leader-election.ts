@@ -357,7 +357,9 @@ class Elector {
       if (this.candidate.role.kind !== 'standby') this.#step({ kind: 'failed' })
       if (isConflict(error) || isAlreadyExists(error) || isNotFound(error)) {
         sometimes('leader election: a write of the Lease conflicts')
-        await this.view.read(options).catch(() => {})
+        await this.view
+          .read(options)
+          .catch((error: unknown) => this.#platform.log.debug('cannot read the Lease', { error }))
       } else if (!signal.aborted) {
         this.attempts.failed(`cannot acquire or renew its Lease: ${messageOf(error)}`)
         const fields = { error: messageOf(error) }

@@ -1,6 +1,7 @@
 /** Resolves Container Device Interface names for the built-in runtime. A CRI runtime does that itself. */
 import { parse } from 'yaml'
 import { trusted } from '../../api/meta/json.ts'
+import { messageOf } from '../../platform/assert.ts'
 import type { Files } from '../../platform/files.ts'
 import type { DeviceGrant } from './messages.ts'
 
@@ -19,6 +20,8 @@ interface Edits {
 }
 
 interface Spec {
+  /** Why the file cannot be read. */
+  readonly problem?: string
   readonly kind?: string
   readonly devices?: readonly { readonly name: string; readonly containerEdits?: Edits }[]
   readonly containerEdits?: Edits
@@ -72,9 +75,9 @@ function specsIn(files: Files, directory: string): readonly Spec[] {
     .flatMap((name) => {
       try {
         return [trusted<Spec>(parse(files.readText(`${directory}/${name}`)) ?? {})]
-      } catch {
+      } catch (error) {
         // One vendor's broken file must not affect the devices of the others.
-        return []
+        return [{ problem: `${directory}/${name}: ${messageOf(error)}` }]
       }
     })
 }
@@ -89,5 +92,6 @@ function editsOf(specs: readonly Spec[], name: string): readonly Edits[] {
       throw new Error(`the CDI device ${name} needs ${other}, which require a CRI runtime`)
     return edits
   }
-  throw new Error(`no valid CDI specification on this node defines the device ${name}`)
+  const problems = specs.map(({ problem }) => (problem ? `; ${problem}` : '')).join('')
+  throw new Error(`no valid CDI specification on this node defines the device ${name}${problems}`)
 }

@@ -2,7 +2,7 @@
  * Performs the steps of `upgrade-plan.ts` in the new supervisor, with only control routes that every release
  * has.
  */
-import { defined, unreachable } from '../../../platform/assert.ts'
+import { defined, messageOf, unreachable } from '../../../platform/assert.ts'
 import { sleep } from '../../../platform/clock.ts'
 import type { Platform } from '../../../platform/platform.ts'
 import type { StoreClient } from '../../../store/client/index.ts'
@@ -166,7 +166,8 @@ async function handBack({ managed, old }: Handover, { completed }: Progress): Pr
       await supervisor.stopProcess(name)
       await restartReleased(old, [name])
       if (isMoved) await managed.waitFor(name, () => isServing(old, name))
-    } catch {
+    } catch (error) {
+      managed.platform.log.warn('cannot hand a process back', { name, error: messageOf(error) })
       failed.push(name)
     }
   }
