@@ -15,6 +15,7 @@ import type { Kind, KubeObject } from '../../api/kind.ts'
 import { deepClone, type JsonObject } from '../../api/meta/json.ts'
 import { conflict, notFound } from '../../api/meta/status.ts'
 import type { Persisted } from '../../api/persisted.ts'
+import { assert } from '../../platform/assert.ts'
 import { formatTime, parseTime } from '../../platform/clock.ts'
 import { sometimes } from '../../platform/coverage.ts'
 import { TermEnded } from '../leadership/term-guard.ts'
@@ -84,8 +85,14 @@ export async function deleteObject(
       )
     const nowMs = parts.clock.wallMs()
     const shape = parts.hooks.get(hookKey(scope.kind))?.shapeDeletion
-    const plan = planDeletion(scope.kind, shape?.(object, nowMs) ?? object, options, nowMs)
+    const shaped = shape?.(object, nowMs) ?? object
+    const plan = planDeletion(scope.kind, shaped, options, nowMs)
     if (plan.action === 'keep') return { object, isGone: false }
+    const finalizers = shaped.metadata.finalizers ?? []
+    assert(
+      plan.action === 'mark' || finalizers.every(isOfPolicy),
+      () => `${key} is removed despite the finalizers ${finalizers.join(', ')}`,
+    )
     const result = scope.dryRun
       ? { object: plan.action === 'remove' ? object : plan.object, isGone: plan.action !== 'mark' }
       : await executePlan(parts, scope, key, stored, plan)
@@ -156,6 +163,11 @@ export function isDeletable(kind: Kind, object: KubeObject): boolean {
   )
 }
 
+/** A deletion with another propagation policy drops these finalizers, and no others. */
+function isOfPolicy(finalizer: string): boolean {
+  return finalizer === orphanFinalizer || finalizer === foregroundFinalizer
+}
+
 function plannedFinalizers(
   kind: Kind,
   object: KubeObject,
@@ -164,7 +176,7 @@ function plannedFinalizers(
   const present = object.metadata.finalizers ?? []
   // The garbage collector ignores Events, so it would never remove its finalizers from one.
   if (kind.ttlSeconds !== undefined) return present
-  const others = present.filter((name) => name !== orphanFinalizer && name !== foregroundFinalizer)
+  const others = present.filter((name) => !isOfPolicy(name))
   const isOpen = others.length === present.length && object.metadata.deletionTimestamp === undefined
   const policy = requested ?? (isOpen && kind.orphansByDefault ? 'Orphan' : undefined)
   if (policy === undefined) return present

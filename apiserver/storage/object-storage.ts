@@ -7,6 +7,7 @@
  * fence, because a store that is out of space refuses puts.
  */
 import type { TermId } from '../../api/coordination/leader-term.ts'
+import { assert } from '../../platform/assert.ts'
 import { type Clock, sleep } from '../../platform/clock.ts'
 import { sometimes } from '../../platform/coverage.ts'
 import { backoffMs, backoffs, deadlinesMs } from '../../platform/liveness.ts'
@@ -207,6 +208,8 @@ export class ObjectStorage {
 
   /** Deletes the key if it is at `expectedRevision`. @throws StoreError; OutcomeUnknown; TermEnded */
   async delete(key: string, expectedRevision: number, term?: TermId): Promise<DeleteResult> {
+    // Revision 0 matches an absent key, which would be reported as deleted.
+    assert(expectedRevision > 0, () => `${key} is deleted at revision ${expectedRevision}`)
     const bytes = keyBytes(key)
     const { response, hadUnknown } = await this.#attempt(`deletion of ${key}`, term, {
       compare: [{ key: bytes, operator: '=', target: 'mod', value: expectedRevision }],

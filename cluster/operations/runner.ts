@@ -7,7 +7,7 @@
  *
  * A crash can come between a step and its record, so every step must be safe to repeat.
  */
-import { messageOf } from '../../platform/assert.ts'
+import { assert, messageOf } from '../../platform/assert.ts'
 import { sleep } from '../../platform/clock.ts'
 import { sometimes } from '../../platform/coverage.ts'
 import { FilesError } from '../../platform/files.ts'
@@ -72,6 +72,8 @@ export async function undoOperation(
   entry: Entry,
   operation: Pick<Operation<unknown, Step>, 'undo'>,
 ): Promise<string> {
+  // After the commit, what an undo deletes may be the only copy.
+  assert(!entry.isCommitted || !operation.undo, () => `${titleOf(entry.intent)} is undone after its commit`)
   try {
     const state = await operation.undo?.(entry)
     forget(new Journal(platform, dir), entry)

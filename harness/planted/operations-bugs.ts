@@ -24,7 +24,7 @@ export const operationsBugs: readonly Patch[] = [
     name: 'a-start-ignores-an-unfinished-rebuild',
     file: 'cluster/operations/rebuild/rebuild.ts',
     find: 'await (entry.isCommitted ? runOperation(attempt, entry, operation) : undoOperation(attempt, entry, operation))',
-    replace: 'await undoOperation(attempt, entry, operation)',
+    replace: 'await undoOperation(attempt, { ...entry, isCommitted: false }, operation)',
   },
   {
     name: 'operations-take-no-lock-in-the-store',
