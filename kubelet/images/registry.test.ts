@@ -325,3 +325,13 @@ t.test('a server error is retried, however large its page', async (t) => {
   })
   await t.resolves(fetch('127.0.0.1:5000/web:1'))
 })
+
+t.test('a local registry is tried with TLS after status 400, whatever other errors say', async (t) => {
+  const body = '{"errors":[{"message":"the backend returned HTTP 400"}]}'
+  for (const status of [400, 403]) {
+    const { fetch, requests } = await registryWith(() => ({ status, headers: {}, body }))
+    await t.rejects(fetch('127.0.0.1:5000/web:1'), { name: 'ImageError' })
+    // The simulated listener also receives the request for https.
+    t.equal(requests.length, status === 400 ? 2 : 1)
+  }
+})
