@@ -209,7 +209,7 @@ export function buildParts(platform: Platform, config: ApiserverConfig, tasks: T
     storedBoundObjects(storage),
   )
   const random = platform.random.fork('registry')
-  const hooks = createHooks({ ...config, storage, clock, random })
+  const hooks = createHooks({ ...config, storage, clock, random, log: platform.log })
   const { signal } = tasks
   const authentication = createAuthentication(
     { ...platform, storage, serviceAccounts: tokens, apiAudiences: tokens.audiences, signal },

@@ -6,6 +6,7 @@
  * after checking that the owner does not use it.
  */
 import { sometimes } from '../../platform/coverage.ts'
+import type { Log } from '../../platform/log.ts'
 import type { Random } from '../../platform/random.ts'
 import { StoreError } from '../../store/client/store-client.ts'
 import { type ObjectStorage, OutcomeUnknown } from '../storage/object-storage.ts'
@@ -35,6 +36,7 @@ export interface Claim {
 
 export interface AllocatorParts {
   readonly random: Random
+  readonly log: Log
   readonly storage: ObjectStorage
   readonly nowMs: () => number
   /** Whether the owner still uses the allocated value. */
@@ -91,6 +93,7 @@ export class Allocator {
     } catch (error) {
       if (!(error instanceof StoreError || error instanceof OutcomeUnknown)) throw error
       sometimes('registry: an allocation leaks because its release fails')
+      this.#parts.log.warn("cannot release a Service's address or port", { item, error: error.message })
     }
   }
 }

@@ -1,7 +1,4 @@
 /** Registers the resource-specific registry hooks. */
-import type { Clock } from '../../platform/clock.ts'
-import type { Random } from '../../platform/random.ts'
-import type { ObjectStorage } from '../storage/object-storage.ts'
 import type { ResourceHook, ResourceHooks } from './hooks.ts'
 import { definitionHook } from '../custom-resources/definition-hook.ts'
 import { certificateSigningRequestHook } from './csr-hook.ts'
@@ -9,17 +6,9 @@ import { namespaceHook } from './namespace-hook.ts'
 import { persistentVolumeHook } from './persistent-volume-hook.ts'
 import { podHook } from './pod-hook.ts'
 import { resourceSliceHook } from './resource-slice-hook.ts'
-import { serviceHook } from './service-hook.ts'
+import { serviceHook, type ServiceHookParts } from './service-hook.ts'
 
-export interface HookParts {
-  readonly storage: ObjectStorage
-  readonly clock: Clock
-  readonly random: Random
-  readonly serviceCidr: string
-  readonly nodePortRange?: { readonly min: number; readonly max: number } | undefined
-}
-
-export function createHooks(parts: HookParts): ResourceHooks {
+export function createHooks(parts: ServiceHookParts): ResourceHooks {
   return new Map<string, ResourceHook>([
     ['certificatesigningrequests.certificates.k8s.io', certificateSigningRequestHook(parts)],
     ['customresourcedefinitions.apiextensions.k8s.io', definitionHook(parts.clock)],

@@ -17,6 +17,7 @@ import { type FieldError, invalidValue } from '../../api/meta/field-error.ts'
 import type { KubeObject } from '../../api/kind.ts'
 import type { ServicePort, ServiceSpec } from '../../api/types.ts'
 import type { Clock } from '../../platform/clock.ts'
+import type { Log } from '../../platform/log.ts'
 import type { Random } from '../../platform/random.ts'
 import { objectKey } from '../storage/keys.ts'
 import type { ObjectStorage } from '../storage/object-storage.ts'
@@ -36,6 +37,7 @@ export interface ServiceHookParts {
   readonly storage: ObjectStorage
   readonly clock: Clock
   readonly random: Random
+  readonly log: Log
   readonly serviceCidr: string
   readonly nodePortRange?: { readonly min: number; readonly max: number } | undefined
 }
@@ -57,7 +59,7 @@ interface Ledger {
 }
 
 export function serviceHook(parts: ServiceHookParts): ResourceHook {
-  const shared = { storage: parts.storage, random: parts.random, nowMs: () => parts.clock.wallMs() }
+  const shared = { ...parts, nowMs: () => parts.clock.wallMs() }
   const isHeld = async (owner: Owner, item: string) => {
     const stored = await parts.storage.get(objectKey(services, owner.namespace, owner.name))
     const { metadata, spec } = stored ? asKind('Service', stored.object()) : {}
