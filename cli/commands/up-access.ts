@@ -4,7 +4,7 @@
 import { clusterPaths } from '../../cluster/definition/cluster-file.ts'
 import type { FoundCluster } from '../../cluster/directory/location.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
-import { type ClientCopy, writeClientCopy } from '../../cluster/kubeconfig/client-copy.ts'
+import { type ClientCopy, readClientFiles, writeClientCopy } from '../../cluster/kubeconfig/client-copy.ts'
 import { sudoUserOf, untrustedAncestorOf } from '../../cluster/host/sudo-user.ts'
 import { messageOf } from '../../platform/assert.ts'
 import type { Files } from '../../platform/files.ts'
@@ -42,9 +42,13 @@ function maintainCopy(
   const untrusted = untrustedAncestorOf(files, found.dir)
   if (untrusted !== undefined)
     onNote(`anyone who can write to ${untrusted} can replace this cluster's directory and become root`)
+  let last: { readonly content: string; readonly copy: ClientCopy | undefined } | undefined
   const update = (): ClientCopy | undefined => {
     try {
-      return writeClientCopy(shell, files, found)
+      // One change causes several events, and writing as the user blocks the load balancer.
+      const content = JSON.stringify(readClientFiles(files, found.dir))
+      if (last?.content !== content) last = { content, copy: writeClientCopy(shell, files, found) }
+      return last.copy
     } catch (error) {
       onNote(`cannot give ${shell.env['SUDO_USER']} access to the cluster: ${messageOf(error)}`)
       return undefined

@@ -5,7 +5,7 @@
  */
 import { canonicalPath } from '../../platform/canonical-path.ts'
 import type { Files } from '../../platform/files.ts'
-import { filesOfUser, homeOfUser, type UserIds } from '../../platform/node/user-files.ts'
+import { asUser, filesOfUser, homeOfUser, type UserIds } from '../../platform/node/user-files.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
 import { type FoundCluster, originOf } from '../directory/location.ts'
 import type { Shell } from '../host/shell.ts'
@@ -39,28 +39,42 @@ const copiedFiles = [
 export function writeClientCopy(shell: Shell, files: Files, found: FoundCluster): ClientCopy | undefined {
   const user = sudoUserOf(shell)
   if (user === undefined) return undefined
-  const userFiles = filesOfUser(files, user)
   const home = homeOfUser(user)
   const preserved = shell.env['XDG_STATE_HOME']
   const state = preserved && files.stat(preserved)?.uid === user.uid ? preserved : `${home}/.local/state`
   const { name, id } = found.cluster
   // The user may have a cluster of the same name.
-  const candidates = [name, `${name}-sudo`, `${name}-${id}`].map((one) =>
-    canonicalPath(userFiles, `${state}/skedia/${one}`),
-  )
-  const dir =
-    candidates.find((path) => originOf(userFiles, path) === found.dir) ??
-    candidates.find((path) => !userFiles.exists(path))
-  if (dir === undefined) throw new Error(`${candidates.join(', ')} are all in use`)
+  const dir = asUser(user, () => {
+    const candidates = [name, `${name}-sudo`, `${name}-${id}`].map((one) =>
+      canonicalPath(files, `${state}/skedia/${one}`),
+    )
+    const chosen =
+      candidates.find((path) => originOf(files, path) === found.dir) ??
+      candidates.find((path) => !files.exists(path))
+    if (chosen === undefined) throw new Error(`${candidates.join(', ')} are all in use`)
+    return chosen
+  })
 
   const record: CopyRecord = { ...user, dir, home }
   files.write(clusterPaths(found.dir).clientCopy, `${JSON.stringify(record)}\n`, { mode: 0o600 })
   const { pki, run, origin } = clusterPaths(dir)
-  for (const path of [dir, pki, run]) userFiles.makeDirectory(path, { mode: 0o700 })
-  userFiles.write(origin, found.dir)
-  for (const path of copiedFiles.filter((one) => files.exists(`${found.dir}/${one}`)))
-    userFiles.write(`${dir}/${path}`, files.readText(`${found.dir}/${path}`), { mode: 0o600 })
-  return { dir, home, files: userFiles }
+  const texts = readClientFiles(files, found.dir)
+  asUser(user, () => {
+    for (const path of [dir, pki, run]) files.makeDirectory(path, { mode: 0o700 })
+    files.write(origin, found.dir)
+    for (const { path, text } of texts) files.write(`${dir}/${path}`, text, { mode: 0o600 })
+  })
+  return { dir, home, files: filesOfUser(files, user) }
+}
+
+/** The files of root's cluster in `dir` that belong in the copy. */
+export function readClientFiles(
+  files: Files,
+  dir: string,
+): readonly { readonly path: string; readonly text: string }[] {
+  return copiedFiles
+    .filter((path) => files.exists(`${dir}/${path}`))
+    .map((path) => ({ path, text: files.readText(`${dir}/${path}`) }))
 }
 
 /** The copy of root's cluster in `dir`, unless the user has removed or replaced it. */

@@ -65,3 +65,10 @@ void t.test('a symlink does not make root write where the user cannot', async (t
   t.same(files.list(`${dir}/protected`), [])
   t.equal(process.geteuid?.(), 0)
 })
+
+void t.test('the ids change a fixed number of times, not for each file', async (t) => {
+  const { dir, shell } = setUp()
+  const calls = t.intercept(process, 'seteuid')
+  writeClientCopy(shell, files, { dir, cluster })
+  t.equal(calls().length, 3, 'for the home, the directory and the files')
+})

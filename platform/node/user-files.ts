@@ -25,7 +25,11 @@ export function homeOfUser(user: UserIds): string {
   return asUser(user, () => userInfo().homedir)
 }
 
-function asUser<T>({ uid, gid }: UserIds, work: () => T): T {
+/**
+ * Runs synchronous `work` with the user's ids. Calls cannot be nested. Each one interrupts every thread of
+ * the process six times (nptl(7)), which is slow on a busy machine.
+ */
+export function asUser<T>({ uid, gid }: UserIds, work: () => T): T {
   const { getegid, getgroups, setegid, seteuid, setgroups } = process
   if (!getegid || !getgroups || !setegid || !seteuid || !setgroups)
     throw new Error('this system has no user ids')
