@@ -20,7 +20,7 @@ import { removedError } from '../definition/machine-list.ts'
 import { CliError } from '../../component/cli-error.ts'
 import { quoted } from '../../platform/shell-words.ts'
 import { clusterFlag, withClusterFlag } from '../messages/hints.ts'
-import { removeNodes } from '../network/node-cleanup.ts'
+import { removeNodes, tryRemoveNodes } from '../network/node-cleanup.ts'
 import { Journal } from '../directory/journal.ts'
 import { hasMemberData } from '../store/member-data.ts'
 import { killOrphans } from '../host/orphans.ts'
@@ -76,7 +76,7 @@ export async function defineCluster(
       options.onNote(`a registered node cannot make this change itself; run: ${command}`)
     // Before the file changes, because nothing else records the old network.
     if (existing?.network && JSON.stringify(existing.network) !== JSON.stringify(cluster.network))
-      await removeNodes(platform, { cluster: existing, dir })
+      await removeOldNetwork(options, existing, cluster)
     return cluster
   }
   const cluster = backup
@@ -92,6 +92,17 @@ export async function defineCluster(
   journal.drop(({ kind }) => kind === 'upgrade')
   rememberCluster(shell, platform.files, { dir, cluster })
   return { cluster, existing }
+}
+
+/** Simulated pods are the way out of a network that does not work, so no leftover of it may block them. */
+async function removeOldNetwork(
+  { platform, dir, onNote }: PreflightOptions,
+  old: ClusterFile,
+  next: ClusterFile,
+): Promise<void> {
+  if (next.network) return removeNodes(platform, { cluster: old, dir })
+  for (const { text, fixes } of await tryRemoveNodes(platform, { cluster: old, dir }))
+    onNote([`could not remove ${text}`, ...fixes.map(({ command }) => command)].join(' · '))
 }
 
 /** The definition to go on from, after what happened while no supervisor ran. */

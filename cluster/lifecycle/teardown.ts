@@ -6,7 +6,7 @@ import type { Platform } from '../../platform/platform.ts'
 import { CliError } from '../../component/cli-error.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
 import { type FoundCluster, forgetCluster, originOf } from '../directory/location.ts'
-import { endPods, removeNodes, stopPods } from '../network/node-cleanup.ts'
+import { endPods, leftoverError, stopPods, tryRemoveNodes } from '../network/node-cleanup.ts'
 import { runInUserNamespace } from '../host/user-namespace.ts'
 import type { Shell } from '../host/shell.ts'
 import { findClientCopy } from '../kubeconfig/client-copy.ts'
@@ -62,10 +62,10 @@ export async function stopCluster(platform: Platform, found: FoundCluster, isPur
   await (isPurge ? endPods : stopPods)(platform, found)
 }
 
-/** Deletes a cluster whose processes have exited. */
+/** Deletes a cluster whose processes have exited. @throws CliError at the end, if it left anything */
 export async function purge(platform: Platform, shell: Shell, found: FoundCluster): Promise<void> {
   const { files } = platform
-  await removeNodes(platform, found)
+  const leftovers = await tryRemoveNodes(platform, found)
   await removeMergedContext(shell, files, found)
   const copy = findClientCopy(files, found.dir)
   if (copy !== undefined) {
@@ -76,6 +76,11 @@ export async function purge(platform: Platform, shell: Shell, found: FoundCluste
   for (const path of [nodes, images]) await removeContainerFiles(platform, shell, path)
   files.removeTree(found.dir)
   forgetCluster(shell, files, found)
+  if (leftovers.length > 0)
+    throw leftoverError(
+      `deleted cluster ${found.cluster.name}, but some of its changes to the host may remain until a reboot`,
+      leftovers,
+    )
 }
 
 /** The files of rootless containers can belong to the user's subordinate ids. */

@@ -64,7 +64,26 @@ export async function removeHostRules(
   runDir: string,
 ): Promise<void> {
   routeLoopback(platform, network, false)
-  await runTool(platform, ['nft', '-f', '-'], { input: tableRemoval(hostTableOf(network)) })
+  try {
+    await runTool(platform, ['nft', '-f', '-'], { input: tableRemoval(hostTableOf(network)) })
+  } catch (error) {
+    // The table is written after the bridge. A start that could not create the bridge has left no table.
+    if (hasLink(platform, network.bridge)) throw error
+  } finally {
+    await removeOtherRules(platform, network, runDir)
+  }
+}
+
+/** Needs no program and no privilege. */
+export function hasLink({ files }: NetworkPlatform, name: string): boolean {
+  return files.exists(`/proc/sys/net/ipv4/conf/${name}`)
+}
+
+async function removeOtherRules(
+  platform: NetworkPlatform,
+  network: ClusterNetwork,
+  runDir: string,
+): Promise<void> {
   for (const { program, rule, isPresent } of await listFirewallRules(platform, network))
     if (isPresent) await tryTool(platform, [program, '--wait', '--delete', ...rule.split(' ')])
   if (await isInFirewalld(platform, network))

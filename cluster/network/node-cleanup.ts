@@ -3,16 +3,18 @@
  * cgroups under `/skedia/<id>`, mounts under its directory, namespaces `sk-<id>-…`, runc state by recorded
  * container id, and links in /var/log by their target. Each function is idempotent.
  */
+import { messageOf } from '../../platform/assert.ts'
 import { canonicalPath } from '../../platform/canonical-path.ts'
 import { sleep } from '../../platform/clock.ts'
 import { unmountUnder } from '../../platform/mounts.ts'
 import type { Platform } from '../../platform/platform.ts'
 import type { ClusterFile } from '../definition/cluster-file.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
-import { CliError } from '../../component/cli-error.ts'
+import { CliError, type Fix } from '../../component/cli-error.ts'
 import { findVirtualHost, insideVirtualHost, removeVirtualHost } from '../rootless/virtual-host.ts'
-import { removeHostRules } from './host-rules.ts'
+import { hasLink, removeHostRules } from './host-rules.ts'
 import { KernelFaults } from './kernel-faults.ts'
+import { hostTableOf, removalLines } from './network-plan.ts'
 import { removeNodeNetwork } from './node-network.ts'
 
 type CleanupPlatform = Pick<Platform, 'clock' | 'files' | 'log' | 'processes'>
@@ -77,20 +79,84 @@ export async function endPods(platform: CleanupPlatform, target: CleanupTarget):
   }
 }
 
-/** Removes the nodes' shims, mounts, namespaces, rules, routes and cgroups, but not their files. */
+/** Something that a cleanup could not remove. */
+export interface Leftover {
+  /** What it is, and why it remains. */
+  readonly text: string
+  readonly fixes: readonly Fix[]
+}
+
+export function leftoverError(message: string, leftovers: readonly Leftover[]): CliError {
+  return new CliError({
+    code: 'E_NETWORK_SETUP',
+    message,
+    found: `could not remove ${leftovers.map(({ text }) => text).join('; ')}`,
+    fixes: leftovers.flatMap(({ fixes }) => fixes),
+  })
+}
+
+/** As `tryRemoveNodes`. @throws CliError if anything is left */
 export async function removeNodes(platform: CleanupPlatform, target: CleanupTarget): Promise<void> {
-  if (target.cluster.network === undefined) return
+  const leftovers = await tryRemoveNodes(platform, target)
+  if (leftovers.length > 0)
+    throw leftoverError(`cannot clean up after ${target.node ?? 'the nodes'}`, leftovers)
+}
+
+/**
+ * Removes the nodes' shims, mounts, namespaces, rules, routes and cgroups, but not their files. It goes on
+ * after a step that fails, and returns what is left.
+ * @throws if a process or a mount remains, because the nodes' files must then not be deleted
+ */
+export async function tryRemoveNodes(
+  platform: CleanupPlatform,
+  target: CleanupTarget,
+): Promise<readonly Leftover[]> {
+  const { cluster, dir, node } = target
+  const { network } = cluster
+  if (network === undefined) return []
   await endPods(platform, target)
-  if (target.cluster.runtime.rootless) return
+  if (cluster.runtime.rootless) return []
   await endShims(platform, target)
   await endPods(platform, target) // a shim may have been creating a container
   for (const rootDir of nodeDirectories(platform, target)) await unmountUnder(platform, rootDir)
-  if (target.node === undefined)
-    await removeHostRules(platform, target.cluster.network, clusterPaths(target.dir).run)
-  await removeNodeNetwork(platform, target.cluster.network, target.node)
-  await removeCgroups(platform, target)
-  removeRuntimeState(platform, target)
-  removeLogLinks(platform, target)
+
+  const leftovers: Leftover[] = []
+  /** `remaining` returns the commands that finish the step. If it returns none, the failure left nothing. */
+  const attempt = async (
+    what: string,
+    step: () => unknown,
+    remaining?: () => readonly string[],
+  ): Promise<void> => {
+    try {
+      await step()
+    } catch (error) {
+      const fixes = remaining?.().map((command) => ({ command }))
+      const reason = (error instanceof CliError && error.found) || messageOf(error)
+      if (fixes?.length !== 0)
+        leftovers.push({ text: `${what} (${reason.split(/\n|; /)[0]})`, fixes: fixes ?? [] })
+    }
+  }
+  const table = `table ip ${hostTableOf(network)}`
+  if (node === undefined)
+    await attempt(
+      `the firewall rules for ${network.bridge}`,
+      () => removeHostRules(platform, network, clusterPaths(dir).run),
+      () => [`nft 'add ${table}; delete ${table}'`],
+    )
+  await attempt(
+    'the network of the nodes',
+    () => removeNodeNetwork(platform, network, node),
+    () =>
+      removalLines(network, node).flatMap((line) => {
+        const [kind, , name = ''] = line.split(' ')
+        const exists = kind === 'link' ? hasLink(platform, name) : platform.files.exists(`/run/netns/${name}`)
+        return exists ? `ip ${line}` : []
+      }),
+  )
+  await attempt(`the cgroup ${cgroupOf(cluster)}`, () => removeCgroups(platform, target))
+  await attempt(`the state in ${runtimeRoot}`, () => removeRuntimeState(platform, target))
+  await attempt(`the links in ${logDir}`, () => removeLogLinks(platform, target))
+  return leftovers
 }
 
 /** Removes the links to the cluster's logs from the machine's log directory. */
@@ -152,14 +218,14 @@ async function removeCgroups(platform: CleanupPlatform, target: CleanupTarget): 
   // rmdir, deepest first: files in a control group cannot be removed, only the group itself.
   await platform.processes.run({
     command: 'rmdir',
-    args: ['--ignore-fail-on-non-empty', ...[...groups].sort((one, other) => other.length - one.length)],
+    args: groups.toSorted((one, other) => other.length - one.length),
     timeoutMs: 10_000,
     allowFailure: true,
   })
   const parents = cgroupRoots(platform).map((root) => `${root}/skedia`)
   await platform.processes.run({
     command: 'rmdir',
-    args: ['--ignore-fail-on-non-empty', ...parents.filter((path) => platform.files.exists(path))],
+    args: parents.filter((path) => platform.files.exists(path)),
     timeoutMs: 10_000,
     allowFailure: true, // other clusters may be below it
   })
