@@ -65,6 +65,11 @@ export interface FoundProcess {
   readonly state?: string
 }
 
+/** Whether it runs, or waits for a CPU or a disk. The last is `D` on Linux and `U` on macOS. */
+export function isBusy(found: FoundProcess | undefined): boolean {
+  return ['R', 'D', 'U'].includes(found?.state ?? '')
+}
+
 export interface Processes {
   readonly pid: number
   /** @throws ProcessError ENOENT, EACCES */

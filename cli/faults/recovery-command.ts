@@ -17,7 +17,7 @@ import { lastError } from '../../cluster/supervisor/log-files.ts'
 import type { Action } from '../../faults/actions.ts'
 import { remedyOf } from '../../faults/targets.ts'
 import { sleep } from '../../platform/clock.ts'
-import { stretchMs } from '../../platform/slowdown.ts'
+import { startDeadline } from '../../cluster/host/start-deadline.ts'
 import { addClusterFlags, openCluster } from '../commands/cluster-flags.ts'
 import { integer } from '../../component/integer-flag.ts'
 import type { Subcommand } from '../subcommand.ts'
@@ -81,17 +81,16 @@ async function recover(
       shell.stderr.write(` ! nothing changed: ${name} had no fault that ${action} undoes\n`)
       requireNoOtherFault(status, action, name, nameFlag(found))
     }
-    for (const name of all.flatMap((acted) => awaitedOf(found.cluster, acted, status)))
+    for (const name of all.flatMap((acted) => awaitedOf(found.cluster, acted, status))) {
+      const isLate = timeoutMs ? () => elapsedMs() > timeoutMs : startDeadline(platform, readyTimeoutMs)
       for (; !serves(status, name); status = await control.status()) {
-        if (
-          elapsedMs() > (timeoutMs ?? stretchMs(readyTimeoutMs, clock.slowdown())) ||
-          isHopeless(status, name)
-        ) {
+        if (isLate(pidOf(status, name)) || isHopeless(status, name)) {
           const reason = lastError(platform.files, `${clusterPaths(found.dir).logs}/${name}.log`)
           throw notServing(name, Math.round(elapsedMs() / 1000), nameFlag(found), reason)
         }
         await sleep(clock, pollMs)
       }
+    }
     const { quorum, toleratesLosing, faults = [] } = status
     const changed = [...new Set(all.filter((one) => one.changed !== false).map(({ name }) => name))]
     const subject = changed.includes('all') ? 'all faults undone' : `${changed.join(', ')} ${done}`
@@ -141,6 +140,10 @@ function requireNoOtherFault(status: ClusterStatus, action: Action, name: string
     found: `it is ${remedy === 'heal' ? 'cut off' : replica?.state}`,
     fixes: [{ command: `skedia ${remedy} ${name}${flag}` }],
   })
+}
+
+function pidOf({ members, processes }: ClusterStatus, name: string): number | undefined {
+  return [...members, ...processes].find((row) => row.name === name)?.pid ?? undefined
 }
 
 function serves(status: ClusterStatus, name: string): boolean {

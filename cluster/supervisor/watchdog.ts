@@ -10,6 +10,7 @@ import { livenessClock, sleep } from '../../platform/clock.ts'
 import { backoffs, deadlinesMs, silencesMs } from '../../platform/liveness.ts'
 import { watchParent } from '../../platform/node/parent.ts'
 import type { Component, Platform } from '../../platform/platform.ts'
+import { isBusy } from '../../platform/processes.ts'
 import { stretched } from '../../platform/slowdown.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
 import { canOpenFiles } from '../../component/descriptors.ts'
@@ -121,9 +122,8 @@ function killWhenFrozen(
     const found = processes.find(pid)
     if (found === undefined || found.startTicks !== startTicks) return
     const isStopped = found.state === 'T'
-    const isBusy = found.state === 'R' || found.state === 'D'
-    const isLate = silentMs >= (isBusy ? busyMaxMs : deadlinesMs.request)
-    if (isStopped ? wasStopped : isLate && !(isBusy && isRecovering())) {
+    const isLate = silentMs >= (isBusy(found) ? busyMaxMs : deadlinesMs.request)
+    if (isStopped ? wasStopped : isLate && !(isBusy(found) && isRecovering())) {
       processes.kill(pid, 'SIGKILL')
       onNote(`killed the supervisor (pid ${pid}), which ${isStopped ? 'was frozen' : 'had stopped working'}`)
     } else timer = clock.setTimer(silencesMs.requests, () => check(silentMs + silencesMs.requests, isStopped))
