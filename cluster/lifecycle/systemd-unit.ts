@@ -19,8 +19,10 @@ export function systemctlOf({ uid }: Shell): string {
 }
 
 export function systemdUnit(shell: Shell, { cluster, dir }: FoundCluster): string {
+  // SELinux does not let systemd itself execute a program in a home directory, such as a Node from nvm.
+  const launcher = /^(\/var)?\/(home|root)\//.test(shell.nodePath) ? ['/usr/bin/env'] : []
   const skedia = (...args: readonly string[]) =>
-    [shell.nodePath, shell.entry, ...args, '--dir', dir]
+    [...launcher, shell.nodePath, shell.entry, ...args, '--dir', dir]
       .map((arg) => word(arg).split('$').join('$$'))
       .join(' ')
   const variables = [
