@@ -1,5 +1,5 @@
 /**
- * Runs one command with a hard deadline.
+ * Runs one command with a deadline.
  *
  * Output goes to a file, because a pipe stays open while any descendant holds it. The command has its own
  * process group, which is killed when the command exits.
@@ -8,6 +8,10 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { closeSync, mkdirSync, openSync, readFileSync } from 'node:fs'
 import { dirname } from 'node:path'
+import { cpuSecondsOf, setDeadline } from './deadline.ts'
+
+/** On SIGALRM, tap reports what it was waiting for. It gets this long to do so. */
+const reportMs = 1000
 
 export interface Command {
   readonly program: string
@@ -38,15 +42,22 @@ export async function runCommand(command: Command): Promise<Outcome> {
   closeSync(log)
   const kill = (): void => killGroup(child.pid)
   let failure: string | undefined
-  const deadline = setTimeout(() => {
-    failure = `killed after ${timeoutSeconds} s`
-    kill()
-  }, timeoutSeconds * 1000)
+  let killTimer: NodeJS.Timeout | undefined
+  const cancelDeadline = setDeadline(
+    timeoutSeconds,
+    () => cpuSecondsOf(child.pid),
+    (seconds) => {
+      failure = `killed after ${seconds} s`
+      child.kill('SIGALRM')
+      killTimer = setTimeout(kill, reportMs)
+    },
+  )
   signal?.addEventListener('abort', kill)
   try {
     await once(child, 'exit')
   } finally {
-    clearTimeout(deadline)
+    cancelDeadline()
+    clearTimeout(killTimer)
     signal?.removeEventListener('abort', kill)
     kill()
   }
