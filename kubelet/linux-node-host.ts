@@ -2,6 +2,7 @@
 import { stringifyJson } from '../api/meta/json-text.ts'
 import type { Files } from '../platform/files.ts'
 import type { Platform } from '../platform/platform.ts'
+import { cniDirectories, hasProgram, installCommand, programs, searchPath } from '../platform/programs.ts'
 import { resolverText } from '../platform/resolver-file.ts'
 import { LinuxCsiHost } from './csi/linux-csi-host.ts'
 import { resolveCdi } from './devices/cdi.ts'
@@ -68,7 +69,6 @@ function realKernel(platform: LinuxNodePlatform): LinuxKernel {
 }
 
 export const logDirDefault = '/var/log'
-const pluginDirsDefault = ['/usr/lib/cni', '/usr/libexec/cni', '/opt/cni/bin']
 
 /** @throws Error if a prerequisite is missing */
 export async function createLinuxNodeHost(
@@ -77,8 +77,8 @@ export async function createLinuxNodeHost(
   kernel: LinuxKernel = realKernel(platform),
 ): Promise<NodeHost<OciRuntime>> {
   const { clock, files, processes, log, network } = platform
-  const { rootDir, logDir = logDirDefault, imagesDir = `${rootDir}/images` } = options
-  checkPrograms(files, 'runc')
+  const { rootDir, logDir = logDirDefault, imagesDir = `${rootDir}/images`, environment = {} } = options
+  checkPrograms(files, environment)
   files.makeDirectory(rootDir, { mode: 0o711 })
   if (kernel.isOnOverlayfs(rootDir))
     throw new Error(
@@ -118,7 +118,8 @@ export async function createLinuxNodeHost(
       processes,
       network,
       rootDir,
-      pluginDirs: options.cniBinDirs ?? pluginDirsDefault,
+      pluginDirs: options.cniBinDirs ?? cniDirectories(files, environment),
+      programDirs: searchPath(environment),
       podCidr: options.podCidr,
       bridge: 'cni0',
       mtu: await uplinkMtu(processes),
@@ -171,30 +172,13 @@ function runtimesOf(options: LinuxNodeHostOptions): RuntimePrograms {
   return { runc: defaultRuntime, ...Object.fromEntries(others), '': defaultRuntime }
 }
 
-/** Required programs and their Debian packages. */
-const programs: Readonly<Record<string, string>> = {
-  perl: 'perl-base',
-  mount: 'mount',
-  umount: 'mount',
-  unshare: 'util-linux',
-  ip: 'iproute2',
-  tar: 'tar',
-}
-const programDirs = ['/usr/sbin', '/usr/bin', '/sbin', '/bin', '/usr/local/sbin', '/usr/local/bin'] as const
-
 /** @throws Error that names every missing program and its package */
-function checkPrograms(files: Files, runtime: string): void {
-  const isInstalled = (name: string) =>
-    name.startsWith('/')
-      ? files.exists(name)
-      : programDirs.some((directory) => files.exists(`${directory}/${name}`))
-  const missing = Object.entries({ ...programs, [runtime]: runtime }).filter(([name]) => !isInstalled(name))
+function checkPrograms(files: Files, env: Readonly<Record<string, string | undefined>>): void {
+  const missing = programs.filter(({ name, need }) => need === 'kubelet' && !hasProgram(files, env, name))
   if (missing.length === 0) return
-  const names = missing.map(([name]) => name).join(', ')
-  const packages = [...new Set(missing.map(([, owner]) => owner))].join(' ')
-  throw new Error(
-    `cannot run containers on this machine: ${names} missing; apt-get install ${packages}, or use the fake runtime`,
-  )
+  const names = missing.map(({ name }) => name).join(', ')
+  const fix = installCommand(files, env, missing) ?? 'add them to the PATH'
+  throw new Error(`cannot run containers on this machine: ${names} missing; ${fix}, or use the fake runtime`)
 }
 
 /** Stores one file per pod, replaced atomically. */

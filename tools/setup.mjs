@@ -1,6 +1,6 @@
 /**
- * Prepares a fresh clone: installs the locked npm dependencies and, as root with apt-get, missing system
- * packages, then rebuilds if sources have changed. It is plain JavaScript because it runs before the build.
+ * Prepares a fresh clone: installs the locked npm dependencies, rebuilds if sources have changed and, as root with
+ * apt-get, installs missing system packages. It is plain JavaScript because it runs before the build.
  *
  *     node tools/setup.mjs             dependencies, and the build up to the bundle
  *     node tools/setup.mjs --modules   stops before the bundle (see build.mjs)
@@ -11,7 +11,7 @@
 import { spawnSync } from 'node:child_process'
 import { existsSync, lstatSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { fileURLToPath } from 'node:url'
+import { fileURLToPath, pathToFileURL } from 'node:url'
 import { removeServicePolicy, withServicesDenied } from './service-policy.mjs'
 
 if (process.platform === 'win32') {
@@ -20,18 +20,6 @@ if (process.platform === 'win32') {
 }
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)))
-
-/** Programs that a node needs, with their Debian packages. */
-const systemPackages = [
-  { program: 'runc', package: 'runc', why: 'runs the containers' },
-  { program: 'ip', package: 'iproute2', why: 'gives each node and pod a network namespace' },
-  { program: 'nft', package: 'nftables', why: 'programs Services into the kernel' },
-  { program: 'iptables', package: 'iptables', why: 'used by the CNI plugins, and if nftables is unavailable' },
-  { program: 'conntrack', package: 'conntrack', why: 'clears stale UDP flows' },
-  // The package `busybox` has the same program, but linked dynamically.
-  { program: '/var/lib/dpkg/info/busybox-static.list', package: 'busybox-static', why: 'the base of the built-in images' },
-  { program: '/usr/lib/cni/bridge', package: 'containernetworking-plugins', why: 'connects pods to their node' },
-]
 
 /** Needed only by tests and benchmarks. Their services are neither started nor enabled. */
 const testPackages = [
@@ -96,17 +84,27 @@ function installDependencies() {
   // The output of `npm pack` is the tarball's name, and its flags reach this npm through the environment.
   process.stderr.write('setup: installing the locked npm dependencies (npm ci)\n')
   const flags = ['--ignore-scripts', '--include=dev', '--no-dry-run', '--loglevel=error']
-  if (run('npm', ['ci', ...flags], { stdio: ['ignore', 2, 2] }) !== 0) fail('npm ci failed; its output is above')
+  // npm 11.17 to 11.19 pass allow-scripts on to their children, and refuse it from the environment.
+  const env = { ...process.env, npm_config_allow_scripts: undefined }
+  if (run('npm', ['ci', ...flags], { env, stdio: ['ignore', 2, 2] }) !== 0) fail('npm ci failed; its output is above')
 }
 
 function isInstalled({ program }) {
-  if (program.startsWith('/')) return existsSync(program)
-  const directories = `${process.env.PATH ?? ''}:/usr/local/sbin:/usr/sbin:/sbin`.split(':')
-  return directories.some((directory) => directory !== '' && existsSync(join(directory, program)))
+  return program.startsWith('/') ? existsSync(program) : hasProgram(files, process.env, program)
 }
 
-function installPackages(packages, consequence) {
-  const missing = packages.filter((entry) => !isInstalled(entry))
+/** Without apt-get it says nothing, because `skedia up` prints the command for the machine's own package manager. */
+function installSystemPackages() {
+  if (process.platform !== 'linux' || !isInstalled({ program: 'apt-get' })) return
+  if (process.getuid() === 0) removeServicePolicy()
+  const missing = missingPrograms(files, process.env, 'kubelet', 'cluster', 'core', 'feature')
+  installPackages(
+    missing.map(({ packages: [debian], purpose }) => ({ package: debian, why: `for ${purpose}` })),
+    missing.every(({ need }) => need === 'feature') ? 'pods run without them' : 'without them, pods are simulated',
+  )
+}
+
+function installPackages(missing, consequence) {
   if (missing.length === 0) return
   const list = missing.map((entry) => `${entry.package} (${entry.why})`).join(', ')
   const isRoot = process.getuid?.() === 0
@@ -151,11 +149,12 @@ const has = (flag) => process.argv.includes(`--${flag}`)
 
 checkNodeVersion()
 installDependencies()
-if (has('system') || has('tests')) {
-  if (process.getuid?.() === 0) removeServicePolicy()
-  installPackages(systemPackages, 'without them, pods are simulated')
-}
-if (has('tests')) installPackages(testPackages, 'tests that need them are skipped')
 // Imported here, because esbuild does not exist before the first `npm ci`.
 const { build } = await import('./build.mjs')
 await build(root, ['modules', 'package'].find(has) ?? 'bundle').catch((error) => fail(`the build failed: ${error.message}`))
+
+const built = (path) => import(pathToFileURL(join(root, 'dist', path)))
+const { hasProgram, missingPrograms } = await built('platform/programs.js')
+const files = (await built('platform/node/files.js')).createNodeFiles()
+if (has('system') || has('tests')) installSystemPackages()
+if (has('tests')) installPackages(testPackages.filter((entry) => !isInstalled(entry)), 'tests that need them are skipped')

@@ -1,6 +1,6 @@
 /** `skedia doctor`: checks this machine and prints a fix for each problem. Exits with 1 if a check fails. */
 import { exitCodes } from '../../component/cli-error.ts'
-import { findStaticBusybox } from '../../cluster/host/prerequisites.ts'
+import { findStaticBusybox } from '../../platform/programs.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import { canRunContainers, checkMachine, renderFindings } from '../diagnosis/machine-checks.ts'
@@ -29,7 +29,7 @@ export const doctor: Subcommand = {
 async function runDoctor(shell: Shell, { quick, image, timeout, json }: DoctorFlags): Promise<number> {
   const platform = createNodePlatform({ component: 'cli', logLevel: 'silent' })
   const findings = [...(await checkMachine(shell, platform))]
-  if (!quick && canRunContainers(findings) && findStaticBusybox(shell, platform.files) !== undefined) {
+  if (!quick && canRunContainers(findings) && findStaticBusybox(platform.files, shell.env) !== undefined) {
     if (!json) shell.stderr.write('testing with a temporary cluster (--quick skips this)\n')
     findings.push(...(await runTrial(shell, platform, { image, timeoutSeconds: timeout })))
   } else if (image !== undefined) {

@@ -1,4 +1,4 @@
-/** The prerequisite checks of `skedia doctor`. They change nothing and use no network. */
+/** The prerequisite checks of `skedia doctor`. They leave nothing behind and use no network. */
 import { stateHome } from '../../cluster/directory/location.ts'
 import { findMissingFeatures, findObstacles } from '../../cluster/host/prerequisites.ts'
 import { tryTool } from '../../cluster/host/network-tools.ts'
@@ -16,7 +16,7 @@ export interface Finding {
   readonly fix?: string | undefined
 }
 
-type CheckPlatform = Pick<Platform, 'files' | 'processes'>
+type CheckPlatform = Pick<Platform, 'clock' | 'files' | 'processes'>
 
 /** Store members preallocate their WAL segments. */
 const freeMibMin = 512

@@ -4,7 +4,7 @@ import { CliError, type Fix } from '../../component/cli-error.ts'
 import { processesOfKind } from '../../cluster/definition/cluster-file.ts'
 import { nameFlag } from '../../cluster/messages/hints.ts'
 import { type FoundCluster, findCluster } from '../../cluster/directory/location.ts'
-import { hasProgram } from '../../cluster/host/prerequisites.ts'
+import { hasProgram } from '../../platform/programs.ts'
 import { busyPorts } from '../../cluster/host/ports.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { version } from '../../cluster/version.ts'
@@ -122,7 +122,7 @@ function ownMembers(
   program: 'skedia' | 'etcd',
 ): CheckTarget {
   const { members: count = 3, basePort = defaultCheckPort } = flags
-  const has = (name: string): boolean => hasProgram(shell, platform.files, name)
+  const has = (name: string): boolean => hasProgram(platform.files, shell.env, name)
   if (flags.name !== undefined || flags.dir !== undefined)
     refuse(`--name and --dir choose a running cluster, but --target ${program} starts new members`)
   if (program === 'etcd' && !has('etcd'))

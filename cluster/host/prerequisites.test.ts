@@ -4,8 +4,9 @@ import { ProcessError, type Processes } from '../../platform/processes.ts'
 import type { ClusterFile, RuntimeChoice } from '../definition/cluster-file.ts'
 import { planCluster } from '../definition/cluster-plan.ts'
 import { limitationsOf } from '../lifecycle/limitations.ts'
-import { chooseRuntime, isStaticExecutable } from './prerequisites.ts'
-import type { NetworkPlatform } from './network-tools.ts'
+import { isStaticExecutable } from '../../platform/programs.ts'
+import { chooseRuntime } from './prerequisites.ts'
+import type { NamespacePlatform } from './user-namespace.ts'
 import { FakeFiles, fakeShell } from '../testing/fakes.ts'
 
 const real = createNodePlatform({ component: 'test', logLevel: 'silent' })
@@ -13,9 +14,10 @@ const user = fakeShell({ uid: 1000, env: { USER: 'ada' } })
 const fresh = { dir: '/state', requested: undefined, existing: undefined }
 
 /** Has every prerequisite, in a directory that is not on the user's PATH. A null output is a failure. */
-function machineWith(outputs: Readonly<Record<string, string | null>> = {}): NetworkPlatform {
+function machineWith(outputs: Readonly<Record<string, string | null>> = {}): NamespacePlatform {
   const files = new FakeFiles()
-  const programs = 'dnf runc ip nft nsenter unshare mount perl tar slirp4netns newuidmap iptables script zstd'
+  const programs =
+    'dnf runc ip nft nsenter unshare mount umount perl tar slirp4netns newuidmap newgidmap iptables script zstd du find'
   for (const name of programs.split(' ')) files.write(`/usr/sbin/${name}`, '')
   for (const path of ['/usr/libexec/cni/bridge', '/sys/fs/cgroup/cgroup.procs']) files.write(path, '')
   for (const path of ['/etc/subuid', '/etc/subgid']) files.write(path, '1000:100000:65536\n')
@@ -24,7 +26,9 @@ function machineWith(outputs: Readonly<Record<string, string | null>> = {}): Net
     if (outputs[command] === null) throw new ProcessError({ command, code: 'EXIT' })
     return { code: 0, signal: undefined, stdout: outputs[command] ?? '1000', stderr: '' }
   }
-  return { files, processes: { ...real.processes, run } }
+  // Stands in for the process that holds a user namespace.
+  const spawn = () => real.processes.spawn({ command: 'sh', args: ['-c', 'echo ready; read line'] })
+  return { clock: real.clock, files, processes: { ...real.processes, run, spawn } }
 }
 
 function clusterWith(runtime: RuntimeChoice): ClusterFile {
@@ -82,4 +86,12 @@ void t.test("BusyBox's tar does not count, and Alpine's package is suggested", a
     kind: 'fake',
     fixes: [/^apk add .*\btar\b/],
   })
+})
+
+void t.test('the trial decides for a new cluster, and is not repeated at a later start', async (t) => {
+  const machine = machineWith({ newuidmap: null })
+  t.match(await chooseRuntime(user, machine, fresh), { kind: 'fake', reason: /newuidmap/ })
+  await t.rejects(chooseRuntime(user, machine, { ...fresh, requested: 'runc' }), { code: 'E_PERMISSION' })
+  const existing = clusterWith({ kind: 'runc', rootless: true })
+  t.has(await chooseRuntime(user, machine, { ...fresh, existing }), { kind: 'runc' })
 })

@@ -1,12 +1,17 @@
 /** Decides whether pods are real containers, as root or rootless, or simulated. */
-import { canonicalPath } from '../../platform/canonical-path.ts'
 import type { Files } from '../../platform/files.ts'
-import { systemDirectories } from '../../platform/processes.ts'
+import {
+  findStaticBusybox,
+  hasHttpd,
+  installCommand,
+  missingPrograms,
+  type Program,
+} from '../../platform/programs.ts'
 import { CliError } from '../../component/cli-error.ts'
-import type { ClusterFile, RuntimeChoice } from '../definition/cluster-file.ts'
+import { type ClusterFile, clusterPaths, type RuntimeChoice } from '../definition/cluster-file.ts'
 import { type NetworkPlatform, tryTool } from './network-tools.ts'
-import { installCommand, type Prerequisite } from './packages.ts'
-import { readIdMaps } from './user-namespace.ts'
+import { localDiskFix, tryContainers } from './container-trial.ts'
+import { type NamespacePlatform, readIdMaps } from './user-namespace.ts'
 import type { Shell } from './shell.ts'
 import { sudoCommand } from './sudo-user.ts'
 
@@ -16,29 +21,7 @@ export interface Obstacle {
   readonly fix?: string | undefined
 }
 
-const required: readonly Prerequisite[] = [
-  'runc',
-  'ip',
-  'nft',
-  'nsenter',
-  'unshare',
-  'mount',
-  'perl',
-  'tar',
-  'cni',
-]
-const requiredRootless: readonly Prerequisite[] = ['slirp4netns', 'newuidmap']
-
-/** Pods start without these. The values are the features that need them. */
-const optional: readonly (readonly [Prerequisite, string])[] = [
-  ['busybox', 'the built-in images'],
-  ['conntrack', 'failover of UDP Services'],
-  ['iptables', 'hostPort'],
-  ['script', 'kubectl exec -it'],
-  ['zstd', 'zstd-compressed images'],
-]
 const unsupportedFileSystems = ['overlayfs', 'nfs', 'ecryptfs', 'v9fs']
-const pluginDirs = ['/opt/cni/bin', '/usr/lib/cni', '/usr/libexec/cni']
 
 /**
  * An existing cluster keeps its runtime unless `requested` (`auto`, `runc` or `fake`) is set.
@@ -46,7 +29,7 @@ const pluginDirs = ['/opt/cni/bin', '/usr/lib/cni', '/usr/libexec/cni']
  */
 export async function chooseRuntime(
   shell: Shell,
-  platform: NetworkPlatform,
+  platform: NamespacePlatform,
   options: {
     readonly dir: string
     readonly requested: string | undefined
@@ -64,7 +47,11 @@ export async function chooseRuntime(
   }
   if (requested === undefined && existing?.runtime.kind === 'fake') return existing.runtime
   if (requested === 'fake') return { kind: 'fake', reason: 'asked for with --runtime fake' }
-  const obstacles = await findObstacles(shell, platform, dir)
+  const { run } = clusterPaths(dir)
+  const scratch = platform.files.exists(run) ? run : dir
+  const obstacles = await (existing?.runtime.kind === 'runc' && requested !== 'auto'
+    ? findObstaclesToRestart(shell, platform, dir)
+    : findObstacles(shell, platform, dir, scratch))
   if (obstacles.length === 0) return shell.uid === 0 ? { kind: 'runc' } : { kind: 'runc', rootless: true }
   const reason = obstacles.map((obstacle) => obstacle.reason).join('; ')
   const fixes = obstacles.flatMap(({ fix }) => fix ?? [])
@@ -81,8 +68,37 @@ export async function chooseRuntime(
   })
 }
 
-/** Empty if this user can run real containers whose files are in the existing directory `dir`. */
+/**
+ * Empty if this user can run real containers whose files are in the existing directory `dir`.
+ * @param scratch where the trial may create files
+ */
 export async function findObstacles(
+  shell: Shell,
+  platform: NamespacePlatform,
+  dir: string,
+  scratch: string = dir,
+): Promise<readonly Obstacle[]> {
+  const obstacles = await inspectMachine(shell, platform, dir)
+  const failure = obstacles.length === 0 ? await tryContainers(shell, platform, scratch) : undefined
+  if (failure === undefined) return obstacles
+  const { reason, fix, missing } = failure
+  return [{ reason, fix: missing ? install(shell, platform.files, [missing]) : fix }]
+}
+
+/** A cluster that already uses real containers does not wait for the trial again. */
+async function findObstaclesToRestart(
+  shell: Shell,
+  platform: NetworkPlatform,
+  dir: string,
+): Promise<readonly Obstacle[]> {
+  const obstacles = await inspectMachine(shell, platform, dir)
+  if (obstacles.length > 0 || shell.uid !== 0) return obstacles
+  return (await tryTool(platform, ['unshare', '--net', '--mount', 'true'])) === undefined
+    ? [{ reason: 'root cannot create namespaces here, as in an unprivileged container' }]
+    : []
+}
+
+async function inspectMachine(
   shell: Shell,
   platform: NetworkPlatform,
   dir: string,
@@ -90,63 +106,37 @@ export async function findObstacles(
   if (!shell.platform.startsWith('linux')) return [{ reason: 'real containers need Linux' }]
   const { files } = platform
   const obstacles: Obstacle[] = []
-  const needed = [...required, ...(shell.uid === 0 ? [] : requiredRootless)]
-  const missing = needed.filter((name) => !isInstalled(shell, files, name))
-  if (missing.length > 0) {
-    const extras = optional.map(([name]) => name).filter((name) => !isInstalled(shell, files, name))
-    const names = missing.map((name) => (name === 'cni' ? 'CNI plugins' : name))
+  const missing = [
+    ...missingPrograms(files, shell.env, 'kubelet', 'cluster'),
+    ...(shell.uid === 0 ? [] : missingPrograms(files, shell.env, 'rootless')),
+  ]
+  const names = missing.map(({ name }) => (name === 'cni' ? 'CNI plugins' : name))
+  if (missing.length > 0)
     obstacles.push({
       reason: `${names.join(', ')} missing`,
-      fix: install(shell, files, [...missing, ...extras]),
+      fix: install(shell, files, [...missing, ...missingPrograms(files, shell.env, 'feature')]),
     })
-  }
   if (!files.exists('/sys/fs/cgroup')) obstacles.push({ reason: '/sys/fs/cgroup is not mounted' })
   const fileSystem = (await tryTool(platform, ['stat', '-f', '-c', '%T', dir]))?.trim() ?? ''
   if (unsupportedFileSystems.includes(fileSystem))
     obstacles.push({
       reason: `${dir} is on ${fileSystem}, which cannot hold the writable layer of a container`,
-      fix: 'export XDG_STATE_HOME=/a/directory/on/a/local/disk',
+      fix: localDiskFix,
     })
-  if (missing.includes('unshare')) return obstacles
-  if (shell.uid !== 0) return [...obstacles, ...(await rootlessObstacles(shell, platform))]
-  if ((await tryTool(platform, ['unshare', '--net', '--mount', 'true'])) === undefined)
-    obstacles.push({ reason: 'root cannot create namespaces here, as in an unprivileged container' })
-  return obstacles
+  if (shell.uid === 0 || names.includes('unshare')) return obstacles
+  return [...obstacles, ...(await rootlessObstacles(shell, platform))]
 }
 
 /** Features of real containers that lack a program. */
 export function findMissingFeatures(shell: Shell, files: Files): readonly Obstacle[] {
-  return optional
-    .filter(([name]) => !isInstalled(shell, files, name))
-    .map(([name, feature]) => ({
-      reason: `${name === 'busybox' ? 'a static busybox' : name} is missing, needed for ${feature}`,
-      fix: install(shell, files, [name]),
-    }))
-}
-
-/** Whether `Processes` would find the program. */
-export function hasProgram(shell: Shell, files: Files, name: string): boolean {
-  return pathsOf(shell, files, name).length > 0
-}
-
-/** The built-in images contain no libraries, so a dynamically linked busybox cannot run in them. */
-export function findStaticBusybox(shell: Shell, files: Files): string | undefined {
-  return ['busybox', 'busybox.static', 'busybox-static']
-    .flatMap((name) => pathsOf(shell, files, name))
-    .find((path) => isStaticExecutable(files, path))
-}
-
-/** Whether it is a 64-bit little-endian ELF file without a PT_INTERP program header. See elf(5). */
-export function isStaticExecutable(files: Files, path: string): boolean {
-  const [elfMagic, elf64LittleEndian, interpreterType] = [0x7f454c46, 0x0201, 3]
-  const bytes = files.readBytes(path, { position: 0, length: 4096 })
-  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
-  if (bytes.length < 64 || view.getUint32(0) !== elfMagic || view.getUint16(4) !== elf64LittleEndian)
-    return false
-  const [offset, size, count] = [view.getUint32(32, true), view.getUint16(54, true), view.getUint16(56, true)]
-  return Array.from({ length: count }, (_, index) => offset + index * size).every(
-    (at) => at + 4 <= bytes.length && view.getUint32(at, true) !== interpreterType,
-  )
+  const missing = missingPrograms(files, shell.env, 'feature').map((program) => ({
+    reason: `${program.name === 'busybox' ? 'a static busybox' : program.name} is missing, needed for ${program.purpose}`,
+    fix: install(shell, files, [program]),
+  }))
+  const busybox = findStaticBusybox(files, shell.env)
+  if (busybox === undefined || hasHttpd(files, busybox)) return missing
+  const reason = `${busybox} lacks httpd, needed for the built-in images; put a static busybox that has it on the PATH before you create a cluster`
+  return [...missing, { reason }]
 }
 
 async function rootlessObstacles(shell: Shell, platform: NetworkPlatform): Promise<readonly Obstacle[]> {
@@ -186,22 +176,7 @@ async function rootlessObstacles(shell: Shell, platform: NetworkPlatform): Promi
   return obstacles
 }
 
-function isInstalled(shell: Shell, files: Files, name: Prerequisite): boolean {
-  if (name === 'cni') return pluginDirs.some((directory) => files.exists(`${directory}/bridge`))
-  if (name === 'busybox') return findStaticBusybox(shell, files) !== undefined
-  // BusyBox's versions of tar, ip and others, as on Alpine, lack options that the kubelet uses.
-  const [path] = pathsOf(shell, files, name)
-  return path !== undefined && !canonicalPath(files, path).endsWith('/busybox')
-}
-
-function install(shell: Shell, files: Files, names: readonly Prerequisite[]): string | undefined {
-  const command = installCommand((manager) => hasProgram(shell, files, manager), names)
+function install(shell: Shell, files: Files, wanted: readonly Program[]): string | undefined {
+  const command = installCommand(files, shell.env, wanted)
   return command && `${shell.uid === 0 ? '' : 'sudo '}${command}`
-}
-
-function pathsOf(shell: Shell, files: Files, name: string): readonly string[] {
-  return [...(shell.env['PATH'] ?? '/usr/bin:/bin').split(':'), ...systemDirectories]
-    .filter((directory) => directory !== '')
-    .map((directory) => `${directory}/${name}`)
-    .filter((path) => files.exists(path))
 }

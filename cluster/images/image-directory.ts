@@ -2,7 +2,7 @@
 import type { Platform } from '../../platform/platform.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
 import type { FoundCluster } from '../directory/location.ts'
-import { findStaticBusybox, isStaticExecutable } from '../host/prerequisites.ts'
+import { findStaticBusybox, hasHttpd, isStaticExecutable } from '../../platform/programs.ts'
 import { runInUserNamespace } from '../host/user-namespace.ts'
 import { findVirtualHost, insideVirtualHost } from '../rootless/virtual-host.ts'
 import { CliError, type Fix } from '../../component/cli-error.ts'
@@ -32,7 +32,7 @@ export async function ensureSampleImages(
   const marker = sampleMarkerOf(dir)
   // A power cut can leave the marker empty, and with releases before 0.6.0 the images too.
   if (platform.files.stat(marker)?.sizeBytes) return undefined
-  const busyboxPath = findStaticBusybox(shell, platform.files)
+  const busyboxPath = findStaticBusybox(platform.files, shell.env)
   if (busyboxPath === undefined)
     return 'cannot build skedia.local/web:1 without a static busybox · skedia doctor'
   const { buildWebImages, openImageStore, webImageNames } = await import('../../kubelet/images/index.ts')
@@ -48,7 +48,8 @@ export async function ensureSampleImages(
   const host = findVirtualHost(platform, dir) ? insideVirtualHost(platform, dir) : platform
   await buildWebImages(host, { ...config, busyboxPath })
   platform.files.write(marker, `${webImageNames.join(' ')}\n`)
-  return undefined
+  if (hasHttpd(platform.files, busyboxPath)) return undefined
+  return `skedia.local/web:1 cannot serve HTTP, because ${busyboxPath} lacks httpd`
 }
 
 /** Loads an OCI layout or a docker archive, and returns the names of its images. */

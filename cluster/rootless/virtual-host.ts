@@ -41,7 +41,7 @@ const mountScript = (isDelegated: boolean): string => `
   for entry in .host/*; do
     case \${entry#*/} in netns | runc | crun | skedia-* | cni | lock | xtables.lock | mount) ;; *) set -- "$@" "$entry" ;; esac
   done
-  [ $# = 0 ] || ln -s -t . "$@"
+  [ $# = 0 ] || ln -s "$@" .
   mount -n --move /var/log /run
   mount -n -t tmpfs -o mode=755 skedia /var/log
   ${isDelegated ? `mount -n -t tmpfs skedia ${cgroupMount} && mount -n -t cgroup2 cgroup2 ${cgroupMount}` : ''}

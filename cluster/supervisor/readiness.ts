@@ -59,10 +59,11 @@ export async function awaitReady(options: ReadinessOptions): Promise<Readiness> 
   try {
     for (const stage of stages) {
       for (;;) {
-        const detail = await stage.reached(await supervisor.observe(stage.kinds))
+        const observed = await supervisor.observe(stage.kinds)
+        const detail = await stage.reached(observed)
         const nowMs = platform.clock.monotonicMs()
         if (detail !== undefined) {
-          options.onStage(stage.name, detail, nowMs - stageStartMs)
+          if (!hasLostEveryKubelet(observed)) options.onStage(stage.name, detail, nowMs - stageStartMs)
           stageStartMs = nowMs
           break
         }
@@ -263,6 +264,12 @@ function field(value: unknown, name: string): unknown {
 
 function isGivenUp(one: Observation): boolean {
   return isDiverged(one) || (!one.health?.ready && one.view.failuresInRow >= failuresMax)
+}
+
+/** There is then no node to wait for, which is not a success. */
+function hasLostEveryKubelet(all: readonly Observation[]): boolean {
+  const kubelets = all.filter(({ view }) => view.kind === 'kubelet')
+  return kubelets.length > 0 && kubelets.every(isGivenUp)
 }
 
 function givenUp(all: readonly Observation[]): readonly string[] {

@@ -39,7 +39,7 @@ export class LinuxCsiHost implements CsiHost {
 
   async removeDirectory(path: string): Promise<void> {
     // Not recursive, because a volume may still be mounted underneath.
-    const args = ['--ignore-fail-on-non-empty', '--', path]
+    const args = ['--', path]
     await this.#processes.run({ command: 'rmdir', args, timeoutMs: 10_000, allowFailure: true })
   }
 

@@ -88,9 +88,13 @@ export class EvictionManager {
     this.#shortages = shortages
     for (const { pressure, resource } of shortages)
       this.#seen.set(pressure, { resource, atMs: platform.clock.monotonicMs() })
-    await this.#enforceStorageLimits()
-    const [shortage] = shortages
-    if (shortage !== undefined) await this.#reclaim(shortage)
+    try {
+      await this.#enforceStorageLimits()
+    } finally {
+      // A volume that cannot be measured must not prevent an eviction for lack of memory.
+      const [shortage] = shortages
+      if (shortage !== undefined) await this.#reclaim(shortage)
+    }
   }
 
   async #enforceStorageLimits(): Promise<void> {

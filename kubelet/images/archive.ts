@@ -58,7 +58,7 @@ async function open(platform: LoadPlatform, path: string, directory: string): Pr
   platform.files.makeDirectory(target)
   const result = await platform.processes.run({
     command: 'tar',
-    args: ['--extract', '--file', path, '--directory', target, '--no-same-owner', '--no-same-permissions'],
+    args: ['-xf', path, '-C', target, '--no-same-owner', '--no-same-permissions'],
     timeoutMs: 600_000,
     allowFailure: true,
   })
@@ -149,7 +149,7 @@ async function loadDocker(...[platform, store, source, options]: Loading): Promi
 async function archiveDigest(platform: LoadPlatform, path: string): Promise<string> {
   const { stdout } = await platform.processes.run({
     command: 'sha256sum',
-    args: ['--binary', path],
+    args: ['--', path],
     timeoutMs: 600_000,
   })
   return `sha256:${stdout.slice(0, 64)}`

@@ -423,7 +423,7 @@ export class ImageStore implements ImageService {
   async #verify(layer: LayerArchive): Promise<void> {
     const { stdout } = await this.#options.processes.run({
       command: 'sha256sum',
-      args: ['--binary', layer.path],
+      args: ['--', layer.path],
       timeoutMs: 600_000,
     })
     const found = `sha256:${stdout.slice(0, 64)}`

@@ -38,6 +38,8 @@ export interface CniNetworkOptions {
   readonly rootDir: string
   /** Searched in order. */
   readonly pluginDirs: readonly string[]
+  /** Where the plugins look for iptables. */
+  readonly programDirs: readonly string[]
   /** One CIDR per IP family, comma-separated. */
   readonly podCidr: string
   readonly bridge: string
@@ -303,7 +305,7 @@ class CniNetwork implements PodNetwork {
           CNI_IFNAME: 'eth0',
           CNI_PATH: this.#options.pluginDirs.join(':'),
           CNI_ARGS: `IgnoreUnknown=1;K8S_POD_NAMESPACE=${request.podNamespace};K8S_POD_NAME=${request.podName}`,
-          PATH: '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin',
+          PATH: this.#options.programDirs.join(':'),
         },
         input: JSON.stringify(this.#configuration(plugin, request, previous)),
         timeoutMs: pluginTimeoutMs,

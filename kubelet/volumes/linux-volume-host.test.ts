@@ -104,3 +104,10 @@ t.test('the next kubelet finishes an interrupted deletion', async (t) => {
   await host.removePod(uid)
   t.same(files.list(`${rootDir}/pods`), [])
 })
+
+t.test('a du that fails is an error, not a size of 0', async (t) => {
+  const rootDir = t.testdir()
+  const run = async () => ({ code: 1, signal: undefined, stdout: '', stderr: 'du: unrecognized option' })
+  const host = new LinuxVolumeHost({ clock, files, processes: { ...processes, run }, rootDir, views })
+  await t.rejects(host.measure([rootDir], 'inodes'), /cannot measure .*unrecognized option/)
+})

@@ -125,26 +125,19 @@ export class LinuxVolumeHost implements VolumeHost {
     const present = paths.filter((path) => this.#files.exists(path))
     if (present.length === 0) return paths.map(() => 0)
     // du fails if files disappear during the scan, but its totals are still usable.
-    const { stdout } = await this.#processes.run({
+    const { code, stdout, stderr } = await this.#processes.run({
       command: 'du',
-      args: [
-        '--summarize',
-        '--one-file-system',
-        unit === 'bytes' ? '--block-size=1' : '--inodes',
-        '--null',
-        '--',
-        ...present,
-      ],
+      args: ['-sx', unit === 'bytes' ? '-k' : '--inodes', '--', ...present],
       timeoutMs: measureTimeoutMs,
       allowFailure: true,
     })
-    const sizes = new Map(
-      stdout.split('\0').map((line) => {
-        const [size = '0', ...path] = line.split('\t')
-        return [path.join('\t'), Number(size)] as const
-      }),
-    )
-    return paths.map((path) => sizes.get(path) ?? 0)
+    return paths.map((path) => {
+      const end = stdout.indexOf(`\t${path}\n`)
+      if (end !== -1)
+        return Number(stdout.slice(stdout.lastIndexOf('\n', end) + 1, end)) * (unit === 'bytes' ? 1024 : 1)
+      if (code === 0 || !present.includes(path) || !this.#files.exists(path)) return 0
+      throw new Error(`cannot measure ${path}: du exited with ${code}: ${stderr.split('\n')[0]}`)
+    })
   }
 
   filesystemStats(podUid: string, volume: string): Promise<FilesystemStats | undefined> {

@@ -18,7 +18,8 @@ import { podOf } from '../testing/pod-fixtures.ts'
 import { LinuxStorageHost } from './linux-storage-host.ts'
 import { LinuxVolumeHost } from './linux-volume-host.ts'
 import { NodeStorage } from './node-storage.ts'
-import { skipFile } from '../../platform/testing/skip.ts'
+import { missingPrograms } from '../../platform/programs.ts'
+import { skip, skipFile } from '../../platform/testing/skip.ts'
 
 if (process.platform !== 'linux') skipFile(t, 'needs Linux')
 
@@ -119,7 +120,10 @@ async function copiedVolume(t: { testdir(): string }, isOfEarlierRelease = false
   return { base, old, moved }
 }
 
+const lacksFind = missingPrograms(files, process.env, 'feature').some(({ name }) => name === 'find')
+
 t.test('a volume is found, and deleted, in the present directory of its node', async (t) => {
+  if (lacksFind) return skip(t, 'needs GNU find')
   const { base, old, moved } = await copiedVolume(t, true)
   const [node, sibling] = [await nodeIn(t, `${base}/moved/n1`), await nodeIn(t, `${base}/moved/n2`)]
   t.equal(await node.mount({ local: { path: old } }), moved)
@@ -130,6 +134,7 @@ t.test('a volume is found, and deleted, in the present directory of its node', a
 })
 
 t.test('a copy is refused if an earlier release has kept writing to the old place', async (t) => {
+  if (lacksFind) return skip(t, 'needs GNU find')
   const { base, old, moved } = await copiedVolume(t, true)
   const changedNs = (path: string) => statSync(path, { bigint: true }).ctimeNs
   while (changedNs(`${old}/rows`) <= changedNs(moved)) files.write(`${old}/rows`, 'after')

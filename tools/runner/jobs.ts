@@ -1,7 +1,9 @@
 /** The jobs of `npm test`, `npm run test:full`, `npm run check` and `npm run nightly`. */
 import { spawnSync } from 'node:child_process'
-import { existsSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { type LayerEntry, layers } from '../../harness/sim/layers/catalog.ts'
+import { createNodeFiles } from '../../platform/node/files.ts'
+import { hasProgram, missingPrograms } from '../../platform/programs.ts'
 import { moduleNames, sourcePaths } from '../sources.ts'
 import { isAffected } from './imports.ts'
 import type { PoolJob } from './pool.ts'
@@ -207,22 +209,12 @@ function testFiles(
 
 /** The prerequisites for real containers that this machine lacks. */
 function missingForKernelTests(): readonly string[] {
-  const directories = ['/usr/bin', '/usr/sbin', '/sbin', '/bin', '/usr/local/bin', '/usr/local/sbin']
-  const programs = [
-    'runc',
-    'containerd',
-    'docker-registry',
-    'ip',
-    'nft',
-    'iptables',
-    'nsenter',
-    'busybox',
-    'conntrack',
-    'bash',
+  const files = createNodeFiles()
+  const forTests = ['containerd', 'docker-registry', 'iptables', 'busybox', 'conntrack', 'bash']
+  const missing = [
+    ...missingPrograms(files, process.env, 'kubelet', 'cluster').map(({ name }) => name),
+    ...forTests.filter((name) => !hasProgram(files, process.env, name)),
   ]
-  const missing = programs.filter(
-    (program) => !directories.some((directory) => existsSync(`${directory}/${program}`)),
-  )
   if (process.getuid?.() !== 0) return ['root', ...missing]
   if (missing.length === 0 && spawnSync('unshare', ['--net', 'true']).status !== 0)
     return ['network namespaces']

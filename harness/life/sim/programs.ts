@@ -66,8 +66,9 @@ export const models: Readonly<Record<string, Model>> = {
       disk
         .entriesAt(path)
         .reduce((sum, [, { sizeBytes }]) => sum + (call.args.includes('--inodes') ? 1 : sizeBytes), 0)
+    const unit = call.args.includes('-k') ? 1024 : 1
     return operands(call)
-      .map((path) => `${sizeOf(path)}\t${path}\0`)
+      .map((path) => `${Math.ceil(sizeOf(path) / unit)}\t${path}\n`)
       .join('')
   },
 }

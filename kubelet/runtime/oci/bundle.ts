@@ -186,7 +186,7 @@ async function makeImageVolumes(
     files.makeDirectory(source)
     const original = tryOpen(`${directory}/rootfs`, destination)
     if (original?.type === 'directory') {
-      const args = ['--archive', '--no-target-directory', '--', `${original.path}/.`, source]
+      const args = ['-aT', '--', `${original.path}/.`, source]
       await processes.run({ command: 'cp', args, timeoutMs: mountTimeoutMs }).finally(original.close)
     } else original?.close()
     mounts.push({ type: 'bind', source, destination, isReadOnly: false })

@@ -78,7 +78,12 @@ export async function installClinic(
       '--no-engine-strict',
     ]
     await promisify(execFile)('npm', ['install', '--prefix', staging, '--loglevel=error', ...flags, spec], {
-      env: { ...process.env, PATH: [dirname(process.execPath), process.env['PATH']].join(delimiter) },
+      // npm 11.17 to 11.19 pass allow-scripts on to their children, and refuse it from the environment.
+      env: {
+        ...process.env,
+        npm_config_allow_scripts: undefined,
+        PATH: [dirname(process.execPath), process.env['PATH']].join(delimiter),
+      },
       timeout: installTimeoutMs,
       signal,
     })
