@@ -5,6 +5,7 @@ import { decodeText } from '../text-encoding.ts'
 import { closing, fileTree, guarded, readAt, replace } from './file-calls.ts'
 import { makeDirectories } from './make-directories.ts'
 import type { Files, FileStat, OpenFile } from '../files.ts'
+import { watchPath } from './watch.ts'
 
 function typeOf(stat: fs.Stats): Pick<FileStat, 'type' | 'special'> {
   if (stat.isFile()) return { type: 'file' }
@@ -82,11 +83,6 @@ export function createNodeFiles(): Files {
     chmod: (path, mode) => guarded('change mode of', path, () => fs.chmodSync(path, mode)),
     chown: (path, uid, gid) => guarded('change owner of', path, () => fs.lchownSync(path, uid, gid)),
     makeFifo: (path) => guarded('create fifo', path, () => void execFileSync('mkfifo', [path])),
-    watch: (path, onChange) =>
-      guarded('watch', path, () => {
-        const watcher = fs.watch(path, () => onChange())
-        watcher.on('error', () => onChange()) // missing or unreadable: the caller finds out when it reads
-        return { close: () => watcher.close() }
-      }),
+    watch: (path, onChange) => guarded('watch', path, () => watchPath(path, onChange)),
   }
 }
