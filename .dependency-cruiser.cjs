@@ -1,5 +1,5 @@
 /** The module dependencies in ARCHITECTURE.md, as rules. Each comment says how to fix a violation. */
-const modules = ['platform', 'raft', 'store', 'api', 'client', 'apiserver', 'controllers', 'scheduler', 'kubelet', 'proxy', 'dns', 'cloud', 'faults', 'component', 'cluster', 'cli', 'dashboard', 'harness', 'library']
+const modules = ['platform', 'trace', 'raft', 'store', 'api', 'client', 'apiserver', 'controllers', 'scheduler', 'kubelet', 'proxy', 'dns', 'cloud', 'faults', 'component', 'cluster', 'cli', 'dashboard', 'harness', 'library']
 
 const components = '(store|apiserver|controllers|scheduler|kubelet|proxy|dns|cloud)'
 /** The code that turns a command line into a running component. */
@@ -53,11 +53,12 @@ module.exports = {
     { name: 'no-cycle', severity: 'error', comment: 'Merge the files, or move what they share into a third.', from: {}, to: { circular: true } },
     { name: 'no-orphan-import', severity: 'error', comment: 'The file does not exist.', from: {}, to: { couldNotResolve: true } },
     only('platform', [], 'platform/ is the lowest layer. Move what it needs into it.'),
-    only('raft', ['platform'], 'Raft must not depend on the store or Kubernetes. Declare what it needs in raft/state-machine.ts.'),
+    only('trace', ['platform'], 'trace/ also runs in a browser, and knows a cluster only by its events.'),
+    only('raft', ['platform', 'trace'], 'Raft must not depend on the store or Kubernetes. Declare what it needs in raft/state-machine.ts.'),
     only('store', ['platform', 'raft'], 'The store must not depend on Kubernetes.'),
     only('api', [], 'api/ is pure and does no I/O. Pass in what it needs.', { exceptFrom: test, exceptTo: '^platform/(assert|der|duration|memoize|protobuf/(reader|writer)|text-encoding)\\.ts$' }),
-    only('client', ['platform', 'api'], 'Clients reach the API server only through the API.', { exceptFrom: test }),
-    only('dashboard', ['platform', 'api', 'client'], 'Code that needs the supervisor or the store belongs in cluster/observer.'),
+    only('client', ['platform', 'trace', 'api'], 'Clients reach the API server only through the API.', { exceptFrom: test }),
+    only('dashboard', ['platform', 'trace', 'api', 'client'], 'Code that needs the supervisor or the store belongs in cluster/observer.'),
     only('apiserver', ['platform', 'api', 'store'], 'The apiserver must not depend on its clients.', { exceptFrom: test }),
     { name: 'apiserver-store-client-only', severity: 'error', comment: 'The apiserver reaches the store only through store/client.', from: { path: '^apiserver/', pathNot: test }, to: { path: '^(store|raft)/', pathNot: '^store/client/' } },
     ...['controllers', 'scheduler', 'kubelet', 'proxy', 'dns', 'cloud'].map((name) =>

@@ -10,14 +10,16 @@ import { sleep } from '../platform/clock.ts'
 import { createNodeClock } from '../platform/node/clock.ts'
 import { createNodeFiles } from '../platform/node/files.ts'
 import { warn, warnOfUnknownOptions } from '../platform/node/warnings.ts'
-import type { StoreClient } from '../store/client/store-client.ts'
-import { checkLinearizable } from './checkers/linearizable.ts'
+import type { Call } from '../trace/trace.ts'
 import { checkAgainstModel, type SearchLimits } from './checkers/user-model/check.ts'
 import type { Model, ModelOperation } from './checkers/user-model/model.ts'
-import { mergeVerdicts, type Verdict, verdictOf } from './checkers/verdict.ts'
-import type { Operation, ReadMode } from './history/history.ts'
-import { parseRegisterHistory, type RegisterOperation } from './history/register-history.ts'
+import type { Verdict } from './checkers/verdict.ts'
+import type { ReadMode } from './history/history.ts'
+import type { RegisterOperation } from './history/register-history.ts'
 import type { Run } from './history/run.ts'
+import { type TaskStore, taskStore } from './history/task-store.ts'
+import { runOfHistory } from './history/user-run.ts'
+import { messagesOf } from './report/run-trace.ts'
 import { readRun, writeRun } from './report/run-directory.ts'
 import { findingsText } from './report/run-text.ts'
 import { schedules, shrinkable } from '../faults/arbitraries.ts'
@@ -33,6 +35,7 @@ export { type Recorder, recorder, type RecorderOptions } from './application-rec
 export type { SearchLimits } from './checkers/user-model/check.ts'
 export type { Model, ModelOperation } from './checkers/user-model/model.ts'
 export type { RegisterOperation } from './history/register-history.ts'
+export type { TaskStore } from './history/task-store.ts'
 export type { Run } from './history/run.ts'
 export type { Fault, FaultKind, Schedule } from '../faults/fault.ts'
 
@@ -96,7 +99,7 @@ function storeSchedules({
 
 /** The only things that a task may await. Real timers and sockets do not follow virtual time. */
 export interface TaskContext {
-  readonly store: StoreClient
+  readonly store: TaskStore
   sleep(ms: number): Promise<void>
   nowMs(): number
 }
@@ -140,18 +143,24 @@ export async function simulate(schedule: Schedule, options: SimulateOptions = {}
   })
   const refused = schedule.find((fault) => !isSimulated(fault))
   if (refused) throw new UnsupportedFault('the simulation', refused)
+  const calls: Call[] = []
   const { run } = await runScenario(scenario, {
+    isRecorded: true,
     task:
       task &&
       (({ store, clock }) =>
-        task({ store, sleep: (ms) => sleep(clock, ms), nowMs: () => clock.monotonicMs() })),
+        task({
+          store: taskStore(store, clock, calls),
+          sleep: (ms) => sleep(clock, ms),
+          nowMs: () => clock.monotonicMs(),
+        })),
   })
   const isGenerated = schedule.every((fault) => generated.has(fault))
   for (const { message, isMistake } of run.misses ?? [])
     if (isMistake || !isGenerated) warn(`simulate: ${message}`)
   const command = `simulate(${JSON.stringify(schedule)}, { ${scope === 'plane' ? "scope: 'plane', " : ''}members: ${members}, seed: ${seed}${reads ? `, reads: '${reads}'` : ''}${task ? ', task' : ''} })`
   // A task cannot be saved, and without it the scenario would produce a different run.
-  return { ...run, command, scenario: task ? undefined : scenario }
+  return { ...run, command, calls, messages: messagesOf(run), scenario: task ? undefined : scenario }
 }
 
 /**
@@ -199,23 +208,34 @@ function requireHeld(result: Verdict['result'], findings: string): true {
 function checkRun(subject: Run | readonly RegisterOperation[]): ReturnType<typeof checkAgainstModel> {
   if ('verdict' in subject && subject.checkOptions?.model === 'set')
     throw new RangeError('this run was not checked for linearizability; pass it to noLostWrites')
-  const { verdict, history } = 'verdict' in subject ? subject : evaluate(parseRegisterHistory(subject))
+  const { verdict, history } = 'verdict' in subject ? subject : runOfHistory(subject)
   return { result: verdict.result, findings: findingsText(verdict, history) }
 }
 
-function evaluate(operations: readonly Operation[]): {
-  readonly verdict: Verdict
-  readonly history: { readonly operations: readonly Operation[] }
-} {
-  const doubts = operations.some(({ outcome }) => outcome.type === 'ok') ? [] : ['no operation returned']
-  return {
-    verdict: mergeVerdicts([checkLinearizable(operations), verdictOf([], doubts)]),
-    history: { operations },
-  }
+export interface KeepOptions<State, Input, Output> extends SearchLimits {
+  /** As for `linearizable`. */
+  readonly model?: Model<State, Input, Output>
+  /** Default `runs`. */
+  readonly runsDir?: string
 }
 
-/** Saves a run and its report in `runs/<name>`, for `skedia replay`. @returns the directory */
-export function keep(run: Run, name: string, runsDir: string = 'runs'): string {
+/**
+ * Saves a run, or checks and saves a history, with its report in `runs/<name>`.
+ * @param options or just the directory that takes the place of `runs`
+ * @returns the directory, for `skedia replay`
+ * @throws RangeError
+ */
+export function keep<State, Input, Output>(
+  subject: Run | readonly RegisterOperation[] | readonly ModelOperation<Input, Output>[],
+  name: string = 'history',
+  options: string | KeepOptions<State, Input, Output> = {},
+): string {
+  if (typeof name === 'object')
+    throw new RangeError('keep takes a name before its options: keep(history, name, { model })')
+  const given = typeof options === 'string' ? { runsDir: options } : options
+  warnOfUnknownOptions('keep', given, ['model', 'runsDir', 'timeoutMs', 'memoryBytes'])
+  const { runsDir = 'runs', ...checking } = given
+  const run = 'verdict' in Object(subject) ? trusted<Run>(subject) : runOfHistory(trusted(subject), checking)
   return writeRun(createNodeFiles(), runsDir, name, run)
 }
 

@@ -11,6 +11,7 @@ import type { Metrics } from './metrics.ts'
 import type { Network } from './network.ts'
 import type { Processes } from './processes.ts'
 import type { Random } from './random.ts'
+import type { Recorder } from './recorder.ts'
 
 export interface Platform {
   readonly clock: Clock
@@ -22,6 +23,8 @@ export interface Platform {
   readonly processes: Processes
   readonly log: Log
   readonly metrics: Metrics
+  /** If set, elections are recorded for the player. */
+  readonly recorder?: Recorder | undefined
   /** If set, Raft reports each of its steps to it, for a check against the specification. */
   readonly trace?: ((event: object) => void) | undefined
   /**

@@ -14,14 +14,15 @@ import { bundle } from './bundle.mjs'
 import { writeDeclarations } from './declarations.mjs'
 import { writeDescriptions } from './descriptions.mjs'
 import { readRewritten } from './object-spread.mjs'
+import { reportPageModule, reportPagePath } from './report-page.mjs'
 
 /** A change to one of these can change any output. */
 const settings = /^(tsconfig\.json|package(-lock)?\.json|tools\/[^/]*\.mjs)$/
 const testOnly = /\.(test|fixture|conformance)\.ts$|\/testdata\/|\.md$|^tools\//
 /** A relative path in an import or export, as esbuild prints it. */
 const importPath = /((?:^(?:import|export|\}).*? from |^import |\bimport\()"\.[^"]*)\.ts"/gm
-/** Node cannot import a Perl program as text, so each becomes a module. */
-const perlImport = /^(import \w+ from "[^"]*\.pl)".*;$/gm
+/** Node cannot import a Perl program or a page as text, so each becomes a module. */
+const textImport = /^(import \w+ from "[^"]*\.(?:pl|html))".*;$/gm
 
 /** @throws the errors that esbuild or TypeScript report */
 export async function build(root, stage) {
@@ -32,6 +33,7 @@ export async function build(root, stage) {
     const outdated = changed.some((path) => settings.test(path)) ? new Set([...changed, ...paths]) : changed
     await Promise.all([...outdated].map((path) => compile(root, path, config)))
     if (outdated !== changed) writeDescriptions(root)
+    if ([...outdated].some((path) => path.startsWith('trace/'))) writeFileSync(join(root, 'dist', `${reportPagePath}.js`), await reportPageModule(root))
   })
   if (stage !== 'modules') await update(root, 'bundle', shipped, () => bundle(root))
   if (stage === 'package') await update(root, 'package', shipped, () => writeDeclarations(root))
@@ -77,6 +79,6 @@ async function compile(root, path, { compilerOptions }) {
     sourcemap: true,
     sourcesContent: false,
   })
-  writeFileSync(target, `${code.replace(importPath, '$1.js"').replace(perlImport, '$1.js";')}//# sourceMappingURL=${basename(target)}.map\n`)
+  writeFileSync(target, `${code.replace(importPath, '$1.js"').replace(textImport, '$1.js";')}//# sourceMappingURL=${basename(target)}.map\n`)
   writeFileSync(`${target}.map`, map)
 }

@@ -9,6 +9,7 @@ import { build } from 'esbuild'
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { objectSpreadPlugin } from './object-spread.mjs'
+import { reportPagePlugin } from './report-page.mjs'
 
 /** Not bundled, because they load native code. They are the `dependencies` in package.json. */
 const external = ['level', 'classic-level', 'msgpackr', 'ws']
@@ -41,7 +42,7 @@ export async function bundle(root) {
     platform: 'node',
     target: 'node20',
     external,
-    plugins: [objectSpreadPlugin],
+    plugins: [objectSpreadPlugin, reportPagePlugin(root)],
     banner: { js: banner },
     legalComments: 'none',
     logLevel: 'warning',

@@ -22,13 +22,13 @@ export function concludeRun(
     if (!(error instanceof FilesError)) throw error
     shell.stderr.write(` ! the report was not written: ${error.message}\n`)
   }
-  const { verdict, history, strikes, command } = run
+  const { verdict, strikes, command } = run
   if (options.json) {
     const fields = {
       v: 1,
       type: 'check',
       ...verdict,
-      operations: run.requests ?? countOutcomes(history),
+      operations: run.requests ?? countOutcomes(run),
       faults: strikes,
       warnings: run.misses?.map(({ message }) => message) ?? [],
       command,

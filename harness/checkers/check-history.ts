@@ -17,8 +17,8 @@ export interface CheckOptions {
   readonly isTimeVirtual?: boolean
   /** With `serializable`, such reads are judged as if they were linearizable. */
   readonly reads?: ReadMode | undefined
-  /** Set for the history of a user's application, which is checked only for lost writes. */
-  readonly model?: 'set'
+  /** Set for a user's history. A `set` is checked for lost writes, and an `own` model is not saved. */
+  readonly model?: 'set' | 'registers' | 'own'
 }
 
 /** The names of the checkers that need only the history. */
@@ -40,6 +40,7 @@ export function checkHistory(
   { clockRateMax = 1, isTimeVirtual = false, reads, model }: CheckOptions = {},
 ): Verdict {
   if (model === 'set') return checkLostWrites(history.operations)
+  if (model === 'registers') return checkLinearizable(history.operations)
   const log = storeLogOf(history)
   const { operations, stalls } = history
   const violations = [

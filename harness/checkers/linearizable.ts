@@ -28,6 +28,8 @@ import { type Partition, type Possible, partitionsOf, partsOf } from './partitio
 import { addTo, countBefore, keysIn } from './sorted.ts'
 import { mergeVerdicts, orderShownMax, type Verdict, verdictOf, type Violation } from './verdict.ts'
 
+const defaultDeadEndsMax = 300_000
+
 /**
  * Checks the transactions in `operations` against an initially empty store. It compares keys and values, and
  * revisions if every response has one. A guard may only name revisions that appear in a response. The verdict
@@ -35,7 +37,7 @@ import { mergeVerdicts, orderShownMax, type Verdict, verdictOf, type Violation }
  */
 export function checkLinearizable(
   operations: readonly Operation[],
-  { deadEndsMax = 300_000 }: { readonly deadEndsMax?: number } = {},
+  { deadEndsMax = defaultDeadEndsMax }: { readonly deadEndsMax?: number } = {},
 ): Verdict {
   return mergeVerdicts(
     partitionsOf(operations).map((partition) => {
@@ -54,6 +56,15 @@ export function checkLinearizable(
   )
 }
 
+/** A valid order of all operations, or else the longest one that the search finds, with their effects. */
+export function furthestOrder(
+  partition: Partition,
+): readonly { readonly operation: Operation; readonly changes: readonly Change[] }[] {
+  const search = new Search(partition)
+  search.run(defaultDeadEndsMax)
+  return search.furthestOrder()
+}
+
 /** One step of the search: the index of a completed operation, or an unknown write. */
 interface Move {
   readonly taken: number | Possible
@@ -63,6 +74,7 @@ interface Move {
 }
 
 interface Frame {
+  readonly parent: Frame | undefined
   /** The move that led to this state. */
   readonly move: Move | undefined
   /** The remaining moves, the most promising last. */
@@ -90,6 +102,7 @@ class Search {
   /** The lowest index that is not yet linearized. */
   #first = 0
   #takenCount = 0
+  #furthest: Frame | undefined
 
   constructor(partition: Partition) {
     this.#partition = partition
@@ -120,6 +133,7 @@ class Search {
     let deadEnds = 0
     this.#enter(undefined)
     for (let frame = this.#path.at(-1); frame; frame = this.#path.at(-1)) {
+      if (this.#takenCount > (furthest?.count ?? -1)) this.#furthest = frame
       if (this.#takenCount === this.#completed.length) return 'linearizable'
       const move = frame.untried.pop()
       if (move) this.#enter(move)
@@ -136,6 +150,21 @@ class Search {
       }
     }
     return defined(furthest, 'the furthest dead end').violation
+  }
+
+  furthestOrder(): ReturnType<typeof furthestOrder> {
+    const order = []
+    for (let frame = this.#furthest; frame?.move; frame = frame.parent)
+      order.push({
+        operation: defined(this.#operationOf(frame), 'an operation'),
+        changes: frame.move.changes,
+      })
+    return order.reverse()
+  }
+
+  #operationOf(frame: Frame | undefined): Operation | undefined {
+    const taken = frame?.move?.taken
+    return typeof taken === 'number' ? this.#completed[taken] : taken?.operation
   }
 
   readonly #state: State = (keys) => {
@@ -223,7 +252,7 @@ class Search {
   }
 
   #enter(move: Move | undefined): void {
-    const frame: Frame = { move, untried: [], hasTriedUnknown: false }
+    const frame: Frame = { parent: this.#path.at(-1), move, untried: [], hasTriedUnknown: false }
     this.#path.push(frame)
     for (const { key, entry } of move?.changes ?? []) this.#entries.set(key, entry)
     if (typeof move?.taken === 'number') {
@@ -288,11 +317,7 @@ class Search {
       'next operation',
     )
     const parts = partsOf(stuck)
-    const operationOf = (frame: Frame | undefined): Pick<Operation, 'id'> | undefined => {
-      const taken = frame?.move?.taken
-      return typeof taken === 'number' ? this.#completed[taken] : taken?.operation
-    }
-    const writer = operationOf(
+    const writer = this.#operationOf(
       this.#path.findLast(({ move }) =>
         move?.changes.some(({ key }) => parts.some((part) => covers(part, key))),
       ),
@@ -304,7 +329,7 @@ class Search {
       message,
       atMs: stuck.returnMs,
       operations: writer ? [writer.id, stuck.id] : [stuck.id],
-      order: this.#path.slice(-orderShownMax).flatMap((frame) => operationOf(frame)?.id ?? []),
+      order: this.#path.slice(-orderShownMax).flatMap((frame) => this.#operationOf(frame)?.id ?? []),
     }
   }
 }

@@ -8,6 +8,8 @@ export interface Violation {
   readonly atMs: number
   /** The ids of the operations that contradict each other or the log. */
   readonly operations: readonly number[]
+  /** That of the error, if a task has thrown one. */
+  readonly stack?: string
   /** From the search for a linearization: the ids with which the longest valid order ends. */
   readonly order?: readonly number[]
 }

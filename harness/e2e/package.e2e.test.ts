@@ -91,7 +91,7 @@ t.test("the examples pass, and the README's test is one of them", async (t) => {
   )
   t.match(
     readFileSync(`${directory}/runs/stale-read/report.html`, 'utf8'),
-    /longest valid order.*Raft messages/s,
+    /It cannot be next.*becomes the leader of term/s,
   )
   t.match(await run(process.execPath, 'lock.mjs').catch((error: unknown) => error), {
     code: 1,

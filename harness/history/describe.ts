@@ -1,7 +1,6 @@
 /** Formats parts of a history for verdicts, replays and reports. */
 import { unreachable } from '../../platform/assert.ts'
 import {
-  branchOf,
   type Change,
   type Entry,
   type Guard,
@@ -15,25 +14,12 @@ import {
 const entriesShownMax = 8
 
 /** `#41 client2@m1 get r/3 → [r/3=v17@52] at revision 60` */
-export function describeOperation({ id, client, request, outcome }: Operation): string {
-  return `#${id} ${client} ${describeRequest(request)} → ${describeOutcome(outcome)}`
+export function describeOperation(operation: Operation): string {
+  return `#${operation.id} ${operation.client} ${describeExchange(operation)}`
 }
 
-/** The values that an operation writes, or else those that it read: `put r/3=v17`. */
-export function summarizeOperation({ request, outcome }: Operation): string {
-  if (request.type !== 'txn' && request.type !== 'local-read') return describeRequest(request)
-  const all =
-    request.type === 'txn' ? branchOf(request, outcome.type !== 'ok' || outcome.succeeded) : [request.get]
-  const writes = all.filter(({ type }) => type !== 'get')
-  if (writes.length > 0) return describeSteps(writes)
-  const values =
-    outcome.type === 'ok'
-      ? outcome.results
-          .flat()
-          .map(({ value }) => value)
-          .join(' ') || 'nothing'
-      : '?'
-  return `${describeSteps(all)} → ${values}`
+export function describeExchange({ request, outcome }: Operation): string {
+  return `${describeRequest(request)} → ${describeOutcome(outcome)}`
 }
 
 export function describeEntries(entries: readonly Entry[]): string {

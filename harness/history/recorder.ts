@@ -16,7 +16,7 @@ import {
 import type { StoreSession } from './store-session.ts'
 
 /** For every other error the store guarantees that nothing was written, and the checkers verify that. */
-const uncertain: ReadonlySet<StoreErrorCode> = new Set(['unknown-outcome', 'timeout', 'closed'])
+export const uncertain: ReadonlySet<StoreErrorCode> = new Set(['unknown-outcome', 'timeout', 'closed'])
 const pending: Outcome = { type: 'unknown', code: 'pending' }
 
 /** A watch that is being recorded. */

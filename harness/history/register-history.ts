@@ -29,7 +29,7 @@ export function parseRegisterHistory(given: readonly RegisterOperation[]): reado
     if (problem) throw new RangeError(`operation ${id} ${problem}: ${JSON.stringify(operation)}`)
     return {
       id,
-      client,
+      client: String(client),
       callMs,
       returnMs,
       request: requestOf(key, operation),
@@ -40,6 +40,7 @@ export function parseRegisterHistory(given: readonly RegisterOperation[]): reado
 
 function problemOf(operation: RegisterOperation): string | undefined {
   const { type, key = '', callMs, returnMs } = operation
+  if (type === undefined && 'input' in operation) return 'has an input, so the history needs a model'
   if (!['read', 'write', 'cas'].includes(type)) return 'needs the type read, write or cas'
   if (type !== 'read' && textOf(operation.value) === undefined) return 'needs a value other than null'
   if (typeof key !== 'string') return 'needs a string as its key'

@@ -3,6 +3,7 @@ import type { CheckOptions } from '../checkers/check-history.ts'
 import type { Verdict } from '../checkers/verdict.ts'
 import type { Injection } from '../../faults/fault.ts'
 import type { Miss } from '../../faults/misses.ts'
+import type { Call, EventRecord, Linearization } from '../../trace/trace.ts'
 import type { History } from './history.ts'
 
 /** A member's state from `atMs` until its next sample. */
@@ -47,8 +48,16 @@ export interface Run {
   readonly misses?: readonly Miss[]
   /** In order of time. */
   readonly samples: readonly MemberSample[]
-  /** For a simulated run, the Raft messages around its first violation. */
+  /** From `simulate`, the Raft messages around the first violation. `record` has more. */
   readonly messages?: readonly SentMessage[]
+  /** What the processes recorded. Releases before 0.7.0 saved only `samples`. */
+  readonly record?: EventRecord | undefined
+  /** When a simulated run ended. A fault with this end was still active. */
+  readonly endMs?: number
+  /** Operations that are shown, and that no checker of the store reads. Their ids follow the history's. */
+  readonly calls?: readonly Call[]
+  /** For a user's own model, which cannot be saved. */
+  readonly linearization?: Linearization
   readonly verdict: Verdict
   /** The last lines that the processes logged. */
   readonly log: readonly string[]

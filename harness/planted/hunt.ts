@@ -58,7 +58,7 @@ async function runWith(bug: Bug | undefined, work: Batch['work'], shrinks: boole
   const outcomes: Outcome[] = []
   try {
     const worker = { processes, node: process.execPath, script: await buildMutant(bug, directory) }
-    await runBatch(worker, { work, shrinks, bails: true }, (outcome) => outcomes.push(outcome))
+    await runBatch(worker, { work, shrinks, records: shrinks, bails: true }, (outcome) => outcomes.push(outcome))
   } finally {
     rmSync(directory, { recursive: true })
   }

@@ -23,7 +23,7 @@ export async function replayRun(kept: Run, options: Pick<LayerRunOptions, 'onSta
   const { layer, scenario } = await loadScenario(kept.scenario).catch((cause: unknown) => {
     throw new RunDirectoryError(`run.json: ${messageOf(cause)}`, { cause })
   })
-  const { run } = await layer.run(scenario, options)
+  const { run } = await layer.run(scenario, { ...options, isRecorded: true })
   const isSame =
     observationsOf(run) === observationsOf(kept) && (kept.traceHash ?? run.traceHash) === run.traceHash
   const note = `the simulation ran again and gave ${isSame ? 'the same history' : 'another history: the code or the scenario has changed'}`
@@ -45,6 +45,8 @@ function observationsOf({ history, strikes, samples, verdict }: Run): string {
 }
 
 function recheck(kept: Run): Replay {
+  if (kept.checkOptions.model === 'own')
+    return { run: kept, note: 'a model cannot be saved, so this is the saved verdict' }
   if (kept.requests && kept.history.operations.length === 0)
     return { run: kept, note: `this check of the API saved only its verdict; to repeat it:  ${kept.command}` }
   const { violations, doubts } = kept.requests
@@ -54,6 +56,6 @@ function recheck(kept: Run): Replay {
   const verdict = verdictOf([...violations, ...observed], [...new Set([...doubts, ...kept.verdict.doubts])])
   return {
     run: { ...kept, verdict },
-    note: `the recorded history was checked again; to repeat the faults:  ${kept.command}`,
+    note: `the recorded history was checked again; to repeat ${kept.checkOptions.model === 'registers' ? 'it' : 'the faults'}:  ${kept.command}`,
   }
 }

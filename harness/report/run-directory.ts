@@ -1,9 +1,10 @@
 /**
  * A run on disk. `runs/latest` links to the newest.
  *
- *     run.json           everything but the two lists below
+ *     run.json           everything that is not in the files below
  *     operations.jsonl   one operation a line
  *     watches.jsonl      one watch a line
+ *     trace.json         what only the player shows; absent before release 0.7.0
  *     history.edn        the operations in Jepsen's format
  *     report.html
  */
@@ -23,7 +24,8 @@ export class RunDirectoryError extends Error {
 }
 
 /** @returns the directory `name` in `runsDir`. @throws FilesError */
-export function writeRun(files: Files, runsDir: string, name: string, run: Run): string {
+export function writeRun(files: Files, runsDir: string, name: string, whole: Run): string {
+  const { record, calls, linearization, ...run } = whole
   const directory = `${runsDir}/${name}`
   const { operations, watches, ...history } = run.history
   const lines = (items: readonly unknown[]): string =>
@@ -32,12 +34,13 @@ export function writeRun(files: Files, runsDir: string, name: string, run: Run):
   files.makeDirectory(directory)
   files.write(`${directory}/operations.jsonl`, lines(operations))
   files.write(`${directory}/watches.jsonl`, lines(watches))
+  files.write(`${directory}/trace.json`, JSON.stringify({ record, calls, linearization }))
   files.write(`${directory}/history.edn`, jepsenHistory(operations))
   files.write(
     `${directory}/run.json`,
     `${JSON.stringify({ format, counts, ...run, history }, undefined, 1)}\n`,
   )
-  files.write(`${directory}/report.html`, reportPage(run, `skedia replay ${quoted(directory)}`))
+  files.write(`${directory}/report.html`, reportPage(whole, `skedia replay ${quoted(directory)}`))
   files.symlink(name, `${runsDir}/latest`)
   return directory
 }
@@ -64,5 +67,10 @@ export function readRun(files: Files, directory: string): Run {
         throw new Error(`${lines.length} lines, where run.json counts ${counts?.[name]}`)
       return lines.map((line) => JSON.parse(line))
     })
-  return { ...run, history: { ...run.history, operations: list('operations'), watches: list('watches') } }
+  const shown = files.exists(`${directory}/trace.json`) ? within('trace.json', JSON.parse) : {}
+  return {
+    ...run,
+    ...shown,
+    history: { ...run.history, operations: list('operations'), watches: list('watches') },
+  }
 }

@@ -2,8 +2,9 @@
 import type { Verdict } from '../checkers/verdict.ts'
 import { describeOperation } from '../history/describe.ts'
 import type { History, Outcome } from '../history/history.ts'
-import type { MemberSample, Run } from '../history/run.ts'
+import type { Run } from '../history/run.ts'
 import type { Injection } from '../../faults/fault.ts'
+import { titleOf } from './rules.ts'
 
 const headlines: Readonly<Record<Verdict['result'], string>> = {
   held: '✓ held: linearizable, and all watch and lease guarantees were met',
@@ -11,8 +12,9 @@ const headlines: Readonly<Record<Verdict['result'], string>> = {
   unknown: '? inconclusive: no violation was found, but the run tested too little',
 }
 
-export function headlineOf({ verdict: { result }, requests, checkOptions }: Run): string {
-  if (result === 'held' && checkOptions.model === 'set') return '✓ held: no acknowledged write was lost'
+export function headlineOf({ verdict: { result }, requests, checkOptions: { model } }: Run): string {
+  if (result === 'held' && model)
+    return model === 'set' ? '✓ held: no acknowledged write was lost' : '✓ held: linearizable'
   const isApi = requests !== undefined && result === 'held'
   return isApi ? '✓ held: every response matched the store, and the controllers converged' : headlines[result]
 }
@@ -21,16 +23,20 @@ export function seconds(ms: number): string {
   return `${(ms / 1000).toFixed(3)} s`
 }
 
-export function countOutcomes({ operations }: History): Readonly<Record<Outcome['type'], number>> {
+export function countOutcomes({ history, calls = [] }: Run): Readonly<Record<Outcome['type'], number>> {
   const counts = { ok: 0, failed: 0, unknown: 0 }
-  for (const { outcome } of operations) counts[outcome.type] += 1
+  for (const { outcome } of history.operations) counts[outcome.type] += 1
+  for (const { outcome } of calls) counts[outcome] += 1
   return counts
 }
 
-export function summaryOf({ history, strikes, requests }: Run): string {
-  const { ok, failed, unknown } = requests ?? countOutcomes(history)
+export function summaryOf(run: Run): string {
+  const { history, strikes, requests, checkOptions } = run
+  const { ok, failed, unknown } = requests ?? countOutcomes(run)
   const effective = strikes.filter(({ evidence }) => evidence !== undefined).length
   const faults = `${effective} of ${strikes.length} faults took effect`
+  if (checkOptions.model && strikes.length === 0)
+    return `${ok} operations succeeded, ${failed} failed, ${unknown} unknown`
   // Most layers of the simulation record no history.
   if (!requests && history.isShared && history.operations.length === 0) return faults
   return `${ok} operations succeeded, ${failed} failed, ${unknown} unknown · ${requests?.watches ?? history.watches.length} watches · ${faults}`
@@ -49,20 +55,6 @@ export function describeInjection({ fault, targets, startMs, endMs, evidence }: 
   return `${what} for ${Math.round(endMs - startMs)} ms: ${evidence ?? 'no effect was seen'}`
 }
 
-export function describeSample({ member, role, term }: MemberSample): string {
-  return `${member} is ${role}${term === undefined ? '' : ` in term ${term}`}`
-}
-
-/** The samples at which a member's role or term changes. */
-export function roleChanges(samples: readonly MemberSample[]): readonly MemberSample[] {
-  const last = new Map<string, MemberSample>()
-  return samples.filter((sample) => {
-    const before = last.get(sample.member)
-    last.set(sample.member, sample)
-    return before?.role !== sample.role || before.term !== sample.term
-  })
-}
-
 export function timedLine(atMs: number, text: string): string {
   return `${seconds(atMs).padStart(11)}  ${text}\n`
 }
@@ -72,8 +64,9 @@ export function findingsText(
   { violations, doubts }: Verdict,
   { operations }: Pick<History, 'operations'>,
 ): string {
-  const found = violations.flatMap(({ atMs, checker, message, operations: ids }) => [
-    timedLine(atMs, `${checker}: ${message}`),
+  const found = violations.flatMap(({ atMs, checker, message, stack, operations: ids }) => [
+    timedLine(atMs, `${titleOf(checker)}: ${message}`),
+    ...(stack?.match(/(?<=^ +)at .*/gm) ?? []).map((frame) => `${' '.repeat(15)}${frame}\n`),
     ...ids
       .flatMap((id) => operations[id] ?? [])
       .map(
@@ -90,23 +83,4 @@ export function missesText({ misses = [] }: Run): string {
 
 export function verdictText(run: Run): string {
   return ` ${headlineOf(run)}\n${findingsText(run.verdict, run.history)}   ${summaryOf(run)}\n${missesText(run)}`
-}
-
-/** Faults, role changes and violations in time order, with all operations or only the violating ones. */
-export function stepsText({ strikes, samples, history, verdict }: Run, scope: 'all' | 'conflicting'): string {
-  const named = new Set(verdict.violations.flatMap(({ operations }) => operations))
-  const operations = history.operations.filter(({ id }) => scope === 'all' || named.has(id))
-  const steps = [
-    ...strikes.map((injection) => ({ atMs: injection.startMs, text: describeInjection(injection) })),
-    ...roleChanges(samples).map((sample) => ({ atMs: sample.atMs, text: `  ${describeSample(sample)}` })),
-    ...operations.map((operation) => ({
-      atMs: operation.callMs,
-      text: `    ${describeOperation(operation)}`,
-    })),
-    ...verdict.violations.map(({ atMs, checker }) => ({ atMs, text: `✗ ${checker}` })),
-  ]
-  return steps
-    .sort((a, b) => a.atMs - b.atMs)
-    .map(({ atMs, text }) => timedLine(atMs, text))
-    .join('')
 }

@@ -23,6 +23,8 @@ export interface Batch {
   readonly shrinks: boolean
   /** Whether the batch ends at the first violation. */
   readonly bails?: boolean
+  /** Whether failing runs are returned with a record of their steps. */
+  readonly records?: boolean
   /** Whether passing runs are returned too. */
   readonly keepsRuns?: boolean
 }

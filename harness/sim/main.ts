@@ -81,7 +81,9 @@ async function runAll(options: Options, tally: Tally, traces: Traces): Promise<v
   // Reverse the order, so that state leaking between runs changes the trace.
   const repeated = 'items' in work ? work.items.toReversed().filter((_, at) => at % repeatEvery === 0) : []
   const queue = [
-    ...firstWork.map((each) => () => runBatch(worker, { work: each, shrinks, bails, keepsRuns }, onFirst)),
+    ...firstWork.map(
+      (each) => () => runBatch(worker, { work: each, shrinks, bails, keepsRuns, records: true }, onFirst),
+    ),
     ...batchesOf(repeated, 1).map(
       (items) => () => runBatch(worker, { work: { items }, shrinks: false }, onSecond),
     ),

@@ -61,11 +61,7 @@ export async function runScenario(
     })
   }
   await simulation.run(playing, options)
-  const result = simulation.resultOf(scenario, evaluate(scenario, parts))
-  const [first] = result.run.verdict.violations
-  return first
-    ? { ...result, run: { ...result.run, messages: parts.store.messages.around(first.atMs) } }
-    : result
+  return simulation.resultOf(scenario, evaluate(scenario, parts))
 }
 
 async function assemble(scenario: Scenario, { task, trace }: RunOptions): Promise<Parts> {

@@ -1,4 +1,5 @@
 /** The shared state of one simulated run: the world, supervised processes, triggers and violations. */
+import { trusted } from '../../api/meta/json.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { sleep } from '../../platform/clock.ts'
 import type { Platform } from '../../platform/platform.ts'
@@ -9,6 +10,7 @@ import { verdictOf, type Violation } from '../checkers/verdict.ts'
 import type { Run } from '../history/run.ts'
 import type { ProcessOrRole, Trigger } from '../../faults/fault.ts'
 import { missesOf } from '../../faults/misses.ts'
+import { EventLog } from './event-log.ts'
 import type { BaseScenario, LayerRunOptions, SimResult } from './layer.ts'
 import type { Slot } from './slot.ts'
 
@@ -43,7 +45,9 @@ export class Simulation {
   trace: Platform['trace']
   readonly #waiting = new Map<Trigger, ((name: string) => void)[]>()
   /** By message. */
-  readonly #checkers = new Map<string, string>()
+  readonly #sources = new Map<string, Pick<Violation, 'checker' | 'stack'>>()
+  readonly #events = new EventLog()
+  readonly #recorder = { isComplete: false, record: (event: object) => this.#events.add(trusted(event)) }
 
   readonly #faultsEndMs: number
   #hasDrawnLimits = false
@@ -55,12 +59,13 @@ export class Simulation {
       name: 'outside',
       machine: this.world.machine('outside'),
     }).platform
+    this.world.recorder = this.#recorder
   }
 
   /** Violations that no checker reported are crashes. */
   get violations(): readonly Violation[] {
     return this.world.violations.map(({ atMs, message }) => ({
-      checker: this.#checkers.get(message) ?? 'crash',
+      ...(this.#sources.get(message) ?? { checker: 'crash' }),
       message,
       atMs,
       operations: [],
@@ -85,8 +90,12 @@ export class Simulation {
   }
 
   /** Runs the world until `main` has finished, a violation occurs or `untilMs` is reached. */
-  async run(main: Promise<unknown>, { onStart, untilMs }: LayerRunOptions): Promise<void> {
+  async run(
+    main: Promise<unknown>,
+    { onStart, untilMs, isRecorded = false }: LayerRunOptions,
+  ): Promise<void> {
     const { world } = this
+    this.#recorder.isComplete = isRecorded
     onStart?.((error) =>
       world.violate(`unhandled rejection: ${error instanceof Error ? error.stack : messageOf(error)}`),
     )
@@ -133,6 +142,10 @@ export class Simulation {
         strikes: strikes.map((one) => ({ ...one, evidence: `injected into ${one.targets.join(', ')}` })),
         misses,
         samples: [],
+        endMs: world.nowMs,
+        record: this.#recorder.isComplete
+          ? this.#events.around(verdictOf(violations).violations[0]?.atMs ?? 0, world.nowMs)
+          : undefined,
         ...seen,
         // Doubts explain why a run proves nothing, so they do not apply to one that found a violation.
         verdict: verdictOf(violations, violations.length > 0 ? [] : verdict?.doubts),
@@ -145,8 +158,8 @@ export class Simulation {
   }
 
   /** Ends the run. */
-  violate(checker: string, message: string): void {
-    this.#checkers.set(message, checker)
+  violate(checker: string, message: string, stack?: string): void {
+    this.#sources.set(message, { checker, ...(stack && { stack }) })
     this.world.violate(message)
   }
 
@@ -167,7 +180,7 @@ export class Simulation {
 
   /** A task that fails is a violation. */
   background(name: string, task: Promise<unknown>): void {
-    task.catch((error: unknown) => this.violate(name, messageOf(error)))
+    task.catch((error: unknown) => this.violate(name, messageOf(error), Object(error).stack))
   }
 
   sleep(delayMs: number): Promise<void> {

@@ -102,7 +102,13 @@ async function work(batch: Batch): Promise<void> {
     const { verdict, strikes, history } = result.run
     const isViolated = verdict.result === 'violated'
     const smallest = isViolated && mayShrink ? await shrink(layer, result, { onStart }) : result
-    const run = batch.keepsRuns || verdict.result !== 'held' ? smallest.run : undefined
+    // Recording would slow down the search, so a run that gets a report is repeated.
+    const isReported = batch.keepsRuns || (isViolated && batch.records)
+    const recorded = isReported
+      ? await layer.run(smallest.run.scenario, { untilMs, onStart, isRecorded: true })
+      : undefined
+    const record = recorded?.traceHash === smallest.traceHash ? recorded.run.record : undefined
+    const run = batch.keepsRuns || verdict.result !== 'held' ? { ...smallest.run, record } : undefined
     const outcome: Outcome = {
       ...result,
       layer: scenario.scope,

@@ -12,6 +12,7 @@ import { silentMetrics } from '../metrics.ts'
 import type { Platform } from '../platform.ts'
 import { ProcessError, type Processes } from '../processes.ts'
 import { type Random, seededRandom } from '../random.ts'
+import type { Recorder } from '../recorder.ts'
 import { SimClock } from './clock.ts'
 import { SimCpu } from './cpu.ts'
 import { createSimCrypto } from './crypto.ts'
@@ -60,6 +61,8 @@ export class SimWorld {
   readonly network: SimNetwork
   readonly violations: Violation[] = []
   readonly logLines: string[] = []
+  /** Receives what processes record, and their starts and stops. Set it before the first one starts. */
+  recorder: Omit<Recorder, 'nowMs'> | undefined
   readonly #machines = new Map<string, SimMachine>()
   readonly #processes = new Set<SimProcess>()
   readonly #crashHandlers = new WeakMap<EventOwner, (error: unknown) => void>()
@@ -136,6 +139,7 @@ export class SimWorld {
       processes: noProcesses,
       log: this.#logOf(owner, {}),
       metrics: silentMetrics,
+      recorder: this.#recorderOf(name),
       fatal: (error) => {
         if (!owner.isAlive) return
         if (onCrash) onCrash(error)
@@ -144,6 +148,7 @@ export class SimWorld {
     }
     const process: SimProcess = Object.assign(owner, { machine, platform })
     this.#processes.add(process)
+    this.#noteStatus(process, 'started')
     if (onCrash) this.#crashHandlers.set(process, onCrash)
     return process
   }
@@ -154,6 +159,7 @@ export class SimWorld {
     process.isAlive = false
     this.#processes.delete(process)
     this.network.ownerDied(process)
+    this.#noteStatus(process, 'killed')
     this.#noteFault(`kill ${process.name}`)
   }
 
@@ -164,6 +170,7 @@ export class SimWorld {
       process.isAlive = false
       this.#processes.delete(process)
       this.network.ownerVanished(process)
+      this.#noteStatus(process, 'killed')
     }
     machine.disk.crash()
     this.network.setHostUp(machine.name, false)
@@ -173,6 +180,7 @@ export class SimWorld {
   /** SIGSTOP. */
   pause(process: SimProcess): void {
     process.isPaused = true
+    if (process.isAlive) this.#noteStatus(process, 'paused')
     this.#noteFault(`pause ${process.name}`)
   }
 
@@ -180,6 +188,7 @@ export class SimWorld {
   resume(process: SimProcess): void {
     process.isPaused = false
     this.loop.release(process)
+    if (process.isAlive) this.#noteStatus(process, 'resumed')
     this.#noteFault(`resume ${process.name}`)
   }
 
@@ -230,6 +239,23 @@ export class SimWorld {
     if (this.logLines.length >= logLinesMax) this.logLines.splice(0, logLinesMax / 2)
     const facts = fields === undefined ? '' : ` ${JSON.stringify(fields, replaceError)}`
     this.logLines.push(`${(this.nowMs / 1000).toFixed(6)} ${name} ${level} ${message}${facts}`)
+  }
+
+  #recorderOf(process: string): Recorder | undefined {
+    const { recorder } = this
+    return (
+      recorder && {
+        get isComplete() {
+          return recorder.isComplete
+        },
+        nowMs: () => this.nowMs,
+        record: (event) => recorder.record({ process, ...event }),
+      }
+    )
+  }
+
+  #noteStatus({ platform }: SimProcess, status: string): void {
+    platform.recorder?.record({ type: 'status', atMs: this.nowMs, status })
   }
 
   #noteFault(message: string): void {

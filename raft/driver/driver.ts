@@ -54,12 +54,13 @@ import { Reads } from './reads.ts'
 import { Snapshots } from './snapshots.ts'
 import { statusOf } from './status.ts'
 import { Transfers } from './transfers.ts'
+import { TurnRecorder } from './turn-recorder.ts'
 import type { RaftTuning } from './tuning.ts'
 import { createTrafficMetrics } from '../transport/traffic-metrics.ts'
 
 export type RaftPlatform = Pick<
   Platform,
-  'clock' | 'random' | 'disk' | 'network' | 'log' | 'metrics' | 'trace' | 'fatal'
+  'clock' | 'random' | 'disk' | 'network' | 'log' | 'metrics' | 'trace' | 'recorder' | 'fatal'
 >
 
 export interface DriverParts {
@@ -90,6 +91,7 @@ export class Driver implements RaftNode {
   readonly #messagesAfterSync = new HeldMessages()
   readonly #activity = new ActivityRecorder()
   readonly #forkGuard: ForkGuard
+  readonly #turns: TurnRecorder | undefined
   readonly #reads: Reads
   readonly #rpc: PeerRpc
   readonly #membership: MembershipWatch
@@ -120,7 +122,7 @@ export class Driver implements RaftNode {
 
   constructor(parts: DriverParts) {
     const { platform, tuning, core, stateMachine, wal } = parts
-    const { clock, log } = platform
+    const { clock, log, recorder } = platform
     this.#parts = parts
     this.#core = core
     this.id = core.id
@@ -159,6 +161,7 @@ export class Driver implements RaftNode {
       onError: (error) => log.warn('checkpoint failed; the WAL is kept', { error: error.message }),
     })
     this.#report = new LeadershipReport(platform, parts.metrics)
+    this.#turns = recorder && new TurnRecorder(recorder, core, (id) => this.#membership.nameOf(id))
     this.#transport = this.#createTransport()
     this.#forkGuard = new ForkGuard({
       log,
@@ -345,6 +348,7 @@ export class Driver implements RaftNode {
     const nowMs = this.#nowMs()
     this.#run(() => {
       this.#forkGuard.receive(messages, (message) => {
+        this.#turns?.receiving(message, nowMs)
         if (isDriverMessage(message)) this.#rpc.receive(message)
         else this.#core.step(message, nowMs)
       })
@@ -398,6 +402,7 @@ export class Driver implements RaftNode {
       work()
       this.#pump()
     } catch (error) {
+      this.#turns?.endTurn(this.#nowMs())
       this.#fatal(error)
     }
   }
@@ -439,10 +444,13 @@ export class Driver implements RaftNode {
     } finally {
       this.#isPumping = false
     }
-    this.#armTimer()
+    const nowMs = this.#nowMs()
+    this.#turns?.endTurn(nowMs)
+    this.#armTimer(nowMs)
   }
 
   #handle(ready: Ready): void {
+    this.#turns?.handling(ready)
     for (const change of ready.changes) this.#noteChange(change)
     this.#send(ready.messages)
     if (ready.write) this.#write(ready.write)
@@ -492,6 +500,7 @@ export class Driver implements RaftNode {
   /** Sends one frame per peer, preserving message order. */
   #send(messages: readonly WireMessage[]): void {
     this.#parts.onSend?.(messages)
+    this.#turns?.sending(messages)
     const byPeer = new Map<MemberId, WireMessage[]>()
     for (const message of messages) {
       const group = byPeer.get(message.to)
@@ -507,7 +516,7 @@ export class Driver implements RaftNode {
   }
 
   #noteChange(change: LeadershipChange): void {
-    this.#report.add(change)
+    this.#report.add(change, change.leaderId && this.#membership.nameOf(change.leaderId))
     this.#hasSuccessor =
       change.role === 'follower' && (change.leaderId !== undefined || change.reason === 'removed')
     this.#rpc.leaderChanged(change.leaderId)
@@ -526,9 +535,8 @@ export class Driver implements RaftNode {
   }
 
   /** Schedules the next tick. Keeps a slightly earlier timer, which costs less than a new one each time. */
-  #armTimer(): void {
+  #armTimer(nowMs: number): void {
     if (this.#state === 'ended') return
-    const nowMs = this.#nowMs()
     const { heartbeatMs } = this.#parts.tuning
     const retryMs = this.#rpc.isDirty ? nowMs + heartbeatMs / 2 : Number.POSITIVE_INFINITY
     const tickMs = Math.max(nowMs + 1, Math.min(retryMs, this.#core.nextTickMs()))

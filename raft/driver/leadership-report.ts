@@ -20,12 +20,12 @@ export class LeadershipReport {
     return this.#history
   }
 
-  add(change: LeadershipChange): void {
+  add(change: LeadershipChange, leader: string | undefined): void {
     const { term, leaderId, role, reason } = change
     const { clock, log } = this.#platform
     // Without a quorum, a member campaigns indefinitely and would flood the log.
     const isStillLeaderless = leaderId === undefined && this.#history.at(-1)?.leaderId === undefined
-    log[isStillLeaderless ? 'debug' : 'info']('raft leadership changed', { ...change })
+    log[isStillLeaderless ? 'debug' : 'info']('raft leadership changed', { leader, ...change })
     this.#history = [...this.#history, { ...change, wallMs: clock.wallMs() }].slice(-historyMax)
     this.#metrics.leadershipChanges.add(1, { role, reason })
     this.#metrics.term.set(term)

@@ -42,6 +42,11 @@ export class MembershipWatch {
     return (this.#wasMember && !this.#isMember) || this.removed.has(this.#options.self)
   }
 
+  /** The id itself, if the name is not known. */
+  nameOf(id: MemberId): string {
+    return this.#find(id)[0]?.name || id
+  }
+
   /** Call after applying entries. */
   refresh(confState: ConfState): void {
     const peerDirectory = this.#options.peerDirectory()

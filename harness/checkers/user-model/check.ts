@@ -1,6 +1,7 @@
 /** Checks a user's history against the user's model, and explains a failure in the history's own values. */
 import { messageOf } from '../../../platform/assert.ts'
 import { showValue } from '../../../platform/show-value.ts'
+import type { Call, Linearization } from '../../../trace/trace.ts'
 import { addTo } from '../sorted.ts'
 import { orderShownMax, type Verdict } from '../verdict.ts'
 import { type Model, type ModelOperation, stateText } from './model.ts'
@@ -30,7 +31,7 @@ export function checkAgainstModel<State, Input, Output>(
   history: readonly ModelOperation<Input, Output>[],
   model: Model<State, Input, Output>,
   { nowMs, timeoutMs = 10_000, memoryBytes = 256 * 2 ** 20 }: SearchLimits & { readonly nowMs: () => number },
-): { readonly result: Verdict['result']; readonly findings: string } {
+): { readonly result: Verdict['result']; readonly findings: string; readonly explain?: () => Linearization } {
   if (typeof model?.init !== 'function' || typeof model.step !== 'function')
     throw new RangeError('a model needs the functions init and step')
   if (!(timeoutMs > 0 && memoryBytes > 0)) throw new RangeError('timeoutMs and memoryBytes must be positive')
@@ -44,17 +45,26 @@ export function checkAgainstModel<State, Input, Output>(
       if (spentBytes > memoryBytes) return `the search needs more than ${memoryBytes} bytes (memoryBytes)`
       return nowMs() > deadlineMs ? `the search needs more than ${timeoutMs} ms (timeoutMs)` : undefined
     }
-    const found = findOrder({ operations, spend, ...statesOf(model, spend) })
+    const { initial, step } = statesOf(model, spend)
+    const found = findOrder({ operations, spend, initial, step })
     if (found.result === 'unknown') doubt = found.reason
     if (found.result !== 'violated') continue
-    const { order, state, stuck } = found
+    const { order, states, state, stuck } = found
     const lines = [
       `The longest valid order has ${order.length} of ${operations.length} operations${order.length > 0 ? ', and ends with:' : '.'}`,
       ...order.slice(-orderShownMax).map(describe),
       `It cannot be extended, because the model refuses the next operation to return in the state ${showValue(state.value)}:`,
       describe(stuck),
     ]
-    return { result: 'violated', findings: lines.join('\n') }
+    const explain = (): Linearization => ({
+      initialState: showValue(initial.value),
+      order: order.map(({ id }, at) =>
+        states[at] === (states[at - 1] ?? initial) ? [id] : [id, showValue(states[at]?.value)],
+      ),
+      stuck: stuck.id,
+      reason: `It cannot be next: in the state ${showValue(state.value)}, the model refuses the response ${showValue(stuck.given.output)}. No other place between its call and its return gives a longer order.`,
+    })
+    return { result: 'violated', findings: lines.join('\n'), explain }
   }
   return { result: doubt ? 'unknown' : 'held', findings: doubt ?? '' }
 }
@@ -118,6 +128,24 @@ function statesOf<State, Input, Output>(
         )
       }
     },
+  }
+}
+
+export function callOf({
+  client,
+  key,
+  input,
+  output,
+  callMs,
+  returnMs,
+}: ModelOperation<unknown, unknown>): Call {
+  const text = `${key ? `${key} ` : ''}${showValue(input)} → ${returnMs === undefined ? 'unknown' : showValue(output)}`
+  return {
+    client: String(client ?? '') || 'client',
+    callMs,
+    returnMs,
+    outcome: returnMs === undefined ? 'unknown' : 'ok',
+    text,
   }
 }
 

@@ -27,6 +27,8 @@ export type SearchResult<Operation, State> =
   | {
       readonly result: 'violated'
       readonly order: readonly Operation[]
+      /** The state after each operation of `order`. */
+      readonly states: readonly State[]
       readonly state: State
       readonly stuck: Operation
     }
@@ -92,14 +94,16 @@ export function findOrder<Operation extends Interval, State extends { readonly i
     at = { parent: at, taken, state, open, called, dueMs, used, tried: 0 }
     if (lengthOf(at) > lengthOf(furthest)) furthest = at
   }
-  const order: Operation[] = []
-  for (let at: At | undefined = furthest; at?.taken; at = at.parent) order.push(at.taken)
+  const path: At[] = []
+  for (let at: At | undefined = furthest; at?.taken; at = at.parent) path.push(at)
+  path.reverse()
   const stuck = furthest.open
     .map((index) => completed[index])
     .find((each) => each?.returnMs === furthest.dueMs)
   return {
     result: 'violated',
-    order: order.reverse(),
+    order: path.flatMap(({ taken }) => taken ?? []),
+    states: path.map(({ state }) => state),
     state: furthest.state,
     stuck: defined(stuck, 'the next operation'),
   }

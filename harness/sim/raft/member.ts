@@ -4,6 +4,7 @@
  */
 import { pick, type Random } from '../../../platform/random.ts'
 import type { SimProcess } from '../../../platform/sim/index.ts'
+import { TurnRecorder } from '../../../raft/driver/turn-recorder.ts'
 import type { Message } from '../../../raft/message.ts'
 import { RawNode, type Ready } from '../../../raft/raw-node.ts'
 import type { SnapshotMeta } from '../../../raft/state-machine.ts'
@@ -74,6 +75,7 @@ export class CoreProcess {
   readonly #disk: ModelDisk
   readonly #parts: MemberParts
   readonly #random: Random
+  readonly #turns: TurnRecorder | undefined
   #applied: SnapshotMeta
   #sent: Message[] = []
   readonly #held: { readonly sequence: number; readonly messages: readonly Message[] }[] = []
@@ -88,7 +90,7 @@ export class CoreProcess {
     parts: MemberParts,
   ) {
     const { process, disk } = on
-    const { random, clock } = process.platform
+    const { random, clock, recorder } = process.platform
     this.#process = process
     this.#disk = disk
     this.#parts = parts
@@ -102,6 +104,7 @@ export class CoreProcess {
       restored: disk.recover(random),
       storage: { heldBytesMax: parts.settings.heldLogBytes, read: (...range) => disk.read(...range) },
     })
+    this.#turns = recorder && new TurnRecorder(recorder, this.core, String)
     parts.contract.started(this.core)
     parts.network.listen(process, (message) => this.#receive(message))
     this.#observe()
@@ -124,7 +127,13 @@ export class CoreProcess {
     const { core } = this
     const isOffered = message.type === 'snapshot' && this.#random.int(2) === 0
     if (isOffered && !core.wantsSnapshot({ ...message.meta, senderTerm: message.term })) return
-    this.#parts.contract.step(core, message, this.#nowMs())
+    this.#turns?.receiving(message, this.#nowMs())
+    try {
+      this.#parts.contract.step(core, message, this.#nowMs())
+    } catch (error) {
+      this.#turns?.endTurn(this.#nowMs())
+      throw error
+    }
     // The oracles need to see each change of role or term, so only other steps are batched.
     const { role, term } = core.status()
     const isSame = role.kind === this.status?.role && term === this.status.term
@@ -160,6 +169,7 @@ export class CoreProcess {
   #handle(ready: Ready): void {
     const { simulation, contract, network } = this.#parts
     const { id } = this.core
+    this.#turns?.handling(ready)
     contract.ready(this.core, ready, this.#applied.index)
     for (const { role, term, reason } of ready.changes) {
       simulation.world.log(id, 'info', `${role} in term ${term} (${reason})`)
@@ -178,6 +188,7 @@ export class CoreProcess {
   }
 
   #send(messages: readonly Message[]): void {
+    this.#turns?.sending(messages)
     for (const message of messages) {
       this.#sent.push(message)
       if (message.type === 'append' && message.entries.length > 0)
@@ -221,6 +232,7 @@ export class CoreProcess {
     core.snapshotStarted(to, meta.index)
     this.#parts.simulation.fire('sending-snapshot', core.id)
     this.after(this.#drawTransferMs(), () => {
+      this.#turns?.sending([message])
       const isSent = this.#parts.network.send(message)
       this.after(this.#drawTransferMs(), () => core.snapshotSent(to, isSent))
     })
@@ -268,6 +280,7 @@ export class CoreProcess {
     const step = { name: id, before: this.status, after, records, checkpointIndex, sent: this.#sent }
     this.status = after
     this.#sent = []
+    this.#turns?.endTurn(this.#nowMs())
     this.#parts.onStep(step, this.core)
   }
 }

@@ -12,7 +12,6 @@ import { Replicas } from '../oracles/replicas.ts'
 import { memberNames, type Settings } from '../scenario.ts'
 import type { Problem, Simulation } from '../simulation.ts'
 import { SimMember } from './member.ts'
-import { MessageLog } from './message-log.ts'
 
 /** The common name in the certificate of all clients. */
 export const clientName = 'simulation'
@@ -34,7 +33,6 @@ export class StoreCluster {
   readonly members = new Map<string, SimMember>()
   readonly observer: RaftObserver
   readonly replicas: Replicas
-  readonly messages = new MessageLog()
   readonly #simulation: Simulation
   readonly #settings: StoreSettings
   readonly #joinListeners: ((name: string) => void)[] = []
@@ -59,7 +57,6 @@ export class StoreCluster {
       const member = owner && this.members.get(owner.name)
       const step = member?.observe()
       if (!member || !step) return
-      this.messages.record(world.nowMs, member.name, step.sent)
       this.#follow(member, step)
     })
     for (const name of this.names) this.#add(name, 'new')

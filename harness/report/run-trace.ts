@@ -1,0 +1,120 @@
+/** Converts a run, of this release or an earlier one, into a trace for the player. */
+import type { TraceEvent } from '../../trace/events.ts'
+import { messageLabel } from '../../trace/raft-sentences.ts'
+import { stepsOf } from '../../trace/steps.ts'
+import type { Call, Finding, Linearization, Trace } from '../../trace/trace.ts'
+import { longestOrder } from '../checkers/longest-order.ts'
+import { asLinearizableReads } from '../checkers/serializable-reads.ts'
+import { storeLogOf } from '../checkers/store-log.ts'
+import type { Violation } from '../checkers/verdict.ts'
+import { describeExchange } from '../history/describe.ts'
+import { mayWrite, type Operation } from '../history/history.ts'
+import type { Run } from '../history/run.ts'
+import { rules, titleOf } from './rules.ts'
+import { describeInjection, timedLine } from './run-text.ts'
+
+/** Without the linearization, which takes a search. */
+export function traceOf(run: Run): Trace {
+  const { events = [], complete } = run.record ?? {}
+  const recording = new Set(events.flatMap(({ type, process }) => (type === 'raft' ? process : [])))
+  const samples = run.samples.flatMap(({ member, ...sample }): TraceEvent | [] =>
+    recording.has(member) ? [] : { ...sample, type: 'sample', process: member },
+  )
+  const calls = [...run.history.operations.map(callOf), ...(run.calls ?? [])]
+  return {
+    events: [...events, ...samples].sort((a, b) => a.atMs - b.atMs),
+    complete,
+    groups: [],
+    faults: run.strikes.map((injection) => ({
+      label: [injection.fault.kind, ...injection.targets].join(' '),
+      detail: describeInjection(injection).replace(/: injected into .*/, ''),
+      targets: injection.targets,
+      startMs: injection.startMs,
+      endMs: injection.endMs === run.endMs ? undefined : injection.endMs,
+    })),
+    calls,
+    findings: run.verdict.violations.map((violation) => findingOf(violation, calls)),
+  }
+}
+
+export function linearizationOf({
+  linearization,
+  verdict,
+  history,
+  checkOptions,
+}: Run): Linearization | undefined {
+  const stuck = verdict.violations.find(({ checker }) => checker === 'linearizable')?.operations.at(-1)
+  if (linearization || stuck === undefined) return linearization
+  const { operations } = history
+  return longestOrder(
+    checkOptions.reads === 'serializable' ? asLinearizableReads(operations, storeLogOf(history)) : operations,
+    stuck,
+  )
+}
+
+/** The player's steps as text, with all operations or only the violating ones. */
+export function stepsText(run: Run, scope: 'all' | 'conflicting'): string {
+  const trace = traceOf(run)
+  const named = new Set(trace.findings.flatMap(({ calls }) => calls))
+  return stepsOf(trace)
+    .filter(({ isRoutine, call }) => (call === undefined ? !isRoutine : scope === 'all' || named.has(call)))
+    .map(({ atMs, tone, lane, text }) =>
+      timedLine(atMs, `${tone === 'bad' ? '✗ ' : lane ? '  ' : ''}${text}`),
+    )
+    .join('')
+}
+
+/** The last 30 messages before the first violation, and the next 10. */
+export function messagesOf({
+  record,
+  verdict: {
+    violations: [first],
+  },
+}: Run): Run['messages'] {
+  if (!record || !first) return undefined
+  const sent = record.events
+    .filter((event) => event.type === 'raft')
+    .flatMap(({ atMs, process: from, sent }) =>
+      sent.map((message) => ({
+        atMs,
+        from,
+        to: message.peer,
+        text: `${message.type}: term ${message.term}, ${messageLabel(message)}`,
+      })),
+    )
+  const count = sent.findLastIndex(({ atMs }) => atMs <= first.atMs) + 1
+  return sent.slice(Math.max(0, count - 30), count + 10)
+}
+
+function callOf(operation: Operation): Call {
+  const { client, callMs, returnMs, outcome, request } = operation
+  const isPending = outcome.type === 'unknown' && returnMs === callMs
+  return {
+    client,
+    callMs,
+    returnMs: isPending ? undefined : returnMs,
+    outcome: outcome.type,
+    isWrite: mayWrite(request),
+    text: describeExchange(operation),
+  }
+}
+
+function findingOf(
+  { atMs, checker, message, stack, operations }: Violation,
+  calls: readonly Call[],
+): Finding {
+  // The oracles name entries as `entry 7`, `index 7` or `7 was committed`.
+  const entries = message.match(/(?<=\b(entry|index) )\d+|\d+(?= was committed)/g) ?? []
+  // A task's error names no operation. The likely causes are those without an outcome, and the last one.
+  const own = checker === 'client' ? [...calls.keys()].filter((id) => calls[id]?.client === 'task') : []
+  const suspects = own.filter((id) => calls[id]?.outcome !== 'ok' || id === own.at(-1)).slice(-5)
+  return {
+    atMs,
+    title: titleOf(checker),
+    message,
+    rule: rules.get(checker),
+    stack,
+    calls: [...operations, ...suspects],
+    entries: entries.map(Number),
+  }
+}

@@ -1,0 +1,53 @@
+/**
+ * Implements `Recorder` with a file of JSON lines, which outlives the process. A full or hung disk costs only
+ * the record. Without events there is no timer and no I/O.
+ */
+import { appendFile, mkdir, rename, stat } from 'node:fs/promises'
+import type { Recorder } from '../recorder.ts'
+
+/** A larger file replaces `NAME.jsonl.1`. No more than this waits in memory. */
+export const recordBytesMax = 128 * 1024
+/** The write should not compete with the election itself. SIGKILL loses the events that still wait. */
+const delayMs = 25
+
+/** Appends to `directory/NAME.jsonl`. The parent of `directory` must exist. */
+export function createFileRecorder(directory: string, name: string): Recorder {
+  const path = `${directory}/${name}.jsonl`
+  let [waiting, isBusy] = ['', false]
+  const append = async (text: string): Promise<void> => {
+    const found = await stat(path).catch(() => mkdir(directory).catch(() => undefined))
+    if (found && found.size + text.length > recordBytesMax) await rename(path, `${path}.1`)
+    await appendFile(path, text)
+  }
+  const flush = async (): Promise<void> => {
+    while (waiting !== '') {
+      const text = waiting
+      waiting = ''
+      // `skedia status` reports a disk that cannot be written.
+      await append(text).catch(() => {})
+    }
+    isBusy = false
+  }
+  return {
+    isComplete: false,
+    nowMs: preciseWallClock(),
+    record: (event) => {
+      // The line break comes first, so that it also ends a line that a power cut has torn.
+      const line = `\n${JSON.stringify({ process: name, ...event })}`
+      if (waiting.length + line.length <= recordBytesMax) waiting += line
+      if (!isBusy) setTimeout(flush, delayMs)
+      isBusy = true
+    },
+  }
+}
+
+/** Unix time to the microsecond, since a vote takes less than the millisecond that `Date` resolves. */
+function preciseWallClock(): () => number {
+  let originMs = performance.timeOrigin
+  return () => {
+    const [earliestMs, elapsedMs, latestMs] = [Date.now(), performance.now(), Date.now() + 1]
+    // The origin moves when the wall clock steps or the machine sleeps.
+    originMs = Math.min(Math.max(originMs, earliestMs - elapsedMs), latestMs - elapsedMs)
+    return Math.round((originMs + elapsedMs) * 1000) / 1000
+  }
+}

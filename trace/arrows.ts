@@ -1,0 +1,87 @@
+/**
+ * Pairs the messages that members sent with those that their peers received. Messages have no ids on the
+ * wire, so equal content identifies them.
+ */
+import { isElectionMessage, type Message, type TraceEvent } from './events.ts'
+import { faultsOf, isWithin, type Trace } from './trace.ts'
+
+export interface Arrow {
+  readonly message: Message
+  readonly sender: TraceEvent
+  readonly receiver?: TraceEvent
+  /** `unknown`: it was still in flight at the end, or its receiver was not recording. */
+  readonly fate: 'arrived' | 'lost' | 'unknown'
+}
+
+/** A younger message at the end of a complete record may be in flight. */
+const flightMsMax = 50
+/** The clocks of two hosts can differ by enough that a message seems to arrive before it was sent. */
+const skewMsMax = 250
+
+/** A duplicated message has an arrow for each arrival. */
+export function arrowsOf(trace: Trace): readonly Arrow[] {
+  const turns = trace.events.filter((event) => event.type === 'raft')
+  const byContent = new Map<string, Arrow[]>()
+  const unmatched = new Set<Arrow>()
+  for (const sender of turns)
+    for (const message of sender.sent) {
+      const arrow: Arrow = { message, sender, fate: 'unknown' }
+      const key = keyOf(sender.process, message.peer, message)
+      const equal = byContent.get(key) ?? []
+      equal.push(arrow)
+      byContent.set(key, equal)
+      unmatched.add(arrow)
+    }
+  const arrived = turns.flatMap((receiver) =>
+    receiver.received.flatMap((message): Arrow | [] => {
+      const equal = byContent.get(keyOf(message.peer, receiver.process, message)) ?? []
+      const earlier = equal.filter(({ sender }) => sender.atMs <= receiver.atMs)
+      const arrow =
+        earlier.findLast((each) => unmatched.has(each)) ??
+        (isWithin(trace.complete, receiver.atMs) ? earlier.at(-1) : undefined) ??
+        equal.find((each) => unmatched.has(each) && each.sender.atMs <= receiver.atMs + skewMsMax)
+      // An equal message that is missing from the record may be the one that arrived.
+      if (
+        arrow === undefined ||
+        (receiver.atMs - arrow.sender.atMs > skewMsMax &&
+          !isWithin(trace.complete, arrow.sender.atMs) &&
+          equal.length > 1)
+      )
+        return []
+      unmatched.delete(arrow)
+      return { ...arrow, receiver, fate: 'arrived' }
+    }),
+  )
+  const isLost = lossTest(trace)
+  return [
+    ...arrived,
+    ...[...unmatched].map((arrow): Arrow => (isLost(arrow) ? { ...arrow, fate: 'lost' } : arrow)),
+  ]
+}
+
+function keyOf(from: string, to: string, { type, term, index, count, isGranted, tag }: Message): string {
+  return [from, to, type, term, index, count, isGranted, tag].join()
+}
+
+/** A message without a recorded arrival is lost only if an arrival would have been recorded. */
+function lossTest(trace: Trace): (arrow: Arrow) => boolean {
+  const { events, complete } = trace
+  const faults = faultsOf(trace)
+  const statuses = events.filter((event) => event.type === 'status')
+  return ({ sender: { atMs, process }, message: { peer, type } }) => {
+    if (isWithin(complete, atMs) && isWithin(complete, atMs + flightMsMax)) return true
+    const status = statuses.findLast((event) => event.process === peer && event.atMs <= atMs)?.status
+    if (status === 'killed' || status === 'exited') return true
+    if (status === 'paused' || !isElectionMessage(type)) return false
+    const next = events.find(
+      (event) => event.type === 'raft' && event.process === peer && event.atMs > atMs + flightMsMax,
+    )
+    if (next?.type === 'raft') return !next.omitted
+    return faults.some(
+      ({ targets, startMs, endMs = Infinity }) =>
+        !complete &&
+        isWithin({ startMs, endMs }, atMs) &&
+        (targets.includes(peer) || targets.includes(process)),
+    )
+  }
+}

@@ -1,0 +1,114 @@
+/** What each process believed: at one moment, and as periods for its lane. */
+import type { MemberState, TraceEvent } from './events.ts'
+import type { Step } from './steps.ts'
+import { isWithin, type Span, type Trace } from './trace.ts'
+import { byName } from './wording.ts'
+
+export interface Belief {
+  readonly name: string
+  readonly role: string
+  readonly term?: number | undefined
+  readonly commitIndex?: number | undefined
+  /** Absent if the member was only polled. */
+  readonly state?: MemberState
+  readonly recordedMs: number
+  /** `down` or `paused`. */
+  readonly absence?: string | undefined
+  /** The member is absent, or may have changed since without recording it. */
+  readonly isOld?: boolean
+}
+
+export interface Period extends Span {
+  /** A Raft role, `holder`, `running`, `down` or `paused`. */
+  readonly role: string
+  readonly term?: number | undefined
+}
+
+const absences: Readonly<Record<string, string>> = { killed: 'down', exited: 'down', paused: 'paused' }
+
+/** The state of each member just after a step. */
+export function beliefsAt(
+  { events, complete }: Trace,
+  step: Pick<Step, 'atMs' | 'event'>,
+): readonly Belief[] {
+  const beliefs = new Map<string, Belief>()
+  for (const event of events) {
+    if (event.atMs > step.atMs) break
+    const { process: name, atMs: recordedMs } = event
+    const known = beliefs.get(name)
+    if (event.type === 'raft') {
+      const absence = event.reasons.includes('start') ? undefined : known?.absence
+      beliefs.set(name, { ...event.state, name, state: event.state, recordedMs, absence })
+    } else if (event.type === 'sample')
+      beliefs.set(
+        name,
+        known && event.term === undefined
+          ? { ...known, absence: event.role }
+          : { ...event, name, recordedMs },
+      )
+    else if (event.type === 'status' && known && event.status !== 'started')
+      beliefs.set(name, { ...known, absence: absences[event.status] })
+    if (event === step.event) break
+  }
+  const isCurrent = ({ recordedMs, state }: Belief): boolean =>
+    recordedMs === step.atMs ||
+    (isWithin(complete, recordedMs) && isWithin(complete, step.atMs)) ||
+    // A member records every change until it has committed an entry of its leader's term.
+    (state !== undefined &&
+      (!state.leader ||
+        !state.terms.some(([first, term]) => term === state.term && first <= state.commitIndex)))
+  return [...beliefs.values()]
+    .map((belief) => ({ ...belief, isOld: belief.absence !== undefined || !isCurrent(belief) }))
+    .sort((a, b) => byName(a.name, b.name))
+}
+
+/** By process. The last period of each has no end. */
+export function periodsOf(events: readonly TraceEvent[]): ReadonlyMap<string, readonly Period[]> {
+  const lanes = new Map<string, Period[]>()
+  for (const event of events) {
+    const periods = lanes.get(event.process) ?? []
+    const [next, last] = [roleAfter(event, periods), periods.at(-1)]
+    if (next === undefined || (next.role === last?.role && next.term === last.term)) continue
+    if (last) periods[periods.length - 1] = { ...last, endMs: event.atMs }
+    periods.push({ role: next.role, term: next.term, startMs: event.atMs, endMs: Infinity })
+    lanes.set(event.process, periods)
+  }
+  return lanes
+}
+
+function roleAfter(event: TraceEvent, periods: readonly Period[]): Pick<Period, 'role' | 'term'> | undefined {
+  switch (event.type) {
+    case 'raft':
+      return event.state
+    case 'sample':
+      return event
+    case 'status':
+      if (event.status === 'resumed') return periods.findLast(({ role }) => role !== 'paused')
+      return { role: absences[event.status] ?? 'running' }
+    case 'lease':
+      if (event.step === 'acquired') return { role: 'holder', term: event.term }
+      return event.step === 'lost' || event.step === 'stopped' ? { role: 'running' } : undefined
+    case 'faults':
+      return undefined
+  }
+}
+
+/** At most `count` indexes: those that matter most, and then the ones before them. Sorted. */
+export function logColumns(
+  beliefs: readonly Belief[],
+  named: readonly number[],
+  count: number,
+): readonly number[] {
+  const states = beliefs.toSorted((a, b) => b.recordedMs - a.recordedMs).flatMap(({ state }) => state ?? [])
+  const lastIndex = Math.max(0, ...states.map((state) => state.lastIndex))
+  const anchors = [
+    ...named,
+    ...states.map((state) => state.lastIndex),
+    ...states.map((state) => state.commitIndex),
+  ]
+  const columns = new Set<number>()
+  for (let back = 0; back < count; back += 1)
+    for (const anchor of anchors)
+      if (columns.size < count && anchor - back > 0 && anchor <= lastIndex) columns.add(anchor - back)
+  return [...columns].sort((a, b) => a - b)
+}

@@ -1,0 +1,134 @@
+/**
+ * The operations of clients: as bars with their linearization points, and as a plot of latencies. Thousands
+ * of them become a few paths, so none has to be left out.
+ */
+import type { VNode } from 'preact'
+import { callStep } from '../steps.ts'
+import type { Call } from '../trace.ts'
+import { Bar, characterWidth, extentOf, type LayerProps } from './scale.tsx'
+
+/** With more in view, operations have no labels and cannot be selected. */
+const barsMax = 400
+const kinds = ['read', 'write', 'failed', 'unknown'] as const
+const decades = [
+  [1, '1 ms'],
+  [100, '100 ms'],
+  [10_000, '10 s'],
+] as const
+export const latencyHeight = 76
+
+export function Calls({ player, scale }: LayerProps): VNode {
+  const { trace, layout, step, known } = player
+  const named = new Set([...(trace.findings[step?.finding ?? 0]?.calls ?? []), trace.linearization?.stuck])
+  const visible: { readonly call: Call; readonly id: number; readonly y: number }[] = []
+  trace.calls.forEach((call, id) => {
+    const y = layout.callLanes[id]?.y
+    if (y !== undefined && scale.shows(call.callMs, call.returnMs ?? known.endMs))
+      visible.push({ call, id, y })
+  })
+  const spanOf = ({ callMs, returnMs = known.endMs }: Call) => ({ startMs: callMs, endMs: returnMs })
+  const isDense = visible.length > barsMax
+  const marked = visible.filter(({ id }) => named.has(id) || id === step?.call)
+  const strokes = pathsOf(isDense ? visible : [], ({ call, y }) => {
+    const { x, width } = extentOf(scale, spanOf(call))
+    return [call, `M${Math.round(x)} ${y}h${Math.round(width)}`]
+  })
+  return (
+    <>
+      <g class="dense">{strokes}</g>
+      {(isDense ? marked : visible).map(({ call, id, y }) => (
+        <Bar
+          {...{ scale, y, span: spanOf(call), height: call.returnMs === undefined ? 4 : 16 }}
+          class={`call call-${kindOf(call)} ${named.has(id) ? 'conflict' : ''}`}
+          labels={[
+            `#${id} ${call.text}`,
+            ...[40, 24, 12].map((length) => `#${id} ${call.text.slice(0, length)}…`),
+            `#${id}`,
+          ]}
+          onClick={() => player.select(callStep(call, id), player.view)}
+        />
+      ))}
+      {!isDense && <Points player={player} scale={scale} />}
+      {marked.map(({ call, id, y }) => {
+        const { x, width } = extentOf(scale, spanOf(call))
+        const text = `#${id} ${call.text.length > 36 ? `${call.text.slice(0, 35)}…` : call.text}`
+        const half = (text.length * characterWidth) / 2 + 8
+        return (
+          width < 120 && (
+            <text class="note current" x={x > scale.width / 2 ? x - half : x + width + half} y={y}>
+              {text}
+            </text>
+          )
+        )
+      })}
+    </>
+  )
+}
+
+function Points({ player: { points, layout, trace }, scale }: LayerProps): VNode {
+  const placeOf = (call: number, atMs: number) => `${scale.x(atMs)} ${(layout.callLanes[call]?.y ?? 0) + 8}`
+  const visible = points.filter(({ atMs }) => scale.shows(atMs))
+  const [last, stuck = -1] = [points.at(-1), trace.linearization?.stuck]
+  const stuckMs = trace.calls[stuck]?.returnMs
+  return (
+    <g class="points">
+      <polyline points={visible.map(({ call, atMs }) => placeOf(call, atMs)).join(' ')} />
+      {last && stuckMs !== undefined && scale.shows(last.atMs, stuckMs) && (
+        <polyline class="refused" points={`${placeOf(last.call, last.atMs)} ${placeOf(stuck, stuckMs)}`} />
+      )}
+      {visible.map(({ call, atMs, state }) => (
+        <path d={`M${placeOf(call, atMs)}m0 -5l5 5l-5 5l-5 -5z`}>
+          <title>{`after #${call}: ${state}`}</title>
+        </path>
+      ))}
+    </g>
+  )
+}
+
+export function Latencies({ player, scale }: LayerProps): VNode {
+  const visible = player.trace.calls.filter(
+    ({ callMs, returnMs }) => returnMs !== undefined && scale.shows(callMs),
+  )
+  return (
+    <g class="latencies">
+      {decades.map(([ms]) => (
+        <path class="rule" d={`M0 ${yOf(ms)}H${scale.width}`} />
+      ))}
+      {pathsOf(visible, (call) => [
+        call,
+        `M${Math.round(scale.x(call.callMs))} ${yOf((call.returnMs ?? 0) - call.callMs)}h0`,
+      ])}
+      <text class="tick" x={4} y={16}>
+        latency
+      </text>
+    </g>
+  )
+}
+
+export function LatencyLabels(): VNode {
+  return (
+    <>
+      {decades.map(([ms, text]) => (
+        <text class="label" y={yOf(ms)}>
+          {text}
+        </text>
+      ))}
+    </>
+  )
+}
+
+/** Logarithmic, from 0.1 ms to 30 s. */
+function yOf(latencyMs: number): number {
+  return Math.round(latencyHeight - 3 - 13 * (Math.log10(Math.min(30_000, Math.max(0.1, latencyMs))) + 1))
+}
+
+/** One path for each kind of operation. Those that fall on the same pixels are drawn once. */
+function pathsOf<T>(items: readonly T[], draw: (item: T) => readonly [Call, string]): readonly VNode[] {
+  const segments = new Map(kinds.map((kind) => [kind, new Set<string>()]))
+  for (const [call, segment] of items.map(draw)) segments.get(kindOf(call))?.add(segment)
+  return [...segments].map(([kind, own]) => <path class={`call-${kind}`} d={[...own].join('')} />)
+}
+
+function kindOf({ outcome, isWrite }: Call): (typeof kinds)[number] {
+  return outcome === 'ok' ? (isWrite === false ? 'read' : 'write') : outcome
+}

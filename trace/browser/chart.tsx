@@ -1,0 +1,281 @@
+/** The chart: one time axis for faults, failovers, lanes and latencies. It pans and zooms. */
+import type { VNode } from 'preact'
+import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks'
+import { isWithin, type Span } from '../trace.ts'
+import { padded, ticksOf } from '../view.ts'
+import { duration, moment } from '../wording.ts'
+import { Calls, Latencies, latencyHeight, LatencyLabels } from './calls.tsx'
+import { Arrows, Dots, Periods } from './lanes.tsx'
+import type { PlayerState } from './player-state.ts'
+import { Bar, characterWidth, extentOf, type LayerProps, scaleOf } from './scale.tsx'
+
+const axisHeight = 18
+const rowHeight = 18
+const nameLengthMax = 11
+
+export function Chart({ player }: { readonly player: PlayerState }): VNode {
+  const { layout, trace, view, step } = player
+  const box = useRef<HTMLDivElement>(null)
+  const [width, setWidth] = useState(0)
+  useLayoutEffect(() => {
+    const measure = () => setWidth(box.current?.clientWidth ?? 0)
+    const observer = new ResizeObserver(measure)
+    if (box.current) observer.observe(box.current)
+    measure()
+    return () => observer.disconnect()
+  }, [])
+  const gutter =
+    12 + characterWidth * Math.min(nameLengthMax, Math.max(8, ...layout.lanes.map(({ name }) => name.length)))
+  const scale = scaleOf(view, Math.max(1, width - gutter))
+  const layer = { player, scale }
+  const rows = useMemo(() => rowsOf(player), [player.faults, player.failovers])
+  const lanesTop = axisHeight + rowHeight * rows.length
+  const plotTop = lanesTop + layout.height
+  const height = plotTop + (trace.calls.length > 0 ? latencyHeight : 0)
+  const gestures = useGestures(layer, gutter)
+  return (
+    <div class="chart" ref={box}>
+      {width > 0 && (
+        <svg width={width} height={height} role="img" aria-label="Timeline" {...gestures}>
+          {rows.map(({ name }, index) => (
+            <text class="label" x={gutter - 8} y={axisHeight + rowHeight * (index + 0.5)}>
+              {name}
+            </text>
+          ))}
+          <g transform={`translate(0 ${lanesTop})`}>
+            <LaneLabels {...layer} gutter={gutter} />
+          </g>
+          {trace.calls.length > 0 && (
+            <g transform={`translate(${gutter - 8} ${plotTop})`}>
+              <LatencyLabels />
+            </g>
+          )}
+          <svg x={gutter} width={scale.width} height={height}>
+            <Background {...layer} height={height} />
+            {rows.map(({ bars }, index) =>
+              bars.map((bar) => (
+                <Bar {...bar} scale={scale} y={axisHeight + rowHeight * (index + 0.5)} height={15} />
+              )),
+            )}
+            {step && scale.shows(step.atMs) && (
+              <path class={`now ${step.tone}`} d={`M${scale.x(step.atMs)} ${axisHeight}V${height}`} />
+            )}
+            <g transform={`translate(0 ${lanesTop})`}>
+              <Periods {...layer} />
+              <Arrows {...layer} />
+              <Dots {...layer} />
+              <Calls {...layer} />
+            </g>
+            <g transform={`translate(0 ${plotTop})`}>
+              <Latencies {...layer} />
+            </g>
+          </svg>
+        </svg>
+      )}
+      <Overview player={player} gutter={gutter} width={scale.width} />
+      <Legend {...layer} />
+    </div>
+  )
+}
+
+interface Row {
+  readonly name: string
+  readonly bars: { readonly span: Span; readonly class: string; readonly labels: readonly string[] }[]
+}
+
+/** The rows above the lanes: faults that do not overlap share one, and so do the failovers of a subject. */
+function rowsOf({ faults, failovers, known }: PlayerState): readonly Row[] {
+  const rows: Row[] = []
+  for (const { label, detail = label, startMs, endMs = known.endMs } of faults) {
+    const row = rows.find(({ bars }) => bars.every(({ span }) => span.endMs <= startMs)) ?? {
+      name: 'fault',
+      bars: [],
+    }
+    if (row.bars.push({ span: { startMs, endMs }, class: 'fault', labels: [detail, label] }) === 1)
+      rows.push(row)
+  }
+  const phases = failovers.flatMap(({ subject, phases }) =>
+    phases.map((span, index) => {
+      const time = duration(span.endMs - span.startMs)
+      return {
+        subject,
+        span,
+        class: `phase-${index}`,
+        labels: [`${subject}: ${span.name} ${time}`, `${span.name} ${time}`, span.name],
+      }
+    }),
+  )
+  const subjects = [...new Set(phases.map(({ subject }) => subject))]
+  return [
+    ...rows,
+    ...subjects.map((name) => ({
+      name: name === 'store' ? 'failover' : 'takeover',
+      bars: phases.filter(({ subject }) => subject === name),
+    })),
+  ]
+}
+
+function LaneLabels({ player, scale, gutter }: LayerProps & { readonly gutter: number }): VNode {
+  return (
+    <>
+      {player.layout.lanes.map(({ name, kind, group, y, height }) => (
+        <g>
+          <title>{name}</title>
+          {group !== undefined && (
+            <path class="rule" d={`M0 ${y - height / 2 - 4}h${gutter + scale.width}`} />
+          )}
+          {group && (
+            <text class="label machine" transform={`translate(8 ${y - height / 2 + 2}) rotate(-90)`}>
+              {group}
+            </text>
+          )}
+          <text class={`label of-${kind}`} x={gutter - 8} y={y}>
+            {name.length > nameLengthMax ? `…${name.slice(1 - nameLengthMax)}` : name}
+          </text>
+        </g>
+      ))}
+    </>
+  )
+}
+
+function Background({ player, scale, height }: LayerProps & { readonly height: number }): VNode {
+  const { times, digits } = ticksOf(player.view, Math.max(2, scale.width / 110))
+  return (
+    <>
+      <pattern id="absent" width="7" height="7" patternUnits="userSpaceOnUse" patternTransform="rotate(45)">
+        <rect width="2" height="7" />
+      </pattern>
+      <g class="bands">
+        {player.faults.map(
+          ({ startMs, endMs = player.known.endMs }) =>
+            scale.shows(startMs, endMs) && (
+              <rect {...extentOf(scale, { startMs, endMs })} y={axisHeight} height={height} />
+            ),
+        )}
+      </g>
+      {times.map((atMs) => {
+        const [x, text] = [scale.x(atMs), moment(atMs, digits)]
+        return (
+          <g class="tick">
+            <path class="rule" d={`M${x} 2V${height}`} />
+            {x + 4 + text.length * characterWidth < scale.width && (
+              <text x={x + 4} y={8}>
+                {text}
+              </text>
+            )}
+          </g>
+        )
+      })}
+    </>
+  )
+}
+
+/** The whole trace in one strip, with the view as a window that can be dragged. */
+function Overview(props: {
+  readonly player: PlayerState
+  readonly gutter: number
+  readonly width: number
+}): VNode {
+  const { player, gutter, width } = props
+  const { view, known } = player
+  const whole = padded(known, 0.01)
+  const scale = scaleOf(whole, width)
+  const marks = (times: readonly number[]) => times.map((atMs) => `M${scale.x(atMs)} 2v10`).join('')
+  const centre = ({ buttons, offsetX }: PointerEvent) => {
+    const shiftMs =
+      whole.startMs + (offsetX / width) * (whole.endMs - whole.startMs) - (view.startMs + view.endMs) / 2
+    if (buttons === 1) player.show({ startMs: view.startMs + shiftMs, endMs: view.endMs + shiftMs })
+  }
+  return (
+    <svg
+      class="overview"
+      width={width}
+      height={14}
+      style={{ marginLeft: `${gutter}px` }}
+      onPointerDown={centre}
+      onPointerMove={centre}
+    >
+      <title>The whole record. Drag to move the view.</title>
+      {player.faults.map(({ startMs, endMs = known.endMs }) => (
+        <rect class="faulty" {...extentOf(scale, { startMs, endMs })} height={14} />
+      ))}
+      <path class="warn" d={marks(player.failovers.map(({ endMs }) => endMs))} />
+      <path class="bad" d={marks(player.trace.findings.map(({ atMs }) => atMs))} />
+      <rect class="window" {...extentOf(scale, view)} y={1} height={12} rx={2} />
+    </svg>
+  )
+}
+
+function Legend({ player, scale }: LayerProps): VNode {
+  const { view, known, trace, arrows, points } = player
+  const ends = [Math.max(view.startMs, known.startMs), Math.min(view.endMs, known.endMs)]
+  const isPartial = !ends.every((atMs) => isWithin(trace.complete, atMs))
+  const hasUnknown = arrows.some(({ fate, sender }) => fate === 'unknown' && scale.shows(sender.atMs))
+  return (
+    <ul class="legend">
+      <li>
+        {duration(view.endMs - view.startMs)} of {duration(known.endMs - known.startMs)}
+      </li>
+      {arrows.length > 0 && [
+        <li>
+          <i class="key warn">→</i> election
+        </li>,
+        <li>
+          <i class="key plain">→</i> other message
+        </li>,
+        <li>
+          <i class="key bad">✕</i> never arrived
+        </li>,
+      ]}
+      {hasUnknown && (
+        <li>
+          <i class="key plain">┄</i> arrival not recorded
+        </li>
+      )}
+      {trace.calls.length > 0 &&
+        ['read', 'write', 'failed', 'unknown'].map((kind) => (
+          <li>
+            <i class={`key call-${kind}`}>■</i> {kind}
+          </li>
+        ))}
+      {points.length > 0 && (
+        <li>
+          <i class="key good">◆</i> linearization point
+        </li>
+      )}
+      {arrows.length > 0 && isPartial && (
+        <li>
+          Messages outside elections are omitted
+          {trace.complete &&
+            `, except from ${moment(trace.complete.startMs, 2)} to ${moment(trace.complete.endMs, 2)}`}
+          .
+        </li>
+      )}
+    </ul>
+  )
+}
+
+/** Dragging pans. A pinch, Ctrl with the wheel, and a double click zoom; the wheel alone scrolls the page. */
+function useGestures({ player, scale }: LayerProps, gutter: number) {
+  const drag = useRef<{ readonly x: number; readonly view: Span }>(null)
+  const { view } = player
+  const msPerPixel = (view.endMs - view.startMs) / scale.width
+  const timeOf = (event: MouseEvent & { readonly currentTarget: Element }) =>
+    view.startMs + (event.clientX - event.currentTarget.getBoundingClientRect().left - gutter) * msPerPixel
+  return {
+    onPointerDown: (event: PointerEvent) => void (drag.current = { x: event.clientX, view }),
+    onPointerLeave: () => void (drag.current = null),
+    onPointerMove: ({ buttons, clientX }: PointerEvent) => {
+      const from = drag.current
+      if (buttons !== 1 || from === null || Math.abs(from.x - clientX) < 4) return
+      const shiftMs = (from.x - clientX) * msPerPixel
+      player.show({ startMs: from.view.startMs + shiftMs, endMs: from.view.endMs + shiftMs })
+    },
+    onDblClick: (event: Parameters<typeof timeOf>[0]) => player.zoom(0.25, timeOf(event)),
+    onWheel: (event: WheelEvent & { readonly currentTarget: Element }) => {
+      if (!event.ctrlKey && !event.metaKey) return
+      event.preventDefault()
+      player.zoom(Math.exp(Math.max(-50, Math.min(50, event.deltaY)) / 100), timeOf(event))
+    },
+  }
+}

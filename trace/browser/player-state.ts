@@ -1,0 +1,167 @@
+/** The player's position and view, and everything that it derives from a trace. */
+import { useEffect, useMemo, useState } from 'preact/hooks'
+import { type Arrow, arrowsOf } from '../arrows.ts'
+import { type Period, periodsOf } from '../beliefs.ts'
+import { type Failover, failoversOf } from '../failovers.ts'
+import { type Point, pointsOf } from '../points.ts'
+import { type Step, stepsOf } from '../steps.ts'
+import { type FaultSpan, faultsOf, isWithin, type Span, type Trace } from '../trace.ts'
+import { following, type Layout, layoutOf, padded, spanOf, zoomed } from '../view.ts'
+import type { KeyBindings } from './keys.ts'
+
+export interface Scene {
+  readonly trace: Trace
+  readonly allSteps: readonly Step[]
+  readonly arrows: readonly Arrow[]
+  readonly periods: ReadonlyMap<string, readonly Period[]>
+  readonly faults: readonly FaultSpan[]
+  readonly failovers: readonly Failover[]
+  readonly points: readonly Point[]
+  readonly layout: Layout
+  /** Nothing is known outside it. */
+  readonly known: Span
+}
+
+export interface PlayerState extends Scene {
+  /** Without the routine ones, unless `isDetailed`. */
+  readonly steps: readonly Step[]
+  /** Undefined while the player follows the present, or shows the whole of a run without a violation. */
+  readonly step: Step | undefined
+  /** The position of `step` in `steps`, or half a place after the last step before it. */
+  readonly index: number
+  readonly view: Span
+  readonly isDetailed: boolean
+  readonly isPlaying: boolean
+  /** Without a `view`, the present one follows the step. */
+  select(step: Step | undefined, view?: Span): void
+  move(direction: 1 | -1): void
+  open(failover: Failover): void
+  show(view: Span): void
+  zoom(factor: number, atMs?: number): void
+  setDetailed(isDetailed: boolean): void
+  setPlaying(isPlaying: boolean): void
+}
+
+const liveSpanMs = 45_000
+const playMs = 1_800
+
+/** A run opens at its first violation. With `nowMs`, the trace is that of a running cluster. */
+export function usePlayer(trace: Trace, nowMs?: number): PlayerState {
+  const scene = useScene(trace, nowMs)
+  const [isDetailed, setDetailed] = useState(false)
+  const [isPlaying, setPlaying] = useState(false)
+  const steps = useMemo(
+    () => scene.allSteps.filter(({ isRoutine }) => isDetailed || !isRoutine),
+    [scene.allSteps, isDetailed],
+  )
+  const [position, setPosition] = useState((): { readonly step?: Step; readonly view?: Span } => {
+    const step = steps.find(({ finding }) => finding === 0)
+    return { step, view: step && findingView(scene, step) }
+  })
+  const whole = padded(scene.known, 0.01)
+  const view = position.view ?? (nowMs === undefined ? whole : { startMs: nowMs - liveSpanMs, endMs: nowMs })
+  const index = position.step
+    ? indexOf(steps, position.step)
+    : nowMs === undefined
+      ? -0.5
+      : steps.length - 0.5
+  const step = steps[index] ?? position.step
+  const select: PlayerState['select'] = (next, given) => {
+    if (next === undefined || given) return setPosition({ step: next, view: given })
+    const isFinding = next.finding !== undefined
+    setPosition({
+      step: next,
+      view: isFinding ? findingView(scene, next) : following(view, next.atMs, timesOf(scene, next), steps),
+    })
+  }
+  const move: PlayerState['move'] = (direction) => {
+    const next = steps[direction > 0 ? Math.floor(index + 1) : Math.ceil(index - 1)]
+    if (next) select(next)
+    else setPlaying(false)
+  }
+  useEffect(() => {
+    const timer = isPlaying ? window.setTimeout(() => move(1), playMs) : undefined
+    return () => window.clearTimeout(timer)
+  }, [isPlaying, position])
+  const show = (next: Span) => setPosition({ step, view: next })
+  const centreMs = step && isWithin(view, step.atMs) ? step.atMs : (view.startMs + view.endMs) / 2
+  return {
+    ...scene,
+    ...{ steps, step, index, view, isDetailed, isPlaying, select, move, show, setDetailed, setPlaying },
+    open: ({ firstStepMs, endMs }) =>
+      select(
+        steps.find(({ atMs }) => atMs >= firstStepMs),
+        padded({ startMs: firstStepMs, endMs }),
+      ),
+    zoom: (factor, atMs = centreMs) => show(zoomed(view, factor, atMs, whole)),
+  }
+}
+
+export function playerKeys(player: PlayerState): KeyBindings {
+  return {
+    ArrowLeft: () => player.move(-1),
+    ArrowRight: () => player.move(1),
+    '+': () => player.zoom(0.5),
+    '=': () => player.zoom(0.5),
+    '-': () => player.zoom(2),
+    0: () => player.zoom(Infinity),
+  }
+}
+
+/** In a running cluster the operations change four times a second, and the events only in an election. */
+function useScene(trace: Trace, nowMs: number | undefined): Scene {
+  const ofEvents = useMemo(
+    () => ({
+      allSteps: stepsOf(trace),
+      arrows: arrowsOf(trace),
+      periods: periodsOf(trace.events),
+      faults: faultsOf(trace),
+    }),
+    [trace.events],
+  )
+  return useMemo(() => {
+    const times = [...ofEvents.allSteps, ...trace.events]
+      .map(({ atMs }) => atMs)
+      .concat(nowMs ?? [], trace.complete?.endMs ?? [])
+    for (const { callMs, returnMs = callMs } of trace.calls) times.push(callMs, returnMs)
+    return {
+      ...ofEvents,
+      trace,
+      failovers: failoversOf(trace),
+      points: pointsOf(trace),
+      layout: layoutOf(trace),
+      known: spanOf(times),
+    }
+  }, [trace, nowMs])
+}
+
+/** Steps are derived again when a running cluster records more. */
+function indexOf(steps: readonly Step[], step: Step): number {
+  if (steps.includes(step)) return steps.indexOf(step)
+  const index = steps.findIndex(({ atMs, text }) => atMs === step.atMs && text === step.text)
+  return index >= 0 ? index : steps.findLastIndex(({ atMs }) => atMs <= step.atMs) + 0.5
+}
+
+/** The other ends of a step's messages, or the start of its operation. */
+function timesOf({ arrows, trace }: Scene, { event, call = -1 }: Step): readonly number[] {
+  const own = arrows.filter(({ sender, receiver }) => event && (sender === event || receiver === event))
+  const ends = own.flatMap(({ sender, receiver }) =>
+    receiver && receiver.atMs - sender.atMs < 100 ? [sender.atMs, receiver.atMs] : [],
+  )
+  return ends.concat(trace.calls[call]?.callMs ?? [])
+}
+
+/** A violation with its operations, or else with the steps that led to it. */
+function findingView({ trace, allSteps }: Scene, { atMs, finding = 0 }: Step): Span {
+  const recent = allSteps
+    .filter((step) => !step.isRoutine && step.atMs <= atMs)
+    .slice(-6)
+    .flatMap(({ call }) => call ?? [])
+  const calls = [...(trace.findings[finding]?.calls ?? []), ...recent].flatMap(
+    (id) => trace.calls[id]?.callMs ?? [],
+  )
+  const leadUp = allSteps.filter((step) => !step.isRoutine && step.atMs <= atMs).slice(-14)
+  return calls.length > 0
+    ? padded(spanOf([atMs, ...calls]), 0.2)
+    : padded(spanOf(leadUp.map((step) => step.atMs)))
+}

@@ -1,0 +1,160 @@
+/** The player: its controls, the sentence of the current step, the chart, and each member's state. */
+import type { VNode } from 'preact'
+import { useLayoutEffect, useRef } from 'preact/hooks'
+import { describeFailover } from '../failovers.ts'
+import { isWithin } from '../trace.ts'
+import { duration, moment } from '../wording.ts'
+import { Chart } from './chart.tsx'
+import { Members } from './members.tsx'
+import { Order } from './order.tsx'
+import type { PlayerState } from './player-state.ts'
+
+interface Props {
+  readonly player: PlayerState
+}
+
+/** On each side of the current step. The list follows the step, so all can be reached. */
+const listedMax = 100
+
+export function Player({ player }: Props): VNode {
+  const { step } = player
+  return (
+    <div class={`player ${step ? 'stepping' : ''}`}>
+      <Failovers player={player} />
+      <Controls player={player} />
+      <div class="stage">
+        <Chart player={player} />
+        {step && <Steps player={player} />}
+      </div>
+      {step && (
+        <aside>
+          <Members trace={player.trace} step={step} />
+          <Order player={player} />
+        </aside>
+      )}
+    </div>
+  )
+}
+
+function Failovers({ player }: Props): VNode | null {
+  const { failovers, step } = player
+  if (failovers.length === 0) return null
+  return (
+    <nav class="failovers" aria-label="Failovers, newest first">
+      {failovers.toReversed().map((failover) => {
+        const { subject, from, to, startMs, endMs, firstStepMs, phases } = failover
+        return (
+          <button
+            title={describeFailover(failover)}
+            aria-pressed={step !== undefined && isWithin({ startMs: firstStepMs, endMs }, step.atMs)}
+            onClick={() => player.open(failover)}
+          >
+            {subject.replace(/^kube-/, '')}{' '}
+            <b class="name">
+              {from} → {to}
+            </b>{' '}
+            in {duration(endMs - startMs)} <time>at {moment(startMs, 1)}</time>
+            <span class="split">
+              {phases.map((phase, index) => (
+                <i class={`phase-${index}`} style={{ flexGrow: 1000 * (phase.endMs - phase.startMs) }} />
+              ))}
+            </span>
+          </button>
+        )
+      })}
+    </nav>
+  )
+}
+
+function Controls({ player }: Props): VNode {
+  const { step, steps, index, isPlaying } = player
+  return (
+    <div class="controls">
+      <div class="buttons">
+        <button
+          aria-label="Previous step"
+          title="Previous step (←)"
+          disabled={index <= 0}
+          onClick={() => player.move(-1)}
+        >
+          ←
+        </button>
+        <button
+          class="play"
+          disabled={index >= steps.length - 1}
+          onClick={() => player.setPlaying(!isPlaying)}
+        >
+          {isPlaying ? 'Stop' : 'Play'}
+        </button>
+        <button
+          aria-label="Next step"
+          title="Next step (→)"
+          disabled={index >= steps.length - 1}
+          onClick={() => player.move(1)}
+        >
+          →
+        </button>
+      </div>
+      <p class={`sentence ${step?.tone ?? 'plain'}`} aria-live="polite">
+        {step ? (
+          <span>{step.text}</span>
+        ) : (
+          <span class="hint">Select a failover or a dot, and step with ← and →.</span>
+        )}
+      </p>
+      <div class="buttons">
+        <button aria-label="Zoom out" title="Zoom out (-)" onClick={() => player.zoom(3)}>
+          −
+        </button>
+        <button
+          aria-label="Zoom in"
+          title="Zoom in (+, or Ctrl and the wheel)"
+          onClick={() => player.zoom(1 / 3)}
+        >
+          +
+        </button>
+        <button title="Show everything (0)" onClick={() => player.zoom(Infinity)}>
+          Fit
+        </button>
+      </div>
+    </div>
+  )
+}
+
+function Steps({ player }: Props): VNode {
+  const { steps, allSteps, isDetailed } = player
+  const list = useRef<HTMLOListElement>(null)
+  const index = Math.floor(player.index)
+  const first = Math.max(0, index - listedMax)
+  useLayoutEffect(() => {
+    const row = list.current?.children[index - first]
+    if (row instanceof HTMLElement) list.current?.scrollTo(0, row.offsetTop - 0.7 * list.current.clientHeight)
+  }, [index, steps])
+  const routine = allSteps.filter(({ isRoutine }) => isRoutine).length
+  return (
+    <section class="steps" aria-label="Steps">
+      <header>
+        <h3>
+          Step {index + 1} of {steps.length}
+        </h3>
+        {routine > 0 && (
+          <label class="hint">
+            <input type="checkbox" checked={isDetailed} onChange={() => player.setDetailed(!isDetailed)} />{' '}
+            Include {routine.toLocaleString('en')} routine steps
+          </label>
+        )}
+      </header>
+      <ol ref={list}>
+        {steps.slice(first, index + listedMax).map((step, at) => (
+          <li
+            class={`${step.tone} ${first + at > index ? 'ahead' : ''}`}
+            aria-current={step === player.step}
+            onClick={() => player.select(step)}
+          >
+            <time>{moment(step.atMs)}</time> <span>{step.text}</span>
+          </li>
+        ))}
+      </ol>
+    </section>
+  )
+}

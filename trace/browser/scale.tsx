@@ -1,0 +1,68 @@
+/** What the layers of the chart share: the scale from time to pixels, and a labelled bar. */
+import type { VNode } from 'preact'
+import type { Span } from '../trace.ts'
+import type { PlayerState } from './player-state.ts'
+
+export interface Scale {
+  readonly width: number
+  x(atMs: number): number
+  /** Whether any part of a span is in view. */
+  shows(startMs: number, endMs?: number): boolean
+}
+
+export interface LayerProps {
+  readonly player: PlayerState
+  readonly scale: Scale
+}
+
+/** Of the chart's monospaced font. */
+export const characterWidth = 6.4
+
+export function scaleOf(view: Span, width: number): Scale {
+  return {
+    width,
+    x: (atMs) => ((atMs - view.startMs) / (view.endMs - view.startMs)) * width,
+    shows: (startMs, endMs = startMs) => startMs <= view.endMs && endMs >= view.startMs,
+  }
+}
+
+/** The visible part of a span, in pixels. */
+export function extentOf(
+  scale: Scale,
+  { startMs, endMs }: Span,
+): { readonly x: number; readonly width: number } {
+  const x = Math.max(0, scale.x(startMs))
+  return { x, width: Math.max(1.5, Math.min(scale.width, scale.x(endMs)) - x) }
+}
+
+/** Shows the first of `labels` that fits, and the very first on hover. */
+export function Bar(props: {
+  readonly scale: Scale
+  readonly span: Span
+  readonly y: number
+  readonly height: number
+  readonly class: string
+  readonly labels: readonly string[]
+  /** The x of whatever the label must not lie under, in ascending order. */
+  readonly obstacles?: readonly number[]
+  readonly onClick?: () => void
+}): VNode | null {
+  const { scale, span, y, height, labels } = props
+  if (!scale.shows(span.startMs, span.endMs)) return null
+  const { x, width } = extentOf(scale, span)
+  const edges = [x, ...(props.obstacles ?? []).filter((each) => each > x && each < x + width), x + width]
+  const placeOf = (text: string) =>
+    edges.find((edge, at) => edge + text.length * characterWidth + 16 < (edges[at + 1] ?? 0))
+  const label = height > 10 && labels.find((text) => placeOf(text) !== undefined)
+  return (
+    <g class={`bar ${props.class}`} onClick={props.onClick}>
+      <title>{labels[0]}</title>
+      <rect x={x} y={y - height / 2} width={width} height={height} rx={3} />
+      {label && (
+        <text x={(placeOf(label) ?? x) + 10} y={y}>
+          {label}
+        </text>
+      )}
+    </g>
+  )
+}

@@ -1,0 +1,123 @@
+/**
+ * What processes record, as plain JSON. An event holds facts that its process knew, and no conclusions, so
+ * the record of a faulty member is as trustworthy as that of a correct one.
+ */
+
+export type TraceEvent = (RaftTurn | Sample | LeaseChange | StatusChange | ActiveFaults) & Origin
+
+export interface Origin {
+  /** Unix time in a real cluster, and otherwise the time since the run began. */
+  readonly atMs: number
+  readonly process: string
+}
+
+/** One turn of a Raft member: what it received, what it sent, and its state afterwards. */
+export interface RaftTurn {
+  readonly type: 'raft'
+  /** Peers that do not know the member's name yet call it by this id. */
+  readonly id: string
+  readonly received: readonly Message[]
+  readonly sent: readonly Message[]
+  /** Why its role, term or leader changed, as in `LeadershipChange`; `start` in its first turn. */
+  readonly reasons: readonly string[]
+  readonly state: MemberState
+  /** The time since the last message from the leader that it followed before this turn. */
+  readonly silentMs?: number | undefined
+  /** It may now serve reads at `index`. A leader names the peers that confirmed its leadership for them. */
+  readonly read?: { readonly index: number; readonly confirmedBy?: readonly string[] | undefined } | undefined
+  /** The turns of a fruitless election that were left out before this one. */
+  readonly omitted?: number | undefined
+}
+
+export interface MemberState {
+  readonly role: string
+  readonly term: number
+  readonly vote?: string | undefined
+  readonly leader?: string | undefined
+  /** Whether it has heard from a leader too recently to grant a vote. */
+  readonly hasRecentLeader: boolean
+  readonly commitIndex: number
+  readonly lastIndex: number
+  /** The last entry on its disk. */
+  readonly stableIndex: number
+  /** The end of its log: the first known index of each of the last terms, oldest first. */
+  readonly terms: readonly (readonly [index: number, term: number])[]
+  readonly voters: readonly string[]
+  /** The former voters, during a joint configuration. */
+  readonly outgoing: readonly string[]
+  /** For a leader, the last entry that it counts as stored by each peer. */
+  readonly matches?: readonly (readonly [peer: string, index: number])[] | undefined
+}
+
+/** The sender and the receiver record the same fields, except for `peer`. */
+export interface Message {
+  /** As in `raft/message.ts`, or `pre-vote` or `pre-vote-response`. */
+  readonly type: string
+  readonly peer: string
+  readonly term: number
+  /** The last entry that it carries, acknowledges or refers to. */
+  readonly index?: number
+  /** In a request for a vote, the term of that entry. */
+  readonly logTerm?: number
+  /** The number of entries that it carries. */
+  readonly count?: number
+  readonly isGranted?: boolean
+  /** Tells it from similar messages. */
+  readonly tag?: string
+}
+
+/** A member's response to a poll. It stands in for the turns of etcd and of earlier releases. */
+export interface Sample {
+  readonly type: 'sample'
+  readonly role: string
+  readonly term?: number | undefined
+  readonly commitIndex?: number | undefined
+}
+
+/** A step of a scheduler or controller-manager in the election for `lease`. */
+export type LeaseChange = { readonly type: 'lease'; readonly lease: string } & LeaseStep
+
+export type LeaseStep =
+  | { readonly step: 'suspected'; readonly holder: string; readonly isDisconnected: boolean }
+  | {
+      readonly step: 'claimed'
+      readonly holder?: string | undefined
+      readonly why: 'free' | 'own' | 'suspected' | 'expired'
+      /** The age of the Lease's `renewTime`. */
+      readonly renewedAgoMs?: number | undefined
+    }
+  | { readonly step: 'acquired'; readonly term: number; readonly isFenced: boolean }
+  /** The first fenced write of the term that an apiserver applied, and the first that one refused. */
+  | { readonly step: 'applied' | 'refused'; readonly request: string }
+  | { readonly step: 'working' | 'lost' | 'stopped' }
+
+/** Recorded for a process by whatever runs it. */
+export interface StatusChange {
+  readonly type: 'status'
+  readonly status: 'started' | 'killed' | 'exited' | 'paused' | 'resumed'
+}
+
+/** All the faults of machines, links, disks and clocks that a supervisor maintains from now on. */
+export interface ActiveFaults {
+  readonly type: 'faults'
+  readonly active: readonly { readonly label: string; readonly targets: readonly string[] }[]
+}
+
+/** Whether a message of this type starts a record on both of its ends. */
+export function isElectionMessage(type: string): boolean {
+  return electionMessages.has(type)
+}
+
+const electionMessages: ReadonlySet<string> = new Set([
+  'pre-vote',
+  'pre-vote-response',
+  'vote',
+  'vote-response',
+  'timeout-now',
+  'stale-term',
+])
+
+/** Undefined if the log has no such entry, or the record does not reach back to it. */
+export function termAt({ terms, lastIndex }: MemberState, index: number): number | undefined {
+  return index > lastIndex ? undefined : terms.findLast(([first]) => first <= index)?.[1]
+}

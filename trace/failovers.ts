@@ -1,0 +1,179 @@
+/**
+ * Finds the failovers of the store and of the Leases in a trace, and divides their time.
+ *
+ *     fault, or last contact ── detection ── noticed ── election ── elected ── retry ── first write or work
+ */
+import type { Origin, RaftTurn, TraceEvent } from './events.ts'
+import { faultsOf, type Span, type Trace } from './trace.ts'
+import { duration } from './wording.ts'
+
+export interface Failover extends Span {
+  /** `store`, or the name of a Lease. */
+  readonly subject: string
+  readonly from: string
+  readonly to: string
+  readonly term: number
+  /** Consecutive. The third is missing until a write or some work has been seen. */
+  readonly phases: readonly (Span & { readonly name: string })[]
+  /** The old leader's last sign of life, or the fault if that is earlier. */
+  readonly firstStepMs: number
+}
+
+/** How one process came to doubt its leader. */
+interface Doubt {
+  readonly from: string
+  readonly contactMs: number
+  readonly noticedMs: number
+}
+
+/** A fault takes a moment to inject, so it may be recorded this long before the leader's last message. */
+const injectionMsMax = 500
+/** Without a known client, a write that comes later than this was not waiting for the election. */
+const retryMsMax = 1_000
+
+/** By the time of their election. The first election after a start is no failover. */
+export function failoversOf(trace: Trace): readonly Failover[] {
+  const causes = [
+    ...faultsOf(trace),
+    ...trace.events.flatMap((event) =>
+      isStop(event) ? { startMs: event.atMs, targets: [event.process] } : [],
+    ),
+  ].sort((a, b) => a.startMs - b.startMs)
+  return [...storeElections(trace), ...leaseElections(trace.events)]
+    .sort((a, b) => a.electedMs - b.electedMs)
+    .map(({ contactMs, noticedMs, electedMs, resumed, ...names }) => {
+      const causeMs =
+        causes.find(
+          ({ startMs, targets }) =>
+            targets.includes(names.from) && startMs >= contactMs - injectionMsMax && startMs <= noticedMs,
+        )?.startMs ?? contactMs
+      const startMs = Math.max(causeMs, contactMs)
+      const phases = [
+        { name: 'detection', startMs, endMs: noticedMs },
+        { name: 'election', startMs: noticedMs, endMs: electedMs },
+        ...(resumed ? [{ ...resumed, startMs: electedMs }] : []),
+      ]
+      return {
+        ...names,
+        startMs,
+        endMs: resumed?.endMs ?? electedMs,
+        phases,
+        firstStepMs: Math.min(causeMs, contactMs),
+      }
+    })
+}
+
+/** `store: m2 took over from m1 in 412 ms (detection 380 ms, election 20 ms, first write 12 ms)` */
+export function describeFailover(failover: Failover): string {
+  const { subject, from, to, startMs, endMs } = failover
+  const what = from === to ? 'was elected again' : `took over from ${from}`
+  return `${subject}: ${to} ${what} in ${duration(endMs - startMs)} (${describePhases(failover)})`
+}
+
+export function describePhases({ phases }: Failover): string {
+  return phases.map(({ name, startMs, endMs }) => `${name} ${duration(endMs - startMs)}`).join(', ')
+}
+
+interface Election extends Doubt, Pick<Failover, 'subject' | 'to' | 'term'> {
+  readonly electedMs: number
+  readonly resumed: { readonly name: string; readonly endMs: number } | undefined
+}
+
+function isStop(event: TraceEvent): boolean {
+  return event.type === 'status' && event.status !== 'started' && event.status !== 'resumed'
+}
+
+/** A follower's record is enough, since the winner may run on another host. */
+function* storeElections(trace: Trace): Generator<Election> {
+  const leaders = new Map<string, string | undefined>()
+  const doubts = new Map<string, Doubt>()
+  const decided = new Set<string>()
+  for (const event of trace.events) {
+    const { atMs, process } = event
+    const isGone = event.type === 'status' && event.status !== 'paused' && event.status !== 'resumed'
+    if (isGone || (event.type === 'raft' && event.reasons.includes('start')))
+      for (const known of [leaders, doubts]) known.delete(process)
+    if (event.type !== 'raft') continue
+    const { leader: to, term } = event.state
+    const from = leaders.get(process)
+    if (from !== undefined && from !== to)
+      doubts.set(process, { from, noticedMs: atMs, contactMs: atMs - (event.silentMs ?? 0) })
+    leaders.set(process, to)
+    if (to === undefined) continue
+    const own = doubts.get(process)
+    const doubt = own ?? [...doubts.values()].at(-1)
+    doubts.delete(process)
+    if (decided.has(`${to} ${term}`)) continue
+    decided.add(`${to} ${term}`)
+    // The winner need not be the first to notice. A doubt from before its last contact has another cause.
+    const noticedMs = Math.min(
+      doubt?.noticedMs ?? atMs,
+      ...[...doubts.values()].flatMap((other) =>
+        own && other.noticedMs > own.contactMs ? other.noticedMs : [],
+      ),
+    )
+    doubts.clear()
+    if (doubt)
+      yield {
+        ...doubt,
+        noticedMs,
+        subject: 'store',
+        to,
+        term,
+        electedMs: atMs,
+        resumed: firstWrite(trace, event),
+      }
+  }
+}
+
+function firstWrite(
+  { events, calls }: Trace,
+  { atMs, state: { term } }: RaftTurn & Origin,
+): Election['resumed'] {
+  const committedMs = events.find(
+    (event) =>
+      event.type === 'raft' &&
+      event.atMs >= atMs &&
+      event.state.term === term &&
+      event.state.terms.some(([first, own]) => own === term && event.state.commitIndex > first),
+  )?.atMs
+  if (committedMs === undefined) return undefined
+  let [endMs, wasWaiting] = [Infinity, false]
+  for (const { isWrite, outcome, callMs, returnMs = -Infinity } of calls) {
+    if (!isWrite || returnMs < atMs) continue
+    wasWaiting ||= callMs <= atMs
+    if (outcome === 'ok' && returnMs >= committedMs) endMs = Math.min(endMs, returnMs)
+  }
+  if (wasWaiting && endMs < Infinity) return { name: "client's retry", endMs }
+  return committedMs - atMs <= retryMsMax ? { name: 'first write', endMs: committedMs } : undefined
+}
+
+function* leaseElections(events: readonly TraceEvent[]): Generator<Election> {
+  const changes = events.filter((event) => event.type === 'lease')
+  const holders = new Map<string, string>()
+  for (const [index, event] of changes.entries()) {
+    if (event.step !== 'acquired') continue
+    const { process: to, lease: subject, term, atMs: electedMs } = event
+    const claim = changes.findLast((each, at) => at < index && each.process === to && each.step === 'claimed')
+    const former = holders.get(subject)
+    holders.set(subject, to)
+    if (claim?.step !== 'claimed') continue
+    const from = claim.holder ?? former
+    const contactMs = claim.atMs - (claim.renewedAgoMs ?? 0)
+    const wasStandingBy = !events.some(
+      (each) =>
+        each.type === 'status' &&
+        each.status === 'started' &&
+        each.process === to &&
+        each.atMs > contactMs &&
+        each.atMs < electedMs,
+    )
+    if (from === undefined || from === to || !wasStandingBy) continue
+    const next = changes.find(
+      (each, at) =>
+        at > index && each.process === to && (each.step === 'working' || each.step === 'acquired'),
+    )
+    const resumed = next?.step === 'working' ? { name: 'first work', endMs: next.atMs } : undefined
+    yield { subject, from, to, term, contactMs, noticedMs: claim.atMs, electedMs, resumed }
+  }
+}

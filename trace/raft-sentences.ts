@@ -1,0 +1,357 @@
+/**
+ * Explains one turn of a Raft member in one sentence. The member may have a bug, so a sentence states what
+ * the member did, and gives a reason only if the recorded state supports it.
+ */
+import { type MemberState, type Message, type Origin, type RaftTurn, termAt } from './events.ts'
+import { duration, listed, type Tone } from './wording.ts'
+
+export interface Sentence {
+  readonly text: string
+  readonly tone: Tone
+  /** Replication, reads and heartbeats, which the player passes over unless it is asked for them. */
+  readonly isRoutine?: boolean
+}
+
+/** A turn, and what its member had recorded before. */
+export interface Situation extends RaftTurn, Origin {
+  readonly before: MemberState
+  /** Whether `before` is the state just before this turn, with no unrecorded turn in between. */
+  readonly isContinuous: boolean
+  /** By peer, the latest request for a vote. */
+  readonly requests: ReadonlyMap<string, Message>
+  /** The responses that have granted it a vote or a pre-vote, with those of this turn. */
+  readonly grants: readonly Message[]
+}
+
+type Rule = (turn: Situation) => Sentence | undefined
+
+/** The most important thing that a turn can do comes first. */
+const rules: readonly Rule[] = [
+  start,
+  victory,
+  leaderCommit,
+  membership,
+  ballot,
+  campaign,
+  leaderChange,
+  tally,
+  read,
+  conflict,
+  otherElectionMessage,
+  replication,
+]
+
+export function explainTurn(turn: Situation): Sentence {
+  const all = rules.flatMap((rule) => rule(turn) ?? [])
+  return (
+    all.find(({ tone }) => tone === 'bad') ??
+    all.find(({ isRoutine }) => !isRoutine) ??
+    all[0] ??
+    exchange(turn)
+  )
+}
+
+/** The label of an arrow. */
+export function messageLabel({ type, index = 0, count = 0, isGranted, term }: Message): string {
+  const labels: Readonly<Record<string, string>> = {
+    'pre-vote': 'pre-vote?',
+    vote: `vote in term ${term}?`,
+    'pre-vote-response': isGranted ? 'would vote' : 'would not vote',
+    'vote-response': isGranted ? 'vote' : 'no vote',
+    append: count > 0 ? entries(index - count + 1, index) : 'commit index',
+    'append-accepted': `stored ${index}`,
+    'append-rejected': `no match at ${index}`,
+    'stale-term': `term is ${term}`,
+    'timeout-now': 'campaign now',
+    snapshot: `snapshot at ${index}`,
+  }
+  return labels[type] ?? type.replaceAll('-', ' ')
+}
+
+function start({ process, reasons, state }: Situation): Sentence | undefined {
+  if (!reasons.includes('start')) return undefined
+  const log = state.lastIndex === 0 ? 'an empty log' : `a log that ends at ${state.lastIndex}`
+  return say(`${process} starts in term ${state.term} with ${log}.`)
+}
+
+function victory({ process, reasons, state, before, grants }: Situation): Sentence | undefined {
+  if (!reasons.includes('won')) return undefined
+  const voters = [
+    process,
+    ...peers(
+      grants.filter(({ term }) => term === state.term),
+      'vote-response',
+    ),
+  ]
+  const { text } = share(voters, state, before)
+  const first = state.terms.at(-1)?.[0]
+  return say(
+    `${process} becomes the leader of term ${state.term}, elected by ${text}, and appends the empty entry ${first}.`,
+    'good',
+  )
+}
+
+function leaderCommit({ process, state, before, isContinuous }: Situation): Sentence | undefined {
+  const { role, commitIndex: index, term, matches = [] } = state
+  const isFirst = termAt(before, before.commitIndex) !== term
+  const isFirstWrite = before.commitIndex === state.terms.at(-1)?.[0]
+  if (role !== 'leader' || index <= before.commitIndex || !(isContinuous || isFirst || isFirstWrite))
+    return undefined
+  const holders = [[process, state.stableIndex] as const, ...matches].filter(([, match]) => match >= index)
+  const { text, isMajority } = share(
+    holders.map(([name]) => name),
+    state,
+    before,
+  )
+  const entryTerm = termAt(state, index)
+  if (entryTerm !== undefined && entryTerm !== term)
+    return say(
+      `${process} commits entry ${index} because it is stored on ${text}, although the entry is from term ${entryTerm} and ${process} leads term ${term}.`,
+      'bad',
+    )
+  // A leader forgets what a removed member has stored.
+  if (configurationOf(state) !== configurationOf(before)) return undefined
+  const fact = `${process} commits entry ${index}, which is stored on ${text}`
+  if (!isMajority) return say(`${fact}, and that is no majority.`, 'bad')
+  if (isFirst) return say(`${fact}; with this first commit of term ${term} it can serve clients.`, 'good')
+  return isFirstWrite ? say(`${fact}: the first write of term ${term}.`, 'good') : routine(`${fact}.`)
+}
+
+function membership({ process, state, before }: Situation): Sentence | undefined {
+  if (configurationOf(state) === configurationOf(before)) return undefined
+  return say(`${process} applies a membership change: the voters are now ${configurationOf(state)}.`, 'warn')
+}
+
+function ballot(turn: Situation): Sentence | undefined {
+  const { process, state, before, sent, requests } = turn
+  const isNewVote = state.vote !== before.vote || state.term !== before.term
+  const chosen = isNewVote ? requests.get(state.vote ?? '') : undefined
+  if (chosen) {
+    const vote = `${process} votes for ${chosen.peer} in term ${state.term}`
+    if (before.term === state.term && before.vote)
+      return say(`${vote}, although it has voted for ${before.vote}.`, 'bad')
+    if (isBehind(chosen, state)) return say(`${vote}, although ${logsOf(chosen, state)}.`, 'bad')
+    return say(
+      `${vote}, because ${chosen.peer}'s log, which ends at ${chosen.index}, is at least as up to date as its own.`,
+    )
+  }
+  const response = sent.find(({ isGranted }) => isGranted !== undefined)
+  if (response === undefined) return undefined
+  const { peer, type, isGranted, term } = response
+  const noun = type === 'vote-response' ? 'vote' : 'pre-vote'
+  if (!isGranted)
+    return say(`${process} refuses ${peer} its ${noun}${refusalReason(turn, requests.get(peer))}.`, 'warn')
+  if (noun === 'vote') return say(`${process} sends its vote to ${peer}.`)
+  const yields = turn.reasons.includes('gave-way') ? ', and gives up its own campaign' : ''
+  return say(`${process} replies that it would vote for ${peer} in term ${term}${yields}.`)
+}
+
+function refusalReason({ state, process }: Situation, request: Message | undefined): string {
+  if (request === undefined) return ''
+  if (request.term < state.term) return `, because it is in term ${state.term} already`
+  if (isBehind(request, state)) return `, because ${logsOf(request, state)}`
+  if (request.term > state.term)
+    return state.role === 'pre-candidate'
+      ? ', because both campaign with equal logs, and the lower id goes first'
+      : ''
+  if (state.vote)
+    return `, because it has voted for ${state.vote === process ? 'itself' : state.vote} in term ${state.term}`
+  return state.leader ? `, because it follows ${state.leader}` : ''
+}
+
+function campaign({
+  process,
+  reasons,
+  state,
+  before,
+  sent,
+  silentMs,
+  grants,
+}: Situation): Sentence | undefined {
+  const begins = `starts term ${state.term} and votes for itself`
+  if (reasons.includes('transfer')) return say(`At the leader's request, ${process} ${begins}.`, 'warn')
+  if (reasons.includes('pre-vote-won')) {
+    const backers = peers(
+      grants.filter(({ term }) => term === state.term),
+      'pre-vote-response',
+    )
+    return say(
+      `${process} wins the pre-vote${backers.length > 0 ? ` with ${listed(backers)}` : ''}, so it ${begins}.`,
+      'warn',
+    )
+  }
+  const [asked, polled] = [peers(sent, 'vote'), peers(sent, 'pre-vote')]
+  if (asked.length > 0)
+    return say(
+      `${process} asks ${listed(asked)} for a vote in term ${state.term}; its log ends at ${state.lastIndex}.`,
+    )
+  if (polled.length === 0) return undefined
+  const asks = `asks whether ${listed(polled)} would vote for it`
+  if (before.role === 'pre-candidate') return routine(`${process} has no majority yet, and again ${asks}.`)
+  const cause =
+    before.leader && silentMs !== undefined
+      ? `has not heard from ${before.leader} for ${duration(silentMs)}`
+      : 'has no leader'
+  return say(`${process} ${cause}, so it ${asks} (a pre-vote).`, 'warn')
+}
+
+function leaderChange({ process, reasons, state, before, received }: Situation): Sentence | undefined {
+  const reason = reasons.at(-1)
+  if (reason === undefined) return undefined
+  const resigns = before.role === 'leader' ? 'steps down and ' : ''
+  const texts: Readonly<Record<string, string>> = {
+    'new-leader': `${resigns}follows ${state.leader} in term ${state.term}`,
+    'higher-term': `${resigns}enters term ${state.term}, of which it learns from ${received.at(-1)?.peer ?? 'a peer'}`,
+    'leader-gone': `takes ${before.leader ?? 'its leader'} for dead without waiting for a timeout, on a report that its port is closed`,
+    'no-quorum': 'steps down, because no majority has responded within an election timeout',
+    'disk-stalled': 'steps down, because its disk has stalled',
+    removed: 'steps down, because it is no longer a voter',
+    'vote-lost': `loses the election of term ${state.term}`,
+  }
+  const text = texts[reason] ?? `becomes a ${state.role} in term ${state.term} (${reason})`
+  return say(`${process} ${text}.`, reason === 'new-leader' ? 'plain' : 'warn')
+}
+
+function tally({ process, state, received }: Situation): Sentence | undefined {
+  const response = received.find(({ isGranted }) => isGranted !== undefined)
+  if (response === undefined) return undefined
+  const isPre = response.type === 'pre-vote-response'
+  const fact = `${process} receives ${response.peer}'s ${response.isGranted ? (isPre ? 'pre-vote' : 'vote') : 'refusal'}`
+  return state.role === (isPre ? 'pre-candidate' : 'candidate')
+    ? say(`${fact}, and keeps waiting.`)
+    : routine(`${fact}, which no longer matters.`)
+}
+
+function read({ process, state, before, read }: Situation): Sentence | undefined {
+  if (read === undefined) return undefined
+  const fact = `${process} allows a read at entry ${read.index}`
+  if (read.confirmedBy === undefined) return routine(`${fact}, which a leader has confirmed.`)
+  const { text, isMajority } = share([process, ...read.confirmedBy], state, before)
+  if (isMajority) return routine(`${fact}, after ${text} confirmed that it still leads.`)
+  return {
+    ...routine(`${fact}, although only ${text} confirmed that it still leads term ${state.term}.`),
+    tone: 'bad',
+  }
+}
+
+function conflict({ process, state, before, sent }: Situation): Sentence | undefined {
+  const rejection = sent.find(({ type }) => type === 'append-rejected')
+  if (rejection) {
+    const why =
+      (rejection.index ?? 0) > state.lastIndex
+        ? `its log ends at ${state.lastIndex}`
+        : 'its own entry there has another term'
+    return routine(`${process} rejects ${rejection.peer}'s entries after ${rejection.index}, because ${why}.`)
+  }
+  const [old, now] = [before, state].map((each) => termAt(each, before.lastIndex))
+  if (state.lastIndex >= before.lastIndex && (now === undefined || now === old)) return undefined
+  return say(
+    `${process} discards the end of its log, with entry ${before.lastIndex} of term ${old}, and its log now ends at ${state.lastIndex}.`,
+    'warn',
+  )
+}
+
+function otherElectionMessage({ process, state, sent, received }: Situation): Sentence | undefined {
+  const [[successor], [deposed]] = [peers(sent, 'timeout-now'), peers(sent, 'stale-term')]
+  if (successor)
+    return say(`${process} hands over its leadership, and tells ${successor} to campaign at once.`, 'warn')
+  if (deposed)
+    return routine(
+      `${process} rejects a message of an earlier term, and tells ${deposed} of term ${state.term}.`,
+    )
+  const request = received.find(({ logTerm }) => logTerm !== undefined)
+  if (!request || !state.hasRecentLeader || request.term <= state.term) return undefined
+  const why = state.role === 'leader' ? 'it is the leader' : `it has recently heard from ${state.leader}`
+  return say(`${process} ignores ${request.peer}'s request for a ${request.type}, because ${why}.`)
+}
+
+function replication({
+  process,
+  state,
+  before,
+  sent,
+  received,
+  isContinuous,
+}: Situation): Sentence | undefined {
+  const append = received.findLast(({ count }) => count)
+  const [acknowledged, heard] = [sent, received].map((list) =>
+    list.findLast(({ type }) => type === 'append-accepted'),
+  )
+  const offers = sent.filter(({ count }) => count)
+  if (state.lastIndex > before.lastIndex && (isContinuous || append)) {
+    const added = append ? messageLabel(append) : entries(before.lastIndex + 1, state.lastIndex)
+    if (append) return routine(`${process} appends ${added} from ${append.peer}.`)
+    if (state.role === 'leader') return routine(`${process} appends ${added} in term ${state.term}.`)
+    return routine(`${process} installs a snapshot up to entry ${state.lastIndex}.`)
+  }
+  if (state.role !== 'leader' && state.commitIndex > before.commitIndex)
+    return routine(`${process} learns that entry ${state.commitIndex} is committed.`)
+  if (acknowledged)
+    return routine(
+      `${process} tells ${acknowledged.peer} that it has stored the log up to entry ${acknowledged.index}.`,
+    )
+  if (heard)
+    return routine(`${process} hears that ${heard.peer} has stored the log up to entry ${heard.index}.`)
+  return offers[0] && routine(`${process} sends ${messageLabel(offers[0])} to ${offers[0].peer}.`)
+}
+
+function exchange({ process, state, sent, received }: Situation): Sentence {
+  const [[input], [output]] = [received, sent]
+  const parts = [
+    input && `receives “${messageLabel(input)}” from ${input.peer}`,
+    output && `sends “${messageLabel(output)}” to ${listed(peers(sent, output.type))}`,
+  ].filter(Boolean)
+  return routine(
+    `${process} ${parts.join(', and ') || `has synced its log up to entry ${state.stableIndex}`}.`,
+  )
+}
+
+/** A turn can also change the voters, so a majority of the earlier or the later ones is enough. */
+function share(
+  names: readonly string[],
+  state: MemberState,
+  before: MemberState,
+): { readonly text: string; readonly isMajority: boolean } {
+  const among = (voters: readonly string[]): readonly string[] =>
+    voters.filter((name) => names.includes(name))
+  const isQuorum = ({ voters, outgoing }: MemberState): boolean =>
+    [voters, outgoing].every((set) => set.length === 0 || 2 * among(set).length > set.length)
+  const { voters, outgoing } = isQuorum(before) ? before : state
+  const former = outgoing.length > 0 ? `, ${among(outgoing).length} of ${outgoing.length} former ones` : ''
+  return {
+    text: `${listed(names)} (${among(voters).length} of ${voters.length} voters${former})`,
+    isMajority: isQuorum(before) || isQuorum(state),
+  }
+}
+
+export function configurationOf({ voters, outgoing }: MemberState): string {
+  return listed(voters) + (outgoing.length > 0 ? `, jointly with the former ${listed(outgoing)}` : '')
+}
+
+/** Raft paper 5.4.1. */
+function isBehind({ logTerm = 0, index = 0 }: Message, own: MemberState): boolean {
+  return (logTerm - (termAt(own, own.lastIndex) ?? 0) || index - own.lastIndex) < 0
+}
+
+function logsOf({ peer, logTerm, index }: Message, own: MemberState): string {
+  const ownTerm = termAt(own, own.lastIndex)
+  return logTerm === ownTerm
+    ? `${peer}'s log ends at ${index} and its own at ${own.lastIndex}`
+    : `${peer}'s log ends in term ${logTerm} and its own in term ${ownTerm}`
+}
+
+function entries(first: number, last: number): string {
+  return first === last ? `entry ${last}` : `entries ${first} to ${last}`
+}
+
+function peers(messages: readonly Message[], type: string): readonly string[] {
+  return messages.filter((message) => message.type === type).map(({ peer }) => peer)
+}
+
+function say(text: string, tone: Tone = 'plain'): Sentence {
+  return { text, tone }
+}
+
+function routine(text: string): Sentence {
+  return { text, tone: 'plain', isRoutine: true }
+}

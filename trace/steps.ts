@@ -1,0 +1,224 @@
+/** Turns a trace into the steps that the player and `skedia replay` go through, each with one sentence. */
+import type { LeaseChange, MemberState, Message, Origin, RaftTurn, TraceEvent } from './events.ts'
+import { explainTurn, type Sentence } from './raft-sentences.ts'
+import { type Call, faultsOf, isWithin, type Trace } from './trace.ts'
+import { counted, duration, listed } from './wording.ts'
+
+export interface Step extends Sentence {
+  readonly atMs: number
+  /** The process or client in whose lane it happens. */
+  readonly lane?: string | undefined
+  readonly event?: TraceEvent
+  /** The index of the operation or finding that it shows. */
+  readonly call?: number
+  readonly finding?: number
+}
+
+/** The processes of a machine fail within this time of each other, which makes one step. */
+const togetherMs = 100
+/** This many turns before the first violation are never routine. */
+const leadUpTurns = 3
+
+/** In order of time. */
+export function stepsOf(trace: Trace): readonly Step[] {
+  const { findings, calls } = trace
+  const faults = faultsOf(trace).flatMap(({ startMs, endMs, label, detail = label }): readonly Step[] => [
+    { atMs: startMs, tone: 'warn', text: `Fault: ${detail}.` },
+    ...(endMs === undefined || endMs === startMs
+      ? []
+      : [{ atMs: endMs, tone: 'plain', text: `The fault ends: ${label}.` } as const]),
+  ])
+  const named = new Set(findings.flatMap((finding) => finding.calls))
+  const isRoutine = ({ client }: Call, id: number): boolean =>
+    trace.events.length > 0 && client !== 'task' && !named.has(id)
+  return [
+    ...faults,
+    ...statusSteps(trace.events),
+    ...raftSteps(trace),
+    ...sampleSteps(trace.events),
+    ...leaseSteps(trace.events),
+    ...calls.flatMap((call, id) => (call.client ? callStep(call, id, isRoutine(call, id)) : [])),
+    ...findings.map(
+      ({ atMs, title, message }, finding): Step => ({
+        atMs,
+        tone: 'bad',
+        text: `${title}: ${message}`,
+        finding,
+      }),
+    ),
+  ].sort((a, b) => a.atMs - b.atMs)
+}
+
+export function callStep(
+  { client, callMs, returnMs = callMs, text, outcome }: Call,
+  id: number,
+  isRoutine = false,
+): Step {
+  return {
+    isRoutine,
+    atMs: returnMs,
+    lane: client,
+    call: id,
+    tone: outcome === 'ok' ? 'plain' : 'warn',
+    text: `#${id} ${client} ${text}`,
+  }
+}
+
+interface Memory {
+  turn: RaftTurn & Origin
+  grants: readonly Message[]
+  readonly requests: Map<string, Message>
+  /** What it has said since its term or leader last changed. */
+  readonly said: Set<string>
+}
+
+function raftSteps({ events, complete, findings, calls }: Trace): readonly Step[] {
+  const turns = events.filter((event) => event.type === 'raft')
+  const members = new Map<string, Memory>()
+  const [finding] = findings
+  const leadUp =
+    finding?.calls.length === 0
+      ? turns.filter(({ atMs }) => atMs <= finding.atMs && isWithin(complete, atMs)).slice(-leadUpTurns)
+      : []
+  const suspect = calls[finding?.calls.at(-1) ?? -1]
+  const during = suspect && { startMs: suspect.callMs, endMs: suspect.returnMs ?? suspect.callMs }
+  return turns.map((turn) => {
+    const { atMs, process, state, received, omitted } = turn
+    const memory: Memory = members.get(process) ?? { turn, grants: [], requests: new Map(), said: new Set() }
+    const { state: before, atMs: beforeMs } = memory.turn
+    members.set(process, memory)
+    memory.turn = turn
+    memory.grants = [...memory.grants, ...received].filter(
+      ({ isGranted, term }) => isGranted && term >= state.term,
+    )
+    for (const message of received)
+      if (message.logTerm !== undefined) memory.requests.set(message.peer, message)
+    const isContinuous = isWithin(complete, beforeMs) && isWithin(complete, atMs)
+    const { text, tone, isRoutine } = explainTurn({ ...turn, ...memory, before, isContinuous })
+    if (before.term !== state.term || before.leader !== state.leader) memory.said.clear()
+    const isRepeated = memory.said.has(text)
+    memory.said.add(text)
+    const isEvidence =
+      leadUp.includes(turn) ||
+      (tone === 'bad' && isWithin(during, atMs)) ||
+      (isContinuous && finding?.entries.some((index) => hasReached(before, state, index)))
+    const gap = omitted ? ` (${counted(omitted, 'earlier step')} of ${process} omitted.)` : ''
+    return {
+      atMs,
+      lane: process,
+      event: turn,
+      tone,
+      text: text + gap,
+      isRoutine: (isRoutine || isRepeated) && !isEvidence && !omitted,
+    }
+  })
+}
+
+/** Whether a turn appended the entry at `index`, or committed it as the leader. */
+function hasReached(before: MemberState, after: MemberState, index: number): boolean {
+  const crosses = (field: 'lastIndex' | 'commitIndex'): boolean =>
+    before[field] < index && index <= after[field]
+  return crosses('lastIndex') || (after.role === 'leader' && crosses('commitIndex'))
+}
+
+function statusSteps(events: readonly TraceEvent[]): readonly Step[] {
+  const steps: (Step & { readonly names: readonly string[]; readonly status: string })[] = []
+  for (const event of events) {
+    if (event.type !== 'status') continue
+    const { atMs, process, status } = event
+    const last = steps.at(-1)
+    const joined =
+      last?.status === status && atMs - last.atMs < togetherMs && !last.names.includes(process)
+        ? steps.pop()
+        : undefined
+    const names = [...(joined?.names ?? []), process]
+    const verb = (status === 'exited' ? ['has', 'have'] : ['is', 'are'])[Number(names.length > 1)]
+    const tone = status === 'started' || status === 'resumed' ? 'plain' : 'warn'
+    steps.push({
+      atMs,
+      event,
+      lane: process,
+      names,
+      status,
+      tone,
+      text: `${listed(names)} ${verb} ${status}.`,
+    })
+  }
+  return steps
+}
+
+function sampleSteps(events: readonly TraceEvent[]): readonly Step[] {
+  const last = new Map<string, string>()
+  return events.flatMap((event): Step | [] => {
+    if (event.type !== 'sample') return []
+    const { atMs, process, role, term } = event
+    const text = `${process} is ${role}${term === undefined ? '' : ` in term ${term}`}.`
+    if (last.get(process) === text) return []
+    last.set(process, text)
+    return { atMs, lane: process, event, text, tone: role === 'leader' ? 'good' : 'plain' }
+  })
+}
+
+function leaseSteps(events: readonly TraceEvent[]): readonly Step[] {
+  /** By Lease, until it is acquired. Every claimant knows of the same renewal. */
+  const renewals = new Map<string, Step>()
+  return events.flatMap((event): readonly Step[] => {
+    if (event.type !== 'lease') return []
+    const { atMs, process, lease } = event
+    if (event.step === 'claimed' && event.holder && event.renewedAgoMs !== undefined) {
+      const text = `${event.holder} renews the Lease ${lease} for the last time.`
+      renewals.set(lease, { atMs: atMs - event.renewedAgoMs, lane: event.holder, tone: 'plain', text })
+    }
+    const renewal = event.step === 'acquired' ? renewals.get(lease) : undefined
+    if (renewal) renewals.delete(lease)
+    return [...(renewal ? [renewal] : []), { atMs, lane: process, event, ...explainLease(event) }]
+  })
+}
+
+function explainLease(event: LeaseChange & Origin): Sentence {
+  const { process, lease } = event
+  switch (event.step) {
+    case 'suspected': {
+      const why = event.isDisconnected
+        ? 'its connection to an apiserver has closed'
+        : 'its renewal is overdue'
+      return {
+        tone: 'warn',
+        text: `${process} suspects ${event.holder}, because ${why}, and reads the Lease ${lease} again to be sure.`,
+      }
+    }
+    case 'claimed': {
+      const why = {
+        free: 'nobody holds it',
+        own: 'it was the last holder',
+        suspected: `the API responds and ${event.holder} has not renewed it for ${duration(event.renewedAgoMs ?? 0)}`,
+        expired: `${event.holder} has let it expire`,
+      }[event.why]
+      return { tone: 'warn', text: `${process} claims the Lease ${lease}, because ${why}.` }
+    }
+    case 'acquired':
+      return {
+        tone: 'good',
+        text: `${process} holds the Lease ${lease} in term ${event.term}${event.isFenced ? ', and fenced writes of earlier terms are refused from now on' : ''}.`,
+      }
+    case 'applied':
+      return {
+        tone: 'plain',
+        text: `${process}'s first fenced write is applied, because the Lease still has its term: ${event.request}.`,
+      }
+    case 'refused':
+      return {
+        tone: 'warn',
+        text: `${process}'s fenced write is refused, because its term has ended: ${event.request}.`,
+      }
+    case 'working':
+      return { tone: 'good', text: `${process}'s caches have caught up, and it starts to work.` }
+    case 'lost':
+      return {
+        tone: 'warn',
+        text: `${process} stops working, because it no longer holds the Lease ${lease}.`,
+      }
+    case 'stopped':
+      return { tone: 'plain', text: `${process} shuts down, and gives up the Lease ${lease}.` }
+  }
+}

@@ -1,0 +1,112 @@
+/** Everything that the player shows of one real or simulated run, as plain JSON on one clock. */
+import type { TraceEvent } from './events.ts'
+
+export interface Trace extends EventRecord {
+  /** Processes that are in no group but have events get a lane too. */
+  readonly groups: readonly Group[]
+  /** In addition to those that a supervisor has recorded as events. */
+  readonly faults: readonly FaultSpan[]
+  /** The id of an operation is its index. */
+  readonly calls: readonly Call[]
+  readonly findings: readonly Finding[]
+  readonly linearization?: Linearization | undefined
+}
+
+export interface EventRecord {
+  /** In order of time. */
+  readonly events: readonly TraceEvent[]
+  /** Within this span, `events` has every turn of every member. Outside it, only those of elections. */
+  readonly complete?: Span | undefined
+}
+
+export interface Span {
+  readonly startMs: number
+  readonly endMs: number
+}
+
+export interface Group {
+  /** The name of a machine, or empty. */
+  readonly name: string
+  readonly processes: readonly string[]
+}
+
+export interface FaultSpan {
+  readonly label: string
+  readonly detail?: string
+  readonly targets: readonly string[]
+  readonly startMs: number
+  /** Absent while it is active. */
+  readonly endMs?: number | undefined
+}
+
+/** An operation of a client. */
+export interface Call {
+  /** Empty if it belongs only in the latency plot. */
+  readonly client: string
+  readonly callMs: number
+  /** Absent if it never returned. */
+  readonly returnMs?: number | undefined
+  readonly outcome: 'ok' | 'failed' | 'unknown'
+  readonly isWrite?: boolean | undefined
+  /** The request and its response. */
+  readonly text: string
+}
+
+export interface Finding {
+  readonly atMs: number
+  readonly title: string
+  readonly message: string
+  /** The rule that was broken, and why it matters. */
+  readonly rule?: string | undefined
+  readonly stack?: string | undefined
+  /** The operations and the log entries that it concerns. */
+  readonly calls: readonly number[]
+  readonly entries: readonly number[]
+}
+
+/** The longest valid order of the operations on one object. */
+export interface Linearization {
+  readonly initialState: string
+  /** The ids of operations. One that changes the model's state comes with the new state. */
+  readonly order: readonly (readonly [id: number, state?: string])[]
+  /** The operation that would have to be next, and why it cannot be. */
+  readonly stuck: number
+  readonly reason: string
+}
+
+/** The content of `report.html`. */
+export interface Report {
+  readonly result: 'held' | 'violated' | 'unknown'
+  readonly headline: string
+  readonly title: string
+  readonly summary: string
+  readonly commands: readonly string[]
+  readonly warnings: readonly string[]
+  /** How to read the texts of operations. */
+  readonly notation?: string | undefined
+  readonly log: readonly string[]
+  readonly trace: Trace
+}
+
+export const emptyTrace: Trace = { events: [], groups: [], faults: [], calls: [], findings: [] }
+
+export function isWithin(span: Span | undefined, atMs: number): boolean {
+  return span !== undefined && span.startMs <= atMs && atMs <= span.endMs
+}
+
+/** The given faults and the recorded ones, by their start. */
+export function faultsOf({ faults, events }: Trace): readonly FaultSpan[] {
+  const ended = [...faults]
+  let open: readonly (FaultSpan & { readonly process: string })[] = []
+  for (const event of events) {
+    if (event.type !== 'faults') continue
+    const { atMs, process, active } = event
+    const own = open.filter((fault) => fault.process === process)
+    const now = active.map(
+      (fault) => own.find(({ label }) => label === fault.label) ?? { ...fault, process, startMs: atMs },
+    )
+    for (const fault of own) if (!now.includes(fault)) ended.push({ ...fault, endMs: atMs })
+    open = [...open.filter((fault) => !own.includes(fault)), ...now]
+  }
+  return [...ended, ...open].sort((a, b) => a.startMs - b.startMs)
+}

@@ -1,0 +1,150 @@
+/** The player's geometry: which span of time it shows, and where each lane is. */
+import type { Step } from './steps.ts'
+import type { Span, Trace } from './trace.ts'
+import { byName } from './wording.ts'
+
+export interface Lane {
+  readonly name: string
+  readonly kind: 'member' | 'candidate' | 'other' | 'client'
+  /** Set for the first lane of a group. */
+  readonly group?: string | undefined
+  readonly y: number
+  readonly height: number
+}
+
+export interface Layout {
+  readonly lanes: readonly Lane[]
+  /** By the id of an operation. */
+  readonly callLanes: readonly (Lane | undefined)[]
+  readonly height: number
+}
+
+const spanMsMin = 0.2
+const clientLanesMax = 12
+const groupGap = 8
+
+export function padded({ startMs, endMs }: Span, fraction: number = 0.08): Span {
+  const marginMs = Math.max((endMs - startMs) * fraction, spanMsMin)
+  return { startMs: startMs - marginMs, endMs: endMs + marginMs }
+}
+
+/** The shortest span that has all the times. */
+export function spanOf(times: readonly number[]): Span {
+  const [first = 0] = times
+  return {
+    startMs: times.reduce((a, b) => Math.min(a, b), first),
+    endMs: times.reduce((a, b) => Math.max(a, b), first),
+  }
+}
+
+/** Scales `view` around `atMs`, which keeps its place. */
+export function zoomed(view: Span, factor: number, atMs: number, whole: Span): Span {
+  const scale = Math.max(factor, spanMsMin / (view.endMs - view.startMs))
+  if (scale > 1 && scale * (view.endMs - view.startMs) >= whole.endMs - whole.startMs) return whole
+  return { startMs: atMs - (atMs - view.startMs) * scale, endMs: atMs + (view.endMs - atMs) * scale }
+}
+
+/**
+ * A view in which a step, the given times and its nearest neighbours can be told apart. An election waits for
+ * 300 ms and then votes in 1 ms, so no single scale would do. `view` is kept while it is good enough.
+ */
+export function following(view: Span, atMs: number, times: readonly number[], steps: readonly Step[]): Span {
+  const distance = (otherMs: number): number => Math.abs(otherMs - atMs)
+  const near = [...new Set(steps.map((step) => step.atMs))].sort((a, b) => distance(a) - distance(b))
+  const reachMs = Math.max(30 * distance(near[2] ?? atMs), 1)
+  const wanted = spanOf([
+    atMs,
+    ...times,
+    ...near.slice(0, 8).filter((otherMs) => distance(otherMs) <= reachMs),
+  ])
+  const isShown = [atMs, ...times].every((each) => each > view.startMs && each < view.endMs)
+  return isShown && view.endMs - view.startMs < 4 * (wanted.endMs - wanted.startMs)
+    ? view
+    : padded(wanted, 0.2)
+}
+
+/** At most `count` round times, and the decimal places of a second that they need. */
+export function ticksOf(
+  { startMs, endMs }: Span,
+  count: number,
+): { readonly times: readonly number[]; readonly digits: number } {
+  const leastMs = (endMs - startMs) / count
+  const unitMs = 10 ** Math.floor(Math.log10(leastMs))
+  const stepMs = unitMs * ([1, 2, 5].find((factor) => factor * unitMs >= leastMs) ?? 10)
+  const first = Math.ceil(startMs / stepMs)
+  return {
+    times: Array.from(
+      { length: Math.floor(endMs / stepMs) - first + 1 },
+      (_, index) => (first + index) * stepMs,
+    ),
+    digits: Math.max(0, 3 - Math.floor(Math.log10(stepMs) + 1e-9)),
+  }
+}
+
+export function layoutOf(trace: Trace): Layout {
+  const kinds = new Map<string, Lane['kind']>()
+  for (const { type, process } of trace.events) {
+    if (type === 'raft' || type === 'sample') kinds.set(process, 'member')
+    else if (type === 'lease') kinds.set(process, 'candidate')
+    else if (type === 'status' && !kinds.has(process)) kinds.set(process, 'other')
+  }
+  const rankOf = (name: string): number =>
+    ['member', 'candidate', 'other'].indexOf(kinds.get(name) ?? 'other')
+  const rest = [...kinds.keys()].filter(
+    (name) => !trace.groups.some(({ processes }) => processes.includes(name)),
+  )
+  const groups = [
+    ...trace.groups,
+    { name: '', processes: rest.sort((a, b) => rankOf(a) - rankOf(b) || byName(a, b)) },
+  ]
+  const heights = {
+    member: trace.groups.length > 1 ? 26 : kinds.size > 5 ? 42 : 56,
+    candidate: 17,
+    other: 13,
+    client: kinds.size > 0 ? 22 : 34,
+  }
+  const lanes: Lane[] = []
+  let height = 0
+  const add = (name: string, kind: Lane['kind'], group: string | undefined): Lane => {
+    height += heights[kind] + (group === undefined ? 0 : groupGap)
+    const lane = { name, kind, group, y: height - heights[kind] / 2, height: heights[kind] }
+    lanes.push(lane)
+    return lane
+  }
+  for (const { name, processes } of groups)
+    for (const [index, process] of processes.entries())
+      add(process, kinds.get(process) ?? 'other', index === 0 ? name : undefined)
+  const callLanes: (Lane | undefined)[] = trace.calls.map(() => undefined)
+  for (const [index, { client, ids }] of clientRows(trace).entries()) {
+    const lane = add(client, 'client', index === 0 ? '' : undefined)
+    for (const id of ids) callLanes[id] = lane
+  }
+  return { lanes, callLanes, height: height + groupGap }
+}
+
+/** Concurrent operations of one client get separate rows. The rows that do not fit share the last one. */
+function clientRows({
+  calls,
+  findings,
+}: Trace): readonly { readonly client: string; readonly ids: readonly number[] }[] {
+  const byClient = new Map<string, { readonly client: string; readonly ids: number[]; freeMs: number }[]>()
+  const sorted = [...calls.entries()]
+    .filter(([, call]) => call.client)
+    .sort(([, a], [, b]) => a.callMs - b.callMs)
+  for (const [id, { client, callMs, returnMs = callMs }] of sorted) {
+    const rows = byClient.get(client) ?? []
+    const row = rows.find(({ freeMs }) => freeMs <= callMs) ??
+      rows[clientLanesMax] ?? { client, ids: [], freeMs: 0 }
+    if (row.ids.push(id) === 1) byClient.set(client, [...rows, row])
+    row.freeMs = returnMs
+  }
+  const named = new Set(findings.flatMap((finding) => finding.calls))
+  const rows = [...byClient.values()].flat()
+  const important = rows.filter(({ client, ids }) => client === 'task' || ids.some((id) => named.has(id)))
+  const ranked = [...new Set([...important, ...rows])]
+  const others = ranked.splice(clientLanesMax).flatMap(({ ids }) => ids)
+  return [
+    ...ranked.sort((a, b) => byName(a.client, b.client)),
+    ...(others.length > 0 ? [{ client: 'others', ids: others }] : []),
+  ]
+}
