@@ -8,6 +8,7 @@ import { setUmask } from '../platform/node/files.ts'
 import { createNodeLog } from '../platform/node/log.ts'
 import { watchParent } from '../platform/node/parent.ts'
 import { createNodePlatform, installFatalHandlers } from '../platform/node/platform.ts'
+import { createFileRecorder } from '../platform/node/recorder.ts'
 import type { Platform } from '../platform/platform.ts'
 import type { Run, Subcommand } from './subcommand.ts'
 
@@ -23,8 +24,10 @@ function platformOf(shell: Shell): ComponentPlatform {
   const { env, cwd, root } = shell
   const log = { ...silentLog }
   const platform = createNodePlatform({ log })
+  const record = env['SKEDIA_ELECTIONS_FILE']
   return {
     ...platform,
+    recorder: record ? createFileRecorder(record) : undefined,
     ...{ env, cwd, root, setUmask },
     openLog: (component, level) => {
       Object.assign(log, createNodeLog({ component, level }))

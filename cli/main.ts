@@ -49,12 +49,26 @@ function withOutputs(shell: Shell): Shell {
   return { ...shell, stdout: isData ? stdout : advising(stdout), stderr: advising(stderr) }
 }
 
+/** What people type, and the commands that they mean. */
+const synonyms: ReadonlyMap<string, readonly string[]> = new Map(
+  Object.entries({
+    stop: ['down', 'kill'],
+    delete: ['down'],
+    destroy: ['down'],
+    create: ['up'],
+    partition: ['cut'],
+    isolate: ['cut'],
+    freeze: ['pause'],
+    list: ['ls'],
+  }),
+)
+
 function commandNamed(name: string): SubcommandEntry {
   const entry = catalog.find((candidate) => candidate.name === name)
   if (entry !== undefined) return entry
-  const near = catalog
-    .filter((candidate) => candidate.name.startsWith(name.slice(0, 2)))
-    .map((one) => one.name)
+  const near =
+    synonyms.get(name) ??
+    catalog.filter((candidate) => candidate.name.startsWith(name.slice(0, 2))).map((one) => one.name)
   throw new CliError({
     code: 'E_USAGE',
     message: name.startsWith('-')

@@ -32,6 +32,8 @@ export interface Fence {
   readonly term: TermId | undefined
   /** `unsupported`: the apiserver has refused the request because it cannot fence. */
   report(outcome: 'delivered' | 'undelivered' | 'unsupported'): void
+  /** A write that carried the term was applied, or was refused because the term has ended. */
+  settled?(outcome: 'applied' | 'refused', request: { readonly method: string; readonly path: string }): void
 }
 
 /** `timeoutMs` limits each attempt (default 10 s, and more on a machine that is short of CPU). */

@@ -10,7 +10,7 @@
  * Source: client-go `rest/with_retry.go`; Kubernetes API conventions (Status).
  */
 import { AdmissionFailed, admissionFailureHeader } from '../api/admissionregistration/admission-failure.ts'
-import { fencedPath, fencingHeader } from '../api/coordination/leader-term.ts'
+import { fencedPath, termEndedText, fencingHeader } from '../api/coordination/leader-term.ts'
 import { parseJsonText, stringifyJson } from '../api/meta/json-text.ts'
 import { fieldOf, trusted } from '../api/meta/json.ts'
 import type { Status } from '../api/types.ts'
@@ -219,6 +219,8 @@ export class Transport {
         return await this.#attempt(server, { ...request, token }, use)
       } catch (error) {
         if (request.signal?.aborted) throw request.signal.reason
+        if (error instanceof ApiError && error.message.endsWith(termEndedText))
+          request.fence?.settled?.('refused', request)
         // These say nothing against the connection.
         if (error instanceof ApiError || isTooLarge(error)) throw error
         const networkError = asNetworkError(error, `${request.method} ${server}${request.path}`)
@@ -278,6 +280,7 @@ export class Transport {
     this.#count.add(1, { code: String(status), method, host: server })
     const isUnsupported = term && (status === 403 || status === 404) && headers[fencingHeader] === undefined
     if (method !== 'GET') fence?.report(isUnsupported ? 'unsupported' : 'delivered')
+    if (term && method !== 'GET' && status < 300) fence?.settled?.('applied', request)
     if (!isUnsupported) return response
     response.body.cancel()
     // The caller must not conclude that its object is gone.

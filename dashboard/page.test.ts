@@ -38,7 +38,22 @@ void t.test('keyboard shortcuts and dragging across a link send commands', { tim
   await page.mouse.move(x + width / 2, y - 20)
   await page.mouse.down()
   await page.mouse.move(x + width / 2, y + 40)
-  t.same(await commandsOf(() => page.mouse.up()), cut)
+  t.same(await commandsOf(() => page.mouse.up()), [{ action: 'cut-links', links: [['m2', 'm3']] }])
+})
+
+void t.test('there is one selection, and the keys act on it', { timeout }, async (t) => {
+  await page.locator('#processes button', { hasText: 's2' }).click()
+  t.same(await commandsOf(() => page.keyboard.press('p')), [{ action: 'pause', target: 's2' }])
+  t.equal(await page.locator(':is(#store, #processes) [aria-pressed=true]').count(), 1)
+})
+
+void t.test('what cannot be current is marked as old', { timeout }, async (t) => {
+  t.match(await page.locator('#log tr.old').allTextContents(), [/^m1.*last seen/])
+  server.publish({ ...frameAt(109), leader: null })
+  t.match(await page.textContent('#nodes:has(.old) .hint'), 'Old state')
+  t.equal(await page.locator('.nodes .pod.good:not(.old *)').count(), 0)
+  server.publish(frameAt(109))
+  await page.locator('#nodes .old').waitFor({ state: 'detached' })
 })
 
 void t.test('clicking an event seeks to it', { timeout }, async (t) => {

@@ -1,4 +1,6 @@
 /** Status texts shared by the page, `skedia top` and the event history. */
+import type { Failover as RecordedFailover } from '../trace/failovers.ts'
+import { counted, duration } from '../trace/wording.ts'
 import type { ApiserverCache, Failover, Fault, Frame, LeaseHolder, Process, Tone } from './protocol.ts'
 
 export interface Phrase {
@@ -8,22 +10,6 @@ export interface Phrase {
 
 /** Each tone has an icon, so that colour is never the only signal. */
 export const toneSigns: Readonly<Record<Tone, string>> = { good: '✓', warn: '!', bad: '✗', plain: '·' }
-
-/** `0.4 ms`, `72 ms`, `1.2 s`. */
-export function duration(ms: number): string {
-  if (ms >= 999.5) return `${(ms / 1000).toFixed(ms < 10_000 ? 1 : 0)} s`
-  return `${ms.toFixed(ms < 10 ? 1 : 0)} ms`
-}
-
-/** `1 write`, `2,000 pods`. */
-export function counted(count: number, noun: string): string {
-  return `${count.toLocaleString('en')} ${noun}${count === 1 ? '' : 's'}`
-}
-
-/** `14:03:59` in the viewer's time zone. */
-export function timeOfDay(atMs: number): string {
-  return new Date(atMs).toTimeString().slice(0, 8)
-}
 
 /** `m1`. Members of an external etcd are named by address, so they get a number instead. */
 export function shortNameOf(name: string, index: number): string {
@@ -55,6 +41,12 @@ export function verdictPhrase({ verdict, traffic }: Frame): Phrase {
 /** `3 writes delayed · 0 lost`. */
 export function failoverCost({ delayed, lost }: Failover): string {
   return `${counted(delayed, 'write')} delayed · ${lost} lost`
+}
+
+/** The store's last failover, unless the test traffic has measured it. */
+export function unmeasuredFailover({ failover, elections }: Frame): RecordedFailover | undefined {
+  const last = elections?.last
+  return last && (failover === null || failover.atMs + failover.durationMs < last.startMs) ? last : undefined
 }
 
 /** The state of a process, including cache freshness for a responsive apiserver. */

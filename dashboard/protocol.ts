@@ -2,6 +2,8 @@
  * The protocol between the supervisor and its viewers (the page, `skedia top`, scripts). `GET /events` sends
  * one `StreamEvent` per line. Every `atMs` is Unix time on the supervisor's clock. See docs/dashboard.md.
  */
+import type { Failover as RecordedFailover } from '../trace/failovers.ts'
+import type { Tone } from '../trace/wording.ts'
 
 export type StreamEvent = Hello | Frame | StoryLine | ObjectChanges
 
@@ -55,6 +57,13 @@ export interface Frame {
   readonly faults: readonly Fault[]
   readonly traffic: TrafficReport
   readonly failover: Failover | null
+  /** What the processes have recorded, also while there was no viewer. */
+  readonly elections?: {
+    /** Changes with the response to `GET /trace`. */
+    readonly version: string
+    /** The store's last failover. */
+    readonly last?: RecordedFailover | undefined
+  }
   readonly verdict: Verdict
 }
 
@@ -160,7 +169,7 @@ export interface Verdict {
   readonly violation: string | null
 }
 
-export type Tone = 'good' | 'warn' | 'bad' | 'plain'
+export type { Tone }
 
 export interface StoryLine {
   readonly type: 'story'
@@ -221,4 +230,5 @@ export type Command = FaultCommand | { readonly action: 'traffic-on' | 'traffic-
 export type FaultCommand =
   | { readonly action: TargetAction; readonly target: string }
   | { readonly action: (typeof linkActions)[number]; readonly target: string; readonly peer: string }
+  | { readonly action: 'cut-links'; readonly links: readonly (readonly string[])[] }
   | { readonly action: 'heal-all' }

@@ -62,25 +62,3 @@ export async function* readEvents(
     if (first?.type !== 'hello' || batch.length > (first.backlog ?? 0)) yield batch.splice(0)
   }
 }
-
-/** A labelled, half-open time interval. */
-export interface Span {
-  readonly label: string
-  readonly fromMs: number
-  readonly toMs: number
-}
-
-/** Joins neighbouring frames that have the same label. A frame without a label belongs to no span. */
-export function spansOf(frames: readonly Frame[], labelOf: (frame: Frame) => string | undefined): Span[] {
-  const spans: Span[] = []
-  for (const [index, frame] of frames.entries()) {
-    const label = labelOf(frame)
-    if (label === undefined) continue
-    // A frame covers the time since the previous frame.
-    const fromMs = (frames[index - 1] ?? frame).atMs
-    const last = spans.at(-1)
-    if (last?.label === label && last.toMs === fromMs) spans[spans.length - 1] = { ...last, toMs: frame.atMs }
-    else spans.push({ label, fromMs, toMs: frame.atMs })
-  }
-  return spans
-}

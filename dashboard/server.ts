@@ -3,6 +3,7 @@
  *
  *     GET  /, /page.js, /page.css          the page
  *     GET  /events                         an endless stream with one StreamEvent per line
+ *     GET  /trace                          the recorded elections, as a Trace
  *     GET  /details?uid=… or ?process=…    Details
  *     POST /command  Command               {}
  */
@@ -10,6 +11,7 @@ import { fieldOf } from '../api/meta/json.ts'
 import { messageOf } from '../platform/assert.ts'
 import type { HttpResponse } from '../platform/network.ts'
 import type { Platform } from '../platform/platform.ts'
+import type { Trace } from '../trace/trace.ts'
 import { Feed, type Observe } from './feed.ts'
 import { pageFiles } from './page-files.ts'
 import { clusterActions, type Command, linkActions, memberActions, processActions } from './protocol.ts'
@@ -17,6 +19,7 @@ import { clusterActions, type Command, linkActions, memberActions, processAction
 /** The cluster that is shown. */
 export interface Subject {
   readonly observe: Observe
+  trace(): Trace
   /** @throws if the command fails; the error propagates from the request handler */
   executeCommand(command: Command): Promise<void>
   /** The tail of a process's log. @throws if there is no such process */
@@ -54,6 +57,8 @@ export function createDashboard(
       switch (`${method} ${url.pathname}`) {
         case 'GET /events':
           return respond(200, 'application/x-ndjson', feed.subscribe())
+        case 'GET /trace':
+          return json(200, subject.trace())
         case 'GET /details': {
           const name = url.searchParams.get('process')
           if (name !== null) return json(200, { events: [], logs: [{ name, text: subject.logOf(name) }] })
@@ -80,11 +85,13 @@ export function createDashboard(
 const targetActions = [...processActions, ...memberActions]
 const commandUsage =
   `a command is {action} for ${clusterActions.join(', ')}; {action, target} for ${targetActions.join(', ')}; ` +
-  `or {action, target, peer} for ${linkActions.join(', ')}`
+  `{action, target, peer} for ${linkActions.join(', ')}; or {action, links} for cut-links`
 
 function parseCommand(body: unknown): Command | undefined {
   const [action, target, peer] = ['action', 'target', 'peer'].map((field) => fieldOf(body, field))
   if (isAmong(clusterActions, action)) return { action }
+  const links = fieldOf(body, 'links')
+  if (action === 'cut-links' && Array.isArray(links) && links.every(Array.isArray)) return { action, links }
   if (typeof target !== 'string') return undefined
   if (isAmong(targetActions, action)) return { action, target }
   return isAmong(linkActions, action) && typeof peer === 'string' ? { action, target, peer } : undefined

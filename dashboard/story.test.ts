@@ -10,7 +10,7 @@ void t.test('a failover is described in order from cause to cost, without repeti
   t.same(storyOf(...Array.from({ length: 120 }, (_, tick) => frameAt(tick))), [
     'The store has 3 members, and m1 is the leader in term 1.',
     'm1 was killed.',
-    'No leader has a quorum (2 of 3), so writes are blocked.',
+    'There is no leader, so writes are blocked. Members running: 2 of 3; a quorum needs 2.',
     'm2 is the leader in term 2.',
     'Writes resumed after 500 ms: 20 writes delayed · 0 lost.',
   ])
@@ -28,4 +28,12 @@ void t.test('unexpected exits and lost writes are reported', async (t) => {
     storyOf(frame, { ...frame, traffic: { ...frame.traffic, lost: 1 } })[1],
     '1 acknowledged write lost',
   )
+})
+
+void t.test('the links of a partition make one line', async (t) => {
+  const faults = ['m2', 'm3'].map((peer) => ({ kind: 'link-cut', target: 'm1', peer }) as const)
+  t.same(storyOf(frameAt(1), { ...frameAt(2), faults }, frameAt(3)).slice(1), [
+    'The links m1–m2 and m1–m3 were cut.',
+    'The links m1–m2 and m1–m3 work again.',
+  ])
 })

@@ -1,5 +1,6 @@
 /** Describes the changes between two frames as sentences, with causes before their effects. */
-import { counted, duration, failoverCost, faultLabel, type Phrase, verdictPhrase } from './phrases.ts'
+import { counted, listed, duration } from '../trace/wording.ts'
+import { failoverCost, faultLabel, type Phrase, verdictPhrase } from './phrases.ts'
 import type { Fault, Frame, StoryLine } from './protocol.ts'
 
 /** `before` is undefined for the first frame. */
@@ -15,10 +16,7 @@ function opening(now: Frame): readonly Phrase[] {
   const leader =
     now.leader === null ? 'there is no leader' : `${now.leader} is the leader in term ${leaderTerm(now)}`
   const text = `The store has ${counted(now.members.length, 'member')}, and ${leader}.`
-  return [
-    { tone: 'plain', text },
-    ...now.faults.map((fault): Phrase => ({ tone: 'bad', text: sentencesOf(fault)[0] })),
-  ]
+  return [{ tone: 'plain', text }, ...faultPhrases(now.faults, 'bad')]
 }
 
 /** The leader's term, or undefined if there is no leader. */
@@ -34,10 +32,18 @@ function faults(before: Frame, now: Frame): readonly Phrase[] {
   const healed = onlyIn(before, now).filter(
     (fault) => !injected.some(({ target }) => target === fault.target),
   )
-  return [
-    ...injected.map((fault): Phrase => ({ tone: 'bad', text: sentencesOf(fault)[0] })),
-    ...healed.map((fault): Phrase => ({ tone: 'good', text: sentencesOf(fault)[1] })),
-  ]
+  return [...faultPhrases(injected, 'bad'), ...faultPhrases(healed, 'good')]
+}
+
+/** The links of a partition share one sentence. */
+function faultPhrases(changed: readonly Fault[], tone: 'bad' | 'good'): readonly Phrase[] {
+  const links = changed.flatMap((fault) => (fault.kind === 'link-cut' ? `${fault.target}–${fault.peer}` : []))
+  const texts = changed
+    .filter(({ kind }) => kind !== 'link-cut' || links.length === 1)
+    .map((fault) => sentencesOf(fault)[tone === 'bad' ? 0 : 1])
+  if (links.length > 1)
+    texts.push(`The links ${listed(links)} ${tone === 'bad' ? 'were cut' : 'work again'}.`)
+  return texts.map((text) => ({ tone, text }))
 }
 
 function sentencesOf(fault: Fault): readonly [injected: string, healed: string] {
@@ -77,8 +83,8 @@ function restarts(before: Frame, now: Frame): readonly Phrase[] {
 
 function leadership(before: Frame, now: Frame): readonly Phrase[] {
   if (now.leader === null) {
-    const majority = `${Math.floor(now.members.length / 2) + 1} of ${now.members.length}`
-    const text = `No leader has a quorum (${majority}), so writes are blocked.`
+    const [all, responding] = [now.members.length, now.members.filter(({ term }) => term !== null).length]
+    const text = `There is no leader, so writes are blocked. Members running: ${responding} of ${all}; a quorum needs ${Math.floor(all / 2) + 1}.`
     return before.leader === null ? [] : [{ tone: 'warn', text }]
   }
   if (leaderTerm(before) !== leaderTerm(now))

@@ -72,6 +72,7 @@ export async function startScheduler(
     client,
     leaseName,
     namespace: leaseNamespace,
+    component: 'default-scheduler',
     identity,
     settings: hasOutsideWriter ? { ...timings, takesOverEarly: false } : timings,
     isAlone: !isEnabled,

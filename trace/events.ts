@@ -71,6 +71,7 @@ export interface Sample {
   readonly type: 'sample'
   readonly role: string
   readonly term?: number | undefined
+  readonly leader?: string | undefined
   readonly commitIndex?: number | undefined
 }
 

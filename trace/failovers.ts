@@ -93,6 +93,10 @@ function* storeElections(trace: Trace): Generator<Election> {
     const isGone = event.type === 'status' && event.status !== 'paused' && event.status !== 'resumed'
     if (isGone || (event.type === 'raft' && event.reasons.includes('start')))
       for (const known of [leaders, doubts]) known.delete(process)
+    if (event.type === 'sample' && event.leader) {
+      leaders.set(process, event.leader)
+      decided.add(`${event.leader} ${event.term}`)
+    }
     if (event.type !== 'raft') continue
     const { leader: to, term } = event.state
     const from = leaders.get(process)

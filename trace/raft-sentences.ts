@@ -91,7 +91,9 @@ function victory({ process, reasons, state, before, grants }: Situation): Senten
   )
 }
 
-function leaderCommit({ process, state, before, isContinuous }: Situation): Sentence | undefined {
+function leaderCommit({ process, state, before, reasons, isContinuous }: Situation): Sentence | undefined {
+  // The winning vote can carry a higher commit index, which is not the new leader's decision.
+  if (reasons.includes('won')) return undefined
   const { role, commitIndex: index, term, matches = [] } = state
   const isFirst = termAt(before, before.commitIndex) !== term
   const isFirstWrite = before.commitIndex === state.terms.at(-1)?.[0]
@@ -125,12 +127,13 @@ function membership({ process, state, before }: Situation): Sentence | undefined
 function ballot(turn: Situation): Sentence | undefined {
   const { process, state, before, sent, requests } = turn
   const isNewVote = state.vote !== before.vote || state.term !== before.term
-  const chosen = isNewVote ? requests.get(state.vote ?? '') : undefined
+  const chosen = isNewVote && turn.received.find(({ type, peer }) => type === 'vote' && peer === state.vote)
   if (chosen) {
     const vote = `${process} votes for ${chosen.peer} in term ${state.term}`
     if (before.term === state.term && before.vote)
       return say(`${vote}, although it has voted for ${before.vote}.`, 'bad')
-    if (isBehind(chosen, state)) return say(`${vote}, although ${logsOf(chosen, state)}.`, 'bad')
+    if (isBehind(chosen, state) && isBehind(chosen, before))
+      return say(`${vote}, although ${logsOf(chosen, state)}.`, 'bad')
     return say(
       `${vote}, because ${chosen.peer}'s log, which ends at ${chosen.index}, is at least as up to date as its own.`,
     )
@@ -187,10 +190,10 @@ function campaign({
     )
   if (polled.length === 0) return undefined
   const asks = `asks whether ${listed(polled)} would vote for it`
-  if (before.role === 'pre-candidate') return routine(`${process} has no majority yet, and again ${asks}.`)
+  if (reasons.length === 0) return routine(`${process} has no majority yet, and again ${asks}.`)
   const cause =
-    before.leader && silentMs !== undefined
-      ? `has not heard from ${before.leader} for ${duration(silentMs)}`
+    silentMs !== undefined
+      ? `has not heard from ${before.leader ?? 'its leader'} for ${duration(silentMs)}`
       : 'has no leader'
   return say(`${process} ${cause}, so it ${asks} (a pre-vote).`, 'warn')
 }

@@ -18,6 +18,25 @@ export function readRecords(files: Files, directory: string): readonly TraceEven
   return merged([...new Set(lines)].flatMap(parseEvent))
 }
 
+/** The events since `zeroMs`, timed from then. Each process begins in the state that it last recorded. */
+export function eventsSince(events: readonly TraceEvent[], zeroMs: number): readonly TraceEvent[] {
+  const earlier = new Map(events.filter(({ atMs }) => atMs < zeroMs).map((event) => [event.process, event]))
+  const initial = [...earlier.values()].flatMap((event): TraceEvent | [] =>
+    event.type === 'raft'
+      ? {
+          type: 'sample',
+          atMs: 0,
+          process: event.process,
+          role: event.state.role,
+          term: event.state.term,
+          leader: event.state.leader,
+        }
+      : [],
+  )
+  const later = events.filter(({ atMs, type }) => atMs >= zeroMs && type !== 'faults')
+  return [...initial, ...later.map((event) => ({ ...event, atMs: event.atMs - zeroMs }))]
+}
+
 /** Sorts events by time, and replaces the ids of members with their names. */
 export function merged(events: readonly TraceEvent[]): readonly TraceEvent[] {
   const names = new Map(events.flatMap((event) => (event.type === 'raft' ? [[event.id, event.process]] : [])))

@@ -80,6 +80,10 @@ function raftSteps({ events, complete, findings, calls }: Trace): readonly Step[
     finding?.calls.length === 0
       ? turns.filter(({ atMs }) => atMs <= finding.atMs && isWithin(complete, atMs)).slice(-leadUpTurns)
       : []
+  const suspectRead = turns.findLast(
+    ({ atMs, read }) =>
+      read?.confirmedBy && finding && atMs <= finding.atMs && finding.entries[0] === read.index,
+  )
   const suspect = calls[finding?.calls.at(-1) ?? -1]
   const during = suspect && { startMs: suspect.callMs, endMs: suspect.returnMs ?? suspect.callMs }
   return turns.map((turn) => {
@@ -100,6 +104,7 @@ function raftSteps({ events, complete, findings, calls }: Trace): readonly Step[
     memory.said.add(text)
     const isEvidence =
       leadUp.includes(turn) ||
+      (tone === 'bad' && turn === suspectRead) ||
       (tone === 'bad' && isWithin(during, atMs)) ||
       (isContinuous && finding?.entries.some((index) => hasReached(before, state, index)))
     const gap = omitted ? ` (${counted(omitted, 'earlier step')} of ${process} omitted.)` : ''
@@ -126,6 +131,8 @@ function statusSteps(events: readonly TraceEvent[]): readonly Step[] {
   for (const event of events) {
     if (event.type !== 'status') continue
     const { atMs, process, status } = event
+    // A simulated supervisor and its world both record it.
+    if (steps.findLast(({ names }) => names.includes(process))?.status === status) continue
     const last = steps.at(-1)
     const joined =
       last?.status === status && atMs - last.atMs < togetherMs && !last.names.includes(process)

@@ -7,9 +7,10 @@ import { toneSigns } from '../../dashboard/phrases.ts'
 import type { StreamEvent } from '../../dashboard/protocol.ts'
 import { emptyRecording, readEvents, record } from '../../dashboard/recording.ts'
 import { NetworkError } from '../../platform/network.ts'
+import { onTerminalKeys } from '../../platform/node/prompt.ts'
 import { outputForm, paint } from '../output/steps.ts'
 import { controlSequence } from '../output/terminal.ts'
-import { renderTop } from '../output/top-screen.ts'
+import { renderTop, topHelp } from '../output/top-screen.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { addClusterFlags, type ClusterFlags, openCluster } from './cluster-flags.ts'
 
@@ -22,6 +23,8 @@ type Stream = AsyncIterable<readonly StreamEvent[]>
 
 /** The probes and the checker have reported after this many frames. */
 const framesPerSnapshot = 12
+
+const controlC = '\u0003'
 
 /** Control sequences of xterm. */
 const screen = {
@@ -54,7 +57,7 @@ async function runTop(shell: Shell, flags: TopFlags): Promise<number> {
     const body = await control.events(quit.signal)
     const stream = readEvents(() => body.read())
     if (flags.json) await printEvents(shell, stream)
-    else if (shell.stdout.isTty && !flags.once) await redraw(shell, stream)
+    else if (shell.stdout.isTty && !flags.once) await redraw(shell, stream, () => quit.abort())
     else if (await printOnce(shell, stream)) return exitCodes.ok
   } catch (error) {
     if (!quit.signal.aborted && !(error instanceof NetworkError)) throw error
@@ -82,19 +85,27 @@ async function printOnce(shell: Shell, stream: Stream): Promise<boolean> {
   return false
 }
 
-async function redraw(shell: Shell, stream: Stream): Promise<void> {
+async function redraw(shell: Shell, stream: Stream, quit: () => void): Promise<void> {
   const { stdout } = shell
   const hasColour = outputForm(shell, {}) === 'colour'
   let recording = emptyRecording
+  let isHelpShown = false
+  const releaseKeys = onTerminalKeys((key) => {
+    if (key === 'q' || key === controlC) quit()
+    isHelpShown = key === '?' && !isHelpShown
+  })
   stdout.write(screen.enter)
   try {
     for await (const events of stream) {
       recording = events.reduce(record, recording)
-      const lines = renderTop(recording, { columns: stdout.columns() - 1, rows: stdout.rows?.() || 24 })
+      const lines = isHelpShown
+        ? topHelp
+        : renderTop(recording, { columns: stdout.columns() - 1, rows: stdout.rows?.() || 24 })
       const text = lines.join(`${screen.clearLine}\n`)
       stdout.write(screen.home + (hasColour ? coloured(text) : text) + screen.clearBelow)
     }
   } finally {
+    releaseKeys()
     stdout.write(screen.leave)
   }
 }

@@ -32,12 +32,14 @@ import { createNodeFiles } from '../../platform/node/files.ts'
 import { watchParent } from '../../platform/node/parent.ts'
 import { withInputFile } from '../../platform/node/piped-input.ts'
 import { createNodePlatform, installFatalHandlers } from '../../platform/node/platform.ts'
+import { createFileRecorder } from '../../platform/node/recorder.ts'
+import type { Component, Platform } from '../../platform/platform.ts'
 import { addHostAliasFlag, parseUpstreams } from '../../dns/startup/flags.ts'
 import { addVersionFlags, type Switches } from '../../component/feature-flags.ts'
 import { describeStore, parseServers } from '../../apiserver/startup/store-access.ts'
 import { integer } from '../../component/integer-flag.ts'
 import { readyEvent, renderBanner } from '../output/banner.ts'
-import { outputForm, type OutputForm, renderNote, renderStep } from '../output/steps.ts'
+import { outputForm, type OutputForm, renderNews, renderNote, renderStep } from '../output/steps.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { grantAccess } from './up-access.ts'
 import { addBackupFlags } from './up-backup-flags.ts'
@@ -259,7 +261,8 @@ async function runInForeground(
     if (!flags.quiet) shell.stdout.write(text)
   }
   const onNote = (note: string): void => write(renderNote(form, note))
-  const platform = createClusterPlatform('supervisor')
+  const recorder = createFileRecorder(`${clusterPaths(dir).elections}/supervisor.jsonl`)
+  const platform = { ...createClusterPlatform('supervisor'), recorder }
   installFatalHandlers((error) => {
     shell.stderr.write(`skedia up: ${error.stack ?? error.message}\n`)
     shell.exit(exitCodes.bug)
@@ -302,8 +305,10 @@ async function runInForeground(
   started.cluster = running
   const watchdog = flags.background ? await keepWatchdog(own, running.supervisor) : undefined
   const access = { shell, files: platform.files, flags, onNote, signal: stopping.signal }
+  const narrator = flags.quiet || flags.background ? undefined : await narratorOf(own, running, form)
   const code = announce(shell, running, form, await grantAccess(access, running))
   await stopRequested
+  await narrator?.close()
   await watchdog?.close()
   if (form !== 'json') write('\nstopping processes, then pods (press Ctrl-C again to kill them)\n')
   const startMs = platform.clock.monotonicMs()
@@ -317,6 +322,18 @@ async function runInForeground(
       : ` stopped in ${stopMs} ms · ${flags.ephemeral ? `removing ${dir}` : fate}\n`,
   )
   return code
+}
+
+async function narratorOf(
+  { platform, shell }: { readonly platform: Platform; readonly shell: Shell },
+  running: RunningCluster,
+  form: OutputForm,
+): Promise<Component | undefined> {
+  if (form === 'json') return undefined
+  const { narrate } = await import('../../cluster/observer/narrator.ts')
+  return narrate(platform, running, (tone, text) =>
+    shell.stdout.write(renderNews(form, { atMs: platform.clock.wallMs(), tone, text })),
+  )
 }
 
 /** A watchdog waits here until it is needed. Undefined if it never is. */

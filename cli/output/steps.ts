@@ -4,6 +4,7 @@
  */
 import type { Shell } from '../../cluster/host/shell.ts'
 import type { Step } from '../../cluster/lifecycle/bring-up.ts'
+import { timeOfDay, type Tone } from '../../trace/wording.ts'
 import { controlSequence } from './terminal.ts'
 
 export type OutputForm = 'colour' | 'plain' | 'json'
@@ -32,6 +33,16 @@ export function renderNote(form: OutputForm, note: string): string {
   return ` ${form === 'colour' ? paint('yellow', '!') : '!'} ${note}\n`
 }
 
+/** Something that has happened to the running cluster, such as a failover. */
+export function renderNews(
+  form: OutputForm,
+  { atMs, tone, text }: { readonly atMs: number; readonly tone: Tone; readonly text: string },
+): string {
+  const [mark, colour] = marks[tone]
+  return ` ${form === 'colour' ? paint(colour, mark) : mark} ${timeOfDay(atMs)} ${text}\n`
+}
+
+const marks = { good: ['✓', 'green'], warn: ['!', 'yellow'], bad: ['✗', 'red'], plain: ['·', 'dim'] } as const
 const codes = { green: 32, red: 31, yellow: 33, cyan: 36, bold: 1, dim: 2 }
 
 /** SGR colours; for terminals only. */

@@ -1,7 +1,6 @@
 /** Renders the dashboard's recording as one text screen for `skedia top`. */
+import { counted, duration, timeOfDay } from '../../trace/wording.ts'
 import {
-  counted,
-  duration,
   failoverCost,
   faultLabel,
   leasePhrase,
@@ -9,12 +8,13 @@ import {
   processPhrase,
   quorumPhrase,
   shortNameOf,
-  timeOfDay,
   toneSigns,
+  unmeasuredFailover,
   verdictPhrase,
 } from '../../dashboard/phrases.ts'
 import type { Frame, Member, ObjectRow } from '../../dashboard/protocol.ts'
 import type { Recording } from '../../dashboard/recording.ts'
+import { describePhases } from '../../trace/failovers.ts'
 import { renderTable } from './table.ts'
 
 const problemsMax = 3
@@ -55,16 +55,22 @@ function table(rows: readonly (readonly string[])[]): readonly string[] {
   return renderTable(rows).split('\n').slice(0, -1)
 }
 
-function failoverLine({ failover, faults }: Frame): string {
-  const last = failover
+function failoverLine(frame: Frame): string {
+  const { failover, faults } = frame
+  const recorded = unmeasuredFailover(frame)
+  const measured = failover
     ? `last failover ${duration(failover.durationMs)} · ${failoverCost(failover)}`
     : 'no failover yet'
+  const last = recorded
+    ? `last failover ${duration(recorded.endMs - recorded.startMs)} · ${describePhases(recorded)}`
+    : measured
   return faults.length === 0 ? last : `${last}  ✗ ${faults.map(faultLabel).join(', ')}`
 }
 
 function memberCells({ name, role, term, log, lag, fsyncP99Ms }: Member): readonly string[] {
   const fsync = fsyncP99Ms === null ? null : duration(fsyncP99Ms)
-  return [name, role, term, log?.commitIndex, lag, fsync, log?.terms.slice(-12).join(' ')].map(
+  const commit = log && `${log.commitIndex}${term === null ? ' (old)' : ''}`
+  return [name, role, term, commit, lag, fsync, log?.terms.slice(-12).join(' ')].map(
     (cell) => `${cell ?? '–'}`,
   )
 }
@@ -115,3 +121,14 @@ function objectLines(rows: readonly ObjectRow[]): readonly string[] {
     ...problems.map(({ kind, name, status, why }) => `✗ ${kind} ${name}: ${why ?? status}`),
   ]
 }
+
+export const topHelp: readonly string[] = [
+  'q  quit',
+  '?  show or hide this help',
+  '',
+  'In the timeline, each column is a quarter of a second:',
+  '█ leader   ─ follower   ? candidate   × no response   ▒ fault',
+  `${bars} the slowest test write, from 3 ms; each bar is three times the one before`,
+  '',
+  'To inject faults and to step through elections, open the link of "skedia dashboard".',
+]

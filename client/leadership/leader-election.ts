@@ -19,15 +19,16 @@ import { leases } from '../../api/coordination/lease.ts'
 import { isAlreadyExists, isConflict, isNotFound } from '../../api/meta/status.ts'
 import type { Lease } from '../../api/types.ts'
 import { assert, AssertionFailed, defined, messageOf } from '../../platform/assert.ts'
-import { exactClock, sleep, type Timer, withLivenessClock } from '../../platform/clock.ts'
+import { exactClock, parseTime, sleep, type Timer, withLivenessClock } from '../../platform/clock.ts'
 import { sometimes } from '../../platform/coverage.ts'
 import { absenceLevel, backoffMs, backoffs, StallRecord } from '../../platform/liveness.ts'
-import type { Component } from '../../platform/platform.ts'
+import type { Component, Platform } from '../../platform/platform.ts'
 import { type Random, uuid } from '../../platform/random.ts'
 import { withAnySignal } from '../../platform/signals.ts'
 import { stretchMs } from '../../platform/slowdown.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
-import type { ApiClient, CallOptions, ClientPlatform, Fence } from '../api-client.ts'
+import type { LeaseStep } from '../../trace/events.ts'
+import type { ApiClient, CallOptions, Fence } from '../api-client.ts'
 import {
   type Candidate,
   type CandidateConfig,
@@ -78,9 +79,7 @@ export interface LeaderElection extends Component {
   stall(): string | undefined
 }
 
-export type ElectionPlatform = Pick<ClientPlatform, 'clock' | 'random' | 'log' | 'metrics'> & {
-  readonly fatal: (error: Error) => void
-}
+export type ElectionPlatform = Pick<Platform, 'clock' | 'random' | 'log' | 'metrics' | 'recorder' | 'fatal'>
 
 /** The retry period while a standby cannot read the Lease, or when it may take the Lease at once. */
 const promptRetryMs = 100
@@ -201,6 +200,20 @@ class Elector {
     this.#onStep?.()
   }
 
+  #record(step: LeaseStep): void {
+    const { recorder } = this.#platform
+    recorder?.record({ type: 'lease', atMs: recorder.nowMs(), lease: this.#options.leaseName, ...step })
+  }
+
+  #recordClaim(suspected: Lease | undefined): void {
+    const { lease, holder } = this.view
+    const renewedMs = parseTime(lease?.spec?.renewTime ?? '')
+    const renewedAgoMs = renewedMs && Math.max(0, this.#platform.clock.wallMs() - renewedMs)
+    const whyOther = lease === suspected ? 'suspected' : 'expired'
+    const why = holder === undefined ? 'free' : holder === this.#options.identity ? 'own' : whyOther
+    this.#record({ step: 'claimed', holder, why, renewedAgoMs })
+  }
+
   /** Watches the Lease during `work`. */
   async #following<T>(fence: Fence | undefined, work: () => Promise<T>): Promise<T> {
     const tasks = new TaskGroup((error) => this.#platform.fatal(error))
@@ -224,7 +237,9 @@ class Elector {
         // No `await` may separate this decision from the version of the Lease that is written.
         const [slowdown, canFence] = [this.#timing.slowdown(), this.#canFence()]
         this.#step({ kind: 'acquire', seen: view, suspected, slowdown, canFence })
-        if (this.candidate.role.kind === 'claimant') await this.#write(options)
+        if (this.candidate.role.kind !== 'claimant') return
+        this.#recordClaim(suspected)
+        await this.#write(options)
       })
       if (this.candidate.role.kind === 'holder') return
       const { lease, record } = view
@@ -233,7 +248,13 @@ class Elector {
       const isOutage = this.attempts.reason !== undefined
       if (!isUrgent || isOutage) suspected = undefined
       if (!isUrgent && this.#config.takesOverEarly && view.canAllFence && record?.renewsWithinMs) {
-        suspected = await awaitSuspicion(clock, view, signal)
+        suspected = await awaitSuspicion(clock, view, signal, () =>
+          this.#record({
+            step: 'suspected',
+            holder: view.holder ?? '',
+            isDisconnected: view.record?.isDisconnected === true,
+          }),
+        )
         continue
       }
       const periodMs = Math.min(
@@ -255,7 +276,11 @@ class Elector {
       this.#renewSoon()
     }
     const term = { namespace: this.#namespace, leaseName: this.#options.leaseName, id }
-    return new TermFence(term, { isFenced: mode.kind === 'fenced', onUnsupported })
+    return new TermFence(term, {
+      isFenced: mode.kind === 'fenced',
+      onUnsupported,
+      record: (step) => this.#record(step),
+    })
   }
 
   #canFence(): boolean {
@@ -296,7 +321,14 @@ class Elector {
     this.#isRenewalDue = false
     status.set(1, { name: leaseName })
     log.info('became leader', { lease: leaseName, identity })
+    const { lease } = this.view
+    this.#record({
+      step: 'acquired',
+      term: (lease?.spec?.leaseTransitions ?? 0) + 1,
+      isFenced: fence.isFenced,
+    })
     const term: LeaderTerm = {
+      lease,
       signal: work.signal,
       fence,
       exclusiveFromMs:
@@ -304,6 +336,7 @@ class Elector {
       started: () => {
         if (work.isClosed || this.candidate.role.kind !== 'holder') return
         this.#step({ kind: 'started' })
+        this.#record({ step: 'working' })
         if (this.view.record?.renewsWithinMs) this.#renewSoon()
       },
     }
@@ -312,6 +345,7 @@ class Elector {
     this.#onStep = undefined
     status.set(0, { name: leaseName })
     log.info(signal.aborted ? 'stopped leading' : 'lost leadership', { lease: leaseName, identity })
+    this.#record({ step: signal.aborted ? 'stopped' : 'lost' })
     sometimes('leader election: a leader loses its Lease', !signal.aborted)
     await work.close()
   }

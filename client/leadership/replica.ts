@@ -13,7 +13,7 @@ import { deferred } from '../../platform/deferred.ts'
 import { untilAborted } from '../../platform/signals.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
 import type { ApiClient } from '../api-client.ts'
-import type { EventRecorder } from '../event-recorder.ts'
+import { createEventRecorder, type EventRecorder } from '../event-recorder.ts'
 import { createInformers, type Informers } from '../informers.ts'
 import {
   type ElectionPlatform,
@@ -30,6 +30,8 @@ const preparationMsMax = 3_600_000
 export interface ReplicaOptions extends Omit<LeaderElectionOptions, 'onStartedLeading'> {
   /** It leads at once, without a Lease. */
   readonly isAlone?: boolean | undefined
+  /** The source of its `LeaderElection` Events. Default: the name of the Lease. */
+  readonly component?: string
   /** Prepares a term, and works once that has begun. It asks for its informers before its first `await`. */
   readonly serve: (term: NextTerm) => Promise<void>
 }
@@ -65,7 +67,15 @@ export function runReplica(platform: ElectionPlatform, options: ReplicaOptions):
     sometimes('leader election: a term begins with warm caches', next !== undefined)
     const prepared = next ?? create()
     next = undefined
-    await prepared.lead(term)
+    const leading = prepared.lead(term)
+    // As in client-go's `resourcelock`. There is no "stopped leading", because that write would be fenced.
+    if (term.lease) {
+      const { client, identity, leaseName, component = leaseName } = options
+      prepared
+        .during(createEventRecorder(platform, prepared.fenced(client), { component }))
+        .event(term.lease, 'Normal', 'LeaderElection', `${identity} became leader`)
+    }
+    await leading
     prepareLater()
   }
   if (options.isAlone) {

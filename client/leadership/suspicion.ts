@@ -21,11 +21,13 @@ const rounds = { disconnected: 2, overdue: 7 }
 /**
  * Returns the version of the Lease whose holder seems to have failed. Returns undefined if the holder does
  * not promise to fence its writes, or if a read has failed or was slow.
+ * Calls `onDoubt` before the first read.
  */
 export async function awaitSuspicion(
   clock: Clock,
   view: LeaseView,
   signal: AbortSignal,
+  onDoubt: () => void,
 ): Promise<Lease | undefined> {
   while (!signal.aborted) {
     const { lease, record, changedMs } = view
@@ -39,6 +41,7 @@ export async function awaitSuspicion(
     for (let round = 0; round < needed; round += 1) {
       await view.wait(stretchMs(roundMs, clock.slowdown()), signal, hasChanged)
       if (hasChanged()) break
+      if (round === 0 && !signal.aborted) onDoubt()
       const startMs = clock.monotonicMs()
       const isRead = await view.read({ signal }).then(
         () => true,

@@ -2,6 +2,8 @@
 import type { TermId } from '../../api/coordination/leader-term.ts'
 import type { Resource } from '../../api/kind.ts'
 import type { Persisted } from '../../api/persisted.ts'
+import type { Lease } from '../../api/types.ts'
+import type { LeaseStep } from '../../trace/events.ts'
 import type { ApiClient, ApiObject, Fence, ResourceClient } from '../api-client.ts'
 
 export interface LeaderTerm {
@@ -9,6 +11,8 @@ export interface LeaderTerm {
   readonly signal: AbortSignal
   /** With it, a write is refused once another term has begun. Undefined if there is no Lease. */
   readonly fence: Fence | undefined
+  /** As it was acquired. */
+  readonly lease?: Lease | undefined
   /**
    * The monotonic time from which no predecessor can still be acting. Whatever cannot be fenced, such as a
    * call to a storage driver or a cloud, must wait until then.
@@ -24,11 +28,21 @@ export class TermFence implements Fence {
   /** Follows the term's mode. After the term has ended, it keeps its last value. */
   isFenced: boolean
   readonly #onUnsupported: () => void
+  readonly #record: (step: LeaseStep) => void
+  readonly #outcomes = new Set<string>()
   #hasDelivered = false
   #hasFailed = false
 
-  constructor(id: TermId, options: { readonly isFenced: boolean; readonly onUnsupported: () => void }) {
+  constructor(
+    id: TermId,
+    options: {
+      readonly isFenced: boolean
+      readonly onUnsupported: () => void
+      readonly record: (step: LeaseStep) => void
+    },
+  ) {
     this.#id = id
+    this.#record = options.record
     this.isFenced = options.isFenced
     this.#onUnsupported = options.onUnsupported
   }
@@ -41,6 +55,16 @@ export class TermFence implements Fence {
     if (outcome === 'unsupported') this.#onUnsupported()
     else if (outcome === 'delivered') this.#hasDelivered = true
     else this.#hasFailed = true
+  }
+
+  /** Records the first write with each outcome. */
+  settled(
+    step: 'applied' | 'refused',
+    { method, path }: { readonly method: string; readonly path: string },
+  ): void {
+    if (this.#outcomes.has(step)) return
+    this.#outcomes.add(step)
+    this.#record({ step, request: `${method} ${path.split('?')[0]}` })
   }
 
   /** Whether writes were attempted since the last call, and none of them could even be sent. */

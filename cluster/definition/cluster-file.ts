@@ -331,6 +331,8 @@ export function clusterPaths(dir: string) {
     manifests: `${dir}/manifests`,
     images: `${dir}/images`,
     run: `${dir}/run`,
+    /** What each process has recorded of its elections since the cluster started. */
+    elections: `${dir}/run/elections`,
     cloudConfig: `${dir}/run/cloud.json`,
     revokedGroups: `${dir}/run/revoked-groups`,
     /** Exists from a restore until the Nodes have this cluster's pod ranges. */

@@ -10,6 +10,7 @@
  *
  * The backoff starts at 100 ms and doubles up to 10 s.
  */
+import type { StatusChange } from '../../trace/events.ts'
 import { messageOf } from '../../platform/assert.ts'
 import type { Clock, Timer } from '../../platform/clock.ts'
 import { backoffMs } from '../../platform/liveness.ts'
@@ -63,6 +64,8 @@ export interface SupervisedOptions {
   readonly processes: Processes
   /** Called after every change of pid or phase. */
   readonly onChange: () => void
+  /** Called at the moment of the signal, so that the record of elections has causes before their effects. */
+  readonly onStatus?: (status: StatusChange['status']) => void
   readonly onUnexpectedExit: (reason: string, restartMs: number) => void
 }
 
@@ -160,11 +163,13 @@ export class SupervisedProcess {
   pause(): boolean {
     if (this.#child === undefined || !this.#child.kill('SIGSTOP')) return false
     this.#isPaused = true
+    this.#options.onStatus?.('paused')
     return true
   }
 
   /** Sends SIGCONT. Returns false if it is not running. */
   resume(): boolean {
+    if (this.#isPaused) this.#options.onStatus?.('resumed')
     if (this.#child === undefined || !this.#child.kill('SIGCONT')) return false
     this.#isPaused = false
     return true
@@ -178,6 +183,7 @@ export class SupervisedProcess {
       this.#starts += 1
       this.#wallStartsMs.latest = clock.wallMs()
       const child = await processes.spawn({ command, args, env, output: { file: logFile } })
+      this.#options.onStatus?.('started')
       this.#child = child
       this.#startedMs = clock.monotonicMs()
       void child.exited.then((exit) => this.#onExit(child, exit))
@@ -191,6 +197,7 @@ export class SupervisedProcess {
 
   #onExit(child: ChildProcess, exit: ProcessExit): void {
     if (this.#child !== child) return
+    if (this.#phase !== 'down') this.#options.onStatus?.('exited')
     const ranMs = this.#options.clock.monotonicMs() - (this.#startedMs ?? 0)
     this.#child = undefined
     this.#isPaused = false
@@ -224,6 +231,7 @@ export class SupervisedProcess {
     this.#failuresInRow = 0
     await this.#starting
     const child = this.#child
+    if (child && phase === 'down') this.#options.onStatus?.('killed')
     child?.kill(signal)
     await child?.exited
     this.#options.onChange()

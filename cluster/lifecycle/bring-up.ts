@@ -181,6 +181,7 @@ export function supervisorOf(
 async function startProcesses(managed: ManagedCluster): Promise<void> {
   const { platform, paths } = managed
   rotateLogs(platform, paths.logs)
+  if (platform.files.exists(paths.elections)) platform.files.removeTree(paths.elections)
   if (platform.files.exists(paths.restoredNodes)) {
     await (await import('../operations/rebuild/restore.ts')).readdressNodes(managed)
     platform.files.remove(paths.restoredNodes)

@@ -10,6 +10,7 @@
  *     /rotation        control-plane machines     the new keys of the rotation with that id, if it has them
  *     /act, /operate   control-plane machines     as on the control port
  */
+import { hostRecords } from '../observer/election-records.ts'
 import { valueAt } from '../../api/meta/json.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { formatAddress, type HttpRequest, type HttpResponse } from '../../platform/network.ts'
@@ -115,6 +116,10 @@ async function route(managed: ManagedCluster, agent: MachineAgent, request: Http
   if (caller.role === 'control-plane' && request.url === '/rotation') {
     const rotation = readRotation(platform.files, managed.dir)
     return rotation?.id === valueAt(body, ['id']) ? (rotation?.roots ?? []) : []
+  }
+  if (caller.role === 'control-plane' && request.url === '/elections') {
+    const host = { dir: managed.dir, name: `supervisor ${managed.cluster.machine?.number}` }
+    return hostRecords(platform.files, host, valueAt(body, ['version']))
   }
   if (caller.role === 'control-plane' && request.url === '/operate')
     return (await import('../operations/operations.ts')).runRequest(managed, body)

@@ -23,6 +23,7 @@ import { version } from '../version.ts'
 import { ClusterObserver, type ObserverClients } from './cluster-observer.ts'
 import { executeCommand } from './commands.ts'
 import type { ConsistencyCheckClass } from './consistency-check.ts'
+import { ElectionRecords } from './election-records.ts'
 
 const logLinesMax = 200
 
@@ -36,7 +37,9 @@ export function clusterDashboard(
   const { cluster, dir, supervisor } = running
   // An external etcd may be shared, so it gets test traffic only on request.
   let isTrafficOn = cluster.etcd === undefined
+  const records = new ElectionRecords(platform.files, dir, supervisor)
   const subject: Subject = {
+    trace: () => records.read().trace,
     observe: (publish) => {
       publish({
         type: 'hello',
@@ -51,6 +54,7 @@ export function clusterDashboard(
         platform,
         supervisor,
         clients,
+        records,
         check: new Check(platform, clients),
         isTrafficOn: () => isTrafficOn,
         publish,
@@ -59,7 +63,8 @@ export function clusterDashboard(
       return observer
     },
     executeCommand: async (command) => {
-      if ('target' in command || command.action === 'heal-all') await executeCommand(supervisor, command)
+      if ('target' in command || 'links' in command || command.action === 'heal-all')
+        await executeCommand(supervisor, command)
       else isTrafficOn = command.action === 'traffic-on'
     },
     logOf: (name) => {

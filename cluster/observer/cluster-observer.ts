@@ -13,11 +13,13 @@ import {
 import { sleep, withDeadline } from '../../platform/clock.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
+import { describeFailover } from '../../trace/failovers.ts'
 import { writeEveryMs } from '../../faults/progress/write-probe.ts'
 import { layoutOf } from '../supervisor/roles.ts'
 import type { Supervisor } from '../supervisor/supervisor.ts'
 import { CacheProbe } from './cache-probe.ts'
 import type { ConsistencyCheck, StoreClients } from './consistency-check.ts'
+import type { ElectionRecords } from './election-records.ts'
 import { FailoverMeter } from './failover-meter.ts'
 import { StatusReader } from './status-reader.ts'
 import { WriteTraffic } from './write-traffic.ts'
@@ -35,6 +37,7 @@ interface ObserverOptions {
   /** The observer closes them. */
   readonly clients: ObserverClients
   readonly check: ConsistencyCheck
+  readonly records: ElectionRecords
   readonly isTrafficOn: () => boolean
   readonly publish: (event: StreamEvent) => void
 }
@@ -72,7 +75,14 @@ export class ClusterObserver implements Observer {
   }
 
   start(): void {
-    const { isTrafficOn, publish } = this.#options
+    const { isTrafficOn, publish, records } = this.#options
+    for (const failover of records.read().failovers)
+      publish({
+        type: 'story',
+        atMs: Math.ceil(failover.endMs),
+        tone: 'plain',
+        text: `${describeFailover(failover)}.`,
+      })
     this.#informers.start()
     this.#repeat('sampler', frameEveryMs, () => this.#publishFrame())
     this.#repeat('object watch', 2 * frameEveryMs, () => {
@@ -86,6 +96,7 @@ export class ClusterObserver implements Observer {
     this.#repeat('checker', probeEveryMs, async (signal) => {
       if (isTrafficOn()) await this.#registers.runRound(signal)
     })
+    this.#repeat('election reader', probeEveryMs, () => records.fetchRemote())
     this.#repeat('audit', probeEveryMs, (signal) => this.#traffic.audit(signal))
     for (const cache of this.#caches)
       this.#repeat('cache probe', probeEveryMs, (signal) => cache.look(signal))
@@ -122,6 +133,7 @@ export class ClusterObserver implements Observer {
     const [leader, term] = [seen.leader, leaderTerm(seen)]
     const leadership = leader === null || term === undefined ? undefined : { leader, term }
     const isTrafficOn = this.#options.isTrafficOn()
+    const { version, failovers } = this.#options.records.read()
     const frame: Frame = {
       type: 'frame',
       atMs: platform.clock.wallMs(),
@@ -136,6 +148,7 @@ export class ClusterObserver implements Observer {
         lastFaultMs: supervisor.lastStoreFaultMs,
         isTrafficOn,
       }),
+      elections: { version, last: failovers.findLast(({ subject }) => subject === 'store') },
       verdict: this.#registers.verdict,
     }
     for (const event of [...describeChanges(this.#frame, frame), frame]) publish(event)

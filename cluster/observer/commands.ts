@@ -13,6 +13,11 @@ const slowDiskDelayMs = 100
 export async function executeCommand(supervisor: Supervisor, command: FaultCommand): Promise<unknown> {
   if (command.action === 'heal-all') return supervisor.act('heal', 'all')
   const { impairments, hosts } = supervisor.faults
+  if (command.action === 'cut-links')
+    return impairments.impair({
+      kind: 'cut',
+      links: command.links.flatMap((link) => [link, link.toReversed()]),
+    })
   const { target } = command
   switch (command.action) {
     case 'restart':

@@ -35,6 +35,7 @@ import { actOn, healthUrl } from '../health/health-client.ts'
 import type { SupervisedProcess } from '../host/supervised-process.ts'
 import { KernelFaults } from '../network/kernel-faults.ts'
 import { membersOf } from '../store/store-members.ts'
+import { faultLabels } from './fault-labels.ts'
 import { serversOf } from './process-arguments.ts'
 import { layoutOf } from './roles.ts'
 import { holdPorts } from './silent-ports.ts'
@@ -77,6 +78,7 @@ export class InjectedFaults {
   /** By process, for those without power. */
   readonly #heldPorts = new Map<string, Component>()
   #resync: Timer | undefined
+  #recorded = '[]'
 
   constructor(options: FaultsOptions) {
     this.#options = options
@@ -92,6 +94,7 @@ export class InjectedFaults {
         return Object.fromEntries(members.map(({ name, peerUrl }) => [name, new URL(peerUrl).host]))
       },
       others: names,
+      onChange: () => this.#record(),
       send: (actor, request) => this.#sendImpairments(actor, request),
     })
   }
@@ -141,6 +144,7 @@ export class InjectedFaults {
   /** The cut of a single process ends with it. */
   noteExit(name: string): void {
     this.#cut.delete(name)
+    this.#record()
     this.#healOnResume.delete(name)
   }
 
@@ -161,6 +165,7 @@ export class InjectedFaults {
     if (ofHost && action !== 'heal') return ofHost
     const names = isWhole ? processesOf(layoutOf(cluster), name) : [name]
     const changes = await Promise.all(names.map((one) => this.#apply(action, processNamed(cluster, one))))
+    this.#record()
     return { name: ofHost?.name ?? name, changed: ofHost?.changed === true || changes.includes(true) }
   }
 
@@ -189,6 +194,7 @@ export class InjectedFaults {
         if (this.#cut.has(spec.name)) return false
         await this.#switchLinks(action, spec)
         this.#cut.add(spec.name)
+        this.#record()
         return true
       case 'reconnect': {
         if (!this.#cut.has(spec.name)) return false
@@ -262,6 +268,7 @@ export class InjectedFaults {
     const layout = layoutOf(cluster)
     const under = (kind: HostFault['kind']) =>
       faults.flatMap((fault) => (fault.kind === kind ? processesOf(layout, fault.target) : []))
+    this.#record(faults)
     this.#resync?.cancel()
     if (faults.length > 0) this.#resync = platform.clock.setTimer(resyncMs, () => this.#dropEnded())
     this.#isolated = under('cut')
@@ -276,6 +283,17 @@ export class InjectedFaults {
     )
     await Promise.all([this.impairments.sever(links), this.#kernel?.setRules(layout, faults)])
     onChange()
+  }
+
+  #record(hostFaults: readonly HostFault[] = this.hosts.list()): void {
+    const {
+      cluster,
+      platform: { recorder },
+    } = this.#options
+    const active = faultLabels(layoutOf(cluster), { ...this.state(), hostFaults })
+    if (JSON.stringify(active) !== this.#recorded)
+      recorder?.record({ type: 'faults', atMs: recorder.nowMs(), active })
+    this.#recorded = JSON.stringify(active)
   }
 
   #dropEnded(): void {

@@ -41,7 +41,7 @@ export interface RemoteMachines {
   /** Sends a control request to another control-plane machine. @throws CliError */
   forward<T>(
     machine: MachineRecord,
-    route: '/act' | '/operate' | '/rotation',
+    route: '/act' | '/operate' | '/rotation' | '/elections',
     body: unknown,
     timeoutMs?: number,
   ): Promise<T>

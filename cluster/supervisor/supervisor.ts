@@ -415,12 +415,20 @@ export class Supervisor {
       env: {
         ...this.#options.env,
         ...environmentOf(this.#cluster, spec),
+        SKEDIA_ELECTIONS_FILE: `${paths.elections}/${spec.name}.jsonl`,
         ...(spec.kind === 'kubelet' ? this.#options.kubeletEnv : {}),
       },
       logFile: `${paths.logs}/${spec.name}.log`,
       clock: platform.clock,
       processes: platform.processes,
       onChange: () => this.#record(),
+      onStatus: (status) =>
+        platform.recorder?.record({
+          type: 'status',
+          atMs: platform.recorder.nowMs(),
+          process: spec.name,
+          status,
+        }),
       onUnexpectedExit: (reason, restartMs) => this.#reportExit(spec.name, reason, restartMs),
     })
   }

@@ -1,6 +1,8 @@
 /** The root component: selection state, dialogs and panel layout. */
 import type { VNode } from 'preact'
 import { useMemo, useState } from 'preact/hooks'
+import { type KeyBindings, useKeys } from '../../trace/browser/keys.ts'
+import { playerKeys } from '../../trace/browser/player-state.ts'
 import type { Frame, Hello } from '../protocol.ts'
 import type { Recording } from '../recording.ts'
 import { ActionBar, choicesFor, type Send } from './actions.tsx'
@@ -8,7 +10,7 @@ import { type ConnectionState, sendCommand, useRecording } from './connection.ts
 import { ControlPlane } from './control-plane.tsx'
 import { DetailsDialog, type Inspected } from './details.tsx'
 import { FailoverCard } from './failover.tsx'
-import { type KeyBindings, KeysDialog, useKeys } from './keys.tsx'
+import { KeysDialog } from './keys.tsx'
 import { LogTails } from './log-tails.tsx'
 import { Objects } from './objects.tsx'
 import { Card } from './parts.tsx'
@@ -51,32 +53,31 @@ export function App(): VNode {
 
 function Cluster(props: { readonly hello: Hello; readonly live: Recording; readonly present: Frame }): VNode {
   const { hello, live, present } = props
-  const playback = usePlayback(live)
+  const playback = usePlayback(live, present)
   const frame = playback.recording.frames[playback.index] ?? present
   const [selected, select] = useState(present.leader ?? present.members[0]?.name ?? '')
   const [inspected, inspect] = useState<Inspected>()
   const [guide, setGuide] = useState<'tour' | 'keys'>()
   const [commandError, setCommandError] = useState<string>()
   const canInjectFaults = hello.store === 'skedia'
+  const canAct = canInjectFaults || present.processes.some(({ name }) => name === selected)
   const send: Send = (command) => {
     playback.goLive()
     setCommandError(undefined)
     sendCommand(command).catch((error: Error) => setCommandError(error.message))
   }
   const showLog = (name: string) => inspect({ process: name })
+  const actions = canAct && <ActionBar frame={present} target={selected} send={send} showLog={showLog} />
   const closeGuide = () => setGuide(undefined)
   useKeys({
     ...playbackKeys(playback),
-    ...(canInjectFaults ? { ...memberKeys(present, selected, select, send), t: () => setGuide('tour') } : {}),
+    ...(guide === 'tour' ? {} : playerKeys(playback.player)),
+    ...(canAct ? processKeys(present, selected, select, send) : {}),
+    t: () => canInjectFaults && setGuide('tour'),
     h: () => send({ action: 'heal-all' }),
     '?': () => setGuide('keys'),
   })
-  // Frames arrive four times a second. Avoid re-rendering thousands of pods for each one.
-  const isLoading = present.isLoadingObjects === true
-  const objects = useMemo(
-    () => <Objects objects={live.objects} hello={hello} isLoading={isLoading} inspect={inspect} />,
-    [live.objects, hello, isLoading],
-  )
+  const objects = useObjects(hello, live, present, inspect)
   const hint = canInjectFaults
     ? 'Select a member, or drag across a link to cut it'
     : 'External etcd, not managed by Skedia'
@@ -93,13 +94,13 @@ function Cluster(props: { readonly hello: Hello; readonly live: Recording; reado
             select={select}
             send={send}
           />
-          {canInjectFaults && <ActionBar frame={present} target={selected} send={send} showLog={showLog} />}
+          {canInjectFaults && actions}
         </Card>
         <FailoverCard frame={frame} send={send} />
         <LogTails frame={frame} />
         <Story playback={playback} frame={frame} />
-        <Timeline playback={playback} frame={frame} />
-        <ControlPlane frame={frame} present={present} send={send} showLog={showLog} />
+        <Timeline playback={playback} />
+        <ControlPlane frame={frame} selected={selected} select={select} actions={actions} />
         {objects}
       </main>
       {guide === 'tour' && <Tour frame={present} select={select} onClose={closeGuide} />}
@@ -116,11 +117,28 @@ function Cluster(props: { readonly hello: Hello; readonly live: Recording; reado
   )
 }
 
+/** Frames arrive four times a second. This avoids rendering thousands of pods again for each one. */
+function useObjects(
+  hello: Hello,
+  { objects }: Recording,
+  present: Frame,
+  inspect: (inspected: Inspected) => void,
+): VNode {
+  const isLoading = present.isLoadingObjects === true
+  const isOld =
+    present.leader === null ||
+    !present.processes.some(({ kind, state }) => kind === 'apiserver' && state === 'ready')
+  return useMemo(
+    () => <Objects {...{ objects, hello, isLoading, isOld, inspect }} />,
+    [objects, hello, isLoading, isOld],
+  )
+}
+
 function playbackKeys(playback: Playback): KeyBindings {
   return { ' ': playback.toggle, ',': () => playback.step('back'), '.': () => playback.step('forward') }
 }
 
-function memberKeys(frame: Frame, target: string, select: (name: string) => void, send: Send): KeyBindings {
+function processKeys(frame: Frame, target: string, select: (name: string) => void, send: Send): KeyBindings {
   const possible = choicesFor(frame, target).filter(({ isPossible }) => isPossible)
   return {
     ...Object.fromEntries(frame.members.map(({ name }, index) => [index + 1, () => select(name)])),

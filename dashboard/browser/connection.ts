@@ -1,5 +1,6 @@
 /** The browser's client for the supervisor: token handling, the event stream and requests. */
 import { useEffect, useState } from 'preact/hooks'
+import { emptyTrace, type Trace } from '../../trace/trace.ts'
 import type { Command, Details } from '../protocol.ts'
 import { emptyRecording, readEvents, record, type Recording } from '../recording.ts'
 
@@ -43,6 +44,20 @@ export function useRecording(): { readonly recording: Recording; readonly state:
     return () => end.abort()
   }, [attempt, isVisible])
   return { recording, state }
+}
+
+/** Fetches the recorded elections again whenever their version changes. */
+export function useElections(version: string | undefined): Trace {
+  const [trace, setTrace] = useState(emptyTrace)
+  useEffect(() => {
+    const end = new AbortController()
+    // The event stream reports a supervisor that does not respond.
+    request('trace', { signal: end.signal })
+      .then((response) => response.json())
+      .then(setTrace, () => {})
+    return () => end.abort()
+  }, [version])
+  return trace
 }
 
 function useIsVisible(): boolean {

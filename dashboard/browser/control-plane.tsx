@@ -1,20 +1,17 @@
 /** The control plane panel: the processes by machine or by kind, with cache freshness and Lease holders. */
 import type { VNode } from 'preact'
-import { useState } from 'preact/hooks'
 import { leaseLeftMs, leasePhrase, processPhrase } from '../phrases.ts'
 import type { Frame, LeaseHolder, Process } from '../protocol.ts'
-import { ActionBar, type Send } from './actions.tsx'
 import { Card, Status } from './parts.tsx'
 
 export function ControlPlane(props: {
   readonly frame: Frame
-  /** Actions always apply to the latest frame, even during playback. */
-  readonly present: Frame
-  readonly send: Send
-  readonly showLog: (name: string) => void
+  readonly selected: string
+  readonly select: (name: string) => void
+  /** Those of the selected process. */
+  readonly actions: VNode | false
 }): VNode {
-  const { frame } = props
-  const [selected, select] = useState(frame.processes[0]?.name ?? '')
+  const { frame, selected, select } = props
   return (
     <Card id="processes" title="Control plane" hint="Select a process to inject faults">
       <dl>
@@ -46,7 +43,7 @@ export function ControlPlane(props: {
           </div>
         ))}
       </dl>
-      <ActionBar frame={props.present} target={selected} send={props.send} showLog={props.showLog} />
+      {props.actions}
     </Card>
   )
 }

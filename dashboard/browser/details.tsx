@@ -1,7 +1,7 @@
 /** A dialog that polls the events and logs of one object or process. */
 import type { VNode } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
-import { counted } from '../phrases.ts'
+import { counted } from '../../trace/wording.ts'
 import type { Details, Frame, Hello, ObjectRow } from '../protocol.ts'
 import { ActionBar, podChoices, type Send } from './actions.tsx'
 import { fetchDetails } from './connection.ts'

@@ -1,6 +1,8 @@
 /** The failover panel: the duration of the last failover, or of the current write stall. */
 import type { VNode } from 'preact'
-import { counted, duration, failoverCost, timeOfDay } from '../phrases.ts'
+import { counted, duration, timeOfDay } from '../../trace/wording.ts'
+import { failoverCost, unmeasuredFailover } from '../phrases.ts'
+import { describePhases } from '../../trace/failovers.ts'
 import type { Frame } from '../protocol.ts'
 import type { Send } from './actions.tsx'
 import { Card } from './parts.tsx'
@@ -24,16 +26,24 @@ export function FailoverCard({ frame, send }: { readonly frame: Frame; readonly 
   )
 }
 
-function contentOf({
-  failover,
-  traffic,
-  leader,
-}: Frame): Record<'title' | 'hint' | 'tone' | 'figure' | 'text', string> {
+function contentOf(frame: Frame): Record<'title' | 'hint' | 'tone' | 'figure' | 'text', string> {
+  const { failover, traffic, leader } = frame
   if (traffic.stalledMs >= stalledMsMin) {
     const text = leader === null ? 'The store has no quorum.' : 'The store has not responded yet.'
     return { title: 'Writes are blocked', hint: '', tone: 'bad', figure: duration(traffic.stalledMs), text }
   }
   const title = 'Last failover'
+  const recorded = unmeasuredFailover(frame)
+  if (recorded) {
+    const { from, to, startMs, endMs } = recorded
+    return {
+      title,
+      hint: `${from} → ${to} at ${timeOfDay(startMs)}`,
+      tone: '',
+      figure: duration(endMs - startMs),
+      text: describePhases(recorded),
+    }
+  }
   if (failover === null) {
     const text = traffic.isOn ? 'Kill the leader to measure one.' : 'Start the traffic to measure one.'
     return { title, hint: '', tone: 'plain', figure: 'None yet', text }

@@ -1,31 +1,11 @@
-/** Keyboard shortcuts and their help dialog. */
+/** The dialog that lists the keyboard shortcuts. */
 import type { VNode } from 'preact'
-import { useLayoutEffect } from 'preact/hooks'
 import { Dialog } from './parts.tsx'
-
-/** By `KeyboardEvent.key`. */
-export type KeyBindings = Readonly<Record<string, () => void>>
-
-/** Ignores keys typed into an input or a dialog, and Space on a focused button. */
-export function useKeys(bindings: KeyBindings): void {
-  useLayoutEffect(() => {
-    const onKey = (event: KeyboardEvent) => {
-      const owners = `dialog, input[type=search]${event.key === ' ' ? ', button, [role=button]' : ''}`
-      if (event.target instanceof Element && event.target.closest(owners)) return
-      const run = bindings[event.key]
-      if (run === undefined || event.ctrlKey || event.metaKey || event.altKey || event.repeat) return
-      event.preventDefault()
-      run()
-    }
-    addEventListener('keydown', onKey)
-    return () => removeEventListener('keydown', onKey)
-  })
-}
 
 const explanations = [
   ['1 … 5', 'Select a member'],
   ['l', 'Select the leader'],
-  ['k', 'Kill the selected member (SIGKILL)'],
+  ['k', 'Kill the selected process (SIGKILL)'],
   ['p', 'Pause it (SIGSTOP), or resume it'],
   ['r', 'Restart it, or start it if it is down'],
   ['s', 'Slow down its disk, or restore it'],
@@ -33,7 +13,9 @@ const explanations = [
   ['Tab, Enter', 'Focus a link, then cut or restore it'],
   ['h', 'Heal everything'],
   ['Space', 'Freeze the view, or go live'],
-  [', .', 'Go to the previous or next event'],
+  ['← →', 'Go to the previous or next step of the timeline'],
+  ['+ - 0', 'Zoom in, zoom out, or show everything'],
+  [', .', 'Go to the previous or next line of the history'],
   ['t', 'Take the tour'],
   ['?', 'Show these shortcuts'],
 ] as const

@@ -1,5 +1,6 @@
 /** The end of each member's log, aligned by index. A box is an entry and shows its term. */
 import type { VNode } from 'preact'
+import { Entry, EntryLegend } from '../../trace/browser/members.tsx'
 import { shortNameOf } from '../phrases.ts'
 import type { Frame, LogTail, Member } from '../protocol.ts'
 import { Card } from './parts.tsx'
@@ -12,7 +13,7 @@ export function LogTails({ frame }: { readonly frame: Frame }): VNode {
   // the leader's log.
   const newest = leaderLog?.lastIndex ?? Math.max(0, ...frame.members.map(({ log }) => log?.lastIndex ?? 0))
   return (
-    <Card id="log" title="Replicated log" hint="Each box is an entry, with its term">
+    <Card id="log" title="Replicated log">
       <table>
         <thead>
           <tr>
@@ -24,23 +25,18 @@ export function LogTails({ frame }: { readonly frame: Frame }): VNode {
         </thead>
         <tbody>
           {frame.members.map((member, index) => (
-            <tr key={member.name} class={member.term === null ? 'absent' : ''}>
+            <tr key={member.name} class={member.term === null ? 'old' : ''}>
               <th class="name">{shortNameOf(member.name, index)}</th>
-              <td class="tail">{member.log && <Entries log={member.log} newest={newest} />}</td>
+              <td class="tail">
+                {member.log && <Entries log={member.log} newest={newest} isOld={member.term === null} />}
+              </td>
               <td class="number">{member.log?.commitIndex ?? '–'}</td>
               <td class="number">{lagOf(member, leaderLog) ?? '–'}</td>
             </tr>
           ))}
         </tbody>
       </table>
-      <ul class="legend">
-        <li>
-          <i class="entry committed" /> committed by a majority
-        </li>
-        <li>
-          <i class="entry open" /> uncommitted
-        </li>
-      </ul>
+      <EntryLegend />
     </Card>
   )
 }
@@ -49,26 +45,32 @@ function lagOf({ lag, log }: Member, leaderLog: LogTail | null | undefined): num
   return lag ?? (log && leaderLog ? Math.max(0, leaderLog.commitIndex - log.commitIndex) : undefined)
 }
 
-function Entries({ log, newest }: { readonly log: LogTail; readonly newest: number }): VNode {
+function Entries({
+  log,
+  newest,
+  isOld,
+}: {
+  readonly log: LogTail
+  readonly newest: number
+  readonly isOld: boolean
+}): VNode {
   if (log.terms.length === 0) return <span class="hint">no entries available</span>
   // If a log is too far behind to appear in the columns, show its own last entries.
-  const isFarBehind = newest - log.lastIndex >= columns
+  const isFarBehind = isOld || newest - log.lastIndex >= columns
   const [last, length] = isFarBehind ? [log.lastIndex, 3] : [newest, columns]
   const boxes = Array.from({ length }, (_, column) => {
     const index = last - length + 1 + column
     const term = log.terms[log.terms.length - 1 - (log.lastIndex - index)]
-    if (term === undefined) return <i class="entry" />
-    const state = index <= log.commitIndex ? 'committed' : 'open'
-    return (
-      <i class={`entry ${state} ${term % 2 === 0 ? 'even' : ''}`} title={`entry ${index}, term ${term}`}>
-        {term}
-      </i>
-    )
+    return <Entry index={index} term={term} log={log} />
   })
   return (
     <div>
       {boxes}
-      {isFarBehind && <span class="hint">ends at {log.lastIndex}</span>}
+      {isFarBehind && (
+        <span class="hint">
+          {isOld ? 'old: last seen at' : 'ends at'} {log.lastIndex}
+        </span>
+      )}
     </div>
   )
 }

@@ -3,7 +3,7 @@
  */
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
-import { counted } from '../phrases.ts'
+import { counted } from '../../trace/wording.ts'
 import type { ObjectRow, Tone } from '../protocol.ts'
 import { Card, Status } from './parts.tsx'
 
@@ -24,6 +24,7 @@ type Inspect = (row: ObjectRow) => void
 export function Nodes(props: {
   readonly rows: readonly ObjectRow[]
   readonly isLoading: boolean
+  readonly isOld: boolean
   readonly areSimulated: boolean
   readonly inspect: Inspect
 }): VNode {
@@ -38,8 +39,18 @@ export function Nodes(props: {
   const Pods = areNamed ? PodNames : PodMarks
   const hint = `${counted(pods.length, props.areSimulated ? 'simulated pod' : 'pod')} on ${counted(nodes.length, 'node')}`
   return (
-    <Card id="nodes" title="Nodes" hint={props.isLoading ? 'Loading nodes and pods…' : hint}>
-      <ul class={`nodes ${areNamed ? 'named' : ''}`}>
+    <Card
+      id="nodes"
+      title="Nodes"
+      hint={
+        props.isLoading
+          ? 'Loading nodes and pods…'
+          : props.isOld
+            ? 'Old state: the API cannot report changes now'
+            : hint
+      }
+    >
+      <ul class={`nodes ${areNamed ? 'named' : ''} ${props.isOld ? 'old' : ''}`}>
         {unscheduled.length > 0 && (
           <li key="" class="unplaced">
             <p>Unscheduled</p>
@@ -47,13 +58,14 @@ export function Nodes(props: {
           </li>
         )}
         {nodes.map((node) => (
-          <li key={node.uid}>
+          <li key={node.uid} class={node.status === 'NotReady' ? 'unreported' : ''}>
             <p>
               <button class="anchor" onClick={() => inspect(node)}>
                 {node.name}
               </button>
               <Status tone={node.tone} text={node.status} />
             </p>
+            {node.status === 'NotReady' && <span class="hint">Pods as last reported</span>}
             <Pods pods={byNode.get(node.name) ?? []} inspect={inspect} />
           </li>
         ))}

@@ -30,6 +30,8 @@ export function Objects(props: {
   readonly objects: ReadonlyMap<string, ObjectRow>
   readonly hello: Hello
   readonly isLoading: boolean
+  /** The API cannot report changes. */
+  readonly isOld: boolean
   readonly inspect: (inspected: Inspected) => void
 }): VNode {
   const rows = [...props.objects.values()]
@@ -38,6 +40,7 @@ export function Objects(props: {
       <Nodes
         rows={rows}
         isLoading={props.isLoading}
+        isOld={props.isOld}
         areSimulated={props.hello.runtime === 'fake'}
         inspect={props.inspect}
       />

@@ -1,45 +1,53 @@
-/** Playback state: either live, or a position in a frozen recording. */
-import { useState } from 'preact/hooks'
-import type { Frame } from '../protocol.ts'
+/** Ties the panels to the player: they are live, or show the frame of its current step. */
+import { useMemo, useRef } from 'preact/hooks'
+import { type PlayerState, usePlayer } from '../../trace/browser/player-state.ts'
+import { isWithin } from '../../trace/trace.ts'
+import { liveTrace } from '../live-trace.ts'
+import type { Frame, StoryLine } from '../protocol.ts'
 import type { Recording } from '../recording.ts'
+import { useElections } from './connection.ts'
 
 export interface Playback {
+  readonly player: PlayerState
   readonly recording: Recording
-  /** The index of the displayed frame. */
+  /** The index of the displayed frame. Before the first frame nothing was polled, so it is the present. */
   readonly index: number
   readonly isLive: boolean
-  seek(atMs: number): void
-  /** Seeks to the previous or next event. */
+  seek(line: Omit<StoryLine, 'type'>): void
+  /** Seeks to the previous or next line of the history. */
   step(direction: 'back' | 'forward'): void
   toggle(): void
   goLive(): void
 }
 
-export function usePlayback(live: Recording): Playback {
-  const [frozen, setFrozen] = useState<{ readonly recording: Recording; readonly index: number }>()
-  const { recording, index } = frozen ?? { recording: live, index: live.frames.length - 1 }
-  const seek = (atMs: number) =>
-    setFrozen({
-      recording,
-      index: Math.max(
-        0,
-        recording.frames.findLastIndex((frame) => frame.atMs <= atMs),
-      ),
-    })
-  const goLive = () => setFrozen(undefined)
+export function usePlayback(live: Recording, present: Frame): Playback {
+  const elections = useElections(present.elections?.version)
+  const trace = useMemo(() => liveTrace(elections, live.frames), [elections, live.frames])
+  const player = usePlayer(trace, present.atMs)
+  const atMs = player.step?.atMs ?? Infinity
+  // Frames are dropped after five minutes, but not while one of them is shown.
+  const held = useRef(live)
+  if (atMs >= (live.frames[0]?.atMs ?? 0)) held.current = live
+  const found = held.current.frames.findLastIndex((frame) => frame.atMs <= atMs)
+  const [recording, index] = found < 0 ? [live, live.frames.length - 1] : [held.current, found]
+  const seek: Playback['seek'] = (line) =>
+    player.select(line, isWithin(player.view, line.atMs) ? player.view : undefined)
+  const goLive = () => player.select(undefined)
   return {
-    recording,
-    index,
-    isLive: frozen === undefined,
-    seek,
-    goLive,
-    toggle: () => setFrozen(frozen ? undefined : { recording, index }),
+    ...{ player, recording, index, seek, goLive },
+    isLive: player.step === undefined,
+    toggle: () =>
+      player.isFollowing
+        ? seek({ atMs: present.atMs, tone: 'plain', text: 'The view is frozen.' })
+        : goLive(),
     step: (direction) => {
-      const nowMs = recording.frames[index]?.atMs ?? 0
-      const next = recording.story.find((line) => line.atMs > nowMs)
-      if (direction === 'back') seek(recording.story.findLast((line) => line.atMs < nowMs)?.atMs ?? 0)
-      else if (next) seek(next.atMs)
-      else goLive()
+      const { story } = recording
+      const line =
+        direction === 'back'
+          ? story.findLast((each) => each.atMs < atMs)
+          : story.find((each) => each.atMs > atMs)
+      if (line) seek(line)
+      else if (direction === 'forward') goLive()
     },
   }
 }

@@ -1,7 +1,8 @@
 /** Draws the members on a ring, with their links and messages. Dragging across links cuts them. */
 import type { VNode } from 'preact'
 import { useRef, useState } from 'preact/hooks'
-import { duration, hasFault, shortNameOf } from '../phrases.ts'
+import { duration } from '../../trace/wording.ts'
+import { hasFault, shortNameOf } from '../phrases.ts'
 import type { Frame, Member, MessageKind, Messages } from '../protocol.ts'
 import type { Send } from './actions.tsx'
 import { along, crosses, lengthOf, positionOnRing, type Point, ringSize, type Segment } from './geometry.ts'
@@ -43,7 +44,8 @@ export function Ring(props: {
     setStroke(longer)
   }
   const finish = () => {
-    for (const { target, peer } of crossed) send({ action: 'cut-link', target, peer })
+    if (crossed.length > 0)
+      send({ action: 'cut-links', links: crossed.map(({ target, peer }) => [target, peer]) })
     setStroke(undefined)
   }
   return (

@@ -1,6 +1,7 @@
 /** The sticky header: quorum status, the linearizability indicator and global actions. */
 import type { VNode } from 'preact'
-import { quorumPhrase, timeOfDay, verdictPhrase } from '../phrases.ts'
+import { timeOfDay } from '../../trace/wording.ts'
+import { quorumPhrase, verdictPhrase } from '../phrases.ts'
 import type { Frame, Hello } from '../protocol.ts'
 import type { Send } from './actions.tsx'
 import { Status } from './parts.tsx'
@@ -54,7 +55,7 @@ export function TopBar(props: {
           </button>
         ) : (
           <button class="primary" onClick={playback.goLive}>
-            {timeOfDay(frame.atMs)} · back to live
+            {timeOfDay(playback.player.step?.atMs ?? frame.atMs)} · back to live
           </button>
         )}
       </nav>

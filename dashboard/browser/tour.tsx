@@ -1,9 +1,10 @@
 /** A six-step guided tour. It injects no faults itself, and waits for the user to do so. */
 import type { VNode } from 'preact'
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
-import { duration, failoverCost, hasFault } from '../phrases.ts'
+import { duration } from '../../trace/wording.ts'
+import { failoverCost, hasFault } from '../phrases.ts'
 import type { Frame } from '../protocol.ts'
-import { useKeys } from './keys.tsx'
+import { useKeys } from '../../trace/browser/keys.ts'
 
 interface Step {
   /** The id of the element that the step is about. */

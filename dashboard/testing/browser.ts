@@ -1,47 +1,13 @@
-/** Launches the system's Chromium in headless mode for one test file. */
-import { existsSync } from 'node:fs'
-import { chromium, type Page } from 'playwright-core'
+/** Opens Chromium for one test file, or skips the file if it is not installed. */
 import t from 'tap'
 import { skipFile } from '../../platform/testing/skip.ts'
+import { findChromium, launchPage, type OpenPage } from './chromium.ts'
 
-const candidates = [
-  '/usr/bin/chromium-browser',
-  '/usr/bin/chromium',
-  '/usr/bin/google-chrome',
-  '/Applications/Google Chrome.app/Contents/MacOS/Google Chrome',
-]
-
-interface OpenPage {
-  readonly page: Page
-  /** Uncaught errors, Content Security Policy violations, and requests to other hosts. */
-  readonly problems: readonly string[]
-  close(): Promise<void>
-}
-
-/** Returns the path of Chromium. Skips the test file if it is not installed. */
+/** Returns the path of Chromium. */
 export function requireChromium(): string {
-  return candidates.find((path) => existsSync(path)) ?? skipFile(t, 'needs Chromium')
+  return findChromium() ?? skipFile(t, 'needs Chromium')
 }
 
-export async function openPage(): Promise<OpenPage> {
-  const executablePath = requireChromium()
-  const args = [
-    '--disable-gpu',
-    '--no-proxy-server',
-    '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1',
-  ]
-  const browser = await chromium.launch({ executablePath, args })
-  const page = await browser.newPage({ viewport: { width: 1280, height: 830 }, reducedMotion: 'reduce' })
-  page.setDefaultTimeout(60_000)
-  const problems: string[] = []
-  page.on('pageerror', (error) => problems.push(error.stack ?? error.message))
-  page.on(
-    'console',
-    (message) => message.text().includes('Content Security Policy') && problems.push(message.text()),
-  )
-  page.on(
-    'request',
-    (request) => request.url().startsWith('http://127.0.0.1:') || problems.push(request.url()),
-  )
-  return { page, problems, close: () => browser.close() }
+export function openPage(): Promise<OpenPage> {
+  return launchPage(requireChromium())
 }

@@ -2,6 +2,7 @@
 import type { HttpRequest } from '../../platform/network.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import { readAllText } from '../../platform/read-all.ts'
+import { emptyTrace } from '../../trace/trace.ts'
 import type { Command, Frame, ObjectRow, StreamEvent } from '../protocol.ts'
 import { createDashboard, type Subject } from '../server.ts'
 import { describeChanges } from '../story.ts'
@@ -36,6 +37,7 @@ export async function serveFixtures(
       }
     },
     executeCommand: async (command) => void commands.push(command),
+    trace: () => emptyTrace,
     logOf: (name) => name,
   }
   const dashboard = createDashboard(platform, subject, `${process.cwd()}/dist/bundle/dashboard`)

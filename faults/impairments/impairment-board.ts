@@ -22,6 +22,8 @@ interface BoardOptions {
   readonly peers: FaultPortRequest['peers']
   /** The processes other than members whose links can be cut. */
   readonly others?: () => readonly string[]
+  /** Called when `list` has changed, before any member is told. */
+  readonly onChange?: () => void
   /** Resolves with the response body, or undefined on failure. Never rejects. */
   readonly send: (member: string, request: FaultPortRequest) => Promise<string | undefined>
 }
@@ -74,6 +76,7 @@ export class ImpairmentBoard {
     const expiry =
       forMs === undefined ? undefined : this.#options.clock.setTimer(forMs, () => void this.clear([id]))
     this.#posted.set(id, { impairment, expiry, hits: new Map(), isOver: false })
+    this.#options.onChange?.()
     await Promise.all(actorsOf(impairment).map((member) => this.#enqueue(member)))
     return impairment
   }
@@ -88,6 +91,7 @@ export class ImpairmentBoard {
       posted.isOver = true
       posted.expiry?.cancel()
     }
+    this.#options.onChange?.()
     const members = new Set(ended.flatMap(({ impairment }) => actorsOf(impairment)))
     await Promise.all([...members].map((member) => this.#enqueue(member)))
     for (const { impairment } of ended) this.#posted.delete(impairment.id)

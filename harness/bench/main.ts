@@ -1,4 +1,5 @@
 /** `npm run bench -- <benchmark> [flags]`: benchmarks that run real processes. */
+import type { RecordingBenchOptions } from './player.ts'
 import { statfsSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { Command, InvalidArgumentError, Option } from 'commander'
@@ -124,6 +125,24 @@ program
   .option('--port <p>', 'first of 300 ports', parseNumber, 26_000)
   .option('--out <file>', 'the JSON (default: bench-results/store-<time>.json)')
   .action((flags: StoreBenchOptions) => withPorts(flags.port, 300, () => benchStore(flags)))
+
+program
+  .command('recording')
+  .description("the store's throughput with and without the record of elections")
+  .option('--rounds <n>', 'measurements per store and row', parseNumber, 12)
+  .option('--seconds <s>', 'duration of each measurement', parseNumber, 1)
+  .option('--clients <list>', 'concurrent writers', parseNumbers, [100, 1])
+  .option('--port <p>', 'first of 60 ports', parseNumber, 26_000)
+  .action((flags: RecordingBenchOptions) =>
+    withPorts(flags.port, 60, async () => (await import('./player.ts')).benchRecording(flags)),
+  )
+
+program
+  .command('report')
+  .description('the time to open the report of a large history in Chromium')
+  .option('--operations <n>', 'the length of the history', parseNumber, 100_000)
+  .option('--rounds <n>', 'measurements', parseNumber, 5)
+  .action(async (flags) => (await import('./player.ts')).benchReport(flags))
 
 program
   .command('scheduler')

@@ -2,6 +2,7 @@
  * Checks a running cluster through the Kubernetes API, with the users, audit and convergence conditions of
  * the simulation. It writes only in namespaces of its own, and deletes them at the end.
  */
+import { eventsSince, readRecords } from '../../trace/records.ts'
 import { leases } from '../../api/coordination/lease.ts'
 import { namespaces } from '../../api/core/namespace.ts'
 import { ApiError } from '../../api/meta/status.ts'
@@ -34,7 +35,7 @@ import type { CheckPlan } from './run-check.ts'
 import type { ApiSubject } from './running-api.ts'
 import { StoreWitness } from './store-witness.ts'
 
-type CheckPlatform = Pick<Platform, 'clock' | 'random' | 'log' | 'network'>
+type CheckPlatform = Pick<Platform, 'files' | 'clock' | 'random' | 'log' | 'network'>
 
 const applications = [deploymentsWorkload, replicaSetsWorkload, statefulSetsWorkload, ownershipWorkload]
 const components = [...new Set(applications.flatMap(({ controllers }) => controllers))]
@@ -119,6 +120,7 @@ class ApiCheck {
     await this.#cleanUp()
     for (const crash of await this.#subject.crashes()) this.#violate('processes', crash)
     if (this.#users.successCount === 0) this.#doubts.push('no action succeeded')
+    const { files, clock } = this.#platform
     const operations = this.#operations
     return {
       title: this.#subject.title,
@@ -128,6 +130,12 @@ class ApiCheck {
       requests: this.#counts,
       strikes: this.#strikes,
       samples: [],
+      record: {
+        events: eventsSince(
+          readRecords(files, this.#subject.electionsDir),
+          clock.wallMs() - clock.monotonicMs(),
+        ),
+      },
       verdict: mergeVerdicts([verdictOf(this.#violations, this.#doubts), checkLinearizable(operations)]),
       log: this.#subject.logLines(),
     }

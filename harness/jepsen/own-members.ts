@@ -13,6 +13,8 @@ import type { Impairment } from '../../faults/impairments/impairment.ts'
 import { defined } from '../../platform/assert.ts'
 import { toHex } from '../../platform/hex.ts'
 import { formatAddress } from '../../platform/network.ts'
+import { createFileRecorder } from '../../platform/node/recorder.ts'
+import type { Recorder } from '../../platform/recorder.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { createEtcdClient, createStoreClient, type StoreClient } from '../../store/client/index.ts'
 import { StoreCluster } from '../processes/store-cluster.ts'
@@ -49,6 +51,12 @@ const flagsOf = {
   // With etcd's default timeouts, most faults would end before an election.
   etcd: ['--snapshot-count=500', '--heartbeat-interval=50', '--election-timeout=400'],
 }
+const statuses: Partial<Record<Action, string>> = {
+  start: 'started',
+  kill: 'killed',
+  pause: 'paused',
+  resume: 'resumed',
+}
 
 /**
  * Resolves when the processes have started. Cleans up on failure.
@@ -71,6 +79,8 @@ class OwnMembers implements Subject {
   readonly isShared = false
   readonly isCompacted: boolean
   readonly hasExactTerms: boolean
+  readonly electionsDir: string | undefined
+  readonly #recorder: Recorder | undefined
   readonly #platform: Platform
   readonly #options: OwnMembersOptions
   readonly #dir: string
@@ -94,6 +104,11 @@ class OwnMembers implements Subject {
     this.#platform = platform
     this.#options = options
     this.#dir = `${shell.env['TMPDIR'] ?? '/tmp'}/skedia-check-${secret(6)}`
+    // libfaketime would shift the times in a member's record.
+    const isRecorded =
+      program === 'skedia' && !(options.families.includes('clock') && findFakeTime(platform.files))
+    this.electionsDir = isRecorded ? `${this.#dir}/elections` : undefined
+    this.#recorder = isRecorded ? createFileRecorder(`${this.electionsDir}/check.jsonl`) : undefined
     this.#namespaces = hasNamespaces ? new Namespaces(platform.processes, this.members) : undefined
     this.#store = new StoreCluster({
       program,
@@ -142,6 +157,9 @@ class OwnMembers implements Subject {
   }
 
   async act(action: Action, member: string): Promise<void> {
+    const status = statuses[action]
+    if (status)
+      this.#recorder?.record({ type: 'status', atMs: this.#recorder.nowMs(), process: member, status })
     if (action === 'start') this.#spawn(member)
     else await this.#store.act(action, member)
   }
@@ -166,7 +184,7 @@ class OwnMembers implements Subject {
     this.#board?.close()
     const members = [...this.#started.values()]
     this.#started.clear()
-    await Promise.all(this.members.map((name) => this.act('kill', name)))
+    await Promise.all(this.members.map((name) => this.#store.act('kill', name)))
     await Promise.all([this.#namespaces?.remove(), ...members.map(async ({ disk }) => disk?.unmount())])
     this.#platform.files.removeTree(this.#dir)
   }
@@ -216,6 +234,7 @@ class OwnMembers implements Subject {
         '-i',
         'SKEDIA_SUPERVISED=1',
         ...variables,
+        ...(this.electionsDir ? [`SKEDIA_ELECTIONS_FILE=${this.electionsDir}/${name}.jsonl`] : []),
         ...(this.#namespaces?.commandPrefix(name) ?? []),
         ...(time?.commandPrefix ?? []),
       ],

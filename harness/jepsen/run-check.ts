@@ -8,6 +8,7 @@ import { type Clock, sleep } from '../../platform/clock.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { seededRandom, uuid } from '../../platform/random.ts'
 import { StoreError } from '../../store/client/index.ts'
+import { eventsSince, readRecords } from '../../trace/records.ts'
 import { checkHistory } from '../checkers/check-history.ts'
 import { checkFaultEffects } from '../checkers/fault-effects.ts'
 import { mergeVerdicts, verdictOf } from '../checkers/verdict.ts'
@@ -52,9 +53,9 @@ const logLinesMax = 40
 
 /** @throws CliError E_NOT_READY if some member does not follow a leader before the first fault */
 export async function runCheck(platform: CheckPlatform, subject: Subject, plan: CheckPlan): Promise<Run> {
-  const zeroMs = platform.clock.monotonicMs()
+  const [zeroMs, zeroWallMs] = [platform.clock.monotonicMs(), platform.clock.wallMs()]
   const clock: Clock = { ...platform.clock, monotonicMs: () => platform.clock.monotonicMs() - zeroMs }
-  const { members } = subject
+  const { members, electionsDir } = subject
   const sampler = new Sampler(clock, subject)
   const done = new AbortController()
   const sampling = sampler.run(done.signal)
@@ -109,6 +110,9 @@ export async function runCheck(platform: CheckPlatform, subject: Subject, plan: 
     strikes,
     misses,
     samples: sampler.samples,
+    record: {
+      events: electionsDir ? eventsSince(readRecords(platform.files, electionsDir), zeroWallMs) : [],
+    },
     verdict,
     log: logs(),
   }

@@ -24,6 +24,7 @@ export interface ApiSubject {
   readonly progressOptions: ProgressOptions
   /** A message for each process that exited unexpectedly. */
   crashes(): Promise<readonly string[]>
+  readonly electionsDir: string
   logLines(): readonly string[]
   close(): Promise<void>
 }
@@ -55,6 +56,7 @@ export async function openRunningApi(platform: Platform, found: FoundCluster): P
     hasMachines: cluster.shape.hasMachines === true && processesOfKind(cluster, 'store').length >= 3,
     progressOptions: progressOptionsOf(platform, found),
     crashes,
+    electionsDir: clusterPaths(dir).elections,
     logLines: () =>
       names.flatMap((name) =>
         lastLines(platform.files, `${clusterPaths(dir).logs}/${name}.log`, logLinesMax).map(

@@ -37,6 +37,7 @@ export async function openRunningCluster(platform: Platform, found: FoundCluster
     act: (action, member) => control.act(action, member),
     impair: (impairment) => impairThrough(control, impairment),
     crashes,
+    electionsDir: clusterPaths(dir).elections,
     logFileOf: (member) => `${clusterPaths(dir).logs}/${member}.log`,
     close: async () => control.close(),
   }

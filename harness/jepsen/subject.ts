@@ -25,6 +25,8 @@ export interface Subject extends Actor {
   fillDisk?(member: string): Promise<Undo>
   /** A message for each member that exited unexpectedly. */
   crashes(): Promise<readonly string[]>
+  /** Where the members record their elections, if they do. */
+  readonly electionsDir: string | undefined
   logFileOf(member: string): string
   close(): Promise<void>
 }

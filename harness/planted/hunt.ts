@@ -52,13 +52,19 @@ export function requireHeld({ result, layer, seed, run }: Outcome): void {
   throw new Error(`the unmodified code fails: ${command}\n${run?.verdict.violations[0]?.message ?? ''}`)
 }
 
-async function runWith(bug: Bug | undefined, work: Batch['work'], shrinks: boolean): Promise<Outcome[]> {
+export async function runWith(
+  bug: Bug | undefined,
+  work: Batch['work'],
+  shrinks: boolean,
+): Promise<Outcome[]> {
   const { processes } = createNodePlatform({ component: 'planted', logLevel: 'error' })
   const directory = mkdtempSync(resolve('dist/mutant-'))
   const outcomes: Outcome[] = []
   try {
     const worker = { processes, node: process.execPath, script: await buildMutant(bug, directory) }
-    await runBatch(worker, { work, shrinks, records: shrinks, bails: true }, (outcome) => outcomes.push(outcome))
+    await runBatch(worker, { work, shrinks, records: shrinks, bails: true }, (outcome) =>
+      outcomes.push(outcome),
+    )
   } finally {
     rmSync(directory, { recursive: true })
   }

@@ -1,33 +1,91 @@
+/** What a reader sees who has only `report.html`. */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import t from 'tap'
-import { openPage, requireChromium } from '../../dashboard/testing/browser.ts'
+import { openPage } from '../../dashboard/testing/browser.ts'
+import { defined } from '../../platform/assert.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
+import type { Run } from '../history/run.ts'
+import { runWith } from '../planted/hunt.ts'
+import { raftBugs } from '../planted/raft-bugs.ts'
 import { writeRun } from './run-directory.ts'
 import { markupValue, staleRun } from './stale-run.fixture.ts'
 
-requireChromium()
+const timeout = 300_000
+t.setTimeout(timeout)
+const { page, problems, close } = await openPage()
+const runs = mkdtempSync(`${tmpdir()}/skedia runs-`)
+t.teardown(() => close().then(() => rmSync(runs, { recursive: true })))
 
-t.test('a browser opens the report from disk and shows what went wrong', async (t) => {
-  const runs = mkdtempSync(`${tmpdir()}/skedia runs-`)
-  const browser = await openPage()
-  t.teardown(async () => {
-    await browser.close()
-    rmSync(runs, { recursive: true })
-  })
-  const directory = writeRun(createNodeFiles(), runs, 'one', staleRun())
-  const { page } = browser
-  const requests: string[] = []
-  page.on('request', (request) => requests.push(request.url()))
-  await page.goto(`file://${runs}/latest/report.html`)
-  const texts = (selector: string) => page.locator(selector).allTextContents()
+const texts = (selector: string) => page.locator(selector).allTextContents()
+
+async function open(name: string, run: Run): Promise<string> {
+  const directory = writeRun(createNodeFiles(), runs, name, run)
+  await page.goto(`file://${directory}/report.html`)
+  return directory
+}
+
+async function openPlanted(name: string): Promise<void> {
+  const bug = {
+    ...defined(
+      raftBugs.find((each) => each.name === name),
+      name,
+    ),
+    layers: ['raft'],
+  }
+  const outcomes = await runWith(
+    bug,
+    { layers: [{ name: 'raft', base: '1', stride: 1 }], cpuMs: 100_000 },
+    true,
+  )
+  await open(name, defined(outcomes.at(-1)?.run, 'a failing run'))
+}
+
+t.test('a stale read is shown with the longest valid order, and values stay text', { timeout }, async (t) => {
+  const directory = await open('one', staleRun())
   t.same(await texts('h1'), ['✗ violated'])
   t.match(await texts('#commands'), [`skedia replay '${directory}'`])
-  t.same(await texts('#overview [data-lane=m2] .bar text'), ['t1 follower', 't2 leader'])
-  t.same(await texts('#overview .fault text'), ['partition m1'])
-  t.match(await texts('#operations svg .conflict title'), [markupValue, 'c4@m1 get r/1 → ok [r/1=v49@51]'])
-  t.same(await texts('#state table:first-of-type td:nth-child(2)'), ['leader', 'leader'])
-  await page.locator('#operations svg .conflict rect').first().click()
-  await page.locator('tr:has(:target) mark').waitFor()
-  t.equal(requests.length, 1, 'markup in values and logs loads no resource')
+  t.match(await texts('.chart .conflict title'), [markupValue, 'get r/1 → ok [r/1=v49@51]'])
+  t.same(await texts('.belief .role'), ['leader', 'leader'])
+  t.match(await page.textContent('.order'), /has 101 operations.*omitted.*#101 c4@m1.*cannot be next/)
+  t.match(await page.textContent('#notation'), 'written at revision')
+  await page.keyboard.press('0')
+  t.same(await texts('[data-lane=m2] title'), ['follower, term 1', 'leader, term 2'])
+  t.match(await texts('.fault title'), ['partition m1'])
+  t.same([(await texts('.call')).length, (await texts('.points path')).length], [102, 101])
+  t.equal(await page.locator('img').count(), 0)
+})
+
+t.test("the page of a broken commit rule shows the entry's term and the leader's", { timeout }, async (t) => {
+  await openPlanted('an-old-terms-entry-is-committed-by-counting')
+  t.match(await page.textContent('.sentence'), /^commit rule/)
+  t.match(await page.textContent('#findings'), 'the entry is from its own term')
+  await page.keyboard.press('ArrowLeft')
+  const [, leader, index, old, term] =
+    /^(m\d) commits entry (\d+) .* from term (\d+) and \1 leads term (\d+)/.exec(
+      `${await page.textContent('.sentence')}`,
+    ) ?? []
+  const member = page.locator(`[data-member=${leader}]`)
+  t.match(await member.textContent(), `leader term ${term} · voted ${leader} · commit ${index}`)
+  t.equal(await member.getByTitle(`entry ${index}, term ${old}, committed`).count(), 1)
+  await page.keyboard.press('ArrowLeft')
+  t.equal(await member.getByTitle(`entry ${index}, term ${old}, uncommitted`).count(), 1)
+})
+
+t.test('the page of a read without a quorum shows who confirmed it', { timeout }, async (t) => {
+  await openPlanted('a-read-is-confirmed-without-a-quorum')
+  t.match(
+    await page.textContent('#findings'),
+    /^read index.*a majority has confirmed.*suspect step.*although only .*\(\d of \d voters/,
+  )
+  t.match(await page.textContent('.steps'), /becomes the leader of term.*allows a read/)
+})
+
+t.test('the page fits a phone, and loads nothing', { timeout }, async (t) => {
+  await page.setViewportSize({ width: 360, height: 740 })
+  t.equal(await page.evaluate('document.documentElement.scrollWidth'), 360)
+  t.same(
+    problems.filter((url) => !/^file:\S+\/report\.html$/.test(url)),
+    [],
+  )
 })

@@ -16,9 +16,18 @@ import { describeInjection, timedLine } from './run-text.ts'
 /** Without the linearization, which takes a search. */
 export function traceOf(run: Run): Trace {
   const { events = [], complete } = run.record ?? {}
-  const recording = new Set(events.flatMap(({ type, process }) => (type === 'raft' ? process : [])))
+  // A bounded record may begin long after the run did.
+  const recordedFromMs = new Map(
+    events
+      .toReversed()
+      .flatMap(({ type, process, atMs }) =>
+        type === 'raft' ? [[process, run.endMs === undefined ? atMs : 0]] : [],
+      ),
+  )
   const samples = run.samples.flatMap(({ member, ...sample }): TraceEvent | [] =>
-    recording.has(member) ? [] : { ...sample, type: 'sample', process: member },
+    sample.atMs >= (recordedFromMs.get(member) ?? Infinity)
+      ? []
+      : { ...sample, type: 'sample', process: member },
   )
   const calls = [...run.history.operations.map(callOf), ...(run.calls ?? [])]
   return {

@@ -4,7 +4,7 @@ import { get, put, Script } from '../checkers/scripted-history.fixture.ts'
 import type { Run } from '../history/run.ts'
 
 /** The value that the read misses, and a line of the log. */
-export const markupValue = '</title><img src=x>'
+export const markupValue = '</script></title><img src=x>$&'
 
 export function staleRun(): Run {
   const script = new Script()

@@ -3,6 +3,7 @@
  * the record. Without events there is no timer and no I/O.
  */
 import { appendFile, mkdir, rename, stat } from 'node:fs/promises'
+import { parse } from 'node:path'
 import type { Recorder } from '../recorder.ts'
 
 /** A larger file replaces `NAME.jsonl.1`. No more than this waits in memory. */
@@ -10,9 +11,9 @@ export const recordBytesMax = 128 * 1024
 /** The write should not compete with the election itself. SIGKILL loses the events that still wait. */
 const delayMs = 25
 
-/** Appends to `directory/NAME.jsonl`. The parent of `directory` must exist. */
-export function createFileRecorder(directory: string, name: string): Recorder {
-  const path = `${directory}/${name}.jsonl`
+/** `path` is `DIRECTORY/NAME.jsonl`, with the name of the process. The directory's parent must exist. */
+export function createFileRecorder(path: string): Recorder {
+  const { dir: directory, name } = parse(path)
   let [waiting, isBusy] = ['', false]
   const append = async (text: string): Promise<void> => {
     const found = await stat(path).catch(() => mkdir(directory).catch(() => undefined))

@@ -138,8 +138,10 @@ export class SimCluster {
     size: number
     tuning?: Partial<RaftTuning>
     levels?: Readonly<Record<string, number>>
+    recorder?: SimWorld['recorder']
   }) {
     this.world = new SimWorld(options.seed)
+    this.world.recorder = options.recorder
     this.levels = options.levels ?? {}
     this.tuning = { ...smallTuning, ...options.tuning }
     const members = Array.from({ length: options.size }, (_, i) => {

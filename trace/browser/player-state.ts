@@ -30,6 +30,8 @@ export interface PlayerState extends Scene {
   /** The position of `step` in `steps`, or half a place after the last step before it. */
   readonly index: number
   readonly view: Span
+  /** Whether the user has neither selected a step nor moved the view. */
+  readonly isFollowing: boolean
   readonly isDetailed: boolean
   readonly isPlaying: boolean
   /** Without a `view`, the present one follows the step. */
@@ -88,6 +90,7 @@ export function usePlayer(trace: Trace, nowMs?: number): PlayerState {
   return {
     ...scene,
     ...{ steps, step, index, view, isDetailed, isPlaying, select, move, show, setDetailed, setPlaying },
+    isFollowing: position.view === undefined,
     open: ({ firstStepMs, endMs }) =>
       select(
         steps.find(({ atMs }) => atMs >= firstStepMs),

@@ -18,6 +18,9 @@ import { formatMicroTime, sleep } from '../../../platform/clock.ts'
 import { deferred } from '../../../platform/deferred.ts'
 import { type HttpClient, NetworkError } from '../../../platform/network.ts'
 import { SimWorld } from '../../../platform/sim/index.ts'
+import type { TraceEvent } from '../../../trace/events.ts'
+import { stepsOf } from '../../../trace/steps.ts'
+import { emptyTrace } from '../../../trace/trace.ts'
 
 t.setTimeout(600_000)
 
@@ -30,6 +33,8 @@ async function setUp(first: Partial<LeaderElectionOptions> = {}) {
   const servers = new ServerWorld(world)
   await servers.start('a1')
   await servers.start('a2')
+  const events: TraceEvent[] = []
+  world.recorder = { isComplete: false, record: (event) => events.push(JSON.parse(JSON.stringify(event))) }
   const connect = (name: string, server: string, tls = adminIdentity) => {
     const process = world.startProcess({ name, machine: world.machine(name) })
     const inner = process.platform.network.httpClient({ tls, connectTimeoutMs: 1000 })
@@ -79,7 +84,7 @@ async function setUp(first: Partial<LeaderElectionOptions> = {}) {
   const user = connect('user', 'a2')
   const allLeases = user.client.resource(leases, 'kube-system')
   const record = async () => termRecordOf(await servers.settle(allLeases.get('test')))
-  return { world, servers, c1, c2, user, allLeases, connect, candidate, untilLeads, record }
+  return { world, servers, c1, c2, user, allLeases, connect, candidate, untilLeads, record, events }
 }
 
 t.test('an idle leader writes only its renewals, and is replaced at once when it is killed', async (t) => {
@@ -103,7 +108,7 @@ t.test('an idle leader writes only its renewals, and is replaced at once when it
 })
 
 t.test('a frozen leader is replaced within 3 s, and none of its writes applies afterwards', async (t) => {
-  const { world, servers, c1, c2, untilLeads } = await setUp()
+  const { world, servers, c1, c2, untilLeads, events } = await setUp()
   const kept = await servers.settle(c1.maps().create(mapOf('kept')))
   const send = servers.store.txn.bind(servers.store)
   const release = deferred<void>()
@@ -127,6 +132,12 @@ t.test('a frozen leader is replaced within 3 s, and none of its writes applies a
   for (const [name, write] of Object.entries(writes))
     await t.rejects(servers.settle<unknown>(write()), { code: 409, message: /has ended/ }, name)
   t.same((await servers.settle(c2.maps().list())).items, [kept])
+  t.match(
+    stepsOf({ ...emptyTrace, events })
+      .map(({ text }) => text)
+      .join('\n'),
+    /c1 renews .* last time.*c2 suspects c1.*c2 claims.*c2 holds .* term 2.*c1's fenced write is refused/s,
+  )
   t.ok(c1.term().signal.aborted)
 })
 

@@ -1,0 +1,80 @@
+/**
+ * Tells the terminal of `skedia up` of each failover, and of a lost or regained quorum. Only a change of the
+ * records wakes it, so it costs an idle cluster nothing.
+ */
+import { messageOf } from '../../platform/assert.ts'
+import { sleep } from '../../platform/clock.ts'
+import type { Component, Platform } from '../../platform/platform.ts'
+import { TaskGroup } from '../../platform/tasks.ts'
+import { describeFailover, type Failover } from '../../trace/failovers.ts'
+import type { Tone } from '../../trace/wording.ts'
+import { clusterPaths } from '../definition/cluster-file.ts'
+import type { Supervisor } from '../supervisor/supervisor.ts'
+import { ElectionRecords } from './election-records.ts'
+
+/** Long enough for all members to have written their part of one election. */
+const pollMs = 400
+/** An ordinary election ends sooner. */
+const leaderlessMsMin = 2_000
+
+export function narrate(
+  { clock, files }: Pick<Platform, 'clock' | 'files'>,
+  { dir, supervisor }: { readonly dir: string; readonly supervisor: Supervisor },
+  tell: (tone: Tone, text: string) => void,
+): Component {
+  const tasks = new TaskGroup((error) =>
+    tell('warn', `failovers are no longer reported here: ${messageOf(error)}`),
+  )
+  const records = new ElectionRecords(files, dir, supervisor)
+  const keyOf = ({ subject, to, term }: Failover): string => `${subject} ${to} ${term}`
+  let told = new Set<string>()
+  let leaderlessSinceMs: number | undefined
+  let [isLost, isDue, isLooking] = [false, false, false]
+  const look = async (signal: AbortSignal): Promise<void> => {
+    const { quorum, leader, members } = await supervisor.status(
+      supervisor.remote ? undefined : await supervisor.observe(['store']),
+    )
+    if (signal.aborted) return
+    const { failovers } = records.read()
+    // The last phase of a fresh failover may still be missing.
+    const settled = failovers.filter(
+      ({ phases, endMs }) => phases.length > 2 || Math.abs(clock.wallMs() - endMs) > 2 * pollMs,
+    )
+    for (const failover of settled) if (!told.has(keyOf(failover))) tell('warn', describeFailover(failover))
+    told = new Set(settled.map(keyOf))
+    leaderlessSinceMs = quorum ? undefined : (leaderlessSinceMs ?? clock.monotonicMs())
+    const responding = members.filter(({ term }) => term !== null).length
+    const isMinority =
+      2 * members.filter(({ role }) => role === 'down' || role === 'paused').length >= members.length
+    const isOverdue =
+      leaderlessSinceMs !== undefined &&
+      (isMinority || clock.monotonicMs() - leaderlessSinceMs >= leaderlessMsMin)
+    if (isOverdue && !isLost)
+      tell(
+        'bad',
+        `store: quorum lost, so writes are blocked (${responding} of ${members.length} members running)`,
+      )
+    if (quorum && isLost) tell('good', `store: quorum regained, and ${leader} is the leader`)
+    isLost = !quorum && (isLost || isOverdue)
+    isDue ||= !quorum || settled.length < failovers.length
+  }
+  const onChange = (): void => {
+    isDue = true
+    if (isLooking || tasks.isClosed) return
+    isLooking = true
+    tasks.run('narrator', async (signal) => {
+      while (isDue) {
+        await sleep(clock, pollMs, signal)
+        isDue = false
+        await look(signal)
+      }
+      isLooking = false
+    })
+  }
+  tasks.run('watch', async (signal) => {
+    told = new Set(records.read().failovers.map(keyOf))
+    const watch = files.watch(clusterPaths(dir).elections, onChange)
+    signal.addEventListener('abort', () => watch.close())
+  })
+  return tasks
+}

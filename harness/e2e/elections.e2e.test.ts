@@ -1,0 +1,139 @@
+/** A machine loses power while nobody watches. The terminal tells of it, and the dashboard replays it. */
+import { execFile, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { promisify } from 'node:util'
+import t from 'tap'
+import { openPage, requireChromium } from '../../dashboard/testing/browser.ts'
+import { skipFile } from '../../platform/testing/skip.ts'
+import type { Trace } from '../../trace/trace.ts'
+import { testTimeoutMs as timeout } from './cluster.ts'
+import { hasKubectl } from './user.ts'
+
+if (!hasKubectl()) skipFile(t, 'needs kubectl')
+requireChromium()
+t.setTimeout(timeout)
+
+const home = mkdtempSync(`${tmpdir()}/skedia-elections-`)
+const flags = `up --machines 3 --runtime fake --timeout 180 --base-port 17200 --dir ${home}/cluster`
+const up = spawn(process.execPath, ['bin/skedia.js', ...flags.split(' ')], {
+  stdio: ['ignore', 'pipe', 'inherit'],
+  env: { ...process.env, XDG_STATE_HOME: home },
+})
+const exited = once(up, 'exit')
+let terminal = ''
+up.stdout.setEncoding('utf8').on('data', (text) => (terminal += text))
+t.teardown(async () => {
+  up.kill()
+  await exited
+  rmSync(home, { recursive: true })
+})
+
+async function printed(pattern: RegExp, from = 0): Promise<readonly string[]> {
+  const signal = AbortSignal.timeout(180_000)
+  while (!pattern.test(terminal.slice(from)))
+    await once(up.stdout, 'data', { signal }).catch(() =>
+      Promise.reject(new Error(`no ${pattern} in:\n${terminal}`)),
+    )
+  return pattern.exec(terminal.slice(from)) ?? []
+}
+
+const [link = '', origin, token] = await printed(/(http:\S+)\/#token=(\S+)/)
+
+/** These routes start no observer. */
+async function call<T>(route: string, body?: object): Promise<T> {
+  const headers = { authorization: `Bearer ${token}` }
+  const response = await fetch(`${origin}/${route}`, {
+    headers,
+    ...(body && { method: 'POST', body: JSON.stringify(body) }),
+  })
+  if (!response.ok) throw new Error(await response.text())
+  return JSON.parse(await response.text())
+}
+
+/** The number of the machine that last led the store, or a Lease. */
+async function leaderOf(letter: string): Promise<string | undefined> {
+  const { events } = await call<Trace>('trace')
+  const wins = events.filter((event) =>
+    event.type === 'raft'
+      ? event.reasons.includes('won')
+      : event.type === 'lease' && event.step === 'acquired',
+  )
+  return wins.findLast(({ process }) => process.startsWith(letter))?.process.slice(1)
+}
+
+const victim = await leaderOf('m')
+
+void t.test(
+  'the terminal reports the three elections after a machine has lost power',
+  { timeout },
+  async (t) => {
+    // Both Leases move to the leader's machine when it has the only candidates.
+    const rivals = ['s1', 's2', 's3', 'c1', 'c2', 'c3'].filter((name) => name[1] !== victim)
+    await Promise.all(rivals.map((target) => call('command', { action: 'pause', target })))
+    for (const letter of 'sc')
+      if ((await leaderOf(letter)) !== victim) await printed(new RegExp(`${letter}${victim} took over`))
+    await call('command', { action: 'heal-all' })
+    const from = terminal.length
+    await call('command', { action: 'power-off', target: `n${victim}` })
+    for (const letter of 'msc')
+      t.ok(await printed(new RegExp(`took over from ${letter}${victim} in .*detection .*election`), from))
+  },
+)
+
+void t.test('a dashboard that is opened afterwards steps through all of them', { timeout }, async (t) => {
+  const { page, problems, close } = await openPage()
+  t.teardown(close)
+  await page.goto(link)
+  await page
+    .locator('.failovers button', { hasText: `m${victim} →` })
+    .first()
+    .click()
+  t.notMatch(await page.textContent('#failover'), 'None yet')
+  t.same(await page.locator('.chart .machine').allTextContents(), ['machine n1', 'machine n2', 'machine n3'])
+  let story = ''
+  for (let isLast = false; !isLast; await page.keyboard.press('ArrowRight')) {
+    const sentence = `${await page.textContent('.sentence')}`
+    if (sentence.includes('would vote for it') && !story.includes('would vote for it')) {
+      t.match(await page.locator('.arrow.current.lost').allTextContents(), [
+        `→ m${victim}: pre-vote? (never arrived)`,
+      ])
+      t.match(await page.textContent(`[data-member=m${victim}]`), /down.*Old state as leader/)
+    }
+    story += `${sentence}\n`
+    isLast = await page.getByLabel('Next step').isDisabled()
+  }
+  t.match(story, /has no power.*would vote for it.*votes for m\d in term.*becomes the leader.*first commit/s)
+  for (const letter of 'sc')
+    t.match(
+      story,
+      new RegExp(
+        `${letter}\\d claims the Lease.*${letter}\\d holds the Lease.*${letter}\\d's caches have caught up`,
+        's',
+      ),
+    )
+  t.match(story, /first fenced write is applied/)
+  t.same(problems, [])
+})
+
+void t.test('a takeover is recorded as an Event', { timeout }, async (t) => {
+  const args = [
+    `--kubeconfig=${home}/cluster/kubeconfig`,
+    `--cache-dir=${home}`,
+    'get',
+    'events',
+    '--namespace=kube-system',
+  ]
+  const holder = await leaderOf('s')
+  const { stdout } = await promisify(execFile)('kubectl', args)
+  t.match(stdout, new RegExp(`Normal +LeaderElection +lease/kube-scheduler +s${holder} became leader`))
+})
+
+void t.test('the terminal reports a lost and a regained quorum', { timeout }, async (t) => {
+  const [from, target] = [terminal.length, `m${await leaderOf('m')}`]
+  await call('command', { action: 'kill', target })
+  t.ok(await printed(/✗ .* quorum lost/, from))
+  await call('command', { action: 'start', target })
+  t.ok(await printed(/✓ .* quorum regained, and m\d is the leader/, from))
+})
