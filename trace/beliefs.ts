@@ -108,7 +108,7 @@ export function logColumns(
   ]
   const columns = new Set<number>()
   for (let back = 0; back < count; back += 1)
-    for (const anchor of anchors)
+    for (const anchor of back < 2 ? anchors : [...named, lastIndex])
       if (columns.size < count && anchor - back > 0 && anchor <= lastIndex) columns.add(anchor - back)
   return [...columns].sort((a, b) => a - b)
 }

@@ -27,7 +27,9 @@ interface Doubt {
 }
 
 /** A fault takes a moment to inject, so it may be recorded this long before the leader's last message. */
-const injectionMsMax = 500
+const injectionMsMax = 3_000
+/** A message can arrive this long after its sender was stopped. */
+const flightMsMax = 200
 /** Without a known client, a write that comes later than this was not waiting for the election. */
 const retryMsMax = 1_000
 
@@ -36,7 +38,7 @@ export function failoversOf(trace: Trace): readonly Failover[] {
   const causes = [
     ...faultsOf(trace),
     ...trace.events.flatMap((event) =>
-      isStop(event) ? { startMs: event.atMs, targets: [event.process] } : [],
+      isStop(event) ? { startMs: event.atMs, endMs: event.atMs + flightMsMax, targets: [event.process] } : [],
     ),
   ].sort((a, b) => a.startMs - b.startMs)
   return [...storeElections(trace), ...leaseElections(trace.events)]
@@ -44,7 +46,7 @@ export function failoversOf(trace: Trace): readonly Failover[] {
     .map(({ contactMs, noticedMs, electedMs, resumed, ...names }) => {
       const causeMs =
         causes.find(
-          ({ startMs, targets }) =>
+          ({ startMs, endMs = Infinity, targets }) => endMs >= contactMs &&
             targets.includes(names.from) && startMs >= contactMs - injectionMsMax && startMs <= noticedMs,
         )?.startMs ?? contactMs
       const startMs = Math.max(causeMs, contactMs)
