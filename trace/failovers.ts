@@ -46,8 +46,11 @@ export function failoversOf(trace: Trace): readonly Failover[] {
     .map(({ contactMs, noticedMs, electedMs, resumed, ...names }) => {
       const causeMs =
         causes.find(
-          ({ startMs, endMs = Infinity, targets }) => endMs >= contactMs &&
-            targets.includes(names.from) && startMs >= contactMs - injectionMsMax && startMs <= noticedMs,
+          ({ startMs, endMs = Infinity, targets }) =>
+            endMs >= contactMs &&
+            targets.includes(names.from) &&
+            startMs >= contactMs - injectionMsMax &&
+            startMs <= noticedMs,
         )?.startMs ?? contactMs
       const startMs = Math.max(causeMs, contactMs)
       const phases = [
