@@ -15,8 +15,13 @@ export function describeChanges(before: Frame | undefined, now: Frame): readonly
 function opening(now: Frame): readonly Phrase[] {
   const leader =
     now.leader === null ? 'there is no leader' : `${now.leader} is the leader in term ${leaderTerm(now)}`
+  // These began at an unknown time.
+  const active = now.faults.map(faultLabel).join(', ')
   const text = `The store has ${counted(now.members.length, 'member')}, and ${leader}.`
-  return [{ tone: 'plain', text }, ...faultPhrases(now.faults, 'bad')]
+  return [
+    { tone: 'plain', text },
+    ...(active ? [{ tone: 'bad', text: `Active faults: ${active}.` } as const] : []),
+  ]
 }
 
 /** The leader's term, or undefined if there is no leader. */

@@ -151,7 +151,17 @@ function statusSteps(events: readonly TraceEvent[]): readonly Step[] {
       text: `${listed(names)} ${verb} ${status}.`,
     })
   }
-  return steps
+  // A supervisor that cuts a machine's power freezes its processes first, so that they all stop at once.
+  return steps.filter(({ status, names, atMs }, index) => {
+    const next = steps[index + 1]
+    return !(
+      status === 'paused' &&
+      names.length > 1 &&
+      next?.status === 'killed' &&
+      next.atMs - atMs < 2_000 &&
+      listed(next.names) === listed(names)
+    )
+  })
 }
 
 function sampleSteps(events: readonly TraceEvent[]): readonly Step[] {

@@ -200,9 +200,25 @@ class Elector {
     this.#onStep?.()
   }
 
-  #record(step: LeaseStep): void {
+  #record(step: LeaseStep, atMs?: number): void {
     const { recorder } = this.#platform
-    recorder?.record({ type: 'lease', atMs: recorder.nowMs(), lease: this.#options.leaseName, ...step })
+    recorder?.record({
+      type: 'lease',
+      atMs: atMs ?? recorder.nowMs(),
+      lease: this.#options.leaseName,
+      ...step,
+    })
+  }
+
+  /** On a busy machine many renewals are slightly late, so a doubt is recorded only once it is confirmed. */
+  async #awaitSuspicion(signal: AbortSignal): Promise<Lease | undefined> {
+    const { clock, recorder } = this.#platform
+    let doubtMs: number | undefined
+    const suspected = await awaitSuspicion(clock, this.view, signal, () => (doubtMs = recorder?.nowMs()))
+    const { holder = '', record } = this.view
+    if (suspected)
+      this.#record({ step: 'suspected', holder, isDisconnected: record?.isDisconnected === true }, doubtMs)
+    return suspected
   }
 
   #recordClaim(suspected: Lease | undefined): void {
@@ -248,13 +264,7 @@ class Elector {
       const isOutage = this.attempts.reason !== undefined
       if (!isUrgent || isOutage) suspected = undefined
       if (!isUrgent && this.#config.takesOverEarly && view.canAllFence && record?.renewsWithinMs) {
-        suspected = await awaitSuspicion(clock, view, signal, () =>
-          this.#record({
-            step: 'suspected',
-            holder: view.holder ?? '',
-            isDisconnected: view.record?.isDisconnected === true,
-          }),
-        )
+        suspected = await this.#awaitSuspicion(signal)
         continue
       }
       const periodMs = Math.min(

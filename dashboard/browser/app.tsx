@@ -128,9 +128,12 @@ function useObjects(
   const isOld =
     present.leader === null ||
     !present.processes.some(({ kind, state }) => kind === 'apiserver' && state === 'ready')
+  const silent = present.processes
+    .filter(({ kind, state }) => kind === 'kubelet' && ['down', 'paused', 'cut off'].includes(state))
+    .map(({ name }) => name)
   return useMemo(
-    () => <Objects {...{ objects, hello, isLoading, isOld, inspect }} />,
-    [objects, hello, isLoading, isOld],
+    () => <Objects {...{ objects, hello, isLoading, isOld, silent, inspect }} />,
+    [objects, hello, isLoading, isOld, silent.join()],
   )
 }
 

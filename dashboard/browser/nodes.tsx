@@ -25,6 +25,7 @@ export function Nodes(props: {
   readonly rows: readonly ObjectRow[]
   readonly isLoading: boolean
   readonly isOld: boolean
+  readonly silent: readonly string[]
   readonly areSimulated: boolean
   readonly inspect: Inspect
 }): VNode {
@@ -35,6 +36,7 @@ export function Nodes(props: {
   const byNode = new Map<string | undefined, ObjectRow[]>(nodes.map(({ name }) => [name, []]))
   const unscheduled: ObjectRow[] = []
   for (const pod of pods) (byNode.get(pod.node) ?? unscheduled).push(pod)
+  const isSilent = ({ name, status }: ObjectRow) => status === 'NotReady' || props.silent.includes(name)
   const areNamed = pods.length <= namedPodsMax
   const Pods = areNamed ? PodNames : PodMarks
   const hint = `${counted(pods.length, props.areSimulated ? 'simulated pod' : 'pod')} on ${counted(nodes.length, 'node')}`
@@ -58,14 +60,14 @@ export function Nodes(props: {
           </li>
         )}
         {nodes.map((node) => (
-          <li key={node.uid} class={node.status === 'NotReady' ? 'unreported' : ''}>
+          <li key={node.uid} class={isSilent(node) ? 'unreported' : ''}>
             <p>
               <button class="anchor" onClick={() => inspect(node)}>
                 {node.name}
               </button>
               <Status tone={node.tone} text={node.status} />
             </p>
-            {node.status === 'NotReady' && <span class="hint">Pods as last reported</span>}
+            {isSilent(node) && <span class="hint">Old state, as last reported</span>}
             <Pods pods={byNode.get(node.name) ?? []} inspect={inspect} />
           </li>
         ))}

@@ -32,6 +32,8 @@ export function Objects(props: {
   readonly isLoading: boolean
   /** The API cannot report changes. */
   readonly isOld: boolean
+  /** The nodes whose kubelets cannot report. */
+  readonly silent: readonly string[]
   readonly inspect: (inspected: Inspected) => void
 }): VNode {
   const rows = [...props.objects.values()]
@@ -41,6 +43,7 @@ export function Objects(props: {
         rows={rows}
         isLoading={props.isLoading}
         isOld={props.isOld}
+        silent={props.silent}
         areSimulated={props.hello.runtime === 'fake'}
         inspect={props.inspect}
       />

@@ -62,9 +62,7 @@ export async function runWith(
   const outcomes: Outcome[] = []
   try {
     const worker = { processes, node: process.execPath, script: await buildMutant(bug, directory) }
-    await runBatch(worker, { work, shrinks, records: shrinks, bails: true }, (outcome) =>
-      outcomes.push(outcome),
-    )
+    await runBatch(worker, { work, shrinks, records: true, bails: true }, (outcome) => outcomes.push(outcome))
   } finally {
     rmSync(directory, { recursive: true })
   }

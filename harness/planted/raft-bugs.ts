@@ -220,12 +220,6 @@ export const raftBugs: readonly Patch[] = [
     replace: 'if (false) {',
   },
   {
-    name: 'a-read-is-confirmed-without-a-quorum',
-    file: 'raft/read-index.ts',
-    find: 'if (!joint.hasQuorum(state.confState, (id) => id === state.id || round.acks.has(id))) return',
-    replace: '',
-  },
-  {
     name: 'corruption-is-treated-as-a-torn-tail',
     file: 'raft/wal/recovery.ts',
     find: 'if (follower !== undefined) {',

@@ -7,7 +7,10 @@ import { defined } from '../../platform/assert.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
 import type { Run } from '../history/run.ts'
 import { runWith } from '../planted/hunt.ts'
+import type { Patch } from '../planted/patch.ts'
 import { raftBugs } from '../planted/raft-bugs.ts'
+import type { Item } from '../sim/batch.ts'
+import { scenarioOf } from '../sim/index.ts'
 import { writeRun } from './run-directory.ts'
 import { markupValue, staleRun } from './stale-run.fixture.ts'
 
@@ -25,20 +28,9 @@ async function open(name: string, run: Run): Promise<string> {
   return directory
 }
 
-async function openPlanted(name: string): Promise<void> {
-  const bug = {
-    ...defined(
-      raftBugs.find((each) => each.name === name),
-      name,
-    ),
-    layers: ['raft'],
-  }
-  const outcomes = await runWith(
-    bug,
-    { layers: [{ name: 'raft', base: '1', stride: 1 }], cpuMs: 100_000 },
-    true,
-  )
-  await open(name, defined(outcomes.at(-1)?.run, 'a failing run'))
+async function openPlanted(patch: Patch, items: readonly Item[]): Promise<void> {
+  const outcomes = await runWith({ ...patch, layers: [] }, { items }, false)
+  await open(patch.name, defined(outcomes.at(-1)?.run, 'a failing run'))
 }
 
 t.test('a stale read is shown with the longest valid order, and values stay text', { timeout }, async (t) => {
@@ -57,7 +49,9 @@ t.test('a stale read is shown with the longest valid order, and values stay text
 })
 
 t.test("the page of a broken commit rule shows the entry's term and the leader's", { timeout }, async (t) => {
-  await openPlanted('an-old-terms-entry-is-committed-by-counting')
+  const bug = raftBugs.find(({ name }) => name === 'an-old-terms-entry-is-committed-by-counting')
+  const seeds = Array.from({ length: 200 }, (_, index) => ({ layer: 'raft', seed: `${index + 1}` }))
+  await openPlanted(defined(bug, 'the bug'), seeds)
   t.match(await page.textContent('.sentence'), /^commit rule/)
   t.match(await page.textContent('#findings'), 'the entry is from its own term')
   await page.keyboard.press('ArrowLeft')
@@ -73,7 +67,23 @@ t.test("the page of a broken commit rule shows the entry's term and the leader's
 })
 
 t.test('the page of a read without a quorum shows who confirmed it', { timeout }, async (t) => {
-  await openPlanted('a-read-is-confirmed-without-a-quorum')
+  const bug = {
+    name: 'a-read-is-confirmed-without-a-quorum',
+    file: 'raft/read-index.ts',
+    find: 'if (!joint.hasQuorum(state.confState, (id) => id === state.id || round.acks.has(id))) return',
+    replace: '',
+  }
+  // The pause keeps the leader of the minority from stepping down in time.
+  const schedule = [
+    { kind: 'partition', size: 2, target: 'leader', atMs: 500, durationMs: 2000 },
+    { kind: 'pause', target: 'leader', atMs: 520, durationMs: 700 },
+  ] as const
+  await openPlanted(
+    bug,
+    [1n, 2n, 3n, 4n].map((seed) => ({
+      scenario: scenarioOf('store', seed, { members: 5, hasSmallLimits: false, schedule }),
+    })),
+  )
   t.match(
     await page.textContent('#findings'),
     /^read index.*a majority has confirmed.*suspect step.*although only .*\(\d of \d voters/,

@@ -19,7 +19,11 @@ export const latencyHeight = 76
 
 export function Calls({ player, scale }: LayerProps): VNode {
   const { trace, layout, step, known } = player
-  const named = new Set([...(trace.findings[step?.finding ?? 0]?.calls ?? []), trace.linearization?.stuck])
+  const foundMs = trace.findings[step?.finding ?? 0]?.atMs
+  const named = new Set([
+    ...trace.findings.flatMap(({ atMs, calls }) => (atMs === foundMs ? calls : [])),
+    trace.linearization?.stuck,
+  ])
   const visible: { readonly call: Call; readonly id: number; readonly y: number }[] = []
   trace.calls.forEach((call, id) => {
     const y = layout.callLanes[id]?.y

@@ -213,9 +213,7 @@ function Legend({ player, scale }: LayerProps): VNode {
   const hasUnknown = arrows.some(({ fate, sender }) => fate === 'unknown' && scale.shows(sender.atMs))
   return (
     <ul class="legend">
-      <li>
-        {duration(view.endMs - view.startMs)} of {duration(known.endMs - known.startMs)}
-      </li>
+      <li>{duration(view.endMs - view.startMs)} in view</li>
       {arrows.length > 0 && [
         <li>
           <i class="key warn">→</i> election

@@ -20,7 +20,7 @@ export function Periods({ player, scale }: LayerProps): VNode {
           kind !== 'client' && (
             <g data-lane={name}>
               {player.periods.get(name)?.map(({ role, term, startMs, endMs }) => {
-                const title = role === 'holder' ? 'holds the Lease' : role
+                const title = role === 'holder' ? 'acts as holder' : role
                 return (
                   <Bar
                     scale={scale}

@@ -4,7 +4,7 @@ import { type Belief, beliefsAt, logColumns } from '../beliefs.ts'
 import { termAt } from '../events.ts'
 import { configurationOf } from '../raft-sentences.ts'
 import type { Step } from '../steps.ts'
-import type { Trace } from '../trace.ts'
+import { isWithin, type Trace } from '../trace.ts'
 import { duration, moment } from '../wording.ts'
 
 export function Members({ trace, step }: { readonly trace: Trace; readonly step: Step }): VNode | null {
@@ -41,7 +41,16 @@ export function Members({ trace, step }: { readonly trace: Trace; readonly step:
             class={`belief ${isOld ? 'old' : ''} ${name === step.lane ? 'acting' : ''}`}
           >
             <Facts belief={belief} />
-            {state && row((index) => <Entry index={index} term={termAt(state, index)} log={state} />)}
+            {state &&
+              row((index) =>
+                index > state.lastIndex && isOld && !isWithin(trace.complete, belief.recordedMs) ? (
+                  <i class="entry" title="not recorded">
+                    ?
+                  </i>
+                ) : (
+                  <Entry index={index} term={termAt(state, index)} log={state} />
+                ),
+              )}
             {state && !areAllVoters && <p class="hint">voters: {configurationOf(state)}</p>}
             {isOld && (
               <p class="hint">

@@ -18,18 +18,21 @@ const listedMax = 100
 
 export function Player({ player }: Props): VNode {
   const { step } = player
+  // The lanes of several machines fill the window, so the list goes beside them.
+  const isTall = player.trace.groups.length > 1
   return (
     <div class={`player ${step ? 'stepping' : ''}`}>
       <Failovers player={player} />
       <Controls player={player} />
       <div class="stage">
         <Chart player={player} />
-        {step && <Steps player={player} />}
+        {step && !isTall && <Steps player={player} />}
       </div>
       {step && (
         <aside>
           <Members trace={player.trace} step={step} />
           <Order player={player} />
+          {isTall && <Steps player={player} />}
         </aside>
       )}
     </div>
