@@ -88,6 +88,20 @@ export interface Report {
   readonly trace: Trace
 }
 
+type CallRow = [string, number, number | null, Call['outcome'], boolean | null, string]
+
+/** As JSON without a "<", which could end a script element. Operations are rows, which halves their size. */
+export function encodeReport(report: Report): string {
+  const rows = report.trace.calls.map(({ client, callMs, returnMs, outcome, isWrite, text }): CallRow => [client, callMs, returnMs ?? null, outcome, isWrite ?? null, text])
+  return JSON.stringify([{ ...report, trace: { ...report.trace, calls: [] } }, rows]).replaceAll('<', '\\u003c')
+}
+
+export function decodeReport(json: string): Report {
+  const [report, rows]: [Report, CallRow[]] = JSON.parse(json)
+  const calls = rows.map(([client, callMs, returnMs, outcome, isWrite, text]) => ({ client, callMs, returnMs: returnMs ?? undefined, outcome, isWrite: isWrite ?? undefined, text }))
+  return { ...report, trace: { ...report.trace, calls } }
+}
+
 export const emptyTrace: Trace = { events: [], groups: [], faults: [], calls: [], findings: [] }
 
 export function isWithin(span: Span | undefined, atMs: number): boolean {

@@ -1,7 +1,7 @@
 /** Puts a run into the player's page: one file that loads nothing, so that it opens from disk or from CI. */
 import { html } from '../../platform/markup.ts'
 import page from '../../trace/browser/report.html' with { type: 'text' }
-import type { Report } from '../../trace/trace.ts'
+import { encodeReport, type Report } from '../../trace/trace.ts'
 import type { Run } from '../history/run.ts'
 import { headlineOf, summaryOf, verdictText } from './run-text.ts'
 import { linearizationOf, stepsText, traceOf } from './run-trace.ts'
@@ -26,8 +26,7 @@ export function reportPage(run: Run, replayCommand: string): string {
     trace: { ...traceOf(run), linearization: linearizationOf(run) },
   }
   const steps = stepsText(run, 'conflicting').split('\n').slice(-textLinesMax).join('\n')
-  // Without a "<", no key or value can end the script element.
-  const data = JSON.stringify(report).replaceAll('<', '\\u003c')
+  const data = encodeReport(report)
   const text = html`${title}\n${verdictText(run)}\nThe timeline needs JavaScript. The last steps:\n${steps}`
     .markup
   return page.replace(/\/\* (data|text) \*\//g, (_, part) => (part === 'data' ? data : text))

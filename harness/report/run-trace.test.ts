@@ -6,6 +6,7 @@ import { arrowsOf } from '../../trace/arrows.ts'
 import { failoversOf } from '../../trace/failovers.ts'
 import { pointsOf } from '../../trace/points.ts'
 import { stepsOf } from '../../trace/steps.ts'
+import { decodeReport } from '../../trace/trace.ts'
 import { layerNamed } from '../sim/layers/catalog.ts'
 import { keep, linearizable, type Model, simulate, type TaskContext } from '../testing.ts'
 import { readRun, replayRun } from './index.ts'
@@ -120,4 +121,10 @@ t.test('a run of an earlier release, which has no record, is shown from its samp
   const directory = keep(staleRun(), 'earlier', runsDir)
   files.remove(`${directory}/trace.json`)
   t.match(stepsText(readRun(files, directory), 'conflicting'), /m2 is leader in term 2.*not linearizable/s)
+})
+
+t.test('the page has every operation unchanged, also one whose value is markup', async (t) => {
+  const page = files.readText(`${keep(staleRun(), 'page', runsDir)}/report.html`)
+  const [, json = ''] = /type="application\/json">([^<]*)<\/script>/.exec(page) ?? []
+  t.strictSame(decodeReport(json).trace.calls, traceOf(staleRun()).calls)
 })

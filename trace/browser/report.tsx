@@ -1,6 +1,6 @@
 /** The entry point of `report.html`: the verdict of a run, and the player at its first violation. */
 import { render, type VNode } from 'preact'
-import type { Report } from '../trace.ts'
+import { decodeReport, type Report } from '../trace.ts'
 import { moment } from '../wording.ts'
 import { useKeys } from './keys.ts'
 import { playerKeys, type PlayerState, usePlayer } from './player-state.ts'
@@ -105,6 +105,6 @@ function Findings({
   )
 }
 
-const report: Report = JSON.parse(document.getElementById('report')?.textContent ?? '')
+const report = decodeReport(document.getElementById('report')?.textContent ?? '')
 document.title = `${report.result} · ${report.title}`
 render(<Page report={report} />, document.body)
