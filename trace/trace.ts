@@ -92,13 +92,32 @@ type CallRow = [string, number, number | null, Call['outcome'], boolean | null, 
 
 /** As JSON without a "<", which could end a script element. Operations are rows, which halves their size. */
 export function encodeReport(report: Report): string {
-  const rows = report.trace.calls.map(({ client, callMs, returnMs, outcome, isWrite, text }): CallRow => [client, callMs, returnMs ?? null, outcome, isWrite ?? null, text])
-  return JSON.stringify([{ ...report, trace: { ...report.trace, calls: [] } }, rows]).replaceAll('<', '\\u003c')
+  const rows = report.trace.calls.map(
+    ({ client, callMs, returnMs, outcome, isWrite, text }): CallRow => [
+      client,
+      callMs,
+      returnMs ?? null,
+      outcome,
+      isWrite ?? null,
+      text,
+    ],
+  )
+  return JSON.stringify([{ ...report, trace: { ...report.trace, calls: [] } }, rows]).replaceAll(
+    '<',
+    '\\u003c',
+  )
 }
 
 export function decodeReport(json: string): Report {
   const [report, rows]: [Report, CallRow[]] = JSON.parse(json)
-  const calls = rows.map(([client, callMs, returnMs, outcome, isWrite, text]) => ({ client, callMs, returnMs: returnMs ?? undefined, outcome, isWrite: isWrite ?? undefined, text }))
+  const calls = rows.map(([client, callMs, returnMs, outcome, isWrite, text]) => ({
+    client,
+    callMs,
+    returnMs: returnMs ?? undefined,
+    outcome,
+    isWrite: isWrite ?? undefined,
+    text,
+  }))
   return { ...report, trace: { ...report.trace, calls } }
 }
 
