@@ -147,6 +147,7 @@ export class Transport {
         text: await readAllText(response.body, { sizeBytesMax: responseBytesMax, signal }),
       }))
       if (status < 400) return parseJson(text, attempted)
+      if (status === 409 && text.includes(termEndedText)) request.fence?.settled?.('refused', request)
       if (failure)
         throw new AdmissionFailed(errorOf(status, text, attempted), trusted(parseJson(failure, attempted)))
       const waitMs = Number(retryAfter ?? Number.NaN) * 1000
@@ -219,8 +220,6 @@ export class Transport {
         return await this.#attempt(server, { ...request, token }, use)
       } catch (error) {
         if (request.signal?.aborted) throw request.signal.reason
-        if (error instanceof ApiError && error.message.endsWith(termEndedText))
-          request.fence?.settled?.('refused', request)
         // These say nothing against the connection.
         if (error instanceof ApiError || isTooLarge(error)) throw error
         const networkError = asNetworkError(error, `${request.method} ${server}${request.path}`)

@@ -128,14 +128,17 @@ function hasReached(before: MemberState, after: MemberState, index: number): boo
 
 function statusSteps(events: readonly TraceEvent[]): readonly Step[] {
   const steps: (Step & { readonly names: readonly string[]; readonly status: string })[] = []
-  for (const event of events) {
+  for (const [index, event] of events.entries()) {
     if (event.type !== 'status') continue
     const { atMs, process, status } = event
     // A simulated supervisor and its world both record it.
     if (steps.findLast(({ names }) => names.includes(process))?.status === status) continue
     const last = steps.at(-1)
     const joined =
-      last?.status === status && atMs - last.atMs < togetherMs && !last.names.includes(process)
+      last?.status === status &&
+      events[index - 1]?.type === 'status' &&
+      atMs - last.atMs < togetherMs &&
+      !last.names.includes(process)
         ? steps.pop()
         : undefined
     const names = [...(joined?.names ?? []), process]
