@@ -26,7 +26,7 @@ export interface Subject extends Actor {
   /** A message for each member that exited unexpectedly. */
   crashes(): Promise<readonly string[]>
   /** Where the members record their elections, if they do. */
-  readonly electionsDir: string | undefined
+  readonly electionsDir?: string | undefined
   logFileOf(member: string): string
   close(): Promise<void>
 }
