@@ -71,8 +71,9 @@ if (!existsSync(built)) {
   process.exit(70)
 }
 // The command that started a cluster has already checked for all of its processes.
+const isChild = process.env.SKEDIA_SUPERVISED || shell.args.includes('--background')
 const warning =
-  built === bundle && !process.env.SKEDIA_SUPERVISED && (await import('./outdated-build.js')).outdatedBuildWarning(root)
+  built === bundle && !isChild && (await import('./outdated-build.js')).outdatedBuildWarning(root)
 if (warning) process.stderr.write(` ! ${warning}\n`)
 // Imported only now, because it needs a Node of the version that was checked above.
 const { main } =
@@ -81,6 +82,7 @@ const { main } =
     : await import(pathToFileURL(built).href)
 const code = await main(shell)
 // These commands end a long output with a verdict, which is often all that a user reads.
-if (warning && ['check', 'replay', 'test-controller'].includes(shell.args[0])) process.stderr.write(` ! ${warning}\n`)
+if (warning && ['check', 'replay', 'test-controller'].includes(shell.args[0]))
+  process.stderr.write(` ! ${warning}\n`)
 // Flush both streams, then exit even if a detached child would keep the event loop alive.
 process.stdout.write('', () => process.stderr.write('', () => process.exit(code)))

@@ -153,9 +153,11 @@ function serves(status: ClusterStatus, name: string): boolean {
   return status.processes.some((row) => row.name === name && row.ready)
 }
 
-/** It will never start with its directory. */
+/** It will never serve with its directory. */
 function isHopeless({ members }: ClusterStatus, name: string): boolean {
-  return members.some((row) => row.name === name && row.dataLost && row.restarts > 0)
+  return members.some(
+    (row) => row.name === name && (row.role === 'forked' || (row.dataLost && row.restarts > 0)),
+  )
 }
 
 function notServing(name: string, seconds: number, flag: string, reason: string | undefined): CliError {
