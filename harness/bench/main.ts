@@ -45,6 +45,15 @@ function warnOfMemoryDisk(): void {
     )
 }
 
+/** Scripts for earlier releases may pass these flags. */
+function withRetiredFlags(command: Command, ...flags: readonly string[]): Command {
+  for (const option of flags.map((flag) => new Option(flag).hideHelp()))
+    command
+      .addOption(option)
+      .on(`option:${option.name()}`, () => console.error(`warning: ${option.long} has no effect`))
+  return command
+}
+
 const program = new Command()
   .name('npm run bench --')
   .description('benchmarks that run real processes')
@@ -60,6 +69,15 @@ program
   .option('--idle-seconds <s>', 'how long to measure idle CPU', parseNumber, 60)
   .option('--port <p>', 'first of 140 ports', parseNumber, 22_200)
   .action((flags: LifecycleBenchOptions) => withPorts(flags.port, 140, () => benchLifecycle(flags)))
+
+withRetiredFlags(program.command('up'), '--minutes <m>', '--out <file>')
+  .description('the same as lifecycle --only pods')
+  .option('--runs <n>', 'measurements per row', parseNumber, 5)
+  .action(({ runs }: { readonly runs: number }) =>
+    withPorts(22_200, 140, () =>
+      benchLifecycle({ only: ['pods'], rounds: runs, idleSeconds: 0, port: 22_200 }),
+    ),
+  )
 
 program
   .command('cluster')
@@ -171,8 +189,7 @@ program
   .option('--port <p>', 'first of 20 ports', parseNumber, 11_800)
   .action((flags: ApiserverBenchOptions) => withPorts(flags.port, 20, () => benchApiserver(flags)))
 
-program
-  .command('profile')
+withRetiredFlags(program.command('profile'), '--top <n>', '--grpc', '--tls')
   .description('profiles the store under load: `npm run profile -- [flags]`')
   .addOption(new Option('--scenario <s>').choices(storeScenarios).default('put'))
   .option('--clients <n>', 'concurrent requests', parseNumber, 100)
