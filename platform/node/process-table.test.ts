@@ -1,4 +1,5 @@
-import { spawnSync } from 'node:child_process'
+import { spawn, spawnSync } from 'node:child_process'
+import { readdirSync } from 'node:fs'
 import t from 'tap'
 import { skip } from '../testing/skip.ts'
 import { processStartTicks } from './process-table.ts'
@@ -13,3 +14,11 @@ for (const platform of new Set([process.platform, 'darwin'])) {
     t.equal(processStartTicks(spawnSync('true').pid, platform), undefined)
   })
 }
+
+void t.test('a process exists until its last thread has exited', async (t) => {
+  if (process.platform !== 'linux') return skip(t, 'needs /proc')
+  // Freeing the memory delays the last thread. The loop does not yield, so the child is not reaped.
+  const { pid = 0 } = spawn(process.execPath, ['-e', 'Buffer.alloc(1e8, 1); process.exit()'])
+  while (processStartTicks(pid) !== undefined);
+  t.same(readdirSync(`/proc/${pid}/task`), [`${pid}`])
+})

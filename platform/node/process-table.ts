@@ -17,13 +17,23 @@ export function findProcess(pid: number, platform: string = process.platform): F
 /** Clock ticks since boot: field 22 of `stat`. */
 function findByProc(pid: number): FoundProcess | undefined {
   try {
-    const stat = readFileSync(`/proc/${pid}/stat`, 'utf8')
-    // The command may hold spaces and parentheses: fields are counted after the last ')'.
-    const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
-    return fields[0] === 'Z' ? undefined : { startTicks: Number(fields[19]), state: fields[0] ?? '' }
+    const fields = readStat(pid)
+    return hasEnded(fields) ? undefined : { startTicks: Number(fields[19]), state: fields[0] ?? '' }
   } catch {
     return undefined // no such process
   }
+}
+
+/** The fields from the third on. The second is the command, which may hold spaces and parentheses. */
+function readStat(pid: number): readonly string[] {
+  const stat = readFileSync(`/proc/${pid}/stat`, 'utf8')
+  return stat.slice(stat.lastIndexOf(')') + 2).split(' ')
+}
+
+/** The state is the main thread's. Files, locks and ports stay open until the last thread has exited. */
+function hasEnded(fields: readonly string[]): boolean {
+  const [state, threadCount] = [fields[0], Number(fields[17])]
+  return state === 'Z' && threadCount <= 1
 }
 
 /** Seconds since the epoch. @throws if ps cannot run, because a live lock holder must not be assumed dead */
@@ -61,7 +71,7 @@ export function adoptProcess(pid: number, pollMs: number): ChildProcess {
 /** The first process of a container often reaps no orphans. */
 function isZombie(pid: number): boolean {
   try {
-    return /\) Z [^)]*$/.test(readFileSync(`/proc/${pid}/stat`, 'utf8'))
+    return hasEnded(readStat(pid))
   } catch {
     return false // not Linux, or out of file descriptors
   }
