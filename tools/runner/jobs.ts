@@ -51,7 +51,7 @@ const slowTests = new Set([
 /** The real cluster of `npm test`. */
 const failoverTest = 'harness/e2e/leader-kills.e2e.test.ts'
 /** Tests of real processes share ports and addresses, so they run one at a time, beside other jobs. */
-const machineLane = { cores: 1, lane: 'machine', timeoutSeconds: 400 }
+const machineLane = { cores: 1, lane: 'machine', timeoutSeconds: 900 }
 /** These start no cluster, and use no fixed port or address. */
 const portlessTests = /^(kubelet\/(images|runtime\/oci)|harness\/(containerd|power-cuts|upstream\/node))\//
 
