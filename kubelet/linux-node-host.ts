@@ -38,6 +38,8 @@ export interface LinuxNodeHostOptions
   /** The parent cgroup of the node's pods: `/skedia/<cluster>/<node>`. */
   readonly cgroupRoot: string
   readonly cniBinDirs?: readonly string[] | undefined
+  /** The pods' bridge. Default `cni0`. The kernel tests share a network namespace, so each has its own. */
+  readonly bridge?: string | undefined
   /** Where log collectors look for containers' logs. Default `/var/log`. */
   readonly logDir?: string | undefined
   /** The DNS server for `dnsPolicy: Default` when the host's resolvers listen only on loopback. */
@@ -121,7 +123,7 @@ export async function createLinuxNodeHost(
       pluginDirs: options.cniBinDirs ?? cniDirectories(files, environment),
       programDirs: searchPath(environment),
       podCidr: options.podCidr,
-      bridge: 'cni0',
+      bridge: options.bridge ?? 'cni0',
       mtu: await uplinkMtu(processes),
       connectInside,
     }),
