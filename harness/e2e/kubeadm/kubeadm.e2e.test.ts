@@ -116,7 +116,12 @@ t.test('every component starts and passes its health checks', async (t) => {
   ])
   t.match(await get(managerPort, '/healthz'), { status: 200 })
   t.match(await get(schedulerPort, '/livez'), { status: 200 })
-  t.match(await call(`http://127.0.0.1:${proxyHealthPort}/healthz`), { status: 200 })
+  t.match(await call(`http://127.0.0.1:${proxyHealthPort}/livez`), { status: 200 })
+  // No kubelet runs here, and kube-proxy turns load balancers away until its Node exists.
+  t.match(await call(`http://127.0.0.1:${proxyHealthPort}/healthz`), {
+    status: 503,
+    text: '"nodeEligible":false,"healthy":true',
+  })
 })
 
 t.test('metrics on the secure ports require authorization', async (t) => {
