@@ -3,7 +3,7 @@ import type { Clock } from '../../platform/clock.ts'
 import { isBusy, type Processes } from '../../platform/processes.ts'
 import { stretchMs } from '../../platform/slowdown.ts'
 
-/** Ends the wait for a process that computes for ever. */
+/** Ends the wait for a process that never stops computing. */
 const busyMaxMs = 300_000
 
 /**
