@@ -25,6 +25,7 @@ import { bringUp, type BringUpOptions, type RunningCluster } from '../../cluster
 import { awaitSupervisorExit, keepWatchdog } from '../../cluster/supervisor/watchdog.ts'
 import { requireMachineLayout } from '../../cluster/options/shape.ts'
 import type { UpOptions } from '../../cluster/options/up-options.ts'
+import { startBalancerThread } from '../../cluster/load-balancer/balancer-thread.ts'
 import { createClusterPlatform } from '../../cluster/host/cluster-platform.ts'
 import { version } from '../../cluster/version.ts'
 import { type Address, formatAddress } from '../../platform/network.ts'
@@ -262,11 +263,8 @@ async function runInForeground(
   }
   const onNote = (note: string): void => write(renderNote(form, note))
   const recorder = createFileRecorder(`${clusterPaths(dir).elections}/supervisor.jsonl`)
-  const platform = { ...createClusterPlatform('supervisor'), recorder }
-  installFatalHandlers((error) => {
-    shell.stderr.write(`skedia up: ${error.stack ?? error.message}\n`)
-    shell.exit(exitCodes.bug)
-  })
+  const platform = { ...createClusterPlatform('supervisor'), recorder, fatal: fatalOf(shell) }
+  installFatalHandlers(platform.fatal)
   const own = { platform, shell, dir, onNote }
   const start = await starterOf(flags, own)
   if (start === undefined) return exitCodes.ok
@@ -289,6 +287,7 @@ async function runInForeground(
   const running = await start({
     backup: flags.backup,
     ...own,
+    balancer: startBalancerThread(platform, onNote),
     hasWatchdog: flags.background,
     loadConsistencyCheck: async () => (await import('../../harness/index.ts')).RegisterCheck,
     requested: requestedOf(shell, flags),
@@ -322,6 +321,13 @@ async function runInForeground(
       : ` stopped in ${stopMs} ms · ${flags.ephemeral ? `removing ${dir}` : fate}\n`,
   )
   return code
+}
+
+function fatalOf(shell: Shell): (error: Error) => void {
+  return (error) => {
+    shell.stderr.write(`skedia up: ${error.stack ?? error.message}\n`)
+    shell.exit(exitCodes.bug)
+  }
 }
 
 async function narratorOf(

@@ -22,12 +22,11 @@ import { foundedMembership } from '../store/store-members.ts'
 import { AddonRefused, ensureAddons } from '../supervisor/addons.ts'
 import type { ClusterStatus } from '../supervisor/cluster-status.ts'
 import { newToken } from '../directory/control-file.ts'
-import type { ControlPortOptions } from './control-port.ts'
 import { lastError, rotateLogs } from '../supervisor/log-files.ts'
 import { resumeInBackground, startMaintenance } from './maintenance.ts'
 import { defineCluster, type PreflightOptions } from './preflight.ts'
 import { awaitReady, type Readiness } from '../supervisor/readiness.ts'
-import { openServices, type Services } from './services.ts'
+import { openServices, type Services, type ServicesOptions } from './services.ts'
 import { Supervisor } from '../supervisor/supervisor.ts'
 
 /** A finished step. */
@@ -39,7 +38,7 @@ export interface Step {
   readonly of: number
 }
 
-export interface BringUpOptions extends PreflightOptions, Omit<ControlPortOptions, 'platform'> {
+export interface BringUpOptions extends PreflightOptions, Omit<ServicesOptions, 'platform'> {
   /** For each wait. */
   readonly timeoutMs: number
   /** For each step of an upgrade. Default: a limit that suits the step. */

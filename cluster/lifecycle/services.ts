@@ -2,12 +2,17 @@
  * Starts the supervisor's own services, and stops the cluster in the right order.
  */
 import type { Component } from '../../platform/platform.ts'
+import type { BalancerService } from '../load-balancer/balancer-service.ts'
 import { stopPods } from '../network/node-cleanup.ts'
 import { ManagedCluster, writePidFile } from '../operations/managed-cluster.ts'
 import { withNodeAccess } from '../rootless/node-tunnel.ts'
-import { apiBackendsOf, openApiEndpoint } from '../supervisor/api-endpoint.ts'
+import { openApiEndpoint } from '../supervisor/api-endpoint.ts'
 import { type ControlPort, type ControlPortOptions, openControlPort } from './control-port.ts'
 import { openMetricsRelay } from '../supervisor/metrics-relay.ts'
+
+export interface ServicesOptions extends ControlPortOptions {
+  readonly balancer: BalancerService
+}
 
 export interface Services {
   /** The dashboard's URL, including its token. */
@@ -20,7 +25,7 @@ export interface Services {
 
 /** Opens the API endpoint, the metrics relay and the control port. After a failure it can be called again. */
 export async function openServices(
-  options: ControlPortOptions,
+  options: ServicesOptions,
   managed: ManagedCluster,
   onStopped: () => Promise<void>,
 ): Promise<Services> {
@@ -28,19 +33,12 @@ export async function openServices(
   const { machine } = managed.cluster
   const opened: Component[] = []
   const closeOpened = async () => {
-    managed.onUpdate = undefined
     for (const component of opened) await component.close()
   }
   let control: ControlPort
   try {
     await supervisor.faults.clearLeftovers()
-    const endpoint = await openApiEndpoint(
-      { ...platform, network: supervisor.faults.links.platform.network },
-      managed,
-      (name) => supervisor.views().find((view) => view.name === name)?.pid,
-    )
-    opened.push(endpoint)
-    managed.onUpdate = (cluster) => endpoint.setBackends(apiBackendsOf(cluster))
+    opened.push(await openApiEndpoint(managed, options.balancer))
     opened.push(await openMetricsRelay(withNodeAccess(platform, managed), supervisor))
     const machines =
       machine &&

@@ -51,8 +51,6 @@ export class ManagedCluster {
   readonly supervisor: Supervisor
   readonly certificates: CertificateStore
   readonly journal: Journal
-  /** Receives each new definition, after the processes that it lacks have stopped. */
-  onUpdate: ((cluster: ClusterFile) => void) | undefined
   readonly #tasks = new TaskGroup((error, name) => this.note(`${name} failed: ${error.message}`))
   readonly #timeoutMs: number
   #operation: Running | undefined
@@ -114,7 +112,6 @@ export class ManagedCluster {
     writeConfiguration(files, { cluster, dir: this.dir })
     writeClusterFile(files, this.dir, cluster)
     await this.supervisor.reconfigure(cluster)
-    this.onUpdate?.(cluster)
   }
 
   /** Runs one command at a time, and interrupts background work for it. @throws CliError if another runs */

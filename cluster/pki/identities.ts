@@ -4,16 +4,11 @@ import type { TlsIdentity } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
 import type { CaName } from './certificate-plan.ts'
 import { type ClusterFile, clusterPaths, isWorker } from '../definition/cluster-file.ts'
-import { liveIdentity, readIdentity } from '../../component/live-identity.ts'
+import { type IdentityFiles, liveIdentity, readIdentity } from '../../component/live-identity.ts'
 
 /** The identity of that name in a cluster's `pki/`. */
 export function clusterIdentity(files: Files, dir: string, name: string, ca: CaName = 'ca'): TlsIdentity {
-  const pki = clusterPaths(dir).pki
-  return readIdentity(files, {
-    ca: `${pki}/${ca}.crt`,
-    certificate: `${pki}/${name}.crt`,
-    key: `${pki}/${name}.key`,
-  })
+  return readIdentity(files, identityFilesOf(dir, name, ca))
 }
 
 /** Like `clusterIdentity`, for long-lived clients and servers: it picks up renewed files. */
@@ -23,12 +18,16 @@ export function renewingIdentity(
   name: string,
   ca: CaName = 'ca',
 ): TlsIdentity {
+  return liveIdentity(platform, identityFilesOf(dir, name, ca))
+}
+
+export function identityFilesOf(
+  dir: string,
+  name: string,
+  ca: CaName = 'ca',
+): IdentityFiles & { readonly ca: string } {
   const { pki } = clusterPaths(dir)
-  return liveIdentity(platform, {
-    ca: `${pki}/${ca}.crt`,
-    certificate: `${pki}/${name}.crt`,
-    key: `${pki}/${name}.key`,
-  })
+  return { ca: `${pki}/${ca}.crt`, certificate: `${pki}/${name}.crt`, key: `${pki}/${name}.key` }
 }
 
 /** The identity with which the supervisor reads the API. A worker has only those of its node. */

@@ -18,7 +18,7 @@ import {
   refuseSimulatedPods,
   undoActionOf,
 } from '../../faults/hosts/host-faults.ts'
-import { FaultPort, type FaultPortRequest } from '../../faults/impairments/fault-port.ts'
+import type { FaultPortRequest } from '../../faults/impairments/fault-port.ts'
 import { ImpairmentBoard } from '../../faults/impairments/impairment-board.ts'
 import { type Impairment, touches } from '../../faults/impairments/impairment.ts'
 import { FaultRefused } from '../../faults/targets.ts'
@@ -49,6 +49,8 @@ interface FaultsOptions {
   readonly health: HttpClient
   readonly process: (name: string) => SupervisedProcess
   readonly onChange: () => void
+  /** Resolves when the load balancer applies `balancerLinks`. */
+  readonly reroute: () => Promise<unknown>
 }
 
 /** What a successor needs in order to keep the faults, and to end them later. */
@@ -66,7 +68,7 @@ export class InjectedFaults {
   /** Faults of links, disks and clocks. */
   readonly impairments: ImpairmentBoard
   /** The load balancer's links to the apiservers. */
-  readonly links: FaultPort
+  balancerLinks: FaultPortRequest = { peers: {}, impairments: [] }
   readonly #options: FaultsOptions
   /** Undefined with simulated pods. */
   readonly #kernel: KernelFaults | undefined
@@ -84,7 +86,6 @@ export class InjectedFaults {
     this.#options = options
     this.#kernel = options.cluster.network && new KernelFaults(options.platform, options)
     this.hosts = new HostFaults(this.#driver())
-    this.links = new FaultPort(options.platform)
     const names = () => layoutOf(options.cluster).processes
     this.impairments = new ImpairmentBoard({
       clock: options.platform.clock,
@@ -222,7 +223,10 @@ export class InjectedFaults {
     const spec = cluster.processes.find(({ name }) => name === actor)
     const peers = spec?.kind === 'store' ? given.peers : serversOf(cluster, spec)
     const request = { ...given, peers, isIsolated: this.#isolated.includes(actor) }
-    if (actor === 'supervisor') this.links.actions.get('impair')?.(request)
+    if (actor === 'supervisor') {
+      this.balancerLinks = request
+      await this.#options.reroute()
+    }
     return spec ? this.#callFaultPort(spec, 'impair', request) : '{}'
   }
 

@@ -105,6 +105,8 @@ export class Supervisor {
   remote: RemoteMachines | undefined
   /** Set if the cluster is detached. */
   watchdog: { view(): ProcessView; inform(): void } | undefined
+  /** Tells the load balancer of the current apiservers and faults. Set while it listens. */
+  reroute: (() => Promise<unknown>) | undefined
   readonly #options: SupervisorOptions
   readonly #processes = new Map<string, SupervisedProcess>()
   readonly #problemSources: (() => readonly Problem[])[] = []
@@ -135,6 +137,7 @@ export class Supervisor {
       health: this.#health,
       process: (name) => this.#process(name),
       onChange: () => this.watchdog?.inform(),
+      reroute: async () => this.reroute?.(),
     })
     this.addProblemSource(() => this.faults.problems())
   }
@@ -158,6 +161,7 @@ export class Supervisor {
     for (const spec of cluster.processes)
       if (!this.#processes.has(spec.name)) this.#processes.set(spec.name, this.#supervise(spec))
     this.#record()
+    await this.reroute?.()
   }
 
   state(): SupervisorState {
@@ -421,7 +425,10 @@ export class Supervisor {
       logFile: `${paths.logs}/${spec.name}.log`,
       clock: platform.clock,
       processes: platform.processes,
-      onChange: () => this.#record(),
+      onChange: () => {
+        this.#record()
+        if (spec.kind === 'apiserver') void this.reroute?.()
+      },
       onStatus: (status) =>
         platform.recorder?.record({
           type: 'status',

@@ -44,9 +44,9 @@ interface Drift {
   rate: number
 }
 
-export class FaultPort {
+export class FaultPort<P extends Pick<Platform, 'clock' | 'disk' | 'network'> = Platform> {
   /** The wrapped platform. Processes other than members use only its network. */
-  readonly platform: Platform
+  readonly platform: P
   readonly actions: ReadonlyMap<string, (request: unknown) => unknown>
   readonly #member: string | undefined
   readonly #clock: Clock
@@ -62,7 +62,7 @@ export class FaultPort {
   readonly #drifts: Drift[] = []
 
   /** `member` is the name of a store member, and undefined for any other process. */
-  constructor(platform: Platform, member?: string) {
+  constructor(platform: P, member?: string) {
     this.#member = member
     this.#clock = platform.clock
     this.#gate = new LinkGate({ isLossy: member !== undefined })

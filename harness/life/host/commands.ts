@@ -18,6 +18,7 @@ import { bringUp } from '../../../cluster/lifecycle/bring-up.ts'
 import { withAdmissionProblem } from '../../../cluster/supervisor/admission-check.ts'
 import { connectControl, requireControl } from '../../../cluster/supervisor/control-client.ts'
 import { actions } from '../../../faults/actions.ts'
+import { createBalancerService } from '../../../cluster/load-balancer/balancer-service.ts'
 import { takeOver } from '../../../cluster/lifecycle/take-over.ts'
 import { defined } from '../../../platform/assert.ts'
 import type { Outcome } from '../../operator/advice.ts'
@@ -135,6 +136,7 @@ async function supervise(
     })
   }
   const running = await (args[0] === 'upgrade' ? takeOver : bringUp)({
+    balancer: createBalancerService(platform),
     ...{ platform, shell, dir, signal, onStop, onNote: hooks.onNote, onStep: () => {} },
     requested: {
       name: 'skedia',
