@@ -1,6 +1,6 @@
-/** Builds a temporary copy of the simulation worker with one patch applied. The sources are not modified. */
+/** Builds a temporary copy of the simulation worker with some files replaced. */
 import { readFileSync } from 'node:fs'
-import { basename, resolve } from 'node:path'
+import { basename, relative } from 'node:path'
 import { build, type Plugin } from 'esbuild'
 
 export interface Patch {
@@ -30,26 +30,38 @@ export function patchedSource({ name, file, find, replace }: Patch): string {
   return parts.join(replace)
 }
 
-function plant(bug: Bug): Plugin {
-  const [target, contents] = [resolve(bug.file), patchedSource(bug)]
-  return {
-    name: 'plant',
-    setup: (builder) =>
-      builder.onLoad({ filter: new RegExp(`${bug.file}$`) }, ({ path }) =>
-        path === target ? { contents, loader: 'ts' } : undefined,
-      ),
-  }
+/**
+ * Without a bug, this builds the control.
+ * @returns the program's path
+ */
+export async function buildMutant(bug: Bug | undefined, directory: string, entry?: string): Promise<string> {
+  const { script, unused } = await buildWorker(
+    new Map(bug && [[bug.file, patchedSource(bug)]]),
+    directory,
+    entry,
+  )
+  if (bug && unused.length > 0)
+    throw new Error(`cannot plant ${bug.name}: the simulation does not load ${bug.file}`)
+  return script
 }
 
 /**
- * Without a bug, this builds the control. The directory must be inside the project, so that packages resolve.
- * @returns the program's path
+ * `sources` replaces the text of files, and `unused` lists those of them that nothing imports. The directory
+ * must be inside the project, so that packages resolve.
  */
-export async function buildMutant(
-  bug: Bug | undefined,
+export async function buildWorker(
+  sources: ReadonlyMap<string, string>,
   directory: string,
   entry: string = 'harness/sim/worker.ts',
-): Promise<string> {
+): Promise<{ script: string; unused: readonly string[] }> {
+  const replace: Plugin = {
+    name: 'replace',
+    setup: (builder) =>
+      builder.onLoad({ filter: /\.ts$/ }, ({ path }) => {
+        const contents = sources.get(relative('.', path))
+        return contents === undefined ? undefined : { contents, loader: 'ts' }
+      }),
+  }
   const { metafile } = await build({
     entryPoints: [entry],
     outdir: directory,
@@ -59,11 +71,10 @@ export async function buildMutant(
     packages: 'external',
     // Each layer is a chunk of its own, so that a worker loads only what it runs.
     splitting: true,
-    plugins: bug ? [plant(bug)] : [],
+    plugins: [replace],
     metafile: true,
     logLevel: 'silent',
   })
-  if (bug && !(bug.file in metafile.inputs))
-    throw new Error(`cannot plant ${bug.name}: the simulation does not load ${bug.file}`)
-  return `${directory}/${basename(entry, '.ts')}.js`
+  const unused = [...sources.keys()].filter((path) => !(path in metafile.inputs))
+  return { script: `${directory}/${basename(entry, '.ts')}.js`, unused }
 }

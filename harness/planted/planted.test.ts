@@ -1,7 +1,6 @@
 import t from 'tap'
 import { bugs } from './bugs.ts'
-import { drawSample, guardsOf, instrument, mutantsOf } from './mutants/guards.ts'
-import { layersFor } from './mutants/trial.ts'
+import { drawSample, guardsOf, mutantsOf, mutatedSource } from './mutants/guards.ts'
 import { patchedSource } from './patch.ts'
 
 const source =
@@ -15,21 +14,14 @@ t.test('every planted bug still applies to its file', (t) => {
 t.test('removing a guard skips an exit, and makes any other branch unconditional', (t) => {
   const removals = guardsOf('f.ts', source).flatMap((guard) => mutantsOf(guard).slice(1))
   t.same(
-    removals.slice(0, 3).map(({ id, values }) => [id, ...values]),
+    removals
+      .slice(0, 3)
+      .map((mutant) => [mutant.id, /if \(!?void.*?\)\) \S+/.exec(mutatedSource(source, mutant))?.[0]]),
     [
-      ['remove f.ts: if (a < 0)', false, false],
-      ['remove f.ts: if (a)', true, true],
-      ['remove f.ts: if (a) #2', true, true],
+      ['remove f.ts: if (a < 0)', 'if (void(a < 0)) {'],
+      ['remove f.ts: if (a)', 'if (!void(a)) g();'],
+      ['remove f.ts: if (a) #2', 'if (!void(a)) h();'],
     ],
-  )
-  t.end()
-})
-
-t.test('a guard inside the condition of another is instrumented too', (t) => {
-  const guards = guardsOf('f.ts', source)
-  t.match(
-    instrument(source, guards, (guard) => guards.indexOf(guard)),
-    'if (globalThis.guard(3, b(() => { if (globalThis.guard(4, c)) return }))) k()',
   )
   t.end()
 })
@@ -40,22 +32,5 @@ t.test('samples are disjoint, and do not depend on the order of the mutants', (t
     .flatMap(mutantsOf)
   t.equal(new Set([...drawSample(all, 0, 50), ...drawSample(all, 1, 50)]).size, 100)
   t.same(drawSample(all.toReversed(), 1, 50), drawSample(all, 1, 50))
-  t.end()
-})
-
-t.test('a mutant runs in the layers in which it takes another branch', (t) => {
-  const [, removal] = guardsOf('f.ts', source).flatMap(mutantsOf)
-  const layersWith = (bits: Readonly<Record<string, number>>): readonly string[] | undefined =>
-    removal &&
-    layersFor(
-      removal,
-      Object.fromEntries(Object.entries(bits).map(([name, seen]) => [name, { [removal.guard.id]: seen }])),
-    )
-  t.same(layersWith({ raft: 1, store: 3, plane: 3 }), ['store'])
-  t.same(layersWith({ raft: 1, store: 0 }), ['raft'])
-  t.same(layersWith({ raft: 0 }), [])
-  t.same(layersWith({ raft: 3, store: 3, operations: 3, progress: 3 }), ['raft', 'store'])
-  t.same(layersWith({ plane: 3, progress: 3 }), ['plane'])
-  t.same(removal && layersFor(removal, { api: { 'f.ts: if (other)': 1 } }), ['api'])
   t.end()
 })

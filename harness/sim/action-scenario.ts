@@ -6,7 +6,7 @@ import type { Schedule } from '../../faults/fault.ts'
 import { type Action, actionsRule, describeAction, simplerActions } from '../workloads/actions.ts'
 import { describeRates, type RequestFaultRates, ratesRule, simplerRates } from './faults/request-faults.ts'
 import type { BaseScenario, Layer } from './layer.ts'
-import type { Aim } from './races/races.ts'
+import type { Aim } from './races/aim.ts'
 import { between, checkScenario, matching, oneOf, optional, record, time } from './scenario-rules.ts'
 
 /** The values of each setting. The first is the default of production, or the simplest. */

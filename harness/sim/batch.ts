@@ -1,7 +1,7 @@
 /** Runs a batch of scenarios in a worker process and collects their outcomes. */
 import type { Processes, ProcessExit } from '../../platform/processes.ts'
 import type { Verdict } from '../checkers/verdict.ts'
-import type { BaseScenario, SimResult } from './layer.ts'
+import type { BaseScenario, Layer, SimResult } from './layer.ts'
 
 /** A seed of a layer, or a given scenario. */
 export type Item =
@@ -15,6 +15,22 @@ export interface Search {
   /** Both count from the start of the process. No seed starts after either has passed. */
   readonly wallMs?: number
   readonly cpuMs?: number
+  /** Divides the time by the hits of probes instead. The worker must come from `buildFocused`. */
+  readonly focus?: Focus
+}
+
+export interface Focus {
+  /** For each probe, `1` if it is on a changed line, and otherwise `0`. */
+  readonly changed: string
+  /** The coverage counters in the files that have probes. */
+  readonly counters: readonly string[]
+}
+
+/** Chooses the items of a search. */
+export interface Strategy {
+  next(): Promise<Item>
+  /** Call after the run of each item. Returns `Outcome.probes`. */
+  learn(layer: Layer, scenario: BaseScenario, cpuMs: number): readonly number[]
 }
 
 export interface Batch {
@@ -46,6 +62,8 @@ export interface Outcome extends Omit<SimResult, 'run'> {
    * it.
    */
   readonly counters: Readonly<Record<string, boolean>>
+  /** The probes that this seed hit first in its worker. */
+  readonly probes: readonly number[]
   readonly run: SimResult['run'] | undefined
   /** The layer's description of the scenario of `run`. */
   readonly description: readonly string[]

@@ -32,7 +32,9 @@ export interface SimResult<S extends BaseScenario = BaseScenario> {
 }
 
 export interface Layer<S extends BaseScenario = BaseScenario> {
-  scenarioOf(seed: bigint): S
+  /** `workload` is one of `workloads`, and replaces those that the seed would choose. */
+  scenarioOf(seed: bigint, workload?: string): S
+  readonly workloads?: readonly string[]
   /** Validates a saved scenario for replay. @throws RangeError that names the first invalid field */
   parse(value: unknown): S
   /** Deterministic. A failure of the system under test is a violation in the result, never a rejection. */

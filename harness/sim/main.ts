@@ -11,6 +11,8 @@ import { findingsText } from '../report/run-text.ts'
 import { describeFault } from '../../faults/fault.ts'
 import { type Batch, type Outcome, runBatch } from './batch.ts'
 import { declaredCounters } from './counters.ts'
+import type { FocusedBuild } from './focus/focused-build.ts'
+import { readTargets, type Target } from './focus/targets.ts'
 import { type Options, parseOptions, usage } from './options.ts'
 import { batchesOf, searchesOf } from './plan.ts'
 import { Tally } from './tally.ts'
@@ -56,10 +58,15 @@ function show(outcome: Outcome, options: Options, isListed: boolean): void {
   )
 }
 
-async function runAll(options: Options, tally: Tally, traces: Traces): Promise<void> {
+async function runAll(options: Options, tally: Tally, traces: Traces, build?: FocusedBuild): Promise<void> {
   const { work, jobs, bails, shrinks } = options
   const stop = new AbortController()
-  const worker = { processes, node: process.execPath, script: pathOf('./worker.js'), signal: stop.signal }
+  const worker = {
+    processes,
+    node: process.execPath,
+    script: build?.script ?? pathOf('./worker.js'),
+    signal: stop.signal,
+  }
   const progress = new Progress(clock, { isTty: process.stdout.isTTY, write: print })
   const startMs = clock.monotonicMs()
   const isListed = 'items' in work && work.items.length <= listedMax
@@ -77,7 +84,9 @@ async function runAll(options: Options, tally: Tally, traces: Traces): Promise<v
   const onSecond = (outcome: Outcome): void => void traces.second.set(keyOf(outcome), outcome.traceHash)
   const keepsRuns = options.keepsRuns || options.printsLog
   const firstWork: readonly Batch['work'][] =
-    'items' in work ? batchesOf(work.items, jobs).map((items) => ({ items })) : searchesOf(work, jobs)
+    'items' in work
+      ? batchesOf(work.items, jobs).map((items) => ({ items }))
+      : searchesOf(work, jobs, build?.focus)
   // Reverse the order, so that state leaking between runs changes the trace.
   const repeated = 'items' in work ? work.items.toReversed().filter((_, at) => at % repeatEvery === 0) : []
   const queue = [
@@ -95,28 +104,49 @@ async function runAll(options: Options, tally: Tally, traces: Traces): Promise<v
   progress.clear()
 }
 
-/** Prints the coverage, and returns whether every counter was reached. */
+/** Prints the coverage, and returns whether it suffices. */
 function showCoverage({ work, requiresCoverage }: Options, tally: Tally): boolean {
   const { count, unreached } = tally.coverage(declaredCounters(files, pathOf('../../..')))
   print(`${count - unreached.length} of ${count} coverage counters were reached\n`)
   if (requiresCoverage || !('items' in work)) for (const name of unreached) print(`  not reached: ${name}\n`)
-  return unreached.length === 0
+  return unreached.length === 0 || !requiresCoverage
 }
 
-function conclude(options: Options, tally: Tally, { first, second }: Traces): number {
+function conclude(options: Options, tally: Tally, { first, second }: Traces, cover: () => boolean): number {
   const different = [...second].filter(([key, traceHash]) => (first.get(key) ?? traceHash) !== traceHash)
   for (const [key, traceHash] of different)
     print(`✗ ${key} is not deterministic: trace ${first.get(key)} in one process, ${traceHash} in another\n`)
   print(tally.table())
   const isViolated = tally.results.violated > 0 || different.length > 0
-  const isCovered = isViolated || showCoverage(options, tally)
+  const isCovered = isViolated || cover()
   const traces = different.length === 0 ? 'the same trace' : `${different.length} different traces`
   const repeats = second.size > 0 ? `; ${second.size} ran in a second process with ${traces}` : ''
   print(`${Math.max(0, tally.results.held - different.length)} of ${tally.count} seeds held${repeats}\n`)
   if (isViolated) return 1
   // A search generates thousands of scenarios, and a few of them test too little.
   const isConclusive = 'items' in options.work ? tally.results.unknown === 0 : tally.results.held > 0
-  return isConclusive && (isCovered || !options.requiresCoverage) ? 0 : 2
+  return isConclusive && isCovered ? 0 : 2
+}
+
+async function runFocused(
+  options: Options,
+  targets: readonly Target[],
+  tally: Tally,
+  traces: Traces,
+): Promise<number> {
+  // This loads the TypeScript compiler.
+  const { buildFocused, coverageOf } = await import('./focus/focused-build.ts')
+  const name = `focus-${process.pid}`
+  try {
+    const build = await buildFocused(targets, `${process.cwd()}/.build/${name}`)
+    if (build.unused.length < targets.length) await runAll(options, tally, traces, build)
+    const { text, isTested } = coverageOf(build, tally.probes)
+    const code = tally.count === 0 ? 2 : conclude(options, tally, traces, () => isTested)
+    if (code !== 1) print(text)
+    return code
+  } finally {
+    files.removeTree('.build', name)
+  }
 }
 
 async function main(args: readonly string[]): Promise<number> {
@@ -125,16 +155,20 @@ async function main(args: readonly string[]): Promise<number> {
     return 0
   }
   let options: Options
+  let targets: readonly Target[] | undefined
   try {
     options = await parseOptions(args, files)
+    const paths = options.sources?.map((path) => path.replace(`${process.cwd()}/`, '').replace(/^\.\//, ''))
+    targets = paths && (await readTargets({ files, processes }, paths))
   } catch (error) {
     process.stderr.write(`${messageOf(error)}\n${usage}`)
     return 64
   }
   const tally = new Tally()
   const traces: Traces = { first: new Map(), second: new Map() }
+  if (targets) return await runFocused(options, targets, tally, traces)
   await runAll(options, tally, traces)
-  return conclude(options, tally, traces)
+  return conclude(options, tally, traces, () => showCoverage(options, tally))
 }
 
 process.exitCode = await main(process.argv.slice(2))

@@ -5,13 +5,16 @@ import type { Files } from '../../platform/files.ts'
 import type { Item } from './batch.ts'
 import { layerNamed, layers, loadScenario } from './layers/catalog.ts'
 
-export const usage = `usage: npm run sim -- --time DURATION [--layer NAME,…] [--base B] [FLAGS]
+export const usage = `usage: npm run sim -- --changed | SOURCE… [--time DURATION] [--layer NAME,…] [--base B] [FLAGS]
+       npm run sim -- --time DURATION [--layer NAME,…] [--base B] [FLAGS]
        npm run sim -- [--seeds N] [--layer NAME,…] [--base B] [FLAGS]
        npm run sim -- --scenario FILE [FLAGS]
 
+  --changed           search the runs that execute your unpushed changes, for 60 s by default
+  SOURCE              the same for these files: their changed lines, or else all of them
   --time              search for this long, such as 60s or 1h, and stop at the first violation
   --seeds, --base     run seeds B to B+N-1 (default: 1 to 100)
-  --layer             the layers to run (default: all with --time, otherwise plane)
+  --layer             the layers to run (default: all in a search, otherwise plane)
   --store             the same as --layer store
   --scenario          run the scenario in a file of harness/corpus, or in a run's run.json
 
@@ -33,6 +36,8 @@ export interface TimedWork {
 
 export interface Options {
   readonly work: { readonly items: readonly Item[] } | TimedWork
+  /** Set for a focused search. If it is empty, git names the files. */
+  readonly sources: readonly string[] | undefined
   readonly jobs: number
   readonly bails: boolean
   readonly shrinks: boolean
@@ -43,7 +48,7 @@ export interface Options {
 
 type Flags = ReadonlyMap<string, string>
 
-const switches = ['--store', '--log', '--report', '--bail', '--no-shrink', '--require-coverage']
+const switches = ['--changed', '--store', '--log', '--report', '--bail', '--no-shrink', '--require-coverage']
 const valued = ['--seeds', '--base', '--jobs', '--scenario', '--layer', '--time']
 const conflicts = {
   '--scenario': ['--store', '--layer', '--seeds', '--base', '--time'],
@@ -55,12 +60,18 @@ const seedsMax = 10_000_000
 /** @throws a usage message */
 export async function parseOptions(args: readonly string[], files: Files): Promise<Options> {
   const flags = new Map<string, string>()
+  const sources: string[] = []
   for (let index = 0; index < args.length; index += 1) {
     const flag = args[index] ?? ''
     if (switches.includes(flag)) flags.set(flag, '')
     else if (valued.includes(flag)) flags.set(flag, args[(index += 1)] ?? '')
-    else throw new Error(`unknown flag ${flag}`)
+    else if (flag.startsWith('-')) throw new Error(`unknown flag ${flag}`)
+    else sources.push(flag)
   }
+  const isFocused = sources.length > 0 || flags.has('--changed')
+  const fixed = ['--seeds', '--scenario', '--require-coverage'].find((flag) => flags.has(flag))
+  if (isFocused && fixed) throw new Error(`${fixed} cannot be combined with --changed or source files`)
+  if (isFocused && !flags.has('--time')) flags.set('--time', '60s')
   for (const [flag, others] of Object.entries(conflicts)) {
     const other = flags.has(flag) && others.find((each) => flags.has(each))
     if (other) throw new Error(`${other} cannot be combined with ${flag}`)
@@ -68,6 +79,7 @@ export async function parseOptions(args: readonly string[], files: Files): Promi
   const path = flags.get('--scenario')
   return {
     work: path === undefined ? parseWork(flags) : { items: [await readScenario(files, path)] },
+    sources: isFocused ? sources : undefined,
     jobs: Math.max(1, Number(wholeNumber(flags, '--jobs', '2'))),
     bails: flags.has('--bail') || flags.has('--time'),
     shrinks: path === undefined && !flags.has('--no-shrink'),

@@ -1,5 +1,5 @@
 /** Divides the work of `npm run sim` into batches for worker processes. */
-import type { Item, Search } from './batch.ts'
+import type { Focus, Item, Search } from './batch.ts'
 import { layerNamed } from './layers/catalog.ts'
 import type { TimedWork } from './options.ts'
 
@@ -15,12 +15,17 @@ export function batchesOf(items: readonly Item[], jobs: number): readonly (reado
 
 /**
  * One search per worker. A layer runs in as few workers as possible, because each of them has to load and
- * compile it. Workers that share a layer take turns in its seeds.
+ * compile it. Workers that share a layer take turns in its seeds. With a focus they share all layers,
+ * because it is not yet known which of them matter.
  */
-export function searchesOf({ layers, base, timeMs }: TimedWork, jobs: number): readonly Search[] {
+export function searchesOf(
+  { layers, base, timeMs }: TimedWork,
+  jobs: number,
+  focus?: Focus,
+): readonly Search[] {
   const shareOf = (names: readonly string[]): number =>
     names.reduce((sum, name) => sum + layerNamed(name).share, 0)
-  const groups = Array.from({ length: Math.min(jobs, layers.length) }, (): string[] => [])
+  const groups = Array.from({ length: focus ? 1 : Math.min(jobs, layers.length) }, (): string[] => [])
   for (const name of layers.toSorted((a, b) => shareOf([b]) - shareOf([a])))
     groups.toSorted((a, b) => shareOf(a) - shareOf(b))[0]?.push(name)
   return groups.flatMap((names, group) => {
@@ -28,6 +33,7 @@ export function searchesOf({ layers, base, timeMs }: TimedWork, jobs: number): r
     return Array.from({ length: stride }, (_, offset) => ({
       layers: names.map((name) => ({ name, base: String(base + BigInt(offset)), stride })),
       wallMs: timeMs,
+      ...(focus && { focus }),
     }))
   })
 }

@@ -3,6 +3,9 @@ import { tmpdir } from 'node:os'
 import { resolve } from 'node:path'
 import t from 'tap'
 import { createNodePlatform } from '../../platform/node/platform.ts'
+import { defined } from '../../platform/assert.ts'
+import { mutantsOf, readGuards } from '../planted/mutants/guards.ts'
+import { continueTrial } from '../planted/mutants/trial.ts'
 import { countersIn, declaredCounters } from './counters.ts'
 import { layers, loadScenario } from './layers/catalog.ts'
 import { raftLayer } from './layers/raft.ts'
@@ -92,4 +95,26 @@ t.test('a violation exits with 1 and saves a run that replays it', async (t) => 
   writeFileSync(`${cwd}/slow.json`, JSON.stringify({ scenario: { ...scenario, settings, schedule: [] } }))
   for (const path of ['slow.json', 'runs/latest/run.json'])
     t.match(await sim('--scenario', path, '--bail'), { code: 1, stdout: /liveness: .* there is no leader/ })
+})
+
+t.test('a search of one file finds the workload that executes it, and then a bug in it', async (t) => {
+  const guard = readGuards().find(({ path }) => path === 'controllers/statefulset/controller.ts')
+  const [negated] = mutantsOf(defined(guard, 'a guard'))
+  const trial = await continueTrial(
+    processes,
+    defined(negated, 'its mutant'),
+    { cpuMs: 0, seeds: {} },
+    120_000,
+  )
+  t.match(trial, { isReached: true, caught: { by: / in controllers$/ } })
+})
+
+t.test('a search of one file ends with its coverage, and is inconclusive if it has none', async (t) => {
+  const search = (path: string) => {
+    const args = ['dist/harness/sim/main.js', path, '--time', '1ms', '--jobs', '1']
+    return processes.run({ command: process.execPath, args, timeoutMs: 200_000, allowFailure: true })
+  }
+  t.match(await search('./raft/log.ts'), { code: 0, stdout: /raft\/log.ts: executed [1-9]\d* of / })
+  t.match(await search('tools/tidy.ts'), { code: 2, stdout: 'no layer imports it' })
+  t.match(await search('raft/none.ts'), { code: 64, stderr: '"raft/none.ts" is not a source file' })
 })

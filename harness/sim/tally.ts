@@ -11,6 +11,7 @@ interface Totals {
 
 export class Tally {
   readonly results = { held: 0, violated: 0, unknown: 0 }
+  readonly probes: Set<number> = new Set()
   readonly #layers = new Map<string, Totals>()
   /** By name, whether a counter has been reached. */
   readonly #counters = new Map<string, boolean>()
@@ -24,6 +25,7 @@ export class Tally {
     this.#layers.set(outcome.layer, totals)
     totals.seeds += 1
     for (const field of ['faults', 'virtualMs', 'cpuMs'] as const) totals[field] += outcome[field]
+    for (const probe of outcome.probes) this.probes.add(probe)
     this.results[outcome.result] += 1
     for (const [name, isReached] of Object.entries(outcome.counters))
       if (!this.#counters.get(name)) this.#counters.set(name, isReached)

@@ -6,8 +6,10 @@
 import { startCounting } from '../../platform/coverage.ts'
 import { watchParent } from '../../platform/node/parent.ts'
 import { missesText } from '../report/run-text.ts'
-import type { Batch, Item, Outcome, Search } from './batch.ts'
-import type { BaseScenario, Layer } from './layer.ts'
+import { Aims } from './aims.ts'
+import type { Batch, Item, Outcome, Strategy } from './batch.ts'
+import { broadSearch } from './broad-search.ts'
+import { FocusedSearch } from './focus/focused-search.ts'
 import { layerNamed } from './layers/catalog.ts'
 import { shrink } from './shrink.ts'
 
@@ -16,72 +18,21 @@ function cpuMs(): number {
   return (user + system) / 1000
 }
 
-/** Each item of this many repeats an earlier seed of its layer, aimed at a counter that the seed missed. */
-const aimEvery = 3
+const aims = new Aims()
 
-/** By layer and counter. */
-const aims = new Map<string, Map<string, BaseScenario>>()
-
-/** By name, how many runs of this process have reached a counter, and how many were aimed at it. */
-const counters = new Map<string, number>()
-const attempts = new Map<string, number>()
-
-/** The lowest is aimed at next, so a counter that no run has reached gets the most attempts. */
-function rankOf(counter: string): number {
-  return ((attempts.get(counter) ?? 0) + 1) * ((counters.get(counter) ?? 0) + 1) ** 2
-}
-
-/** Always continues with the layer that is furthest below its share. */
-function* search({ layers, wallMs = Infinity, cpuMs: cpuMsMax = Infinity }: Search): Generator<Item> {
-  const turns = layers.map(({ name, base, stride }) => ({
-    name,
-    stride,
-    seed: BigInt(base),
-    count: 0,
-    used: 0,
-  }))
-  for (let turn = turns[0]; turn; turn = turns.sort((a, b) => a.used - b.used)[0]) {
-    const startMs = cpuMs()
-    if (turn.used > 0 && (startMs >= cpuMsMax || process.uptime() * 1000 >= wallMs)) return
-    turn.count += 1
-    const [counter = '', scenario] =
-      [...(aims.get(turn.name) ?? [])].sort(([a], [b]) => rankOf(a) - rankOf(b))[0] ?? []
-    if (scenario && turn.count % aimEvery === 0) {
-      aims.get(turn.name)?.delete(counter)
-      attempts.set(counter, (attempts.get(counter) ?? 0) + 1)
-      yield { scenario }
-    } else {
-      yield { layer: turn.name, seed: String(turn.seed) }
-      turn.seed += BigInt(turn.stride)
-    }
-    turn.used += (cpuMs() - startMs + 1) / layerNamed(turn.name).share
+async function* itemsOf(work: Batch['work']): AsyncGenerator<{ item: Item; strategy?: Strategy }> {
+  if ('items' in work) {
+    yield* work.items.map((item) => ({ item }))
+    return
   }
+  const { layers, focus, wallMs = Infinity, cpuMs: cpuMsMax = Infinity } = work
+  const strategy = focus ? new FocusedSearch(work, focus, aims) : broadSearch(work, aims)
+  const runsMin = focus ? 1 : layers.length
+  for (let runs = 0; runs < runsMin || (cpuMs() < cpuMsMax && process.uptime() * 1000 < wallMs); runs += 1)
+    yield { item: await strategy.next(), strategy }
 }
 
-/** Takes the counts of one run, and returns what is new. */
-function learn(
-  layer: Layer,
-  scenario: BaseScenario,
-  counts: ReadonlyMap<string, number>,
-): Outcome['counters'] {
-  const own = aims.get(scenario.scope) ?? new Map<string, BaseScenario>()
-  aims.set(scenario.scope, own)
-  const news: Record<string, boolean> = {}
-  for (const [name, count] of counts) {
-    const before = counters.get(name)
-    // An aimed run can do what no seed does, so it declares nothing.
-    if (before === undefined && count === 0 && 'aim' in scenario) continue
-    if (before === undefined || (before === 0 && count > 0)) news[name] = count > 0
-    const runs = (before ?? 0) + Number(count > 0)
-    counters.set(name, runs)
-    const aimed = layer.aimAt?.(scenario, name, runs)
-    if (aimed) own.set(name, aimed)
-    else if (count > 0) own.delete(name)
-  }
-  return news
-}
-
-async function work(batch: Batch): Promise<void> {
+async function runAll(batch: Batch): Promise<void> {
   let fail: (error: unknown) => void = (error) => {
     throw error
   }
@@ -91,7 +42,7 @@ async function work(batch: Batch): Promise<void> {
   }
   // One bug fails many seeds, and shrinking costs dozens of runs.
   let mayShrink = batch.shrinks
-  for (const item of 'items' in batch.work ? batch.work.items : search(batch.work)) {
+  for await (const { item, strategy } of itemsOf(batch.work)) {
     const layer = await layerNamed('layer' in item ? item.layer : item.scenario.scope).load()
     const startMs = cpuMs()
     const { scenario, untilMs } =
@@ -108,7 +59,10 @@ async function work(batch: Batch): Promise<void> {
       ? await layer.run(smallest.run.scenario, { untilMs, onStart, isRecorded: true })
       : undefined
     const record = recorded?.traceHash === smallest.traceHash ? recorded.run.record : undefined
-    const run = batch.keepsRuns || verdict.result !== 'held' ? { ...smallest.run, record } : undefined
+    // A seed alone does not give a scenario that was aimed, focused or edited.
+    const command = 'layer' in item ? smallest.run.command : 'npm run sim -- --scenario run.json'
+    const run =
+      batch.keepsRuns || verdict.result !== 'held' ? { ...smallest.run, record, command } : undefined
     const outcome: Outcome = {
       ...result,
       layer: scenario.scope,
@@ -119,7 +73,8 @@ async function work(batch: Batch): Promise<void> {
       faults: strikes.length,
       operations: history.operations.length,
       warnings: 'items' in batch.work && 'scenario' in item ? missesText(result.run) : '',
-      counters: learn(layer, scenario, counts),
+      counters: aims.learn(layer, scenario, counts),
+      probes: strategy?.learn(layer, scenario, workerCpuMs - startMs) ?? [],
       run,
       description: run ? layer.describe(run.scenario) : [],
     }
@@ -130,4 +85,4 @@ async function work(batch: Batch): Promise<void> {
 }
 
 watchParent(() => process.exit(1))
-await work(JSON.parse(process.argv[2] ?? '') as Batch) // unsafe: written by `runBatch`
+await runAll(JSON.parse(process.argv[2] ?? '') as Batch) // unsafe: written by `runBatch`

@@ -4,7 +4,9 @@
  * `continue` or `break`, and makes any other branch unconditional.
  */
 import { createHash } from 'node:crypto'
+import { readdirSync, readFileSync } from 'node:fs'
 import ts from 'typescript'
+import { criticalFiles } from './critical-files.ts'
 
 export interface Guard {
   /** The file and the condition, so that it survives edits elsewhere. */
@@ -20,11 +22,24 @@ export interface Guard {
 export interface Mutant {
   readonly id: string
   readonly guard: Guard
-  /** What the condition evaluates to when it is false, and when it is true. */
-  readonly values: readonly [boolean, boolean]
+  /** Applied to the condition. It negates it, makes it false, or makes it true. */
+  readonly operator: '!' | 'void' | '!void'
 }
 
 export const sampleCount = 10
+
+/** The guards of all safety-critical files. */
+export function readGuards(): readonly Guard[] {
+  const paths = criticalFiles.flatMap((path) =>
+    path.endsWith('/')
+      ? readdirSync(path)
+          .sort()
+          .map((name) => path + name)
+          .filter((name) => /\/[^.]*\.ts$/.test(name))
+      : path,
+  )
+  return paths.flatMap((path) => guardsOf(path, readFileSync(path, 'utf8')))
+}
 
 export function guardsOf(path: string, source: string): readonly Guard[] {
   const file = ts.createSourceFile(path, source, ts.ScriptTarget.Latest)
@@ -48,8 +63,8 @@ export function guardsOf(path: string, source: string): readonly Guard[] {
 
 export function mutantsOf(guard: Guard): readonly Mutant[] {
   return [
-    { id: `negate ${guard.id}`, guard, values: [true, false] },
-    { id: `remove ${guard.id}`, guard, values: [!guard.isExit, !guard.isExit] },
+    { id: `negate ${guard.id}`, guard, operator: '!' },
+    { id: `remove ${guard.id}`, guard, operator: guard.isExit ? 'void' : '!void' },
   ]
 }
 
@@ -68,22 +83,9 @@ export function drawSample(mutants: readonly Mutant[], sample: number, size: num
     .map(({ mutant }) => mutant)
 }
 
-/** Passes each condition through `globalThis.guard`, with the number that `numberOf` gives the guard. */
-export function instrument(
-  source: string,
-  guards: readonly Guard[],
-  numberOf: (guard: Guard) => number,
-): string {
-  const insertions = guards.flatMap((guard) => [
-    { at: guard.start, text: `globalThis.guard(${numberOf(guard)}, ` },
-    { at: guard.end, text: ')' },
-  ])
-  return insertions
-    .sort((a, b) => b.at - a.at)
-    .reduce(
-      (text, insertion) => text.slice(0, insertion.at) + insertion.text + text.slice(insertion.at),
-      source,
-    )
+/** The condition is still evaluated, because it can have effects. */
+export function mutatedSource(source: string, { guard: { start, end }, operator }: Mutant): string {
+  return `${source.slice(0, start)}${operator}(${source.slice(start, end)})${source.slice(end)}`
 }
 
 function isExit(statement: ts.Statement): boolean {

@@ -2,16 +2,14 @@
  * `npm run mutants`: measures the share of mechanical mutants that the simulation catches. Exit codes: 0 the
  * sample was measured, 1 the unmodified code has a violation, 64 usage.
  */
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
-import { dirname, resolve } from 'node:path'
+import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
+import { dirname } from 'node:path'
 import { parseArgs } from 'node:util'
 import { messageOf } from '../../../platform/assert.ts'
 import { createNodePlatform } from '../../../platform/node/platform.ts'
-import { layers } from '../../sim/layers/catalog.ts'
-import { buildAllMutants, readGuards } from './build.ts'
 import { equivalents } from './equivalents.ts'
-import { drawSample, type Mutant, mutantsOf, sampleCount } from './guards.ts'
-import { type Build, continueTrial, type LayerSurvey, layersFor, surveyLayer, type Trial } from './trial.ts'
+import { drawSample, type Mutant, mutantsOf, readGuards, sampleCount } from './guards.ts'
+import { continueTrial, type Trial } from './trial.ts'
 
 const usage = `usage: npm run mutants -- [--sample K] [--size N] [--under DIR,…] [--seconds S] [--jobs J] [--state FILE] [PATTERN…]
 
@@ -32,7 +30,6 @@ interface Options extends Readonly<Record<'sample' | 'size' | 'seconds' | 'jobs'
 }
 
 interface State {
-  readonly surveys: Record<string, LayerSurvey>
   readonly trials: Record<string, Trial | undefined>
 }
 
@@ -67,7 +64,7 @@ function parseOptions(): Options {
   }
 }
 
-/** Waits for all workers even if one fails, because they use the build directory. */
+/** Waits for all workers even if one fails, so that their results are saved. */
 async function inParallel<T>(
   items: readonly T[],
   jobs: number,
@@ -81,29 +78,20 @@ async function inParallel<T>(
   for (const result of results) if (result.status === 'rejected') throw result.reason
 }
 
-async function measure(build: Build, sample: readonly Mutant[], options: Options): Promise<State> {
+async function measure(sample: readonly Mutant[], options: Options): Promise<State> {
   const { statePath, jobs } = options
-  const state: State = existsSync(statePath)
-    ? JSON.parse(readFileSync(statePath, 'utf8'))
-    : { surveys: {}, trials: {} }
+  const state: State = existsSync(statePath) ? JSON.parse(readFileSync(statePath, 'utf8')) : { trials: {} }
   const save = (): void => {
     mkdirSync(dirname(statePath), { recursive: true })
     writeFileSync(`${statePath}.new`, JSON.stringify(state, undefined, 1))
     renameSync(`${statePath}.new`, statePath)
   }
-  await inParallel(layers, jobs, async (layer) => {
-    state.surveys[layer.name] ??= await surveyLayer(build, layer)
-    save()
-  })
+  const { processes } = createNodePlatform({ component: 'mutants', logLevel: 'error' })
   const cpuMsMax = options.seconds * 1000
   await inParallel(sample, jobs, async (mutant) => {
-    const names = layersFor(mutant, state.surveys)
-    let trial = state.trials[mutant.id] ?? {
-      cpuMs: 0,
-      seeds: Object.fromEntries(names.map((name) => [name, 0])),
-    }
-    const isOpen = !trial.caught && trial.cpuMs < cpuMsMax && names.length > 0 && !(mutant.id in equivalents)
-    if (isOpen) trial = await continueTrial(build, mutant, trial, cpuMsMax)
+    let trial = state.trials[mutant.id] ?? { cpuMs: 0, seeds: {} }
+    const isOpen = !trial.caught && trial.cpuMs < cpuMsMax && !(mutant.id in equivalents)
+    if (isOpen) trial = await continueTrial(processes, mutant, trial, cpuMsMax)
     state.trials[mutant.id] = trial
     save()
     console.log(describe(mutant, trial))
@@ -111,13 +99,13 @@ async function measure(build: Build, sample: readonly Mutant[], options: Options
   return state
 }
 
-function describe({ id, guard }: Mutant, { cpuMs, seeds, caught }: Trial): string {
+function describe({ id, guard }: Mutant, { cpuMs, seeds, isReached, caught }: Trial): string {
   const time = `${(cpuMs / 1000).toFixed(1)} s`
   const tried = Object.entries(seeds).map(([layer, count]) => `${count} ${layer} seeds`)
   const what = `${id}, line ${guard.line}`
   if (caught) return `✓ ${what}\n    ${time}: ${caught.by}`
   if (id in equivalents) return `= ${what}\n    equivalent: ${equivalents[id]}`
-  return `✗ ${what}\n    ${tried.length === 0 ? 'no layer reaches it' : `survived ${time}: ${tried.join(', ')}`}`
+  return `✗ ${what}\n    ${isReached ? 'survived' : 'never executed in'} ${time}: ${tried.join(', ')}`
 }
 
 async function main(): Promise<number> {
@@ -140,13 +128,8 @@ async function main(): Promise<number> {
     return 64
   }
   console.log(`${sample.length} of ${all.length} mutants, with up to ${options.seconds} CPU seconds each`)
-  const { processes } = createNodePlatform({ component: 'mutants', logLevel: 'error' })
-  // A build of the project removes unknown scripts from dist/.
-  mkdirSync('.build', { recursive: true })
-  const directory = mkdtempSync(resolve('.build/mutants-'))
   try {
-    await buildAllMutants(guards, directory)
-    const { trials } = await measure({ processes, directory, guards }, sample, options)
+    const { trials } = await measure(sample, options)
     const missed = sample.filter(({ id }) => !trials[id]?.caught)
     const equivalent = missed.filter(({ id }) => id in equivalents).length
     const caught = sample.length - missed.length
@@ -157,8 +140,6 @@ async function main(): Promise<number> {
   } catch (error) {
     console.error(messageOf(error))
     return 1
-  } finally {
-    rmSync(directory, { recursive: true })
   }
 }
 

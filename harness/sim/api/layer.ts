@@ -54,15 +54,18 @@ const orphanAgeMs = 61_000
 export const apiLayer: Layer<ApiScenario> = {
   ...actionLayer('api', choices),
   scenarioOf,
+  workloads: requestWorkloads.map(({ name }) => name),
   run,
   shrinkRunsMax: 200,
 }
 
-function scenarioOf(seed: bigint): ApiScenario {
+function scenarioOf(seed: bigint, workload?: string): ApiScenario {
   const random = seededRandom(seed).fork('scenario')
   const faultsEndMs = startMs + pick(random, [1000, 3000])
   const count = BigInt(requestWorkloads.length)
-  const workloads = requestWorkloads.filter((_, index) => BigInt(index) === ((seed % count) + count) % count)
+  const workloads = requestWorkloads.filter(({ name }, index) =>
+    workload ? name === workload : BigInt(index) === ((seed % count) + count) % count,
+  )
   const faults = {
     kinds: [
       'kill',

@@ -19,7 +19,7 @@ import { drawRates, noRequestFaults, RequestFaults } from '../faults/request-fau
 import { createNemesis } from '../faults/sim-target.ts'
 import type { Layer, LayerRunOptions, SimResult } from '../layer.ts'
 import { ModelLink } from '../model-link.ts'
-import { nextAim } from '../races/races.ts'
+import { nextAim } from '../races/aim.ts'
 import { planeNames } from '../scenario.ts'
 import { Simulation } from '../simulation.ts'
 import { Slot } from '../slot.ts'
@@ -44,6 +44,7 @@ const firstMinuteMs = 8000
 export const controllersLayer: Layer<ControllersScenario> = {
   ...actionLayer('controllers', choices),
   scenarioOf,
+  workloads: modelWorkloads.map(({ name }) => name),
   run,
   shrinkRunsMax: 150,
   aimAt: (scenario, counter, runs) => {
@@ -52,7 +53,7 @@ export const controllersLayer: Layer<ControllersScenario> = {
   },
 }
 
-function scenarioOf(seed: bigint): ControllersScenario {
+function scenarioOf(seed: bigint, workload?: string): ControllersScenario {
   const random = seededRandom(seed).fork('scenario')
   // Without faults that delay caches, the invariants are at their strictest.
   const others = ['restarts', 'requests', 'requests', 'everything', 'everything', 'takeover'] as const
@@ -61,8 +62,10 @@ function scenarioOf(seed: bigint): ControllersScenario {
   // Races are local to a namespace, so several workloads can share the cost of a cluster.
   const moreCount = profile === 'races' ? 2 : Number(random.int(3) === 0)
   const more = Array.from({ length: moreCount }, () => pick(random, modelWorkloads))
-  const workloads = modelWorkloads.filter(
-    (each, index) => BigInt(index) === ((seed % count) + count) % count || more.includes(each),
+  const workloads = modelWorkloads.filter((each, index) =>
+    workload
+      ? each.name === workload
+      : BigInt(index) === ((seed % count) + count) % count || more.includes(each),
   )
   const actionsEndMs = 12_000
   const names = workloads.map(({ name }) => name)

@@ -15,7 +15,7 @@ import { noRequestFaults, RequestFaults } from '../faults/request-faults.ts'
 import { createNemesis } from '../faults/sim-target.ts'
 import type { Layer, LayerRunOptions, SimResult } from '../layer.ts'
 import { ModelLink } from '../model-link.ts'
-import { nextAim } from '../races/races.ts'
+import { nextAim } from '../races/aim.ts'
 import { Simulation } from '../simulation.ts'
 import { Plane, type PlaneStore } from './plane.ts'
 

@@ -17,7 +17,7 @@ import { apiserverLimits, limitChoices, withClientLimits } from '../api/limits.t
 import { Cluster } from '../controllers/cluster.ts'
 import { noRequestFaults, RequestFaults } from '../faults/request-faults.ts'
 import { planeNames, type Scenario } from '../scenario.ts'
-import type { Aim } from '../races/races.ts'
+import type { Aim } from '../races/aim.ts'
 import type { Simulation } from '../simulation.ts'
 import type { StoreCluster } from '../store/cluster.ts'
 import { gateWatches } from './watch-gate.ts'

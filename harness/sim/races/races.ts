@@ -28,6 +28,8 @@ import { hasPrecondition, preconditionOf } from '../../invariants/monitor.ts'
 import { collector } from '../../workloads/applications.ts'
 import type { RequestFaults } from '../faults/request-faults.ts'
 import type { Simulation } from '../simulation.ts'
+import { noteRequest } from '../focus/probes.ts'
+import { type Aim, racesAt, sitePrefixes } from './aim.ts'
 import { type Change, Rival, type RivalOptions, type Subject } from './rival.ts'
 
 const hiddenMs = [30, 30, 300, 300, 1500, 1500, 4000, 7000]
@@ -58,34 +60,6 @@ interface Sender {
   /** `scheduler`, `kubelet` or `controller-manager`. */
   readonly role: string
   readonly author: string
-}
-
-/** What a repeated scenario does differently. */
-export interface Aim {
-  /** If it belongs to a site, the first request that can reach it is made to. */
-  readonly counter: string
-  /** Selects other random races. */
-  readonly attempt: number
-}
-
-const sitePrefixes = {
-  return: 'an object returns just before ',
-  raise: 'a spec is edited just before ',
-  replace: 'an object is replaced just before ',
-  write: 'a precondition stops ',
-}
-/** A rare state need not do harm when it is reached, so the search aims at it until this many runs have. */
-const reachedEnough = 3
-
-/**
- * A site's counter needs the same run up to its request. Any other counter needs other races. `runs` is the
- * number of runs that have reached the counter.
- */
-export function nextAim(last: Aim | undefined, counter: string, runs: number): Aim | undefined {
-  if (runs >= reachedEnough) return undefined
-  const isSite = Object.values(sitePrefixes).some((prefix) => counter.startsWith(prefix))
-  if (isSite) return last || runs > 0 ? undefined : { counter, attempt: 0 }
-  return !last || last.counter === counter ? { counter, attempt: (last?.attempt ?? 0) + 1 } : undefined
 }
 
 export interface RaceOptions extends RivalOptions {
@@ -259,10 +233,12 @@ export class Races {
 
   #hasRace(site: string): boolean {
     const { faults } = this.#options
+    noteRequest(site)
     if (!faults.isActive('race')) return false
     const ordinal = (this.#requestCounts.get(site) ?? 0) + 1
     this.#requestCounts.set(site, ordinal)
-    return faults.occurs('race') && this.#random.int(ordinal) === 0
+    const odds = this.#aim === racesAt(site) ? Math.ceil(ordinal / 5) : ordinal
+    return faults.occurs('race') && this.#random.int(odds) === 0
   }
 
   #stepOf(change: Change | undefined, subject: Subject | undefined): () => Promise<void> {

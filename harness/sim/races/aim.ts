@@ -1,0 +1,34 @@
+/** The aim of a repeated scenario. `races.ts` explains sites. */
+
+/** What a repeated scenario does differently. */
+export interface Aim {
+  /** If it belongs to a site, the first request that can reach it is made to. */
+  readonly counter: string
+  /** Selects other random races. */
+  readonly attempt: number
+}
+
+export const sitePrefixes: Readonly<Record<'return' | 'raise' | 'replace' | 'write', string>> = {
+  return: 'an object returns just before ',
+  raise: 'a spec is edited just before ',
+  replace: 'an object is replaced just before ',
+  write: 'a precondition stops ',
+}
+/** A rare state need not do harm when it is reached, so the search aims at it until this many runs have. */
+const reachedEnough = 3
+
+/**
+ * A site's counter needs the same run up to its request. Any other counter needs other races. `runs` is the
+ * number of runs that have reached the counter.
+ */
+export function nextAim(last: Aim | undefined, counter: string, runs: number): Aim | undefined {
+  if (runs >= reachedEnough) return undefined
+  const isSite = Object.values(sitePrefixes).some((prefix) => counter.startsWith(prefix))
+  if (isSite) return last || runs > 0 ? undefined : { counter, attempt: 0 }
+  return !last || last.counter === counter ? { counter, attempt: (last?.attempt ?? 0) + 1 } : undefined
+}
+
+/** An aim with this in place of a counter gives the requests of the site many more races. */
+export function racesAt(site: string): string {
+  return `races at ${site}`
+}
