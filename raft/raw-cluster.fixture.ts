@@ -241,11 +241,6 @@ export class RawCluster {
     return leaders.sort((a, b) => b.core.status().term - a.core.status().term)[0]
   }
 
-  /** The highest index that any member has committed. */
-  get committedIndex(): number {
-    return Math.max(0, ...this.#committed.keys())
-  }
-
   /** Asserts the invariants of Figure 3 across all members. */
   check(): void {
     const entries = new Map<string, { readonly text: string; readonly prevTerm: Term | undefined }>()
@@ -454,7 +449,7 @@ function describeDisk(disk: DiskState): string {
   return `term ${term}${vote === undefined ? '' : ` vote ${vote}`}, log to ${last.index}/${last.term}`
 }
 
-export function textOf(entry: Entry): string {
+function textOf(entry: Entry): string {
   return new TextDecoder().decode(entry.data)
 }
 

@@ -9,7 +9,7 @@ import type { Features } from '../features.ts'
 import { ageColumn, column, nameColumn, workloadColumns } from '../meta/columns.ts'
 import { type FieldError, forbiddenField, invalidValue, notSupported, required } from '../meta/field-error.ts'
 import { withDefaults, withFields } from '../meta/json.ts'
-import { defineKind } from '../meta/kind-definition.ts'
+import { defineKind, replicaScale } from '../meta/kind-definition.ts'
 import { validateCounts } from '../meta/status-validation.ts'
 import type { Deployment, DeploymentSpec, DeploymentStrategy } from '../types.ts'
 import {
@@ -121,11 +121,7 @@ export const deployments = defineKind<Deployment>({
     },
   }),
   hasGeneration: true,
-  scale: {
-    specReplicas: ['spec', 'replicas'],
-    statusReplicas: ['status', 'replicas'],
-    selector: ['spec', 'selector'],
-  },
+  scale: replicaScale,
   setDefaults,
   validate,
   warnings: hostnameWarnings,

@@ -9,7 +9,7 @@ import type { Features } from '../features.ts'
 import { ageColumn, column, nameColumn, workloadColumns } from '../meta/columns.ts'
 import { type FieldError, required } from '../meta/field-error.ts'
 import { withDefaults, withFields } from '../meta/json.ts'
-import { defineKind } from '../meta/kind-definition.ts'
+import { defineKind, replicaScale } from '../meta/kind-definition.ts'
 import { validateCounts } from '../meta/status-validation.ts'
 import type { ReplicaSet, ReplicaSetSpec } from '../types.ts'
 import { countProblems, immutableProblems, validateSelectorAndTemplate } from './workload-validation.ts'
@@ -59,11 +59,7 @@ export const replicaSets = defineKind<ReplicaSet>({
     },
   }),
   hasGeneration: true,
-  scale: {
-    specReplicas: ['spec', 'replicas'],
-    statusReplicas: ['status', 'replicas'],
-    selector: ['spec', 'selector'],
-  },
+  scale: replicaScale,
   setDefaults,
   validate,
   validateUpdate: (next, previous) =>

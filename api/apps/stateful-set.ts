@@ -12,7 +12,7 @@ import { ageColumn, column, nameColumn, workloadColumns } from '../meta/columns.
 import { checkEach, checkText, collect } from '../meta/field-checks.ts'
 import { type FieldError, forbiddenField, invalidValue, notSupported, required } from '../meta/field-error.ts'
 import { deepEqual, mapList, withDefaults, withFields } from '../meta/json.ts'
-import { defineKind } from '../meta/kind-definition.ts'
+import { defineKind, replicaScale } from '../meta/kind-definition.ts'
 import { dns1123LabelProblems } from '../meta/names.ts'
 import { validateCounts } from '../meta/status-validation.ts'
 import type { StatefulSet, StatefulSetSpec, StatefulSetUpdateStrategy } from '../types.ts'
@@ -169,11 +169,7 @@ export const statefulSets = defineKind<StatefulSet>({
     },
   }),
   hasGeneration: true,
-  scale: {
-    specReplicas: ['spec', 'replicas'],
-    statusReplicas: ['status', 'replicas'],
-    selector: ['spec', 'selector'],
-  },
+  scale: replicaScale,
   setDefaults,
   validate,
   validateCreate: ({ spec }, { minor, gates }) =>

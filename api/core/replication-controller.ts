@@ -8,7 +8,7 @@ import type { Features } from '../features.ts'
 import { ageColumn, column, formatLabels, nameColumn, workloadColumns } from '../meta/columns.ts'
 import { type FieldError, required } from '../meta/field-error.ts'
 import { withDefaults, withFields } from '../meta/json.ts'
-import { defineKind } from '../meta/kind-definition.ts'
+import { defineKind, replicaScale } from '../meta/kind-definition.ts'
 import { labelProblems } from '../meta/labels.ts'
 import { validateCounts } from '../meta/status-validation.ts'
 import type { ReplicationController, ReplicationControllerSpec } from '../types.ts'
@@ -66,11 +66,7 @@ export const replicationControllers = defineKind<ReplicationController>({
     },
   }),
   hasGeneration: true,
-  scale: {
-    specReplicas: ['spec', 'replicas'],
-    statusReplicas: ['status', 'replicas'],
-    selector: ['spec', 'selector'],
-  },
+  scale: replicaScale,
   setDefaults,
   validate,
   columns: [

@@ -6,7 +6,7 @@ import { matchesNodeSelector, matchesRequiredNodeAffinity, preferredNodeWeight }
 import { nodes } from './node.ts'
 import { secrets } from './secret.ts'
 import { services } from './service.ts'
-import { findUntoleratedTaint, formatTaint, toleratesTaint } from './taints.ts'
+import { findUntoleratedTaint, toleratesTaint } from './taints.ts'
 
 function serviceOf(spec: object, status?: object): Service {
   return trusted<Service>({ apiVersion: 'v1', kind: 'Service', metadata: { name: 'web' }, spec, status })
@@ -199,7 +199,6 @@ void t.test('tolerations match the taints that they specify', (t) => {
   t.notOk(toleratesTaint({ key: 'a', operator: 'Exists', effect: 'NoExecute' }, taint))
   t.equal(findUntoleratedTaint([taint], [], ['NoExecute']), undefined)
   t.equal(findUntoleratedTaint([taint], [], ['NoSchedule']), taint)
-  t.equal(formatTaint(taint), 'a=v:NoSchedule')
   t.end()
 })
 

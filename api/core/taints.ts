@@ -30,12 +30,6 @@ export function findUntoleratedTaint(
   )
 }
 
-/** `key=value:effect`, as kubectl and events print it. */
-export function formatTaint(taint: Taint): string {
-  const value = taint.value ?? ''
-  return `${taint.key}${value === '' ? '' : `=${value}`}:${taint.effect}`
-}
-
 /** A taint is identified by its key and effect. */
 export function isSameTaint(a: Taint, b: Taint): boolean {
   return a.key === b.key && a.effect === b.effect

@@ -101,12 +101,3 @@ export function fieldSelectorProblem(
 export function requiredValue(selector: FieldSelector, field: string): string | undefined {
   return selector.find((requirement) => requirement.field === field && requirement.operator === '=')?.value
 }
-
-function escapeValue(text: string): string {
-  return text.replace(/[\\,=]/g, (letter) => `\\${letter}`)
-}
-
-/** The inverse of `parseFieldSelector`. */
-export function formatFieldSelector(selector: FieldSelector): string {
-  return selector.map(({ field, operator, value }) => `${field}${operator}${escapeValue(value)}`).join(',')
-}

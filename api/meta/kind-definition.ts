@@ -94,3 +94,10 @@ export function subresourcesOf(kind: Kind): readonly Subresource[] {
   }
   return all.sort((a, b) => (a.name < b.name ? -1 : 1))
 }
+
+/** The fields behind the `/scale` subresource of every built-in kind that has one. */
+export const replicaScale = {
+  specReplicas: ['spec', 'replicas'],
+  statusReplicas: ['status', 'replicas'],
+  selector: ['spec', 'selector'],
+} as const

@@ -1,12 +1,7 @@
 import fc from 'fast-check'
 import t from 'tap'
 import { runs } from '../../platform/testing/runs.ts'
-import {
-  fieldSelectorProblem,
-  formatFieldSelector,
-  matchesFields,
-  parseFieldSelector,
-} from './field-selector.ts'
+import { fieldSelectorProblem, matchesFields, parseFieldSelector } from './field-selector.ts'
 import {
   SelectorError,
   everything,
@@ -148,7 +143,6 @@ void t.test('field selectors compare strings and support escapes', (t) => {
   t.notOk(matches('status.phase!=Running'))
   t.ok(matches('metadata.name=a\\,b\\=c'))
   t.ok(matches('spec.nodeName='))
-  t.equal(formatFieldSelector(parseFieldSelector('metadata.name=a\\,b\\=c')), 'metadata.name=a\\,b\\=c')
   t.throws(() => parseFieldSelector('nonsense'), SelectorError)
   t.throws(() => parseFieldSelector('a=b\\x'), SelectorError)
   t.end()

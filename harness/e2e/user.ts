@@ -5,7 +5,6 @@ import { nodes } from '../../api/core/node.ts'
 import { pods } from '../../api/core/pod.ts'
 import { isPodReady } from '../../api/core/pod-conditions.ts'
 import { services } from '../../api/core/service.ts'
-import { endpointSlices } from '../../api/discovery/endpoint-slice.ts'
 import type { Deployment, Pod } from '../../api/types.ts'
 import { type ApiClient, createApiClient } from '../../client/index.ts'
 import type { E2eCluster } from './cluster.ts'
@@ -131,18 +130,6 @@ export class User {
   async clusterIp(service: string): Promise<string> {
     const found = await this.client.resource(services, namespace).get(service)
     return found.spec?.clusterIP ?? ''
-  }
-
-  /** The ready addresses in the Service's EndpointSlices. */
-  async readyEndpoints(service: string): Promise<readonly string[]> {
-    const { items } = await this.client
-      .resource(endpointSlices, namespace)
-      .list({ labelSelector: `kubernetes.io/service-name=${service}` })
-    return items.flatMap((slice) =>
-      (slice.endpoints ?? [])
-        .filter((one) => one.conditions?.ready !== false)
-        .flatMap((one) => one.addresses ?? []),
-    )
   }
 
   async #patch(name: string, patch: unknown): Promise<void> {

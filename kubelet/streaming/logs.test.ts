@@ -1,4 +1,5 @@
 import t from 'tap'
+import { security } from '../runtime/security.fixture.ts'
 import { SimWorld } from '../../platform/sim/index.ts'
 import { FakeRuntime } from '../runtime/fake/fake-runtime.ts'
 import { formatRecord, type LogOptions, LogSource, splitRecords, tailPosition } from './logs.ts'
@@ -52,17 +53,6 @@ async function loggingContainer(t: SimWorld) {
     image: '',
     imageId: '',
   } as const
-  const none = {
-    isPrivileged: false,
-    addedCapabilities: [],
-    droppedCapabilities: [],
-    allowsPrivilegeEscalation: true,
-    hasReadOnlyRoot: false,
-    isProcUnmasked: false,
-    seccomp: 'unconfined',
-    appArmor: 'unconfined',
-    sysctls: {},
-  } as const
   const creating = runtime.create({
     id: 'c',
     owner,
@@ -84,7 +74,7 @@ async function loggingContainer(t: SimWorld) {
     isStdinOnce: false,
     imageVolumes: [],
     resources: { cpuShares: 2, cpuPeriodUs: 1, oomScoreAdj: 0 },
-    security: none,
+    security,
     cgroupParent: '',
     hasStdin: false,
     hasTty: false,

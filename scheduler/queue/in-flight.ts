@@ -33,10 +33,6 @@ export class InFlight {
     return this.#since.size
   }
 
-  get changesKept(): number {
-    return this.#changes.length
-  }
-
   has(uid: string): boolean {
     return this.#since.has(uid)
   }

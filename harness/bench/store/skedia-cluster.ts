@@ -15,8 +15,6 @@ export interface SkediaClusterOptions {
   readonly directory: string
   readonly basePort: number
   readonly isTls: boolean
-  /** Node flags for a member, such as `--import`. */
-  readonly nodeFlags?: (name: string) => readonly string[]
   /** Additional flags for each member. */
   readonly flags?: readonly string[]
   readonly env?: Readonly<Record<string, string>>
@@ -55,10 +53,9 @@ export class SkediaCluster extends BenchCluster {
     if (this.#options.isTls) this.#tls = await issueTo(this.store.dir)
   }
 
-  protected override startOf(member: MemberProcess): MemberStart {
-    const { nodeFlags } = this.#options
-    // Without such flags the command is run as a user runs it, so that it sets its own Node flags.
-    return { command: nodeFlags ? [process.execPath, ...nodeFlags(member.name), bin] : [bin] }
+  protected override startOf(): MemberStart {
+    // The command is run as a user runs it, so that it sets its own Node flags.
+    return { command: [bin] }
   }
 
   protected async isLeading(member: MemberProcess): Promise<boolean> {

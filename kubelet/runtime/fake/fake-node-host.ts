@@ -20,8 +20,6 @@ export interface FakeNodeHostOptions {
   readonly facts?: Partial<MachineFacts> | undefined
   /** Overrides the usage of an idle machine. Called for every reading. */
   readonly usage?: (() => Partial<MachineUsage>) | undefined
-  /** How long creating a container takes; default 20 ms. */
-  readonly createMs?: number | undefined
   /** How long a container takes to exit after SIGTERM; default 50 ms. */
   readonly terminateMs?: number | undefined
   readonly defaultAnnotations?: DefaultAnnotations | undefined
@@ -43,7 +41,7 @@ export function createFakeNodeHost(
   const { clock } = platform
   const runtime = new FakeRuntime({
     clock,
-    createMs: options.createMs ?? 20,
+    createMs: 20,
     terminateMs: options.terminateMs ?? 50,
     defaultAnnotations: options.defaultAnnotations,
   })

@@ -1,6 +1,7 @@
 import t from 'tap'
 import { SimWorld } from '../../../platform/sim/index.ts'
 import type { ContainerSecurity } from '../oci-runtime.ts'
+import { security } from '../security.fixture.ts'
 import { capabilitiesOf, nodePrivileges } from './capabilities.ts'
 
 /** The privileges of a kubelet with the given effective capabilities. */
@@ -14,17 +15,6 @@ function privilegesWith(mask: string, score = 0) {
 }
 
 const all = privilegesWith('000001ffffffffff')
-const security: ContainerSecurity = {
-  isPrivileged: false,
-  addedCapabilities: [],
-  droppedCapabilities: [],
-  allowsPrivilegeEscalation: true,
-  hasReadOnlyRoot: false,
-  isProcUnmasked: false,
-  seccomp: 'unconfined',
-  appArmor: 'unconfined',
-  sysctls: {},
-}
 const grant = (more: Partial<ContainerSecurity>, available = all.capabilities) =>
   capabilitiesOf({ ...security, ...more }, available)
 

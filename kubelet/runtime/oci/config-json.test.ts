@@ -1,18 +1,7 @@
 import t from 'tap'
-import type { ContainerSecurity, ContainerSpec } from '../oci-runtime.ts'
+import type { ContainerSpec } from '../oci-runtime.ts'
+import { security } from '../security.fixture.ts'
 import { type BundleFacts, configJson } from './config-json.ts'
-
-const security: ContainerSecurity = {
-  isPrivileged: false,
-  addedCapabilities: [],
-  droppedCapabilities: [],
-  allowsPrivilegeEscalation: true,
-  hasReadOnlyRoot: false,
-  isProcUnmasked: false,
-  seccomp: 'unconfined',
-  appArmor: 'unconfined',
-  sysctls: {},
-}
 
 function specOf(more: Partial<ContainerSpec> = {}): ContainerSpec {
   return {
