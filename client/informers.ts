@@ -3,7 +3,7 @@
  */
 import type { Resource } from '../api/kind.ts'
 import type { Persisted } from '../api/persisted.ts'
-import { messageOf } from '../platform/assert.ts'
+import { AssertionFailed } from '../platform/assert.ts'
 import { StallRecord } from '../platform/liveness.ts'
 import { withAnySignal } from '../platform/signals.ts'
 import type { TaskGroup } from '../platform/tasks.ts'
@@ -63,11 +63,9 @@ export function createInformers(
     const cache = new Cache<Persisted<T>>({
       onSynced,
       onHandlerError: (error) =>
-        platform.log.error('an informer handler failed', {
-          resource: name,
-          error: messageOf(error),
-          stack: error instanceof Error ? error.stack : undefined,
-        }),
+        error instanceof AssertionFailed
+          ? tasks.run(`handler of ${name}`, () => Promise.reject(error))
+          : platform.log.error('an informer handler failed', { resource: name, error }),
     })
     const { namespace, isOptional, ...selectors } = scope
     const progress = new StallRecord(platform.clock)

@@ -18,7 +18,7 @@ import {
   type Informer,
   type Informers,
 } from '../client/index.ts'
-import { messageOf } from '../platform/assert.ts'
+import { AssertionFailed, messageOf } from '../platform/assert.ts'
 import { pollingClock, sleep } from '../platform/clock.ts'
 import { type Listener, NetworkError } from '../platform/network.ts'
 import type { Component } from '../platform/platform.ts'
@@ -125,7 +125,9 @@ class RunningKubelet implements Kubelet {
     const { client } = config
     this.#parts = parts
     this.#tasks = new TaskGroup((error, name) =>
-      platform.log.error('kubelet task failed', { task: name, error: messageOf(error) }),
+      error instanceof AssertionFailed
+        ? platform.fatal(error)
+        : platform.log.error('kubelet task failed', { task: name, error: messageOf(error) }),
     )
     this.#events = createEventRecorder(platform, client, { component: 'kubelet', host: config.nodeName })
     this.#informers = createInformers(platform, client, this.#tasks)

@@ -15,7 +15,7 @@ import { isPodTerminal } from '../api/core/pod-conditions.ts'
 import { qosClass } from '../api/core/pod-resources.ts'
 import { deepEqual } from '../api/meta/json.ts'
 import type { PodStatus, ResourceRequirements } from '../api/types.ts'
-import { assert, messageOf, unreachable } from '../platform/assert.ts'
+import { assert, AssertionFailed, messageOf, unreachable } from '../platform/assert.ts'
 import { parseTime, pollingClock, sleep, type Timer } from '../platform/clock.ts'
 import { TaskGroup } from '../platform/tasks.ts'
 import { quickBackoff, retryAtMs } from './backoff.ts'
@@ -108,6 +108,7 @@ export class PodWorker {
     this.#firstSeenAtMs = clock.monotonicMs()
     this.#onFinished = options.onFinished
     this.#tasks = new TaskGroup((error, name) => {
+      if (error instanceof AssertionFailed) return context.platform.fatal(error)
       log.error('a pod operation failed', {
         pod: this.#pod.metadata.name,
         operation: name,

@@ -2,6 +2,7 @@ import t from 'tap'
 import { configMaps } from '../api/core/config-map.ts'
 import { pods } from '../api/core/pod.ts'
 import type { PodSpec } from '../api/types.ts'
+import { AssertionFailed } from '../platform/assert.ts'
 import { SimWorld } from '../platform/sim/index.ts'
 import { createFileCheckpoints } from './linux-node-host.ts'
 import { containerOf, podOf } from './testing/pod-fixtures.ts'
@@ -186,4 +187,13 @@ t.test('an eviction survives a power cut, with or without a checkpoint', async (
     world.cutPower(machine)
     t.ok(open().isEvicted('uid-web'))
   }
+})
+
+t.test('a failed assertion in a pod worker stops the kubelet', async (t) => {
+  const { node } = await nodeWithVolumes()
+  node.host.runtime.observePod = () => {
+    throw new AssertionFailed('planted')
+  }
+  await node.run(61_000)
+  t.match(node.violations, [{ message: /fatal: .*planted/ }])
 })

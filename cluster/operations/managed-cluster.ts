@@ -72,6 +72,12 @@ export class ManagedCluster {
     return this.supervisor.cluster
   }
 
+  /** @throws Error before this machine's agent has started, so that an operation tries again */
+  otherMachines(): NonNullable<Supervisor['remote']> {
+    if (this.supervisor.remote) return this.supervisor.remote
+    throw new Error('this machine is not connected to the others')
+  }
+
   /** Aborts when the cluster stops. */
   get signal(): AbortSignal {
     return this.#tasks.signal

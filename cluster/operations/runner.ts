@@ -7,7 +7,7 @@
  *
  * A crash can come between a step and its record, so every step must be safe to repeat.
  */
-import { assert, messageOf } from '../../platform/assert.ts'
+import { assert, AssertionFailed, messageOf } from '../../platform/assert.ts'
 import { sleep } from '../../platform/clock.ts'
 import { sometimes } from '../../platform/coverage.ts'
 import { FilesError } from '../../platform/files.ts'
@@ -25,14 +25,14 @@ export interface Operation<Facts, S extends Step> {
   observe(callTimeoutMs: number): Promise<Facts>
   /** Pure. Undefined when nothing is left to do. @throws CliError if the goal cannot be reached */
   plan(facts: Facts, progress: Progress): S | Wait | undefined
-  /** A CliError or a disk error ends the attempt. Any other error is retried. */
+  /** A CliError or a disk error ends the attempt, and a failed assertion the process. Others are retried. */
   perform(step: S, callTimeoutMs: number): Promise<void>
   /** Reverts the preparation steps. Returns a description of the state in which that leaves the cluster. */
   undo?(progress: Progress): Promise<string>
 }
 
 export interface Attempt {
-  readonly platform: Pick<Platform, 'clock' | 'files' | 'disk' | 'log'>
+  readonly platform: Pick<Platform, 'clock' | 'files' | 'disk' | 'log' | 'fatal'>
   readonly dir: string
   readonly signal: AbortSignal
   /** Overrides the timeout of every step. */
@@ -119,7 +119,8 @@ class Run {
         if (isWait(next)) found = next.found
         else if (await this.#perform(next, () => operation.perform(next, callTimeoutMs))) continue
       } catch (error) {
-        if (error instanceof CliError || error instanceof FilesError) throw error
+        if (error instanceof AssertionFailed) platform.fatal(error)
+        if ([CliError, FilesError, AssertionFailed].some((type) => error instanceof type)) throw error
         found = messageOf(error)
       }
       if (clock.monotonicMs() - startMs >= callTimeoutMs) this.#slowCalls += 1

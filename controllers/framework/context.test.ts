@@ -1,5 +1,6 @@
 import t from 'tap'
 import { createApiClient, NextTerm } from '../../client/index.ts'
+import { AssertionFailed } from '../../platform/assert.ts'
 import { sleep } from '../../platform/clock.ts'
 import { simIdentity, SimWorld } from '../../platform/sim/index.ts'
 import { createContext } from './context.ts'
@@ -12,9 +13,26 @@ function setUp() {
   const term = new NextTerm(platform, client)
   const { tasks } = term
   void term.lead({ signal: tasks.signal, fence: undefined, exclusiveFromMs: 0, started: () => {} })
-  const running = createContext(platform, { identity: 'c1', client, rootCa: 'ca' }, term)
-  return { world, platform, tasks, running }
+  const fatalErrors: Error[] = []
+  const fatal = (error: Error) => void fatalErrors.push(error)
+  const running = createContext({ ...platform, fatal }, { identity: 'c1', client, rootCa: 'ca' }, term)
+  return { world, platform, tasks, running, fatalErrors }
 }
+
+t.test('a failed assertion in a reconcile is fatal, and another error is retried', async (t) => {
+  const { world, tasks, running, fatalErrors } = setUp()
+  const errors = [new TypeError('an odd object'), new AssertionFailed('an invariant')]
+  const reconcile = async () => {
+    if (errors.length > 0) throw errors.shift()
+  }
+  running.contextOf({ name: 'ttl-controller' }).reconciler('failing', { reconcile }).add('key')
+  await Promise.all([running.start(), world.run(1000)])
+  await tasks.close()
+  t.same(
+    fatalErrors.map(({ name }) => name),
+    ['AssertionFailed'],
+  )
+})
 
 t.test('a periodic task that is interrupted by the end of a term logs no error', async (t) => {
   const { world, platform, tasks, running } = setUp()

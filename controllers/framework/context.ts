@@ -15,7 +15,7 @@ import {
   type NextTerm,
   WorkQueue,
 } from '../../client/index.ts'
-import { assert, messageOf } from '../../platform/assert.ts'
+import { assert, AssertionFailed, messageOf } from '../../platform/assert.ts'
 import { formatTime, pollingClock, sleep } from '../../platform/clock.ts'
 import { NetworkError } from '../../platform/network.ts'
 import type { TaskGroup } from '../../platform/tasks.ts'
@@ -236,8 +236,12 @@ async function work(options: {
   }
 }
 
-/** Logs routine API rejections at debug level, bugs as errors, and everything else as warnings. */
+/**
+ * A failed assertion stops the process, and a standby takes over. Any other error may be due to one object,
+ * which must not stop the work on all others.
+ */
 function report(platform: ControllerPlatform, controller: string, key: string, error: unknown): void {
+  if (error instanceof AssertionFailed) return platform.fatal(error)
   const fields = { controller, key, error: messageOf(error) }
   if (isConflict(error) || isNotFound(error) || isAlreadyExists(error) || isNamespaceTerminating(error)) {
     platform.log.debug('reconcile again', fields)

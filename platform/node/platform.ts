@@ -31,6 +31,9 @@ export function createNodePlatform(
     options.fatal ??
     ((error: Error) => {
       log.error('fatal error, exiting', { error })
+      // A command or a supervisor has no log of its own.
+      if ('logLevel' in options && options.logLevel === 'silent')
+        process.stderr.write(`fatal error, exiting: ${error.stack}\n`)
       process.exit(exitCodeFatal)
     })
   const metrics = createNodeMetrics()

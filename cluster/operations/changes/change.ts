@@ -1,5 +1,5 @@
 /** The operation that changes a running cluster: it observes for the plans, and performs their steps. */
-import { defined, messageOf, unreachable } from '../../../platform/assert.ts'
+import { messageOf, unreachable } from '../../../platform/assert.ts'
 import type { ClusterCalls } from '../../../store/index.ts'
 import { writeConfiguration } from '../../definition/configuration.ts'
 import { replan } from '../../definition/cluster-plan.ts'
@@ -98,7 +98,6 @@ async function perform(managed: ManagedCluster, step: ChangeStep, timeoutMs: num
   const { platform, supervisor } = managed
   const onStore = (call: (calls: ClusterCalls) => Promise<unknown>) =>
     withStoreMember(platform, managed, async ({ calls }) => void (await call(calls)), timeoutMs)
-  const remote = () => defined(supervisor.remote, 'the other machines')
   switch (step.kind) {
     case 'define':
       return managed.update((cluster) => replan(cluster, step.changes))
@@ -119,11 +118,15 @@ async function perform(managed: ManagedCluster, step: ChangeStep, timeoutMs: num
     case 'publish-url':
       return onStore((calls) => calls.update(step.id, step.peerUrl))
     case 'register':
-      return remote().changeRegistry((registry) => withContact(registry, step.machine), timeoutMs)
+      return managed
+        .otherMachines()
+        .changeRegistry((registry) => withContact(registry, step.machine), timeoutMs)
     case 'unregister':
-      return remote().changeRegistry((registry) => withoutMachine(registry, step.machine), timeoutMs)
+      return managed
+        .otherMachines()
+        .changeRegistry((registry) => withoutMachine(registry, step.machine), timeoutMs)
     case 'send-registry':
-      return remote().sendRegistry(timeoutMs)
+      return managed.otherMachines().sendRegistry(timeoutMs)
     case 'drain':
       return withApi(platform, managed, (api) => drainNode(api, nodeNameOf(managed.cluster, step.node)))
     case 'await-node':

@@ -114,7 +114,8 @@ export function rotationOperation(
           await supervisor.stopProcess(step.process)
           return supervisor.start(({ name }) => name === step.process)
         case 'finish': {
-          const local = defined(readRotation(platform.files, dir), 'the rotation')
+          const local = readRotation(platform.files, dir)
+          if (local === undefined) throw new Error('the record of the rotation has been deleted')
           const spent = step.goal.stage === 'drop' ? { roots: [], secret: undefined } : {}
           return writeRotation(platform.files, dir, { ...local, ...spent, isDone: true })
         }
@@ -122,7 +123,7 @@ export function rotationOperation(
           const own = { [managed.cluster.machine?.number ?? 0]: readRotation(platform.files, dir) }
           const progress = { ...supervisor.remote?.state().rotations, ...own }
           const change = (registry: Registry) => withRotation(registry, step, progress)
-          return defined(supervisor.remote, 'the other machines').changeRegistry(change, timeoutMs)
+          return managed.otherMachines().changeRegistry(change, timeoutMs)
         }
         case 'sign-secrets':
           return withApi(platform, managed, clearTokenSecrets)

@@ -2,7 +2,7 @@
  * Performs the steps of `upgrade-plan.ts` in the new supervisor, with only control routes that every release
  * has.
  */
-import { defined, messageOf, unreachable } from '../../../platform/assert.ts'
+import { messageOf, unreachable } from '../../../platform/assert.ts'
 import { sleep } from '../../../platform/clock.ts'
 import type { Platform } from '../../../platform/platform.ts'
 import type { StoreClient } from '../../../store/client/index.ts'
@@ -72,7 +72,9 @@ export function upgraded(cluster: ClusterFile, { settings }: Upgrade): ClusterFi
 }
 
 export function storedCluster({ platform, dir }: ManagedCluster): ClusterFile {
-  return defined(readClusterFile(platform.files, dir), 'cluster.json')
+  const cluster = readClusterFile(platform.files, dir)
+  if (cluster === undefined) throw new Error(`${dir}/cluster.json has been deleted`)
+  return cluster
 }
 
 /** Starts what an interrupted upgrade has left down. A supervisor of this release does that itself. */
