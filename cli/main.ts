@@ -8,7 +8,7 @@ import { forSameCluster, programOf, withProgram } from '../cluster/messages/hint
 import type { Output, Shell } from '../cluster/host/shell.ts'
 import { fullDiskError } from '../cluster/messages/full-disk.ts'
 import { version } from '../cluster/version.ts'
-import { messageOf } from '../platform/assert.ts'
+import { codeOf, messageOf } from '../platform/assert.ts'
 import { createNodeFiles } from '../platform/node/files.ts'
 import { catalog } from './catalog.ts'
 import { commandOf } from './command-line.ts'
@@ -163,11 +163,7 @@ function classify(error: unknown, command: string): CliError {
 
 /** Deadlines, sockets, the store and child processes each have their own error for it. */
 function isTimeout(error: unknown): boolean {
-  return (
-    error instanceof Error &&
-    'code' in error &&
-    /^(E_DEADLINE_EXCEEDED|ETIMEDOUT|timeout)$/.test(String(error.code))
-  )
+  return ['E_DEADLINE_EXCEEDED', 'ETIMEDOUT', 'timeout'].includes(codeOf(error) ?? '')
 }
 
 function overview(): string {

@@ -151,6 +151,8 @@ async function writeEvent(
         platform.log.debug('event refused', { reason: event.reason, error: messageOf(error) })
         return
       }
+      if (attempt === attemptsMax && !signal.aborted)
+        platform.log.warn('dropping an event', { reason: event.reason, error: messageOf(error) })
       await sleep(platform.clock, retryBaseMs * 2 ** attempt * (0.5 + random.float()), signal).catch(() => {})
     }
   }

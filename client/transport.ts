@@ -10,7 +10,7 @@
  * Source: client-go `rest/with_retry.go`; Kubernetes API conventions (Status).
  */
 import { AdmissionFailed, admissionFailureHeader } from '../api/admissionregistration/admission-failure.ts'
-import { fencedPath, termEndedText, fencingHeader } from '../api/coordination/leader-term.ts'
+import { fencedPath, fencingHeader, type TermId } from '../api/coordination/leader-term.ts'
 import { parseJsonText, stringifyJson } from '../api/meta/json-text.ts'
 import { fieldOf, trusted } from '../api/meta/json.ts'
 import type { Status } from '../api/types.ts'
@@ -147,7 +147,8 @@ export class Transport {
         text: await readAllText(response.body, { sizeBytesMax: responseBytesMax, signal }),
       }))
       if (status < 400) return parseJson(text, attempted)
-      if (status === 409 && text.includes(termEndedText)) request.fence?.settled?.('refused', request)
+      if (status === 409 && isAboutLease(text, request.fence?.term))
+        request.fence?.settled?.('refused', request)
       if (failure)
         throw new AdmissionFailed(errorOf(status, text, attempted), trusted(parseJson(failure, attempted)))
       const waitMs = Number(retryAfter ?? Number.NaN) * 1000
@@ -360,6 +361,12 @@ const reasonByCode: ReadonlyMap<number, string> = new Map([
   [503, 'ServiceUnavailable'],
   [504, 'Timeout'],
 ])
+
+/** The write of a term that has ended is refused as a conflict on the Lease, and not on its own object. */
+function isAboutLease(text: string, term: TermId | undefined): boolean {
+  const details = term && statusIn(text)?.details
+  return details?.kind === 'leases' && details.name === term?.leaseName
+}
 
 function statusIn(text: string): Status | undefined {
   try {

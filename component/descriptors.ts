@@ -1,5 +1,5 @@
 /** A process without a free file descriptor keeps its connections, so only it can tell. */
-import { messageOf } from '../platform/assert.ts'
+import { codeOf } from '../platform/assert.ts'
 import type { Platform } from '../platform/platform.ts'
 import type { Problem } from './problem.ts'
 
@@ -8,7 +8,7 @@ export function canOpenFiles({ files }: Pick<Platform, 'files'>): boolean {
     files.readText('/dev/null')
     return true
   } catch (error) {
-    return !/EMFILE|ENFILE/.test(messageOf(error))
+    return codeOf(error) !== 'EMFILE' && codeOf(error) !== 'ENFILE'
   }
 }
 

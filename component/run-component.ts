@@ -2,7 +2,7 @@
 import { CliError, type ErrorCode } from './cli-error.ts'
 import { listenHealth, listenMetrics, type HealthSource } from './health-server.ts'
 import type { Problem } from './problem.ts'
-import { messageOf } from '../platform/assert.ts'
+import { codeOf, messageOf } from '../platform/assert.ts'
 import { FilesError } from '../platform/files.ts'
 import { type Listener, NetworkError, type Network } from '../platform/network.ts'
 import type { Component, Platform } from '../platform/platform.ts'
@@ -70,7 +70,12 @@ export async function runComponent(given: ComponentPlatform, run: ComponentRun):
     if (ended) throw ended
   } catch (error) {
     const shown = startError(run.name, error)
-    platform.log.error(shown.message, { found: shown.found, code: shown.code })
+    // The supervisor reads `causeCode` to tell whether a member has lost its data.
+    platform.log.error(shown.message, {
+      found: shown.found,
+      code: shown.code,
+      causeCode: codeOf(shown.cause),
+    })
     throw shown
   } finally {
     await metrics?.close()
@@ -173,7 +178,8 @@ export function startError(name: string, error: unknown): CliError {
 }
 
 function diagnose(error: unknown): { code: ErrorCode; fixes: readonly { command: string; why?: string }[] } {
-  switch (codeOf(error)) {
+  const isKnown = error instanceof NetworkError || error instanceof FilesError || isDataError(error)
+  switch (isKnown ? (codeOf(error) ?? '') : '') {
     case 'EADDRINUSE':
       return {
         code: 'E_PORT_IN_USE',
@@ -205,12 +211,6 @@ function diagnose(error: unknown): { code: ErrorCode; fixes: readonly { command:
           }
         : { code: 'E_COMPONENT', fixes: [] }
   }
-}
-
-/** The errno name, or the code of a store error. */
-function codeOf(error: unknown): string {
-  if (error instanceof NetworkError || error instanceof FilesError) return error.code
-  return isDataError(error) && error instanceof Error && 'code' in error ? String(error.code) : ''
 }
 
 /** Recognizes Raft and store errors about on-disk data by name, which avoids importing those modules. */

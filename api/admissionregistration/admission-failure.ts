@@ -7,7 +7,9 @@ import { ApiError } from '../meta/status.ts'
 /** Its value is an `AdmissionFailure` in JSON. */
 export const admissionFailureHeader = 'skedia-admission-failure'
 
-export type AdmissionFailure = { readonly phase: 'mutating' | 'validating' } & (
+export type AdmissionFailure = PhaseFailure | { readonly code: 'webhook-conversion-failed' }
+
+type PhaseFailure = { readonly phase: 'mutating' | 'validating' } & (
   | {
       /** An unreachable webhook has not seen the request, so it fails for any other too. */
       readonly code: 'webhook-unreachable' | 'webhook-failed'

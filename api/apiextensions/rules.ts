@@ -8,7 +8,7 @@
  *
  * Source: apiextensions-apiserver pkg/apiserver/schema/cel/validation.go.
  */
-import { CelError, CompileError, CostError } from '../cel/errors.ts'
+import { CelError, CompileError, CostError, NoSuchOverload } from '../cel/errors.ts'
 import { CostMeter } from '../cel/evaluator.ts'
 import { compile, costPerCallMax, costPerObjectMax, type Program } from '../cel/program.ts'
 import { schemaType } from '../cel/schema-type.ts'
@@ -217,7 +217,7 @@ class Run {
       }
       if (!(error instanceof CelError)) throw error
       report(
-        error.message.startsWith('no such overload')
+        error instanceof NoSuchOverload
           ? `'${error.message}': call arguments did not match a supported operator, function or macro signature for ${what}`
           : `${error.message} evaluating ${what}`,
       )

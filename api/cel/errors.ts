@@ -60,5 +60,9 @@ export class CostError extends Error {
 
 /** The error for a call whose arguments match no overload. */
 export function noSuchOverload(): CelError {
-  return new CelError('no such overload')
+  return new NoSuchOverload('no such overload')
+}
+
+export class NoSuchOverload extends CelError {
+  readonly code = 'E_NO_SUCH_OVERLOAD'
 }

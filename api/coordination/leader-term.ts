@@ -81,6 +81,3 @@ export function parseFencedPath(text: string): { readonly term: TermId; readonly
     /^\/fenced\/([\w.-]+)\/([\w.-]+)\/([\w.-]+)(\/.*)$/.exec(text) ?? []
   return namespace && leaseName && id && path ? { term: { namespace, leaseName, id }, path } : undefined
 }
-
-/** The end of the message with which an apiserver refuses the write of a term that is over. */
-export const termEndedText = 'has ended; nothing was written'

@@ -131,6 +131,17 @@ void t.test('an invalid conversion is rejected, and the storage version is still
   await world.close()
 })
 
+void t.test('a conversion webhook that does not answer is reported with a code', async (t) => {
+  const { world } = await started()
+  await world.call('POST', pathOf('v1'), widget('v1', 'a', { size: 1 }))
+  const path = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions/widgets.example.test'
+  const moved = JSON.stringify((await world.call('GET', path)).json).replace('hook:8443', 'hook:1')
+  await world.call('PUT', path, JSON.parse(moved))
+  const { headers } = await world.call('GET', `${pathOf('v2')}/a`)
+  t.equal(headers['skedia-admission-failure'], '{"code":"webhook-conversion-failed"}')
+  await world.close()
+})
+
 void t.test('an object keeps its fields when the storage version changes', async (t) => {
   const { world } = await started()
   await world.call('POST', pathOf('v1'), widget('v1', 'a', { size: 1 }))

@@ -3,6 +3,7 @@
  * webhook can change is labels and annotations. An invalid response fails the whole batch.
  * Source: apiextensions-apiserver pkg/apiserver/conversion/webhook_converter.go.
  */
+import { AdmissionFailed } from '../../api/admissionregistration/admission-failure.ts'
 import type { ConvertObjects } from '../../api/apiextensions/custom-kind.ts'
 import type { KubeObject } from '../../api/kind.ts'
 import { fieldOf, isArray, isObject, trusted, withFields } from '../../api/meta/json.ts'
@@ -10,7 +11,7 @@ import { internalError } from '../../api/meta/status.ts'
 import type { CustomResourceDefinition, ObjectMeta } from '../../api/types.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { type Random, uuid } from '../../platform/random.ts'
-import type { WebhookClient } from '../webhooks/webhook-client.ts'
+import { type WebhookClient, WebhookFailure } from '../webhooks/webhook-client.ts'
 
 const timeoutMs = 30_000
 
@@ -33,7 +34,10 @@ export function webhookConverter(
       const [first] = objects
       const version = first === undefined ? apiVersion : first.apiVersion
       const subject = `${version}, Kind=${definition.spec.names.kind}`
-      throw internalError(`conversion webhook for ${subject} failed: ${messageOf(error)}`)
+      const failed = internalError(`conversion webhook for ${subject} failed: ${messageOf(error)}`)
+      throw error instanceof WebhookFailure
+        ? new AdmissionFailed(failed, { code: 'webhook-conversion-failed' })
+        : failed
     }
   }
 }

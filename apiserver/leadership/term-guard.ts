@@ -4,7 +4,7 @@
  * whoever changes or deletes the Lease. A renewal changes that revision too, so the first write after it
  * fails the comparison, and is repeated once the term has been confirmed again.
  */
-import { type TermId, termEndedText, termRecordOf } from '../../api/coordination/leader-term.ts'
+import { type TermId, termRecordOf } from '../../api/coordination/leader-term.ts'
 import { leases } from '../../api/coordination/lease.ts'
 import { sometimes } from '../../platform/coverage.ts'
 import { StoreError, type TxnRequest, type TxnResponse } from '../../store/client/store-client.ts'
@@ -20,7 +20,7 @@ export class TermEnded extends Error {
   readonly code = 'E_TERM_ENDED'
   readonly leaseName: string
   constructor({ namespace, leaseName, id }: TermId) {
-    super(`term ${id} of the Lease ${namespace}/${leaseName} ${termEndedText}`)
+    super(`term ${id} of the Lease ${namespace}/${leaseName} has ended; nothing was written`)
     this.name = 'TermEnded'
     this.leaseName = leaseName
   }

@@ -7,6 +7,7 @@ import { clusterPaths, processesOfKind } from '../definition/cluster-file.ts'
 import type { FoundCluster } from '../directory/location.ts'
 import type { ClusterPlatform } from '../host/cluster-platform.ts'
 import { CliError, describeError } from '../../component/cli-error.ts'
+import { isDiskFull } from '../messages/full-disk.ts'
 import { quoted } from '../../platform/shell-words.ts'
 import { withStoreMember } from '../store/admin-clients.ts'
 import { rootCredentialFiles } from '../pki/certificate-plan.ts'
@@ -69,12 +70,11 @@ export async function takeBackup(
     disk.syncDirectory(directory)
     return caveat
   } catch (cause) {
-    const isFull = /ENOSPC|EDQUOT/.test(describeError(cause))
     throw new CliError({
       code: 'E_BACKUP',
       message: `cannot write the backup ${path}`,
       found: describeError(cause),
-      fixes: isFull
+      fixes: isDiskFull(cause)
         ? [{ command: `df -h ${quoted(directory)}`, why: 'free space, or use another file system' }]
         : [{ command: 'skedia status' }],
       cause,
@@ -95,7 +95,10 @@ function sparingTheStore(platform: ClusterPlatform, data: string, file: DiskFile
     ...file,
     write: (bytes, position) => {
       if ((platform.spaceAt(data)?.freeBytes ?? Number.POSITIVE_INFINITY) - bytes.length < reserveBytes)
-        throw new Error(`it would leave the store less than ${reserveBytes / 2 ** 20} MiB (ENOSPC)`)
+        throw new CliError({
+          code: 'E_DISK_FULL',
+          message: `it would leave the store less than ${reserveBytes / 2 ** 20} MiB (ENOSPC)`,
+        })
       file.write(bytes, position)
     },
   }

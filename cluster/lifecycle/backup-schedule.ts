@@ -66,7 +66,8 @@ export function scheduleBackups(managed: ManagedCluster): void {
           failure = { error, untilMs: clock.monotonicMs() + backoff.nextMs() }
           // The new backup would have replaced the oldest one, whose space it may need.
           const kept = Math.max(1, schedule.keep - 1)
-          if (/ENOSPC|EDQUOT/.test(messageOf(error)))
+          // The command has one exit code for all failures, but prints the system's code.
+          if (/[ (](ENOSPC|EDQUOT)\b/.test(messageOf(error)))
             for (const old of existing().slice(0, -kept)) files.remove(old)
           throw error
         },

@@ -2,6 +2,8 @@
  * The objects that a cluster has without an add-on. Missing ones are created; existing ones are never
  * modified.
  */
+import { admissionFailureHeader } from '../../api/admissionregistration/admission-failure.ts'
+import type { Status } from '../../api/types.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { type ClusterFile, isWorker } from '../definition/cluster-file.ts'
 import { endpointOf } from '../definition/configuration.ts'
@@ -44,14 +46,15 @@ export async function ensureAddons(
       return
     const headers = { 'content-type': 'application/json' }
     const request = { method: 'POST', url, headers, body: JSON.stringify(object), timeoutMs, signal }
-    const { status, text } = await fetchText(platform, client, request)
-    // Another machine was faster, or the user's own DNS Service has the address.
+    const { status, text, headers: received } = await fetchText(platform, client, request)
+    // Another machine was faster, or the user's own DNS Service has the address. As in Kubernetes, only the
+    // message tells a taken address from another invalid one.
     if (status === 201 || status === 409 || text.includes('already allocated')) return
-    const refusal = new AddonRefused(
-      `${name} was refused: ${/"message":"(.*?)","/.exec(text)?.[1] ?? status}`,
-      status,
-    )
-    if (!isOptional || !refusal.isFinal) throw refusal
+    const { message = `${status}`, reason }: Status = text.startsWith('{') ? JSON.parse(text) : {}
+    // A webhook can deny with any code, so the list is of the failures that pass.
+    const isTransient = [401, 404, 429].includes(status) || status > 500 || reason === 'InternalError'
+    const isFinal = !isTransient || admissionFailureHeader in received
+    if (!isOptional || !isFinal) throw new AddonRefused(`${name} was refused: ${message}`, isFinal)
   }
   try {
     for (const addon of addons) await ensure(addon)
@@ -75,10 +78,10 @@ const registryHosting: Addon = {
 export class AddonRefused extends Error {
   /** The cluster's own policies refuse it, so waiting does not help. */
   readonly isFinal: boolean
-  constructor(message: string, status: number) {
+  constructor(message: string, isFinal: boolean) {
     super(message)
     this.name = 'AddonRefused'
-    this.isFinal = status === 400 || status === 403 || status === 422 || message.includes('webhook')
+    this.isFinal = isFinal
   }
 }
 

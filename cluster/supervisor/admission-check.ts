@@ -81,6 +81,7 @@ async function explain(
   failure: AdmissionFailure,
   cause: string,
 ): Promise<readonly Problem[]> {
+  if (failure.code === 'webhook-conversion-failed') return [] // A pod is never converted.
   if ('configuration' in failure) {
     const object = `${failure.phase}webhookconfiguration ${failure.configuration}`
     return failure.code === 'webhook-unreachable'

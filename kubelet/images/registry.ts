@@ -93,6 +93,7 @@ export function createRegistry(options: RegistryOptions): Registry {
     fetch: async (reference, fetchOptions) => {
       const credentials = fetchOptions.credentials ?? nodeCredentials(options, reference)
       const failures: string[] = []
+      let isRefusedByAll = true
       const own = endpointsOf(reference, { ...options, mirrors: {} })
       for (const endpoint of endpointsOf(reference, options)) {
         const isMirror = !own.includes(endpoint)
@@ -113,11 +114,12 @@ export function createRegistry(options: RegistryOptions): Registry {
         } catch (error) {
           if (fetchOptions.signal.aborted) throw error
           const failure = `${endpoint}: ${messageOf(error)}`
+          const isRefused = codeOf(error) === 'ECONNREFUSED'
           failures.push(failure)
+          isRefusedByAll &&= isRefused
           if (error instanceof ImageError && error.reason !== 'ErrImagePull') throw error
           // A mirror on the host's loopback is first looked for on the node's.
-          const isProbe =
-            onHost(endpoint, options.hostLoopback) !== endpoint && failure.includes('ECONNREFUSED')
+          const isProbe = onHost(endpoint, options.hostLoopback) !== endpoint && isRefused
           if (isMirror && !isProbe)
             options.log.warn('a registry mirror failed', {
               image: formatReference(reference),
@@ -125,7 +127,7 @@ export function createRegistry(options: RegistryOptions): Registry {
             })
         }
       }
-      throw new ImageError('ErrImagePull', failureText(reference, failures))
+      throw new ImageError('ErrImagePull', failureText(reference, failures, isRefusedByAll))
     },
   }
 }
@@ -153,12 +155,16 @@ function nodeCredentials(
   })[0]
 }
 
-function failureText({ registry }: ImageReference, failures: readonly string[]): string {
+function failureText(
+  { registry }: ImageReference,
+  failures: readonly string[],
+  isRefusedByAll: boolean,
+): string {
   if (registry === localRegistry && failures.length === 0) {
     return `the image is not on this node, and ${localRegistry} images cannot be pulled: add it with "skedia image load <archive>"`
   }
   const advice =
-    isLoopback(registry.replace(/:\d+$/, '')) && failures.every((one) => one.includes('ECONNREFUSED'))
+    isLoopback(registry.replace(/:\d+$/, '')) && isRefusedByAll
       ? `start a registry on the host's ${registry}, or set --registry-mirror`
       : 'check the name, add the image with "skedia image load <archive>" or "skedia image import <name>", or set --registry-mirror'
   return `${failures.join('; ')}; ${advice}`

@@ -28,8 +28,6 @@ interface Root {
 
 const operations = ['add', 'remove', 'replace', 'move', 'copy', 'test'] as const
 
-const testFailed = 'test failed'
-
 function parseOperation(operation: unknown, index: number): Operation {
   const refuse = (problem: string) => badRequest(`error decoding patch: operation ${index} ${problem}`)
   if (!isObject(operation)) throw refuse('is not an object')
@@ -166,7 +164,7 @@ class Patcher {
         return
       case 'test':
         if (!deepEqual(this.#valueOrNull(op, path), value ?? null))
-          throw rejected(`testing value ${path} failed: ${testFailed}`)
+          throw new PatchTestFailed(rejected(`testing value ${path} failed: test failed`).status)
     }
   }
 
@@ -229,7 +227,5 @@ export function applyJsonPatch<T>(document: T, patch: unknown): T {
   return trusted<T>(application.document)
 }
 
-/** Whether an error came from a failed `test` operation. */
-export function isFailedTest(error: unknown): boolean {
-  return error instanceof ApiError && error.message.endsWith(testFailed)
-}
+/** A `test` operation has found another value. */
+export class PatchTestFailed extends ApiError {}

@@ -16,7 +16,7 @@ import type { Kind, KubeObject } from '../../../api/kind.ts'
 import { decodeValue } from '../../../api/meta/codec.ts'
 import { deepClone, deepEqual } from '../../../api/meta/json.ts'
 import { parseApiVersion } from '../../../api/meta/owner.ts'
-import { applyJsonPatch, isFailedTest } from '../../../api/meta/patch/json-patch.ts'
+import { applyJsonPatch, PatchTestFailed } from '../../../api/meta/patch/json-patch.ts'
 import { definitionByGvk } from '../../../api/meta/schema.ts'
 import { ApiError, badRequest } from '../../../api/meta/status.ts'
 import {
@@ -107,7 +107,8 @@ async function invoke(
     } catch (error) {
       if (!(error instanceof CelError || error instanceof ApiError)) throw error
       // A failed `test` operation is not an error: it means that the patch does not apply to this object.
-      if (!isFailedTest(error)) fail(error.message)
+      const { message } = error
+      if (!(error instanceof PatchTestFailed)) fail(message)
     }
   }
   return current

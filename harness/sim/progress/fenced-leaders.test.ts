@@ -169,7 +169,10 @@ t.test('a holder that knows no terms ends the term, and gets its full duration',
   // An older release under the same identity, which keeps the annotation.
   const spec = { renewTime: formatMicroTime(c2.process.platform.clock.wallMs()) }
   await servers.settle(allLeases.patch('test', { spec }, { type: 'merge' }))
+  const outcomes: string[] = []
+  Object.assign(c1.term().fence ?? {}, { settled: (outcome: string) => outcomes.push(outcome) })
   await t.rejects(servers.settle(maps.create(mapOf('late'))), { code: 409 })
+  t.same(outcomes, ['refused'])
   t.ok((await untilLeads(c2)) > 14_000)
 })
 
