@@ -13,7 +13,7 @@ import { describeHostFault, processesOf } from '../../faults/hosts/host-fault.ts
 import { addTargets, givenTargets, type TargetFlags } from './target-arguments.ts'
 import type { Acted } from '../../cluster/supervisor/supervisor.ts'
 import { connectControl, notRunning } from '../../cluster/supervisor/control-client.ts'
-import { lastError } from '../../cluster/supervisor/log-files.ts'
+import { lastFailure } from '../../cluster/supervisor/log-files.ts'
 import type { Action } from '../../faults/actions.ts'
 import { remedyOf } from '../../faults/targets.ts'
 import { sleep } from '../../platform/clock.ts'
@@ -85,7 +85,7 @@ async function recover(
       const isLate = timeoutMs ? () => elapsedMs() > timeoutMs : startDeadline(platform, readyTimeoutMs)
       for (; !serves(status, name); status = await control.status()) {
         if (isLate(pidOf(status, name)) || isHopeless(status, name)) {
-          const reason = lastError(platform.files, `${clusterPaths(found.dir).logs}/${name}.log`)
+          const reason = lastFailure(platform.files, `${clusterPaths(found.dir).logs}/${name}.log`).lastError
           throw notServing(name, Math.round(elapsedMs() / 1000), nameFlag(found), reason)
         }
         await sleep(clock, pollMs)

@@ -22,7 +22,7 @@ import { foundedMembership } from '../store/store-members.ts'
 import { AddonRefused, ensureAddons } from '../supervisor/addons.ts'
 import type { ClusterStatus } from '../supervisor/cluster-status.ts'
 import { newToken } from '../directory/control-file.ts'
-import { lastError, rotateLogs } from '../supervisor/log-files.ts'
+import { lastFailure, rotateLogs } from '../supervisor/log-files.ts'
 import { resumeInBackground, startMaintenance } from './maintenance.ts'
 import { defineCluster, type PreflightOptions } from './preflight.ts'
 import { awaitReady, type Readiness } from '../supervisor/readiness.ts'
@@ -223,7 +223,7 @@ async function prepareCredentials({ platform, dir }: BringUpOptions, cluster: Cl
 function reasonsOf(managed: ManagedCluster, missing: readonly string[]): Readonly<Record<string, string>> {
   const { logs } = managed.paths
   const reasons = missing.flatMap((name) => {
-    const reason = lastError(managed.platform.files, `${logs}/${name}.log`)
+    const reason = lastFailure(managed.platform.files, `${logs}/${name}.log`).lastError
     return reason === undefined ? [] : [[name, reason] as const]
   })
   return Object.fromEntries(reasons)

@@ -205,10 +205,23 @@ const leading = member('m1', { role: 'leader', leaderId: 'm1' })
 const following = member('m2', { role: 'follower', leaderId: 'm1' })
 
 void t.test('a member that its peers refuse is reported and does not count', async (t) => {
-  const lastError = 'member m3 came back with another data directory'
-  const status = statusOf([leading, following, { ...member('m3', { role: 'follower' }), lastError }])
+  const lastErrorCode = 'E_RAFT_OTHER_STORE'
+  const status = statusOf([leading, following, { ...member('m3', { role: 'follower' }), lastErrorCode }])
   t.match(status, { toleratesLosing: 0, problems: [{ code: 'member-refused' }] })
   t.notMatch(renderStatus(status), '✓')
+})
+
+void t.test('only the code of an error shows that a member has lost its data', async (t) => {
+  const failing = (lastError: string, lastErrorCode: string) => {
+    const one = member('m3', {})
+    return statusOf([
+      leading,
+      following,
+      { ...one, view: { ...one.view, phase: 'waiting' }, lastError, lastErrorCode },
+    ])
+  }
+  t.match(failing('/srv/identity/data/m3 is in use', 'locked').problems, [{ code: 'member-unavailable' }])
+  t.match(failing('segment 2 is missing', 'E_WAL_CORRUPT').problems, [{ code: 'member-corrupt' }])
 })
 
 void t.test('a missing scheduler leader is the headline', async (t) => {

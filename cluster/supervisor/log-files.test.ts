@@ -3,7 +3,7 @@ import { closeSync, openSync, readdirSync, readFileSync, statSync, writeFileSync
 import { createNodeDisk } from '../../platform/node/disk.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
 import { FakeFiles } from '../testing/fakes.ts'
-import { lastError, lastLines, logBytesMax, renderLogLine, rotateLogs } from './log-files.ts'
+import { lastFailure, lastLines, logBytesMax, renderLogLine, rotateLogs } from './log-files.ts'
 
 const line = (fields: Record<string, unknown>) =>
   JSON.stringify({ level: 'info', time: '2026-01-01T10:20:30.456Z', component: 'm1', pid: 7, ...fields })
@@ -26,10 +26,18 @@ void t.test('the last error explains an exit', async (t) => {
     '/l',
     `${line({ msg: 'starting' })}\n${line({ level: 'error', msg: 'cannot start', found: 'frame 4 is damaged' })}\n`,
   )
-  t.equal(lastError(files, '/l'), 'frame 4 is damaged')
+  t.equal(lastFailure(files, '/l').lastError, 'frame 4 is damaged')
   const loggedMs = Date.parse('2026-01-01T10:20:30.456Z')
-  t.equal(lastError(files, '/l', loggedMs), 'frame 4 is damaged')
-  t.equal(lastError(files, '/l', loggedMs + 1), undefined, 'it says nothing about a later run')
+  t.equal(lastFailure(files, '/l', loggedMs).lastError, 'frame 4 is damaged')
+  t.equal(lastFailure(files, '/l', loggedMs + 1).lastError, undefined, 'it says nothing about a later run')
+})
+
+void t.test('a failed start and a fatal error both leave their code', async (t) => {
+  const files = new FakeFiles()
+  for (const fields of [{ causeCode: 'corrupt' }, { error: { message: 'bad', code: 'corrupt' } }]) {
+    files.write('/l', line({ level: 'error', msg: 'exiting', ...fields }))
+    t.equal(lastFailure(files, '/l').lastErrorCode, 'corrupt')
+  }
 })
 
 void t.test('without an error, the last logged problem is used', async (t) => {
@@ -38,11 +46,11 @@ void t.test('without an error, the last logged problem is used', async (t) => {
     '/l',
     `${line({ level: 'warn', msg: 'raft peer not reachable', problem: 'it has forgotten what it promised' })}\n${line({ msg: 'waiting' })}\n`,
   )
-  t.equal(lastError(files, '/l'), 'it has forgotten what it promised')
+  t.equal(lastFailure(files, '/l').lastError, 'it has forgotten what it promised')
   files.write('/l', `${line({ msg: 'trying again', error: 'the disk of member m2 is full' })}\n`)
-  t.equal(lastError(files, '/l'), 'the disk of member m2 is full')
+  t.equal(lastFailure(files, '/l').lastError, 'the disk of member m2 is full')
   files.write('/l', `${line({ msg: 'm1 serves' })}\n`)
-  t.equal(lastError(files, '/l'), undefined)
+  t.equal(lastFailure(files, '/l').lastError, undefined)
 })
 
 void t.test('a log is rotated while its process keeps it open', async (t) => {

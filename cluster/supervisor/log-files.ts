@@ -1,7 +1,9 @@
 /** The logs of a cluster's processes: one JSON line per event in `logs/<process>.log`. */
+import { fieldOf } from '../../api/meta/json.ts'
 import { parseTime } from '../../platform/clock.ts'
 import type { Files } from '../../platform/files.ts'
 import type { Platform } from '../../platform/platform.ts'
+import type { Observation } from './observation.ts'
 
 /** A larger log is rotated to `<name>.log.1`. */
 export const logBytesMax = 16 * 1024 * 1024
@@ -45,7 +47,11 @@ export function lastLines(files: Files, path: string, count: number): readonly s
  * The last error near the end of a log, or else the last line with an `error` or `problem` field. Lines from
  * before `sinceMs` are ignored.
  */
-export function lastError(files: Files, path: string, sinceMs = 0): string | undefined {
+export function lastFailure(
+  files: Files,
+  path: string,
+  sinceMs = 0,
+): Pick<Observation, 'lastError' | 'lastErrorCode'> {
   const lines = lastLines(files, path, 20)
     .flatMap((line) => parseLogLine(line) ?? [])
     .filter((line) => (parseTime(line.time) ?? sinceMs) >= sinceMs)
@@ -53,7 +59,8 @@ export function lastError(files: Files, path: string, sinceMs = 0): string | und
     lines.findLast((line) => line.level === 'error') ??
     lines.findLast((line) => line.error !== undefined || typeof line.fields['problem'] === 'string')
   const found = last?.fields['found'] ?? last?.fields['problem']
-  return typeof found === 'string' ? found : (last?.error ?? last?.msg)
+  const lastError = typeof found === 'string' ? found : (last?.error ?? last?.msg)
+  return { lastError, lastErrorCode: last?.causeCode }
 }
 
 /** Formats a JSON log line as text. Other lines are returned unchanged. */
@@ -74,6 +81,8 @@ export interface LogLine {
   readonly level: string
   readonly msg: string
   readonly error: string | undefined
+  /** The code of the underlying error, such as `E_WAL_CORRUPT`. */
+  readonly causeCode?: string | undefined
   readonly fields: Readonly<Record<string, unknown>>
 }
 
@@ -95,11 +104,13 @@ export function parseLogLine(line: string): LogLine | undefined {
     pid: _pid,
     ...fields
   } = Object.fromEntries(Object.entries(parsed))
+  const causeCode = fields['causeCode'] ?? fieldOf(error, 'code')
   return {
     time: typeof time === 'string' ? time : '',
     level: typeof level === 'string' ? level : '',
     msg: String(msg),
     error: errorText(error),
+    causeCode: typeof causeCode === 'string' ? causeCode : undefined,
     fields,
   }
 }

@@ -24,6 +24,8 @@ export interface Observation {
   readonly impairments?: readonly Impairment[]
   /** The last error in its log, while it is not working. */
   readonly lastError?: string | undefined
+  /** Machines that run a release before 0.7.0 send none, so their errors prove no loss of data. */
+  readonly lastErrorCode?: string | undefined
 }
 
 export type { MemberDetail }

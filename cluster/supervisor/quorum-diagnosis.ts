@@ -53,12 +53,20 @@ export function votersAmong(members: readonly Observation[]): readonly string[] 
 /** Why a member that does not respond can never serve again with its directory, if that is known. */
 export function lossOf(one: Observation): 'wiped' | 'removed' | 'corrupt' | undefined {
   if (one.isUnreachable || memberStatusOf(one)) return undefined
-  const cause = isHeldDown(one) ? '' : (one.lastError ?? '')
-  if (one.hasData === false && (!one.isJoining || cause.includes('has started before'))) return 'wiped'
-  if (/was removed/.test(cause)) return 'removed'
-  return /damaged|corrupt|checksum|identity/i.test(cause) && !/ENOSPC|EDQUOT|EACCES|EROFS/.test(cause)
-    ? 'corrupt'
-    : undefined
+  const code = errorCodeOf(one)
+  if (one.hasData === false && (!one.isJoining || code === 'E_JOIN_ID_USED')) return 'wiped'
+  if (code === 'E_MEMBER_REMOVED') return 'removed'
+  // The codes of the WAL, the database and the identity file.
+  return ['E_WAL_CORRUPT', 'corrupt', 'damaged'].includes(code) ? 'corrupt' : undefined
+}
+
+/** Whether the other members do not accept it as one of them. */
+export function isRefused(one: Observation): boolean {
+  return ['E_RAFT_OTHER_STORE', 'E_JOIN', 'E_JOIN_ID_USED'].includes(errorCodeOf(one))
+}
+
+function errorCodeOf(one: Observation): string {
+  return isHeldDown(one) ? '' : (one.lastErrorCode ?? '')
 }
 
 /** Whether it has halted because its history differs from a leader's. It responds, but never votes again. */

@@ -4,7 +4,7 @@ import type { ActiveImpairment } from '../../faults/impairments/impairment.ts'
 import type { Problem } from '../../component/problem.ts'
 import { forkProblem } from './fork-problem.ts'
 import { isStalled, isWorking, memberStatusOf, type Observation } from './observation.ts'
-import { diagnoseQuorum, isDiverged, isForked, isHeldDown, lossOf } from './quorum-diagnosis.ts'
+import { diagnoseQuorum, isDiverged, isForked, isHeldDown, isRefused, lossOf } from './quorum-diagnosis.ts'
 
 interface Evidence {
   readonly observations: readonly Observation[]
@@ -233,8 +233,7 @@ function memberProblem(
     fixes: quorum ? [replaceFix(name)] : [],
   })
   if (loss === 'corrupt') return lost('member-corrupt', `cannot start: ${one.lastError}`)
-  const cause = isHeldDown(one) ? '' : (one.lastError ?? '')
-  if (loss || (quorum && /another data directory|cannot join|join an existing/.test(cause)))
+  if (loss || (quorum && isRefused(one)))
     return lost('member-refused', 'is refused by the cluster: its data is missing, or it was removed')
   if (!one.health?.ready || one.isCut) return warning('member-unavailable', text, fix)
   const state = memberStatusOf(one)?.leaderId

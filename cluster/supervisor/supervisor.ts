@@ -35,7 +35,8 @@ import { isChange } from '../directory/intent.ts'
 import { type Entry, holdsMembers, Journal } from '../directory/journal.ts'
 import { hasMemberData } from '../store/member-data.ts'
 import { clusterStatus, type ClusterStatus } from './cluster-status.ts'
-import { lastError } from './log-files.ts'
+import { notingLog } from '../messages/noting-log.ts'
+import { lastFailure } from './log-files.ts'
 import { metricsTokenOf } from './metrics-relay.ts'
 import { memberStatusOf, type Observation } from './observation.ts'
 import { recordChildren, type RecordedChild } from '../host/orphans.ts'
@@ -131,6 +132,7 @@ export class Supervisor {
     const currentCluster = () => this.#cluster
     this.faults = new InjectedFaults({
       ...options,
+      platform: { ...options.platform, log: notingLog(options.platform.log, options.onNote) },
       get cluster() {
         return currentCluster()
       },
@@ -332,7 +334,7 @@ export class Supervisor {
     const isWorking = spec.kind === 'store' ? memberStatusOf(observation)?.leaderId : health?.ready
     if (isWorking) return observation
     const logFile = `${clusterPaths(dir).logs}/${spec.name}.log`
-    return { ...observation, lastError: lastError(platform.files, logFile, process.troubleSinceMs) }
+    return { ...observation, ...lastFailure(platform.files, logFile, process.troubleSinceMs) }
   }
 
   async #actOn(action: Action, target: string, status: ClusterStatus | undefined): Promise<Acted> {

@@ -8,7 +8,7 @@ import type { Action } from '../../faults/actions.ts'
 import { ImpairmentBoard, impairThrough } from '../../faults/impairments/impairment-board.ts'
 import { v8Flags } from '../../cluster/definition/memory-settings.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
-import { lastError } from '../../cluster/supervisor/log-files.ts'
+import { lastFailure } from '../../cluster/supervisor/log-files.ts'
 import type { Impairment } from '../../faults/impairments/impairment.ts'
 import { defined } from '../../platform/assert.ts'
 import { toHex } from '../../platform/hex.ts'
@@ -255,7 +255,7 @@ class OwnMembers implements Subject {
     this.#diskFullCounts.set(name, diskFullLines)
     const { files } = this.#platform
     if (wasDiskFull && !files.readText(this.logFileOf(name)).includes('assertion failed')) return
-    const error = lastError(files, this.logFileOf(name))
+    const error = lastFailure(files, this.logFileOf(name)).lastError
     this.#crashes.push(
       `${name} exited unexpectedly (${status})${error ? `; its last error was: ${error}` : ''}`,
     )

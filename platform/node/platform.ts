@@ -31,7 +31,7 @@ export function createNodePlatform(
     options.fatal ??
     ((error: Error) => {
       log.error('fatal error, exiting', { error })
-      // A command or a supervisor has no log of its own.
+      // A command has no log.
       if ('logLevel' in options && options.logLevel === 'silent')
         process.stderr.write(`fatal error, exiting: ${error.stack}\n`)
       process.exit(exitCodeFatal)

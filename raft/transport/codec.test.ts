@@ -203,7 +203,9 @@ void t.test(
     const why = (changed: object) => checkHello(rules, { ...hello, ...changed })?.reason
     t.match(why({ clusterId: 'c2' }), /belongs to cluster c2/)
     t.match(why({ to: toMemberId('9') }), /expected to reach 9, but this is 2/)
-    t.match(why({ storeUuid: 'store-x' }), /has lost its votes and log/)
+    const wiped = checkHello(rules, { ...hello, storeUuid: 'store-x' })
+    const expected = { code: 'E_RAFT_OTHER_STORE', message: /has lost its votes and log/ }
+    t.throws(() => wiped && decodeHelloResponse(encodeRefusal(wiped)), expected)
     t.throws(() => decodeHelloResponse(encodeRefusal({ reason: 'no', isRemoved: false })), HandshakeRefused)
     const removed = checkHello(rules, { ...hello, from: toMemberId('7') })
     t.match(removed, { reason: /was removed from the cluster/, isRemoved: true })

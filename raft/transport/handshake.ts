@@ -34,16 +34,19 @@ export interface Hello {
 export interface Refusal {
   readonly reason: string
   readonly isRemoved: boolean
+  /** The member has another data directory than at first. Releases before 0.7.0 do not send this. */
+  readonly hasOtherStore?: boolean
 }
 
 /** The peer refused the handshake. An immediate retry will not help. */
 export class HandshakeRefused extends Error {
-  readonly code = 'E_RAFT_HANDSHAKE'
+  readonly code: 'E_RAFT_HANDSHAKE' | 'E_RAFT_OTHER_STORE'
   /** The refusal is permanent because this member was removed from the cluster. */
   readonly isRemoved: boolean
-  constructor(reason: string, options?: { readonly isRemoved: boolean }) {
+  constructor(reason: string, options?: Omit<Refusal, 'reason'>) {
     super(reason)
     this.name = 'HandshakeRefused'
+    this.code = options?.hasOtherStore ? 'E_RAFT_OTHER_STORE' : 'E_RAFT_HANDSHAKE'
     this.isRemoved = options?.isRemoved ?? false
   }
 }
@@ -78,14 +81,15 @@ export function decodeHello(frame: Uint8Array): Hello {
   }
 }
 
-export function encodeRefusal({ reason, isRemoved }: Refusal): Uint8Array {
-  return pack(['refused', reason, isRemoved])
+export function encodeRefusal({ reason, isRemoved, hasOtherStore = false }: Refusal): Uint8Array {
+  return pack(['refused', reason, isRemoved, hasOtherStore])
 }
 
 /** Decodes the peer's response to a hello. @throws HandshakeRefused, FrameError */
 export function decodeHelloResponse(frame: Uint8Array): Hello {
   const f = list(unpack(frame))
-  if (f[0] === 'refused') throw new HandshakeRefused(text(f[1]), { isRemoved: f[2] === true })
+  if (f[0] === 'refused')
+    throw new HandshakeRefused(text(f[1]), { isRemoved: f[2] === true, hasOtherStore: f[3] === true })
   return decodeHello(frame)
 }
 
@@ -127,9 +131,8 @@ export function checkHello(rules: HandshakeRules, hello: Hello): Refusal | undef
   }
   const known = rules.rememberStore(from, storeUuid)
   if (known !== storeUuid) {
-    return refuse(
-      `member ${from} came back with another data directory (store ${storeUuid}, expected ${known}) and has lost its votes and log. Remove it from the cluster and add it under a new id`,
-    )
+    const reason = `member ${from} came back with another data directory (store ${storeUuid}, expected ${known}) and has lost its votes and log. Remove it from the cluster and add it under a new id`
+    return { ...refuse(reason), hasOtherStore: true }
   }
   rules.onLevel(from, hello.level)
   return undefined

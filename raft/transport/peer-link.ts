@@ -4,6 +4,7 @@
  *
  *   dial ─▶ handshake ─▶ connected ─▶ closed ─▶ back off 10 … 100 ms ─▶ dial
  */
+import { codeOf, messageOf } from '../../platform/assert.ts'
 import type { Clock } from '../../platform/clock.ts'
 import { sleep, withDeadline } from '../../platform/clock.ts'
 import { DialTimeouts } from '../../platform/dial-timeouts.ts'
@@ -175,7 +176,7 @@ export class PeerLink {
           if (error.isRemoved) onRemoved(error.message)
         }
         if (error instanceof NetworkError && error.code === 'ECONNREFUSED') onRefused(id)
-        this.#noteProblem(error instanceof Error ? error.message : String(error))
+        this.#noteProblem(messageOf(error), codeOf(error))
         this.#turn += 1
       }
       const pauseMs = stretchMs(backoffMs(redial, retries), clock.slowdown())
@@ -213,13 +214,13 @@ export class PeerLink {
   }
 
   /** Logs an error only when it changes, because dials repeat ten times a second. */
-  #noteProblem(problem: string): void {
+  #noteProblem(problem: string, causeCode?: string): void {
     const { name, address } = this.peer
     const at = formatAddress(address)
     const level = this.#level()
     if (this.#problems.get(at) === `${level} ${problem}`) return
     this.#problems.set(at, `${level} ${problem}`)
-    this.#options.log[level]('raft peer not reachable', { peer: name, address: at, problem })
+    this.#options.log[level]('raft peer not reachable', { peer: name, address: at, problem, causeCode })
   }
 }
 

@@ -24,10 +24,11 @@ export interface DiscoveryResponse {
 
 /** Joining failed. The message gives the reason and the remedy. */
 export class JoinError extends Error {
-  readonly code = 'E_JOIN'
-  constructor(message: string) {
+  readonly code: 'E_JOIN' | 'E_JOIN_ID_USED'
+  constructor(message: string, code: JoinError['code'] = 'E_JOIN') {
     super(message)
     this.name = 'JoinError'
+    this.code = code
   }
 }
 
@@ -114,6 +115,7 @@ function findSelf(discovery: DiscoveryResponse, { name, clusterId, self }: JoinO
     throw new JoinError(
       `${name} cannot join under the id ${own.id}: that member has started before, as ${own.name}, with a different ` +
         'data directory. Ids cannot be reused, so remove it from the cluster and add it again.',
+      'E_JOIN_ID_USED',
     )
   }
   const members = discovery.members.filter(({ id }) => id !== own.id)

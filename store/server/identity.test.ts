@@ -45,7 +45,7 @@ void t.test('a directory from another member or cluster, or with unrelated files
   disk.makeDirectory('/home')
   disk.replaceFile('/home/photo', Uint8Array.of(1))
   t.throws(() => openIdentity({ disk, crypto }, { ...options, directory: '/home' }), {
-    code: 'foreign',
+    code: 'damaged',
     message: /holds photo/,
   })
   t.end()

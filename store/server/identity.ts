@@ -129,7 +129,7 @@ export function createIdentity(
   const unknownFiles = platform.disk.list(directory).filter((entry) => !known.test(entry))
   if (unknownFiles.length > 0) {
     throw new DataDirectoryError({
-      code: 'foreign',
+      code: 'damaged',
       directory,
       message: `it has no identity file but holds ${unknownFiles.slice(0, 5).join(', ')}. Use an empty directory.`,
     })

@@ -187,7 +187,7 @@ async function serve(
       raft.transferLeadership(raft.status().confState.voters.find((voter) => voter === to)),
     removed: removal.promise.then(async (how) => {
       const error = new MemberRemoved({ name: identity.name, id, how })
-      platform.log.error(error.message)
+      platform.log.error(error.message, { causeCode: error.code })
       await close().catch(platform.fatal)
       return error
     }),

@@ -169,7 +169,7 @@ async function handBack({ managed, old }: Handover, { completed }: Progress): Pr
       await restartReleased(old, [name])
       if (isMoved) await managed.waitFor(name, () => isServing(old, name))
     } catch (error) {
-      managed.platform.log.warn('cannot hand a process back', { name, error: messageOf(error) })
+      managed.note(`cannot hand ${name} back to the old supervisor: ${messageOf(error)}`)
       failed.push(name)
     }
   }

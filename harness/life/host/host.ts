@@ -4,7 +4,7 @@
  */
 import type { ClusterPlatform } from '../../../cluster/host/cluster-platform.ts'
 import type { Shell } from '../../../cluster/host/shell.ts'
-import { messageOf } from '../../../platform/assert.ts'
+import { codeOf, messageOf } from '../../../platform/assert.ts'
 import { type Deferred, deferred } from '../../../platform/deferred.ts'
 import type { Files } from '../../../platform/files.ts'
 import type { Log } from '../../../platform/log.ts'
@@ -276,7 +276,7 @@ export class Host {
           // The component's parser has refused the supervisor's command line, or it has a bug.
           if (!(error instanceof CliError))
             return child.platform.fatal(error instanceof Error ? error : new Error(messageOf(error)))
-          child.platform.log.error(error.message, { found: error.found, code: error.code })
+          child.platform.log.error(error.message, { found: error.found, causeCode: codeOf(error.cause) })
           child.end(error.exitCode)
         }),
     )
