@@ -39,6 +39,20 @@ t.test('a request fails over from a dead server after one attempt', async (t) =>
   t.ok(world.nowMs < 2000)
 })
 
+t.test('a watch returns to the local server, and then survives the loss of the other', async (t) => {
+  const world = await new TestWorld(2n).serve()
+  const { client } = world.client('k', { isEager: true, localServer: 'http://a2:6443' })
+  const maps = client.resource(configMaps, 'default')
+  world.network.links.cut('k', 'a2')
+  const remote = await world.settle(maps.watch({ resourceVersion: '0' }))
+  world.network.links.heal('k', 'a2')
+  await t.rejects(world.settle(remote.read()), /returning to the local apiserver/)
+  const local = await world.settle(maps.watch({ resourceVersion: '0' }))
+  world.network.links.cut('a1', 'k')
+  world.api.set(configMaps, map('a'))
+  t.match(await world.settle(local.read()), { type: 'ADDED' })
+})
+
 t.test('a write whose response was lost is not retried', async (t) => {
   const world = await new TestWorld(3n).serve()
   world.api.intercept = () => ({ type: 'lose-response' })

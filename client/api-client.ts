@@ -41,6 +41,11 @@ export interface CallOptions {
   readonly signal?: AbortSignal | undefined
   readonly timeoutMs?: number | undefined
   readonly fence?: Fence | undefined
+  /**
+   * An eager client sends the request to a second server too if the first is late. Only for a conditional
+   * update of a Lease, which cannot be applied twice.
+   */
+  readonly isHedged?: boolean | undefined
   /** Receives the headers of each response, whatever its status. */
   readonly onHeaders?: ((headers: Readonly<Record<string, string>>) => void) | undefined
 }
@@ -192,6 +197,8 @@ export interface ApiClientConfig {
   readonly inFlightMax?: number | undefined
   /** A further limit, shared with other clients. It also counts Events, and refuses Normal ones when full. */
   readonly sharedInFlight?: Semaphore | undefined
+  /** One of `servers`, which an eager client uses whenever it is ready. */
+  readonly localServer?: string | undefined
   /** Leaves a silent or unready server within two seconds, with the requests in flight there. */
   readonly isEager?: boolean | undefined
   /** A server with open watches is probed after this long without data. Default: 5 s, or 1 s if eager. */

@@ -63,8 +63,8 @@ function selectorQuery(options: SelectorOptions): Query {
   return { labelSelector: options.labelSelector, fieldSelector: options.fieldSelector }
 }
 
-function callOf({ signal, timeoutMs, fence, onHeaders }: CallOptions = {}): CallOptions {
-  return { signal, timeoutMs, fence, onHeaders }
+function callOf({ signal, timeoutMs, fence, isHedged, onHeaders }: CallOptions = {}): CallOptions {
+  return { signal, timeoutMs, fence, isHedged, onHeaders }
 }
 
 /** An aggregated apiserver may offer only whole objects. */

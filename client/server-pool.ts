@@ -10,6 +10,9 @@
  * or late only for one that has just responded promptly, so a cluster that is slow everywhere moves nobody.
  * It also abandons the requests in flight there, which suits only callers that retry. It probes soonest while
  * a request waits, and latest when its watches have had little traffic.
+ *
+ * If one of its servers is *local*, an eager pool starts there, and returns there with its watches. The loss
+ * of another machine then does not interrupt this process.
  */
 import { codeOf, messageOf } from '../platform/assert.ts'
 import { sometimes } from '../platform/coverage.ts'
@@ -27,7 +30,14 @@ const halfLifeMs = 5000
  */
 const idleSilenceMs = 2500
 
-type Fail = (error: NetworkError) => void
+/** The local server must pass this many probes in a row, so that one which flaps moves nobody. */
+const passesBeforeReturn = 2
+
+interface Fail {
+  (error: NetworkError): void
+  /** A pinned stream stays with its server for as long as that works. */
+  readonly isPinned?: boolean
+}
 
 interface Server {
   readonly url: string
@@ -44,6 +54,7 @@ interface Server {
 export interface ServerPoolOptions extends Pick<Platform, 'clock' | 'log'> {
   readonly servers: readonly string[]
   readonly first: number
+  readonly local?: string | undefined
   /** Resolves with the HTTP status. Rejects if the server does not respond at all. */
   readonly probe: (url: string) => Promise<number>
   readonly isEager?: boolean | undefined
@@ -62,6 +73,9 @@ export class ServerPool {
   /** Whether there was traffic at the time of the last response or event. */
   #wasBusy = false
   #preferred: number
+  readonly #local: Server | undefined
+  /** The probes of the local server while another is preferred. */
+  readonly #absence = { passes: 0, probedMs: Number.NEGATIVE_INFINITY }
   #isClosed = false
 
   constructor(options: ServerPoolOptions) {
@@ -70,14 +84,22 @@ export class ServerPool {
     this.#options = options
     this.#level = absenceLevel(options.clock)
     this.#isEager = options.isEager === true && this.servers.length > 1
-    this.#preferred = options.first % this.servers.length
     this.#contact = new StallRecord(options.clock)
     this.#byUrl = new Map(this.servers.map((url) => [url, this.#newServer(url)]))
+    this.#local = this.#isEager ? this.#byUrl.get(options.local ?? '') : undefined
+    this.#preferred = this.#local
+      ? this.servers.indexOf(this.#local.url)
+      : options.first % this.servers.length
   }
 
   /** The server to try next. */
   current(): string {
     return this.servers[this.#preferred] ?? ''
+  }
+
+  /** Another server, if the pool is eager. */
+  alternative(): string | undefined {
+    return this.#isEager ? this.servers[(this.#preferred + 1) % this.servers.length] : undefined
   }
 
   /** The last failure, if no server has responded for a while. */
@@ -97,6 +119,7 @@ export class ServerPool {
     this.#wasBusy = this.#traffic.isBusy(nowMs)
     server.detector.heard()
     if (this.#wasBusy) server.detector.expect()
+    if (this.#local && server !== this.#local) this.#tryReturn(this.#local, nowMs)
   }
 
   /** Events keep arriving when only the way to the server is cut, so they excuse no missing response. */
@@ -106,7 +129,8 @@ export class ServerPool {
 
   /** Records a connection failure: fails the server's streams and moves on to the next server. */
   failed(url: string, error: NetworkError): void {
-    this.#contact.failed(error.message)
+    // A probe of an absent local server says nothing about the one in use.
+    if (url !== this.#local?.url || url === this.current()) this.#contact.failed(error.message)
     if (url === this.current()) this.#preferred = (this.#preferred + 1) % this.servers.length
     failAll(this.#byUrl.get(url)?.streams, error)
   }
@@ -165,6 +189,30 @@ export class ServerPool {
     return server
   }
 
+  /** The responses of other servers drive this, so it needs no timer. */
+  #tryReturn(local: Server, nowMs: number): void {
+    const absence = this.#absence
+    const isDue = nowMs - absence.probedMs >= silencesMs.watches
+    if (!isDue || local.probe || this.#isClosed) return
+    absence.probedMs = nowMs
+    const strays = () =>
+      [...this.#byUrl.values()].flatMap(({ url, streams }) =>
+        url === local.url ? [] : [...streams].flatMap((fail) => (fail.isPinned ? [] : { streams, fail })),
+      )
+    if (this.current() === local.url && strays().length === 0) return
+    void this.#probe(local).then((isHealthy) => {
+      const isPrompt = this.#options.clock.monotonicMs() - nowMs < deadlinesMs.ping / 2
+      absence.passes = isHealthy && isPrompt ? absence.passes + 1 : 0
+      if (absence.passes < passesBeforeReturn) return
+      absence.passes = 0
+      this.#preferred = this.servers.indexOf(local.url)
+      const message = `returning to the local apiserver at ${local.url}`
+      this.#options.log.info(message)
+      const error = new NetworkError({ code: 'ECANCELED', message, maybeDelivered: true })
+      for (const { streams, fail } of strays()) if (streams.delete(fail)) fail(error)
+    })
+  }
+
   #recentProbeMs({ slowestProbe: { durationMs, atMs } }: Server): number {
     return durationMs * 0.5 ** ((this.#options.clock.monotonicMs() - atMs) / halfLifeMs)
   }
@@ -205,7 +253,8 @@ export class ServerPool {
         const message = `the apiserver at ${server.url} ${reason}`
         log[this.#level()](message, { next: other.url })
         server.isSuspected = false
-        this.#preferred = this.servers.indexOf(other.url)
+        if (server === this.#local || this.current() !== this.#local?.url)
+          this.#preferred = this.servers.indexOf(other.url)
         const error = new NetworkError({ code: 'ETIMEDOUT', message, maybeDelivered: true })
         failAll(server.streams, error)
         failAll(server.requests, error)

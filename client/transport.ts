@@ -24,7 +24,7 @@ import {
 } from '../api/meta/status.ts'
 import { type Clock, livenessClock, sleep, withDeadline } from '../platform/clock.ts'
 import { sometimes } from '../platform/coverage.ts'
-import { backoffMs, backoffs, deadlinesMs } from '../platform/liveness.ts'
+import { backoffMs, backoffs, deadlinesMs, silencesMs } from '../platform/liveness.ts'
 import {
   type ByteSource,
   type HttpClient,
@@ -56,6 +56,8 @@ export interface TransportRequest extends CallOptions {
   readonly body?: unknown
   readonly contentType?: string | undefined
   readonly accept?: string | undefined
+  /** Overrides the pool's choice. */
+  readonly server?: string | undefined
 }
 
 export interface TransportStream {
@@ -112,6 +114,7 @@ export class Transport {
         first: platform.random.fork('api-client/server').int(Math.max(config.servers.length, 1)),
         clock: livenessClock(platform.clock),
         log: platform.log,
+        local: config.localServer,
         isEager: config.isEager,
         silenceMs: config.probeAfterMs,
         probe: (url) => this.#probe(url),
@@ -121,6 +124,7 @@ export class Transport {
   /** Sends a request and parses the JSON response. @throws ApiError, NetworkError, the signal's reason */
   async json(request: TransportRequest): Promise<unknown> {
     const { method, path, signal } = request
+    if (request.isHedged && this.pool.alternative()) return await this.#hedged(request)
     if (leasePath.test(path)) return await this.#json(request, tooManyRequestsRetriesMax)
     const { sharedInFlight } = this.#config
     const send = (retriesMax: number): Promise<unknown> =>
@@ -133,6 +137,24 @@ export class Transport {
     await this.#bucket?.take(signal)
     // The permit is held during backoff too, so a client that gets 429s slows down as a whole.
     return await this.#inFlight.run(() => send(tooManyRequestsRetriesMax), signal)
+  }
+
+  /** The second request counts only if it succeeds. The first stays open, for the pool to notice. */
+  #hedged(request: TransportRequest): Promise<unknown> {
+    return new Promise((resolve, reject) => {
+      let second: AbortController | undefined
+      const timer = stretched(livenessClock(this.platform.clock)).setTimer(silencesMs.requests, () => {
+        second = new AbortController()
+        const hedge = { ...request, server: this.pool.alternative(), signal: second.signal }
+        this.#json(hedge, 0).then(resolve, () => {})
+      })
+      void this.#json(request, tooManyRequestsRetriesMax)
+        .then(resolve, reject)
+        .finally(() => {
+          timer.cancel()
+          second?.abort(new Error('the first request has ended'))
+        })
+    })
   }
 
   async #json(request: TransportRequest, retriesMax: number): Promise<unknown> {
@@ -180,10 +202,13 @@ export class Transport {
     })
     if ('error' in opened) throw opened.error
     const { response, server } = opened
-    const forget = this.pool.add(server, 'streams', (error) => {
+    const fail = (error: NetworkError): void => {
       response.body.cancel()
       onFail(error)
-    })
+    }
+    // The end of a leader's watch of its Lease would alarm the standbys.
+    const isPinned = request.fence !== undefined && leasePath.test(request.path)
+    const forget = this.pool.add(server, 'streams', Object.assign(fail, { isPinned }))
     return {
       body: {
         read: async () => {
@@ -216,7 +241,7 @@ export class Transport {
     for (let attempt = 1; ; attempt += 1) {
       if (this.#closed.signal.aborted) throw this.#closed.signal.reason
       if (request.signal?.aborted) throw request.signal.reason
-      const server = this.pool.current()
+      const server = request.server ?? this.pool.current()
       try {
         return await this.#attempt(server, { ...request, token }, use)
       } catch (error) {

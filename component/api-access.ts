@@ -23,9 +23,10 @@ const inFlightMax = 64
 export interface ApiAccessFlags {
   readonly kubeconfig: string
   readonly master?: readonly string[]
+  readonly localMaster?: string
 }
 
-/** Adds `--kubeconfig` and `--master`. */
+/** Adds `--kubeconfig`, `--master` and `--local-master`. */
 export function addApiAccessFlags(
   command: Command,
   { isRequired }: { isRequired: boolean } = { isRequired: true },
@@ -42,20 +43,27 @@ export function addApiAccessFlags(
       'apiservers to fail over between; overrides the address in the kubeconfig',
       parseServers,
     )
+    .option('--local-master <url>', 'the one in --master that is on this machine; used whenever it is ready')
 }
 
 /** The API's addresses and the credentials for it. */
 export interface ApiAccess {
   readonly servers: readonly string[]
+  readonly localServer?: string | undefined
   readonly context: KubeconfigContext
   readonly rateLimit?: RateLimit | undefined
 }
 
 /** Reads the kubeconfig and applies `--master`. @throws CliError */
 export async function readApiAccess(files: Files, flags: ApiAccessFlags): Promise<ApiAccess> {
+  if (flags.localMaster !== undefined && !flags.master?.includes(flags.localMaster))
+    throw new CliError({
+      code: 'E_USAGE',
+      message: `--local-master ${flags.localMaster} is not listed in --master`,
+    })
   try {
     const context = await readKubeconfig(files, '--kubeconfig', flags.kubeconfig)
-    return { servers: flags.master ?? [context.server], context }
+    return { servers: flags.master ?? [context.server], localServer: flags.localMaster, context }
   } catch (error) {
     if (!(error instanceof KubeconfigError)) throw error
     throw new CliError({
@@ -80,12 +88,13 @@ export async function apiClientFrom(
 /** Creates a client from settings that have already been read. */
 export function clientOf(
   platform: Platform,
-  { servers, context, rateLimit }: ApiAccess,
+  { servers, localServer, context, rateLimit }: ApiAccess,
   userAgent: string,
   tuning?: Pick<ApiClientConfig, 'http' | 'inFlightMax' | 'sharedInFlight' | 'probeAfterMs' | 'isEager'>,
 ): PooledApiClient {
   return createApiClient(platform, {
     servers,
+    localServer,
     tls: context.tls,
     userAgent,
     rateLimit,

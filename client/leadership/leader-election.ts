@@ -289,6 +289,9 @@ class Elector {
     return new TermFence(term, {
       isFenced: mode.kind === 'fenced',
       onUnsupported,
+      onApplied: () => {
+        if (this.view.record?.renewsWithinMs && this.#timing.recordWork()) this.#renewSoon()
+      },
       record: (step) => this.#record(step),
     })
   }
@@ -366,12 +369,16 @@ class Elector {
     const { view } = this
     const isOver = (): boolean => signal.aborted || !holds(this.#holder.term, view)
     const isDue = (): boolean => isOver() || this.#isRenewalDue || view.record?.isDisconnected === true
-    const renew = (): Promise<boolean> => this.#attempt(signal, (options) => this.#write(options))
+    // A standby takes over sooner than the client gives up on a silent apiserver.
+    const isHedged = this.#config.takesOverEarly
+    const renew = (): Promise<boolean> =>
+      this.#attempt(signal, (options) => this.#write({ ...options, isHedged }))
     while (this.candidate.role.kind === 'holder') {
-      const { periodMs } = this.#holder
+      const periodMs = this.#timing.periodMs(this.#holder.periodMs)
       let dueMs = clock.monotonicMs() + periodMs
       await view.wait(periodMs, signal, isDue)
       this.#isRenewalDue = false
+      this.#timing.choosePeriod()
       for (let retries = 0; !isOver() && !(await renew()); retries += 1) {
         const isUrgent = this.#config.takesOverEarly || retries < failoverRetries
         const delayMs = isUrgent ? backoffMs({ ...backoffs.urgent, maxMs: periodMs }, retries) : periodMs

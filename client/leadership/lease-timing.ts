@@ -5,7 +5,7 @@
  */
 import type { Lease } from '../../api/types.ts'
 import type { Clock } from '../../platform/clock.ts'
-import { deadlinesMs } from '../../platform/liveness.ts'
+import { deadlinesMs, silencesMs } from '../../platform/liveness.ts'
 import { RoundTrip } from '../../platform/round-trip.ts'
 
 export interface LeaderElectionTimings {
@@ -26,12 +26,16 @@ export const leaderElectionTimings: LeaderElectionTimings = {
 export const acquireJitterFactor = 1.2
 /** The share of its recent lateness that a leader still expects after each renewal. */
 const latenessDecay = 0.7
+/** The period of a leader that has work, whose failure would delay someone. */
+const hurriedPeriodMs = 1000
 
 export class LeaseTiming {
   readonly configured: LeaderElectionTimings
   readonly #clock: Clock
   readonly #roundTrip = new RoundTrip()
   #latenessMs = 0
+  #hasWorked = false
+  #isHurried = false
 
   /** @throws if the timings contradict each other */
   constructor(clock: Clock, given: Partial<LeaderElectionTimings> = {}) {
@@ -71,11 +75,38 @@ export class LeaseTiming {
     this.#latenessMs = Math.max(lateMs, this.#latenessMs * latenessDecay)
   }
 
+  /** Records a write of the leader. Returns whether it should renew now, to announce a shorter period. */
+  recordWork(): boolean {
+    const isFirst = !this.#hasWorked
+    this.#hasWorked = true
+    return isFirst && !this.#isHurried && this.#canHurry()
+  }
+
+  /** Call this before each renewal. It chooses the period that follows it. */
+  choosePeriod(): void {
+    this.#isHurried = this.#hasWorked && this.#canHurry()
+    this.#hasWorked = false
+  }
+
+  /** The time until the next renewal. */
+  periodMs(usualMs: number): number {
+    return this.#isHurried ? hurriedPeriodMs : usualMs
+  }
+
+  /** Each renewal is a chance to be late, so a leader that struggles keeps the usual period. */
+  #canHurry(): boolean {
+    const isPunctual = this.#latenessMs < silencesMs.requests && this.slowdown() === 1
+    return isPunctual && hurriedPeriodMs < this.configured.retryPeriodMs
+  }
+
   /** How long the renewal after `lease` can take to appear, judging by the recent ones. */
   renewsWithinMs(lease: Lease): number {
     const marginMs = 2 * this.#latenessMs + (this.slowdown() - 1) * deadlinesMs.stall
     const durationMs = durationMsOf(this.configured, lease)
-    return Math.min(Math.ceil(retryPeriodMsOf(this.configured, durationMs) + marginMs), durationMs)
+    return Math.min(
+      Math.ceil(this.periodMs(retryPeriodMsOf(this.configured, durationMs)) + marginMs),
+      durationMs,
+    )
   }
 }
 

@@ -28,6 +28,7 @@ export class TermFence implements Fence {
   /** Follows the term's mode. After the term has ended, it keeps its last value. */
   isFenced: boolean
   readonly #onUnsupported: () => void
+  readonly #onApplied: () => void
   readonly #record: (step: LeaseStep) => void
   readonly #outcomes = new Set<string>()
   #hasDelivered = false
@@ -38,10 +39,12 @@ export class TermFence implements Fence {
     options: {
       readonly isFenced: boolean
       readonly onUnsupported: () => void
+      readonly onApplied: () => void
       readonly record: (step: LeaseStep) => void
     },
   ) {
     this.#id = id
+    this.#onApplied = options.onApplied
     this.#record = options.record
     this.isFenced = options.isFenced
     this.#onUnsupported = options.onUnsupported
@@ -62,6 +65,7 @@ export class TermFence implements Fence {
     step: 'applied' | 'refused',
     { method, path }: { readonly method: string; readonly path: string },
   ): void {
+    if (step === 'applied') this.#onApplied()
     if (this.#outcomes.has(step)) return
     this.#outcomes.add(step)
     this.#record({ step, request: `${method} ${path.split('?')[0]}` })

@@ -9,6 +9,7 @@ import {
   type ClusterPaths,
   type EtcdEngine,
   type NodeNetworkSpec,
+  numberOf,
   portOf,
   processesOfKind,
   type ProcessSpec,
@@ -47,6 +48,7 @@ export function commandLineOf(input: ArgumentsInput, spec: ProcessSpec): Command
     ...flagsOf(input, spec),
     ...(spec.kind === 'store' || spec.kind === 'front' ? [] : versionFlags(input.cluster)),
     ...delegationFlags(input, spec),
+    ...localMasterFlags(input.cluster, spec),
     ...(spec.name === 'fake' ? [] : argumentsOf(input.cluster.extraArgs?.[spec.kind])),
   ]
   const netns = input.cluster.network?.nodes.find((node) => node.node === spec.node)
@@ -59,6 +61,13 @@ export function commandLineOf(input: ArgumentsInput, spec: ProcessSpec): Command
   return input.cluster.runtime.rootless
     ? { command: 'sh', args: [input.paths.enterScript, 'nsenter', ...inNode] }
     : { command: 'nsenter', args: inNode }
+}
+
+/** As on a joined machine, a client uses the apiserver beside it, so that machines fail independently. */
+function localMasterFlags(cluster: ClusterFile, spec: ProcessSpec): readonly string[] {
+  const isClient = cluster.shape.hasMachines && /^[csnp]\d/.test(spec.name)
+  const server = isClient && serversOf(cluster, spec)[`a${numberOf(spec.name)}`]
+  return server ? [`--local-master=https://${server}`] : []
 }
 
 /** A secure port that `extraArgs` opens asks the apiserver who may read its metrics, as under kubeadm. */

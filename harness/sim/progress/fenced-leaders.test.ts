@@ -28,7 +28,7 @@ type Call = Parameters<HttpClient['request']>[0]
 const mapOf = (name: string) => ({ apiVersion: 'v1', kind: 'ConfigMap', metadata: { name } })
 
 /** c1 leads through a1, and c2 stands by on a2. */
-async function setUp(first: Partial<LeaderElectionOptions> = {}) {
+async function setUp(first: Partial<LeaderElectionOptions> = {}, { canFailOver = false } = {}) {
   const world = new SimWorld(1n)
   const servers = new ServerWorld(world)
   await servers.start('a1')
@@ -41,7 +41,9 @@ async function setUp(first: Partial<LeaderElectionOptions> = {}) {
     const link = { rewrite: (call: Call) => call }
     const http = { ...inner, request: async (call: Call) => await inner.request(link.rewrite(call)) }
     const client = createApiClient(process.platform, {
-      servers: [apiserverUrl(server)],
+      servers: (canFailOver ? ['a1', 'a2'] : [server]).map(apiserverUrl),
+      localServer: apiserverUrl(server),
+      isEager: true,
       http,
       userAgent: name,
     })
@@ -139,6 +141,36 @@ t.test('a frozen leader is replaced within 3 s, and none of its writes applies a
     /c1 renews .* last time.*c2 suspects c1.*c2 claims.*c2 holds .* term 2.*c1's fenced write is refused/s,
   )
   t.ok(c1.term().signal.aborted)
+})
+
+t.test('a frozen leader that had work is replaced within 2 s', async (t) => {
+  const { world, servers, c1, c2, untilLeads, record } = await setUp()
+  await servers.settle(c1.maps().create(mapOf('first')))
+  await world.run(5000)
+  t.ok(Number((await record())?.renewsWithinMs) >= 2000, 'an idle leader returns to the usual period')
+  await servers.settle(c1.maps().create(mapOf('second')))
+  await world.run(50)
+  world.pause(c1.process)
+  t.ok((await untilLeads(c2)) < 2000)
+})
+
+t.test('a leader keeps its Lease when its apiserver falls silent, and later returns there', async (t) => {
+  const { world, c1, c2 } = await setUp({}, { canFailOver: true })
+  let lastUrl = ''
+  c1.link.rewrite = (call) => {
+    if (call.method === 'PUT') lastUrl = call.url
+    return call
+  }
+  for (const afterRenewalMs of [100, 1000, 1900]) {
+    lastUrl = ''
+    t.ok(await world.runUntil(() => lastUrl.includes('//a1'), 20_000))
+    await world.run(afterRenewalMs)
+    world.network.links.cut('c1', 'a1')
+    await world.run(6000)
+    t.match(lastUrl, '//a2')
+    world.network.links.heal('c1', 'a1')
+  }
+  t.same([c1.terms.length, c2.terms.length], [1, 0])
 })
 
 t.test('a connection that is merely reset, or a slow store, moves no Lease', async (t) => {
