@@ -20,6 +20,10 @@ export class Backend {
   readonly connections = new Set<() => void>()
   /** When it last sent anything to a client, on the monotonic clock. */
   lastDataMs = Number.NEGATIVE_INFINITY
+  /** When a client last sent anything to it. */
+  lastRequestMs = Number.NEGATIVE_INFINITY
+  /** The latency of the last health check that it passed. */
+  lastCheckTookMs = 0
   /** The newest connection has had no response yet. */
   hasIgnoredConnection = false
   #health: Health = { kind: 'unknown' }

@@ -1,6 +1,6 @@
 /** Health-checks one apiserver with `/readyz`, and acts on what `backend-health.ts` makes of the results. */
 import { messageOf } from '../../platform/assert.ts'
-import { DeadlineExceeded, sleep } from '../../platform/clock.ts'
+import { type Clock, DeadlineExceeded, sleep } from '../../platform/clock.ts'
 import { backoffs, deadlinesMs, silencesMs } from '../../platform/liveness.ts'
 import type { HttpClient } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
@@ -50,11 +50,22 @@ export async function watchBackend(
           `${backend.name} is ${health.kind}`,
           'reason' in health ? { reason: health.reason } : {},
         )
-      await sleep(clock, health.kind === 'ready' ? silencesMs.watches : backoffs.urgent.maxMs, signal)
+      await (health.kind === 'ready'
+        ? untilCheckIsDue(clock, backend, signal)
+        : sleep(clock, backoffs.urgent.maxMs, signal))
       if (backend.health.kind === 'ready' && !watch.hasClients()) await untilAborted(backend.pause(), signal)
     }
   } finally {
     client.close()
+  }
+}
+
+/** A backend that is in use is checked early when a client waits for it. An idle one costs no extra timer. */
+async function untilCheckIsDue(clock: Clock, backend: Backend, signal: AbortSignal): Promise<void> {
+  const looks = clock.monotonicMs() - backend.lastRequestMs < silencesMs.requests ? 5 : 1
+  for (let look = 0; look < looks; look += 1) {
+    await sleep(clock, silencesMs.watches / looks, signal)
+    if (backend.lastRequestMs > backend.lastDataMs) return
   }
 }
 
@@ -107,7 +118,12 @@ async function checkOnce(
     const { status } = await fetchText({ clock }, client, request)
     const nowMs = clock.monotonicMs()
     // The latency of a backend that is recovering says nothing about the load of the machine.
-    if (status === 200 && backend.health.kind !== 'dead') timeout.record(nowMs - startMs)
+    if (status === 200 && backend.health.kind !== 'dead') {
+      // Nor does a single slow check that was still in time: an election in the store causes those.
+      const tookMs = nowMs - startMs
+      timeout.record(tookMs < timeout.ms ? Math.min(tookMs, backend.lastCheckTookMs) : tookMs)
+      backend.lastCheckTookMs = tookMs
+    }
     backend.record(status === 200 ? { kind: 'passed', nowMs } : { kind: 'failed', startMs })
   } catch (error) {
     signal.throwIfAborted()

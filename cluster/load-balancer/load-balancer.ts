@@ -198,8 +198,11 @@ async function pass(
     if (isNew) backend.hasIgnoredConnection = false
     isNew = false
   }
+  const onRequest = () => {
+    backend.lastRequestMs = platform.clock.monotonicMs()
+  }
   try {
-    await Promise.all([copy(client, upstream, close), copy(upstream, client, close, onData)])
+    await Promise.all([copy(client, upstream, close, onRequest), copy(upstream, client, close, onData)])
   } finally {
     signal.removeEventListener('abort', close)
     backend.connections.delete(close)
