@@ -1,5 +1,5 @@
 /** Implements `Clock` with Node's timers. */
-import { readFileSync } from 'node:fs'
+import { openSync, readSync } from 'node:fs'
 import { performance } from 'node:perf_hooks'
 import type { Clock } from '../clock.ts'
 import { type CpuWaits, SlowdownMeter } from '../slowdown.ts'
@@ -34,10 +34,16 @@ export function machineMs(): number {
   return Number(process.hrtime.bigint() / 1000n) / 1000
 }
 
+/** An idle process reads the file at almost every wake-up, so each thread keeps it open. */
+let schedstat: number | undefined
+const line = Buffer.alloc(64)
+
 /** Source: Linux, Documentation/scheduler/sched-stats.rst. */
 function readCpuWaits(): CpuWaits {
   try {
-    const [, waitedNs, count] = readFileSync('/proc/thread-self/schedstat', 'utf8').split(' ')
+    schedstat ??= openSync('/proc/thread-self/schedstat', 'r')
+    const length = readSync(schedstat, line, 0, line.length, 0)
+    const [, waitedNs, count] = line.toString('latin1', 0, length).split(' ')
     return { count: Number(count) || 0, totalMs: Number(waitedNs) / 1e6 || 0 }
   } catch {
     // Other systems do not report it. Timeouts then adapt only to round trips and to their own expiry.
