@@ -10,6 +10,7 @@ import type { FoundCluster } from '../directory/location.ts'
 import type { Shell } from '../host/shell.ts'
 import { defaultTokenTtlMs } from '../machines/join-token.ts'
 import { certificateStoreOf } from '../machines/machine-client.ts'
+import { isCandidate, startCandidates } from './first-leaders.ts'
 import { limitationsOf } from './limitations.ts'
 import { upgradeNotice } from './upgrade-notice.ts'
 import { type RunningNetwork, startClusterNetwork } from '../network/cluster-network.ts'
@@ -96,7 +97,7 @@ export async function bringUp(options: BringUpOptions): Promise<RunningCluster> 
     steps.done('network', networkDetail(cluster))
     managed = new ManagedCluster(options, supervisorOf(options, cluster, network))
     services = await openServices(options, managed, release)
-    await startProcesses(managed)
+    await startProcesses(managed, options, !existing && !options.backup)
     const images = cluster.runtime.kind === 'runc' ? sampleImages(options) : Promise.resolve()
     const adminTls = clusterIdentity(platform.files, dir, supervisorIdentityName(cluster))
     const readiness = await awaitReady({
@@ -177,7 +178,11 @@ export function supervisorOf(
   })
 }
 
-async function startProcesses(managed: ManagedCluster): Promise<void> {
+async function startProcesses(
+  managed: ManagedCluster,
+  options: BringUpOptions,
+  isNew: boolean,
+): Promise<void> {
   const { platform, paths } = managed
   rotateLogs(platform, paths.logs)
   if (platform.files.exists(paths.elections)) platform.files.removeTree(paths.elections)
@@ -187,7 +192,13 @@ async function startProcesses(managed: ManagedCluster): Promise<void> {
   }
   // A member cannot start before the store has added it. Once it has data, a quorum may need it.
   const joining = managed.cluster.membership?.joining
-  await managed.supervisor.start(({ name }) => name !== joining || hasMemberData(platform, managed.dir, name))
+  const canStart = (name: string) => name !== joining || hasMemberData(platform, managed.dir, name)
+  const gathersLeaders = isNew && managed.cluster.shape.hasMachines
+  await managed.supervisor.start((spec) => canStart(spec.name) && !(gathersLeaders && isCandidate(spec)))
+  if (gathersLeaders)
+    managed.runTask('the start of the controller-managers and schedulers', (signal) =>
+      startCandidates(platform.clock, managed.supervisor, { timeoutMs: options.timeoutMs / 2, signal }),
+    )
   resumeInBackground(managed)
 }
 

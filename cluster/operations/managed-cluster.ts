@@ -161,6 +161,11 @@ export class ManagedCluster {
     return result
   }
 
+  /** Runs `task` once in the background, and reports its failure. */
+  runTask(name: string, task: (signal: AbortSignal) => Promise<void>): void {
+    this.#tasks.run(name, task)
+  }
+
   /**
    * Runs `task` now and after each pause. A failure is reported as the given problem until a run succeeds.
    */

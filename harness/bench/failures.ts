@@ -113,7 +113,10 @@ async function gatherLeaders(
 ): Promise<number> {
   const { leader, processes } = await cluster.status()
   const number = numberOf(defined(leader ?? undefined, "the store's leader"))
-  const rivals = processes.filter(({ name }) => /^[cs]\d/.test(name) && numberOf(name) !== number)
+  const misplaced = processes.filter(({ name, leading }) => leading && numberOf(name) !== number)
+  const rivals = processes.filter(
+    ({ name }) => numberOf(name) !== number && misplaced.some((one) => one.name[0] === name[0]),
+  )
   for (const { name } of rivals) await act('kill', name)
   await cluster.waitFor('its replicas to lead', limits.boundMs, () =>
     requireLeaders(cluster, number).then(() => true),

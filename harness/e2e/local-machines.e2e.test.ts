@@ -1,5 +1,7 @@
 /** `up --machines 3`: its layout, its mirror pods, and the loss of each machine. */
+import { existsSync, readFileSync } from 'node:fs'
 import t from 'tap'
+import { clusterPaths } from '../../cluster/definition/cluster-file.ts'
 import { pods } from '../../api/core/pod.ts'
 import { E2eCluster, testTimeoutMs as timeout } from './cluster.ts'
 import { controlPlaneLayout, loseEachMachine, tolerantLayout } from './local-machines.ts'
@@ -12,6 +14,19 @@ t.before(() => cluster.create('--machines=3', '--timeout=200'))
 t.teardown(() => {
   user.close()
   return cluster.purge()
+})
+
+t.test('the first leaders share a machine', { timeout }, async (t) => {
+  // A busy host can have had further elections by now.
+  const firstOf = (prefix: string) =>
+    [1, 2, 3].find((number) => {
+      const path = `${clusterPaths(cluster.dir).elections}/${prefix}${number}.jsonl`
+      return existsSync(path) && readFileSync(path, 'utf8').includes('"step":"acquired","term":1,')
+    })
+  t.type(firstOf('c'), 'number')
+  t.equal(firstOf('s'), firstOf('c'))
+  const { leader, members } = await cluster.status()
+  t.ok(leader === `m${firstOf('c')}` || members.some(({ term }) => Number(term) > 1))
 })
 
 t.test('any one of three machines can be lost', { timeout }, async (t) => {
