@@ -135,7 +135,11 @@ async function openHealth(
       isLeading: () => component()?.isLeading?.(),
       detail: () => component()?.detail?.(),
       problems: () => problemsOf(platform, run.name, component()),
-      actions: new Map(faults?.actions).set('kill-pod', (pod) => component()?.killPod?.(String(pod))),
+      actions: new Map(faults?.actions)
+        .set('kill-pod', (pod) => component()?.killPod?.(String(pod)))
+        .set('bequeath-sockets', (port) =>
+          platform.processes.bequeathSockets?.({ host: '127.0.0.1', port: Number(port) }),
+        ),
       actionToken: faultTokenFile && readFlagFile(platform.files, '--fault-token-file', faultTokenFile),
       profilingToken:
         profilingTokenFile &&

@@ -96,4 +96,9 @@ export interface Processes {
   find(pid: number): FoundProcess | undefined
   /** Signals a process that is not a child, or the process group `-pid`. False if it does not exist. */
   kill(pid: number, signal: string): boolean
+  /**
+   * For a process that is about to be killed: leaves its sockets to an idle heir, so that the kernel tells no
+   * peer. The heir has a connection to `owner`, and exits when that ends. Only real processes can do this.
+   */
+  bequeathSockets?(owner: { readonly host: string; readonly port: number }): Promise<void>
 }

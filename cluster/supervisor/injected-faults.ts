@@ -38,7 +38,7 @@ import { membersOf } from '../store/store-members.ts'
 import { faultLabels } from './fault-labels.ts'
 import { serversOf } from './process-arguments.ts'
 import { layoutOf } from './roles.ts'
-import { holdPorts } from './silent-ports.ts'
+import { holdPorts, holdSockets } from './silent-ports.ts'
 
 interface FaultsOptions {
   readonly platform: Platform
@@ -79,6 +79,8 @@ export class InjectedFaults {
   #isolated: readonly string[] = []
   /** By process, for those without power. */
   readonly #heldPorts = new Map<string, Component>()
+  /** The wall time of the latest power-off, which does not include its preparation. */
+  #poweredOffMs = 0
   #resync: Timer | undefined
   #recorded = '[]'
 
@@ -159,10 +161,11 @@ export class InjectedFaults {
   }
 
   /** `name` is not a role. @throws CliError, FaultRefused */
-  async act(action: Action, name: string): Promise<HostChange> {
+  async act(action: Action, name: string): Promise<HostChange & { readonly atMs?: number }> {
     const { cluster } = this.#options
     const ofHost = await this.hosts.act(action, name)
     const isWhole = action === 'heal' && (name.includes('/') || cluster.shape.hasMachines)
+    if (ofHost?.changed && action === 'power-off') return { ...ofHost, atMs: this.#poweredOffMs }
     if (ofHost && action !== 'heal') return ofHost
     const names = isWhole ? processesOf(layoutOf(cluster), name) : [name]
     const changes = await Promise.all(names.map((one) => this.#apply(action, processNamed(cluster, one))))
@@ -254,7 +257,9 @@ export class InjectedFaults {
         }
         if (kernel === undefined) refuseSimulatedPods(fault)
         const isInKernel = namesIn(fault).some((name) => isPod(name) || nodeOf(name))
-        return kernel && isInKernel ? kernel.admit(fault) : fault
+        const admitted = kernel && isInKernel ? kernel.admit(fault) : fault
+        if (fault.kind === 'power-off') await this.#holdSockets(fault)
+        return admitted
       },
       setNetwork: (faults) => this.#setNetwork(faults),
       freeze: async (fault) => kernel?.freeze(fault),
@@ -309,13 +314,29 @@ export class InjectedFaults {
       .catch((error: unknown) => platform.log.warn('cannot maintain the injected faults', { error }))
   }
 
-  async #holdPorts({ target }: HostFault): Promise<void> {
-    const { cluster, platform } = this.#options
-    for (const name of processesOf(layoutOf(cluster), target)) {
-      const spec = processNamed(cluster, name)
-      if (this.#heldPorts.has(name) || (this.#kernel && spec.node)) continue
-      this.#heldPorts.set(name, await holdPorts(platform, spec))
+  async #holdSockets(fault: HostFault): Promise<void> {
+    const { platform } = this.#options
+    const hold = async (spec: ProcessSpec): Promise<void> => {
+      const bequeath = async (port: number) =>
+        (await this.#callFaultPort(spec, 'bequeath-sockets', port)) !== undefined
+      const held = await holdSockets(platform, bequeath)
+      if (held) this.#heldPorts.set(spec.name, held)
     }
+    await Promise.all(this.#audibleUnder(fault).map(hold))
+    this.#poweredOffMs = platform.clock.wallMs()
+  }
+
+  async #holdPorts(fault: HostFault): Promise<void> {
+    for (const spec of this.#audibleUnder(fault))
+      this.#heldPorts.set(spec.name, await holdPorts(this.#options.platform, spec))
+  }
+
+  /** The processes whose end their peers would notice. A real node is behind the kernel's rules. */
+  #audibleUnder({ target }: HostFault): readonly ProcessSpec[] {
+    const { cluster } = this.#options
+    return processesOf(layoutOf(cluster), target)
+      .map((name) => processNamed(cluster, name))
+      .filter(({ name, node }) => !this.#heldPorts.has(name) && !(this.#kernel && node))
   }
 
   async #killSimulatedPod(pod: string): Promise<boolean> {

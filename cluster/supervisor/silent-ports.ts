@@ -1,4 +1,8 @@
-/** The host's kernel would refuse connections to a process that has lost power. A real machine is silent. */
+/**
+ * A real machine that loses power is silent. The host's kernel would instead close the connections of its
+ * processes, and refuse new ones.
+ */
+import { deferred } from '../../platform/deferred.ts'
 import type { ByteConnection } from '../../platform/network.ts'
 import type { Component, Platform } from '../../platform/platform.ts'
 import type { ProcessSpec } from '../definition/cluster-file.ts'
@@ -6,7 +10,31 @@ import type { ProcessSpec } from '../definition/cluster-file.ts'
 /** Beyond this, the oldest connection is reset. Its client has usually given up long before. */
 const connectionsMax = 32
 
-/** Listens on the ports of a process that has ended, and never answers. */
+/**
+ * Keeps all sockets of a running process open beyond its end, until `close` or the end of the supervisor.
+ * @param bequeath has the process call `bequeathSockets` with this port, and returns whether it did
+ */
+export async function holdSockets(
+  { network, processes }: Platform,
+  bequeath: (port: number) => Promise<boolean>,
+): Promise<Component | undefined> {
+  if (processes.bequeathSockets === undefined) return undefined
+  const connected = deferred<ByteConnection>()
+  const address = { host: '127.0.0.1', port: 0 }
+  const listener = await network.listenBytes({ address, onConnection: connected.resolve })
+  if (!(await bequeath(listener.address.port))) return listener.close().then(() => undefined)
+  return {
+    close: async () => {
+      const heir = await connected.promise
+      heir.end()
+      // The ports are free once the heir has exited, which ends or resets its connection.
+      await heir.read().catch(() => {})
+      await listener.close()
+    },
+  }
+}
+
+/** For a process that has ended without an heir: listens on its ports, and never answers. */
 export async function holdPorts(
   { network, log }: Platform,
   { host, ports }: ProcessSpec,

@@ -1,5 +1,7 @@
 /** Every operation on local machines. The steps share a cluster, so the first failure ends the run. */
 import t, { type Test } from 'tap'
+import { serviceAccounts } from '../../api/core/service-account.ts'
+import { startCluster } from '../../library/index.ts'
 import { E2eCluster, testTimeoutMs as timeout } from './cluster.ts'
 import { controlPlaneLayout, loseEachMachine, tolerantLayout } from './local-machines.ts'
 
@@ -46,4 +48,19 @@ await step('a restore keeps the machines and a worker, in place and in a new dir
   t.equal(await tolerantLayout(cluster), layout)
   await cluster.create(`--restore=${backup}.2`, '--timeout=200')
   t.equal(await tolerantLayout(cluster), layout)
+})
+
+await step('the library starts five machines, which work on without two', async (t) => {
+  await cluster.purge()
+  await using five = await startCluster({ machines: 5, timeoutMs: timeout })
+  for (const name of ['first', 'second']) {
+    const leader = await five.leader()
+    await five.faults.powerOff(leader.replace('m', 'n'))
+    await five.leader({ not: leader })
+    await five.waitFor('a write', () =>
+      five.apply({ apiVersion: 'v1', kind: 'Namespace', metadata: { name } }),
+    )
+    await five.waitFor('a controller', () => five.client.resource(serviceAccounts, name).get('default'))
+  }
+  t.equal((await five.status()).filter(({ state }) => state === 'down').length, 12)
 })

@@ -1,6 +1,10 @@
 /** The checks that the tests of local machines share. */
+import { once } from 'node:events'
+import { connect } from 'node:net'
 import type { Test } from 'tap'
+import { processNamed, readClusterFile } from '../../cluster/definition/cluster-file.ts'
 import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
+import { defined } from '../../platform/assert.ts'
 import { type E2eCluster, parsed, testTimeoutMs } from './cluster.ts'
 import { FailureTrials } from './failures/trials.ts'
 
@@ -22,6 +26,7 @@ export function controlPlaneLayout(...numbers: readonly number[]): string {
 /** Holds `status` to its promise: writes, watches, scaling and scheduling go on without any one machine. */
 export async function loseEachMachine(t: Test, cluster: E2eCluster): Promise<void> {
   const trials = new FailureTrials(cluster)
+  const file = defined(readClusterFile(cluster.platform.files, cluster.dir), 'cluster.json')
   const { control, probe } = trials
   try {
     await probe.start()
@@ -29,8 +34,14 @@ export async function loseEachMachine(t: Test, cluster: E2eCluster): Promise<voi
     for (const { name } of machines.filter(({ role }) => role === 'control-plane')) {
       await trials.untilWhole()
       t.equal((await control.status()).toleratesLosingMachines, 1)
+      const { host, ports } = processNamed(file, name.replace('n', 'a'))
+      const socket = connect(Number(ports['secure']), host)
+        .on('error', () => {})
+        .resume()
+      await once(socket, 'connect')
       await control.act('power-off', name)
       await trials.untilWorking()
+      t.equal(socket.readyState, 'open', 'the peer of an open connection notices nothing')
       const status = await control.status()
       t.equal(status.toleratesLosingMachines, 0)
       t.equal(
@@ -39,6 +50,7 @@ export async function loseEachMachine(t: Test, cluster: E2eCluster): Promise<voi
         `work goes on without ${name}`,
       )
       await control.act('start', name)
+      await cluster.waitFor('the connection to end', testTimeoutMs / 3, async () => socket.closed)
     }
     await trials.untilWhole()
     t.equal(probe.lostWrites, 0)

@@ -122,6 +122,7 @@ export function createNodeProcesses(): Processes {
     pid: process.pid,
     spawn: spawnChild,
     run,
+    bequeathSockets: async (owner) => (await import('./socket-heir.ts')).bequeathSockets(owner),
     find: (pid) => findProcess(pid),
     kill: (pid, signal) => {
       // An empty pid file parses as 0. To kill(2), 0 is the caller's process group and -1 is every process.

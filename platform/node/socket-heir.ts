@@ -1,0 +1,26 @@
+/** Implements `Processes.bequeathSockets`. */
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { fstatSync, readdirSync } from 'node:fs'
+import { createConnection } from 'node:net'
+import type { Address } from '../network.ts'
+
+/** The heir is cat(1), which reads only the connection to `owner`, and exits at its end. */
+export async function bequeathSockets(owner: Address): Promise<void> {
+  const input = createConnection(owner)
+  await once(input, 'connect')
+  const sockets = readdirSync('/dev/fd')
+    .map(Number)
+    .filter((descriptor) => descriptor > 2 && isSocket(descriptor))
+  const heir = spawn('cat', { cwd: '/', stdio: [input, 'ignore', 'ignore', ...sockets] })
+  input.destroy()
+  await once(heir, 'spawn')
+}
+
+function isSocket(descriptor: number): boolean {
+  try {
+    return fstatSync(descriptor).isSocket()
+  } catch {
+    return false // that of the listing itself, which is closed by now
+  }
+}
