@@ -3,7 +3,7 @@ import type { Command } from 'commander'
 import { CliError, exitCodes } from '../../component/cli-error.ts'
 import { type ClusterFile, isWorker } from '../../cluster/definition/cluster-file.ts'
 import { nodeNameOf } from '../../cluster/definition/node-identity.ts'
-import { layoutOf, rethrowRefusal, targetsOf } from '../../cluster/supervisor/roles.ts'
+import { wholeLayoutOf, rethrowRefusal, targetsOf } from '../../cluster/supervisor/roles.ts'
 import { nodeOf, processesOf } from '../../faults/hosts/host-fault.ts'
 import { hostTargetOf } from '../../faults/hosts/host-faults.ts'
 import { addTargets, givenTargets, type TargetFlags } from './target-arguments.ts'
@@ -153,7 +153,7 @@ async function actOnAll(
 
 /** @throws CliError */
 function reachOf(cluster: ClusterFile, { action, flags }: FaultRun, names: readonly string[]): Reach {
-  const layout = layoutOf(cluster)
+  const layout = wholeLayoutOf(cluster)
   try {
     const hit = names.flatMap((name) => {
       const host = hostTargetOf(layout, action, name)
@@ -205,8 +205,13 @@ async function measure(
     ...from.map((group) => `--from ${group.join()}`),
   ]
   const unmeasured = `skedia ${words.join(' ')} --no-measure${nameFlag(found)}`
-  const inject = reach.processes.some((name) => /^[maf]\d+$/.test(name))
-    ? () => measureFault(platform, found, { inject: async () => (await fault.inject()).acted, unmeasured })
+  const inject: WorkMeasurement<Outcome>['inject'] = reach.processes.some((name) => /^[maf]\d+$/.test(name))
+    ? (beforeReadBack) =>
+        measureFault(platform, found, {
+          inject: async () => (await fault.inject()).acted,
+          unmeasured,
+          beforeReadBack,
+        })
     : fault.inject
   const { kinds, nodes } = workOf(before, reach)
   // A worker has no credentials for a measurement.

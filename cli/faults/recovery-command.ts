@@ -8,7 +8,7 @@ import { nameFlag } from '../../cluster/messages/hints.ts'
 import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { KernelFaults } from '../../cluster/network/kernel-faults.ts'
-import { layoutOf, replicasOf, targetsOf } from '../../cluster/supervisor/roles.ts'
+import { layoutOf, wholeLayoutOf, replicasOf, targetsOf } from '../../cluster/supervisor/roles.ts'
 import { describeHostFault, processesOf } from '../../faults/hosts/host-fault.ts'
 import { addTargets, givenTargets, type TargetFlags } from './target-arguments.ts'
 import type { Acted } from '../../cluster/supervisor/supervisor.ts'
@@ -93,7 +93,8 @@ async function recover(
     }
     const { quorum, toleratesLosing, faults = [] } = status
     const changed = [...new Set(all.filter((one) => one.changed !== false).map(({ name }) => name))]
-    const subject = changed.includes('all') ? 'all faults undone' : `${changed.join(', ')} ${done}`
+    const scope = found.cluster.machine ? ' on this machine' : ''
+    const subject = changed.includes('all') ? `all faults${scope} undone` : `${changed.join(', ')} ${done}`
     const lines = [
       ...(changed.length > 0
         ? [` ✓ ${subject}, ready after ${elapsedMs()} ms · can lose ${toleratesLosing}\n`]
@@ -116,7 +117,7 @@ async function recover(
 /** The processes that should now become ready. Those of a machine cannot while it has another fault. */
 function awaitedOf(cluster: ClusterFile, { name, kind }: Acted, status: ClusterStatus): readonly string[] {
   const { faults = [], members, processes } = status
-  const layout = layoutOf(cluster)
+  const layout = wholeLayoutOf(cluster)
   if (!['machine', 'node', 'pod', 'partition', 'cluster'].includes(kind)) return [name]
   const running = [
     ...members.filter(({ pid, role, cut }) => pid !== null && role !== 'paused' && !cut),
@@ -124,9 +125,9 @@ function awaitedOf(cluster: ClusterFile, { name, kind }: Acted, status: ClusterS
   ].map((row) => row.name)
   if (faults.some(({ groups }) => groups)) return []
   const hasMajority = 2 * members.filter((row) => running.includes(row.name)).length > members.length
-  return (kind === 'partition' || kind === 'cluster' ? layout.processes : processesOf(layout, name)).filter(
-    (one) => running.includes(one) && (hasMajority || status.quorum || one.startsWith('m')),
-  )
+  return (
+    kind === 'partition' || kind === 'cluster' ? layoutOf(cluster).processes : processesOf(layout, name)
+  ).filter((one) => running.includes(one) && (hasMajority || status.quorum || one.startsWith('m')))
 }
 
 /** Waiting for such a process would only time out. @throws CliError */

@@ -25,6 +25,13 @@ export interface FaultReport {
   readonly recovered: boolean
 }
 
+interface FaultMeasurement {
+  readonly inject: () => Promise<Acted>
+  /** The equivalent command with --no-measure, to suggest as a fix. */
+  readonly unmeasured: string
+  readonly beforeReadBack?: (() => Promise<unknown>) | undefined
+}
+
 const warmUpTimeoutMs = 8_000
 export const recoveryTimeoutMs = 20_000
 
@@ -32,8 +39,7 @@ export const recoveryTimeoutMs = 20_000
 export async function measureFault(
   platform: Platform,
   found: FoundCluster,
-  /** `unmeasured`: the equivalent command with --no-measure, to suggest as a fix. */
-  { inject, unmeasured }: { readonly inject: () => Promise<Acted>; readonly unmeasured: string },
+  { inject, unmeasured, beforeReadBack }: FaultMeasurement,
 ): Promise<FaultReport> {
   const { clock } = platform
   const run = toHex(platform.random.bytes(4))
@@ -47,6 +53,7 @@ export async function measureFault(
     const faultMs = clock.monotonicMs() - (clock.wallMs() - acted.atMs)
     const recovered = await waitForWrites(clock, probes, faultMs, recoveryTimeoutMs)
     await Promise.all(probes.map((probe) => probe.finish(recovered ? 3_000 : 500)))
+    await beforeReadBack?.()
     const figuresOf = async (writer: Writer) => {
       const { failoverMs, ...counts } = failoverStatsOf(writer.probe.records(), faultMs)
       if (!recovered || failoverMs === undefined)

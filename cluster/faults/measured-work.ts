@@ -21,7 +21,8 @@ import type { ProgressKind } from '../../faults/progress/progress-record.ts'
 export type Resumed = Readonly<Partial<Record<ProgressKind | 'move', number | null>>>
 
 export interface WorkMeasurement<T> {
-  readonly inject: () => Promise<T>
+  /** It can wait for `untilResumed` before it does costly work of its own, which would delay the failover. */
+  readonly inject: (untilResumed?: () => Promise<unknown>) => Promise<T>
   /** Ends the wait. */
   readonly signal: AbortSignal
   readonly onWarning: (warning: string) => void
@@ -58,10 +59,12 @@ export async function measureWork<T extends { readonly acted: Acted }>(
       .then(() => '', messageOf)
     signal.throwIfAborted()
     if (obstacle) onWarning(`the cluster's work cannot be measured: ${obstacle}`)
-    const result = await inject()
-    if (obstacle) return result
+    if (obstacle) return await inject()
+    let resumed: Promise<unknown> | undefined
+    const untilResumed = () => (resumed ??= probe.awaitProgress(clock.monotonicMs(), workTimeoutMs, signal))
+    const result = await inject(untilResumed)
     const faultMs = clock.monotonicMs() - (clock.wallMs() - result.acted.atMs)
-    await probe.awaitProgress(clock.monotonicMs(), workTimeoutMs, signal)
+    await untilResumed()
     const entries = probe
       .gaps(faultMs)
       .map(({ kind, resumedMs }) => [kind, resumedMs === undefined ? null : Math.round(resumedMs - faultMs)])

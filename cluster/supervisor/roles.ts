@@ -53,6 +53,15 @@ export function layoutOf(cluster: ClusterFile): Layout {
   }
 }
 
+/** Also has the processes of joined machines, to whose supervisors a fault is forwarded. */
+export function wholeLayoutOf(cluster: ClusterFile): Layout {
+  const { processes, machines } = layoutOf(cluster)
+  return {
+    processes: [...new Set([...processes, ...machinesOf(cluster).flatMap((one) => one.processes)])],
+    machines,
+  }
+}
+
 /** @throws CliError in place of a `FaultRefused`, and any other error as it is */
 export function rethrowRefusal(error: unknown): never {
   if (!(error instanceof FaultRefused)) throw error

@@ -60,6 +60,10 @@ void t.test(
     const node = `--net=/run/netns/sk-${worker.file.id}-n4`
     t.match((await worker.run('nsenter', [node, 'ip', 'link', 'show', 'cni0'])).stdout, 'mtu 1450')
     t.match(await second.status(), { toleratesLosing: 1, machines: { length: 4 } })
+    t.match(await second.mustSkedia('kill', 'n3', '--power-off', '--no-measure'), 'n3')
+    t.match(await third.status(), { faults: [{ kind: 'power-off', target: 'n3' }] }, 'a fault is forwarded')
+    await second.mustSkedia('start', 'n3', '--timeout', '60')
+    t.match(await third.status(), { faults: { length: 0 } })
     load.start(() => second.user.client)
     await second.waitFor('writes', 30_000, async () => load.acknowledged.length > 5)
     first.powerOff()
