@@ -17,7 +17,7 @@ export interface StoredPod {
   /** Empty if it uses the node's network, or has no network yet. */
   readonly addresses: readonly string[]
   /** Those that run. */
-  readonly containers: readonly StoredProcess[]
+  readonly containers: readonly (StoredProcess & { readonly directory: string })[]
 }
 
 const signalTimeoutMs = 30_000
@@ -37,7 +37,11 @@ export function readStoredPods({ files, processes }: Host, rootDir: string): rea
       name: request.podName,
       addresses: [ip, otherIp].filter((address) => address !== ''),
       containers: containers
-        .flatMap(({ record, process }) => (record.owner.sandboxId === request.id ? (process ?? []) : []))
+        .flatMap(({ record, process }) =>
+          process && record.owner.sandboxId === request.id
+            ? { ...process, directory: `${rootDir}/containers/${record.id}` }
+            : [],
+        )
         .filter(({ pid, pidStartTicks }) => processes.find(pid)?.startTicks === pidStartTicks),
     }))
 }
@@ -55,6 +59,7 @@ export async function signalPods(
   const { clock, processes } = host
   const containers = pods.flatMap((pod) => pod.containers)
   if (containers.length === 0) return
+  for (const { directory } of containers) markFrozen(host, directory, signal === 'SIGSTOP')
   // Parents stop first and continue last, so that no shell takes its child for a suspended job.
   if (signal === 'SIGCONT') {
     for (const pid of processesOf(host, containers).toReversed()) processes.kill(pid, signal)
@@ -72,6 +77,13 @@ export async function signalPods(
     for (const pid of left) if (processes.kill(pid, signal)) signalled.add(pid)
     await sleep(clock, pollMs)
   }
+}
+
+/** The runtime starts no command in a marked container. */
+function markFrozen({ files }: Host, directory: string, isFrozen: boolean): void {
+  const marker = `${directory}/frozen`
+  if (isFrozen && files.exists(directory)) files.write(marker, '')
+  else if (files.exists(marker)) files.remove(marker)
 }
 
 /**

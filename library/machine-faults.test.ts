@@ -30,6 +30,14 @@ t.test('a simulated cluster works on without the machine of its leader', async (
       async () => (await namesOf(({ state }) => state === 'follower')).length === 2,
     )
   }
+  await faults.powerOff('node/n2')
+  await faults.powerOff('n2')
+  await faults.start('m2')
+  t.same(
+    await namesOf(({ state }) => state === 'down'),
+    ['n2'],
+    "a node's fault outlasts that of its machine",
+  )
 })
 
 t.test('a node is NotReady only if the API is on the other side of its partition', async (t) => {

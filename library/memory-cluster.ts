@@ -249,7 +249,11 @@ export class MemoryCluster {
       },
       setNetwork: async (faults) => this.#setLinks(faults),
       freeze: async (fault) => this.#world.pause(nodeUnder(fault).hardware()),
-      thaw: async (fault) => this.#world.resume(nodeUnder(fault).hardware()),
+      thaw: async (fault, remaining) => {
+        const node = nodeUnder(fault)
+        if (!remaining.some((one) => one.kind === 'pause' && nodeUnder(one) === node))
+          this.#world.resume(node.hardware())
+      },
       erase: async (fault) => nodeUnder(fault).powerOff(),
       killPod: async (pod) => {
         for (const { node } of this.#programs.values()) if (await node?.killPod(pod)) return true

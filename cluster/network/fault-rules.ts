@@ -59,6 +59,8 @@ export function faultRules(input: RulesInput, node: string): string {
       ...hooks.map((hook) =>
         chain(hook, [
           `type filter hook ${hook} priority -50`,
+          // ARP passes too. A sender that found no neighbour would get an error in place of silence.
+          'icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept',
           ...drops,
           ...(hook === 'forward' ? jumps : onLink(jumps)),
         ]),

@@ -143,7 +143,8 @@ export class HostFaults {
       if (kind !== 'power-off') return true
       await this.#signal('kill', fault)
       await driver.erase(fault)
-      this.#active = this.#active.filter((one) => one.kind !== 'pause' || one.target !== target)
+      const ended = [target, `node/${target}`]
+      this.#active = this.#active.filter((one) => one.kind !== 'pause' || !ended.includes(one.target))
       return true
     } catch (error) {
       await this.#end(fault)
@@ -161,8 +162,14 @@ export class HostFaults {
     if (fault.kind === 'power-off') await this.#signal('start', fault)
   }
 
+  /** The faults of `n2` and of `node/n2` overlap, and a process runs again only after both. */
   async #signal(action: Parameters<HostDriver['signal']>[0], { target }: HostFault): Promise<void> {
-    const processes = processesOf(this.#driver.layout(), target)
+    const isHeld = (name: string) =>
+      this.over(name).some(
+        ({ kind }) =>
+          (action === 'start' && kind === 'power-off') || (action === 'resume' && kind === 'pause'),
+      )
+    const processes = processesOf(this.#driver.layout(), target).filter((name) => !isHeld(name))
     await Promise.all(processes.map((name) => this.#driver.signal(action, name)))
   }
 

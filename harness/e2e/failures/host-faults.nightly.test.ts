@@ -1,4 +1,4 @@
-/** The faults of machines and pods, for root. */
+/** The faults of machines and pods, for root and over IPv6. */
 import t from 'tap'
 import { skipFile } from '../../../platform/testing/skip.ts'
 import { enterUserMachine } from '../host/user-machine.ts'
@@ -10,4 +10,6 @@ const machine = await enterUserMachine(t)
 const timeout = 600_000
 t.setTimeout(timeout)
 
-await t.test('faults reach real containers', { timeout }, (t) => checkHostFaults(t, machine, 'sudo-skedia'))
+await t.test('faults reach real containers', { timeout }, (t) =>
+  checkHostFaults(t, machine, 'sudo-skedia', { isIpv6: true }),
+)

@@ -13,11 +13,16 @@ const links = ['a>b', 'a>c', 'a>api', 'b>a', 'b>c', 'c>a', 'c>b', 'c>api']
 const acrossN2 = ['a>c', 'b>c', 'c>a', 'c>b']
 const limits = { timeout: 300_000 }
 
-/** `skedia` is the command, with or without sudo. */
-export async function checkHostFaults(t: Test, machine: UserMachine, skedia: string): Promise<void> {
+/** `skedia` is the command, with or without sudo. With `isIpv6`, the pods dial each other over IPv6. */
+export async function checkHostFaults(
+  t: Test,
+  machine: UserMachine,
+  skedia: string,
+  { isIpv6 = false } = {},
+): Promise<void> {
   const site = new Site(machine, skedia)
-  writeFileSync(`${machine.home}/pods.json`, JSON.stringify(manifest(`${machine.home}/out`)))
-  await site.run('up --detach --machines 3')
+  writeFileSync(`${machine.home}/pods.json`, JSON.stringify(manifest(`${machine.home}/out`, isIpv6)))
+  await site.run(`up --detach --machines 3${isIpv6 ? ' --ip-family dual' : ''}`)
   await machine.sh('mkdir -m 777 out; kubectl create --validate=false -f pods.json')
   await site.untilSilent([])
   await t.test('a pod is cut off, partitioned, frozen and killed', limits, (t) => checkPods(t, site))
@@ -41,7 +46,9 @@ async function checkPods(t: Test, site: Site): Promise<void> {
   await t.rejects(site.run('pause pod/a pod/absent'), /no node on this host runs such a pod/)
   await site.run('pause pod/c')
   t.equal(await site.growthOf('c>api'), 0, 'c is frozen, and a is not')
+  await t.rejects(site.machine.sh('kubectl exec c -- true'), /cannot exec in a paused container/)
   await site.run('resume pod/c')
+  await site.machine.sh('kubectl exec c -- true')
   await site.run('pause pod/b')
   await site.run('kill pod/b')
   await site.machine.until(`kubectl get pod b -o yaml | grep 'exitCode: 137'`)
@@ -159,8 +166,11 @@ class Site {
   }
 }
 
-function manifest(path: string) {
-  const addressOf = (name: string) => `10.96.0.${100 + Object.keys(nodes).indexOf(name)}`
+function manifest(path: string, isIpv6: boolean) {
+  const prefixes = isIpv6 ? ['10.96.0.', 'fd00:10:96::'] : ['10.96.0.']
+  const addressesOf = (name: string) =>
+    prefixes.map((prefix) => `${prefix}${100 + Object.keys(nodes).indexOf(name)}`)
+  const addressOf = (name: string) => addressesOf(name).at(-1)
   const dial = (link: string) => {
     const to = link.endsWith('api') ? '10.96.0.1 443' : `${addressOf(link.slice(2))} 8080`
     return `while sleep .3; do nc -w 1 ${to} -e true && echo ok; done >>'/out/${link}' 2>&1`
@@ -181,7 +191,14 @@ function manifest(path: string) {
       { name: 'web', port: 8080, nodePort: 30_000 + at },
       { name: 'stream', port: 9000 },
     ]
-    const service = { type: 'NodePort', clusterIP: addressOf(name), selector: { name }, ports }
+    const service = {
+      type: 'NodePort',
+      ipFamilyPolicy: 'PreferDualStack',
+      clusterIP: addressesOf(name)[0],
+      clusterIPs: addressesOf(name),
+      selector: { name },
+      ports,
+    }
     return [
       { apiVersion: 'v1', kind: 'Service', metadata, spec: service },
       {

@@ -7,6 +7,7 @@
  *                     shim.json     pid of the shim, written by the shim before it runs the runtime
  *                     process.json  pids of the container and the shim, once created
  *                     started       start time in Unix milliseconds
+ *                     frozen        while a fault has stopped its processes
  *                     ended.json    exit code and termination message
  *     exits/<id>                    written by the shim when the container exits
  *
