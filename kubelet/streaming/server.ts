@@ -14,7 +14,7 @@ import { containerIdText } from '../container-status.ts'
 import type { PodConnection } from '../network/pod-network.ts'
 import type { PodManager } from '../pod-manager.ts'
 import { allContainersOf } from '../pod-model.ts'
-import type { ContainerRecord } from '../runtime/oci-runtime.ts'
+import { type ContainerRecord, RuntimeError } from '../runtime/oci-runtime.ts'
 import { serveDriverCall } from '../volumes/driver-calls.ts'
 import { findContainerStatus } from '../pod-events.ts'
 import type { HostProcesses } from '../static/host-processes.ts'
@@ -142,7 +142,12 @@ class KubeletServer {
     if (refusal !== undefined) return refusal
     const [, route, ...rest] = url.pathname.split('/')
     const path = rest.map(decodeURIComponent)
-    const found = await this.#upgrade(route, { path, query: url.searchParams, request })
+    const found = await this.#upgrade(route, { path, query: url.searchParams, request }).catch(
+      (error: unknown) => {
+        if (error instanceof RuntimeError) return text(500, error.message)
+        throw error
+      },
+    )
     if (found === undefined) return text(404, `${url.pathname} does not support connection upgrades`)
     return 'message' in found ? text(found.status, found.message) : found
   }
