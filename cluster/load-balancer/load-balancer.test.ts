@@ -116,6 +116,20 @@ void t.test('a frozen backend loses its connections, so that clients fail over',
   t.match(front.describe(), [{ state: 'ready' }, { state: 'ready' }])
 })
 
+void t.test('a client that waits leaves a frozen backend within 1.5 s, whenever it freezes', async (t) => {
+  for (const frozenAfterMs of [1200, 1500, 1800, 2100]) {
+    const { sim, states, connect, counts } = await world()
+    const clients = [await connect(), await connect()]
+    for (let elapsedMs = 0; elapsedMs < frozenAfterMs + 1500; elapsedMs += 100) {
+      states.a1.silent = elapsedMs >= frozenAfterMs
+      // Nothing reads these bytes, so more frequent writes would fill the window before the freeze.
+      if (elapsedMs % 200 === 0) for (const client of clients) client.write(Uint8Array.of(0)).catch(() => {})
+      await sim.run(100)
+    }
+    t.same(counts(), { 'a1:1': 0, 'a2:1': 1 })
+  }
+})
+
 void t.test('a silent backend on another machine gets the time of a busy one', async (t) => {
   const { sim, states, connect, counts } = await world({ isLocal: false })
   for (let i = 0; i < 4; i += 1) await connect()
