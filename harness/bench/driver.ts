@@ -7,6 +7,8 @@ export const bin = fileURLToPath(new URL('../../../bin/skedia.js', import.meta.u
 
 /** The largest clusters take minutes to start and to stop. */
 const commandTimeoutMs = 900_000
+/** Calls of `withCleanup` can be nested, and an interrupt waits for all of them. */
+const cleanups = new Set<() => Promise<void>>()
 const interrupts = ['SIGINT', 'SIGTERM']
 
 /** `measure` creates the cluster with the flags that it needs. */
@@ -26,12 +28,15 @@ export function withCluster<T>(
 export async function withCleanup<T>(run: () => Promise<T>, cleanUp: () => Promise<void>): Promise<T> {
   let cleaned: Promise<void> | undefined
   const finish = (): Promise<void> => (cleaned ??= cleanUp())
-  const onInterrupt = (): void => void finish().then(() => process.exit(1))
+  const onInterrupt = (): void =>
+    void Promise.allSettled(Array.from(cleanups, (one) => one())).then(() => process.exit(1))
+  cleanups.add(finish)
   for (const signal of interrupts) process.on(signal, onInterrupt)
   try {
     return await run()
   } finally {
     await finish()
+    cleanups.delete(finish)
     for (const signal of interrupts) process.off(signal, onInterrupt)
   }
 }

@@ -1,6 +1,6 @@
 /**
  * `npm run bench -- lifecycle`: what a test cluster spends its life on: starting, idling, its first requests
- * and resets. Each round measures Skedia, and then the same processes of Kubernetes.
+ * and resets. Each round measures Skedia and the same processes of Kubernetes.
  */
 import { execFile } from 'node:child_process'
 import { tmpdir } from 'node:os'
@@ -34,8 +34,11 @@ export interface LifecycleBenchOptions {
 /** By the label of their row. */
 type Figures = Readonly<Record<string, number>>
 
-interface Part {
-  readonly title: string
+type Round = readonly [skedia: Figures, upstream: Figures]
+
+type Part = { readonly title: string } & (Alternating | { readonly idle: Layout })
+
+interface Alternating {
   readonly skedia: (options: LifecycleBenchOptions) => Promise<Figures>
   readonly upstream?: (options: LifecycleBenchOptions, binary: string) => Promise<Figures>
 }
@@ -69,8 +72,8 @@ const parts: Readonly<Record<LifecyclePart, Part>> = {
     upstream: (options, binary) =>
       compareStarts((layout) => withUpstream(options, binary, layout, startCost)),
   },
-  idle: idlePart('The idle default cluster', layouts.default),
-  'idle-machines': idlePart('Three idle machines', layouts.machines),
+  idle: { title: 'The idle default cluster', idle: layouts.default },
+  'idle-machines': { title: 'Three idle machines', idle: layouts.machines },
   pods: { title: 'Start with real pods', skedia: realPods },
   library: {
     title: 'The library in inproc',
@@ -88,14 +91,9 @@ const parts: Readonly<Record<LifecyclePart, Part>> = {
 export async function benchLifecycle(options: LifecycleBenchOptions): Promise<void> {
   const { kubeApiserver } = options
   if (kubeApiserver) requireUpstreamPrograms(kubeApiserver)
-  for (const { title, skedia, upstream } of options.only.map((name) => parts[name])) {
-    const rounds: (readonly [Figures, Figures])[] = []
-    while (rounds.length < options.rounds)
-      rounds.push([
-        await skedia(options),
-        kubeApiserver && upstream ? await upstream(options, kubeApiserver) : {},
-      ])
-    printHeading([`${title}: median (range)`, 'Skedia', 'Upstream', 'Ratio'])
+  for (const part of options.only.map((name) => parts[name])) {
+    const rounds = await ('idle' in part ? idleRounds(options, part.idle) : alternate(options, part))
+    printHeading([`${part.title}: median (range)`, 'Skedia', 'Upstream', 'Ratio'])
     for (const label of Object.keys(rounds[0]?.[0] ?? {})) {
       const values = rounds.map(([{ [label]: ours = NaN }, { [label]: theirs = NaN }]) => [
         ours,
@@ -107,6 +105,20 @@ export async function benchLifecycle(options: LifecycleBenchOptions): Promise<vo
     }
     console.log()
   }
+}
+
+async function alternate(
+  options: LifecycleBenchOptions,
+  { skedia, upstream }: Alternating,
+): Promise<readonly Round[]> {
+  const { kubeApiserver } = options
+  const rounds: Round[] = []
+  while (rounds.length < options.rounds)
+    rounds.push([
+      await skedia(options),
+      kubeApiserver && upstream ? await upstream(options, kubeApiserver) : {},
+    ])
+  return rounds
 }
 
 type Measure<T> = (started: Pick<E2eCluster, 'pids'>, startMs: number) => Promise<T>
@@ -162,13 +174,24 @@ async function compareStarts(start: (layout: Layout) => Promise<StartCost>): Pro
   }
 }
 
-function idlePart(title: string, layout: Layout): Part {
-  return {
-    title,
-    skedia: (options) => withSkedia(options, layout, (cluster) => idleCost(cluster.pids(), options)),
-    upstream: (options, binary) =>
-      withUpstream(options, binary, layout, (plane) => idleCost(plane.pids(), options)),
-  }
+/** Both sides idle at the same time, so that a change in the machine's speed affects both. */
+function idleRounds(options: LifecycleBenchOptions, layout: Layout): Promise<readonly Round[]> {
+  const { kubeApiserver, idleSeconds } = options
+  return withSkedia(options, layout, (cluster) => {
+    const measure = async (plane?: Pick<E2eCluster, 'pids'>): Promise<readonly Round[]> => {
+      await delay(Math.min(settleMs, 2 * idleSeconds * 1000))
+      const rounds: Round[] = []
+      while (rounds.length < options.rounds)
+        rounds.push(
+          await Promise.all([
+            idleCost(cluster.pids(), options),
+            idleCost(plane?.pids() ?? new Map(), options),
+          ]),
+        )
+      return rounds
+    }
+    return kubeApiserver ? withUpstream(options, kubeApiserver, layout, measure) : measure()
+  })
 }
 
 function realPods({ port }: LifecycleBenchOptions): Promise<Figures> {
@@ -227,7 +250,6 @@ async function idleCost(
 ): Promise<Figures> {
   const sum = (names: RegExp, read: (pid: number) => number): number =>
     [...pids].reduce((total, [name, pid]) => total + (names.test(name) ? read(pid) : 0), 0)
-  await delay(Math.min(settleMs, 2 * idleSeconds * 1000))
   const beforeUs = new Map([...pids.values()].map((pid) => [pid, cpuMicroseconds(pid)]))
   await delay(idleSeconds * 1000)
   const percent = (pid: number): number =>
