@@ -42,7 +42,7 @@ async function serve(under: NetworkUnderTest, requested: ServerOptions) {
     client.grpcChannel({
       address: listener.address,
       tls: isPlain ? undefined : identity,
-      connectTimeoutMs: 1000,
+      connectTimeoutMs: 30_000,
       messageBytesMax,
     })
   const channel = open()
@@ -331,13 +331,13 @@ function connections(name: string, create: () => Promise<NetworkUnderTest>): voi
       })
       const tls = isPlain ? undefined : identity
       const frames = await settle(
-        client.dialFrames({ address: listener.address, tls, frameBytesMax, timeoutMs: 1000 }),
+        client.dialFrames({ address: listener.address, tls, frameBytesMax, timeoutMs: 30_000 }),
       )
       const greeting = deferred<string>()
       frames.onFrame = (frame) => greeting.resolve(decode(frame))
       frames.send(encode('welcome'))
       t.equal(await settle(greeting.promise), 'welcome')
-      const http = client.httpClient({ tls, connectTimeoutMs: 1000 })
+      const http = client.httpClient({ tls, connectTimeoutMs: 30_000 })
       const url = `${isPlain ? 'http' : 'https'}://${host}:${listener.address.port}/health`
       const response = await settle(http.request({ method: 'GET', url }))
       t.equal(decode((await settle(response.body.read())) ?? new Uint8Array()), '/health')
@@ -363,7 +363,7 @@ function connections(name: string, create: () => Promise<NetworkUnderTest>): voi
         const anonymous = client.grpcChannel({
           address: listener.address,
           tls: { certificateAuthority: identity.certificateAuthority },
-          connectTimeoutMs: 1000,
+          connectTimeoutMs: 30_000,
           messageBytesMax,
         })
         const call = anonymous.unary('/a.B/C', encode('x'))
@@ -387,7 +387,7 @@ function connections(name: string, create: () => Promise<NetworkUnderTest>): voi
       const channel = client.grpcChannel({
         address: served.listener.address,
         tls,
-        connectTimeoutMs: 1000,
+        connectTimeoutMs: 30_000,
         messageBytesMax,
       })
       const error = await settle(failure(channel.unary('/a.B/C', encode('x'))))

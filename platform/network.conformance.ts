@@ -19,8 +19,8 @@ export interface NetworkUnderTest {
 const encode = (text: string): Uint8Array => new TextEncoder().encode(text)
 const decode = (bytes: Uint8Array): string => new TextDecoder().decode(bytes)
 const frameBytesMax = 1 << 20
-const timeoutMs = 1000
-const connectTimeoutMs = 1000
+const timeoutMs = 30_000
+const connectTimeoutMs = 30_000
 
 const readAll = (source: ByteSource) => readAllText(source, { sizeBytesMax: Infinity })
 

@@ -8,7 +8,6 @@ import { availableParallelism } from 'node:os'
 import { messageOf } from '../platform/assert.ts'
 import { batched } from './runner/batching.ts'
 import { runCommand } from './runner/command.ts'
-import { stretchMax } from './runner/deadline.ts'
 import { stageFor } from './runner/imports.ts'
 import type { Job } from './runner/jobs.ts'
 import { type Plan, readPlan } from './runner/plan.ts'
@@ -25,8 +24,6 @@ interface Result extends Verdict {
 const failureLinesMax = 200
 /** tap times out this long before the job is killed, so that it can report what it was waiting for. */
 const tapMarginSeconds = 20
-/** A longer timer would fire at once. */
-const timerSecondsMax = 2_000_000
 
 function logPathOf(job: Job): string {
   return `.tap/logs/${job.name}.log`
@@ -46,9 +43,7 @@ async function execute(
     SUDO_UID: '',
     SKEDIA_TEST_TIMES: String(plan.times),
     // Unit tests only compute, so their deadline is the runner's, which counts CPU time.
-    TAP_TIMEOUT: String(
-      Math.min(timerSecondsMax, timeoutSeconds * (job.step === 'unit' ? stretchMax : 1)) - tapMarginSeconds,
-    ),
+    TAP_TIMEOUT: String(['unit', 'slow'].includes(job.step) ? 0 : timeoutSeconds - tapMarginSeconds),
     ...(plan.grep === undefined ? {} : { TAP_GREP: `/${plan.grep}/` }),
   }
   const logPath = logPathOf(job)

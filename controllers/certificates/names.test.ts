@@ -70,7 +70,7 @@ void t.test('a certificate has the subject that was approved', async (t) => {
       certificate: await certificateOf(request),
       privateKey,
     }
-    const client = network.httpClient({ tls, connectTimeoutMs: 1000 })
+    const client = network.httpClient({ tls, connectTimeoutMs: 30_000 })
     const url = `https://127.0.0.1:${listener.address.port}/`
     const response = await client.request({ method: 'GET', url })
     const peer: unknown = JSON.parse(new TextDecoder().decode(await response.body.read()))

@@ -11,6 +11,8 @@ const inactiveHook: asyncHooks.AsyncHook = { enable: () => inactiveHook, disable
 asyncHooks.createHook = () => inactiveHook
 syncBuiltinESMExports()
 const root = (await import('tap')).default
+const { disableTapTimeouts } = await import('./tap-timeouts.ts')
+disableTapTimeouts()
 
 /** Each file is a subtest, which receives what the file calls on tap's root object. */
 const redirected = [

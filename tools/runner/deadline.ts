@@ -2,7 +2,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 
 /** How many times its timeout a job can take at most. */
-export const stretchMax = 20
+const stretchMax = 20
 /** A job that gets less of a core than this is waiting, not computing. */
 const shareMin = 0.02
 const checksPerTimeout = 10

@@ -170,7 +170,8 @@ t.test('a test is selected by what it imports, and by the data beside that', asy
 
 t.test('a batch fails if any of its files fails in any way', async (t) => {
   const bodies = {
-    passes: "t.teardown(() => {}); t.test('a', async (t) => t.ok(1))",
+    passes: `t.teardown(() => {}); t.setTimeout(1)
+      t.test('outlasts its timeouts', { timeout: 1 }, (t) => t.resolves(new Promise((end) => setTimeout(end, 9))))`,
     fails: "t.test('a', async (t) => t.ok(0))",
     empty: '',
     hangs: "t.test('a', () => new Promise(() => {}))",

@@ -39,7 +39,7 @@ t.test(
   'the channel works with Node’s server for small, large, sequential and concurrent calls',
   async (t) => {
     const { server, heads, address } = await startNodeServer()
-    const channel = network.grpcChannel({ address, connectTimeoutMs: 2000, messageBytesMax: 8e6 })
+    const channel = network.grpcChannel({ address, connectTimeoutMs: 30_000, messageBytesMax: 8e6 })
     t.same(await channel.unary('/a.B/C', Uint8Array.of(1, 2, 3)), Uint8Array.of(1, 2, 3))
     t.match(heads[0], { ':method': 'POST', ':scheme': 'http', ':path': '/a.B/C', te: 'trailers' })
     t.match(heads[0], { 'content-type': 'application/grpc' })

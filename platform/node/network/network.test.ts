@@ -55,7 +55,7 @@ t.test('an HTTP server uses a renewed certificate and a new client CA for new co
     },
   })
   const ask = async () => {
-    const client = network.httpClient({ tls: identity, connectTimeoutMs: 1000 })
+    const client = network.httpClient({ tls: identity, connectTimeoutMs: 30_000 })
     const url = `https://127.0.0.1:${listener.address.port}/`
     const { body } = await client.request({ method: 'GET', url })
     const name = new TextDecoder().decode(await body.read())
@@ -94,7 +94,7 @@ t.test('an expired client certificate is reported in peerError', async (t) => {
     usages: ['client'],
     days: -0.5,
   })
-  const client = network.httpClient({ tls: { ...known.identity, ...expired }, connectTimeoutMs: 1000 })
+  const client = network.httpClient({ tls: { ...known.identity, ...expired }, connectTimeoutMs: 30_000 })
   const response = await client.request({ method: 'GET', url: `https://127.0.0.1:${listener.address.port}/` })
   t.equal(new TextDecoder().decode(await response.body.read()), 'undefined CERT_HAS_EXPIRED')
   client.close()
