@@ -181,13 +181,19 @@ async function makeImageVolumes(
   directory: string,
 ): Promise<readonly ContainerMount[]> {
   const mounts: ContainerMount[] = []
+  // The versions of cp(1) have no common way to copy a directory that is known only by its descriptor.
+  const archive = `${directory}/volume.tar`
+  const flags = ['--file', archive, '--numeric-owner', '--xattrs', '--xattrs-include=*', '--sparse', '.']
+  const tar = (mode: string, cwd: string) =>
+    processes.run({ command: 'tar', args: [mode, ...flags], cwd, timeoutMs: mountTimeoutMs })
   for (const [index, destination] of spec.imageVolumes.entries()) {
     const source = `${directory}/volumes/${index}`
     files.makeDirectory(source)
     const original = tryOpen(`${directory}/rootfs`, destination)
     if (original?.type === 'directory') {
-      const args = ['-aT', '--', `${original.path}/.`, source]
-      await processes.run({ command: 'cp', args, timeoutMs: mountTimeoutMs }).finally(original.close)
+      await tar('--create', original.path).finally(original.close)
+      await tar('--extract', source)
+      files.remove(archive)
     } else original?.close()
     mounts.push({ type: 'bind', source, destination, isReadOnly: false })
   }
