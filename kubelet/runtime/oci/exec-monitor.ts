@@ -1,34 +1,31 @@
 /**
- * The parent of a command that runs in a container without a terminal. `runc exec` alone does not return
- * while a background process holds the command's output, and cannot signal the command's children. The
- * monitor is written in Perl for the same reasons as the shim.
+ * The parent of a command that runs in a container. `runc exec` alone does not return while a background
+ * process holds the command's output, and cannot signal the command's children. `crun exec` loses the last
+ * output of a terminal. The monitor is written in Perl for the same reasons as the shim.
  *
  * It relays the standard streams and exits with the command's code. It discards what background processes
  * write later, so that they keep running. On SIGHUP it sends SIGHUP to the command's process group, and on
- * SIGTERM it sends SIGKILL.
+ * SIGTERM it sends SIGKILL. With a terminal, it reads each new size from descriptor 3, as a `struct winsize`.
  */
 import { systemDirectories } from '../../../platform/processes.ts'
 import program from './exec-monitor.pl' with { type: 'text' }
-import { prctlNumberOf } from './shim.ts'
+import { systemCallsOf } from './shim.ts'
 
 export interface MonitorOptions {
   readonly architecture: string
   readonly pidFile: string
+  readonly hasTty: boolean
   /** How long to wait for more output after the command has exited. */
   readonly lingerSeconds: number
 }
 
 /** The arguments of `perl`. `runtime` is the command line of `runc exec`, up to the container's id. */
 export function monitorArguments(
-  { architecture, pidFile, lingerSeconds }: MonitorOptions,
+  { architecture, pidFile, hasTty, lingerSeconds }: MonitorOptions,
   runtime: readonly string[],
   id: string,
 ): readonly string[] {
-  const settings = [
-    String(prctlNumberOf(architecture)),
-    pidFile,
-    String(lingerSeconds),
-    systemDirectories.join(':'),
-  ]
-  return ['-e', program, '--', ...settings, ...runtime, '--detach', '--pid-file', pidFile, id]
+  const [prctl, , , recvmsg] = systemCallsOf(architecture)
+  const settings = [prctl, recvmsg, pidFile, lingerSeconds, Number(hasTty), systemDirectories.join(':'), id]
+  return ['-e', program, '--', ...settings.map(String), ...runtime]
 }

@@ -1,11 +1,10 @@
 /**
  * Runs commands in containers with `runc exec`. It needs raw bytes, so it uses `node:child_process` directly.
- * With a TTY, script(1) provides the pty that runc requires, and stty(1) resizes it.
  */
 import { type ChildProcess, spawn } from 'node:child_process'
-import { readdirSync, readFileSync, rmSync } from 'node:fs'
+import { readFileSync, rmSync } from 'node:fs'
+import { Writable } from 'node:stream'
 import { type Clock, withDeadline } from '../../../platform/clock.ts'
-import type { Processes } from '../../../platform/processes.ts'
 import { type ExecResult, execOutputMax, type ExecSession, RuntimeError } from '../oci-runtime.ts'
 import { monitorArguments, type MonitorOptions } from './exec-monitor.ts'
 
@@ -17,14 +16,14 @@ export interface ExecCommand extends Omit<MonitorOptions, 'lingerSeconds'> {
   readonly processFile: string
   /** Only for messages. */
   readonly command: readonly string[]
-  readonly hasTty: boolean
   readonly hasStdin: boolean
 }
 
 type Chunk = { readonly stream: 'stdout' | 'stderr'; readonly bytes: Uint8Array }
 
-export function openExecSession(processes: Processes, options: ExecCommand): ExecSession {
+export function openExecSession(options: ExecCommand): ExecSession {
   const child = start(options, 2)
+  const sizes = child.stdio[3]?.on('error', () => {}) // the command has ended
   const chunks = new ChunkPump(child)
   const exited = exitOf(child).then((code) => ({ code, failure: takeFailure(options) }))
   return {
@@ -37,17 +36,14 @@ export function openExecSession(processes: Processes, options: ExecCommand): Exe
       }),
     endInput: () => void child.stdin?.end(),
     resize: ({ width, height }) => {
-      const terminal = options.hasTty ? terminalOf(child.pid ?? 0) : undefined
-      if (terminal === undefined) return
-      const args = ['-F', terminal, 'cols', String(width), 'rows', String(height)]
-      processes.run({ command: 'stty', args, timeoutMs: 2000, allowFailure: true }).catch(() => undefined)
+      if (sizes instanceof Writable) sizes.write(Buffer.from(Uint16Array.of(height, width, 0, 0).buffer))
     },
     exitCode: async () => {
       const { code, failure } = await exited
       if (code === 0 || failure === undefined) return code
       throw new RuntimeError('E_RUNTIME_EXEC', `error executing command in container: OCI runtime ${failure}`)
     },
-    close: () => abandon(child, options.hasTty ? 'SIGKILL' : 'SIGHUP'),
+    close: () => abandon(child, 'SIGHUP'),
   }
 }
 
@@ -130,19 +126,10 @@ function exitOf(child: ChildProcess): Promise<number> {
 /** Does not wait, because a command may ignore the signal. */
 function abandon(child: ChildProcess, signal: NodeJS.Signals): void {
   if (child.exitCode === null && child.signalCode === null) child.kill(signal)
-  for (const stream of [child.stdin, child.stdout, child.stderr]) stream?.destroy()
+  for (const stream of child.stdio) stream?.destroy()
   child.unref()
   child.emit('abandoned')
 }
-
-/** A terminal session has no stderr, so the error goes to stdout. */
-const runInTerminal = `
-command -v script >/dev/null || {
-  printf 'exec with a TTY needs script(1) on the node: install util-linux-script or bsdutils\\r\\n'
-  exit 127
-}
-export SHELL=/bin/sh TERM=xterm
-exec script --quiet --flush --return --command "$1" /dev/null`
 
 function start(options: ExecCommand, lingerSeconds: number): ChildProcess {
   const { runtime, runtimeRoot, id, processFile, hasTty, hasStdin } = options
@@ -158,33 +145,9 @@ function start(options: ExecCommand, lingerSeconds: number): ChildProcess {
     '--process',
     processFile,
   ]
-  if (!hasTty)
-    return spawn('env', ['LC_ALL=C', 'perl', ...monitorArguments({ ...options, lingerSeconds }, exec, id)], {
-      stdio: [hasStdin ? 'pipe' : 'ignore', 'pipe', 'pipe'],
-    })
-  const line = [...exec, '--tty', id].map(quote).join(' ')
-  return spawn('sh', ['-c', runInTerminal, 'sh', line], { stdio: ['pipe', 'pipe', 'pipe'] })
-}
-
-function quote(text: string): string {
-  return `'${text.replaceAll("'", `'\\''`)}'`
-}
-
-/** The pty that runc, the grandchild of `script`, has as its standard input. */
-function terminalOf(scriptPid: number): string | undefined {
-  try {
-    for (const child of childrenOf(scriptPid)) return `/proc/${child}/fd/0`
-  } catch {
-    return undefined // the process has exited
-  }
-  return undefined
-}
-
-function childrenOf(pid: number): readonly string[] {
-  const tasks = readdirSync(`/proc/${pid}/task`)
-  return tasks
-    .flatMap((task) => readFileSync(`/proc/${pid}/task/${task}/children`, 'utf8').trim().split(' '))
-    .filter(Boolean)
+  return spawn('env', ['LC_ALL=C', 'perl', ...monitorArguments({ ...options, lingerSeconds }, exec, id)], {
+    stdio: hasTty ? ['pipe', 'pipe', 'pipe', 'pipe'] : [hasStdin ? 'pipe' : 'ignore', 'pipe', 'pipe'],
+  })
 }
 
 /** Merges stdout and stderr in arrival order, with backpressure. */

@@ -36,6 +36,9 @@ import { systemCallsOf } from './shim.ts'
 import { signalShim, startShim } from './shim-process.ts'
 import { canMapUsers } from './user-namespace.ts'
 
+/** Opens a terminal with O_NOCTTY and O_NONBLOCK, and calls TIOCSWINSZ. */
+const setWindowSize = 'sysopen(T, shift, 0x900) and ioctl(T, 0x5414, $size = pack("S4", @ARGV))'
+
 export interface LinuxRuntimeOptions extends ContainerTrackerOptions {
   /** The host's log directory: `/var/log`. */
   readonly logDir: string
@@ -230,9 +233,15 @@ class LinuxRuntime implements OciRuntime {
     // These are runc's words for a container in the cgroup freezer.
     if (files.exists(`${file.bundle}/frozen`))
       throw new RuntimeError('E_RUNTIME_EXEC', 'cannot exec in a paused container')
-    const pidFile = `${file.bundle}/${file.name}.pid`
     const processFile = writeProcessFile(files, file, process)
-    return { runtime: program, runtimeRoot: root, id, pidFile, processFile, architecture }
+    return {
+      runtime: program,
+      runtimeRoot: root,
+      id,
+      pidFile: `${processFile}.pid`,
+      processFile,
+      architecture,
+    }
   }
 
   #fileOf(id: string, name: string): RuntimeFile {
@@ -250,7 +259,7 @@ class LinuxRuntime implements OciRuntime {
         `container ${stored.record.owner.containerName} is not running`,
       )
     }
-    return openExecSession(this.#options.processes, { ...this.#prepareExec(id, options), ...options })
+    return openExecSession({ ...this.#prepareExec(id, options), ...options })
   }
 
   async writeInput(id: string, bytes: Uint8Array): Promise<void> {
@@ -269,8 +278,8 @@ class LinuxRuntime implements OciRuntime {
     const { process } = this.#containers.get(id)
     if (process === undefined) return
     // The container's side of the pty is the stdin of its init process.
-    const args = ['-F', `/proc/${process.pid}/fd/0`, 'cols', String(size.width), 'rows', String(size.height)]
-    await this.#options.processes.run({ command: 'stty', args, timeoutMs: 2000, allowFailure: true })
+    const args = ['-e', setWindowSize, `/proc/${process.pid}/fd/0`, String(size.height), String(size.width)]
+    await this.#options.processes.run({ command: 'perl', args, timeoutMs: 10_000, allowFailure: true })
   }
 
   openLog(id: string, onChange?: () => void): OpenLog {

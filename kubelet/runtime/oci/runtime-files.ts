@@ -1,7 +1,6 @@
 /**
  * The files in which the OCI runtime gets a pod's commands, environment and limits. None of that text is ever
- * an argument, because the programs on the way interpret arguments: systemd-run expands variables in them,
- * and script(1) passes them to a shell.
+ * an argument, because a program on the way may interpret it: systemd-run expands variables, for example.
  */
 import type { Files } from '../../../platform/files.ts'
 import { readState } from '../../state-files.ts'

@@ -9,7 +9,6 @@
  * The exit file is written once, atomically, after the last log line. If there is none, the container is
  * running or its shim was killed.
  */
-import { defined } from '../../../platform/assert.ts'
 import { logBytesMax } from './container-logs.ts'
 
 /** System calls that Perl has no built-in for, by architecture. */
@@ -17,10 +16,6 @@ const systemCalls: Readonly<Record<string, readonly number[]>> = {
   // prctl, setsid, clock_gettime, recvmsg
   amd64: [157, 112, 228, 47],
   arm64: [167, 157, 113, 212],
-}
-
-export function prctlNumberOf(architecture: string): number {
-  return defined(systemCalls[architecture]?.[0], `the number of prctl on ${architecture}`)
 }
 
 /** @throws Error on an unsupported architecture */
