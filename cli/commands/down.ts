@@ -3,10 +3,19 @@
  * routes and files.
  */
 
-import { exitCodes } from '../../component/cli-error.ts'
-import { allClusters, type FoundCluster, requireAccess } from '../../cluster/directory/location.ts'
+import { CliError, describeError, exitCodes } from '../../component/cli-error.ts'
+import { removeUnusedDirectory } from '../../cluster/directory/directory.ts'
+import {
+  allClusters,
+  dirForUp,
+  type FoundCluster,
+  requireAccess,
+  stateHome,
+} from '../../cluster/directory/location.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { purge, stopCluster } from '../../cluster/lifecycle/teardown.ts'
+import { nameFlag, withClusterFlag } from '../../cluster/messages/hints.ts'
+import type { Platform } from '../../platform/platform.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { addClusterFlags, type ClusterFlags, openCluster } from './cluster-flags.ts'
@@ -29,28 +38,58 @@ export const down: Subcommand = {
 
 async function runDown(shell: Shell, flags: DownFlags): Promise<number> {
   const platform = createNodePlatform({ component: 'cli', logLevel: 'silent' })
-  const targets = flags.all ? allClusters(shell, platform.files) : [openCluster(shell, flags).found]
-  for (const { dir } of targets) requireAccess(shell, platform.files, dir)
-  for (const found of targets) {
-    const startMs = platform.clock.monotonicMs()
+  const { clock, files } = platform
+  const stop = async (found: FoundCluster): Promise<void> => {
+    const startMs = clock.monotonicMs()
+    requireAccess(shell, files, found.dir)
     await stopCluster(platform, found, flags.purge === true)
     if (flags.purge) await purge(platform, shell, found)
-    const ms = Math.round(platform.clock.monotonicMs() - startMs)
-    shell.stdout.write(
-      flags.json ? `${JSON.stringify(resultOf(found, flags, ms))}\n` : sentence(found, flags, ms),
-    )
+    shell.stdout.write(resultOf(found.cluster.name, found.dir, flags, clock.monotonicMs() - startMs))
   }
-  if (targets.length === 0 && !flags.json) shell.stdout.write('no clusters\n')
+  const hadUnused = flags.purge === true && removeUnused(platform, shell, flags)
+  if (flags.all) {
+    const targets = allClusters(shell, files)
+    if (targets.length === 0 && !hadUnused && !flags.json) shell.stdout.write('no clusters\n')
+    await stopEach(targets, stop)
+  } else if (!hadUnused) await stop(openCluster(shell, flags).found)
   return exitCodes.ok
 }
 
-function resultOf(found: FoundCluster, flags: DownFlags, ms: number) {
-  return { v: 1, type: 'down', name: found.cluster.name, purged: flags.purge === true, ms }
+/** Returns whether the flags selected a directory that a refused `up` had left. */
+function removeUnused(platform: Platform, shell: Shell, flags: DownFlags): boolean {
+  const { files } = platform
+  const home = stateHome(shell, files)
+  const dirs = flags.all
+    ? (files.exists(home) ? files.list(home) : []).map((name) => `${home}/${name}`)
+    : [dirForUp(shell, files, flags)]
+  const removed = dirs.filter((dir) => removeUnusedDirectory(platform, shell, dir))
+  for (const dir of removed) shell.stdout.write(resultOf(dir.replace(/.*\//, ''), dir, flags, 0))
+  return removed.length > 0
 }
 
-function sentence(found: FoundCluster, flags: DownFlags, ms: number): string {
-  const { name } = found.cluster
+/** Goes on after a cluster that fails. @throws CliError that names them all, with the code of the first */
+async function stopEach(
+  targets: readonly FoundCluster[],
+  stop: (found: FoundCluster) => Promise<void>,
+): Promise<void> {
+  const failures: { readonly found: FoundCluster; readonly error: unknown }[] = []
+  for (const found of targets) await stop(found).catch((error: unknown) => failures.push({ found, error }))
+  const [first] = failures
+  if (first === undefined) return
+  throw new CliError({
+    code: first.error instanceof CliError ? first.error.code : 'E_BUG',
+    message: `skedia down failed for ${failures.length} of ${targets.length} clusters`,
+    found: failures.map(({ found, error }) => `${found.cluster.name}: ${describeError(error)}`).join('; '),
+    fixes: failures.flatMap(({ found, error }) =>
+      error instanceof CliError ? withClusterFlag(error.fixes, nameFlag(found)) : [],
+    ),
+  })
+}
+
+function resultOf(name: string, dir: string, flags: DownFlags, elapsedMs: number): string {
+  const ms = Math.round(elapsedMs)
+  if (flags.json) return `${JSON.stringify({ v: 1, type: 'down', name, purged: flags.purge === true, ms })}\n`
   return flags.purge
     ? ` ${name} removed in ${ms} ms · nothing left\n`
-    : ` ${name} stopped in ${ms} ms · all data kept in ${found.dir}\n`
+    : ` ${name} stopped in ${ms} ms · all data kept in ${dir}\n`
 }

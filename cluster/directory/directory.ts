@@ -5,7 +5,9 @@ import type { Processes } from '../../platform/processes.ts'
 import { CliError } from '../../component/cli-error.ts'
 import { clusterPaths, readClusterFile } from '../definition/cluster-file.ts'
 import { quoted } from '../../platform/shell-words.ts'
+import type { Shell } from '../host/shell.ts'
 import { readControlFile } from './control-file.ts'
+import { requireAccess } from './location.ts'
 
 const markerText = 'Skedia created this directory, and `skedia down --purge` deletes it.\n'
 
@@ -29,6 +31,28 @@ export function prepareDirectory(files: Files, dir: string): void {
     if (!(error instanceof FilesError)) throw error
     throw unwritable(dir, error)
   }
+}
+
+/** Deletes the directory of an `up` that was refused before it defined a cluster. False for any other. */
+export function removeUnusedDirectory(
+  platform: Parameters<typeof lockDirectory>[0],
+  shell: Shell,
+  dir: string,
+): boolean {
+  const { files } = platform
+  const { marker, logs, run } = clusterPaths(dir)
+  const isUnused = (path: string): boolean =>
+    [marker, logs, run].includes(path) || isEmptyDirectory(files, path)
+  if (!files.exists(marker) || !files.list(dir).every((name) => isUnused(`${dir}/${name}`))) return false
+  requireAccess(shell, files, dir)
+  // An `up` may be about to define one.
+  if (files.exists(run)) lockDirectory(platform, { dir, name: dir }).release()
+  files.removeTree(dir)
+  return true
+}
+
+function isEmptyDirectory(files: Files, path: string): boolean {
+  return files.stat(path)?.type === 'directory' && files.list(path).length === 0
 }
 
 /** For messages. Undefined if `dir` has no readable cluster. */
@@ -72,11 +96,9 @@ function alreadyRunning(name: string, found: string): CliError {
 /** `down --purge` deletes the whole directory, so it must hold nothing but empty mount points. */
 function refuseForeign(files: Files, dir: string): void {
   const { marker, ...paths } = clusterPaths(dir)
-  const isEmpty = (path: string): boolean =>
-    files.stat(path)?.type === 'directory' && files.list(path).length === 0
   // A crash can leave the marker's temporary file.
   const isOwn = (path: string): boolean =>
-    path.startsWith(`${marker}.`) || (Object.values(paths).includes(path) && isEmpty(path))
+    path.startsWith(`${marker}.`) || (Object.values(paths).includes(path) && isEmptyDirectory(files, path))
   const foreign = files.list(dir).filter((name) => !isOwn(`${dir}/${name}`))
   if (foreign.length === 0) return
   throw new CliError({

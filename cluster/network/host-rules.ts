@@ -7,7 +7,7 @@
  */
 import type { ClusterFile, ClusterNetwork } from '../definition/cluster-file.ts'
 import { firewallRules, hostRules, hostTableOf, tableRemoval } from './network-plan.ts'
-import { type NetworkPlatform, runTool, tryTool } from '../host/network-tools.ts'
+import { type NetworkPlatform, runTool, setupError, tryTool } from '../host/network-tools.ts'
 
 const forwardingPath = '/proc/sys/net/ipv4/ip_forward'
 
@@ -72,6 +72,9 @@ export async function removeHostRules(
   } finally {
     await removeOtherRules(platform, network, runDir)
   }
+  // A deletion also fails if another process was faster, so the list decides.
+  const left = (await listFirewallRules(platform, network)).find(({ isPresent }) => isPresent)
+  if (left) throw setupError(`${left.program} did not delete the rule ${left.rule}`)
 }
 
 /** Needs no program and no privilege. */

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { FilesError } from '../../platform/files.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import { ProcessError, type Processes } from '../../platform/processes.ts'
 import { planCluster } from '../definition/cluster-plan.ts'
@@ -51,4 +52,20 @@ t.test('a cleanup goes on after a step that fails, and lists only what may exist
   ])
   t.notOk(files.exists('/run/runc/id'), 'a later step has run')
   await t.rejects(removeNodes(broken, target), { code: 'E_NETWORK_SETUP' })
+})
+
+t.test('a cgroup or an iptables rule that remains is reported', async (t) => {
+  const files = new FakeFiles()
+  files.write('/sys/fs/cgroup/cgroup.controllers', '')
+  files.makeDirectory('/sys/fs/cgroup/skedia/abc123')
+  files.remove = (path) => {
+    throw new FilesError({ code: 'EROFS', path, attempted: 'remove' })
+  }
+  const stdout = '-A INPUT -i skabc123br -j ACCEPT\n'
+  const run = async () => ({ code: 0, signal: undefined, stdout, stderr: '' })
+  const processes = { ...platform.processes, run }
+  t.match(await tryRemoveNodes({ ...platform, files, processes }, { cluster, dir: '/c' }), [
+    { text: /did not delete the rule INPUT/ },
+    { text: /cgroup .*EROFS/, fixes: [{ command: 'find /sys/fs/cgroup/skedia/abc123 -type d -delete' }] },
+  ])
 })

@@ -3,7 +3,7 @@
  * cgroups under `/skedia/<id>`, mounts under its directory, namespaces `sk-<id>-…`, runc state by recorded
  * container id, and links in /var/log by their target. Each function is idempotent.
  */
-import { messageOf } from '../../platform/assert.ts'
+import { codeOf, messageOf } from '../../platform/assert.ts'
 import { canonicalPath } from '../../platform/canonical-path.ts'
 import { sleep } from '../../platform/clock.ts'
 import { unmountUnder } from '../../platform/mounts.ts'
@@ -141,7 +141,10 @@ export async function tryRemoveNodes(
     await attempt(
       `the firewall rules for ${network.bridge}`,
       () => removeHostRules(platform, network, clusterPaths(dir).run),
-      () => [`nft 'add ${table}; delete ${table}'`],
+      () => [
+        `nft 'add ${table}; delete ${table}'`,
+        `iptables -S | sed -n '/${network.bridge}/s/^-A/iptables -D/p' | sh`,
+      ],
     )
   await attempt(
     'the network of the nodes',
@@ -153,7 +156,14 @@ export async function tryRemoveNodes(
         return exists ? `ip ${line}` : []
       }),
   )
-  await attempt(`the cgroup ${cgroupOf(cluster)}`, () => removeCgroups(platform, target))
+  await attempt(
+    `the cgroup ${cgroupOf(cluster)}`,
+    () => removeCgroups(platform, target),
+    () =>
+      cgroupDirectories(platform, target)
+        .filter((path) => path.endsWith(`/${node ?? cluster.id}`))
+        .map((path) => `find ${path} -type d -delete`),
+  )
   await attempt(`the state in ${runtimeRoot}`, () => removeRuntimeState(platform, target))
   await attempt(`the links in ${logDir}`, () => removeLogLinks(platform, target))
   return leftovers
@@ -212,23 +222,26 @@ async function endShims(platform: CleanupPlatform, target: CleanupTarget): Promi
   await Promise.all(bundles.map((bundle) => killShim(platform, bundle)))
 }
 
+/** The kernel refuses to remove a cgroup until it has released the processes that exited in it. */
 async function removeCgroups(platform: CleanupPlatform, target: CleanupTarget): Promise<void> {
-  const groups = cgroupDirectories(platform, target)
-  if (groups.length === 0) return
-  // rmdir, deepest first: files in a control group cannot be removed, only the group itself.
-  await platform.processes.run({
-    command: 'rmdir',
-    args: groups.toSorted((one, other) => other.length - one.length),
-    timeoutMs: 10_000,
-    allowFailure: true,
-  })
-  const parents = cgroupRoots(platform).map((root) => `${root}/skedia`)
-  await platform.processes.run({
-    command: 'rmdir',
-    args: parents.filter((path) => platform.files.exists(path)),
-    timeoutMs: 10_000,
-    allowFailure: true, // other clusters may be below it
-  })
+  const { clock, files } = platform
+  const removeUnlessBusy = (path: string): void => {
+    try {
+      files.remove(path)
+    } catch (error) {
+      if (!['EBUSY', 'ENOTEMPTY'].includes(codeOf(error) ?? '')) throw error
+    }
+  }
+  const groups = () => cgroupDirectories(platform, target).toReversed()
+  if (groups().length === 0) return
+  for (const deadlineMs = clock.monotonicMs() + endTimeoutMs; ; await sleep(clock, pollMs)) {
+    for (const path of groups()) removeUnlessBusy(path)
+    const [busy] = groups()
+    if (busy === undefined) break
+    if (clock.monotonicMs() > deadlineMs) throw new Error(`${busy} is in use`)
+  }
+  // Other clusters may be below the common parent.
+  for (const root of cgroupRoots(platform)) removeUnlessBusy(`${root}/skedia`)
 }
 
 /** The hierarchies' mount points: one with version 2, one per controller with version 1. */

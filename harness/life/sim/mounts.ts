@@ -67,7 +67,12 @@ export class Mounts {
       readLink: (path) => at(path).readLink(path),
       link: (existing, path) => at(path).link(existing, path),
       rename: (from, to) => at(from).rename(from, to),
-      remove: (path) => unmountedAt(path).remove(path),
+      remove: (path) => {
+        // The control files of a cgroup go with it, once it has no process.
+        const processes = `${path}/cgroup.procs`
+        if (memory.exists(processes) && memory.readText(processes) === '') memory.remove(processes)
+        unmountedAt(path).remove(path)
+      },
       removeTree: (...parts) => unmountedAt(parts.join('/')).removeTree(...parts),
       chmod: (path, mode) => at(path).chmod(path, mode),
       chown: (path, uid, gid) => writableAt(path).chown(path, uid, gid),
