@@ -6,14 +6,21 @@ const reserved = 150
 const reservedShare = 1 / 4
 const socketsMin = 16
 
-/** How many sockets this process may open for its clients. Only Linux reports the limit. */
+/** Node raises its soft limit by itself, and only root can raise the hard limit. */
+export const raiseOpenFilesCommand = 'sudo prlimit --pid $$ --nofile=65536'
+
+/** How many sockets this process may open for its clients. */
 export function socketsAllowed(readText: (path: string) => string): number {
-  let limits = ''
+  return Math.max(socketsMin, Math.floor(openFilesLimit(readText) * (1 - reservedShare)) - reserved)
+}
+
+/** Only Linux reports the limit. Elsewhere it is taken as infinite. */
+export function openFilesLimit(readText: (path: string) => string): number {
   try {
-    limits = readText('/proc/self/limits')
+    return Number(
+      /^Max open files +(\d+)/m.exec(readText('/proc/self/limits'))?.[1] ?? Number.POSITIVE_INFINITY,
+    )
   } catch {
-    // not on Linux
+    return Number.POSITIVE_INFINITY
   }
-  const [, openMax = Number.POSITIVE_INFINITY] = /^Max open files +(\d+)/m.exec(limits) ?? []
-  return Math.max(socketsMin, Math.floor(Number(openMax) * (1 - reservedShare)) - reserved)
 }

@@ -1,6 +1,9 @@
 /**
  * The programs that real containers need, the packages that provide them, and how they are found. The setup
  * script, `doctor`, the supervisor and the kubelet all use this table. The control plane needs none of them.
+ *
+ * It leaves out the programs of what a host may have anyway, such as systemd, firewalld or a block device's
+ * file system. Skedia runs them only where that is present.
  */
 import { canonicalPath } from './canonical-path.ts'
 import type { Files } from './files.ts'
@@ -23,7 +26,12 @@ export interface Program {
   readonly packages: readonly string[]
 }
 
-const managers = ['apt-get install', 'dnf install', 'pacman -S', 'apk add'] as const
+const managers = [
+  { name: 'apt-get', install: 'install', reinstall: 'install --reinstall' },
+  { name: 'dnf', install: 'install', reinstall: 'reinstall' },
+  { name: 'pacman', install: '-S', reinstall: '-S' },
+  { name: 'apk', install: 'add', reinstall: 'fix' },
+] as const
 const cniPackages = 'containernetworking-plugins containernetworking-plugins cni-plugins cni-plugins'
 
 const rows: readonly (readonly [names: string, need: Program['need'], purpose: string, packages: string])[] =
@@ -38,8 +46,8 @@ const rows: readonly (readonly [names: string, need: Program['need'], purpose: s
     ['cni', 'cluster', 'the network of pods', cniPackages],
     ['slirp4netns', 'rootless', 'outbound traffic', 'slirp4netns'],
     ['newuidmap newgidmap', 'rootless', 'subordinate ids', 'uidmap shadow-utils shadow shadow-subids'],
-    ['cat chgrp chmod cp env ln mkdir mkfifo mktemp', 'core', 'containers', 'coreutils'],
-    ['rm rmdir sha256sum sleep stat stty sync', 'core', 'containers', 'coreutils'],
+    ['cat chgrp chmod env id ln mkdir mkfifo mktemp', 'core', 'containers', 'coreutils'],
+    ['rm rmdir sha256sum sleep stat sync true', 'core', 'containers', 'coreutils'],
     ['gzip', 'core', 'image layers', 'gzip'],
     ['busybox', 'feature', 'the built-in images', 'busybox-static busybox busybox busybox-static'],
     [
@@ -49,7 +57,6 @@ const rows: readonly (readonly [names: string, need: Program['need'], purpose: s
       'conntrack conntrack-tools conntrack-tools conntrack-tools',
     ],
     ['iptables', 'feature', 'hostPort', 'iptables iptables-nft iptables iptables'],
-    ['script', 'feature', 'kubectl exec -it', 'bsdutils /usr/bin/script util-linux util-linux'],
     ['zstd', 'feature', 'zstd-compressed images', 'zstd'],
     ['du', 'feature', 'eviction under disk pressure', 'coreutils'],
     ['find', 'feature', 'fsGroup and moved volumes', 'findutils'],
@@ -109,12 +116,12 @@ export function installCommand(
   files: Files,
   env: Environment,
   wanted: readonly Program[],
+  action: 'install' | 'reinstall' = 'install',
 ): string | undefined {
-  const column = managers.findIndex((command) => hasProgram(files, env, command.replace(/ .*/, '')))
-  if (column === -1) return undefined
-  return [managers[column], ...new Set(wanted.map(({ packages }) => packages[column] ?? packages[0]))].join(
-    ' ',
-  )
+  const column = managers.findIndex(({ name }) => hasProgram(files, env, name))
+  const manager = managers[column]
+  const names = new Set(wanted.map(({ packages }) => packages[column] ?? packages[0]))
+  return manager && [manager.name, manager[action], ...names].join(' ')
 }
 
 /** The built-in images contain no libraries, so a dynamically linked busybox cannot run in them. */

@@ -5,6 +5,8 @@ import { tryTool } from '../../cluster/host/network-tools.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { sudoCommand, sudoUserOf } from '../../cluster/host/sudo-user.ts'
 import { version } from '../../cluster/version.ts'
+import { spaceAt } from '../../platform/node/free-space.ts'
+import { raiseOpenFilesCommand } from '../../platform/open-files.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { renderTable } from '../output/table.ts'
 
@@ -27,7 +29,7 @@ const containersCheck = 'real containers'
 export async function checkMachine(shell: Shell, platform: CheckPlatform): Promise<readonly Finding[]> {
   const home = stateHome(shell, platform.files)
   let existing = home
-  while (existing !== '/' && (await tryTool(platform, ['test', '-e', existing])) === undefined)
+  while (existing !== '/' && spaceAt(existing) === undefined)
     existing = existing.slice(0, Math.max(0, existing.lastIndexOf('/'))) || '/'
   return [
     {
@@ -36,7 +38,7 @@ export async function checkMachine(shell: Shell, platform: CheckPlatform): Promi
       found: `skedia ${version} · node ${shell.nodeVersion} · ${shell.platform}`,
     },
     await checkStateDirectory(platform, home, existing),
-    await checkOpenFiles(platform),
+    await checkOpenFiles(shell, platform),
     // The user runs kubectl, and sudo hides the user's PATH.
     ...(sudoUserOf(shell) ? [] : [await checkKubectl(shell, platform)]),
     ...(await checkContainers(shell, platform, existing)),
@@ -65,22 +67,26 @@ async function checkStateDirectory(
 ): Promise<Finding> {
   const check = 'state directory'
   const fix = 'export XDG_STATE_HOME=/a/writable/directory/with/free/space'
-  if ((await tryTool(platform, ['test', '-d', existing, '-a', '-w', existing])) === undefined)
+  if ((await tryTool(platform, ['sh', '-c', 'test -d "$0" && test -w "$0"', existing])) === undefined)
     return { check, result: 'broken', found: `${existing} is not a directory that you can write to`, fix }
-  const freeKib = /(\d+) +\d+%/.exec((await tryTool(platform, ['df', '-Pk', existing])) ?? '')?.[1]
-  if (freeKib === undefined) return { check, result: 'ok', found: `${home}, free space unknown` }
-  const found = `${home}, ${(Number(freeKib) / 1024 ** 2).toFixed(1)} GiB free`
-  return Number(freeKib) < freeMibMin * 1024
+  const freeBytes = spaceAt(existing)?.freeBytes
+  if (freeBytes === undefined) return { check, result: 'ok', found: `${home}, free space unknown` }
+  const found = `${home}, ${(freeBytes / 1024 ** 3).toFixed(1)} GiB free`
+  return freeBytes < freeMibMin * 1024 ** 2
     ? { check, result: 'limited', found, fix }
     : { check, result: 'ok', found }
 }
 
 /** Node raises its soft limit to the hard limit, and the shell inherits it. */
-async function checkOpenFiles(platform: CheckPlatform): Promise<Finding> {
+async function checkOpenFiles(shell: Shell, platform: CheckPlatform): Promise<Finding> {
   const limit = (await tryTool(platform, ['sh', '-c', 'ulimit -n']))?.trim() ?? 'unknown'
   const finding = { check: 'open files', found: `${limit} per process` }
   return Number(limit) < openFilesMin
-    ? { ...finding, result: 'limited', fix: 'ulimit -n 65536' }
+    ? {
+        ...finding,
+        result: 'limited',
+        fix: shell.platform.startsWith('linux') ? raiseOpenFilesCommand : 'ulimit -n 65536',
+      }
     : { ...finding, result: 'ok' }
 }
 

@@ -45,11 +45,15 @@ export async function runIpBatch(
   ignored: RegExp,
 ): Promise<void> {
   const input = `${lines.join('\n')}\n`
-  const { stderr } = await runTool(platform, [...ip, '-force', '-batch', '-'], { input, allowFailure: true })
+  const { code, stderr } = await runTool(platform, [...ip, '-force', '-batch', '-'], {
+    input,
+    allowFailure: true,
+  })
   const problems = stderr
     .split('\n')
     .filter((line) => line !== '' && !line.startsWith('Command failed') && !ignored.test(line))
   if (problems.length > 0) throw setupError(problems.join('; '))
+  if (code !== 0 && stderr === '') throw setupError(`${ip.join(' ')} exited with ${code}`)
 }
 
 export function setupError(found: string): CliError {
@@ -58,7 +62,9 @@ export function setupError(found: string): CliError {
     message: 'cannot set up the node network',
     found,
     fixes: [
-      { command: 'skedia doctor', why: 'check the prerequisites' },
+      found.includes('IPv6 is disabled')
+        ? { command: 'sysctl net.ipv6.conf.all.disable_ipv6=0', why: 'as root; then start the cluster again' }
+        : { command: 'skedia doctor', why: 'check the prerequisites' },
       { command: 'skedia up --runtime fake', why: 'use simulated pods' },
     ],
   })

@@ -17,13 +17,14 @@ const fresh = { dir: '/state', requested: undefined, existing: undefined }
 function machineWith(outputs: Readonly<Record<string, string | null>> = {}): NamespacePlatform {
   const files = new FakeFiles()
   const programs =
-    'dnf runc ip nft nsenter unshare mount umount perl tar slirp4netns newuidmap newgidmap iptables script zstd du find'
+    'dnf runc ip nft nsenter unshare mount umount perl tar slirp4netns newuidmap newgidmap iptables zstd du find'
   for (const name of programs.split(' ')) files.write(`/usr/sbin/${name}`, '')
   for (const path of ['/usr/libexec/cni/bridge', '/sys/fs/cgroup/cgroup.procs']) files.write(path, '')
   for (const path of ['/etc/subuid', '/etc/subgid']) files.write(path, '1000:100000:65536\n')
   files.write('/proc/sys/kernel/osrelease', '6.8.0-generic\n')
-  const run: Processes['run'] = async ({ command }) => {
-    if (outputs[command] === null) throw new ProcessError({ command, code: 'EXIT' })
+  const run: Processes['run'] = async ({ command, args }) => {
+    if (outputs[command] === null && args[0] !== '--version')
+      throw new ProcessError({ command, code: 'EXIT' })
     return { code: 0, signal: undefined, stdout: outputs[command] ?? '1000', stderr: '' }
   }
   // Stands in for the process that holds a user namespace.

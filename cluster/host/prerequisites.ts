@@ -1,11 +1,13 @@
 /** Decides whether pods are real containers, as root or rootless, or simulated. */
 import type { Files } from '../../platform/files.ts'
+import { openFilesLimit, raiseOpenFilesCommand } from '../../platform/open-files.ts'
 import {
   findStaticBusybox,
   hasHttpd,
   installCommand,
   missingPrograms,
   type Program,
+  programs,
 } from '../../platform/programs.ts'
 import { CliError } from '../../component/cli-error.ts'
 import { type ClusterFile, clusterPaths, type RuntimeChoice } from '../definition/cluster-file.ts'
@@ -22,6 +24,8 @@ export interface Obstacle {
 }
 
 const unsupportedFileSystems = ['overlayfs', 'nfs', 'ecryptfs', 'v9fs']
+/** What the smallest cluster is tested with. */
+const openFilesMin = 128
 
 /**
  * An existing cluster keeps its runtime unless `requested` (`auto`, `runc` or `fake`) is set.
@@ -81,8 +85,8 @@ export async function findObstacles(
   const obstacles = await inspectMachine(shell, platform, dir)
   const failure = obstacles.length === 0 ? await tryContainers(shell, platform, scratch) : undefined
   if (failure === undefined) return obstacles
-  const { reason, fix, missing } = failure
-  return [{ reason, fix: missing ? install(shell, platform.files, [missing]) : fix }]
+  const { reason, fix, program } = failure
+  return [{ reason, fix: program ? reinstall(shell, platform.files, program) : fix }]
 }
 
 /** A cluster that already uses real containers does not wait for the trial again. */
@@ -93,7 +97,7 @@ async function findObstaclesToRestart(
 ): Promise<readonly Obstacle[]> {
   const obstacles = await inspectMachine(shell, platform, dir)
   if (obstacles.length > 0 || shell.uid !== 0) return obstacles
-  return (await tryTool(platform, ['unshare', '--net', '--mount', 'true'])) === undefined
+  return (await tryTool(platform, ['unshare', '--net', '--mount', 'sh', '-c', ':'])) === undefined
     ? [{ reason: 'root cannot create namespaces here, as in an unprivileged container' }]
     : []
 }
@@ -127,6 +131,18 @@ async function inspectMachine(
   return [...obstacles, ...(await rootlessObstacles(shell, platform))]
 }
 
+/** @throws CliError if the components would run out of file descriptors */
+export function requireOpenFiles(files: Files): void {
+  const limit = openFilesLimit((path) => files.readText(path))
+  if (limit >= openFilesMin) return
+  throw new CliError({
+    code: 'E_PERMISSION',
+    message: `a cluster needs at least ${openFilesMin} open files for each process`,
+    found: `the limit is ${limit}`,
+    fixes: [{ command: raiseOpenFilesCommand }],
+  })
+}
+
 /** Features of real containers that lack a program. */
 export function findMissingFeatures(shell: Shell, files: Files): readonly Obstacle[] {
   const missing = missingPrograms(files, shell.env, 'feature').map((program) => ({
@@ -148,7 +164,19 @@ async function rootlessObstacles(shell: Shell, platform: NetworkPlatform): Promi
   const [major = 0, minor = 0] = read('/proc/sys/kernel/osrelease').split(/\D/).map(Number)
   if (major * 1000 + minor < 5011) obstacles.push({ reason: 'rootless overlayfs needs Linux 5.11 or newer' })
   // Mounting /proc also fails inside a container that masks parts of it, and runc would fail the same way.
-  if (!(await succeeds('unshare', '--map-root-user', '--net', '--pid', '--fork', '--mount-proc', 'true'))) {
+  if (
+    !(await succeeds(
+      'unshare',
+      '--map-root-user',
+      '--net',
+      '--pid',
+      '--fork',
+      '--mount-proc',
+      'sh',
+      '-c',
+      ':',
+    ))
+  ) {
     const restriction = [
       { sysctl: 'kernel.apparmor_restrict_unprivileged_userns', denies: '1', allows: '0' },
       { sysctl: 'kernel.unprivileged_userns_clone', denies: '0', allows: '1' },
@@ -168,15 +196,33 @@ async function rootlessObstacles(shell: Shell, platform: NetworkPlatform): Promi
       fix: `sudo usermod --add-subuids ${range} --add-subgids ${range} ${shell.env['USER'] ?? '"$(id -un)"'}`,
     })
   }
-  if (!(await succeeds('test', '-w', '/dev/net/tun')))
+  if (!(await succeeds('sh', '-c', 'test -w /dev/net/tun')))
     obstacles.push({
       reason: '/dev/net/tun is not writable',
       fix: 'sudo modprobe tun; sudo chmod 666 /dev/net/tun',
     })
+  if (obstacles.length === 0) return []
+  // The checks above take a failure of these for a restriction of the machine.
+  for (const [program, flag] of [
+    ['id', '-u'],
+    ['unshare', '--version'],
+  ] as const)
+    if (!(await succeeds(program, flag)))
+      return [{ reason: `${program} does not run`, fix: reinstall(shell, platform.files, program) }]
   return obstacles
 }
 
-function install(shell: Shell, files: Files, wanted: readonly Program[]): string | undefined {
-  const command = installCommand(files, shell.env, wanted)
-  return command && `${shell.uid === 0 ? '' : 'sudo '}${command}`
+function reinstall(shell: Shell, files: Files, program: string): string {
+  return install(
+    shell,
+    files,
+    programs.filter(({ name }) => name === program),
+    'reinstall',
+  )
+}
+
+function install(shell: Shell, files: Files, wanted: readonly Program[], action?: 'reinstall'): string {
+  const command = installCommand(files, shell.env, wanted, action)
+  if (command !== undefined) return `${shell.uid === 0 ? '' : 'sudo '}${command}`
+  return `export PATH=/a/directory/with/${wanted.map(({ name }) => name).join(',')}:$PATH`
 }

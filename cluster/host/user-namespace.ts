@@ -50,7 +50,7 @@ export async function holdUserNamespace(
   const { clock, processes } = platform
   const maps = await readIdMaps(platform)
   if (maps === undefined) throw setupError('/etc/subuid or /etc/subgid has no range for this user')
-  const script = `echo ready; exec ${dieWithParent ? 'cat' : 'sleep infinity'} >/dev/null 2>&1`
+  const script = `echo ready; exec >/dev/null 2>&1; ${dieWithParent ? 'read line' : 'exec sleep infinity'}`
   const holder = await processes.spawn({
     command,
     args: [...args, 'sh', '-c', script],

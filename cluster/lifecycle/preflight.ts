@@ -1,4 +1,5 @@
 /** Decides which cluster `skedia up` starts, from its flags, the directory and perhaps a backup. */
+import { FilesError } from '../../platform/files.ts'
 import type { Backup } from '../backup/backup-file.ts'
 import {
   type ClusterFile,
@@ -13,7 +14,7 @@ import { ephemeralPortNotes } from '../host/ports.ts'
 import { resolveCluster, type UpOptions } from '../options/up-options.ts'
 import { allClusters, type FoundCluster, rememberCluster } from '../directory/location.ts'
 import type { ClusterPlatform } from '../host/cluster-platform.ts'
-import { chooseRuntime } from '../host/prerequisites.ts'
+import { chooseRuntime, findMissingFeatures, requireOpenFiles } from '../host/prerequisites.ts'
 import type { Shell } from '../host/shell.ts'
 import { defineAddress } from '../machines/address-change.ts'
 import { removedError } from '../definition/machine-list.ts'
@@ -51,6 +52,7 @@ export async function defineCluster(
     await (await import('../operations/rebuild/rebuild.ts')).settleRebuild(options, options)
   const existing = readExisting(options)
   if (existing?.isRemoved && backup === undefined) throw removedError(existing)
+  if (existing === undefined) requireOpenFiles(platform.files)
   const runtime = await chooseRuntime(shell, platform, {
     dir,
     existing,
@@ -90,7 +92,16 @@ export async function defineCluster(
   for (const note of ephemeralPortNotes(platform.files, cluster.basePort)) options.onNote(note)
   defineAddress(platform, { cluster, dir }, backup ? undefined : existing)
   journal.drop(({ kind }) => kind === 'upgrade')
-  rememberCluster(shell, platform.files, { dir, cluster })
+  try {
+    rememberCluster(shell, platform.files, { dir, cluster })
+  } catch (error) {
+    // `--dir` is the way out of a home directory that cannot be written.
+    if (!(error instanceof FilesError)) throw error
+    options.onNote(`other commands need --dir to find this cluster: ${error.message}`)
+  }
+  if (existing?.runtime.kind !== 'runc' && runtime.kind === 'runc')
+    for (const { reason, fix } of findMissingFeatures(shell, platform.files))
+      options.onNote(fix === undefined ? reason : `${reason} · ${fix}`)
   return { cluster, existing }
 }
 
