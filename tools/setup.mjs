@@ -33,6 +33,7 @@ const testPackages = [
   { program: '/usr/lib/python3/dist-packages/kubernetes', package: 'python3-kubernetes', why: 'for the client tests' },
   { program: 'slirp4netns', package: 'slirp4netns', why: 'for the rootless tests' },
   { program: 'newuidmap', package: 'uidmap', why: 'for the rootless tests' },
+  { program: 'crun', package: 'crun', why: 'for the test of another OCI runtime' },
   { program: 'sudo', package: 'sudo', why: 'for the sudo tests' },
   { program: 'curl', package: 'curl', why: "for the manual's commands" },
   { program: 'jq', package: 'jq', why: "for the manual's commands" },
