@@ -1,5 +1,7 @@
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
 import t from 'tap'
-import { setDeadline } from './deadline.ts'
+import { cpuSecondsOf, setDeadline } from './deadline.ts'
 
 /** How many times its timeout a job gets with that share of a core. */
 async function stretchWith(share: number): Promise<number> {
@@ -16,3 +18,12 @@ void t.test(
     t.same(await Promise.all([0, 0.01, 0.03, 0.25, 1].map(stretchWith)), [1, 1, 20, 4, 1])
   },
 )
+
+void t.test('the CPU time of a job includes that of a worker in another process group', async (t) => {
+  const before = cpuSecondsOf(process.pid)
+  const script = 'while (process.cpuUsage().user < 4e5); console.log(); process.stdin.resume()'
+  const worker = spawn(process.execPath, ['-e', script], { detached: true })
+  await once(worker.stdout, 'data')
+  t.equal(cpuSecondsOf(process.pid) - before > 0.3, process.platform === 'linux')
+  worker.stdin.end()
+})

@@ -32,19 +32,24 @@ export function setDeadline(
   return () => clearInterval(timer)
 }
 
-/** The CPU time of a process group and of the children that it has reaped. Always 0 without /proc. */
-export function cpuSecondsOf(group: number | undefined): number {
-  const ticks = (existsSync('/proc') ? readdirSync('/proc') : []).filter(Number).flatMap((pid) => {
+/**
+ * The CPU time of a process and its descendants, including those that were reaped. A simulation's workers
+ * have process groups of their own. Always 0 without /proc.
+ */
+export function cpuSecondsOf(root: number | undefined): number {
+  const all = (existsSync('/proc') ? readdirSync('/proc') : []).filter(Number).flatMap((pid) => {
     try {
       const stat = readFileSync(`/proc/${pid}/stat`, 'utf8')
       const fields = stat
         .slice(stat.lastIndexOf(')') + 2)
         .split(' ')
         .map(Number)
-      return fields[2] === group ? fields.slice(11, 15) : []
+      return { pid: Number(pid), parent: fields[1], ticks: fields.slice(11, 15) }
     } catch {
       return [] // it has exited
     }
   })
-  return ticks.reduce((sum, one) => sum + one, 0) / ticksPerSecond
+  const tree = new Set(all.filter(({ pid }) => pid === root))
+  for (const { pid } of tree) for (const other of all) if (other.parent === pid) tree.add(other)
+  return [...tree].flatMap(({ ticks }) => ticks).reduce((sum, one) => sum + one, 0) / ticksPerSecond
 }
