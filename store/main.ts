@@ -19,6 +19,7 @@ import { ignoredFlagWarnings } from './startup/ignored-flags.ts'
 import { type StoreSettings, settingsOf, type TlsSource } from './startup/settings.ts'
 import { type ComponentPlatform, parseFlags } from '../component/entry-point.ts'
 import { detailOf } from './startup/member-detail.ts'
+import { PeerProbes } from './startup/peer-probes.ts'
 
 /** Anyone who can connect can cause a rejection, and must not be able to fill the disk with them. */
 const rejectionLogEveryMs = 1_000
@@ -40,7 +41,8 @@ export async function run(
     for (const warning of [...settings.warnings, ...ignoredFlagWarnings(command, platform.env)])
       platform.log.warn(warning)
     try {
-      return describe(name, await startStoreMember(platform, adapt(await configOf(platform, settings))))
+      const member = await startStoreMember(platform, adapt(await configOf(platform, settings)))
+      return describe(name, member, new PeerProbes(platform.clock, member.inspect.raft))
     } catch (error) {
       throw error instanceof MemberRemoved ? removedError(name, error) : error
     }
@@ -151,12 +153,12 @@ function removedError(name: string, error: MemberRemoved): CliError {
   })
 }
 
-function describe(name: string, member: StoreMember) {
+function describe(name: string, member: StoreMember, probes: PeerProbes) {
   return {
     close: () => member.close(),
     ended: member.removed.then((error) => removedError(name, error)),
     isLeading: () => member.status().role === 'leader',
     stall: () => member.stall(),
-    detail: () => detailOf(member),
+    detail: () => detailOf(member, probes),
   }
 }

@@ -2,6 +2,7 @@ import t from 'tap'
 import { renderStatus } from '../../cli/output/status-text.ts'
 import type { Impairment } from '../../faults/impairments/impairment.ts'
 import type { MemberStatus } from '../../store/client/index.ts'
+import type { SilentPeers } from '../../store/startup/peer-probes.ts'
 import { planCluster } from '../definition/cluster-plan.ts'
 import type { EtcdEndpointView } from '../store/etcd-engine.ts'
 import { clusterStatus } from './cluster-status.ts'
@@ -27,6 +28,7 @@ interface Seen {
   readonly commit?: number
   readonly voterCount?: number
   readonly behind?: readonly string[]
+  readonly silentPeers?: SilentPeers
   readonly isPaused?: boolean
   readonly isCut?: boolean
 }
@@ -62,6 +64,7 @@ function member(name: string, seen: Seen): Observation {
               appliedIndex: seen.applied ?? 10,
               voterCount: seen.voterCount,
               behind: seen.behind,
+              silentPeers: seen.silentPeers,
               fsyncP99Ms: 0.4,
               lastChange: 'won',
             },
@@ -308,4 +311,23 @@ void t.test('a forked member does not count as up', async (t) => {
   const roles = ['leader', 'follower', 'forked']
   const status = statusOf(roles.map((role, at) => member(`m${at + 1}`, { role, leaderId: 'm1' })))
   t.match(renderStatus(status), '2 of 3 members up')
+})
+
+void t.test('a link is blocked if each end that probes it has lost its probes', async (t) => {
+  const cases: readonly (readonly [string, Seen, readonly Impairment[], number, string?])[] = [
+    ['both ends', { silentPeers: { m2: 'unreachable' } }, [], 0, 'member-link-blocked'],
+    ['an older release', {}, [], 0, 'member-link-blocked'],
+    ['a member that has just restarted', { silentPeers: { m2: 'pending' } }, [], 1],
+    ['a link that has just returned', { silentPeers: {} }, [], 1],
+    ['an injected fault', {}, [{ kind: 'cut', links: [['m3', 'm2']] }], 0, 'fault-injected'],
+  ]
+  for (const [name, seen, impairments, tolerance, ...codes] of cases) {
+    const members = [
+      member('m1', { role: 'leader', leaderId: 'm1' }),
+      member('m2', { role: 'follower', leaderId: 'm1', silentPeers: { m3: 'unreachable' } }),
+      member('m3', { role: 'follower', leaderId: 'm1', ...seen }),
+    ]
+    const { toleratesLosing, problems } = statusOf(members, ...impairments)
+    t.same([toleratesLosing, problems.map(({ code }) => code)], [tolerance, codes], name)
+  }
 })

@@ -5,8 +5,9 @@
 import type { MemberStatus } from '../../store/client/index.ts'
 import type { ClusterFile } from '../definition/cluster-file.ts'
 import type { EtcdEndpointView } from '../store/etcd-engine.ts'
+import type { Link } from '../../faults/links.ts'
 import type { HostFault } from '../../faults/hosts/host-fault.ts'
-import type { ActiveImpairment } from '../../faults/impairments/impairment.ts'
+import type { ActiveImpairment, Impairment } from '../../faults/impairments/impairment.ts'
 import { machineOf } from '../definition/machine-list.ts'
 import { nameFlag, withClusterFlag } from '../messages/hints.ts'
 import type { Problem } from '../../component/problem.ts'
@@ -14,6 +15,7 @@ import { isStalled, isWorking, type MemberDetail, memberStatusOf, type Observati
 import { isForked, lossOf, votersAmong } from './quorum-diagnosis.ts'
 import { machineStatus, type MachineStatus } from './machine-status.ts'
 import type { JoinedMachineRow } from './remote-machines.ts'
+import { silentLinks } from './peer-links.ts'
 import { toleranceOf } from './tolerance.ts'
 import { findProblems } from './status-problems.ts'
 import type { ProcessView } from '../host/supervised-process.ts'
@@ -76,7 +78,7 @@ export interface ClusterStatus extends MachineStatus {
   readonly problems: readonly Problem[]
 }
 
-export function clusterStatus(input: {
+interface StatusInput {
   readonly cluster: ClusterFile
   readonly dir: string
   readonly endpoint: string
@@ -86,6 +88,8 @@ export function clusterStatus(input: {
   readonly etcd?: readonly EtcdEndpointView[] | undefined
   readonly impairments?: readonly ActiveImpairment[]
   readonly faults?: readonly HostFault[]
+  /** The links between members that the partitions among `faults` cut. */
+  readonly partitioned?: readonly Link[]
   /** Problems that do not come from the observations. */
   readonly problems?: readonly Problem[]
   readonly machines?: readonly JoinedMachineRow[] | undefined
@@ -93,7 +97,9 @@ export function clusterStatus(input: {
   readonly isInterrupted?: boolean
   readonly isRebuiltElsewhere?: boolean
   readonly nowMs: number
-}): ClusterStatus {
+}
+
+export function clusterStatus(input: StatusInput): ClusterStatus {
   const { cluster, observations, etcd } = input
   const base = {
     name: cluster.name,
@@ -107,7 +113,15 @@ export function clusterStatus(input: {
       .filter((one) => one.view.kind !== 'store')
       .map((one) => processRow(one, input.nowMs)),
   }
-  const store = etcd ? etcdHealth(etcd) : ownHealth(input)
+  const partitioned = input.partitioned ?? []
+  const known: readonly Impairment[] = [
+    ...[input, ...observations.filter(({ view }) => view.kind === 'store')].flatMap(
+      (one) => one.impairments ?? [],
+    ),
+    { kind: 'cut', links: partitioned },
+  ]
+  const blocked = silentLinks(observations, known).flatMap(({ link, isBlocked }) => (isBlocked ? [link] : []))
+  const store = etcd ? etcdHealth(etcd) : ownHealth(input, [...known, { kind: 'cut', links: blocked }])
   const flag = nameFlag(input)
   const addressOf = (name: string) => machineOf(cluster, name)?.address
   const evidence = {
@@ -115,6 +129,8 @@ export function clusterStatus(input: {
     observations,
     isEtcd: etcd !== undefined,
     impairments: base.impairments,
+    partitioned,
+    blocked,
     addressOf,
     isRebuiltElsewhere: input.isRebuiltElsewhere,
   }
@@ -145,11 +161,10 @@ function unlistedVoters(cluster: ClusterFile, observations: readonly Observation
 
 type StoreHealth = Pick<ClusterStatus, 'members' | 'quorum' | 'toleratesLosing' | 'leader'>
 
-function ownHealth(input: {
-  readonly impairments?: readonly ActiveImpairment[]
-  readonly observations: readonly Observation[]
-  readonly nowMs: number
-}): StoreHealth {
+function ownHealth(
+  input: Pick<StatusInput, 'observations' | 'nowMs'>,
+  impairments: readonly Impairment[],
+): StoreHealth {
   const { observations } = input
   const stores = observations.filter((one) => one.view.kind === 'store')
   const names = votersAmong(stores)
@@ -163,7 +178,6 @@ function ownHealth(input: {
   const following = voters
     .flatMap((one) => (follows(one, leaderStatus) ? one.view.name : []))
     .slice(0, voterCount)
-  const impairments = [input, ...members].flatMap((one) => one.impairments ?? [])
   const majority = Math.floor(voterCount / 2) + 1
   const hasQuorum = leader !== undefined && following.length >= majority
   return {

@@ -1,9 +1,11 @@
 /** Derives the problems of a cluster from the state of its processes. Pure. */
 import type { Fix } from '../../component/cli-error.ts'
 import type { ActiveImpairment } from '../../faults/impairments/impairment.ts'
+import type { Link } from '../../faults/links.ts'
 import type { Problem } from '../../component/problem.ts'
 import { forkProblem } from './fork-problem.ts'
 import { isStalled, isWorking, memberStatusOf, type Observation } from './observation.ts'
+import { blockedLinkProblem } from './peer-links.ts'
 import { diagnoseQuorum, isDiverged, isForked, isHeldDown, isRefused, lossOf } from './quorum-diagnosis.ts'
 
 interface Evidence {
@@ -16,6 +18,9 @@ interface Evidence {
   /** The address of the machine that runs a process. */
   readonly addressOf: (name: string) => string | undefined
   readonly impairments: readonly ActiveImpairment[]
+  /** The links between members that partitions cut, and those that something outside Skedia blocks. */
+  readonly partitioned: readonly Link[]
+  readonly blocked: readonly Link[]
 }
 
 /** etcd warns at the same difference. */
@@ -41,6 +46,7 @@ export function findProblems(evidence: Evidence): readonly Problem[] {
     ...evidence.members.flatMap((row) => memberProblem(row, evidence) ?? []),
     ...observations.flatMap((one) => processProblem(one, evidence.quorum) ?? []),
     ...evidence.impairments.map(impairmentProblem),
+    ...evidence.blocked.map((link) => blockedLinkProblem(link, evidence.addressOf)),
   ]
 }
 
@@ -118,6 +124,9 @@ function quorumProblems(evidence: Evidence): readonly Problem[] {
           'and injected faults may keep them from electing a leader',
           ...evidence.impairments.flatMap((one) => impairmentProblem(one).fixes),
         )
+      // Each of these is a problem of its own, with its remedy.
+      if (evidence.partitioned.length + evidence.blocked.length > 0)
+        return problem('but some of them cannot reach each other')
       return problem('and they are electing a leader', { command: 'skedia status', why: 'in a few seconds' })
     case 'missing': {
       const isHidden = missing.filter(({ isUnreachable }) => isUnreachable).length >= majority

@@ -21,8 +21,9 @@ import {
 import { endpointOf } from '../definition/configuration.ts'
 import { type EtcdEndpointView, openEtcdEngine } from '../store/etcd-engine.ts'
 import { layoutOf, rethrowRefusal, targetsOf } from './roles.ts'
-import { type Groups, isPod, nodeOf, processesOf } from '../../faults/hosts/host-fault.ts'
+import { type Groups, isPod, nodeOf, partitionedLinks, processesOf } from '../../faults/hosts/host-fault.ts'
 import { hostTargetOf } from '../../faults/hosts/host-faults.ts'
+import type { Link } from '../../faults/links.ts'
 import { isRole } from '../../faults/targets.ts'
 import { type FaultsState, InjectedFaults } from './injected-faults.ts'
 import { fetchHealth, healthTimeoutMs } from '../health/health-client.ts'
@@ -39,6 +40,7 @@ import { notingLog } from '../messages/noting-log.ts'
 import { lastFailure } from './log-files.ts'
 import { metricsTokenOf } from './metrics-relay.ts'
 import { memberStatusOf, type Observation } from './observation.ts'
+import { awaitProbes } from './peer-links.ts'
 import { recordChildren, type RecordedChild } from '../host/orphans.ts'
 import type { RemoteMachines } from './remote-machines.ts'
 import { cpuProblem } from './status-problems.ts'
@@ -220,7 +222,10 @@ export class Supervisor {
 
   /** The processes of all machines. */
   async observeAll(): Promise<readonly Observation[]> {
-    const local = await this.observe()
+    return this.#withRemote(await this.observe())
+  }
+
+  #withRemote(local: readonly Observation[]): readonly Observation[] {
     if (this.remote === undefined) return local
     return [...local, ...this.remote.state().observations].sort(
       (one, other) => numberOf(one.view.name) - numberOf(other.view.name),
@@ -258,7 +263,7 @@ export class Supervisor {
   /** Pass `observations` to reuse a recent poll of all processes. */
   async status(observations?: readonly Observation[]): Promise<ClusterStatus> {
     const { dir, platform } = this.#options
-    const seen = observations ?? (await this.observeAll())
+    const seen = observations ?? this.#withRemote(await this.#observeWithProbes())
     const cluster = this.#cluster
     const remote = this.remote?.state()
     const isInterrupted =
@@ -276,13 +281,15 @@ export class Supervisor {
       etcd: (await this.observeEtcd()) ?? remote?.etcd,
       impairments: this.faults.impairments.list(),
       faults: this.faults.hosts.list(),
+      partitioned: this.#partitioned(),
       nowMs: platform.clock.monotonicMs(),
     })
   }
 
   /** `target` is as for `targetsOf`. `heal` also takes `all`. @throws CliError */
   async act(action: Action, target: string): Promise<Acted> {
-    const status = isRole(target) || /^m\d/.test(target) ? await this.status() : undefined
+    const status =
+      isRole(target) || /^m\d/.test(target) ? await this.status(await this.observeAll()) : undefined
     const [first = target, ...others] = targetsOf(this.#cluster, status, action, [target])
     const actOn = (name: string) => this.#actOn(action, name, status).catch(rethrowRefusal)
     const [acted] = await Promise.all([actOn(first), ...others.map(actOn)])
@@ -317,6 +324,24 @@ export class Supervisor {
     await Promise.all([...this.#processes.values()].map((process) => process.kill()))
     this.#health.close()
     await this.#etcd?.close()
+  }
+
+  /** The probes between joined machines are not awaited. Their results come with the heartbeats. */
+  async #observeWithProbes(): Promise<readonly Observation[]> {
+    const cluster = this.#cluster
+    const observations = await this.observe()
+    const impairments = [
+      ...this.faults.impairments.list(),
+      { kind: 'cut', links: this.#partitioned() } as const,
+    ]
+    return awaitProbes(this.#options.platform.clock, { observations, impairments }, async (one) => ({
+      ...one,
+      ...(this.#processes.has(one.view.name) && (await this.#observe(processNamed(cluster, one.view.name)))),
+    }))
+  }
+
+  #partitioned(): readonly Link[] {
+    return partitionedLinks(layoutOf(this.#cluster), this.faults.hosts.list())
   }
 
   async #observe(spec: ProcessSpec): Promise<Observation> {

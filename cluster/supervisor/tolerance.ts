@@ -15,13 +15,11 @@ export function toleranceOf(
   majority: number,
   impairments: readonly Impairment[],
 ): number {
-  const canVote = (one: string, other: string): boolean =>
-    impairments.reduce((sum, each) => sum + delayOf(each, [one, other]), 0) <= harmlessDelayMs
   const hasClique = (names: readonly string[], size: number): boolean =>
     size === 0 ||
     names.some((one, at) =>
       hasClique(
-        names.slice(at + 1).filter((other) => canVote(one, other)),
+        names.slice(at + 1).filter((other) => canVote(impairments, [one, other])),
         size - 1,
       ),
     )
@@ -32,6 +30,11 @@ export function toleranceOf(
   let losses = Math.max(0, working.length - majority)
   while (losses > 0 && !survives(working, losses)) losses -= 1
   return losses
+}
+
+/** Whether two members can vote for each other in time. */
+export function canVote(impairments: readonly Impairment[], pair: readonly string[]): boolean {
+  return impairments.reduce((sum, each) => sum + delayOf(each, pair), 0) <= harmlessDelayMs
 }
 
 /** The time that an impairment adds to a vote between two members. */

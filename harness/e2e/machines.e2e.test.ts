@@ -1,13 +1,15 @@
 /** Three control-plane machines and a worker survive the loss of the first machine. */
 import { spawnSync } from 'node:child_process'
-import t from 'tap'
+import t, { type Test } from 'tap'
 import { readdirSync } from 'node:fs'
 import { services } from '../../api/core/service.ts'
+import { portOf, processesOfKind, readClusterFile } from '../../cluster/definition/cluster-file.ts'
+import { defined } from '../../platform/assert.ts'
 import { fetchText } from '../../platform/http-text.ts'
 import { clusterIdentity } from '../../cluster/pki/identities.ts'
 import { skip } from '../../platform/testing/skip.ts'
 import { testTimeoutMs } from './cluster.ts'
-import { Lan, serveFrom } from './machines.ts'
+import { Lan, type Machine, serveFrom } from './machines.ts'
 import { responsesOf } from './user.ts'
 import { WriteLoad } from './write-load.ts'
 
@@ -60,6 +62,7 @@ void t.test(
     const node = `--net=/run/netns/sk-${worker.file.id}-n4`
     t.match((await worker.run('nsenter', [node, 'ip', 'link', 'show', 'cni0'])).stdout, 'mtu 1450')
     t.match(await second.status(), { toleratesLosing: 1, machines: { length: 4 } })
+    await checkFirewall(t, [first, second, third], worker)
     t.match(await second.mustSkedia('kill', 'n3', '--power-off', '--no-measure'), 'n3')
     t.match(await third.status(), { faults: [{ kind: 'power-off', target: 'n3' }] }, 'a fault is forwarded')
     await second.mustSkedia('start', 'n3', '--timeout', '60')
@@ -106,3 +109,20 @@ void t.test(
     t.match(await worker.skedia('up', '--detach'), { code: 1, stderr: /^✗ this machine has been removed/ })
   },
 )
+
+/** One follower drops what the other sends to its peer port. All else passes, including the heartbeats. */
+async function checkFirewall(t: Test, machines: readonly Machine[], observer: Machine): Promise<void> {
+  const { leader } = await observer.status()
+  const followers = machines.filter((_, at) => `m${at + 1}` !== leader)
+  const [one, other] = [defined(followers[0], 'a follower'), defined(followers[1], 'a second follower')]
+  const cluster = defined(readClusterFile(one.platform.files, one.dir), 'cluster.json')
+  const port = portOf(defined(processesOfKind(cluster, 'store')[0], 'its member'), 'peer')
+  const rule = `type filter hook input priority -10; ip saddr ${other.address} tcp dport ${port} drop;`
+  t.match(await one.run('nft', [`table ip test { chain input { ${rule} }; }`]), { code: 0 })
+  await observer.waitFor('the report of the firewall', 60_000, async () => {
+    const { problems, toleratesLosing } = await observer.status()
+    return toleratesLosing === 0 && problems.some(({ code }) => code === 'member-link-blocked')
+  })
+  await one.run('nft', ['delete table ip test'])
+  await observer.waitFor('the tolerance', 60_000, async () => (await observer.status()).toleratesLosing === 1)
+}

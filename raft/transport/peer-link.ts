@@ -29,6 +29,9 @@ const redial = { baseMs: 10, maxMs: 100 }
 /** Minimum interval between round-trip samples. */
 const roundTripEveryMs = 1_000
 
+/** A `response` is followed by the leader's next heartbeat. After a `final` frame, silence is normal. */
+export type FrameKind = 'request' | 'response' | 'final'
+
 export interface LinkPeer {
   readonly id: MemberId
   readonly name: string
@@ -121,10 +124,10 @@ export class PeerLink {
   }
 
   /** False when the frame was dropped. */
-  send(frame: Uint8Array, kind: 'request' | 'response'): boolean {
+  send(frame: Uint8Array, kind: FrameKind): boolean {
     const connection = this.#connection
     if (!connection || connection.bufferedBytes() > bufferedBytesMax()) return false
-    this.#unansweredSinceMs ??= this.#options.clock.monotonicMs()
+    if (kind !== 'final') this.#unansweredSinceMs ??= this.#options.clock.monotonicMs()
     if (kind === 'request') this.#requestedMs ??= this.#options.clock.monotonicMs()
     connection.send(frame)
     return true

@@ -17,7 +17,7 @@ import { frameBytesMax } from './frames.ts'
 import type { Hello } from './handshake.ts'
 import { decodeHello, encodeHello, encodeRefusal, HandshakeRefused, checkHello } from './handshake.ts'
 import { sendDiscoveryResponse, isDiscoveryRequest } from './discovery.ts'
-import type { LinkOptions, LinkPeer } from './peer-link.ts'
+import type { FrameKind, LinkOptions, LinkPeer } from './peer-link.ts'
 import { dialPeer, PeerLink } from './peer-link.ts'
 import type { TrafficMetrics } from './traffic-metrics.ts'
 
@@ -143,8 +143,7 @@ export class Transport {
   /** Sends messages to `to` as one frame. Returns false if it was dropped. */
   send(to: MemberId, messages: readonly WireMessage[]): boolean {
     const frame = this.#encode(messages)
-    const kind = messages.some(({ type }) => requestTypes.has(type)) ? 'request' : 'response'
-    const isSent = this.#links.get(to)?.link.send(frame, kind) ?? false
+    const isSent = this.#links.get(to)?.link.send(frame, kindOf(messages)) ?? false
     if (isSent) this.#options.traffic?.sent(to, frame.length)
     else this.#options.traffic?.failed(to, 1)
     if (!isSent) this.#options.onLost(to)
@@ -297,4 +296,9 @@ export class Transport {
     connection.onFrame = () => {}
     connection.close()
   }
+}
+
+function kindOf(messages: readonly WireMessage[]): FrameKind {
+  if (messages.some(({ type }) => requestTypes.has(type))) return 'request'
+  return messages.every(({ type }) => type === 'peer-response') ? 'final' : 'response'
 }

@@ -2,6 +2,7 @@
 import type { RaftActivity } from '../../raft/index.ts'
 import type { MemberStatus } from '../client/index.ts'
 import type { StoreMember } from '../index.ts'
+import type { PeerProbes, SilentPeers } from './peer-probes.ts'
 
 export type MemberDetail = MemberStatus & {
   readonly activity?: RaftActivity
@@ -12,9 +13,11 @@ export type MemberDetail = MemberStatus & {
    * Of a leader: the ids of the members that cannot take its newest entries. Undefined before release 0.6.0.
    */
   readonly behind?: readonly string[] | undefined
+  /** Undefined on a leader, and before release 0.7.0. */
+  readonly silentPeers?: SilentPeers | undefined
 }
 
-export function detailOf(member: StoreMember): MemberDetail {
+export function detailOf(member: StoreMember, probes: PeerProbes): MemberDetail {
   const { raft, machine } = member.inspect
   const { confState, progress } = raft.status()
   const names = confState.voters.map((id) => machine.state.members.get(id)?.name ?? '')
@@ -24,5 +27,6 @@ export function detailOf(member: StoreMember): MemberDetail {
     voterCount: names.length,
     behind: progress.flatMap(({ id, state }) => (state === 'replicate' ? [] : id)),
     voters: names.includes('') ? undefined : names,
+    silentPeers: probes.poll(),
   }
 }

@@ -1,0 +1,79 @@
+/** What the members' probes (`store/startup/peer-probes.ts`) say about the links between them. */
+import type { Problem } from '../../component/problem.ts'
+import type { Impairment } from '../../faults/impairments/impairment.ts'
+import type { Link } from '../../faults/links.ts'
+import { type Clock, sleep } from '../../platform/clock.ts'
+import { stretchMs } from '../../platform/slowdown.ts'
+import { memberStatusOf, type Observation } from './observation.ts'
+import { isDiverged, isForked, isRefused } from './quorum-diagnosis.ts'
+import { canVote } from './tolerance.ts'
+
+interface SilentLink {
+  readonly link: Link
+  /** False while a probe may still get its response. */
+  readonly isBlocked: boolean
+}
+
+/** Longer than a member needs to call a peer unreachable. */
+const probingMs = 1_500
+const pollMsMax = 100
+
+/** The links between running members that carry nothing, although no known fault is in the way. */
+export function silentLinks(
+  observations: readonly Observation[],
+  impairments: readonly Impairment[],
+): readonly SilentLink[] {
+  const members = observations.flatMap((one) => {
+    const status = memberStatusOf(one)
+    const isExcused = one.isCut || one.hasHostFault || isForked(one) || isDiverged(one) || isRefused(one)
+    return status && !status.isLearner && !isExcused ? { ...status, name: one.view.name } : []
+  })
+  return members.flatMap((one, at) =>
+    members.slice(at + 1).flatMap((other): SilentLink | [] => {
+      // Both ends must agree, because one may remember the time before the other's restart. A leader and a
+      // member of an older release have no say.
+      const reports = [
+        ...(one.silentPeers ? [one.silentPeers[other.id]] : []),
+        ...(other.silentPeers ? [other.silentPeers[one.id]] : []),
+      ]
+      const link: Link = [one.name, other.name]
+      if (reports.length === 0 || reports.includes(undefined) || !canVote(impairments, link)) return []
+      return { link, isBlocked: !reports.includes('pending') }
+    }),
+  )
+}
+
+/**
+ * Polls the members at the ends of silent links again, until their probes have responses or count as lost. A
+ * link that was blocked a moment ago gets the same time to reconnect.
+ */
+export async function awaitProbes(
+  clock: Clock,
+  first: { readonly observations: readonly Observation[]; readonly impairments: readonly Impairment[] },
+  observeAgain: (one: Observation) => Promise<Observation>,
+): Promise<readonly Observation[]> {
+  const startMs = clock.monotonicMs()
+  let { observations } = first
+  for (let pauseMs = 1; ; pauseMs = Math.min(4 * pauseMs, pollMsMax)) {
+    const names = silentLinks(observations, first.impairments).flatMap(({ link }) => link)
+    const isLate = clock.monotonicMs() - startMs > stretchMs(probingMs, clock.slowdown())
+    if (names.length === 0 || isLate) return observations
+    await sleep(clock, pauseMs)
+    observations = await Promise.all(
+      observations.map(async (one) => (names.includes(one.view.name) ? observeAgain(one) : one)),
+    )
+  }
+}
+
+export function blockedLinkProblem(link: Link, addressOf: (name: string) => string | undefined): Problem {
+  const places = new Set(link.map((name) => (addressOf(name) ? `on ${addressOf(name)}; ` : '')))
+  return {
+    code: 'member-link-blocked',
+    severity: 'warning',
+    message: `${link.join(' and ')} cannot reach each other's peer ports`,
+    fixes: [...places].map((place) => ({
+      command: 'nft list ruleset',
+      why: `${place}look for a firewall rule that blocks them`,
+    })),
+  }
+}

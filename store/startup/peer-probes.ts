@@ -1,0 +1,62 @@
+/**
+ * Tests the links between the members. Followers send each other nothing, so a firewall between
+ * two of them would show only at the next election. Probes have no timer: each request for the member's
+ * status sends them, and reports what has become of the earlier ones.
+ */
+import { type Clock, livenessClock } from '../../platform/clock.ts'
+import { stretchMs } from '../../platform/slowdown.ts'
+import type { MemberId, RaftNode } from '../../raft/index.ts'
+import { packCells } from '../cells.ts'
+
+/** By member id. `pending` means that it is too early to tell. Peers that have just responded are absent. */
+export type SilentPeers = Readonly<Record<string, 'pending' | 'unreachable'>>
+
+type Probed =
+  | { readonly kind: 'responded'; readonly atMs: number }
+  | { readonly kind: 'sent'; readonly atMs: number; readonly firstMs: number; readonly count: number }
+
+/** Also the age up to which a response counts. */
+export const probeEveryMs = 200
+/** Several probes must be lost, because the first may only discover that its connection is dead. */
+const silence = { minMs: 1_000, probesMin: 4 }
+/** An older probe says nothing about the link as it is now. */
+const timeoutMs = 5_000
+
+export class PeerProbes {
+  readonly #clock: Clock
+  readonly #raft: Pick<RaftNode, 'id' | 'standing' | 'requestPeer'>
+  #probed = new Map<MemberId, Probed>()
+
+  constructor(clock: Clock, raft: Pick<RaftNode, 'id' | 'standing' | 'requestPeer'>) {
+    this.#clock = livenessClock(clock)
+    this.#raft = raft
+  }
+
+  /** Undefined on a leader, because its followers probe all of its links. */
+  poll(): SilentPeers | undefined {
+    const { id, standing } = this.#raft
+    const { leaderId, confState } = standing
+    const peers = leaderId === id ? [] : confState.voters.filter((peer) => peer !== id)
+    this.#probed = new Map(peers.map((peer) => [peer, this.#probeIfDue(peer)]))
+    const silent = [...this.#probed].flatMap(([peer, last]) => {
+      if (last.kind === 'responded') return []
+      const isLost = last.count >= silence.probesMin && last.atMs - last.firstMs >= silence.minMs
+      return [[peer, isLost ? 'unreachable' : 'pending'] as const]
+    })
+    return leaderId === id ? undefined : Object.fromEntries(silent)
+  }
+
+  #probeIfDue(to: MemberId): Probed {
+    const clock = this.#clock
+    const [last, atMs] = [this.#probed.get(to), clock.monotonicMs()]
+    const isWithin = (ms: number) => last !== undefined && atMs - last.atMs < stretchMs(ms, clock.slowdown())
+    if (last && isWithin(probeEveryMs)) return last
+    // Every release responds to a request that it does not know, and any response proves both directions.
+    this.#raft.requestPeer({ to, data: packCells(['probe']), timeoutMs }, (response) => {
+      if (response) this.#probed.set(to, { kind: 'responded', atMs: clock.monotonicMs() })
+    })
+    return last?.kind === 'sent' && isWithin(timeoutMs)
+      ? { ...last, atMs, count: last.count + 1 }
+      : { kind: 'sent', atMs, firstMs: atMs, count: 1 }
+  }
+}
