@@ -116,7 +116,9 @@ export class HostFaults {
   async #recover(action: Recovery, given: string): Promise<HostChange | undefined> {
     const layout = this.#driver.layout()
     const isNamed = (name: string) =>
-      name === given || processesOf(layout, name).includes(nodeOf(given) ?? given)
+      name === given ||
+      processesOf(layout, name).includes(nodeOf(given) ?? given) ||
+      processesOf(layout, given).includes(name)
     const isSelected = (fault: HostFault) =>
       endedBy[action].includes(fault.kind) && [fault.target, ...namesIn(fault)].some(isNamed)
     const [first] = this.#active.some(isSelected) ? await this.end(isSelected) : []
