@@ -23,7 +23,7 @@ export function quorumPhrase({ leader, toleratesLosing, toleratesLosingMachines,
   const spare = toleratesLosingMachines ?? toleratesLosing
   const noun = toleratesLosingMachines === undefined ? 'member' : 'machine'
   if (spare === 0) return { tone: 'warn', text: `Leader ${leader} · cannot lose a ${noun}` }
-  const tone = problems?.some(({ code }) => /^(process|member|fault)-/.test(code)) ? 'warn' : 'good'
+  const tone = problems?.some(({ code }) => code !== 'cpu-shortage') ? 'warn' : 'good'
   return { tone, text: `Leader ${leader} · can lose ${counted(spare, noun)}` }
 }
 

@@ -24,9 +24,11 @@ export function createFaults(
       )
     const names = await resolve(action, [target], before)
     const changes = await Promise.all(names.map((name) => open().act(action, name)))
-    for (const { name } of changes.filter(({ changed }) => !changed && !isRecovery)) {
+    for (const { name } of changes.filter(({ changed }) => !changed)) {
       const reason =
-        state && action !== 'cut' ? `the state of ${name} was "${state}"` : `${name} had that fault`
+        state && action !== 'cut'
+          ? `the state of ${name} was "${state}"`
+          : `${name} had ${isRecovery ? 'no such' : 'that'} fault`
       warn(`faults.${action.replace('-o', 'O')} changed nothing, because ${reason}`)
     }
     return changes[0]?.name ?? target

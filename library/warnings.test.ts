@@ -16,6 +16,7 @@ t.test('mistakes that weaken a test give one warning each, and do not throw', as
     await t.rejects(maps.create(configMap('a')))
     await cluster.faults.kill('m2')
     await cluster.faults.kill('m2')
+    await cluster.faults.start('a1')
   })
   t.same(
     warnings.map((text) => text.split(';')[0]),
@@ -24,6 +25,7 @@ t.test('mistakes that weaken a test give one warning each, and do not throw', as
       'list ignores the unknown option "labels"',
       'leader ignores the unknown option "timeout"',
       'faults.kill changed nothing, because the state of m2 was "down"',
+      'faults.start changed nothing, because the state of a1 was "running"',
       'conflict({"resource":"secrets"}) hit no request',
     ],
   )

@@ -105,12 +105,17 @@ async function runFault(shell: Shell, run: FaultRun): Promise<number> {
       ...run.done,
       partition: `separates ${groups.map((group) => group.join(', ')).join(' | ')}`,
     }
-    const headline = (detailOf: (one: Acted) => string | false) => headlineOf(all, done, detailOf)
+    const hit = all.filter(({ changed }) => changed !== false)
+    const headline = (detailOf: (one: Acted) => string | false) => headlineOf(hit, done, detailOf)
     const undo = undoText(action, all, nameFlag(found))
     const targets = all.length > 1 ? all.map(actedFields) : undefined
     const print = (fields: object, text: string) =>
       shell.stdout.write(
-        flags.json ? `${JSON.stringify({ v: 1, ...actedFields(acted), targets, ...fields })}\n` : text,
+        flags.json
+          ? `${JSON.stringify({ v: 1, ...actedFields(acted), targets, ...fields })}\n`
+          : hit.length > 0
+            ? text
+            : `   ${undo}`,
       )
     for (const { name, changed } of all)
       if (changed === false) shell.stderr.write(` ! nothing changed: ${name} was in that state already\n`)

@@ -15,7 +15,11 @@ void t.test('commands take roles and several targets, and heal all undoes everyt
   t.match(await cluster.skedia('slow-disk', 'a1'), { code: 64, stderr: /only the store members/ })
   t.match(await cluster.mustSkedia('slow-disk', 'leader', '--delay', '2'), /2 ms longer/)
   t.match(await cluster.mustSkedia('kill', 'follower', 'apiserver', '--no-measure'), /skedia start m\d a1/)
-  t.match(await cluster.skedia('kill', 'a1', '--no-measure'), { code: 0, stderr: /nothing changed/ })
+  t.match(await cluster.skedia('kill', 'a1', '--no-measure'), {
+    code: 0,
+    stdout: /^[^✓]*$/,
+    stderr: /nothing changed/,
+  })
   t.match(await cluster.mustSkedia('heal', 'all', '--timeout', '60'), 'all faults undone')
   t.match(parsed(await cluster.mustSkedia('heal', 'all', '--json')), { changed: false })
   const { leader } = await cluster.status()
