@@ -154,7 +154,7 @@ async function record({ clock, random }: CheckPlatform, subject: Subject, sample
     workload,
     target: membersTarget(subject, sampler),
   })
-  const playing = player.play(faults)
+  const playing = player.play(faults, startMs + timeMs)
   let isViolated = false
   while (!plan.signal.aborted && !isViolated) {
     const elapsed = (clock.monotonicMs() - startMs) / timeMs

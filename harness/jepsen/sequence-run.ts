@@ -114,6 +114,12 @@ export class SequenceRun {
     )
   }
 
+  async untilFollowing(member: string): Promise<void> {
+    await this.#until(`${member} to follow a leader`, () =>
+      this.#parts.sampler.inRole('follower').includes(member),
+    )
+  }
+
   untilLeaderOtherThan(former: string): Promise<string> {
     return this.#until(`a leader other than ${former}`, () => {
       const [leader] = this.#parts.sampler.inRole('leader')
@@ -129,11 +135,25 @@ export class SequenceRun {
     )
   }
 
-  whileReading(members: readonly string[], step: () => Promise<unknown>): Promise<void> {
+  /** Each read begins the moment that a write is acknowledged, when a stale response is most likely. */
+  async readAfterWrites({
+    writer,
+    reader,
+  }: {
+    readonly writer: string
+    readonly reader: string
+  }): Promise<void> {
+    for (let count = 0; count < probesMax.write; count += 1) {
+      await this.write(writer)
+      this.#parts.workload.startProbeAt(reader, 'read')
+    }
+  }
+
+  whileReading<T>(members: readonly string[], step: () => Promise<T>): Promise<T> {
     return this.#whileSending('read', members, step)
   }
 
-  whileWriting(member: string, step: () => Promise<unknown>): Promise<void> {
+  whileWriting<T>(member: string, step: () => Promise<T>): Promise<T> {
     return this.#whileSending('write', [member], step)
   }
 
@@ -183,11 +203,11 @@ export class SequenceRun {
   }
 
   /** Clients wait for their responses, so during a fault none of them may send at the right moment. */
-  async #whileSending(
+  async #whileSending<T>(
     kind: 'read' | 'write',
     members: readonly string[],
-    step: () => Promise<unknown>,
-  ): Promise<void> {
+    step: () => Promise<T>,
+  ): Promise<T> {
     const { clock, workload } = this.#parts
     let timer: Timer | undefined
     const send = (leftCount: number): void => {
@@ -196,7 +216,7 @@ export class SequenceRun {
     }
     send(probesMax[kind])
     await sleep(clock, 2 * probeEveryMs)
-    await step().finally(() => timer?.cancel())
+    return step().finally(() => timer?.cancel())
   }
 
   async #untilWhole(): Promise<Roles> {

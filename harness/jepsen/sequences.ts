@@ -8,9 +8,10 @@ import type { Roles, Sequence, SequenceRun } from './sequence-run.ts'
 
 export const sequences: readonly Sequence[] = [
   {
-    title: 'a member lags, and campaigns when its leader is lost',
+    title: 'a member lags, gets reads, and campaigns when its leader is lost',
     needs: ['partition'],
     play: async (run, { leader, follower }) => {
+      await readAtSlowFollower(run, { leader, follower })
       await leaveBehind(run, { leader, follower })
       await campaignWithStaleLog(run, follower, leader)
     },
@@ -38,6 +39,16 @@ export const sequences: readonly Sequence[] = [
   { title: 'a leader commits writes, and cannot tell its successor', needs: ['partition'], play: muteLeader },
   { title: 'a leader hears nothing, and later needs a snapshot', needs: ['partition'], play: deafenLeader },
 ]
+
+/** Finds a follower that serves a read before it has applied the leader's commit index (8). */
+async function readAtSlowFollower(
+  run: SequenceRun,
+  { leader, follower }: Omit<Roles, 'others'>,
+): Promise<void> {
+  const speedUp = await run.inject({ kind: 'slow-disk', target: follower, delayMs: 100 })
+  await run.readAfterWrites({ writer: leader, reader: follower })
+  await speedUp()
+}
 
 /** Finds reads without a quorum (8), commits without one, and conflicting entries that survive (5.3). */
 async function deposeLeader(run: SequenceRun, { leader }: Roles): Promise<void> {
@@ -104,15 +115,24 @@ async function muteLeader(run: SequenceRun, { leader, follower, others }: Roles)
 }
 
 /**
- * Finds what a snapshot breaks: the watches of its receiver, and the writes that were committed without the
- * receiver's knowledge. A slow clock keeps the leader from ending those when it loses its quorum.
+ * Finds what a snapshot breaks: the reads and watches of its receiver, and writes that were committed without
+ * the receiver's knowledge. A slow clock keeps the leader from ending those when it loses its quorum.
  */
 async function deafenLeader(run: SequenceRun, { leader }: Roles): Promise<void> {
-  await run.inject(slowClock(leader, 10), { kind: 'isolate', target: leader, direction: 'inbound' })
-  await run.whileWriting(leader, () => run.inject(isolate(leader)))
+  const [, hear] = await Promise.all([
+    run.inject(slowClock(leader, 10)),
+    run.inject({ kind: 'isolate', target: leader, direction: 'inbound' }),
+  ])
+  const reconnect = await run.whileWriting(leader, () => run.inject(isolate(leader)))
   const successor = await run.untilLeaderOtherThan(leader)
   await run.write(successor)
   await run.outgrowLog(successor)
+  // A read index takes fewer round trips than a snapshot, so it reaches a member that is still far behind.
+  await run.inject({ kind: 'delay', target: leader, delayMs: 20 })
+  await run.whileReading([leader], async () => {
+    await Promise.all([hear(), reconnect()])
+    await run.untilFollowing(leader)
+  })
 }
 
 /** Makes the follower miss a committed write. It stays connected to the other followers. */
