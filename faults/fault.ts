@@ -194,8 +194,10 @@ export const faultKinds = {
   'old-copy': {},
   /** A webhook that fails closed has no pods, or a policy fails to evaluate. */
   'broken-admission': { by: choice(['webhook', 'policy']), of: choice(['pods', 'everything']) },
+  /** Unknown to Skedia, a firewall blocks the connections from one member to another's peer port. */
+  firewall: { to: processOrRole },
   /** A command that the user types, whether or not it fits the state of its target. Nothing undoes it. */
-  command: { action: choice(['kill', 'pause', 'cut', 'power-off', 'start', 'resume', 'heal']) },
+  command: { action: choice(['kill', 'pause', 'cut', 'power-off', 'start', 'resume', 'heal', 'heal-all']) },
   /** `seed` selects the operation's details, and the step at which another fault interrupts it. */
   operation: { name: choice(operationNames), seed: wholeNumber(0, 2 ** 31, [0]) },
 

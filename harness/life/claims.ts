@@ -15,6 +15,8 @@ import type { Outcome } from '../operator/advice.ts'
 import type { Ledger } from './ledger.ts'
 import type { Machine } from './machine.ts'
 import { LifeViolation, type Observer } from './observer.ts'
+import { checkPodCommand, isFrozenAlone, podStateOf, podTarget } from './pod-claims.ts'
+import { checkTolerance, failoverMaxMs } from './tolerance.ts'
 
 /** A cut or an impairment, which the process table does not show. */
 interface Hidden {
@@ -25,8 +27,6 @@ interface Hidden {
 }
 
 const oracle = 'status is true'
-/** Many elections, even on a busy machine. */
-const failoverMaxMs = 30_000
 const statesAfter: Readonly<Record<string, string>> = {
   kill: 'down',
   pause: 'paused',
@@ -76,9 +76,16 @@ export class Claims {
     const [action = '', target = ''] = args
     if (action === 'recover') this.#hidden = []
     if (!actions.some((one) => one === action)) return machine.skedia(...args)
+    if (target === 'all') return this.#healAll(machine)
+    if (target === podTarget) return this.#runOnPod(machine, args)
     const [before, hidden] = [this.#states(), this.#active()]
     const outcome = await machine.skedia(...args)
     const { name = target, changed = true } = outcome.acted ?? {}
+    if (args.includes('--from')) {
+      const groups = [target, ...args.filter((word) => /^m\d/.test(word))]
+      if (outcome.isOk) this.#hide([name, ...groups], 'supervisor')
+      return outcome
+    }
     const hit = action === 'kill' && !args.includes('--power-off') ? [name] : this.#processesOf(name)
     const own = roles.includes(target) ? hit : this.#processesOf(target)
     const touched = hidden.filter(
@@ -105,6 +112,31 @@ export class Claims {
     )
   }
 
+  async #healAll(machine: Machine): Promise<Outcome> {
+    const before = this.#faulty()
+    const outcome = await machine.skedia('heal', 'all')
+    this.#hidden = []
+    this.knowsAllFaults &&= outcome.isOk
+    const [after, changed] = [this.#faulty(), outcome.acted?.changed]
+    if (!this.knowsAllFaults || (after.length === 0 && (changed || before.length === 0))) return outcome
+    throw new LifeViolation(
+      'commands are true',
+      `skedia heal all reports ${changed ? 'a' : 'no'} change, with faults of [${before.join()}] before and [${after.join()}] after`,
+    )
+  }
+
+  async #runOnPod(machine: Machine, args: readonly string[]): Promise<Outcome> {
+    const [action = ''] = args
+    const before = podStateOf(this.#observer)
+    const outcome = await machine.skedia(...args)
+    if (!outcome.isOk) return outcome
+    sometimes('life: a fault command hits a pod')
+    checkPodCommand(this.#observer, { action, changed: outcome.acted?.changed ?? true, before })
+    if (action === 'cut') this.#hide([podTarget], 'supervisor')
+    if (action === 'heal') this.#hidden = this.#hidden.filter(({ names }) => !names.includes(podTarget))
+    return outcome
+  }
+
   /** Checks `status` while the faults of a round are active. @throws LifeViolation */
   async checkStatus(): Promise<void> {
     const observer = this.#observer
@@ -121,41 +153,19 @@ export class Claims {
       this.knowsAllFaults ? 5000 : failoverMaxMs,
     )
     if (status?.problems.every(({ severity }) => severity === 'warning') && this.knowsAllFaults)
-      await this.checkTolerance(status)
+      await checkTolerance(observer, this.#ledger, status)
   }
 
   /** Describes a fault that is active, and that no problem names. */
   findUnnamed({ problems }: ClusterStatus): string | undefined {
     const text = problems.map(({ message }) => message).join('; ')
     // The name of a machine or a node stands for its processes too.
-    const named = (text.match(/\b[a-z]\d+\b/g) ?? []).flatMap((name) => [
+    const named = (text.match(/\b[a-z]\d+\b|(pod|partition)\/[\w/-]+/g) ?? []).flatMap((name) => [
       ...this.#processesOf(name),
       name.replace('n', 'p'),
     ])
-    const stateOf = this.#states()
-    const stopped = this.#observer.cluster.processes.flatMap(({ name }) =>
-      stateOf(name) === 'running' ? [] : name,
-    )
-    const unnamed = [...stopped, ...this.#active().flatMap(({ names }) => names)].find(
-      (name) => !named.includes(name),
-    )
+    const unnamed = this.#faulty().find((name) => !named.includes(name))
     return unnamed && `it does not name the fault of ${unnamed}: ${text || '✓'}`
-  }
-
-  /** Writes go on while any members are frozen, if they are as many as may be lost. @throws LifeViolation */
-  async checkTolerance({ members, toleratesLosing }: ClusterStatus): Promise<void> {
-    const observer = this.#observer
-    const stateOf = this.#states()
-    const running = members.map(({ name }) => name).filter((name) => stateOf(name) === 'running')
-    const signal = (names: readonly string[], which: 'SIGSTOP' | 'SIGCONT') =>
-      Promise.all(observer.site.machines.flatMap((one) => names.map((name) => one.signal(name, which))))
-    for (const lost of toleratesLosing > 0 ? subsetsOf(running, toleratesLosing) : []) {
-      await signal(lost, 'SIGSTOP')
-      const write = async () =>
-        !(await this.#ledger.write()) && `status says that it can lose ${toleratesLosing}`
-      await observer.eventually(oracle, `a write without ${lost.join(' and ')}`, write, failoverMaxMs)
-      await signal(lost, 'SIGCONT')
-    }
   }
 
   async #findUnready({ members, processes }: ClusterStatus): Promise<string | undefined> {
@@ -180,6 +190,16 @@ export class Claims {
     }
   }
 
+  /** The processes, pods and partitions that have or are a fault. */
+  #faulty(): readonly string[] {
+    const stateOf = this.#states()
+    return [
+      ...this.#observer.cluster.processes.flatMap(({ name }) => (stateOf(name) === 'running' ? [] : name)),
+      ...(isFrozenAlone(this.#observer) ? [podTarget] : []),
+      ...this.#active().flatMap(({ names }) => names),
+    ]
+  }
+
   #states(): (name: string) => string {
     const all = this.#observer.site.machines.flatMap((machine) => machine.processes())
     const states = new Map(all.map(({ name, isPaused }) => [name, isPaused ? 'paused' : 'running']))
@@ -188,6 +208,8 @@ export class Claims {
 
   #processesOf(name: string): readonly string[] {
     const { cluster } = this.#observer
+    const node = /^node\/n(\d+)$/.exec(name)?.[1]
+    if (node) return [`n${node}`, `p${node}`]
     return machinesOf(cluster).find((one) => one.name === name)?.processes ?? [name]
   }
 
@@ -202,9 +224,4 @@ export class Claims {
   #startOf(name: string): number | undefined {
     return this.#observer.machine.processes().find((one) => one.name === name)?.startTicks
   }
-}
-
-function subsetsOf(names: readonly string[], size: number): readonly (readonly string[])[] {
-  if (size === 0) return [[]]
-  return names.flatMap((name, at) => subsetsOf(names.slice(at + 1), size - 1).map((rest) => [name, ...rest]))
 }

@@ -2,6 +2,8 @@
 import fc from 'fast-check'
 import { singleFaults } from '../../faults/arbitraries.ts'
 import type { Fault, FaultKind } from '../../faults/fault.ts'
+import { probeEveryMs } from '../../store/startup/peer-probes.ts'
+import { podTarget } from './pod-claims.ts'
 
 /** A kind, its relative frequency, and its targets. */
 type Row = readonly [kind: FaultKind, weight: number, targets?: readonly string[]]
@@ -40,8 +42,11 @@ const impairments: readonly Row[] = [
 ]
 const commands: readonly Row[] = [
   ['command', 24, ['leader', 'leader', ...members, 'scheduler', 'c1', 'a2', 'n1', 'n2']],
+  ['split', 3, members],
   ...impairments,
 ]
+const podCommands: Row = ['command', 12, [podTarget, podTarget, podTarget, 'node/n1']]
+const firewalls: Row = ['firewall', 4, members]
 const restarts: readonly Row[] = [
   ['kill', 2, processes],
   ['power-cut', 1],
@@ -52,12 +57,12 @@ const restarts: readonly Row[] = [
 /** The events that begin a round, and those that follow before the cluster has recovered. */
 const mixes = {
   life: {
-    first: [...accidents, ...mishaps, ['command', 3, members]],
-    later: [...accidents, ...commands],
+    first: [...accidents, ...mishaps, ['command', 3, [...members, podTarget]]],
+    later: [...accidents, ...commands, podCommands],
     laterMax: 3,
   },
   operations: { first: [['operation', 1]], later: accidents, laterMax: 1 },
-  commands: { first: commands, later: [...commands, ...restarts], laterMax: 7 },
+  commands: { first: [...commands, firewalls], later: [...commands, firewalls, ...restarts], laterMax: 7 },
 } as const
 
 export type Mix = keyof typeof mixes
@@ -112,6 +117,10 @@ export function roundsOf(events: readonly Fault[]): readonly (readonly Fault[])[
   return starts.map((start, at) => events.slice(start, starts[at + 1]))
 }
 
+function otherMember(member: string, die: number): string {
+  return members.filter((name) => name !== member)[die % 2] ?? ''
+}
+
 function eventsOf(rows: readonly Row[], durationsMs: readonly number[]): fc.Arbitrary<Fault> {
   const options = { members, startMs: 0, endMs: 1000 * offsetMaxMs, durationsMs }
   const choices = rows.map(([kind, weight, targets = ['machine']]) => ({
@@ -120,7 +129,10 @@ function eventsOf(rows: readonly Row[], durationsMs: readonly number[]): fc.Arbi
       ([fault, target]): Fault => ({
         ...fault,
         ...(fault.kind === 'operation' && { seed: fault.atMs, durationMs: 0 }),
-        ...(fault.kind === 'cut' && { to: members.filter((name) => name !== target)[fault.atMs % 2] ?? '' }),
+        ...('to' in fault && { to: otherMember(target, fault.atMs) }),
+        ...(fault.kind === 'split' && { from: [fault.atMs % 3 ? otherMember(target, fault.atMs) : 'rest'] }),
+        // `status` may reuse a response to a probe for this long.
+        ...(fault.kind === 'firewall' && { durationMs: fault.durationMs + probeEveryMs }),
         target,
         atMs: fault.atMs % offsetMaxMs,
       }),

@@ -5,6 +5,7 @@ import { pods } from '../../api/core/pod.ts'
 import type { Pod } from '../../api/persisted.ts'
 import { readContainer } from '../../kubelet/index.ts'
 import { readState } from '../../kubelet/state-files.ts'
+import { FilesError } from '../../platform/files.ts'
 import type { Observer } from './observer.ts'
 
 const uidPattern = /[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}/
@@ -33,6 +34,18 @@ export function runningContainers(observer: Observer): readonly string[] {
       (path) => /\/[0-9a-f]{64}$/.test(path) && platform.files.readText(`${root}${path}/cgroup.procs`) !== '',
     )
     .map((path) => path.slice(-64))
+}
+
+/** The first process of each container of a pod. It needs no API, because the pod's logs show its uid. */
+export function containerPids(observer: Observer, pod: string): readonly number[] {
+  const { platform, root } = observer.machine
+  const uids = pathsIn(observer, '/var/log/pods').flatMap((path) => path.split(`_${pod}_`)[1] ?? [])
+  return cgroupsOf(observer)
+    .filter((path) => /\/[0-9a-f]{64}$/.test(path) && uids.some((uid) => path.includes(uid)))
+    .flatMap((path) => {
+      const pids = unlessGone(() => platform.files.readText(`${root}${path}/cgroup.procs`))
+      return Number.parseInt(pids ?? '', 10) || []
+    })
 }
 
 function* leftoversOfMachine(observer: Observer, all: readonly Pod[]): Iterable<string> {
@@ -127,8 +140,18 @@ function cgroupsOf(observer: Observer): readonly string[] {
 }
 
 function pathsIn({ machine: { platform, root } }: Observer, directory: string): readonly string[] {
-  const names = platform.files.exists(root + directory) ? platform.files.list(root + directory) : []
+  const names = unlessGone(() => platform.files.list(root + directory)) ?? []
   return names.map((name) => `${directory}/${name}`)
+}
+
+/** The kubelet can remove a cgroup at any moment. */
+function unlessGone<T>(read: () => T): T | undefined {
+  try {
+    return read()
+  } catch (error) {
+    if (error instanceof FilesError && /ENOENT|ENODEV/.test(error.code)) return undefined
+    throw error
+  }
 }
 
 function nameOf(path: string): string {

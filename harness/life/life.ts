@@ -19,6 +19,7 @@ import { checkLeftovers } from './leftovers.ts'
 import type { Machine, Site } from './machine.ts'
 import { differs, LifeViolation, Observer } from './observer.ts'
 import { Operator } from './operator.ts'
+import { checkTolerance } from './tolerance.ts'
 import * as workload from './workload.ts'
 
 type Perform = (operation: FaultEffect<'operation'>) => Promise<void>
@@ -37,7 +38,7 @@ export class Life<M extends Machine = Machine> {
   #newcomers: readonly string[] = []
 
   constructor(site: Site<M>, random: Random, log: (line: string) => void) {
-    this.observer = new Observer(site)
+    this.observer = new Observer(site, log)
     this.ledger = new Ledger(this.observer)
     this.#claims = new Claims(this.observer, this.ledger)
     this.operator = new Operator(this.observer, this.ledger, this.#claims)
@@ -78,6 +79,10 @@ export class Life<M extends Machine = Machine> {
       if (event.kind === 'old-copy' || event.kind === 'move-directory') await work
       const startMs = clock.monotonicMs()
       const targets = await this.#inject(event, perform)
+      const isStopped = observer.machine.processes().every(({ name }) => name !== 'supervisor')
+      // One refusal makes the user start the cluster. Otherwise the rest of the round would hit nothing.
+      if (isStopped && targets.length === 0 && observer.site.machines.length === 1)
+        await operator.run(observer.machine.address, ['up'])
       await observer.sleep(event.durationMs)
       this.injections.push({ fault: event, targets, startMs, endMs: clock.monotonicMs() })
     }
@@ -86,7 +91,7 @@ export class Life<M extends Machine = Machine> {
       await this.#claims.checkStatus()
     const status = await this.settle()
     await work
-    await this.#claims.checkTolerance(status)
+    await checkTolerance(observer, ledger, status)
     await operator.recover()
     this.#claims.knowsAllFaults = true
     if (hasPods) await this.#checkStatus(status)
@@ -123,13 +128,10 @@ export class Life<M extends Machine = Machine> {
     const { observer, operator, ledger } = this
     const { machine } = observer
     if (isImpairment(event)) return this.#claims.impair(event)
-    if (event.kind === 'command') {
-      const [command, ...flags] = event.action === 'power-off' ? ['kill', '--power-off'] : [event.action]
-      const unmeasured = event.action in undoActions ? ['--no-measure'] : []
-      await operator.run(machine.address, [command, event.target, ...flags, ...unmeasured])
-      return [event.target]
-    }
-    this.#claims.knowsAllFaults = false
+    const command = commandOf(event)
+    if (command)
+      return operator.run(machine.address, command).then(({ isOk }) => (isOk ? [event.target] : []))
+    if (event.kind !== 'firewall') this.#claims.knowsAllFaults = false
     if (
       ['kill', 'stop'].includes(event.kind) &&
       !machine.processes().some(({ name }) => name === event.target)
@@ -225,4 +227,14 @@ export class Life<M extends Machine = Machine> {
       return others.map(({ metadata }) => `${metadata.name} is left`).join(', ')
     })
   }
+}
+
+/** The arguments of `skedia`, if the event is a fault command. */
+function commandOf(event: Fault): readonly string[] | undefined {
+  const { target } = event
+  if (event.kind === 'split') return ['cut', target, '--from', event.from.join(), '--no-measure']
+  if (event.kind !== 'command') return undefined
+  if (event.action === 'heal-all') return ['heal', 'all']
+  if (event.action === 'power-off') return ['kill', target, '--power-off', '--no-measure']
+  return [event.action, target, ...(event.action in undoActions ? ['--no-measure'] : [])]
 }

@@ -5,6 +5,7 @@ import { validatingAdmissionPolicyBindings } from '../../api/admissionregistrati
 import { configMaps } from '../../api/core/config-map.ts'
 import { nodes } from '../../api/core/node.ts'
 import { secrets } from '../../api/core/secret.ts'
+import { portOf, processNamed } from '../../cluster/definition/cluster-file.ts'
 import type { FaultEffect, UntimedFault } from '../../faults/fault.ts'
 import { type Undo, UnsupportedFault } from '../../faults/target.ts'
 import { messageOf } from '../../platform/assert.ts'
@@ -20,7 +21,7 @@ export async function injectInto(
   fault: UntimedFault,
 ): Promise<Undo | void> {
   const reboot = async (): Promise<void> => {
-    await machine.skedia('down')
+    await down(machine)
     await machine.reboot({ losesUnsynced: false })
   }
   switch (fault.kind) {
@@ -31,12 +32,15 @@ export async function injectInto(
       return machine.signal(fault.target, 'SIGSTOP').then(() => () => machine.signal(fault.target, 'SIGCONT'))
     case 'isolate':
       return machine.isolate?.()
+    case 'firewall':
+      if (!machine.block) throw new UnsupportedFault('a real machine', fault)
+      return machine.block(fault.target, portOf(processNamed(observer.cluster, fault.to), 'peer'))
     case 'power-cut':
       return machine.reboot({ losesUnsynced: true })
     case 'reboot':
       return reboot()
     case 'down-and-up':
-      return void (await machine.skedia('down'))
+      return down(machine)
     case 'upgrade':
       return void (await machine.skedia('upgrade'))
     case 'rotate':
@@ -64,6 +68,13 @@ export async function injectInto(
     default:
       throw new UnsupportedFault('a machine', fault)
   }
+}
+
+/** @throws LifeViolation */
+async function down(machine: Machine): Promise<void> {
+  const { isOk } = await machine.skedia('down')
+  const left = machine.processes().find(({ name }) => /^[a-z]\d+$/.test(name))
+  if (isOk && left) throw new LifeViolation('commands are true', `${left.name} is left after skedia down`)
 }
 
 async function breakNodeDisk(observer: Observer, name: string): Promise<Undo> {

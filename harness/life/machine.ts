@@ -56,6 +56,8 @@ export interface Machine {
   shell(containerId: string): ContainerShell
   /** The cluster's processes, from the kernel's table. */
   processes(): readonly ProcessEntry[]
+  /** `pid` is as a cgroup lists it. */
+  isStopped(pid: number): boolean
   mountPoints(): readonly string[]
   /** The firewall rules of a node. Absent in the simulation. */
   readonly rulesOf?: (node: string) => Promise<string>
@@ -64,6 +66,8 @@ export interface Machine {
   signal(name: string, signal: 'SIGKILL' | 'SIGTERM' | 'SIGSTOP' | 'SIGCONT'): Promise<void>
   /** Cuts the links to all other machines, and returns a function that restores them. */
   isolate?(): () => Promise<void>
+  /** Blocks the connections of a process to a port, and returns a function that unblocks them. */
+  block?(from: string, port: number): () => Promise<void>
   /** Writes a file that the user brings along. */
   provide(path: string, content: Uint8Array): void
   /** Ends all processes, empties the memory and boots. `losesUnsynced` makes it a power cut. */

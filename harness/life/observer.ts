@@ -29,11 +29,14 @@ export class LifeViolation extends Error {
 /** Longer than the kubelet's sync period, and than the backoff of a pod that could not start. */
 const patienceMs = 150_000
 const pollMs = 100
+const notableMs = 2_000
 
 export class Observer<M extends Machine = Machine> {
   readonly site: Site<M>
+  readonly #log: (line: string) => void
 
-  constructor(site: Site<M>) {
+  constructor(site: Site<M>, log: (line: string) => void) {
+    this.#log = log
     this.site = site
   }
 
@@ -104,14 +107,16 @@ export class Observer<M extends Machine = Machine> {
     everyMs?: number,
   ): Promise<void> {
     const { clock } = this.machine.platform
-    const deadlineMs = clock.monotonicMs() + withinMs
+    const startMs = clock.monotonicMs()
     for (let round = 1; ; round += 1) {
       const problem = await check().catch((error: unknown) => {
         if (error instanceof LifeViolation) throw error
         return messageOf(error)
       })
+      const waitedMs = clock.monotonicMs() - startMs
+      if (!problem && waitedMs > notableMs) this.#log(`waited ${Math.round(waitedMs / 1000)} s for ${what}`)
       if (!problem) return
-      if (clock.monotonicMs() > deadlineMs)
+      if (waitedMs > withinMs)
         throw new LifeViolation(oracle, `waited ${withinMs / 1000} s for ${what}: ${problem}`)
       await this.sleep(everyMs ?? pollMs * Math.min(round, this.site.isTimeVirtual ? 30 : 5))
     }

@@ -21,6 +21,7 @@ const remedies: Partial<Record<FaultKind, RegExp>> = {
   'no-inodes': /^df -i /,
   'read-only-disk': /^dmesg/,
   'absent-disk': /^mount /,
+  firewall: /^nft list/,
   'full-store': /^kubectl delete …/,
 }
 
@@ -66,8 +67,12 @@ export class Operator implements Site {
       observer.enrolled.every(
         ({ platform, root, dir }) => !platform.files.exists(root + clusterPaths(dir).journal),
       )
-    const tend = async () =>
-      !((await tendOnce(this)) && isIdle() && (await tendOnce(this))) && `${this.#complaint}.`
+    const tend = async () => {
+      // A ✓ must be confirmed if an operation could end meanwhile, or if it rests on heartbeats.
+      const isFinal = observer.site.machines.length === 1 && isIdle()
+      const isHealthy = (await tendOnce(this)) && isIdle() && (isFinal || (await tendOnce(this)))
+      return !isHealthy && `${this.#complaint}.`
+    }
     const withinMs = observer.site.withStore ? recoveryMs.withoutPods : recoveryMs.withPods
     await observer.eventually(
       oracle,
@@ -119,6 +124,7 @@ export class Operator implements Site {
 
   /** A fork comes with one sequence of commands for each history. @throws LifeViolation */
   #choose({ code, message, fixes }: Problem): Problem['fixes'] {
+    if (code === 'member-link-blocked') sometimes('life: status reports a firewall')
     if (code !== 'member-forked') return fixes
     const { forkRevision } = this.#ledger
     if (!Number.isFinite(forkRevision)) throw new LifeViolation('status is true', `a false alarm: ${message}`)

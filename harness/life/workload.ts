@@ -134,7 +134,6 @@ export function visitorsOf(round: number): {
   readonly initializing: Pod
   readonly job: Job
 } {
-  const { spec } = podOf('', { restartPolicy: 'Never', containers: [container('succeed')] })
   return {
     pulling: podOf(`pulling-${round}`, {
       containers: [container('idle', { image: `localhost:5000/pulled:${round}` })],
@@ -143,13 +142,22 @@ export function visitorsOf(round: number): {
       initContainers: [container('succeed', { name: 'init' })],
       containers: [container('idle')],
     }),
-    job: {
-      apiVersion: 'batch/v1',
-      kind: 'Job',
-      metadata: { name: `job-${round}` },
-      spec: { template: { spec } },
-    },
+    job: jobOutside(`job-${round}`, []),
   }
+}
+
+/** A Job of one second, on any node but these. */
+export function jobOutside(name: string, nodes: readonly string[]): Job {
+  const matchExpressions = [{ key: 'kubernetes.io/hostname', operator: 'NotIn', values: [...nodes] }]
+  const nodeAffinity = {
+    requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms: [{ matchExpressions }] },
+  }
+  const { spec } = podOf('', {
+    restartPolicy: 'Never',
+    containers: [container('succeed')],
+    ...(nodes.length > 0 && { affinity: { nodeAffinity } }),
+  })
+  return { apiVersion: 'batch/v1', kind: 'Job', metadata: { name }, spec: { template: { spec } } }
 }
 
 /** A new pod for a node, with a container for each loaded image. It terminates slowly. */

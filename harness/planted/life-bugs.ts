@@ -31,6 +31,12 @@ export const claimBugs: readonly Patch[] = [
     replace: 'following.length - majority',
   },
   {
+    name: 'the-tolerance-ignores-a-firewall',
+    file: 'store/startup/member-detail.ts',
+    find: 'silentPeers: probes.poll(),',
+    replace: '',
+  },
+  {
     name: 'status-does-not-name-an-impairment',
     file: 'cluster/supervisor/status-problems.ts',
     find: '...evidence.impairments.map(impairmentProblem),',

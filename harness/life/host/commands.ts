@@ -80,6 +80,8 @@ async function command(
   }
   const control = requireControl(platform, found)
   const action = actions.find((one) => one === name)
+  if (args.includes('--from'))
+    return control.partition([[second], [args[3] ?? '']]).then((acted) => ({ ...ok, acted }))
   if (action)
     return control
       .act(args.includes('--power-off') ? 'power-off' : action, second)

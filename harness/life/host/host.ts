@@ -19,6 +19,7 @@ import {
 import type { SimMachine, SimProcess, SimWorld } from '../../../platform/sim/index.ts'
 import { simX509 } from './certificates.ts'
 import { fileBackendHost } from './file-backend.ts'
+import { behindFirewall, type FirewallRule } from './firewall.ts'
 import type { Lan } from './lan.ts'
 import { watchedDisk, watchedFiles } from './watched-disk.ts'
 import { nodeNetwork } from './node-network.ts'
@@ -98,6 +99,7 @@ export function installSystem(files: Files): void {
 }
 
 export class Host {
+  readonly firewall = new Set<FirewallRule>()
   readonly machine: SimMachine
   readonly shell: Shell
   directory = '/state/cluster'
@@ -181,7 +183,9 @@ export class Host {
       ...sim.platform,
       disk,
       files: watchedFiles(kernel?.filesOf(sim.platform.files, sim) ?? sim.platform.files, beforeChange),
-      network: bridge ? nodeNetwork(network, Number(name.slice(1)), bridge) : network,
+      network: bridge
+        ? nodeNetwork(network, Number(name.slice(1)), bridge)
+        : behindFirewall(network, name, this.firewall),
       processes: this.#processesOf(pid, sim, () => process),
       log: this.#logOf(sim, pid, logFile),
       x509: simX509(sim.platform),
@@ -254,7 +258,7 @@ export class Host {
       },
       find: (other) => {
         const found = this.#table.get(other)?.process
-        return found && { startTicks: found.startTicks }
+        return found && { startTicks: found.startTicks, state: this.isPaused(other) ? 'T' : 'S' }
       },
       // Each process leads a group of its own, which a negative pid names.
       kill: (other, signal) => owner.isAlive && this.signal(Math.abs(other), signal),

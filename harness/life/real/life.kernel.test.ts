@@ -1,5 +1,6 @@
 /** One life with the events that depend most on the real kernel, and commands in the wrong order. */
 import t from 'tap'
+import { podTarget } from '../pod-claims.ts'
 import { liveThrough } from './live.ts'
 
 const timing = { target: 'machine', atMs: 1200, durationMs: 100 }
@@ -15,6 +16,7 @@ void t.test('a cluster is as good as before', { timeout }, async (t) => {
     { ...overlapping, action: 'kill', target: 'scheduler' },
     { ...overlapping, action: 'resume', target: 'c1' },
     { ...overlapping, action: 'start', target: 'leader' },
+    { ...overlapping, action: 'pause', target: podTarget },
     { ...timing, kind: 'kill', target: 'n1', atMs: 0, when: 'previous-fault' },
     { ...timing, kind: 'power-cut' },
     { ...timing, kind: 'move-directory', keepsOld: false },

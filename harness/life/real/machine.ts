@@ -111,6 +111,10 @@ export class RealLifeMachine implements Machine {
     }
   }
 
+  isStopped(pid: number): boolean {
+    return this.#host.processes.find(pid)?.state === 'T'
+  }
+
   mountPoints(): readonly string[] {
     const lines = this.platform.files.readText(`${this.root}/proc/1/mounts`).trim().split('\n')
     return lines.map((line) => line.split(' ')[1] ?? '')

@@ -54,7 +54,9 @@ export class Containers {
     const [shim, process] = [this.#host().start('shim'), this.#host().start('container')]
     const container = { process, bundle, log, hasExited: false }
     this.#containers.set(id, container)
-    for (const path of [`${root}/${id}`, cgroup]) files.makeDirectory(path)
+    for (const path of [`${root}/${id}`, cgroup, `/proc/${process.pid}/ns`]) files.makeDirectory(path)
+    files.write(`/proc/${process.pid}/status`, `PPid: ${shim.pid}\n`)
+    files.symlink(`pid:[${process.pid}]`, `/proc/${process.pid}/ns/pid`)
     files.write(`${cgroup}/cgroup.procs`, `${process.pid}\n`)
     const report = (code: number): void => {
       files.write(`${cgroup}/cgroup.procs`, '')
@@ -71,6 +73,7 @@ export class Containers {
     }
     void process.exited.then(({ code = 137 }) => {
       container.hasExited = true
+      files.removeTree(`/proc/${process.pid}`)
       if (files.exists(cgroup)) files.write(`${cgroup}/cgroup.procs`, '')
       shim.platform.clock.setTimer(0, () => (files.exists(cgroup) ? report(code) : shim.end(0)))
     })

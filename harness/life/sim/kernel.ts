@@ -42,7 +42,8 @@ export class SimKernel implements Kernel {
     this.containers.clear()
     const { files } = this
     installSystem(files)
-    for (const directory of ['/proc/self', '/proc/sys/kernel']) files.makeDirectory(directory)
+    for (const directory of ['/proc/self/ns', '/proc/sys/kernel']) files.makeDirectory(directory)
+    files.symlink('pid:[1]', '/proc/self/ns/pid')
     files.write('/proc/self/status', 'CapEff: 000001ffffffffff\n')
     files.write('/proc/self/oom_score_adj', '0')
     files.write('/proc/sys/kernel/osrelease', '6.1.0')

@@ -15,8 +15,13 @@ const roundsPerSeed = 3
 const layouts = ['--members 3', '--members 3', '--machines 3', '--machines 3', '--members 5']
 const atOnce = { target: 'machine', atMs: 0, durationMs: 0 }
 
+interface LifeScenario extends BaseScenario {
+  /** The local machines of a cluster with pods. Without this, it has one node. */
+  readonly machines?: number
+}
+
 /** Up to release 0.6.0, a scenario listed its operations apart from its schedule. */
-interface SavedScenario extends BaseScenario {
+interface SavedScenario extends LifeScenario {
   readonly actions?: readonly { readonly kind: (typeof operationNames)[number]; readonly seed: number }[]
 }
 
@@ -28,7 +33,7 @@ export function lifeLayer(scope: Mix): Layer {
     },
     parse: (value) => {
       const action = record({ kind: oneOf(operationNames), seed: between(0, 2 ** 31) })
-      checkScenario(value, [scope], { actions: optional(listOf(action)) })
+      checkScenario(value, [scope], { actions: optional(listOf(action)), machines: optional(between(3, 3)) })
       const { actions = [], ...scenario } = trusted<SavedScenario>(value)
       const listed = actions.map(
         ({ kind, seed }): Fault => ({ kind: 'operation', name: kind, seed, ...atOnce }),
@@ -55,12 +60,14 @@ export function lifeLayer(scope: Mix): Layer {
   }
 }
 
-async function live(site: SimSite, { scope, schedule }: BaseScenario): Promise<void> {
+async function live(site: SimSite, { scope, schedule, machines }: LifeScenario): Promise<void> {
   const hasPods = !site.withStore
   if (scope === 'operations') site.simulation.drawLimits()
   const operations = new Operations(site)
   const flags = hasPods
-    ? []
+    ? machines
+      ? ['--machines', `${machines}`]
+      : []
     : ['--runtime', 'fake', ...pick(site.simulation.world.random.fork('layout'), layouts).split(' ')]
   await (scope === 'operations' ? operations.createCluster() : site.life.begin(site.addMachine(), ...flags))
   for (const round of roundsOf(schedule)) await site.life.suffer(round, (event) => operations.perform(event))

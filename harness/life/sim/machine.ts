@@ -56,7 +56,7 @@ export class SimLifeMachine implements Machine {
     const kernel = new SimKernel(world, options.address, () => this.host)
     const hasPods = !life.observer.site.withStore
     const starters = hasPods
-      ? realComponents(kernel, this.quotaBytes, new ChangeObserver(world.loop, ['n1']))
+      ? realComponents(kernel, this.quotaBytes, new ChangeObserver(world.loop, ['n1', 'n2', 'n3']))
       : standIns(life.ledger)
     const run: HostOptions['run'] = (_, process, args) => runComponent(process, args, starters)
     const apiserverFor = () => this.#apiserver()
@@ -126,6 +126,10 @@ export class SimLifeMachine implements Machine {
     return this.host.processes().map((one) => ({ ...one, isPaused: this.host.isPaused(one.pid) }))
   }
 
+  isStopped(pid: number): boolean {
+    return this.host.isPaused(pid)
+  }
+
   mountPoints(): readonly string[] {
     return [...this.#kernel.mounts.table.keys()]
   }
@@ -140,6 +144,12 @@ export class SimLifeMachine implements Machine {
     const fault = { kind: 'isolate', direction: 'both', target: this.host.machine.name } as const
     for (const link of linksOf(fault, { members: [], hosts })) links.cut(...link)
     return async () => links.healAll()
+  }
+
+  block(from: string, port: number): () => Promise<void> {
+    const rule = { from, port }
+    this.host.firewall.add(rule)
+    return async () => void this.host.firewall.delete(rule)
   }
 
   /** A pid tells the two supervisors of an upgrade apart. */
