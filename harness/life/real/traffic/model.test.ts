@@ -1,0 +1,69 @@
+import t from 'tap'
+import { type Exception, type History, isLeak, judge, listingKey, type PodRun } from './model.ts'
+import type { Probe } from './records.ts'
+import { sampleScenario } from './scenario.ts'
+
+const never = Number.POSITIVE_INFINITY
+
+/** `a` and `b` are ready throughout. `old` runs on, but has left the Service at 20 s. */
+function historyWith(...exceptions: Exception[]): History {
+  const history: History = { pods: new Map(), listings: new Map(), exceptions }
+  for (const [id, untilMs] of Object.entries({ a: never, b: never, old: 20_000 })) {
+    const times = { atMs: 0, endedMs: never, withdrawnMs: untilMs }
+    const pod: PodRun = { kind: 'started', id, name: id, app: 'server', node: id, addresses: [id], ...times }
+    history.pods.set(id, pod)
+    for (const condition of ['ready', 'serving'] as const)
+      history.listings.set(listingKey('web', id, condition), [{ fromMs: 0, untilMs }])
+  }
+  return history
+}
+
+/** Judges the second of two answers, at 30 s. */
+function verdict(changes: Partial<Probe>, answers: readonly string[], history = historyWith()): string {
+  const path = { id: '', client: 'host', host: '', port: 0, service: 'web', scope: {} }
+  const probe: Probe = {
+    ...path,
+    way: 'published port',
+    family: 'IPv4',
+    protocol: 'TCP',
+    flow: 'new',
+    ...changes,
+  }
+  const sample = (startMs: number, answer?: string) =>
+    ({ kind: 'sample', probe: '', startMs, endMs: startMs, ...(answer && { answer }) }) as const
+  return judge(history, probe, sample(30_000, answers[1]), sample(28_000, answers[0])) ?? 'allowed'
+}
+
+void t.test('each rule refuses a history that breaks it', async (t) => {
+  t.equal(verdict({}, ['a', 'b']), 'allowed')
+  t.equal(verdict({ flow: 'open' }, ['old', 'old']), 'allowed')
+  t.match(verdict({}, ['a']), 'a request failed')
+  t.match(verdict({}, ['a', 'old']), 'former endpoint')
+  t.match(verdict({ scope: { node: 'a' } }, ['a', 'b']), 'wrong pod')
+  t.match(verdict({ hasAffinity: true }, ['a', 'b']), 'affinity')
+  t.match(verdict({ flow: 'open' }, ['old']), 'an open flow')
+  t.match(verdict({ flow: 'open', protocol: 'UDP' }, ['a', 'b']), 'an open flow')
+  t.match(verdict({ flow: 'open', protocol: 'UDP' }, ['old', 'old']), 'former endpoint')
+})
+
+void t.test('an exception covers only its own ways, node and time', async (t) => {
+  const restart = (untilMs: number) => historyWith({ kind: 'relay restarts', fromMs: 0, untilMs })
+  t.equal(verdict({}, ['a'], restart(never)), 'allowed')
+  t.match(verdict({}, ['a'], restart(25_000)), 'failed')
+  t.match(verdict({ way: 'load balancer' }, ['a'], restart(never)), 'failed')
+  const leaks = (kind: Exception['kind'], node: string) =>
+    isLeak(historyWith({ kind, node, fromMs: 0, untilMs: never }), {
+      kind: 'received',
+      id: 'a',
+      text: 'forbidden b',
+      atMs: 1,
+    })
+  t.same(
+    [leaks('node is flushed', 'a'), leaks('node is flushed', 'b'), leaks('cluster starts', 'a')],
+    [false, true, true],
+  )
+})
+
+void t.test('twenty events include all eleven kinds', async (t) => {
+  t.equal(new Set(sampleScenario(1, 20, false).events.map(({ kind }) => kind)).size, 11)
+})

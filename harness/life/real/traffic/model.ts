@@ -1,0 +1,183 @@
+/**
+ * Says which pods may answer a request, and when it may fail. Pure, and independent of the proxy's code.
+ * Every limit and exception here has a line in docs/traffic.md.
+ */
+import type { Probe, Received, Sample, Started } from './records.ts'
+
+/** For a change of an EndpointSlice to reach the traffic, and for the host to notice a silent node. */
+export const propagationMs = 5_000
+/** For the EndpointSlices to drop a pod that has died, even with its machine. */
+const lostPodMs = 60_000
+
+/** `untilMs` is infinite while it lasts. */
+export interface Span {
+  readonly fromMs: number
+  untilMs: number
+}
+
+export interface PodRun extends Omit<Started, 'addresses'> {
+  readonly addresses: readonly string[]
+  /** Infinite while it runs. */
+  endedMs: number
+  /** When the test removed the label that its Services select. Otherwise infinite. */
+  withdrawnMs: number
+}
+
+export interface Exception extends Span {
+  readonly kind: keyof typeof exceptions
+  readonly node?: string | undefined
+}
+
+export interface History {
+  readonly pods: Map<string, PodRun>
+  /** By `listingKey`, when an EndpointSlice had an address in that condition. */
+  readonly listings: Map<string, Span[]>
+  readonly exceptions: Exception[]
+}
+
+type Covers = (probe: Probe, node: string | undefined, flowsPod: PodRun | undefined) => boolean
+
+/** The requests that an event may disturb, and for how long after its command has finished. */
+export const exceptions = {
+  'relay restarts': { limitMs: propagationMs, covers: ({ way }) => way === 'published port' },
+  'node is flushed': {
+    limitMs: 30_000 + propagationMs,
+    covers: ({ via }, node, pod) => via === node || pod?.node === node,
+  },
+  'host is flushed': {
+    limitMs: 10_000 + propagationMs,
+    covers: ({ way, client }) => way === 'load balancer' && client === 'host',
+  },
+  'machine stops': { limitMs: 0, covers: ({ via }, node) => via === node },
+  'machine is off': { limitMs: 0, covers: ({ via }, node) => via === node },
+  'machine starts': { limitMs: 2 * propagationMs, covers: ({ via }, node) => via === node },
+  'cluster starts': { limitMs: 2 * propagationMs, covers: () => true },
+} as const satisfies Record<string, { readonly limitMs: number; readonly covers: Covers }>
+
+export function listingKey(service: string, address: string, condition: 'ready' | 'serving'): string {
+  return `${service} ${address} ${condition}`
+}
+
+/** Returns the rule that `sample` breaks, if any. `previous` is the probe's sample before it. */
+export function judge(history: History, probe: Probe, sample: Sample, previous?: Sample): string | undefined {
+  if (probe.isForbidden) return undefined // The receiver is the witness, because a datagram needs no answer.
+  const view = new View(history, probe, sample)
+  const [pod, before] = [sample, previous].map((one) => history.pods.get(one?.answer ?? ''))
+  if (sample.answer !== undefined && !(pod && isInScope(probe, pod))) return 'the wrong pod answered'
+  const flowsPod = probe.flow === 'open' ? before : undefined
+  const sinceMs = (before && previous?.startMs) ?? sample.startMs
+  const isExcepted = history.exceptions.some(
+    (one) => overlaps(one, sinceMs, sample.endMs) && exceptions[one.kind].covers(probe, one.node, flowsPod),
+  )
+  if (isExcepted) return undefined
+  if (flowsPod) {
+    if (pod !== flowsPod) return view.holdsFlow(flowsPod) ? 'an open flow lost a pod that serves' : undefined
+    const mustMove = probe.protocol === 'UDP' && probe.way !== 'headless name'
+    return mustMove && !view.wasListed(pod, 'serving')
+      ? 'a UDP flow stayed with a former endpoint'
+      : undefined
+  }
+  if (pod === undefined) return view.mustSucceed() ? 'a request failed that a pod could serve' : undefined
+  if (!view.mayBeChosen(pod)) return 'a new flow reached a former endpoint'
+  const isMoved = probe.hasAffinity && before && before !== pod && view.isSteady(before)
+  return isMoved ? 'a client lost its session affinity' : undefined
+}
+
+/** A forbidden request reads `forbidden <the sender's node> …`. */
+export function isLeak({ pods, exceptions }: History, { id, text, atMs }: Received): boolean {
+  const [word, from] = text.split(' ')
+  const receiver = pods.get(id)
+  // Servers are guarded by their ingress policy, and agents by the sender's egress policy.
+  const guard = receiver?.app === 'server' ? receiver.node : from
+  const isFlushed = exceptions.some(
+    (one) => one.kind === 'node is flushed' && one.node === guard && overlaps(one, atMs, atMs),
+  )
+  return word === 'forbidden' && !isFlushed
+}
+
+export function isInScope({ scope }: Probe, pod: PodRun): boolean {
+  return (['id', 'app', 'node'] as const).every((field) => (scope[field] ?? pod[field]) === pod[field])
+}
+
+function overlaps({ fromMs, untilMs }: Span, startMs: number, endMs: number): boolean {
+  return fromMs <= endMs && startMs <= untilMs
+}
+
+/** The history as it concerns one request. */
+class View {
+  readonly #history: History
+  readonly #probe: Probe
+  readonly #sample: Sample
+  /** Whoever handled the request knew at least what had happened until then. */
+  readonly #knownMs: number
+
+  constructor(history: History, probe: Probe, sample: Sample) {
+    this.#history = history
+    this.#probe = probe
+    this.#sample = sample
+    this.#knownMs = sample.startMs - propagationMs
+  }
+
+  /** A TCP connection outlasts the pod's membership of the Service. */
+  holdsFlow(pod: PodRun): boolean {
+    return this.#probe.protocol === 'TCP' ? pod.endedMs > this.#sample.endMs : this.#serves(pod)
+  }
+
+  /** A pod that was once ready counts for as long as it runs, whatever the API says of it later. */
+  mustSucceed(): boolean {
+    const client = this.#history.pods.get(this.#probe.client)
+    // The policies of other nodes have yet to admit a new client.
+    if (client && client.atMs > this.#knownMs) return false
+    const pods = this.#inScope()
+    const isKnown = (pod: PodRun): boolean =>
+      pod.atMs < this.#knownMs && this.#spans(pod, 'ready').some(({ fromMs }) => fromMs < this.#knownMs)
+    return pods.some((pod) => this.#serves(pod) && isKnown(pod)) && !pods.some((pod) => this.#isDeadEnd(pod))
+  }
+
+  /** Terminating pods get new flows only while no pod is ready. */
+  mayBeChosen(pod: PodRun): boolean {
+    if (this.wasListed(pod, 'ready')) return true
+    return this.wasListed(pod, 'serving') && !this.#inScope().some((other) => this.isSteady(other))
+  }
+
+  /** The test can hear of a change after the proxy, so the margin is on both sides. */
+  wasListed(pod: PodRun, condition: 'ready' | 'serving'): boolean {
+    const endMs = this.#sample.endMs + propagationMs
+    return this.#spans(pod, condition).some((span) => overlaps(span, this.#knownMs, endMs))
+  }
+
+  isSteady(pod: PodRun): boolean {
+    const endMs = this.#sample.endMs + propagationMs
+    const spans = this.#spans(pod, 'ready')
+    return this.#serves(pod) && spans.some(({ fromMs, untilMs }) => fromMs < this.#knownMs && untilMs > endMs)
+  }
+
+  /** Whether the request may have been sent to this pod after its death. */
+  #isDeadEnd(pod: PodRun): boolean {
+    const { startMs, endMs } = this.#sample
+    if (pod.endedMs > endMs || pod.endedMs + lostPodMs < startMs) return false
+    const isSilent = this.#history.exceptions.some(
+      ({ kind, node, fromMs, untilMs }) =>
+        kind === 'machine is off' && node === pod.node && fromMs < this.#knownMs && untilMs > endMs,
+    )
+    const isReplaced = this.#inScope().some(
+      ({ name, atMs }) => name === pod.name && atMs > pod.atMs && atMs < this.#knownMs - propagationMs,
+    )
+    return !(isSilent && this.#probe.client === 'host') && !isReplaced && this.mayBeChosen(pod)
+  }
+
+  #serves({ endedMs, withdrawnMs }: PodRun): boolean {
+    return Math.min(endedMs, this.#probe.service ? withdrawnMs : endedMs) > this.#sample.endMs
+  }
+
+  #inScope(): readonly PodRun[] {
+    return [...this.#history.pods.values()].filter((pod) => isInScope(this.#probe, pod))
+  }
+
+  #spans(pod: PodRun, condition: 'ready' | 'serving'): readonly Span[] {
+    const { service, family } = this.#probe
+    if (service === undefined) return [{ fromMs: pod.atMs, untilMs: pod.endedMs }]
+    const address = pod.addresses[family === 'IPv4' ? 0 : 1] ?? ''
+    return this.#history.listings.get(listingKey(service, address, condition)) ?? []
+  }
+}
