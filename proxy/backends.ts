@@ -6,8 +6,9 @@ import type { IpFamily } from '../api/meta/ip-address.ts'
 import type { KernelRules } from './kernel-rules.ts'
 import { type IpvsTable, ipvsDevice, ipvsFirewall, ipvsJumps, ipvsScripts, ipvsTable } from './ipvs.ts'
 import { iptablesInput, iptablesRemoval, missingJumps, serviceChainsIn } from './iptables.ts'
-import { nftScripts, removalScript, serviceTables } from './nft-script.ts'
-import { type NetworkConfig, type NftTable, nftTable } from './nftables.ts'
+import { KernelTable } from './kernel-table.ts'
+import { serviceTables } from './nft-script.ts'
+import { type NetworkConfig, nftTable } from './nftables.ts'
 import type { VirtualService } from './rules.ts'
 
 export interface Backend {
@@ -56,33 +57,17 @@ const nftProbe = [
   `delete table ${probeTable}`,
   '',
 ].join('\n')
+const ipv6Probe = 'add table ip6 kube-proxy-probe\ndelete table ip6 kube-proxy-probe\n'
 
 export function nftablesBackend(kernel: KernelRules, digest: Digest, family: IpFamily = 'IPv4'): Backend {
-  const tableId = serviceTables[family]
-  let applied: NftTable | undefined
+  const table = new KernelTable(kernel, serviceTables[family])
   const shortDigest = memoized((text) => digest(text).slice(0, 8))
   return {
     name: 'nftables',
-    probe: () => kernel.nft(nftProbe),
-    async apply(services, network) {
-      const next = nftTable(services, network, shortDigest)
-      const { apply, cleanUp } = nftScripts(applied, next, tableId)
-      applied = undefined
-      if (apply !== '') await kernel.nft(apply)
-      if (cleanUp !== '') await kernel.nft(cleanUp)
-      applied = next
-    },
-    async verify() {
-      try {
-        await kernel.nft(`list chain ${tableId.table} services\n`)
-      } catch {
-        applied = undefined
-      }
-    },
-    async cleanup() {
-      applied = undefined
-      await kernel.nft(removalScript(tableId))
-    },
+    probe: () => kernel.nft(family === 'IPv4' ? nftProbe : ipv6Probe),
+    apply: (services, network) => table.apply(nftTable(services, network, shortDigest)),
+    verify: () => table.verify(),
+    cleanup: () => table.remove(),
   }
 }
 
@@ -96,6 +81,7 @@ const iptablesProbe = [
   'COMMIT',
   '',
 ].join('\n')
+const ownRule = /^-A KUBE-\S+/gm
 
 export function iptablesBackend(kernel: KernelRules, digest: Digest): Backend {
   const knownDigest = memoized(digest)
@@ -121,7 +107,10 @@ export function iptablesBackend(kernel: KernelRules, digest: Digest): Backend {
       chains = input.serviceChains
     },
     async verify() {
-      if (missingJumps(await kernel.iptablesSave()).length > 0) text = undefined
+      const saved = await kernel.iptablesSave()
+      const filled = new Set(saved.match(ownRule))
+      const isFlushed = text?.match(ownRule)?.some((start) => !filled.has(start))
+      if (isFlushed || missingJumps(saved).length > 0) text = undefined
     },
     async cleanup() {
       text = undefined

@@ -4,12 +4,11 @@
  */
 import type { IpFamily } from '../api/meta/ip-address.ts'
 import type { EndpointSlice, Node, Service } from '../api/types.ts'
-import { messageOf } from '../platform/assert.ts'
 import type { Log } from '../platform/log.ts'
 import type { Backend } from './backends.ts'
 import type { KernelRules } from './kernel-rules.ts'
-import { isRangeOf, type VirtualService, virtualServices } from './rules.ts'
-import { staleFlows } from './stale-flows.ts'
+import { isRangeOf, virtualServices } from './rules.ts'
+import { FlowCleaner } from './stale-flows.ts'
 
 export interface FamilyOptions {
   readonly log: Log
@@ -28,19 +27,20 @@ export interface SyncInput {
   /** Comma-separated pod CIDRs, one per family; '' if unknown. */
   readonly clusterCidr: string
   readonly ownAddresses: readonly string[]
-  /** Nothing changed; verify that the rules still exist. */
+  /** Also verify that the rules still exist. */
   readonly isPeriodic: boolean
 }
 
 export class FamilyRules {
   readonly #options: FamilyOptions
-  #applied: readonly VirtualService[] = []
+  readonly #flows: FlowCleaner
   #bridgesAreFiltered = false
   #isPrepared = false
   #hasWarned = false
 
   constructor(options: FamilyOptions) {
     this.#options = options
+    this.#flows = new FlowCleaner(options)
   }
 
   /** @throws ProcessError */
@@ -50,7 +50,8 @@ export class FamilyRules {
     const zone = zoneOf(node)
     const next = virtualServices(facts.services, facts.slices, { family, name: nodeName, zone, ownAddresses })
     const isIdle = family === 'IPv6' && next.length === 0 && !this.#isPrepared
-    if (isIdle) return
+    // The rules of an earlier process are for Services that are gone.
+    if (isIdle) return backend?.cleanup()
     if (backend === undefined) {
       this.#warn()
       return
@@ -63,7 +64,7 @@ export class FamilyRules {
       clusterCidr: clusterCidr.split(',').find((range) => isRangeOf(family, range)) ?? '',
       unfilteredBridgeCidr: this.#bridgesAreFiltered ? undefined : own,
     })
-    await this.#deleteFlows(next)
+    await this.#flows.clean(next, facts.isPeriodic)
   }
 
   async #prepare(): Promise<void> {
@@ -74,17 +75,6 @@ export class FamilyRules {
       log.warn('cannot enable IP forwarding: pods cannot reach anything outside this node', { family })
     await kernel.extendTimeouts?.()
     this.#isPrepared = true
-  }
-
-  async #deleteFlows(next: readonly VirtualService[]): Promise<void> {
-    const { kernel, family, log } = this.#options
-    const flows = staleFlows(this.#applied, next)
-    this.#applied = next
-    for (const flow of flows) {
-      await kernel.deleteFlow(flow, family).catch((error: unknown) => {
-        log.warn('cannot delete stale UDP conntrack entries', { ...flow, error: messageOf(error) })
-      })
-    }
   }
 
   #warn(): void {

@@ -10,3 +10,6 @@ export {
   type ProxyPlatform,
   startProxy,
 } from './proxy.ts'
+export { type BalancedPort, type BalancerRules, createBalancerRules } from './balancer-rules.ts'
+export { protocolOf, type Target, type VirtualService, virtualServices } from './rules.ts'
+export { SyncLoop } from './sync-loop.ts'

@@ -3,11 +3,23 @@
  * them.
  */
 import type { IpFamily } from '../api/meta/ip-address.ts'
-import type { StaleFlow } from './stale-flows.ts'
+import { deepEqual } from '../api/meta/json.ts'
+import type { Target } from './rules.ts'
+
+/** The conntrack entries with one destination before and one after translation. */
+export interface UdpFlow {
+  readonly original: Target
+  readonly actual: Target
+}
+
+/** Without `original`, it matches every flow that was translated to `actual`. */
+export type FlowFilter = Pick<UdpFlow, 'actual'> & Partial<UdpFlow>
 
 export interface KernelRules {
   /** Runs one-line nft commands in one transaction, split only if it is too large. @throws ProcessError */
   nft(script: string): Promise<void>
+  /** `nft list table`. @throws ProcessError, also if the table is missing */
+  listTable(table: string): Promise<string>
   /** `iptables-restore --noflush`. @throws ProcessError; a table that failed was not changed */
   iptablesRestore(input: string): Promise<void>
   /** The nat and filter tables as `iptables-save` shows them. @throws ProcessError */
@@ -17,8 +29,10 @@ export interface KernelRules {
    * @throws ProcessError
    */
   ipvs(scripts: { readonly ip: readonly string[]; readonly ipvsadm: readonly string[] }): Promise<void>
+  /** @throws ProcessError */
+  listFlows(family: IpFamily): Promise<readonly UdpFlow[]>
   /** Deletes matching conntrack entries, if any. @throws ProcessError */
-  deleteFlow(flow: StaleFlow, family?: IpFamily): Promise<void>
+  deleteFlow(filter: FlowFilter, family?: IpFamily): Promise<void>
   /** Sends bridged traffic through netfilter. False if the kernel cannot. */
   filterBridges(family?: IpFamily): Promise<boolean>
   /** Raises the conntrack timeouts of TCP to kube-proxy's defaults, where the kernel allows it. */
@@ -32,7 +46,7 @@ export interface FakeKernelRules extends KernelRules {
   readonly nftScripts: readonly string[]
   readonly iptablesInputs: readonly string[]
   readonly ipvsLines: readonly string[]
-  readonly deletedFlows: readonly StaleFlow[]
+  readonly flows: Set<UdpFlow>
   /** When set, `nft` (and then `iptablesRestore`) fail with it. */
   failure: Error | undefined
   /** If false, every `nft` call fails. */
@@ -44,12 +58,11 @@ export function createFakeKernelRules(): FakeKernelRules {
   const nftScripts: string[] = []
   const iptablesInputs: string[] = []
   const ipvsLines: string[] = []
-  const deletedFlows: StaleFlow[] = []
   const fake: FakeKernelRules = {
     nftScripts,
     iptablesInputs,
     ipvsLines,
-    deletedFlows,
+    flows: new Set(),
     failure: undefined,
     hasNft: true,
     async nft(script) {
@@ -61,13 +74,16 @@ export function createFakeKernelRules(): FakeKernelRules {
       if (fake.failure) throw fake.failure
       iptablesInputs.push(input)
     },
+    listTable: async () => '',
+    listFlows: async () => [...fake.flows],
     iptablesSave: async () => '',
     async ipvs({ ip, ipvsadm }) {
       if (fake.failure) throw fake.failure
       ipvsLines.push(...ip, ...ipvsadm)
     },
-    deleteFlow: async (flow) => {
-      deletedFlows.push(flow)
+    deleteFlow: async ({ original, actual }) => {
+      for (const flow of fake.flows)
+        if (deepEqual(flow, { original: original ?? flow.original, actual })) fake.flows.delete(flow)
     },
     filterBridges: async () => true,
     forwardPackets: async () => true,

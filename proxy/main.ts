@@ -7,12 +7,19 @@ import { createZPages } from '../api/z-pages.ts'
 import { createInformers } from '../client/index.ts'
 import { CliError } from '../component/cli-error.ts'
 import { messageOf } from '../platform/assert.ts'
+import type { Address } from '../platform/network.ts'
+import { listenForKubelet } from './policy-port.ts'
 import { readHostname } from '../platform/node/hostname.ts'
 import type { Platform } from '../platform/platform.ts'
 import { TaskGroup } from '../platform/tasks.ts'
 import { createKernelRules, startNetworkPolicies, startProxy } from './index.ts'
 import { type ApiAccessFlags, addApiAccessFlags, apiClientFrom } from '../component/api-access.ts'
-import { addComponentFlags, type ComponentFlags, parsePort } from '../component/component-flags.ts'
+import {
+  addComponentFlags,
+  type ComponentFlags,
+  parseAddress,
+  parsePort,
+} from '../component/component-flags.ts'
 import { startDnsWith } from '../dns/main.ts'
 import { addDnsFlags, type DnsFlags, dnsPort } from '../dns/startup/flags.ts'
 import { addFeatureFlags, type FeatureFlags, featuresOf } from '../component/feature-flags.ts'
@@ -27,6 +34,8 @@ interface ProxyFlags extends ComponentFlags, FeatureFlags, ApiAccessFlags, DnsFl
   readonly clusterCidr?: string
   readonly clusterDns?: string
   readonly apiBalancerPort?: number
+  readonly networkPolicyAddress?: Address
+  readonly statePrefix?: string
 }
 
 export async function run(platform: ComponentPlatform, argv: readonly string[]): Promise<void> {
@@ -67,6 +76,12 @@ export function defineFlags(command: Command): Command {
       "send the kubernetes Service to this port of its endpoints' addresses",
       parsePort,
     )
+    .option(
+      '--network-policy-address <ip:port>',
+      'address at which the kubelet asks whether a pod may start',
+      parseAddress,
+    )
+    .option('--state-prefix <path>', 'prefix of the files that tell the next process what this one served')
     .option('--cluster-dns <ip>', 'local address on which to serve cluster DNS')
     .option('--cluster-domain <domain>', "the cluster's DNS domain", 'cluster.local')
   return addComponentFlags(addFeatureFlags(addDnsFlags(command)))
@@ -96,7 +111,7 @@ async function applyConfiguration(
 }
 
 async function start(platform: Platform, flags: ProxyFlags): Promise<RunningComponent> {
-  const { clusterDns, apiBalancerPort } = flags
+  const { clusterDns, apiBalancerPort, networkPolicyAddress } = flags
   const client = await apiClientFrom(platform, flags, 'skedia-proxy')
   const tasks = new TaskGroup((error) => platform.fatal(error))
   const informers = createInformers(platform, client, tasks)
@@ -110,6 +125,7 @@ async function start(platform: Platform, flags: ProxyFlags): Promise<RunningComp
     ownAddresses: clusterDns === undefined ? [] : [clusterDns],
     apiBalancerPort,
     kernel,
+    stateFile: flags.statePrefix && `${flags.statePrefix}-ports.json`,
   })
   const dns =
     clusterDns &&
@@ -128,7 +144,11 @@ async function start(platform: Platform, flags: ProxyFlags): Promise<RunningComp
           kernel,
           dnsAddress: clusterDns,
           apiBalancerPort,
+          isAwaited: networkPolicyAddress !== undefined,
+          stateFile: flags.statePrefix && `${flags.statePrefix}-pods.json`,
         })
+  const policyPort =
+    networkPolicyAddress && (await listenForKubelet(platform.network, networkPolicyAddress, policies))
   informers.start()
   return {
     stall: () => client.pool.outage ?? running.stall(),
@@ -137,6 +157,7 @@ async function start(platform: Platform, flags: ProxyFlags): Promise<RunningComp
     detail: () => running.health(),
     close: async () => {
       if (dns) await dns.close()
+      await policyPort?.close()
       await policies?.close()
       await running.close()
       await tasks.close()

@@ -47,11 +47,19 @@ async function setup(seed: bigint) {
     new TaskGroup((error) => process.platform.fatal(error)),
   )
   const kernel = createFakeKernelRules()
-  startNetworkPolicies(process.platform, { nodeName: 'n1', informers, kernel, dnsAddress: '10.96.0.10' })
+  const start = () =>
+    startNetworkPolicies(process.platform, {
+      stateFile: '/pods.json',
+      nodeName: 'n1',
+      informers,
+      kernel,
+      dnsAddress: '10.96.0.10',
+    })
+  const policies = start()
   informers.start()
   const recorded = (text: string, what: string) =>
     world.until(() => kernel.nftScripts.join('\n').includes(text), what, 1_000)
-  return { world, kernel, recorded }
+  return { world, kernel, policies, recorded, start }
 }
 
 void t.test('rules follow policies and pods, and are removed with the last policy', async (t) => {
@@ -80,3 +88,42 @@ void t.test('egress to the kube-dns pods also allows the node’s DNS server', a
   await recorded('/0/peers { 10.96.0.10 }', 'the DNS server')
   t.same(world.violations, [])
 })
+
+void t.test('a policy counts as enforced only when the kernel has taken its rules', async (t) => {
+  const { world, kernel, policies } = await setup(3n)
+  t.equal(policies.enforcedFor('10.244.1.5'), undefined)
+  await world.run(1_000)
+  kernel.failure = new Error('nft: out of memory')
+  world.api.set(networkPolicies, policyOf({ podSelector: {}, policyTypes: ['Egress'] }))
+  await world.run(1_000)
+  t.equal(policies.enforcedFor('10.244.1.5'), '')
+  kernel.failure = undefined
+  await world.run(5_000)
+  t.match(policies.enforcedFor('10.244.1.5'), /^p /)
+  t.equal(policies.enforcedFor('10.244.1.6'), undefined)
+})
+
+void t.test(
+  'a pod that is deleted while it runs stays isolated until another pod has its address',
+  async (t) => {
+    const { world, kernel, policies, recorded, start } = await setup(4n)
+    world.api.set(
+      networkPolicies,
+      policyOf({ podSelector: { matchLabels: { app: 'web' } }, policyTypes: ['Egress'] }),
+    )
+    await recorded('egress-pods { 10.244.1.5', 'its isolation')
+    world.api.remove(pods, 'default', 'web')
+    await world.run(5_000)
+    await world.settle(policies.close())
+    start()
+    await world.run(1_000)
+    t.match(
+      kernel.nftScripts.findLast((script) => script.includes('add chain')),
+      'egress-pods { 10.244.1.5',
+    )
+    const release = 'delete element ip kube-network-policies egress-pods { 10.244.1.5'
+    t.notMatch(kernel.nftScripts.join(), release)
+    world.api.set(pods, podOf('db', '10.244.1.5'))
+    await recorded(release, 'the release of the address')
+  },
+)

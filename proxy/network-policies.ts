@@ -8,15 +8,18 @@ import { apiserversIn } from '../api/discovery/apiserver-aliases.ts'
 import { endpointSlices } from '../api/discovery/endpoint-slice.ts'
 import type { IpFamily } from '../api/meta/ip-address.ts'
 import { networkPolicies } from '../api/networking/network-policy.ts'
+import { selectingPolicies } from '../api/networking/selecting-policies.ts'
 import type { Namespace } from '../api/persisted.ts'
 import type { EndpointSlice, NetworkPolicy, Node, Pod } from '../api/types.ts'
 import type { Informer, Informers } from '../client/index.ts'
 import { messageOf } from '../platform/assert.ts'
 import { sleep } from '../platform/clock.ts'
+import { LastKnown } from '../platform/last-known.ts'
 import type { Component, Platform } from '../platform/platform.ts'
 import { TaskGroup } from '../platform/tasks.ts'
 import type { KernelRules } from './kernel-rules.ts'
-import { type NftTableId, nftScripts, removalScript } from './nft-script.ts'
+import { KernelTable } from './kernel-table.ts'
+import type { NftTableId } from './nft-script.ts'
 import type { NftTable } from './nftables.ts'
 import { type ResolvedPolicy, resolvePolicies, type PolicyPod, policyPodOf } from './policies.ts'
 import { policyTable } from './policy-nftables.ts'
@@ -32,17 +35,25 @@ export interface NetworkPoliciesConfig {
   readonly dnsAddress: string | undefined
   /** See `api-balancer.ts`. */
   readonly apiBalancerPort?: number | undefined
+  /** Whether the kubelet asks `enforcedFor` before it starts a pod that a policy selects. */
+  readonly isAwaited?: boolean
+  /** Tells the next process of the local pods, some of which the API may no longer have. */
+  readonly stateFile?: string | undefined
 }
 
-type PolicyPlatform = Pick<Platform, 'clock' | 'crypto' | 'log' | 'fatal'>
+type PolicyPlatform = Pick<Platform, 'clock' | 'crypto' | 'files' | 'log' | 'fatal'>
 
 const minSyncMs = 50
 const maxSyncMs = 30_000
 const pollMs = 20
+/**
+ * A pod that was deleted by force runs until its kubelet has noticed that, and its grace period has passed.
+ */
+const deletedPodMs = 600_000
 
 const comment = 'NetworkPolicy rules for the pods of this node'
 
-/** One table per IP family. The IPv6 table is created when the first pod has an IPv6 address. */
+/** One table per IP family. The IPv6 table is created when a local pod has an IPv6 address. */
 export const policyTables: Readonly<Record<IpFamily, NftTableId>> = {
   IPv4: { table: 'ip kube-network-policies', comment },
   IPv6: { table: 'ip6 kube-network-policies', comment },
@@ -52,6 +63,10 @@ const allFamilies: readonly IpFamily[] = ['IPv4', 'IPv6']
 interface NetworkPolicies extends Component {
   /** Why changes to policies do not reach the kernel. Undefined if they do. */
   failure(): string | undefined
+  /**
+   * `selectingPolicies` as the kernel has them for a local pod. Undefined if it does not know the pod yet.
+   */
+  enforcedFor(address: string): string | undefined
 }
 
 /** Starts watching, and updates the rules after each change. */
@@ -79,9 +94,11 @@ class PolicyWorker implements NetworkPolicies {
   readonly #node: Informer<Node>
   readonly #digest: (text: string) => string
   #watches: Watches | undefined
-  readonly #applied = new Map<IpFamily, NftTable>()
-  /** An earlier process may have left tables. */
-  readonly #tables = new Set<IpFamily>(allFamilies)
+  readonly #tables: ReadonlyMap<IpFamily, KernelTable>
+  /** By address, the local pods that were deleted before they had ended. */
+  readonly #deleted = new Map<string, { readonly pod: PolicyPod; readonly untilMs: number }>()
+  readonly #lastKnown: LastKnown<readonly PolicyPod[]>
+  #enforced: { readonly policies: readonly NetworkPolicy[]; readonly pods: readonly PolicyPod[] } | undefined
   #hasWarned = false
 
   constructor(platform: PolicyPlatform, config: NetworkPoliciesConfig) {
@@ -90,6 +107,10 @@ class PolicyWorker implements NetworkPolicies {
     this.#tasks = new TaskGroup((error) => platform.fatal(error))
     this.#policies = config.informers.for(networkPolicies)
     this.#node = config.informers.for(nodes, { fieldSelector: `metadata.name=${config.nodeName}` })
+    this.#tables = new Map(
+      allFamilies.map((family) => [family, new KernelTable(config.kernel, policyTables[family])]),
+    )
+    this.#lastKnown = new LastKnown(platform, config.stateFile, 1)
     const digest = digestWith(platform.crypto)
     this.#digest = (text) => digest(text).slice(0, 8)
     this.#loop = new SyncLoop({
@@ -107,6 +128,7 @@ class PolicyWorker implements NetworkPolicies {
   }
 
   start(): void {
+    for (const pod of this.#lastKnown.read() ?? []) this.#keepIsolated(pod, 0)
     const touch = () => this.#loop.touch()
     this.#policies.onChange({ add: touch, update: touch, delete: touch })
     this.#tasks.run('network policies', async (signal) => {
@@ -120,6 +142,13 @@ class PolicyWorker implements NetworkPolicies {
     return this.#loop.failure
   }
 
+  enforcedFor(address: string): string | undefined {
+    if (this.#enforced === undefined) return undefined
+    const { policies, pods } = this.#enforced
+    const pod = pods.find(({ addresses }) => addresses.includes(address))
+    return policies.length === 0 ? '' : pod && selectingPolicies(policies, pod)
+  }
+
   close(): Promise<void> {
     return this.#tasks.close()
   }
@@ -128,35 +157,30 @@ class PolicyWorker implements NetworkPolicies {
     const policies = this.#policies.list()
     if (policies.length > 0) this.#watches ??= await this.#startWatches()
     const pods = (this.#watches?.pods.list() ?? []).map(policyPodOf).filter((pod) => pod !== undefined)
-    for (const family of allFamilies) {
-      const isNeeded =
-        family === 'IPv4' || pods.some(({ addresses }) => addresses.some((one) => one.includes(':')))
-      if (policies.length === 0 || !isNeeded) await this.#removeTable(family)
-      else {
-        if (isPeriodic) await this.#verify(family)
-        await this.#apply(family, this.#tableFor(family, policies, pods))
-      }
+    const local = pods.filter(({ nodeName }) => nodeName === this.#config.nodeName)
+    const inUse = new Set(local.flatMap(({ addresses }) => addresses))
+    for (const [address, { untilMs }] of this.#deleted)
+      if (inUse.has(address) || untilMs < this.#platform.clock.monotonicMs()) this.#deleted.delete(address)
+    const hasIpv6 = [...inUse, ...this.#deleted.keys()].some((address) => address.includes(':'))
+    for (const [family, table] of this.#tables) {
+      if (isPeriodic) await table.verify()
+      if (policies.length === 0 || (family === 'IPv6' && !hasIpv6)) await table.remove()
+      else await table.apply(this.#tableFor(family, policies, pods))
     }
+    this.#lastKnown.write([...local, ...Array.from(this.#deleted.values(), ({ pod }) => pod)])
+    this.#enforced = { policies, pods: local }
   }
 
-  async #apply(family: IpFamily, next: NftTable): Promise<void> {
-    const { apply, cleanUp } = nftScripts(this.#applied.get(family), next, policyTables[family])
-    this.#applied.delete(family)
-    this.#tables.add(family)
-    if (apply !== '') await this.#config.kernel.nft(apply)
-    if (cleanUp !== '') await this.#config.kernel.nft(cleanUp)
-    this.#applied.set(family, next)
+  #noteDeleted(object: Pod): void {
+    const pod = policyPodOf(object)
+    if (pod?.nodeName !== this.#config.nodeName) return
+    this.#keepIsolated(pod, 1000 * (object.spec?.terminationGracePeriodSeconds ?? 0))
   }
 
-  async #removeTable(family: IpFamily): Promise<void> {
-    if (!this.#tables.has(family)) return
-    const isOurs = this.#applied.delete(family)
-    try {
-      await this.#config.kernel.nft(removalScript(policyTables[family]))
-    } catch (error) {
-      if (isOurs) throw error // otherwise nft is unavailable, and there was nothing to remove
-    }
-    this.#tables.delete(family)
+  #keepIsolated(pod: PolicyPod, graceMs: number): void {
+    const untilMs = this.#platform.clock.monotonicMs() + graceMs + deletedPodMs
+    for (const address of pod.addresses)
+      this.#deleted.set(address, { pod: { ...pod, addresses: [address] }, untilMs })
   }
 
   /** Starts watching pods and namespaces, and enables filtering of bridged traffic. */
@@ -171,9 +195,13 @@ class PolicyWorker implements NetworkPolicies {
     watches.pods.onChange({
       add: touch,
       update: (previous, next) => {
+        if (previous.metadata.uid !== next.metadata.uid) this.#noteDeleted(previous)
         if (affectsPolicies(previous, next)) touch()
       },
-      delete: touch,
+      delete: (pod) => {
+        this.#noteDeleted(pod)
+        touch()
+      },
     })
     watches.namespaces.onChange({ add: touch, update: touch, delete: touch })
     api.onChange({ add: touch, update: touch, delete: touch })
@@ -196,6 +224,7 @@ class PolicyWorker implements NetworkPolicies {
     const resolvedPolicies: readonly ResolvedPolicy[] = resolvePolicies({
       policies,
       pods: [...found, ...this.#nameServer()],
+      deletedPods: Array.from(this.#deleted.values(), ({ pod }) => pod),
       namespaces: new Map(
         (this.#watches?.namespaces.list() ?? []).map(({ metadata }) => [
           metadata.name,
@@ -207,7 +236,7 @@ class PolicyWorker implements NetworkPolicies {
       apiservers: (this.#watches?.api.list() ?? []).flatMap(apiserversIn),
     })
     const localPods = found.filter((pod) => pod.nodeName === nodeName).flatMap(({ addresses }) => addresses)
-    const spec = this.#node.get(undefined, nodeName)?.spec
+    const spec = this.#config.isAwaited ? undefined : this.#node.get(undefined, nodeName)?.spec
     const podCidr = (spec?.podCIDRs ?? [spec?.podCIDR ?? '']).find((range) => isRangeOf(family, range))
     return policyTable(resolvedPolicies, { family, localPods: localPods.sort(), podCidr }, this.#digest)
   }
@@ -222,15 +251,6 @@ class PolicyWorker implements NetworkPolicies {
     ]
     const labels = { 'k8s-app': 'kube-dns' }
     return [{ namespace: 'kube-system', labels, addresses: [dnsAddress], nodeName: '', ports }]
-  }
-
-  async #verify(family: IpFamily): Promise<void> {
-    try {
-      await this.#config.kernel.nft(`list chain ${policyTables[family].table} ingress-forward\n`)
-    } catch (error) {
-      this.#platform.log.debug('cannot find the NetworkPolicy rules', { family, error })
-      this.#applied.delete(family)
-    }
   }
 }
 

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import t from 'tap'
 import { runs } from '../platform/testing/runs.ts'
-import { nftScripts } from './nft-script.ts'
+import { halvesOf, nftScripts } from './nft-script.ts'
 import { type NftTable, nftTable } from './nftables.ts'
 import { virtualServices } from './rules.ts'
 import { serviceOf, sliceOf } from './testing/objects.ts'
@@ -152,3 +152,11 @@ void t.test('changing one endpoint affects neither other Services nor the remain
   t.match(cleanUp, /delete set .*10\.244\.0\.2\/8080/)
   t.end()
 })
+
+void t.test(
+  'a script that is too large is not split between the flush of a chain and its rules',
+  async (t) => {
+    const rewrite = 'flush chain ip t a\nadd rule ip t a accept\nadd rule ip t a drop\n'
+    t.same(halvesOf(`${rewrite}add rule ip t b drop\n`), [rewrite, 'add rule ip t b drop\n'])
+  },
+)

@@ -48,13 +48,14 @@ export function nftScripts(
   }
   const known = previous ?? emptyTable
   for (const [name, chain] of next.chains)
-    if (!known.chains.has(name)) lines.push(addChain(table, name, chain))
+    if (!known.chains.has(name) || known.chains.get(name)?.hook !== chain.hook)
+      lines.push(addChain(table, name, chain))
   for (const [name, { declaration }] of next.sets) {
     if (known.sets.get(name)?.declaration !== declaration)
       lines.push(`add set ${table} ${name} { ${declaration} ; }`)
   }
   for (const [name, { type }] of next.maps) {
-    if (!known.maps.has(name)) lines.push(`add map ${table} ${name} { type ${type} ; }`)
+    if (known.maps.get(name)?.type !== type) lines.push(`add map ${table} ${name} { type ${type} ; }`)
   }
   for (const [name, chain] of next.chains)
     lines.push(...changeRules(table, name, known.chains.get(name), chain))
@@ -69,6 +70,21 @@ export function nftScripts(
     )
   }
   return { apply: joined(lines), cleanUp: joined(unreferenced(table, known, next)) }
+}
+
+/**
+ * Splits a script that is too large for one transaction. The commands for one chain or set stay together if
+ * possible, so that none is empty in between. Undefined for a single command.
+ */
+export function halvesOf(script: string): readonly string[] | undefined {
+  const lines = script.trimEnd().split('\n')
+  if (lines.length === 1) return undefined
+  const names = lines.map((line) => line.split(' ', 5)[4])
+  const middle = Math.ceil(lines.length / 2)
+  const [nearest = middle] = names
+    .flatMap((name, at) => (at > 0 && name !== names[at - 1] ? at : []))
+    .sort((one, other) => Math.abs(one - middle) - Math.abs(other - middle))
+  return [lines.slice(0, nearest), lines.slice(nearest)].map(joined)
 }
 
 const emptyTable: NftTable = { chains: new Map(), sets: new Map(), maps: new Map() }
@@ -113,8 +129,10 @@ function changeElements(
 function unreferenced(table: string, previous: NftTable, next: NftTable): readonly string[] {
   const chains = Array.from(previous.chains.keys()).filter((name) => !next.chains.has(name))
   const sets = Array.from(previous.sets.keys()).filter((name) => !next.sets.has(name))
+  const maps = Array.from(previous.maps.keys()).filter((name) => !next.maps.has(name))
   return [
     ...chains.map((name) => `flush chain ${table} ${name}`),
+    ...maps.map((name) => `delete map ${table} ${name}`),
     ...chains.map((name) => `delete chain ${table} ${name}`),
     ...sets.map((name) => `delete set ${table} ${name}`),
   ]

@@ -1,7 +1,7 @@
 /** `KernelRules` on a real machine: nft, iptables-restore, conntrack, in this process's network namespace. */
 import { ProcessError, type Processes } from '../platform/processes.ts'
-import type { KernelRules } from './kernel-rules.ts'
-import type { StaleFlow } from './stale-flows.ts'
+import type { FlowFilter, KernelRules, UdpFlow } from './kernel-rules.ts'
+import { halvesOf } from './nft-script.ts'
 
 const timeoutMs = 30_000
 const bridgeSysctls = {
@@ -19,6 +19,15 @@ const ipvsSysctls = ['conntrack', 'expire_nodest_conn', 'expire_quiescent_templa
 
 /** The kernel forgets a half-closed connection, and its translation, after an idle minute. */
 const tcpTimeoutSeconds = { close_wait: 3600, established: 86_400 }
+
+/** Prints each pair of destinations once, because a busy node has too many flows to read them all. */
+const flowsScript = String.raw`
+  open(my $flows, '-|', qw(conntrack -L -p udp -f), $ARGV[0]) or die "cannot run conntrack: $!\n";
+  while (<$flows>) {
+    my @ends = / dst=(\S+) .*? dport=(\d+) .*?src=(\S+) .*? sport=(\d+)/ or die "cannot parse $_";
+    print join("\t", @ends), "\n" unless $seen{"@ends"}++;
+  }
+  close($flows) or die "conntrack failed\n"`
 
 /** `namespace` is a path such as /run/netns/x. The default is this process's network namespace. */
 export function createKernelRules(
@@ -46,15 +55,17 @@ export function createKernelRules(
       await run('nft', ['-f', '-'], script)
     } catch (error) {
       // In a user namespace nft cannot enlarge its netlink buffer, which holds several hundred rules.
-      const lines = script.trimEnd().split('\n')
       const isTooLarge = error instanceof ProcessError && error.message.includes('Message too long')
-      if (!isTooLarge || lines.length === 1) throw error
-      const middle = Math.ceil(lines.length / 2)
-      for (const half of [lines.slice(0, middle), lines.slice(middle)]) await nft(`${half.join('\n')}\n`)
+      const halves = isTooLarge && halvesOf(script)
+      if (!halves) throw error
+      for (const half of halves) await nft(half)
     }
   }
   return {
     nft,
+    listTable: async (table) => (await run('nft', [`list table ${table}`])).stdout,
+    listFlows: async (family) =>
+      parseFlows((await run('perl', ['-e', flowsScript, family.toLowerCase()])).stdout),
     async iptablesRestore(input) {
       await run('iptables-restore', ['--noflush', '-w', '5'], input)
     },
@@ -92,10 +103,19 @@ export function createKernelRules(
   }
 }
 
-function conntrackArgs({ originalIp, nodePort, endpointIp }: StaleFlow): readonly string[] {
-  const args = ['-D', '-p', 'udp']
-  if (originalIp !== undefined) args.push('--orig-dst', originalIp)
-  if (nodePort !== undefined) args.push('--dport', String(nodePort))
-  if (endpointIp !== undefined) args.push('--dst-nat', endpointIp)
-  return args
+function parseFlows(text: string): readonly UdpFlow[] {
+  return Array.from(
+    text.matchAll(/^(\S+)\t(\d+)\t(\S+)\t(\d+)$/gm),
+    ([, ip = '', port, to = '', toPort]) => ({
+      original: { ip, port: Number(port) },
+      actual: { ip: to, port: Number(toPort) },
+    }),
+  )
+}
+
+function conntrackArgs({ original, actual }: FlowFilter): readonly string[] {
+  return [
+    ...['-D', '-p', 'udp', '--reply-src', actual.ip, '--reply-port-src', `${actual.port}`],
+    ...(original ? ['--orig-dst', original.ip, '--orig-port-dst', `${original.port}`] : ['--dst-nat']),
+  ]
 }

@@ -24,6 +24,8 @@ export interface PolicyPod {
 export interface PolicyInput {
   readonly policies: readonly NetworkPolicy[]
   readonly pods: readonly PolicyPod[]
+  /** Local pods that may outlive their objects. They stay isolated, but no rule admits them as peers. */
+  readonly deletedPods?: readonly PolicyPod[]
   /** Labels by namespace. */
   readonly namespaces: ReadonlyMap<string, Readonly<Record<string, string>>>
   readonly nodeName: string
@@ -119,9 +121,9 @@ function resolvePolicy(
   if (!(spec?.policyTypes ?? ['Ingress']).includes(type)) return undefined
   const namespace = metadata.namespace ?? ''
   const isSelected = selecting(spec?.podSelector ?? {})
-  const selected = facts.pods.filter(
-    (pod) => pod.nodeName === facts.nodeName && pod.namespace === namespace && isSelected(pod.labels),
-  )
+  const selected = facts.pods
+    .concat(facts.deletedPods ?? [])
+    .filter((pod) => pod.nodeName === facts.nodeName && pod.namespace === namespace && isSelected(pod.labels))
   if (selected.length === 0) return undefined
   const rules =
     direction === 'ingress'

@@ -9,8 +9,8 @@
  * they see pod addresses. Traffic from the node passes neither, so probes always work. Established
  * connections are not checked again.
  *
- * A new pod has its address before the proxy learns of it. If any policy applies on the node, ingress to
- * unknown pod addresses is dropped.
+ * A new pod has its address before the proxy learns of it. Unless the kubelet waits for these rules, ingress
+ * to unknown pod addresses is dropped while any policy applies on the node.
  */
 import { parseIpAddress, parseIpBlock, type IpFamily } from '../api/meta/ip-address.ts'
 import type { NftChain, NftSet, NftTable } from './nftables.ts'
@@ -20,7 +20,7 @@ export interface PolicyNetwork {
   readonly family: IpFamily
   /** The addresses of all local pods, isolated or not. */
   readonly localPods: readonly string[]
-  /** This node's pod CIDR, if known. */
+  /** The range in which unknown addresses get no ingress. */
   readonly podCidr: string | undefined
 }
 

@@ -3,7 +3,7 @@ import { nodes } from '../api/core/node.ts'
 import { services } from '../api/core/service.ts'
 import { endpointSlices } from '../api/discovery/endpoint-slice.ts'
 import { TestWorld } from '../client/testing/world.ts'
-import { createInformers } from '../client/index.ts'
+import { createInformers, type Informers } from '../client/index.ts'
 import { TaskGroup } from '../platform/tasks.ts'
 import { createFakeKernelRules, type FakeKernelRules } from './kernel-rules.ts'
 import { type Proxy, type ProxyConfig, startProxy } from './proxy.ts'
@@ -14,6 +14,8 @@ interface Setup {
   readonly world: TestWorld
   readonly kernel: FakeKernelRules
   readonly proxy: Proxy
+  /** Starts another proxy, and returns its informers, which have not been started. */
+  readonly restart: () => Promise<Informers>
 }
 
 async function setup(
@@ -31,16 +33,23 @@ async function setup(
   const { process, client } = world.client('p1')
   const tasks = new TaskGroup((error) => process.platform.fatal(error))
   const informers = createInformers(process.platform, client, tasks)
-  const proxy = await startProxy(process.platform, {
-    nodeName: 'n1',
-    informers,
-    mode: 'nftables',
-    clusterCidr: '10.244.0.0/16',
-    kernel,
-    ...config,
-  })
+  const start = (informers: Informers) =>
+    startProxy(process.platform, {
+      nodeName: 'n1',
+      informers,
+      mode: 'nftables',
+      clusterCidr: '10.244.0.0/16',
+      kernel,
+      ...config,
+    })
+  const proxy = await start(informers)
   informers.start()
-  return { world, kernel, proxy }
+  const restart = async () => {
+    const next = createInformers(process.platform, client, tasks)
+    await start(next)
+    return next
+  }
+  return { world, kernel, proxy, restart }
 }
 
 const lastScript = ({ nftScripts }: FakeKernelRules) => nftScripts[nftScripts.length - 1] ?? ''
@@ -112,24 +121,46 @@ void t.test('without any backend the start fails with advice', async (t) => {
   )
 })
 
-void t.test('conntrack entries of a removed UDP endpoint are deleted', async (t) => {
-  const { world, kernel, proxy } = await setup(6n)
-  await world.until(() => proxy.health().isHealthy, 'the first sync')
-  world.api.set(services, serviceOf({ name: 'dns', protocol: 'UDP', port: 53 }))
-  const slice = (...ips: string[]) =>
-    sliceOf(
-      'dns',
-      ips.map((ip) => ({ ip })),
-      { protocol: 'UDP', port: 53 },
+void t.test('a UDP flow stays for as long as its endpoint serves', async (t) => {
+  const { world, kernel } = await setup(6n)
+  const [service, nodePort] = [
+    { ip: '10.96.0.10', port: 53 },
+    { ip: '10.64.0.11', port: 30053 },
+  ]
+  const flows = {
+    first: { original: service, actual: { ip: '10.244.1.5', port: 53 } },
+    second: { original: nodePort, actual: { ip: '10.244.1.6', port: 53 } },
+    formerPort: { original: service, actual: { ip: '10.244.1.5', port: 5353 } },
+    untranslated: { original: service, actual: service },
+    unrelated: { original: { ...service, port: 54 }, actual: { ...service, port: 54 } },
+  }
+  for (const flow of Object.values(flows)) kernel.flows.add(flow)
+  const left = async () => {
+    await world.run(1_000)
+    return Object.entries(flows).flatMap(([name, flow]) => (kernel.flows.has(flow) ? name : []))
+  }
+  const setEndpoints = (...others: Parameters<typeof sliceOf>[1]) =>
+    world.api.set(
+      endpointSlices,
+      sliceOf('dns', [{ ip: '10.244.1.5' }, ...others], { protocol: 'UDP', port: 53 }),
     )
-  world.api.set(endpointSlices, slice('10.244.1.5', '10.244.1.6'))
-  await world.until(() => kernel.nftScripts.join().includes('10.244.1.6:53'), 'both endpoints')
-  world.api.set(endpointSlices, slice('10.244.1.5'))
-  await world.until(
-    () => kernel.deletedFlows.some(({ endpointIp }) => endpointIp === '10.244.1.6'),
-    'the end',
-  )
-  t.notOk(kernel.deletedFlows.some(({ endpointIp }) => endpointIp === '10.244.1.5'))
+  setEndpoints({ ip: '10.244.1.6', ready: false, serving: true, terminating: true })
+  world.api.set(services, serviceOf({ name: 'dns', protocol: 'UDP', port: 53, nodePort: nodePort.port }))
+  t.same(await left(), ['first', 'second', 'unrelated'])
+  setEndpoints()
+  t.same(await left(), ['first', 'unrelated'])
+  world.api.remove(services, 'default', 'dns')
+  t.same(await left(), ['unrelated'])
+})
+
+void t.test('changes do not postpone the verification of the rules', async (t) => {
+  const { world, kernel } = await setup(11n)
+  for (let index = 1; index <= 13; index += 1) {
+    world.api.set(services, serviceOf({ name: `s${index}`, clusterIP: `10.96.1.${index}` }))
+    await world.run(5_000)
+  }
+  // The fake kernel never has the table.
+  t.equal(kernel.nftScripts.filter((script) => script.includes('delete table ip kube-proxy\n')).length, 3)
 })
 
 const codesOf = (proxy: Proxy) => [proxy.probe('/healthz').status, proxy.probe('/livez').status]
@@ -167,14 +198,14 @@ void t.test('only /healthz fails for a node that is being deleted', async (t) =>
 })
 
 void t.test('a proxy removes the rules of other modes, and keeps its own', async (t) => {
-  t.notOk((await setup(8n)).kernel.nftScripts.join().includes('delete table ip kube-proxy\n'))
+  t.notMatch((await setup(8n)).kernel.nftScripts.join(), /delete table ip6? kube-proxy\n/)
   const { kernel } = await setup(8n, { mode: 'ipvs' })
   for (const table of ['ip kube-proxy', 'ip6 kube-proxy'])
     t.ok(kernel.nftScripts.includes(`add table ${table}\ndelete table ${table}\n`), table)
 })
 
 void t.test('the health check port reports whether this node has endpoints', async (t) => {
-  const { world, kernel } = await setup(9n)
+  const { world, kernel, proxy, restart } = await setup(9n, { stateFile: '/ports.json' })
   const spec = { type: 'LoadBalancer', externalTrafficPolicy: 'Local', healthCheckNodePort: 31_000 }
   world.api.set(services, serviceOf({ name: 'web', spec }))
   const { process } = world.client('balancer')
@@ -192,6 +223,12 @@ void t.test('the health check port reports whether this node has endpoints', asy
   world.api.set(endpointSlices, sliceOf('web', [{ ip: '10.244.1.5' }, { ip: '10.244.2.6', nodeName: 'n2' }]))
   await world.run(500)
   t.same(await world.settle(responderAt()), [200, '1'])
+  await world.settle(proxy.close())
+  const informers = await restart()
+  await world.run(500)
+  t.same(await world.settle(responderAt()), [200, '1'], 'a new process, before it has reached the API')
+  informers.start()
+  await world.run(500)
   kernel.failure = new Error('nft: out of memory')
   await world.run(91_000)
   t.same(await world.settle(responderAt()), [503, '1'], 'the rules are out of date')

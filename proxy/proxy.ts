@@ -13,13 +13,14 @@ import type { Informer, Informers } from '../client/index.ts'
 import { messageOf } from '../platform/assert.ts'
 import { formatTime } from '../platform/clock.ts'
 import type { Crypto } from '../platform/crypto.ts'
+import { LastKnown } from '../platform/last-known.ts'
 import type { HttpResponse } from '../platform/network.ts'
 import type { Component, Platform } from '../platform/platform.ts'
 import { TaskGroup } from '../platform/tasks.ts'
 import { throughBalancer } from './api-balancer.ts'
 import { type Backend, type Digest, iptablesBackend, ipvsBackend, nftablesBackend } from './backends.ts'
 import { FamilyRules, zoneOf } from './family-rules.ts'
-import { HealthPorts, healthPorts } from './health-ports.ts'
+import { type HealthPort, HealthPorts, healthPorts } from './health-ports.ts'
 import type { KernelRules } from './kernel-rules.ts'
 import { measuredSync } from './metrics.ts'
 import { isHeadless } from './rules.ts'
@@ -44,6 +45,8 @@ export interface ProxyConfig {
   /** Cluster IPs that this node serves itself while they have no endpoints, such as that of cluster DNS. */
   readonly ownAddresses?: readonly string[]
   readonly kernel: KernelRules
+  /** Lets the next process serve the health check node ports before it reaches the API. */
+  readonly stateFile?: string | undefined
 }
 
 export interface ProxyHealth extends RulesHealth {
@@ -61,7 +64,7 @@ export interface Proxy extends Component {
 
 export type ProxyPlatform = Pick<
   Platform,
-  'clock' | 'random' | 'crypto' | 'network' | 'log' | 'metrics' | 'fatal'
+  'clock' | 'random' | 'crypto' | 'files' | 'network' | 'log' | 'metrics' | 'fatal'
 >
 
 const minSyncMs = 100
@@ -151,7 +154,7 @@ async function ipv6Backend(
   if (chosen?.name !== 'nftables') return undefined
   const backend = nftablesBackend(config.kernel, digestWith(platform.crypto), 'IPv6')
   try {
-    await backend.cleanup()
+    await backend.probe()
     return backend
   } catch (error) {
     platform.log.debug('this kernel does not support IPv6 rules', { error: messageOf(error) })
@@ -168,6 +171,7 @@ class ProxyWorker implements Proxy {
   readonly #loop: SyncLoop
   readonly #programmed: readonly IpFamily[]
   readonly #healthPorts: HealthPorts
+  readonly #lastKnown: LastKnown<readonly HealthPort[]>
 
   constructor(
     platform: ProxyPlatform,
@@ -185,6 +189,7 @@ class ProxyWorker implements Proxy {
     this.#tasks = new TaskGroup((error) => platform.fatal(error))
     this.#programmed = families.filter((family) => backends[family])
     this.#healthPorts = new HealthPorts(platform, () => !this.#loop.isLate)
+    this.#lastKnown = new LastKnown(platform, config.stateFile, 1)
     this.#loop = new SyncLoop({
       clock: platform.clock,
       minIntervalMs: minSyncMs,
@@ -224,6 +229,7 @@ class ProxyWorker implements Proxy {
     }
     sources.node.onChange({ add: nodeChanged, update: (_previous, next) => nodeChanged(next) })
     this.#tasks.run('proxy', async (signal) => {
+      if (this.mode !== 'none') await this.#healthPorts.apply(this.#lastKnown.read() ?? [])
       await informers.waitForSync(signal)
       this.#loop.touch()
       await this.#loop.run(signal)
@@ -269,7 +275,9 @@ class ProxyWorker implements Proxy {
     for (const family of this.#families) {
       await family.apply({ nodeName, node, services: all, slices, clusterCidr, ownAddresses, isPeriodic })
     }
-    await this.#healthPorts.apply(healthPorts(all, slices, nodeName))
+    const ports = healthPorts(all, slices, nodeName)
+    await this.#healthPorts.apply(ports)
+    this.#lastKnown.write(ports)
   }
 }
 

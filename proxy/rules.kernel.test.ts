@@ -1,12 +1,13 @@
 import t from 'tap'
 import type { EndpointSlice, Service } from '../api/types.ts'
 import { createNodeCrypto } from '../platform/node/crypto.ts'
+import { createNodePlatform } from '../platform/node/platform.ts'
 import { createNodeProcesses } from '../platform/node/processes.ts'
 import { type Backend, iptablesBackend, nftablesBackend } from './backends.ts'
 import { createKernelRules } from './node-kernel-rules.ts'
 import { digestWith } from './proxy.ts'
 import { virtualServices } from './rules.ts'
-import { staleFlows } from './stale-flows.ts'
+import { FlowCleaner } from './stale-flows.ts'
 import { clientIp, nodeIp, podCidr, TestNode } from './testing/namespaces.ts'
 import { serviceOf, sliceOf } from './testing/objects.ts'
 
@@ -127,6 +128,15 @@ for (const backend of [nftablesBackend(kernel, digest), iptablesBackend(kernel, 
       t.equal(await node.responderAt('client', '10.213.9.8'), 'pod1')
     })
 
+    await t.test('flushed rules return at the next verification', async (t) => {
+      for (const step of ['true', 'nft flush ruleset']) {
+        await node.sh('node', step)
+        await backend.verify()
+        await applyTo(backend, [serviceOf({ name: 'web' })], [endpoints(2)])
+      }
+      t.equal(await node.responderAt('client', clusterIp), 'pod2')
+    })
+
     await t.test('a deleted Service is unreachable, and cleanup removes all rules', async (t) => {
       await applyTo(backend, [], [])
       t.equal(await node.responderAt('client', clusterIp), '')
@@ -135,6 +145,42 @@ for (const backend of [nftablesBackend(kernel, digest), iptablesBackend(kernel, 
     })
   })
 }
+
+void t.test('a table is observed, and changed in place', async (t) => {
+  const scripts: string[] = []
+  const nft = (script: string) => kernel.nft(script).then(() => void scripts.push(script))
+  const service = serviceOf({ name: 'web', nodePort: 30080, spec: { sessionAffinity: 'ClientIP' } })
+  const other = serviceOf({ name: 'other', clusterIP: '10.96.0.11' })
+  const sync = async (backend: Backend) => {
+    await backend.verify()
+    await applyTo(backend, [service, other], [endpoints(1, 2)])
+  }
+  const listing = async () => (await kernel.listTable('ip kube-proxy')).replaceAll(/expires \w+/g, '')
+  await kernel.nft('add table ip kube-proxy; add map ip kube-proxy service-ips { type mark : verdict ; }')
+  await sync(nftablesBackend(kernel, digest))
+  t.match(await node.responderAt('client', clusterIp), /pod/, 'an incompatible table is replaced')
+  const before = await listing()
+  t.match(before, clientIp)
+
+  const successor = nftablesBackend({ ...kernel, nft }, digest)
+  t.teardown(() => successor.cleanup())
+  await sync(successor)
+  t.equal(await listing(), before, 'a new process keeps the session affinity')
+  scripts.length = 0
+  await sync(successor)
+  t.same(scripts, [], 'an intact table is not written')
+  for (const damage of [
+    'flush table ip kube-proxy',
+    'flush chain ip kube-proxy nat-output',
+    'flush map ip kube-proxy service-nodeports',
+    'delete element ip kube-proxy cluster-ips { 10.96.0.11 }',
+    'insert rule ip kube-proxy services accept',
+  ]) {
+    await kernel.nft(damage)
+    await sync(successor)
+    t.equal(await listing(), before, damage)
+  }
+})
 
 void t.test('an IPv6 cluster IP reaches its endpoints', async (t) => {
   const backend = nftablesBackend(kernel, digest, 'IPv6')
@@ -190,7 +236,8 @@ void t.test('only the UDP conntrack entries of a removed endpoint are deleted', 
     ],
     'both endpoints have flows through both addresses',
   )
-  for (const flow of staleFlows(at(1, 2), at(2))) await kernel.deleteFlow(flow)
+  const { log } = createNodePlatform({ component: 'test', logLevel: 'silent' })
+  await new FlowCleaner({ kernel, family: 'IPv4', log }).clean(at(2), false)
   t.same(await flows(), [
     [false, false],
     [true, true],

@@ -1,7 +1,6 @@
 import t from 'tap'
 import type { EndpointSlice, Service } from '../api/types.ts'
 import { type VirtualService, virtualServices } from './rules.ts'
-import { staleFlows } from './stale-flows.ts'
 import { serviceOf, sliceOf } from './testing/objects.ts'
 
 function rules(
@@ -114,45 +113,6 @@ void t.test('invalid addresses never reach the rules', (t) => {
   const slice = sliceOf('web', [{ ip: '10.0.0.300' }, { ip: 'a }' }, { ip: '10.0.0.2' }])
   const found = only(service, [slice])
   t.same([found.externalIps, ips(found.internal)], [['192.0.2.1'], ['10.0.0.2']])
-  t.end()
-})
-
-void t.test('UDP flows become stale when their endpoint is removed or the first endpoint is added', (t) => {
-  const service = serviceOf({ name: 'dns', protocol: 'UDP', port: 53, nodePort: 30053 })
-  const at = (...list: string[]) =>
-    rules(
-      [service],
-      [
-        sliceOf(
-          'dns',
-          list.map((ip) => ({ ip })),
-          { protocol: 'UDP' },
-        ),
-      ],
-    )
-  t.same(staleFlows(at('10.0.0.1', '10.0.0.2'), at('10.0.0.2')), [
-    { originalIp: '10.96.0.10', nodePort: undefined, endpointIp: '10.0.0.1' },
-    { originalIp: undefined, nodePort: 30053, endpointIp: '10.0.0.1' },
-  ])
-  t.same(
-    staleFlows(at(), at('10.0.0.2')).map(({ endpointIp, originalIp }) => [originalIp, endpointIp]),
-    [
-      ['10.96.0.10', undefined],
-      [undefined, undefined],
-    ],
-  )
-  t.same(staleFlows(at('10.0.0.1'), at('10.0.0.1')), [])
-  t.equal(staleFlows(at('10.0.0.1'), []).length, 2)
-  const targets = [{ ip: '10.0.0.1', port: 5353 }]
-  const moved = at('10.0.0.1').map((one) => ({
-    ...one,
-    internal: targets,
-    external: targets,
-    cluster: targets,
-  }))
-  t.equal(staleFlows(at('10.0.0.1'), moved).length, 2, 'a new targetPort')
-  const tcp = rules([serviceOf({ name: 'web' })], [sliceOf('web', [{ ip: '10.0.0.1' }])])
-  t.same(staleFlows(tcp, []), [])
   t.end()
 })
 

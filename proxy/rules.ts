@@ -36,6 +36,8 @@ export interface VirtualService {
   readonly external: readonly Target[]
   /** For in-cluster traffic to an external address when the external policy is Local. */
   readonly cluster: readonly Target[]
+  /** Open UDP flows stay with these, which include terminating endpoints. */
+  readonly serving: readonly Target[]
   /** Local preserves the client address and uses no other node. */
   readonly externalPolicy: 'Cluster' | 'Local'
   /** Traffic without a target is dropped if this is true, and rejected otherwise. */
@@ -149,6 +151,7 @@ function virtualService(options: {
     internal: spec?.internalTrafficPolicy === 'Local' ? local : cluster,
     external: externalPolicy === 'Local' ? local : cluster,
     cluster,
+    serving: candidates.filter((one) => one.isReady || one.isServing).map(({ ip, port }) => ({ ip, port })),
     externalPolicy,
     hasTargetsSomewhere: usable(candidates).length > 0,
     sourceRanges: (spec?.loadBalancerSourceRanges ?? [])
@@ -230,7 +233,7 @@ function affinityOf({ spec }: Service): number | undefined {
   return spec.sessionAffinityConfig?.clientIP?.timeoutSeconds ?? defaultAffinitySeconds
 }
 
-function protocolOf(text: string | undefined): Protocol {
+export function protocolOf(text: string | undefined): Protocol {
   return text === 'UDP' ? 'udp' : text === 'SCTP' ? 'sctp' : 'tcp'
 }
 

@@ -1,58 +1,76 @@
 /**
- * Finds stale conntrack entries. A UDP flow has no end, so it keeps going to a removed endpoint for as long
- * as packets arrive. Pure.
+ * Deletes stale conntrack entries. A UDP flow has no end, so it would keep going to a removed endpoint for as
+ * long as packets arrive, or past the rules if it began while they were missing. The flows are read from the
+ * kernel, so a new process keeps the good ones.
  *
  * Source: `pkg/proxy/conntrack/cleanup.go`.
  */
+import type { IpFamily } from '../api/meta/ip-address.ts'
+import { messageOf } from '../platform/assert.ts'
+import type { Log } from '../platform/log.ts'
+import type { FlowFilter, KernelRules, UdpFlow } from './kernel-rules.ts'
 import type { Target, VirtualService } from './rules.ts'
 
-/** A filter for conntrack entries. Exactly one of `originalIp` and `nodePort` is set. */
-export interface StaleFlow {
-  readonly originalIp: string | undefined
-  readonly nodePort: number | undefined
-  /** If undefined, all flows match: they were created while the Service had no endpoints. */
-  readonly endpointIp: string | undefined
-}
+/** The serving endpoints behind each `address port`. The address of a node port is `*`. */
+type Frontends = ReadonlyMap<string, readonly Target[]>
 
-/** Flows made stale by the change from `previous` to `next`. */
-export function staleFlows(
-  previous: readonly VirtualService[],
-  next: readonly VirtualService[],
-): readonly StaleFlow[] {
-  const nextById = new Map(next.map((service) => [service.id, service]))
-  const previousById = new Map(previous.map((service) => [service.id, service]))
-  const flows: StaleFlow[] = []
-  for (const service of previous) {
-    if (service.protocol !== 'udp') continue
-    const remaining = new Set(targetsOf(nextById.get(service.id)).map(({ ip, port }) => `${ip} ${port}`))
-    for (const { ip, port } of targetsOf(service)) {
-      if (!remaining.has(`${ip} ${port}`)) flows.push(...flowsOf(service, ip))
+export class FlowCleaner {
+  readonly #kernel: KernelRules
+  readonly #family: IpFamily
+  readonly #log: Log
+  #cleaned: Frontends = new Map()
+
+  constructor({
+    kernel,
+    family,
+    log,
+  }: { readonly kernel: KernelRules; readonly family: IpFamily; readonly log: Log }) {
+    this.#kernel = kernel
+    this.#family = family
+    this.#log = log
+  }
+
+  /**
+   * Call it after the rules for `services` have been written. A failure is logged, and tried again next time.
+   */
+  async clean(services: readonly VirtualService[], isPeriodic: boolean): Promise<void> {
+    const next = frontendsOf(services)
+    const isSame = JSON.stringify([...next]) === JSON.stringify([...this.#cleaned])
+    if (isSame && (!isPeriodic || next.size === 0)) return
+    try {
+      const stale = (await this.#kernel.listFlows(this.#family)).filter((flow) =>
+        isStale(flow, this.#cleaned, next),
+      )
+      for (const filter of filtersFor(stale, next)) await this.#kernel.deleteFlow(filter, this.#family)
+      this.#cleaned = next
+    } catch (error) {
+      this.#log.warn('cannot delete stale UDP conntrack entries', { error: messageOf(error) })
     }
   }
-  for (const service of next) {
-    if (service.protocol !== 'udp' || targetsOf(service).length === 0) continue
-    if (targetsOf(previousById.get(service.id)).length === 0) flows.push(...flowsOf(service, undefined))
-  }
-  return unique(flows)
 }
 
-function flowsOf(service: VirtualService, endpointIp: string | undefined): readonly StaleFlow[] {
-  const byIp = [service.clusterIp, ...service.externalIps].map((originalIp) => ({
-    originalIp,
-    nodePort: undefined,
-    endpointIp,
-  }))
-  if (service.nodePort === undefined) return byIp
-  return [...byIp, { originalIp: undefined, nodePort: service.nodePort, endpointIp }]
+function isStale({ original, actual }: UdpFlow, previous: Frontends, next: Frontends): boolean {
+  const behind = (frontends: Frontends) =>
+    frontends.get(`${original.ip} ${original.port}`) ?? frontends.get(`* ${original.port}`)
+  const serving = behind(next) ?? (behind(previous) && [])
+  return serving?.every(({ ip, port }) => ip !== actual.ip || port !== actual.port) ?? false
 }
 
-function targetsOf(service: VirtualService | undefined): readonly Target[] {
-  return service ? [...service.internal, ...service.external, ...service.cluster] : []
-}
-
-function unique(flows: readonly StaleFlow[]): readonly StaleFlow[] {
-  const byText = new Map(
-    flows.map((flow) => [`${flow.originalIp} ${flow.nodePort} ${flow.endpointIp}`, flow]),
+/** Each deletion scans the kernel's whole table, so an endpoint that has left all Services gets only one. */
+function filtersFor(stale: readonly UdpFlow[], frontends: Frontends): readonly FlowFilter[] {
+  const serving = new Set([...frontends.values()].flat().map(({ ip }) => ip))
+  const filters = stale.map(({ original, actual }) =>
+    serving.has(actual.ip) || original.ip === actual.ip ? { original, actual } : { actual },
   )
-  return Array.from(byText.values())
+  return [...new Map(filters.map((filter) => [JSON.stringify(filter), filter])).values()]
+}
+
+function frontendsOf(services: readonly VirtualService[]): Frontends {
+  const frontends = new Map<string, readonly Target[]>()
+  for (const { protocol, clusterIp, externalIps, port, nodePort, serving } of services) {
+    if (protocol !== 'udp') continue
+    for (const ip of [clusterIp, ...externalIps]) frontends.set(`${ip} ${port}`, serving)
+    if (nodePort !== undefined) frontends.set(`* ${nodePort}`, serving)
+  }
+  return frontends
 }

@@ -1,6 +1,6 @@
 /**
- * Calls `sync` after a change, at most once per `minIntervalMs`, and at least once per `maxIntervalMs`.
- * Failures are retried with backoff.
+ * Calls `sync` after a change, at most once per `minIntervalMs`, and has it verify the kernel's state once
+ * per `maxIntervalMs`, however many changes there are. Failures are retried with backoff.
  */
 import { type Clock, sleep, pollingClock } from '../platform/clock.ts'
 import { backoffMs } from '../platform/liveness.ts'
@@ -10,7 +10,7 @@ export interface SyncLoopOptions {
   readonly clock: Clock
   readonly minIntervalMs: number
   readonly maxIntervalMs: number
-  /** `isPeriodic` is true if nothing changed and the rules should only be verified. */
+  /** `isPeriodic` is true if the kernel's state must be verified, which is also so after a failure. */
   readonly sync: (isPeriodic: boolean) => Promise<void>
   readonly onFailure: (error: unknown, failures: number, retryMs: number) => void
 }
@@ -59,14 +59,18 @@ export class SyncLoop {
   async run(signal: AbortSignal): Promise<void> {
     const { clock, sync, onFailure, minIntervalMs, maxIntervalMs } = this.#options
     let failures = 0
+    let verifyAtMs = clock.monotonicMs() + maxIntervalMs
     while (!signal.aborted) {
-      if (this.#dirtySinceMs === undefined) await this.#untilRequested(maxIntervalMs, signal)
+      if (this.#dirtySinceMs === undefined)
+        await this.#untilRequested(Math.max(0, verifyAtMs - clock.monotonicMs()), signal)
       const since = this.#dirtySinceMs
       const startedMs = clock.monotonicMs()
       this.#dirtySinceMs = undefined
       this.#syncingSinceMs = since ?? startedMs
+      const isPeriodic = since === undefined || failures > 0 || startedMs >= verifyAtMs
+      if (isPeriodic) verifyAtMs = startedMs + maxIntervalMs
       try {
-        await sync(since === undefined)
+        await sync(isPeriodic)
         this.#lastSyncedMs = clock.monotonicMs()
         this.#syncingSinceMs = undefined
         this.#lastError = undefined

@@ -1,0 +1,96 @@
+/**
+ * Keeps one nftables table in the kernel. An update sends the difference from what the table holds. That is
+ * read from the kernel at the first update, after a failure and at each verification, so a new process
+ * changes its predecessor's table in place, and the clients in the session affinity sets stay.
+ */
+import type { KernelRules } from './kernel-rules.ts'
+import { type NftTableId, nftScripts, removalScript } from './nft-script.ts'
+import type { NftChain, NftSet, NftTable } from './nftables.ts'
+
+export class KernelTable {
+  readonly #kernel: KernelRules
+  readonly #id: NftTableId
+  #content: NftTable | 'unknown' | 'absent' = 'unknown'
+
+  constructor(kernel: KernelRules, id: NftTableId) {
+    this.#kernel = kernel
+    this.#id = id
+  }
+
+  /** @throws ProcessError */
+  async apply(next: NftTable): Promise<void> {
+    const known = this.#content
+    const present = known === 'unknown' ? await this.#read() : known === 'absent' ? undefined : known
+    this.#content = 'unknown'
+    try {
+      await this.#change(present, next)
+    } catch (error) {
+      if (known !== 'unknown' || present === undefined) throw error
+      // Another program, such as kube-proxy, has declared the same names differently.
+      await this.#change(undefined, next)
+    }
+    this.#content = next
+  }
+
+  /** The next `apply` restores the chains, rules and elements that another program has removed or added. */
+  async verify(): Promise<void> {
+    const written = this.#content
+    if (typeof written === 'string') return
+    const present = await this.#read()
+    if (present === undefined || outlineOf(present) !== outlineOf(written)) this.#content = 'unknown'
+  }
+
+  /** Also removes the table of an earlier process. @throws ProcessError */
+  async remove(): Promise<void> {
+    if (this.#content === 'absent') return
+    try {
+      await this.#kernel.nft(removalScript(this.#id))
+    } catch (error) {
+      // Where nft or this family is unavailable, there is nothing to remove.
+      if (this.#content !== 'unknown' || (await this.#read())) throw error
+    }
+    this.#content = 'absent'
+  }
+
+  async #change(present: NftTable | undefined, next: NftTable): Promise<void> {
+    const { apply, cleanUp } = nftScripts(present, next, this.#id)
+    if (apply !== '') await this.#kernel.nft(apply)
+    if (cleanUp !== '') await this.#kernel.nft(cleanUp)
+  }
+
+  /** Undefined if the table must be replaced. That reports the error, if the table was not just missing. */
+  #read(): Promise<NftTable | undefined> {
+    return this.#kernel.listTable(this.#id.table).then(parseListing, () => undefined)
+  }
+}
+
+/** nft prints rules in its own words, which vary by version, so only their number can be compared. */
+function outlineOf({ chains, sets, maps }: NftTable): string {
+  const lines = [
+    ...Array.from(chains, ([name, { rules }]) => `chain ${name} ${rules.length}`),
+    ...Array.from(sets, ([name, { elements }]) => `set ${name} ${elements && new Set(elements).size}`),
+    ...Array.from(maps, ([name, { verdicts }]) => `map ${name} ${[...verdicts.values()].sort().join()}`),
+  ]
+  return lines.sort().join('\n')
+}
+
+/** Parses the output of `nft list table`. Declarations are left empty, so the next update repeats them. */
+function parseListing(text: string): NftTable | undefined {
+  if (!text.startsWith('table ') || /^\tflags .*dormant/m.test(text)) return undefined
+  const chains = new Map<string, NftChain>()
+  const sets = new Map<string, NftSet>()
+  const maps = new Map<string, { type: string; verdicts: Map<string, string> }>()
+  for (const [, kind, name = '', body = ''] of text.matchAll(/^\t(chain|set|map) (\S+) \{\n(.*?)^\t\}/gms)) {
+    const elements = /elements = \{ (.*) \}/s.exec(body)?.[1]?.split(/,\s+/) ?? []
+    if (kind === 'chain') {
+      const lines = body.split('\n').map((line) => line.trim())
+      chains.set(name, { rules: lines.filter((line) => !/^(type |comment |$)/.test(line)) })
+    } else if (kind === 'set') {
+      sets.set(name, { declaration: '', ...(!/^\s+flags .*timeout/m.test(body) && { elements }) })
+    } else {
+      const pairs = elements.map((element) => element.split(' : '))
+      maps.set(name, { type: '', verdicts: new Map(pairs.map(([key = '', verdict = '']) => [key, verdict])) })
+    }
+  }
+  return { chains, sets, maps }
+}
