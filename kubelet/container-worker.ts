@@ -22,6 +22,7 @@ import { startContainer } from './container-start.ts'
 import { containerIdText } from './container-status.ts'
 import { podGroup } from './control-groups.ts'
 import { ensureImage } from './image-puller.ts'
+import { awaitPolicies } from './network/policy-gate.ts'
 import type { Sandbox } from './network/pod-network.ts'
 import { referenceTo } from './pod-events.ts'
 import type {
@@ -70,7 +71,7 @@ export class ContainerWorker implements ContainerWork {
   #operation: ContainerOperation | undefined
   #probes: { readonly containerId: string; readonly running: ContainerProbes } | undefined
   #grace: GracePeriod | undefined
-  /** Cancels a running postStart hook. */
+  /** Cancels the wait for NetworkPolicies, or a running postStart hook. */
   #hook: AbortController | undefined
   /** Set if the postStart hook failed, in which case the container must be killed. */
   #hookFailure: string | undefined
@@ -231,6 +232,10 @@ export class ContainerWorker implements ContainerWork {
     const sandbox = this.#parent.sandbox()
     if (sandbox === undefined) return
     this.#hook = new AbortController()
+    const mayStart = await withAnySignal([signal, this.#hook.signal], (either) =>
+      awaitPolicies(context, { pod: this.#parent.pod, sandbox }, either),
+    )
+    if (!mayStart) return
     // A resize can take effect through this restart. Shrinking fails until the other containers have shrunk.
     if (attempt > 0) await this.#updatePodGroup().catch(() => undefined)
     const result = await withAnySignal([signal, this.#hook.signal], (hookSignal) =>

@@ -1,7 +1,7 @@
 /** The kubelet's configuration. */
 import type { Features } from '../api/features.ts'
 import type { ApiClient, Informers } from '../client/index.ts'
-import type { TlsIdentity } from '../platform/network.ts'
+import type { Address, TlsIdentity } from '../platform/network.ts'
 import type { CredentialProviders } from './images/credential-providers.ts'
 
 export interface KubeletConfig {
@@ -29,6 +29,10 @@ export interface KubeletConfig {
   readonly podCidr: string
   readonly clusterDns?: readonly string[] | undefined
   readonly clusterDomain?: string | undefined
+  /**
+   * Where Skedia's proxy reports the NetworkPolicies that it enforces. Without it, pods do not wait for them.
+   */
+  readonly networkPolicyAddress?: Address | undefined
   /** The serving certificate, and the CA for client certificates. */
   readonly serverTls: TlsIdentity
   readonly nodeLabels?: Readonly<Record<string, string>> | undefined

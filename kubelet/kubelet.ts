@@ -10,6 +10,8 @@ import { isMirrorPod } from '../api/core/pod-conditions.ts'
 import { services } from '../api/core/service.ts'
 import { defaultFeatures } from '../api/features.ts'
 import { ApiError, failedValidation } from '../api/meta/status.ts'
+import { networkPolicies } from '../api/networking/network-policy.ts'
+import type { NetworkPolicy } from '../api/types.ts'
 import type { Node, Service } from '../api/persisted.ts'
 import {
   createEventRecorder,
@@ -58,6 +60,7 @@ import type { KubeletPlatform } from './platform.ts'
 const filesPeriodMs = 1000
 /** With neither source configured, the loop only removes orphaned mirror pods. */
 const idlePeriodMs = 60_000
+const hostPortsPeriodMs = 30_000
 /** A node that has just started, or recovered, loses its taints within this time. */
 const obstacleGraceMs = 10_000
 
@@ -112,6 +115,7 @@ class RunningKubelet implements Kubelet {
   readonly #drivers: CsiRegistry | undefined
   readonly #csiVolumes: CsiVolumes | undefined
   readonly #deviceDrivers: DraPlugins
+  #policies: Informer<NetworkPolicy> | undefined
   #server: Listener | undefined
   #podResources: Listener | undefined
   #subscription: { close(): void } | undefined
@@ -250,9 +254,11 @@ class RunningKubelet implements Kubelet {
       delete: (pod) => this.#manager.delete(pod),
     })
     this.#agent.start()
+    if (host.network.restoreHostPorts) this.#tasks.run('host ports', (signal) => this.#keepHostPorts(signal))
     this.#tasks.run('eviction', (signal) => this.#eviction.run(signal))
     this.#tasks.run('image clean-up', (signal) => runImageGc(platform, host, config.evictionHard, signal))
     this.#informers.start()
+    if (config.networkPolicyAddress) this.#watchPolicies()
     this.#tasks.run('first list', async (signal) => {
       await this.#informers.waitForSync(signal)
       await config.sharedInformers?.waitForSync(signal)
@@ -270,6 +276,23 @@ class RunningKubelet implements Kubelet {
     await this.#status.close()
     await this.#tasks.close()
     await this.#events.close()
+  }
+
+  async #keepHostPorts(signal: AbortSignal): Promise<void> {
+    const { platform, host } = this.#parts
+    for (; ; await sleep(pollingClock(platform.clock), hostPortsPeriodMs, signal))
+      await host.network
+        .restoreHostPorts?.()
+        .catch((error: unknown) =>
+          platform.log.warn('cannot verify the rules for hostPorts', { error: messageOf(error) }),
+        )
+  }
+
+  /** Nothing waits for this list, because the apiservers of an earlier release refuse it. */
+  #watchPolicies(): void {
+    const informers = createInformers(this.#parts.platform, this.#parts.config.client, this.#tasks)
+    this.#policies = informers.for(networkPolicies)
+    informers.start()
   }
 
   #noteObstacle(node: Node | undefined): void {
@@ -386,6 +409,7 @@ class RunningKubelet implements Kubelet {
       hasRecursiveReadOnly: hasFeature(runtime, 'recursiveReadOnlyMounts'),
       mayStart: () => this.#mayStart,
       services: () => this.#services.list(),
+      networkPolicies: () => (this.#policies?.hasSynced() ? this.#policies.list() : undefined),
       facts: (sandbox) => ({
         podIPs:
           sandbox?.ip === '' ? hostIPs : [sandbox?.ip, sandbox?.otherIp].filter((ip) => ip !== undefined),

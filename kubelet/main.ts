@@ -175,6 +175,7 @@ function configOf(flags: KubeletFlags): Omit<KubeletConfig, 'client' | 'serverTl
     podCidr: flags.podCidr,
     clusterDns: flags.clusterDns?.split(','),
     clusterDomain: flags.clusterDomain,
+    networkPolicyAddress: flags.networkPolicyAddress,
     nodeLabels: flags.nodeLabels,
     registerWithTaints: flags.registerWithTaints,
     evictionHard: flags.evictionHard,

@@ -1,7 +1,7 @@
 /** The dependencies that all pod workers share. */
 import type { Features } from '../api/features.ts'
 import type { Service } from '../api/persisted.ts'
-import type { PodStatus } from '../api/types.ts'
+import type { NetworkPolicy, PodStatus } from '../api/types.ts'
 import type { ApiClient, EventRecorder } from '../client/index.ts'
 import type { Cleanups } from './cleanups.ts'
 import type { ClaimedDevices } from './devices/claimed-devices.ts'
@@ -41,6 +41,8 @@ export interface WorkerContext {
   /** False until the first pod list has arrived, so that nothing is started from a stale checkpoint. */
   readonly mayStart: () => boolean
   readonly services: () => readonly Service[]
+  /** Undefined until they have been listed. */
+  readonly networkPolicies: () => readonly NetworkPolicy[] | undefined
   readonly facts: (sandbox: Sandbox | undefined) => PodFacts
   /** Queues a status update. `isFinished` means that the pod has fully terminated and may be deleted. */
   readonly report: (pod: Pod, status: PodStatus, isFinished: boolean) => void

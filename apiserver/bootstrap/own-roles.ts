@@ -48,6 +48,8 @@ export const ownRules: Readonly<Record<string, readonly PolicyRule[]>> = {
     rule(read, '', 'namespaces pods'),
     rule(read, 'networking.k8s.io', 'networkpolicies'),
   ],
+  // A kubelet starts a pod only when the policies that select it are enforced.
+  'system:network-policy-reader': [rule(read, 'networking.k8s.io', 'networkpolicies')],
 }
 
 const account = (name: string) => ({ kind: 'ServiceAccount', name, namespace: 'kube-system' })
@@ -60,5 +62,10 @@ export const ownSubjects = {
     kind: 'User',
     apiGroup: 'rbac.authorization.k8s.io',
     name: 'system:kube-proxy',
+  },
+  'system:network-policy-reader': {
+    kind: 'Group',
+    apiGroup: 'rbac.authorization.k8s.io',
+    name: 'system:nodes',
   },
 } as const

@@ -60,11 +60,14 @@ export interface StoredSandbox {
 
 /** A plugin's result, which is passed to the next plugin in the chain. */
 interface CniResult {
+  readonly cniVersion?: string
   readonly ips?: readonly { readonly address: string }[]
 }
 
 const laterFields = { runtimeHandler: '' } as const
 
+/** Ubuntu 22.04 has plugins 0.9, which predate version 1.0.0. Newer plugins accept both. */
+const cniVersion = '0.4.0'
 const networkName = 'skedia'
 const pluginTimeoutMs = 60_000
 
@@ -76,10 +79,25 @@ function isRefused(error: unknown): boolean {
   return error instanceof NetworkError && error.code === 'ECONNREFUSED'
 }
 
+/** Whether the nat table leads from both of its hooks to the chain that `portmap` has made for a sandbox. */
+function hasHostPortRules(rules: string, sandboxId: string): boolean {
+  const needed = [
+    'PREROUTING .*-j CNI-HOSTPORT-DNAT',
+    'OUTPUT .*-j CNI-HOSTPORT-DNAT',
+    `CNI-HOSTPORT-DNAT .*${sandboxId}`,
+  ]
+  return needed.every((rule) => new RegExp(`^-A ${rule}`, 'm').test(rules))
+}
+
 class CniNetwork implements PodNetwork {
   readonly #options: CniNetworkOptions
   readonly #files: Files
   #setUps = 0
+  #hasListed = false
+  /** By id, the intact sandboxes that have hostPorts. */
+  readonly #mapped = new Map<string, StoredSandbox>()
+  /** A teardown waits for this, so that no rule is written after its removal. */
+  #restoring: Promise<unknown> = Promise.resolve()
 
   constructor(options: CniNetworkOptions) {
     this.#options = options
@@ -106,6 +124,7 @@ class CniNetwork implements PodNetwork {
       const [ip = '', otherIp] = request.usesHostNetwork ? [] : await this.#attach(request)
       const stored: StoredSandbox = { ...pending, ip, otherIp }
       this.#store(stored)
+      if (request.hostPorts.length > 0) this.#mapped.set(request.id, stored)
       return this.#sandboxOf(stored, true)
     } catch (error) {
       throw new SandboxNetworkError(`failed to set up the sandbox's network: ${messageOf(error)}`, {
@@ -117,6 +136,7 @@ class CniNetwork implements PodNetwork {
   }
 
   async tearDown(sandboxId: string): Promise<void> {
+    if (this.#mapped.delete(sandboxId)) await Promise.allSettled([this.#restoring])
     const stored = this.#read(sandboxId)
     if (stored?.request.usesHostNetwork === false) await this.#detach(stored.request)
     for (const path of [this.#networkPath(sandboxId), this.#ipcPath(sandboxId), this.#userPath(sandboxId)]) {
@@ -144,9 +164,35 @@ class CniNetwork implements PodNetwork {
     }
   }
 
+  async restoreHostPorts(): Promise<void> {
+    for (const program of ['iptables', 'ip6tables']) {
+      const isOwn = (address: string): boolean => address.includes(':') === (program === 'ip6tables')
+      const sandboxes = [...this.#mapped.values()].filter((one) =>
+        [one.ip, one.otherIp ?? one.ip].some(isOwn),
+      )
+      const command = this.#options.programDirs
+        .map((path) => `${path}/${program}`)
+        .find((path) => this.#files.exists(path))
+      if (sandboxes.length === 0 || command === undefined) continue
+      const args = ['--wait', '--table', 'nat', '--list-rules']
+      const { stdout } = await this.#options.processes.run({ command, args, timeoutMs: pluginTimeoutMs })
+      for (const stored of sandboxes) {
+        if (hasHostPortRules(stdout, stored.request.id) || !this.#mapped.has(stored.request.id)) continue
+        this.#restoring = this.#call('ADD', 'portmap', stored.request, this.#resultOf(stored))
+        await this.#restoring
+      }
+    }
+  }
+
   async list(): Promise<readonly Sandbox[]> {
     const mounts = new Set(mountPointsUnder(this.#files, '/'))
-    return this.#readAll().map((stored) => this.#sandboxOf(stored, this.#isIntact(stored, mounts)))
+    const all = this.#readAll()
+    // Only the first list adopts sandboxes. A later one could find one that is being torn down.
+    for (const stored of this.#hasListed ? [] : all)
+      if (stored.request.hostPorts.length > 0 && this.#isIntact(stored, mounts))
+        this.#mapped.set(stored.request.id, stored)
+    this.#hasListed = true
+    return all.map((stored) => this.#sandboxOf(stored, this.#isIntact(stored, mounts)))
   }
 
   async get(request: PodHttpRequest): Promise<PodHttpResponse> {
@@ -275,6 +321,16 @@ class CniNetwork implements PodNetwork {
     return addresses
   }
 
+  /** As much of the result of `bridge` as `portmap` reads. */
+  #resultOf({ ip, otherIp }: StoredSandbox): CniResult {
+    const ranges = this.#options.podCidr.split(',')
+    const ips = [ip, otherIp ?? []].flat().map((address, index) => ({
+      version: address.includes(':') ? '6' : '4',
+      address: `${address}/${ranges[index]?.split('/')[1]}`,
+    }))
+    return { cniVersion, ips }
+  }
+
   async #detach(request: SandboxRequest): Promise<void> {
     for (const plugin of request.hostPorts.length > 0 ? ['portmap', 'bridge'] : ['bridge'])
       await this.#call('DEL', plugin, request, undefined)
@@ -320,8 +376,7 @@ class CniNetwork implements PodNetwork {
 
   #configuration(plugin: string, request: SandboxRequest, previous: CniResult | undefined): unknown {
     const common = {
-      // Ubuntu 22.04 has plugins 0.9, which predate version 1.0.0. Newer plugins accept both.
-      cniVersion: '0.4.0',
+      cniVersion,
       name: networkName,
       type: plugin,
       ...(previous === undefined ? {} : { prevResult: previous }),

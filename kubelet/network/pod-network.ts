@@ -61,6 +61,8 @@ export interface PodNetwork {
   list(): Promise<readonly Sandbox[]>
   /** Releases the addresses and namespaces that belong to no sandbox. @throws Error; try again later */
   collect?(): Promise<void>
+  /** Writes the rules for hostPorts again if the kernel has lost them. @throws Error */
+  restoreHostPorts?(): Promise<void>
   /** Whether the sandbox's pause process has exited, if it has one. */
   hasEnded?(sandboxId: string): boolean
   /** Sends a probe's or hook's HTTP GET. @throws NetworkError, DeadlineExceeded */

@@ -13,8 +13,10 @@ import {
   type ComponentFlags,
   parseBoolean,
   parseDurationFlag,
+  parseAddress,
   parsePort,
 } from '../../component/component-flags.ts'
+import type { Address } from '../../platform/network.ts'
 import { addDnsFlags, type DnsFlags } from '../../dns/startup/flags.ts'
 import { addFeatureFlags, type FeatureFlags, featuresOf } from '../../component/feature-flags.ts'
 import type { Files } from '../../platform/files.ts'
@@ -47,6 +49,7 @@ export interface KubeletFlags extends ComponentFlags, FeatureFlags, ApiAccessFla
   readonly cgroupRoot: string
   readonly podManifestPath?: string
   readonly hostProcessesFile?: string
+  readonly networkPolicyAddress?: Address
   readonly cniBinDir?: string
   readonly hostGateway?: string
   readonly hostLoopback?: string
@@ -138,6 +141,11 @@ function addPodFlags(command: Command): Command {
     .option('--runtime-root <path>', "runc's state directory", '/run/runc')
     .option('--cgroup-root <path>', "parent cgroup of the node's pods", '/skedia/node')
     .option('--pod-manifest-path <path>', 'static pod manifest, or a directory of them')
+    .option(
+      '--network-policy-address <ip:port>',
+      "the same as skedia proxy's; pods then wait for their NetworkPolicies",
+      parseAddress,
+    )
     .option('--host-processes-file <file>', 'host processes to publish as mirror pods; written by skedia up')
     .option('--fake-nodes <n>', 'run this many simulated nodes in one process', integer(1))
 }

@@ -1,0 +1,68 @@
+import t from 'tap'
+import { events } from '../../api/core/event.ts'
+import { pods } from '../../api/core/pod.ts'
+import { networkPolicies } from '../../api/networking/network-policy.ts'
+import { selectingPolicies } from '../../api/networking/selecting-policies.ts'
+import { listenForKubelet } from '../../proxy/policy-port.ts'
+import { podOf } from '../testing/pod-fixtures.ts'
+import { SimulatedNode } from '../testing/simulated-node.ts'
+
+const address = { host: 'n1', port: 10_271 }
+const labels = { app: 'jailed' }
+
+/** A policy selects the pod `jailed`, and not the pod `free`. No proxy runs. */
+async function setup(hasFlag = true) {
+  const node = new SimulatedNode()
+  node.api.set(networkPolicies, {
+    apiVersion: 'networking.k8s.io/v1',
+    kind: 'NetworkPolicy',
+    metadata: { name: 'deny', namespace: 'default' },
+    spec: { podSelector: { matchLabels: labels }, policyTypes: ['Egress'] },
+  })
+  await node.start(hasFlag ? { networkPolicyAddress: address } : {})
+  const jailed = podOf({}, 'jailed')
+  node.api.set(pods, { ...jailed, metadata: { ...jailed.metadata, labels } })
+  await node.create('free')
+  const runningAfter = async (delayMs: number) => {
+    await node.run(delayMs)
+    return (await node.running()).map((container) => container.replace(/\/.*/, '')).sort()
+  }
+  return { node, runningAfter }
+}
+
+void t.test(
+  'a selected pod waits until the proxy enforces the same policies, and others do not',
+  async (t) => {
+    const { node, runningAfter } = await setup()
+    t.same(await runningAfter(1_000), ['free'])
+    t.same(await runningAfter(300_000), ['free'])
+    t.match(
+      node.api.all(events).filter(({ type }) => type === 'Warning'),
+      [{ reason: 'NetworkNotReady' }],
+    )
+    t.ok((await node.pod('jailed'))?.status?.podIP, 'the proxy can learn its address')
+    let enforced = ''
+    await listenForKubelet(node.store.platform.network, address, { enforcedFor: () => enforced })
+    t.same(await runningAfter(5_000), ['free'], 'the proxy has not seen the policy')
+    enforced = selectingPolicies(node.api.all(networkPolicies), { namespace: 'default', labels })
+    t.same(await runningAfter(2_000), ['free', 'jailed'])
+  },
+)
+
+void t.test('a pod that is deleted while it waits never starts', async (t) => {
+  const { node, runningAfter } = await setup()
+  await node.run(10_000)
+  node.api.remove(pods, 'default', 'jailed')
+  t.same(await runningAfter(5_000), ['free'])
+  t.same(
+    (await node.host.network.list()).map(({ podName }) => podName),
+    ['free'],
+  )
+})
+
+void t.test('no pod waits where another program enforces the policies', async (t) => {
+  t.same(await (await setup(false)).runningAfter(1_000), ['free', 'jailed'])
+  const { node, runningAfter } = await setup()
+  await listenForKubelet(node.store.platform.network, address, undefined)
+  t.same(await runningAfter(1_000), ['free', 'jailed'])
+})
