@@ -15,7 +15,9 @@ import { addComponentFlags, type ComponentFlags, parseAddress } from '../../comp
 import { dnsPort } from '../../dns/startup/flags.ts'
 import { runComponent, type RunningComponent } from '../../component/run-component.ts'
 import { type ComponentPlatform, parseFlags } from '../../component/entry-point.ts'
-import type { Command } from 'commander'
+import { type Command, InvalidArgumentError } from 'commander'
+import { parseIpBlock } from '../../api/meta/ip-address.ts'
+import type { Publisher } from './port-publisher.ts'
 
 const readyPollMs = 100
 
@@ -31,6 +33,8 @@ interface FrontFlags extends ComponentFlags {
   readonly dnsRelay?: string
   readonly publishAddress: string
   readonly nodeName?: string
+  readonly balancerCidr?: string
+  readonly stateFile?: string
 }
 
 export async function run(platform: ComponentPlatform, argv: readonly string[]): Promise<void> {
@@ -46,8 +50,11 @@ async function start(
 ): Promise<RunningComponent> {
   const running = config && (await startLoadBalancer(platform, config))
   const closing = new AbortController()
+  let started: Publisher | undefined
   const hostServices = untilReady(platform, running, closing.signal)
-    .then(() => startHostServices(platform, flags))
+    .then(async () => {
+      started = await startHostServices(platform, flags)
+    })
     .catch((error: unknown) => {
       if (!closing.signal.aborted)
         platform.log.error('cannot publish ports or start the DNS relay', {
@@ -57,8 +64,13 @@ async function start(
   return {
     close: async () => {
       closing.abort(new Error('the load balancer is shutting down'))
-      await (await hostServices)?.close()
+      await hostServices
+      await started?.close()
       await running?.close()
+    },
+    stall: () => {
+      const failure = started?.failure()
+      return failure && `it cannot write the rules for load balancers (${failure})`
     },
     isReady: () => running?.isReady() ?? true,
     detail: () => running?.describe(),
@@ -82,9 +94,21 @@ export function defineFlags(command: Command): Command {
     .option('--dns-relay <ip>', "address on which to relay DNS queries to the host's loopback resolver")
     .option('--kubeconfig <file>', 'kubeconfig for watching Services and pods, whose ports it publishes')
     .option('--publish-address <ip>', 'address on which to publish them', '127.0.0.1')
-    .option('--node-name <name>', "publish only this node's hostPorts, and prefer it for Services")
+    .option('--node-name <name>', "publish only this node's hostPorts")
+    .option(
+      '--balancer-cidr <cidr>',
+      'addresses of LoadBalancer Services to serve with nftables; needs root',
+      parseCidr,
+    )
+    .option('--state-file <file>', 'file that caches the published ports for API outages')
     .option('--master <url,…>', 'apiservers to use for watching Services', (text: string) => text.split(','))
   return addComponentFlags(command)
+}
+
+function parseCidr(text: string): string {
+  if (parseIpBlock(text)?.family !== 'IPv4')
+    throw new InvalidArgumentError('expected an IPv4 range, such as 10.64.128.0/17.')
+  return text
 }
 
 /** Undefined if the flags enable only the other parts. @throws CliError */
@@ -116,11 +140,12 @@ async function untilReady(
 }
 
 /** Started only after an apiserver is ready, so that it does not delay the load balancer. */
-async function startHostServices(platform: Platform, flags: FrontFlags): Promise<Component> {
-  const started = [await relayNames(platform, flags), await publishPorts(platform, flags)]
+async function startHostServices(platform: Platform, flags: FrontFlags): Promise<Publisher> {
+  const [names, ports] = [await relayNames(platform, flags), await publishPorts(platform, flags)]
   return {
+    failure: () => ports?.failure(),
     close: async () => {
-      for (const service of started) await service?.close()
+      for (const service of [names, ports]) await service?.close()
     },
   }
 }
@@ -131,8 +156,8 @@ async function relayNames(platform: Platform, { dnsRelay }: FrontFlags): Promise
   return startRelay(platform, { host: dnsRelay, port: dnsPort })
 }
 
-async function publishPorts(platform: Platform, flags: FrontFlags): Promise<Component | undefined> {
-  const { kubeconfig, master, publishAddress, nodeName } = flags
+async function publishPorts(platform: Platform, flags: FrontFlags): Promise<Publisher | undefined> {
+  const { kubeconfig, master, publishAddress: host, nodeName, balancerCidr, stateFile } = flags
   if (kubeconfig === undefined) return undefined
   const { apiClientFrom } = await import('../../component/api-access.ts')
   const { createEventRecorder, createInformers } = await import('../../client/index.ts')
@@ -141,9 +166,10 @@ async function publishPorts(platform: Platform, flags: FrontFlags): Promise<Comp
   const tasks = new TaskGroup((error) => platform.log.warn('ports are no longer published', { error }))
   const informers = createInformers(platform, client, tasks)
   const events = createEventRecorder(platform, client, { component: 'front' })
-  const running = startPortPublisher(platform, { informers, events, host: publishAddress, nodeName })
+  const running = startPortPublisher(platform, { informers, events, host, nodeName, balancerCidr, stateFile })
   informers.start()
   return {
+    failure: () => running.failure(),
     close: async () => {
       await running.close()
       await Promise.all([events.close(), tasks.close()])

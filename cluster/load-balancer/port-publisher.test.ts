@@ -3,12 +3,14 @@ import { events } from '../../api/core/event.ts'
 import { nodes } from '../../api/core/node.ts'
 import { pods } from '../../api/core/pod.ts'
 import { services } from '../../api/core/service.ts'
+import { endpointSlices } from '../../api/discovery/endpoint-slice.ts'
+import { sliceOf } from '../../proxy/testing/objects.ts'
 import type { Pod, Service } from '../../api/persisted.ts'
 import { createEventRecorder, createInformers } from '../../client/index.ts'
 import { TestWorld } from '../../client/testing/world.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
 import { startPortPublisher } from './port-publisher.ts'
-import { nameOf, permits, publishedPorts } from './published-ports.ts'
+import { balancersOf, nameOf, permits, portClaims } from './published-ports.ts'
 
 const serviceOf = (name: string, nodePort: number, protocol = 'TCP'): Service => ({
   apiVersion: 'v1',
@@ -30,7 +32,14 @@ async function setup(seed: bigint) {
       status: { addresses: [{ type: 'InternalIP', address: name }] },
     })
   const recorder = createEventRecorder(platform, client, { component: 'front' })
-  startPortPublisher(platform, { informers, events: recorder, host: 'localhost' })
+  const config = { informers, events: recorder, host: 'localhost', stateFile: '/ports.json' }
+  const publisher = startPortPublisher(platform, config)
+  const restartWithoutApi = async () => {
+    await world.settle(publisher.close())
+    const unstarted = createInformers(platform, client, new TaskGroup((error) => platform.fatal(error)))
+    startPortPublisher(platform, { ...config, informers: unstarted })
+    await world.run(100)
+  }
   informers.start()
   const ask = async (port: number) => {
     const connection = await platform.network.dialBytes({
@@ -41,7 +50,7 @@ async function setup(seed: bigint) {
     connection.cancel()
     return new TextDecoder().decode(bytes)
   }
-  return { world, platform, ask }
+  return { world, platform, ask, restartWithoutApi }
 }
 
 void t.test('a connection to loopback is forwarded to a node that accepts it', async (t) => {
@@ -97,7 +106,7 @@ const podWith = (hostIP: string): Pod => ({
 })
 
 const portsOf = (host: string, all: readonly Service[], running: readonly Pod[] = []) =>
-  publishedPorts({ host, services: all, pods: running, nodeAddresses: () => [], slicesOf: () => [] })
+  portClaims({ host, services: all, pods: running, nodes: [], slices: [] }).map(({ port }) => port)
 
 async function greet(world: TestWorld, host: string, ports: readonly number[]): Promise<void> {
   const { network } = world.client(host).process.platform
@@ -157,25 +166,41 @@ void t.test('on all addresses, source ranges and the address of a hostPort still
   t.same(portsOf('0.0.0.0', [], [podWith('')]).map(nameOf), ['0.0.0.0:81/TCP'])
 })
 
-void t.test('a load balancer without NodePorts goes to its ready endpoints', async (t) => {
-  const endpoints = [{ addresses: ['10.0.0.1'] }, { addresses: ['10.0.0.2'], conditions: { ready: false } }]
-  const [port] = publishedPorts({
-    host: '127.0.0.1',
-    services: [balancerOf('a', 0)],
-    pods: [],
-    nodeAddresses: () => ['n1'],
-    slicesOf: () => [
-      {
-        apiVersion: 'discovery.k8s.io/v1',
-        kind: 'EndpointSlice',
-        metadata: {},
-        addressType: 'IPv4',
-        ports: [{ port: 8080 }],
-        endpoints,
-      },
-    ],
-  })
-  t.same(port?.targets(), [{ host: '10.0.0.1', port: 8080 }])
+const clusterIP = '10.96.0.7'
+const [onN1, onN2] = [{ ip: '10.244.1.5' }, { ip: '10.244.2.5', nodeName: 'n2' }]
+const terminating = { ready: false, serving: true, terminating: true }
+
+void t.test(
+  'a load balancer gets rules for its ready endpoints, if its address is in the range',
+  async (t) => {
+    const service = {
+      ...balancerOf('a', 0, { clusterIP }),
+      status: { loadBalancer: { ingress: [{ ip: '10.64.128.1' }] } },
+    }
+    const slices = [sliceOf('a', [onN1, { ...onN2, ready: false }])]
+    const view = { host: '127.0.0.1', services: [service], slices, nodes: [], pods: [] }
+    for (const found of [portClaims(view)[0]?.port, balancersOf(view, '10.64.128.0/17')[0]])
+      t.same(
+        found?.targets.map(({ ip, port }) => [ip, port]),
+        [[onN1.ip, 8080]],
+      )
+    t.same(balancersOf(view, '10.65.128.0/17'), [])
+  },
+)
+
+void t.test('a client keeps its pod when another appears, and over a restart without the API', async (t) => {
+  const { world, ask, restartWithoutApi } = await setup(7n)
+  for (const host of ['n1', 'n2', onN1.ip, onN2.ip]) await greet(world, host, [8080])
+  world.api.set(services, balancerOf('a', 30001, { clusterIP, sessionAffinity: 'ClientIP' }))
+  for (const step of [
+    () => world.api.set(endpointSlices, sliceOf('a', [onN2])),
+    () => world.api.set(endpointSlices, sliceOf('a', [onN1, onN2])),
+    restartWithoutApi,
+  ]) {
+    await step()
+    await world.run(500)
+    for (const port of [80, 80, 30001]) t.equal(await world.settle(ask(port)), `${onN2.ip}:8080`)
+  }
 })
 
 void t.test('a node that is not Ready gets no connection, although it still accepts them', async (t) => {
@@ -193,20 +218,51 @@ void t.test('a node that is not Ready gets no connection, although it still acce
   t.equal(await world.settle(ask(30001)), 'n2:30001')
 })
 
-void t.test('new UDP clients leave a node that does not reply', async (t) => {
-  const { world, platform } = await setup(6n)
-  const echo = await world.client('n2').process.platform.network.openDatagrams({
-    address: { host: 'n2', port: 30001 },
-    onDatagram: (bytes, from) => echo.send(bytes, from),
-  })
-  world.api.set(services, serviceOf('a', 30001, 'UDP'))
-  await world.run(500)
-  const answered: number[] = []
-  for (const port of [4001, 4002, 4003]) {
-    const address = { host: 'localhost', port }
-    const client = await platform.network.openDatagrams({ address, onDatagram: () => answered.push(port) })
-    client.send(new Uint8Array(1), { host: 'localhost', port: 30001 })
-    await world.run(1_000)
-  }
-  t.same(answered, [4002, 4003])
-})
+void t.test(
+  'a UDP flow stays with a terminating pod, outlasts idle flows, and leaves a silent node',
+  async (t) => {
+    const { world, platform } = await setup(6n)
+    for (const host of ['n1', 'n2', onN1.ip, onN2.ip]) {
+      const echo = await world.client(host).process.platform.network.openDatagrams({
+        address: { host, port: 8080 },
+        onDatagram: (_, from) => echo.send(new TextEncoder().encode(host), from),
+      })
+    }
+    const ask = async (port: number) => {
+      let answer = ''
+      const onDatagram = (bytes: Uint8Array) => void (answer = new TextDecoder().decode(bytes))
+      const client = await platform.network.openDatagrams({
+        address: { host: 'localhost', port },
+        onDatagram,
+      })
+      client.send(new Uint8Array(1), { host: 'localhost', port: 30001 })
+      await world.run(40)
+      await client.close()
+      return answer
+    }
+    const setEndpoints = (...endpoints: Parameters<typeof sliceOf>[1]) => {
+      world.api.set(endpointSlices, sliceOf('a', endpoints, { protocol: 'UDP' }))
+      return world.run(500)
+    }
+    const { spec } = serviceOf('a', 30001, 'UDP')
+    world.api.set(services, balancerOf('a', 30001, { ...spec, clusterIP, externalTrafficPolicy: 'Local' }))
+    await setEndpoints(onN2)
+    t.equal(await ask(4000), onN2.ip)
+    await setEndpoints(onN1, { ...onN2, ...terminating })
+    const answers = new Set<string>()
+    for (let port = 4001; port <= 4300; port += 1) answers.add(`${await ask(port)} ${await ask(4000)}`)
+    t.same([...answers], [`${onN1.ip} ${onN2.ip}`])
+    await setEndpoints(onN1, onN2)
+    world.network.links.cut('host', 'n2')
+    await ask(4000)
+    await world.run(2_000)
+    t.same([await ask(4000), await ask(5000), await ask(5001)], [onN1.ip, onN1.ip, onN1.ip])
+    world.network.links.heal('host', 'n2')
+    const pods: string[] = []
+    for (let second = 0; second < 40; second += 1) {
+      await world.run(1_000)
+      pods.push(await ask(6000 + second))
+    }
+    t.ok(pods.indexOf(onN2.ip) > 20, 'a node that returns gets new flows only after a while')
+  },
+)

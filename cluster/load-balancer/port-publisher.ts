@@ -1,7 +1,9 @@
 /**
- * Serves NodePorts, the ports of LoadBalancer Services and hostPorts on an address of the host. The kernel
- * rules exist only in the nodes' namespaces, so this process relays each connection. A port that cannot be
+ * The host's side of Services. It relays NodePorts, the ports of LoadBalancer Services and hostPorts from an
+ * address of the host, and keeps the rules for the load balancers' own addresses. A port that cannot be
  * opened is reported as an event on its Service or pod, and retried.
+ *
+ * Until it has listed everything, a new process serves what its predecessor saved.
  */
 import { nodes } from '../../api/core/node.ts'
 import { pods } from '../../api/core/pod.ts'
@@ -11,11 +13,27 @@ import type { Node, Pod, Service } from '../../api/persisted.ts'
 import type { EndpointSlice } from '../../api/types.ts'
 import { type EventRecorder, type Informer, type Informers, WorkQueue } from '../../client/index.ts'
 import { messageOf } from '../../platform/assert.ts'
+import { sleep } from '../../platform/clock.ts'
+import { LastKnown } from '../../platform/last-known.ts'
 import { NetworkError } from '../../platform/network.ts'
-import type { Component } from '../../platform/platform.ts'
+import type { Component, Platform } from '../../platform/platform.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
+import { BalancerAddresses, type BalancerPlatform } from './balancer-addresses.ts'
+import { type Affinities, EndpointChooser } from './endpoint-chooser.ts'
 import { openRelay, type RelayPlatform } from './port-relay.ts'
-import { addressOf, nameOf, type PublishedPort, publishedPorts } from './published-ports.ts'
+import {
+  addressOf,
+  areReplicas,
+  type Balancer,
+  balancersOf,
+  isPublished,
+  isReady,
+  nameOf,
+  type PortClaim,
+  portClaims,
+  type PublishedPort,
+} from './published-ports.ts'
+import { SilentNodes } from './silent-nodes.ts'
 
 export interface PublisherConfig {
   /** Started by the caller. */
@@ -25,164 +43,217 @@ export interface PublisherConfig {
   readonly host: string
   /** This machine's node, if the others are on other machines. */
   readonly nodeName?: string | undefined
+  /** The addresses of load balancers, if the host can route to pods. */
+  readonly balancerCidr?: string | undefined
+  readonly stateFile?: string | undefined
 }
 
+export interface Publisher extends Component {
+  /** Why changes to load balancers do not reach the kernel. Undefined if they do. */
+  failure(): string | undefined
+}
+
+type PublisherPlatform = RelayPlatform & BalancerPlatform & Pick<Platform, 'files'>
+
+/** The content of the state file. */
+interface Served {
+  readonly host: string
+  readonly ports: readonly PublishedPort[]
+  readonly balancers: readonly Balancer[]
+  readonly affinities: Affinities
+}
+
+const minSyncMs = 100
 const retryMs = 10_000
 /** Events expire after an hour. */
 const repeatEventMs = 1_800_000
 
-export function startPortPublisher(platform: RelayPlatform, config: PublisherConfig): Component {
+export function startPortPublisher(platform: PublisherPlatform, config: PublisherConfig): Publisher {
   const publisher = new PortPublisher(platform, config)
   publisher.start()
-  return { close: () => publisher.close() }
+  return publisher
 }
 
-class PortPublisher {
-  readonly #platform: RelayPlatform
+class PortPublisher implements Publisher {
+  readonly #platform: PublisherPlatform
   readonly #config: PublisherConfig
   readonly #tasks: TaskGroup
   readonly #queue: WorkQueue
+  readonly #lastKnown: LastKnown<Served>
+  readonly #chooser: EndpointChooser
+  readonly #addresses: BalancerAddresses | undefined
   readonly #services: Informer<Service>
   readonly #nodes: Informer<Node>
+  /** Watched once a Service is published. */
+  #slices: Informer<EndpointSlice> | undefined
   /** By node, so that the pods of simulated nodes cost nothing. */
   readonly #pods = new Map<string, Informer<Pod>>()
   readonly #open = new Map<string, { port: PublishedPort; relay?: Component }>()
-  /** When each current problem was last reported, by owner and message. */
+  /** When each current event was last reported, by owner and message. */
   #reported = new Map<string, number>()
 
-  constructor(platform: RelayPlatform, config: PublisherConfig) {
+  constructor(platform: PublisherPlatform, config: PublisherConfig) {
+    const { clock, log } = platform
     this.#platform = platform
     this.#config = config
-    this.#tasks = new TaskGroup((error, name) =>
-      platform.log.warn(`published ports: ${name} ended`, { error }),
-    )
-    this.#queue = new WorkQueue({ clock: platform.clock, name: 'published-ports' })
+    this.#tasks = new TaskGroup((error, name) => log.warn(`published ports: ${name} ended`, { error }))
+    this.#queue = new WorkQueue({ clock, name: 'published-ports' })
+    this.#lastKnown = new LastKnown(platform, config.stateFile, 1)
+    const silent = new SilentNodes(platform, this.#tasks, () => this.#addresses?.loop.touch())
+    this.#chooser = new EndpointChooser(clock, silent, () => this.#queue.add('all'))
+    this.#addresses = config.balancerCidr
+      ? new BalancerAddresses(platform, config.balancerCidr, silent)
+      : undefined
     this.#services = config.informers.for(services)
     this.#nodes = config.informers.for(nodes)
   }
 
   start(): void {
-    const queue = this.#queue
-    const touch = () => queue.add('all')
-    this.#services.onChange({ add: touch, update: touch, delete: touch })
-    this.#nodes.onChange({ add: (node) => this.#watchPods(node), update: (_, node) => this.#watchPods(node) })
+    const [queue, addresses] = [this.#queue, this.#addresses]
+    this.#follow(this.#services, (service) => isPublished(service) && service)
+    this.#follow(this.#nodes, (node) => addressOf(node) && `${addressOf(node)} ${isReady(node)}`)
     this.#tasks.signal.addEventListener('abort', () => queue.close(), { once: true })
-    this.#tasks.run('sync', async () => {
+    if (addresses) this.#tasks.run('load balancers', (signal) => addresses.loop.run(signal))
+    queue.add('all')
+    this.#tasks.run('sync', async (signal) => {
+      await this.#resume()
       for (let key = await queue.next(); key !== undefined; key = await queue.next()) {
+        do await this.#config.informers.waitForSync(signal)
+        while (this.#addWatches())
         await this.#sync()
+        await sleep(this.#platform.clock, minSyncMs, signal)
         queue.done(key)
-        if (this.#reported.size > 0) queue.addAfter(key, retryMs)
       }
     })
   }
 
+  failure(): string | undefined {
+    return this.#addresses?.loop.failure
+  }
+
   async close(): Promise<void> {
     await this.#tasks.close()
+    this.#addresses?.close()
     for (const { relay } of this.#open.values()) await relay?.close()
   }
 
-  #watchPods(node: Node): void {
-    const { name } = node.metadata
-    if (this.#pods.has(name) || !addressOf(node) || name !== (this.#config.nodeName ?? name)) return
-    const informer = this.#config.informers.for(pods, { fieldSelector: `spec.nodeName=${name}` })
-    const touch = ({ spec }: Pod): void => {
-      const containers = [...(spec?.initContainers ?? []), ...(spec?.containers ?? [])]
-      if (containers.some(({ ports }) => ports?.some(({ hostPort }) => hostPort))) this.#queue.add('all')
+  /** `factsOf` returns what matters about an object, or a falsy value if nothing does. */
+  #follow<T>(informer: Informer<T>, factsOf: (object: T) => unknown): Informer<T> {
+    const touchIf = (isRelevant: unknown): void => void (isRelevant && this.#queue.add('all'))
+    informer.onChange({
+      add: (object) => touchIf(factsOf(object)),
+      update: (previous, next) => touchIf(factsOf(previous) !== factsOf(next)),
+      delete: (object) => touchIf(factsOf(object)),
+    })
+    return informer
+  }
+
+  /** Returns whether it has added any. */
+  #addWatches(): boolean {
+    const { informers, nodeName } = this.#config
+    const names = this.#nodes
+      .list()
+      .flatMap((node) => (addressOf(node) ? node.metadata.name : []))
+      .filter((name) => !this.#pods.has(name) && name === (nodeName ?? name))
+    for (const name of names) {
+      const informer = informers.for(pods, { fieldSelector: `spec.nodeName=${name}` })
+      this.#pods.set(
+        name,
+        this.#follow(informer, (pod) => hasHostPort(pod) && pod),
+      )
     }
-    informer.onChange({ add: touch, update: (_, pod) => touch(pod), delete: touch })
-    this.#pods.set(name, informer)
+    if (this.#slices || !this.#services.list().some(isPublished)) return names.length > 0
+    this.#slices = this.#follow(informers.for(endpointSlices), (slice) => this.#isOfPublished(slice) && slice)
+    return true
+  }
+
+  #isOfPublished({ metadata: { namespace, labels } }: EndpointSlice): boolean {
+    const service = this.#services.get(namespace, labels?.['kubernetes.io/service-name'] ?? '')
+    return service !== undefined && isPublished(service)
+  }
+
+  /** A port that cannot be opened here is reported by the first sync. */
+  async #resume(): Promise<void> {
+    const saved = this.#lastKnown.read()
+    if (saved?.host !== this.#config.host) return
+    this.#chooser.adopt(saved.affinities)
+    this.#addresses?.set(saved.balancers)
+    for (const port of saved.ports) await this.#listen(port)
   }
 
   async #sync(): Promise<void> {
-    const wanted = publishedPorts({
-      host: this.#config.host,
-      services: this.#services.list(),
+    const { host, balancerCidr } = this.#config
+    const view = {
+      host,
+      services: this.#services.list().filter(isPublished),
+      slices: this.#slices?.list().filter((slice) => this.#isOfPublished(slice)) ?? [],
+      nodes: this.#nodes.list(),
       pods: [...this.#pods.values()].flatMap((informer) => informer.list()),
-      nodeAddresses: () => this.#nodeAddresses(),
-      slicesOf: (service) => this.#slicesOf(service),
-    })
-    // Only a load balancer without NodePorts needs the watch of EndpointSlices.
-    if (this.#services.list().some(({ spec }) => spec?.allocateLoadBalancerNodePorts === false))
-      this.#config.informers.for(endpointSlices)
-    const holders = new Map(wanted.toReversed().map((port) => [nameOf(port), port]))
+    }
+    const [claims, balancers] = [portClaims(view), balancerCidr ? balancersOf(view, balancerCidr) : []]
+    const holders = new Map(claims.toReversed().map((claim) => [nameOf(claim.port), claim]))
+    const ports = Array.from(holders.values(), ({ port }) => port)
+    this.#lastKnown.write({ host, ports, balancers, affinities: this.#chooser.affinities })
+    this.#addresses?.set(balancers)
     for (const [name, { relay }] of this.#open) {
       if (holders.has(name)) continue
       this.#open.delete(name)
       await relay?.close()
     }
     const reported = new Map<string, number>()
-    for (const port of wanted) {
-      const holder = holders.get(nameOf(port)) ?? port
-      const problem = holder === port ? await this.#listen(port) : conflict(port, holder)
-      if (problem !== undefined) this.#report(port, problem, reported)
+    for (const claim of claims) {
+      const holder = holders.get(nameOf(claim.port)) ?? claim
+      if (holder === claim) this.#report(claim, await this.#listen(claim.port), reported)
+      else if (!areReplicas(claim, holder)) this.#report(claim, conflictWith(holder), reported)
     }
     this.#reported = reported
   }
 
   /** Returns the reason for a failure. */
   async #listen(port: PublishedPort): Promise<string | undefined> {
-    const known = this.#open.get(nameOf(port))
-    const isNew = known?.port.owner.metadata.uid !== port.owner.metadata.uid
-    const entry = known ?? { port }
+    const entry = this.#open.get(nameOf(port)) ?? { port }
     entry.port = port
     try {
-      entry.relay ??= await openRelay(this.#platform, () => entry.port, this.#tasks)
+      entry.relay ??= await openRelay(
+        this.#platform,
+        { current: () => entry.port, chooser: this.#chooser },
+        this.#tasks,
+      )
     } catch (error) {
       return reasonOf(error, port)
     }
     this.#open.set(nameOf(port), entry)
-    if (isNew && port.kind !== 'NodePort')
-      this.#config.events.event(port.owner, 'Normal', 'PortPublished', `${this.#subject(port)} is served`)
     return undefined
   }
 
-  #report(port: PublishedPort, problem: string, reported: Map<string, number>): void {
-    const message = `${this.#subject(port)} is not served: ${problem}. Until then, ${port.alternative}`
-    const key = `${port.owner.metadata.uid} ${message}`
+  #report(
+    { port, owner, alternative }: PortClaim,
+    problem: string | undefined,
+    reported: Map<string, number>,
+  ): void {
+    const { events, nodeName } = this.#config
+    const subject = nodeName === undefined ? nameOf(port) : `${nameOf(port)} on the machine of ${nodeName}`
+    const message = problem
+      ? `${subject} is not served: ${problem}. Until then, ${alternative}`
+      : `${subject} is served`
+    const key = `${owner.metadata.uid} ${message}`
     const [nowMs, lastMs] = [this.#platform.clock.monotonicMs(), this.#reported.get(key)]
-    const isDue = lastMs === undefined || nowMs - lastMs > repeatEventMs
+    const isDue = lastMs === undefined || (problem !== undefined && nowMs - lastMs > repeatEventMs)
     reported.set(key, isDue ? nowMs : lastMs)
-    if (isDue) this.#config.events.event(port.owner, 'Warning', `${port.kind}Taken`, message)
-  }
-
-  #subject(port: PublishedPort): string {
-    const { nodeName } = this.#config
-    return nodeName === undefined ? nameOf(port) : `${nameOf(port)} on the machine of ${nodeName}`
-  }
-
-  /**
-   * This machine's node comes first, because it fails only together with this process. A node that is not
-   * Ready may have outdated rules, and is used only if there is no other.
-   */
-  #nodeAddresses(): readonly string[] {
-    const isOwn = ({ metadata }: Node) => Number(metadata.name === this.#config.nodeName)
-    const all = this.#nodes.list().filter(addressOf)
-    const ready = all.filter(({ status }) =>
-      status?.conditions?.some((one) => one.type === 'Ready' && one.status === 'True'),
-    )
-    return (ready.length > 0 ? ready : all)
-      .toSorted((one, other) => isOwn(other) - isOwn(one))
-      .flatMap((node) => addressOf(node) ?? [])
-  }
-
-  #slicesOf({ metadata: { namespace, name } }: Service): readonly EndpointSlice[] {
-    return this.#config.informers
-      .for(endpointSlices)
-      .list()
-      .filter(
-        ({ metadata }) =>
-          metadata.namespace === namespace && metadata.labels?.['kubernetes.io/service-name'] === name,
-      )
+    if (problem) this.#queue.addAfter('all', retryMs)
+    if (isDue && problem) events.event(owner, 'Warning', `${port.kind}Taken`, message)
+    else if (isDue && port.kind !== 'NodePort') events.event(owner, 'Normal', 'PortPublished', message)
   }
 }
 
-function conflict(port: PublishedPort, { kind, owner }: PublishedPort): string | undefined {
-  const { namespace, name, ownerReferences } = owner.metadata
-  const controller = ownerReferences?.[0]?.uid
-  // The pods of a DaemonSet all have the same hostPort, and any of them will do.
-  if (kind === 'HostPort' && controller && controller === port.owner.metadata.ownerReferences?.[0]?.uid)
-    return undefined
-  return `the ${kind === 'HostPort' ? 'pod' : 'Service'} ${namespace}/${name} has it. Give one of them another port`
+function hasHostPort({ spec }: Pod): boolean {
+  const containers = [...(spec?.initContainers ?? []), ...(spec?.containers ?? [])]
+  return containers.some(({ ports }) => ports?.some(({ hostPort }) => hostPort))
+}
+
+function conflictWith({ port, owner: { metadata } }: PortClaim): string {
+  const kind = port.kind === 'HostPort' ? 'pod' : 'Service'
+  return `the ${kind} ${metadata.namespace}/${metadata.name} has it. Give one of them another port`
 }
 
 function reasonOf(error: unknown, { listen }: PublishedPort): string {

@@ -1,46 +1,102 @@
-/** Decides which ports of a cluster appear on the host, and where their connections go. Pure. */
-import { isPodTerminal } from '../../api/core/pod-conditions.ts'
+/**
+ * Decides which ports of a cluster appear on the host, and where their connections go. Pure.
+ *
+ * The endpoints of a Service are the proxy's choice (`proxy/rules.ts`). The host connects to them directly,
+ * so a flow depends on no node but that of its pod, which also satisfies `externalTrafficPolicy: Local`.
+ */
+import { isPodReady, isPodTerminal } from '../../api/core/pod-conditions.ts'
 import { isInBlock, parseIpAddress, parseIpBlock } from '../../api/meta/ip-address.ts'
-import type { Pod, Service } from '../../api/persisted.ts'
-import type { EndpointSlice, Node, ServicePort } from '../../api/types.ts'
+import type { Node, Pod, Service } from '../../api/persisted.ts'
+import type { EndpointSlice, ServicePort } from '../../api/types.ts'
 import { type Address, formatAddress } from '../../platform/network.ts'
 import { isLoopback } from '../../platform/resolver-file.ts'
+import {
+  type BalancedPort,
+  protocolOf,
+  type Target,
+  type VirtualService,
+  virtualServices,
+} from '../../proxy/index.ts'
 
-export interface PublishedPort {
+export interface Endpoint extends Target {
+  /** The address of its node, if it has one. */
+  readonly node?: string | undefined
+}
+
+export interface Destination {
+  /** Ports with the same id share their clients' session affinity. */
+  readonly id: string
+  /** For new flows. */
+  readonly targets: readonly Endpoint[]
+  /** Open UDP flows stay with these. */
+  readonly serving: readonly Endpoint[]
+  readonly affinitySeconds: number | undefined
+  /** The CIDRs of permitted clients. Empty permits all. */
+  readonly sourceRanges: readonly string[]
+}
+
+export interface PublishedPort extends Destination {
   readonly kind: 'NodePort' | 'LoadBalancerPort' | 'HostPort'
   readonly protocol: 'TCP' | 'UDP'
   readonly listen: Address
+}
+
+export interface PortClaim {
+  readonly port: PublishedPort
   /** Gets the events. */
   readonly owner: Service | Pod
-  /** Where to connect. Any of them will do. */
-  readonly targets: () => readonly Address[]
-  /** The CIDRs of permitted clients. Empty permits all. */
-  readonly sourceRanges: readonly string[]
   /** How to reach it if its port cannot be opened. */
   readonly alternative: string
 }
+
+export type Balancer = Destination & Omit<BalancedPort, keyof Destination>
 
 export interface ClusterView {
   /** The address to listen on. */
   readonly host: string
   readonly services: readonly Service[]
+  readonly slices: readonly EndpointSlice[]
+  readonly nodes: readonly Node[]
   /** Those of this machine's nodes. */
   readonly pods: readonly Pod[]
-  readonly nodeAddresses: () => readonly string[]
-  readonly slicesOf: (service: Service) => readonly EndpointSlice[]
 }
 
 /** Where several want one port, the first in this list gets it: a NodePort, and then the oldest. */
-export function publishedPorts(view: ClusterView): readonly PublishedPort[] {
-  const ports = [
-    ...view.services.flatMap((service) =>
-      (service.spec?.ports ?? []).flatMap((port) => ofService(view, service, port)),
+export function portClaims(view: ClusterView): readonly PortClaim[] {
+  const destinationOf = destinationsIn(view)
+  const ofServices = view.services.flatMap((service) =>
+    (service.spec?.ports ?? []).flatMap((port) =>
+      ofService(view.host, service, port, destinationOf(service, port)),
     ),
-    ...view.pods.flatMap((pod) => ofPod(view.host, pod)),
-  ]
-  const rank = ({ kind, owner: { metadata } }: PublishedPort): string =>
-    `${kind === 'NodePort' ? 0 : 1} ${metadata.creationTimestamp} ${metadata.uid}`
-  return ports.sort((one, other) => (rank(one) < rank(other) ? -1 : Number(rank(one) > rank(other))))
+  )
+  const rank = ({ port, owner: { metadata } }: PortClaim): string =>
+    `${port.kind === 'NodePort' ? 0 : 1} ${metadata.creationTimestamp} ${metadata.uid}`
+  const claims = [...ofServices, ...view.pods.flatMap((pod) => ofPod(view.host, pod))]
+  return claims
+    .sort((one, other) => (rank(one) < rank(other) ? -1 : Number(rank(one) > rank(other))))
+    .map(withReplicas)
+}
+
+/** The ports of the load balancers' addresses. An address outside `cidr` is not this cluster's to divert. */
+export function balancersOf(view: ClusterView, cidr: string): readonly Balancer[] {
+  const destinationOf = destinationsIn(view)
+  const all = view.services.filter(isBalanced).flatMap((service) => {
+    const address = service.status?.loadBalancer?.ingress?.find(({ ip = '' }) => contains(cidr, ip))?.ip
+    if (address === undefined) return []
+    return (service.spec?.ports ?? []).map((port): Balancer => {
+      const { targets, sourceRanges, ...rest } = destinationOf(service, port)
+      return {
+        ...{ ...rest, address, port: port.port, protocol: protocolOf(port.protocol) },
+        targets: targets.filter(({ ip }) => parseIpAddress(ip)?.family === 'IPv4'),
+        sourceRanges: sourceRanges.filter((range) => parseIpBlock(range)?.family === 'IPv4'),
+      }
+    })
+  })
+  return all.sort((one, other) => (one.id < other.id ? -1 : 1))
+}
+
+export function isPublished(service: Service): boolean {
+  return isBalanced(service) || (service.spec?.ports ?? []).some(({ nodePort }) => nodePort)
 }
 
 /** Such as `127.0.0.1:80/TCP`. */
@@ -50,12 +106,9 @@ export function nameOf({ listen, protocol }: PublishedPort): string {
 
 /** This machine's own programs are always permitted. */
 export function permits({ sourceRanges }: PublishedPort, client: string): boolean {
-  if (sourceRanges.length === 0 || isLoopback(client)) return true
-  const address = parseIpAddress(client)
-  return sourceRanges.some((range) => {
-    const block = parseIpBlock(range.trim())
-    return address !== undefined && block !== undefined && isInBlock(block, address)
-  })
+  return (
+    sourceRanges.length === 0 || isLoopback(client) || sourceRanges.some((range) => contains(range, client))
+  )
 }
 
 /** Undefined for a simulated node, whose loopback address would lead back to the host. */
@@ -64,62 +117,119 @@ export function addressOf({ status }: Node): string | undefined {
   return address === undefined || isLoopback(address) ? undefined : address
 }
 
-function ofService(view: ClusterView, owner: Service, servicePort: ServicePort): readonly PublishedPort[] {
-  const { protocol = 'TCP', port, nodePort, name = '' } = servicePort
-  if (protocol !== 'TCP' && protocol !== 'UDP') return []
-  const { host } = view
-  const { metadata, spec = {} } = owner
-  const targets = (): readonly Address[] =>
-    nodePort
-      ? view.nodeAddresses().map((address) => ({ host: address, port: nodePort }))
-      : endpointsOf(view.slicesOf(owner), name)
-  const annotation = metadata.annotations?.['service.beta.kubernetes.io/load-balancer-source-ranges']
-  const sourceRanges = spec.loadBalancerSourceRanges ?? (annotation ? annotation.split(',') : [])
-  const common = { protocol, owner, targets, sourceRanges } as const
-  const forward = portForward(`service/${metadata.name}`, metadata.namespace, port)
-  const found: PublishedPort[] = []
-  if (nodePort)
-    found.push({ ...common, kind: 'NodePort', listen: { host, port: nodePort }, alternative: forward })
-  if (spec.type === 'LoadBalancer' && spec.loadBalancerClass === undefined && port !== nodePort) {
-    const alternative = nodePort ? `use its NodePort, ${formatAddress({ host, port: nodePort })}` : forward
-    found.push({ ...common, kind: 'LoadBalancerPort', listen: { host, port }, alternative })
+export function isReady({ status }: Node): boolean {
+  return status?.conditions?.some((one) => one.type === 'Ready' && one.status === 'True') ?? false
+}
+
+/** The pods of a DaemonSet all have the same hostPort, and any of them will do. */
+export function areReplicas(one: PortClaim, other: PortClaim): boolean {
+  const [own, others] = [one, other].map(({ port, owner }) =>
+    port.kind === 'HostPort' ? owner.metadata.ownerReferences?.[0]?.uid : undefined,
+  )
+  return own !== undefined && own === others && nameOf(one.port) === nameOf(other.port)
+}
+
+function destinationsIn({
+  services,
+  slices,
+  nodes,
+}: ClusterView): (service: Service, port: ServicePort) => Destination {
+  // A dual-stack Service is reached over IPv4.
+  const resolved = new Map<string, VirtualService>()
+  for (const family of ['IPv6', 'IPv4'] as const)
+    for (const one of virtualServices(services, slices, { family, name: '', zone: '', ownAddresses: [] }))
+      resolved.set(one.id, one)
+  const real = nodes.filter(addressOf)
+  const addresses = new Map(real.map((node) => [node.metadata.name, addressOf(node)]))
+  const endpoints = slices.flatMap((slice) => slice.endpoints ?? [])
+  const nodeAt = new Map(
+    endpoints.flatMap(({ addresses: [ip], nodeName }) => (nodeName ? [[ip, addresses.get(nodeName)]] : [])),
+  )
+  const located = (all: readonly Target[] = []) =>
+    all.map((target) => ({ ...target, node: nodeAt.get(target.ip) }))
+  // A node that is not Ready may have outdated rules.
+  const gateways = (real.some(isReady) ? real.filter(isReady) : real).flatMap((node) => addressOf(node) ?? [])
+  return ({ metadata, spec }, { name = '', protocol, nodePort }) => {
+    const id = `${metadata.namespace}/${metadata.name}/${protocolOf(protocol)}/${name}`
+    const found = resolved.get(id)
+    const annotation = metadata.annotations?.['service.beta.kubernetes.io/load-balancer-source-ranges']
+    const ranges = spec?.loadBalancerSourceRanges ?? (annotation ? annotation.split(',') : [])
+    const common = {
+      id,
+      affinitySeconds: found?.affinitySeconds,
+      sourceRanges: ranges.map((range) => range.trim()),
+    }
+    const targets = located(found?.cluster)
+    if (!nodePort || (found && targets.every(({ node }) => node)))
+      return { ...common, targets, serving: located(found?.serving) }
+    // Only a node knows the way to the endpoints of another proxy, or to one such as `host.skedia.internal`.
+    const indirect = gateways.map((ip) => ({ ip, port: nodePort, node: ip }))
+    return { ...common, targets: indirect, serving: indirect }
   }
-  return found
 }
 
-function endpointsOf(slices: readonly EndpointSlice[], portName: string): readonly Address[] {
-  return slices.flatMap(({ ports, endpoints }) => {
-    const port = ports?.find(({ name = '' }) => name === portName)?.port
-    const ready = (endpoints ?? []).filter(({ conditions }) => conditions?.ready !== false)
-    return port ? ready.flatMap(({ addresses }) => addresses.slice(0, 1).map((host) => ({ host, port }))) : []
-  })
+function ofService(
+  host: string,
+  owner: Service,
+  servicePort: ServicePort,
+  destination: Destination,
+): readonly PortClaim[] {
+  const { protocol = 'TCP', port, nodePort } = servicePort
+  if (protocol !== 'TCP' && protocol !== 'UDP') return []
+  const forward = portForward(`service/${owner.metadata.name}`, owner.metadata.namespace, port)
+  const claim = (kind: PublishedPort['kind'], number: number, alternative: string): PortClaim => {
+    return { owner, alternative, port: { ...destination, kind, protocol, listen: { host, port: number } } }
+  }
+  const alternative = nodePort ? `use its NodePort, ${formatAddress({ host, port: nodePort })}` : forward
+  return [
+    ...(nodePort ? [claim('NodePort', nodePort, forward)] : []),
+    ...(isBalanced(owner) && port !== nodePort ? [claim('LoadBalancerPort', port, alternative)] : []),
+  ]
 }
 
-function ofPod(host: string, owner: Pod): readonly PublishedPort[] {
+function ofPod(host: string, owner: Pod): readonly PortClaim[] {
   const { metadata, spec, status } = owner
-  const podIP = status?.podIP
-  if (!podIP || isPodTerminal(owner)) return []
+  const ip = status?.podIP
+  if (!ip || isPodTerminal(owner)) return []
   const ports = [...(spec?.initContainers ?? []), ...(spec?.containers ?? [])].flatMap(
     (one) => one.ports ?? [],
   )
-  return ports.flatMap(
-    ({ protocol = 'TCP', hostPort, hostIP = '', containerPort }): readonly PublishedPort[] => {
-      if (!hostPort || (protocol !== 'TCP' && protocol !== 'UDP')) return []
-      // A port that names an address must not become reachable at others.
-      const isUnbound = ['', '0.0.0.0', '::'].includes(hostIP)
-      return [
-        {
-          kind: 'HostPort',
-          protocol,
-          listen: { host: isUnbound || isLoopback(host) ? host : '127.0.0.1', port: hostPort },
-          owner,
-          targets: () => [{ host: podIP, port: containerPort }],
-          sourceRanges: [],
-          alternative: portForward(`pod/${metadata.name}`, metadata.namespace, containerPort),
-        },
-      ]
-    },
-  )
+  return ports.flatMap(({ protocol = 'TCP', hostPort, hostIP = '', containerPort }): readonly PortClaim[] => {
+    if (!hostPort || (protocol !== 'TCP' && protocol !== 'UDP')) return []
+    // A port that names an address must not become reachable at others.
+    const isUnbound = ['', '0.0.0.0', '::'].includes(hostIP)
+    const serving = [{ ip, port: containerPort, node: status.hostIP }]
+    const port: PublishedPort = {
+      id: metadata.uid,
+      kind: 'HostPort',
+      protocol,
+      listen: { host: isUnbound || isLoopback(host) ? host : '127.0.0.1', port: hostPort },
+      targets: isPodReady(owner) && metadata.deletionTimestamp === undefined ? serving : [],
+      serving,
+      affinitySeconds: undefined,
+      sourceRanges: [],
+    }
+    return [
+      { port, owner, alternative: portForward(`pod/${metadata.name}`, metadata.namespace, containerPort) },
+    ]
+  })
+}
+
+/** A hostPort prefers the replicas that are ready, but also leads to a pod that is not. */
+function withReplicas(claim: PortClaim, _index: number, all: readonly PortClaim[]): PortClaim {
+  if (claim.port.kind !== 'HostPort') return claim
+  const ports = all.filter((other) => other === claim || areReplicas(claim, other)).map(({ port }) => port)
+  const [ready, serving] = [ports.flatMap(({ targets }) => targets), ports.flatMap((port) => port.serving)]
+  return { ...claim, port: { ...claim.port, targets: ready.length > 0 ? ready : serving, serving } }
+}
+
+function isBalanced({ spec }: Service): boolean {
+  return spec?.type === 'LoadBalancer' && spec.loadBalancerClass === undefined
+}
+
+function contains(cidr: string, text: string): boolean {
+  const [block, address] = [parseIpBlock(cidr), parseIpAddress(text)]
+  return block !== undefined && address !== undefined && isInBlock(block, address)
 }
 
 function portForward(object: string, namespace: string | undefined, port: number): string {

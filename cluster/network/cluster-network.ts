@@ -5,11 +5,16 @@ import type { Listener } from '../../platform/network.ts'
 import type { Component } from '../../platform/platform.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
 import { CliError } from '../../component/cli-error.ts'
-import { type ClusterFile, type ClusterNetwork, clusterPaths } from '../definition/cluster-file.ts'
+import {
+  type ClusterFile,
+  type ClusterNetwork,
+  clusterPaths,
+  readClusterFile,
+} from '../definition/cluster-file.ts'
 import { ensureOverlay } from './overlay.ts'
 import { type NetworkOptions, startRootlessNetwork } from './rootless-network.ts'
-import { ensureHostRules, hasHostTable, loadBridgeNetfilter, writeHostTable } from './host-rules.ts'
-import { ensureNodeNetwork } from './node-network.ts'
+import { ensureHostRules, loadBridgeNetfilter, restoreHostRules, writeHostTable } from './host-rules.ts'
+import { ensureNodeNetwork, restoreNodeRules } from './node-network.ts'
 import { proxyEnvironment, relayForNodes } from './registry-proxy.ts'
 
 /** `close` stops the maintenance. Rules and interfaces stay for the pods; `node-cleanup.ts` removes them. */
@@ -20,6 +25,8 @@ export interface RunningNetwork extends Component {
 
 /** Starting or reloading a firewall can delete the cluster's rules. */
 const resyncMs = 10_000
+/** The host's firewall does not reach into the nodes, so their rules are checked less often. */
+const nodeRounds = 3
 
 /** @throws CliError E_NETWORK_SETUP */
 export async function startClusterNetwork(
@@ -63,11 +70,13 @@ async function resyncHostRules(
   signal: AbortSignal,
 ): Promise<void> {
   let hasFailed = false
-  for (;;) {
+  for (let round = 1; ; round += 1) {
     await sleep(pollingClock(platform.clock), resyncMs, signal)
     try {
-      if (!(await hasHostTable(platform, network))) await writeHostTable(platform, network, cluster)
-      await ensureHostRules(platform, network, clusterPaths(dir).run)
+      await restoreHostRules(platform, network, cluster, clusterPaths(dir).run)
+      // Nodes may have been added since the start.
+      const current = round % nodeRounds === 0 && readClusterFile(platform.files, dir)?.network
+      if (current) await restoreNodeRules(platform, current, cluster.basePort)
       hasFailed = false
     } catch (error) {
       const reason = error instanceof CliError ? error.found : messageOf(error)

@@ -6,7 +6,7 @@
  * drop by Docker, ufw or firewalld. The exceptions have to go into their chains.
  */
 import type { ClusterFile, ClusterNetwork } from '../definition/cluster-file.ts'
-import { firewallRules, hostRules, hostTableOf, tableRemoval } from './network-plan.ts'
+import { firewallRules, hostRules, hostTableOf, hostTablesOf, tableRemoval } from './network-plan.ts'
 import { type NetworkPlatform, runTool, setupError, tryTool } from '../host/network-tools.ts'
 
 const forwardingPath = '/proc/sys/net/ipv4/ip_forward'
@@ -30,9 +30,16 @@ function routeLoopback({ files }: NetworkPlatform, { bridge }: ClusterNetwork, i
   if (files.exists(path)) files.write(path, isOn ? '1' : '0', { append: true })
 }
 
-/** Whether the table survived: starting or reloading a firewall can delete it. @throws CliError */
-export async function hasHostTable(platform: NetworkPlatform, network: ClusterNetwork): Promise<boolean> {
-  return (await runTool(platform, ['nft', 'list', 'tables'])).stdout.includes(hostTableOf(network))
+/** Restores what starting or reloading a firewall has deleted. @throws CliError */
+export async function restoreHostRules(
+  platform: NetworkPlatform,
+  network: ClusterNetwork,
+  cluster: ClusterFile,
+  runDir: string,
+): Promise<void> {
+  const { stdout: tables } = await runTool(platform, ['nft', 'list', 'tables'])
+  if (!tables.includes(hostTableOf(network))) await writeHostTable(platform, network, cluster)
+  await ensureHostRules(platform, network, runDir, tables.includes('inet firewalld'))
 }
 
 /**
@@ -43,6 +50,7 @@ export async function ensureHostRules(
   platform: NetworkPlatform,
   network: ClusterNetwork,
   runDir: string,
+  mayHaveFirewalld = true,
 ): Promise<void> {
   const { files } = platform
   if (files.readText(forwardingPath).trim() !== '1') {
@@ -51,7 +59,7 @@ export async function ensureHostRules(
   }
   for (const { program, rule, isPresent } of await listFirewallRules(platform, network))
     if (!isPresent) await runTool(platform, [program, '--wait', '--insert', ...rule.split(' ')])
-  if ((await isInFirewalld(platform, network)) === false)
+  if (mayHaveFirewalld && (await isInFirewalld(platform, network)) === false)
     await runTool(platform, ['firewall-cmd', '--zone=trusted', `--change-interface=${network.bridge}`])
 }
 
@@ -65,7 +73,7 @@ export async function removeHostRules(
 ): Promise<void> {
   routeLoopback(platform, network, false)
   try {
-    await runTool(platform, ['nft', '-f', '-'], { input: tableRemoval(hostTableOf(network)) })
+    await runTool(platform, ['nft', '-f', '-'], { input: hostTablesOf(network).map(tableRemoval).join('') })
   } catch (error) {
     // The table is written after the bridge. A start that could not create the bridge has left no table.
     if (hasLink(platform, network.bridge)) throw error

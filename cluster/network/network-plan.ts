@@ -10,6 +10,7 @@
  */
 import type { ClusterFile, ClusterNetwork, NodeNetworkSpec } from '../definition/cluster-file.ts'
 import { apiserverAliasesOf, portBlockSize } from '../definition/cluster-plan.ts'
+import { balancerTableOf } from '../load-balancer/balancer-table.ts'
 import { aliasChains } from './apiserver-aliases.ts'
 
 const nodePrefixLength = 16
@@ -48,13 +49,18 @@ export function hostTableOf(network: ClusterNetwork): string {
   return `skedia_${network.bridge.slice(2, 8)}`
 }
 
+/** With the table that `f1` writes. */
+export function hostTablesOf(network: ClusterNetwork): readonly string[] {
+  return [hostTableOf(network), balancerTableOf(network.balancerCidr)]
+}
+
 /** Lines for `ip -force -batch -` on the host. Each object may exist already. */
 export function hostLines(network: ClusterNetwork): readonly string[] {
   const perNode = network.nodes.flatMap((node) => {
     const link = hostLinkOf(network, node)
     return [
       `netns add ${node.namespace}`,
-      `link add ${link} type veth peer name eth0 netns ${node.namespace}`,
+      `link add ${link} type veth peer name eth0 address ${macOf(node.address)} netns ${node.namespace}`,
       `link set ${link} master ${network.bridge}`,
       `link set ${link} up`,
       `route replace ${node.podCidr} via ${node.address} dev ${network.bridge}`,
@@ -64,12 +70,20 @@ export function hostLines(network: ClusterNetwork): readonly string[] {
     ]
   })
   return [
-    `link add ${network.bridge} type bridge`,
+    `link add ${network.bridge} address ${macOf(network.bridgeAddress)} type bridge`,
     `addr add ${network.bridgeAddress}/${nodePrefixLength} dev ${network.bridge}`,
     `link set ${network.bridge} up`,
     ...(network.ipv6 ? [`addr add ${network.ipv6.bridgeAddress}/64 dev ${network.bridge} nodad`] : []),
     ...perNode,
   ]
+}
+
+/**
+ * An address keeps its MAC address, so that no neighbor's cache goes stale. A bridge would otherwise take the
+ * lowest among its ports, which changes as nodes come and go.
+ */
+function macOf(ipv4: string): string {
+  return ['02:73', ...ipv4.split('.').map((byte) => Number(byte).toString(16).padStart(2, '0'))].join(':')
 }
 
 /** Lines for `ip -force -batch -` inside a node's namespace. */

@@ -19,6 +19,24 @@ export async function ensureNodeNetwork(
   await Promise.all(network.nodes.map((node) => configureNode(platform, network, node, basePort)))
 }
 
+/** Writes the tables of `nodeRules` again in each node that has lost them. @throws CliError */
+export async function restoreNodeRules(
+  platform: NetworkPlatform,
+  network: ClusterNetwork,
+  basePort: number,
+): Promise<void> {
+  // One shell for all nodes, because each child process costs the supervisor more than it costs the shell.
+  const script = `rules=$(cat); for namespace; do
+    [ -e $namespace ] || continue
+    case $(nsenter --net=$namespace nft list tables) in
+      *'ip stub_resolver'*'ip apiservers'*) ;;
+      *) echo "$rules" | nsenter --net=$namespace nft -f - || exit ;;
+    esac
+  done`
+  const paths = network.nodes.map(({ namespace }) => `/run/netns/${namespace}`)
+  await runTool(platform, ['sh', '-c', script, 'sh', ...paths], { input: nodeRules(network, basePort) })
+}
+
 /** Processes inside the namespaces must have exited. */
 export async function removeNodeNetwork(
   platform: NetworkPlatform,

@@ -36,8 +36,6 @@ export async function ensureOverlay(
       // The link outlives a change of this machine's address.
       `link set ${link} type vxlan local ${machine.address}`,
       `link set ${link} mtu ${mtu} master ${network.bridge} up`,
-      // Only the machine of the leading controller-manager has a route for each load balancer.
-      ...network.nodes.map(({ address }) => `route replace ${network.balancerCidr} via ${address}`),
       ...routes,
     ],
     exists,

@@ -37,6 +37,8 @@ export interface ArgumentsInput {
 
 /** Kubernetes' default. */
 const podsPerNode = 110
+/** Each node has a loopback of its own. */
+const policyFlag = '--network-policy-address=127.0.0.1:10271'
 
 export function commandLineOf(input: ArgumentsInput, spec: ProcessSpec): CommandLine {
   const { nodes, fakeNodes } = input.cluster.shape
@@ -246,6 +248,7 @@ function kubeletFlags(input: ArgumentsInput, spec: ProcessSpec): readonly string
           `--host-gateway=${hostSeenFrom(cluster)}`,
           `--host-loopback=${hostAddressOf(cluster)}`,
           `--cgroup-root=${cgroupOf(cluster)}/${spec.node}`,
+          policyFlag,
         ]
       : [`--pod-cidr=${subnetOf(podCidrOf(0, cluster.ranges), Number(spec.node.slice(1)) - 1)}`]),
     ...dnsFlags(input, spec),
@@ -294,6 +297,8 @@ function proxyFlags(input: ArgumentsInput, spec: ProcessSpec): readonly string[]
       ? [
           `--cluster-cidr=${both(cluster.network.podCidr, cluster.network.ipv6?.podCidr)}`,
           `--api-balancer-port=${cluster.basePort}`,
+          `--state-prefix=${input.paths.run}/${spec.name}`,
+          policyFlag,
         ]
       : []),
     ...dnsFlags(input, spec),
@@ -319,12 +324,18 @@ function both(ipv4: string, ipv6: string | undefined): string {
   return ipv6 === undefined ? ipv4 : `${ipv4},${ipv6}`
 }
 
-/** f1 connects the host to the nodes: published ports, and the relay to the host's DNS servers. */
+/**
+ * f1 connects the host to the nodes: published ports, load balancers, and the relay to the host's DNS
+ * servers.
+ */
 function frontFlags(input: ArgumentsInput): readonly string[] {
   const { cluster } = input
   const [proxy] = processesOfKind(cluster, 'proxy')
   return [
-    ...(cluster.network && !cluster.runtime.rootless ? [`--dns-relay=${cluster.network.bridgeAddress}`] : []),
+    ...(cluster.network && !cluster.runtime.rootless
+      ? [`--dns-relay=${cluster.network.bridgeAddress}`, `--balancer-cidr=${cluster.network.balancerCidr}`]
+      : []),
+    ...(cluster.network ? [`--state-file=${input.paths.run}/f1-ports.json`] : []),
     ...(cluster.publishAddress ? [`--publish-address=${cluster.publishAddress}`] : []),
     ...(cluster.machine ? [`--node-name=${nodeNameOf(cluster, `n${cluster.machine.number}`)}`] : []),
     // A proxy's permissions are sufficient for publishing ports.
