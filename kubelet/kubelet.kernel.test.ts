@@ -441,7 +441,9 @@ t.test('node shutdown runs preStop, sends the stop signal, and stops sidecars la
     t.notMatch(call.args.join(' '), 'WORD', 'the hook is not among the arguments')
     return processes.run(call)
   }
-  await stopContainersGracefully({ ...node.platform, processes: { ...processes, run } }, node.machine.rootDir)
+  await stopContainersGracefully({ ...node.platform, processes: { ...processes, run } }, [
+    node.machine.rootDir,
+  ])
   t.equal(node.platform.files.readText(path), 'up\nup\nhook\nUSR1\nTERM\n')
   await node.start()
 })

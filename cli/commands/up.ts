@@ -309,7 +309,7 @@ async function runInForeground(
   await stopRequested
   await narrator?.close()
   await watchdog?.close()
-  if (form !== 'json') write('\nstopping processes, then pods (press Ctrl-C again to kill them)\n')
+  if (form !== 'json') write('\nstopping pods and processes (press Ctrl-C again to kill them)\n')
   const startMs = platform.clock.monotonicMs()
   await running.stop()
   // That command may be `down --purge`, and says itself what becomes of the data.

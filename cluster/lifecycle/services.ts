@@ -3,12 +3,19 @@
  */
 import type { Component } from '../../platform/platform.ts'
 import type { BalancerService } from '../load-balancer/balancer-service.ts'
-import { stopPods } from '../network/node-cleanup.ts'
+import type { ProcessKind } from '../definition/cluster-file.ts'
+import { endPodsAndRules, givePodsGrace } from '../network/node-cleanup.ts'
 import { ManagedCluster, writePidFile } from '../operations/managed-cluster.ts'
 import { withNodeAccess } from '../rootless/node-tunnel.ts'
 import { openApiEndpoint } from '../supervisor/api-endpoint.ts'
 import { type ControlPort, type ControlPortOptions, openControlPort } from './control-port.ts'
 import { openMetricsRelay } from '../supervisor/metrics-relay.ts'
+
+/**
+ * Kubelets would restart the containers, and controllers would take the nodes for lost. Pods may need the
+ * other processes until they have ended: for DNS, the API and the published ports.
+ */
+const stoppedBeforePods: ReadonlySet<ProcessKind> = new Set(['kubelet', 'controller-manager', 'scheduler'])
 
 export interface ServicesOptions extends ControlPortOptions {
   readonly balancer: BalancerService
@@ -61,9 +68,18 @@ export async function openServices(
     stop: async () => {
       await managed.close()
       await control.closeDashboard()
-      await supervisor.stop()
-      await release()
-      await stopPods(platform, managed)
+      await supervisor.faults.close()
+      const first = managed.cluster.processes.filter(({ kind }) => stoppedBeforePods.has(kind))
+      await Promise.all(first.map(({ name }) => supervisor.stopProcess(name)))
+      // This tells `down --purge` that no kubelet would restart the pods that it kills.
+      if (managed.cluster.network) await control.close()
+      try {
+        await givePodsGrace(platform, managed)
+      } finally {
+        await supervisor.stop()
+        await release()
+      }
+      await endPodsAndRules(platform, managed)
     },
     stopNow: async () => {
       await Promise.all([managed.close(), supervisor.stopNow()])

@@ -54,6 +54,7 @@ StandardError=journal
 Restart=on-failure
 RestartSec=2
 TimeoutStartSec=15min
+TimeoutStopSec=3min
 # Containers survive a crash of the supervisor.
 KillMode=process
 Delegate=yes

@@ -14,9 +14,12 @@ import { connectControl } from '../supervisor/control-client.ts'
 import { readControlFile } from '../directory/control-file.ts'
 import { killOrphans } from '../host/orphans.ts'
 
-/** How long the processes, and then the pods, may take to stop before the supervisor is killed. */
+/**
+ * How long the kubelets, and then the pods and the other processes, may take to stop before the supervisor is
+ * killed.
+ */
 const processesTimeoutMs = 30_000
-const podsTimeoutMs = 90_000
+const podsTimeoutMs = 150_000
 const pollMs = 20
 
 /** Also cleans up after a supervisor that was killed. With `isPurge`, pods get no grace period. */
@@ -45,7 +48,7 @@ export async function stopCluster(platform: Platform, found: FoundCluster, isPur
     await control.stop().catch((error: unknown) => {
       if (!processes.kill(pid, 'SIGTERM') && control.isAlive()) throw error
     })
-    // The supervisor removes its control file, then stops the pods and removes the host rules.
+    // The supervisor removes its control file, then stops the pods and what they depend on.
     if (!isClientCopy) await waitWhile(control.isAlive, processesTimeoutMs)
     if (isPurge) await endPods(platform, found)
     await waitWhile(

@@ -14,7 +14,7 @@ import { CliError, type Fix } from '../../component/cli-error.ts'
 import { findVirtualHost, insideVirtualHost, removeVirtualHost } from '../rootless/virtual-host.ts'
 import { hasLink, removeHostRules } from './host-rules.ts'
 import { KernelFaults } from './kernel-faults.ts'
-import { hostTableOf, removalLines } from './network-plan.ts'
+import { hostTablesOf, removalLines } from './network-plan.ts'
 import { removeNodeNetwork } from './node-network.ts'
 
 type CleanupPlatform = Pick<Platform, 'clock' | 'files' | 'log' | 'processes'>
@@ -43,6 +43,12 @@ const logDir = '/var/log'
 
 /** Stops every pod within its grace period and removes the host rules. Sandboxes stay for the next start. */
 export async function stopPods(platform: CleanupPlatform, target: CleanupTarget): Promise<void> {
+  await givePodsGrace(platform, target)
+  await endPodsAndRules(platform, target)
+}
+
+/** Lets every pod end by itself. The kubelets must have stopped. */
+export async function givePodsGrace(platform: CleanupPlatform, target: CleanupTarget): Promise<void> {
   if (target.cluster.network === undefined) return
   await new KernelFaults(platform, target)
     .clear()
@@ -53,8 +59,13 @@ export async function stopPods(platform: CleanupPlatform, target: CleanupTarget)
   if (inUse.length > 0) {
     const { stopContainersGracefully } = await import('../../kubelet/index.ts')
     const host = findVirtualHost(platform, target.dir) ? insideVirtualHost(platform, target.dir) : platform
-    await Promise.all(inUse.map((rootDir) => stopContainersGracefully(host, rootDir)))
+    await stopContainersGracefully(host, inUse)
   }
+}
+
+/** Every process that would restore the host rules must have stopped. */
+export async function endPodsAndRules(platform: CleanupPlatform, target: CleanupTarget): Promise<void> {
+  if (target.cluster.network === undefined) return
   await endPods(platform, target)
   if (!target.cluster.runtime.rootless)
     await removeHostRules(platform, target.cluster.network, clusterPaths(target.dir).run)
@@ -136,13 +147,13 @@ export async function tryRemoveNodes(
         leftovers.push({ text: `${what} (${reason.split(/\n|; /)[0]})`, fixes: fixes ?? [] })
     }
   }
-  const table = `table ip ${hostTableOf(network)}`
+  const deletions = hostTablesOf(network).map((table) => `add table ip ${table}; delete table ip ${table}`)
   if (node === undefined)
     await attempt(
       `the firewall rules for ${network.bridge}`,
       () => removeHostRules(platform, network, clusterPaths(dir).run),
       () => [
-        `nft 'add ${table}; delete ${table}'`,
+        `nft '${deletions.join('; ')}'`,
         `iptables -S | sed -n '/${network.bridge}/s/^-A/iptables -D/p' | sh`,
       ],
     )

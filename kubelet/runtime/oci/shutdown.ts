@@ -1,7 +1,8 @@
 /**
  * Gracefully stops a node's containers after its kubelet has exited, using the state on disk. It runs preStop
- * exec hooks, sends the stop signals, and waits for the grace period. Sidecars stop last. The caller kills
- * whatever remains.
+ * exec hooks, sends the stop signals, and waits for the grace period. Sidecars stop last in their pod. As in
+ * Kubernetes' graceful node shutdown, critical pods, such as DNS servers, stop after all others. The caller
+ * kills whatever remains.
  */
 import { constants } from 'node:os'
 import { messageOf } from '../../../platform/assert.ts'
@@ -19,19 +20,29 @@ import { writeProcessFile } from './runtime-files.ts'
 type ShutdownPlatform = Pick<Platform, 'clock' | 'files' | 'log' | 'processes'>
 
 const graceSecondsMax = 60
+/** That of `system-cluster-critical`. */
+const criticalPriority = 2_000_000_000
 /** The minimum time after the stop signal, even if the preStop hook used up the grace period. */
 const signalGraceMs = 2000
 const pollMs = 10
 const signalNumbers: ReadonlyMap<string, number> = new Map(Object.entries(constants.signals))
 
 /** Resolves when every container has exited, run out of grace, or is known to ignore its stop signal. */
-export async function stopContainersGracefully(platform: ShutdownPlatform, rootDir: string): Promise<void> {
+export async function stopContainersGracefully(
+  platform: ShutdownPlatform,
+  rootDirs: readonly string[],
+): Promise<void> {
+  for (const isCritical of [false, true])
+    await Promise.all(rootDirs.map((rootDir) => stopPodsOf(platform, rootDir, isCritical)))
+}
+
+async function stopPodsOf(platform: ShutdownPlatform, rootDir: string, isCritical: boolean): Promise<void> {
   const { clock, files } = platform
   const directory = `${rootDir}/containers`
   const all = files.list(directory).flatMap((id) => readContainer(files, `${directory}/${id}`) ?? [])
   const stopPod = async (uid: string): Promise<void> => {
     const pod = readState<Pod>(files, `${rootDir}/checkpoints/${uid}.json`)
-    if (pod === undefined) return
+    if (pod === undefined || (pod.spec?.priority ?? 0) >= criticalPriority !== isCritical) return
     const deadlineMs = clock.monotonicMs() + Math.min(graceSecondsOf(pod), graceSecondsMax) * 1000
     const own = all.filter(({ record }) => record.owner.podUid === uid)
     const rounds = [
