@@ -17,7 +17,8 @@ function fieldGap(what: string, fields: KindFields, instead: string): Gap {
     instead,
     fieldIn: (object) =>
       fields
-        .flatMap(([kind, pattern]) => (kind === object.kind ? findFields(object, pattern) : []))
+        .filter(([kind]) => kind === object.kind)
+        .flatMap(([, pattern]) => findFields(object, pattern))
         .find(({ value }) => isSet(value))?.field,
   }
 }

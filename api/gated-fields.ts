@@ -163,8 +163,8 @@ export function withGatesApplied(
   let object = features.isLenient ? withoutEmptyPodClaims(given) : given
   for (const feature of disabledIn(features, given.kind)) {
     const { gate } = feature
-    const [used] = usesOf(feature, object)
-    if (!used || usesOf(feature, previous).length > 0) continue
+    const used = firstUseOf(feature, object)
+    if (!used || firstUseOf(feature, previous)) continue
     const isKept = features.isLenient && !isOnByDefault(gate, features.version)
     warnings.push(
       `${used.field}: accepted, but ${isKept ? 'it has no effect' : 'dropped'}, because the feature gate ${gate} is off`,
@@ -192,10 +192,10 @@ function withoutEmptyPodClaims(object: KubeObject): KubeObject {
   )
 }
 
-function usesOf({ fields }: DisabledFeature, object: unknown): readonly FoundField[] {
-  return fields.flatMap(({ pattern, isGated }) =>
-    findFields(object, pattern).filter(({ value }) => isGated(value)),
-  )
+function firstUseOf({ fields }: DisabledFeature, object: unknown): FoundField | undefined {
+  for (const { pattern, isGated } of fields)
+    for (const found of findFields(object, pattern)) if (isGated(found.value)) return found
+  return undefined
 }
 
 /** The object as a component should act on it. */

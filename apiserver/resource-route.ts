@@ -3,6 +3,7 @@ import { componentStatuses } from '../api/core/component-status.ts'
 import { subresourcesOf } from '../api/meta/kind-definition.ts'
 import { methodNotSupported, pageNotFound } from '../api/meta/status.ts'
 import type { Kind, Verb } from '../api/kind.ts'
+import { extend } from '../platform/extend.ts'
 import type { HttpResponse } from '../platform/network.ts'
 import { serveComponentStatuses } from './component-statuses.ts'
 import { recordDeprecatedUse } from './endpoints/server-metrics.ts'
@@ -30,7 +31,7 @@ export async function serveResource(parts: Parts, exchange: Exchange): Promise<H
   if (kind.namespaced && info.namespace === '' && !isCrossNamespace(info.verb))
     throw info.name === '' ? methodNotSupported(kind, info.verb) : pageNotFound()
   if (!kind.namespaced && info.namespace !== '' && !isNamespaceItself(info)) throw pageNotFound()
-  const request = { ...exchange, kind }
+  const request = extend(exchange, { kind })
   if (kind.deprecation !== undefined && parts.features.minor >= (kind.deprecatedSince ?? 0)) {
     exchange.warnings.push(kind.deprecation)
     recordDeprecatedUse(parts.platform.metrics, kind)

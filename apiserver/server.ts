@@ -55,7 +55,6 @@ import { withOffloading } from './side-route.ts'
 import { createHooks } from './registry/hook-catalog.ts'
 import { reclaimingSpace, runCompactor } from './storage/compactor.ts'
 import { EventLeases } from './storage/event-leases.ts'
-import { kindPrefix } from './storage/keys.ts'
 import type { Kms } from './storage/kms.ts'
 import { measuredStore } from './storage/measured-store.ts'
 import { ObjectStorage } from './storage/object-storage.ts'
@@ -174,7 +173,7 @@ function flowControlOf({ platform, config, cachers, kinds, pacer }: Parts): Flow
     config: followFlowConfig(cachers, readsMax + writesMax),
     objectCount: ({ group, version, resource }) => {
       const kind = kinds.find(group, version, resource)
-      return kind && cachers.started().get(kindPrefix(kind))?.objectCount
+      return kind && cachers.started().get(kind.storagePath)?.objectCount
     },
     waitMsMax: timeoutMsOf(config) / 4,
   })

@@ -7,6 +7,7 @@ import type { Kind } from '../api/kind.ts'
 import { isJson } from '../api/meta/codec.ts'
 import { aliasesMax } from '../api/meta/yaml.ts'
 import { defined } from '../platform/assert.ts'
+import { extend } from '../platform/extend.ts'
 import type { SideResponse, SideServer } from './config.ts'
 import type { Parts } from './parts.ts'
 import { CelHistory } from './pipeline/cel-history.ts'
@@ -51,7 +52,7 @@ export function withOffloading(parts: Parts, side: SideServer, main: Route): Rou
       reason && merged(exchange, await side.serve({ method, url, headers, body, user }, signal))
     if (response) return response
     const onCost = reason ? undefined : cel.listener(info)
-    const here = { ...exchange, http: { ...http, body: sourceOf(body) }, prefetched, onCost }
+    const here = extend(exchange, { http: { ...http, body: sourceOf(body) }, prefetched, onCost })
     if (info.verb !== 'deletecollection') return await main(here)
     // To list the collection, the side server would need a second copy of all objects of the kind.
     const deleteAside: Exchange['deleteAside'] = async (object) => {

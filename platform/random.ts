@@ -84,6 +84,10 @@ export function seededRandom(seed: bigint): Random {
         throw new Error(`random.int: bound ${bound} is not in [1, 2^32]`)
       return Math.floor((uint32() / 0x1_0000_0000) * bound)
     },
-    bytes: (length) => new Uint8Array(length).map(uint32),
+    bytes: (length) => {
+      const bytes = new Uint8Array(length)
+      for (let at = 0; at < length; at += 1) bytes[at] = uint32()
+      return bytes
+    },
   }
 }

@@ -5,8 +5,8 @@ import type { Container, PodSpec } from '../types.ts'
 export function containersByField(
   spec: PodSpec,
 ): readonly (readonly [field: string, container: Container])[] {
-  const lists = ['initContainers', 'containers', 'ephemeralContainers'] as const
-  return lists.flatMap((list) =>
-    (spec[list] ?? []).map((container, index) => [`${list}[${index}]`, container] as const),
-  )
+  const all: [string, Container][] = []
+  for (const list of ['initContainers', 'containers', 'ephemeralContainers'] as const)
+    spec[list]?.forEach((container, index) => all.push([`${list}[${index}]`, container]))
+  return all
 }

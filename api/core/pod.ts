@@ -79,7 +79,7 @@ function prepareForCreate(pod: Pod, features: Features): Pod {
   const gated = pod.spec?.schedulingGates?.length ? { conditions: [gatedCondition] } : {}
   const spec = pod.spec && withAnnotatedProfiles(pod.metadata, pod.spec)
   return withMergedLabelKeys(
-    { ...pod, spec, status: { phase: 'Pending', qosClass: qosClass(pod), ...gated } },
+    withFields(pod, { spec, status: { phase: 'Pending', qosClass: qosClass(pod), ...gated } }),
     features,
   )
 }

@@ -142,7 +142,7 @@ function textOf(value: unknown): string {
 function gvkOf(body: { readonly [field: string]: unknown }, expected: GroupVersionKind): GroupVersionKind {
   const apiVersion = textOf(body['apiVersion'])
   const kind = textOf(body['kind']) || expected.kind
-  return apiVersion === '' ? { ...expected, kind } : { ...parseApiVersion(apiVersion), kind }
+  return apiVersion === '' ? { ...expected, kind } : { kind, ...parseApiVersion(apiVersion) }
 }
 
 function apiVersionText({ group, version }: GroupVersionKind): string {
@@ -352,7 +352,7 @@ function envelopeOf(value: unknown): Omit<Envelope, 'contentType'> {
   const body = isObject(value) ? value : {}
   const apiVersion = textOf(body['apiVersion'])
   const kind = textOf(body['kind'])
-  const definition = definitionByGvk({ ...parseApiVersion(apiVersion), kind })
+  const definition = definitionByGvk({ kind, ...parseApiVersion(apiVersion) })
   if (definition === undefined) throw notAcceptable([jsonMediaType, yamlMediaType])
   return { apiVersion, kind, raw: encodeMessage(body, definition) }
 }

@@ -211,7 +211,7 @@ export function updateManagedFields({
     writer.subresource,
   )
   const removed = withoutUnmanaged(comparison.removed)
-  const self = { ...writer, operation: 'Update' as const }
+  const self = { operation: 'Update' as const, ...writer }
   const updated: Manager[] = []
   let known: Manager | undefined
   for (const manager of managers) {

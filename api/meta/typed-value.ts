@@ -7,6 +7,7 @@
  *
  * Source: sigs.k8s.io/structured-merge-diff typed (tofieldset.go, compare.go, merge.go, remove.go).
  */
+import { memoize } from '../../platform/memoize.ts'
 import { fieldSchema, metaFields, ownProperty, type Schema } from '../apiextensions/json-schema.ts'
 import type { FieldSet } from './field-set.ts'
 import { emptySet, formatPath, isEmptySet, leafSet } from './field-set.ts'
@@ -117,12 +118,15 @@ interface Child {
 const duplicated: Typed = { type: { kind: 'any' }, field: undefined }
 const setItem: Typed = { type: { kind: 'any' }, field: undefined }
 
+/** A new string would have to be hashed and interned again for each set and object that has it as a key. */
+const fieldElement = memoize((name) => ({ element: `f:${name}` }))
+
 /** The parts of a granular value, by path element. */
 function childrenOf(value: unknown, typed: Typed, shape: Shape): ReadonlyMap<string, Child> {
   const children = new Map<string, Child>()
   if (shape.kind === 'map' && isObject(value)) {
     for (const name of Object.keys(value)) {
-      const element = `f:${name}`
+      const { element } = fieldElement(name)
       if (value[name] !== undefined)
         children.set(element, { element, value: value[name], typed: childType(typed, name) })
     }

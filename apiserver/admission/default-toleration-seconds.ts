@@ -5,7 +5,8 @@
  */
 import { asKind } from '../../api/meta/as-kind.ts'
 import type { KubeObject } from '../../api/kind.ts'
-import type { Toleration } from '../../api/types.ts'
+import { withFields } from '../../api/meta/json.ts'
+import type { PodSpec, Toleration } from '../../api/types.ts'
 import type { AdmissionOptions } from './admission-options.ts'
 import { type AdmissionPlugin, isCore } from './plugin.ts'
 
@@ -36,7 +37,10 @@ function withTolerations(object: KubeObject, defaults: readonly (readonly [strin
     effect: 'NoExecute',
     tolerationSeconds,
   }))
-  return { ...pod, spec: { ...pod.spec, tolerations: [...present, ...added] } }
+  return {
+    ...pod,
+    spec: withFields<Partial<PodSpec>>(pod.spec ?? {}, { tolerations: [...present, ...added] }),
+  }
 }
 
 function covers(toleration: Toleration, key: string): boolean {

@@ -6,6 +6,7 @@
 import type { TermId } from '../../api/coordination/leader-term.ts'
 import type { CostListener, Kind, KubeObject, Resource } from '../../api/kind.ts'
 import type { JsonObject } from '../../api/meta/json.ts'
+import { extend } from '../../platform/extend.ts'
 import type { User } from '../authn/user.ts'
 
 export type Operation = 'CREATE' | 'UPDATE' | 'DELETE' | 'CONNECT'
@@ -102,7 +103,7 @@ export function admissionChain(plugins: readonly AdmissionPlugin[], timer?: Plug
   return {
     async mutate(attributes) {
       const rounds = new MutationRounds()
-      const object = await round({ ...attributes, rounds })
+      const object = await round(extend(attributes, { rounds }))
       return rounds.isAnotherRequested ? await round({ ...attributes, object, rounds }) : object
     },
     async validate(attributes) {

@@ -9,7 +9,7 @@ import { forbidden } from '../../api/meta/status.ts'
 import type { Persisted } from '../../api/persisted.ts'
 import { priorityClasses } from '../../api/scheduling/priority-class.ts'
 import type { KubeObject } from '../../api/kind.ts'
-import type { PriorityClass } from '../../api/types.ts'
+import type { PodSpec, PriorityClass } from '../../api/types.ts'
 import { findObject, listObjectsOf, type Lookup } from './lookup.ts'
 import { type AdmissionPlugin, type Attributes, isCore } from './plugin.ts'
 
@@ -67,12 +67,11 @@ async function withPriority(lookup: Lookup, attributes: Attributes, object: Kube
     )
   return {
     ...pod,
-    spec: {
-      ...pod.spec,
-      ...(chosen.name === '' ? {} : { priorityClassName: chosen.name }),
+    spec: withFields<Partial<PodSpec>>(pod.spec ?? {}, {
+      priorityClassName: chosen.name || pod.spec?.priorityClassName,
       priority: chosen.value,
       preemptionPolicy: chosen.preemptionPolicy,
-    },
+    }),
   }
 }
 

@@ -6,6 +6,7 @@
 import { isMirrorPod } from '../../api/core/pod-conditions.ts'
 import { serviceAccounts } from '../../api/core/service-account.ts'
 import { asKind } from '../../api/meta/as-kind.ts'
+import { withFields } from '../../api/meta/json.ts'
 import { forbidden } from '../../api/meta/status.ts'
 import { nameSuffix } from '../../api/meta/names.ts'
 import type { KubeObject } from '../../api/kind.ts'
@@ -94,7 +95,7 @@ async function withAccount(
   if (!spec) return object
   const name = spec.serviceAccountName || spec.serviceAccount || defaultAccount
   const account = await findAccount(parts, attributes, name)
-  const named: PodSpec = { ...spec, serviceAccountName: name, serviceAccount: name }
+  const named = withFields(spec, { serviceAccountName: name, serviceAccount: name })
   const mounts = spec.automountServiceAccountToken ?? account.automountServiceAccountToken ?? true
   const mounted = mounts ? withTokenMounts(named, () => nameSuffix(parts.random, 5)) : named
   const pullSecrets =
@@ -133,17 +134,16 @@ export function withTokenMounts(spec: PodSpec, randomSuffix: () => string): PodS
     if (mounts.some((candidate) => candidate.mountPath === tokenMountPath)) return container
     isUsed = true
     const own = { name, readOnly: true, mountPath: tokenMountPath }
-    return { ...container, volumeMounts: [...mounts, own] }
+    return withFields<C, Pick<Container, 'volumeMounts'>>(container, { volumeMounts: [...mounts, own] })
   }
   const containers = spec.containers.map(mount)
   const initContainers = spec.initContainers?.map(mount)
   if (!isUsed) return spec
-  return {
-    ...spec,
+  return withFields(spec, {
     containers,
-    ...(initContainers === undefined ? {} : { initContainers }),
+    initContainers,
     volumes: present ? spec.volumes : [...(spec.volumes ?? []), tokenVolume(name)],
-  }
+  })
 }
 
 function tokenVolume(name: string): Volume {

@@ -28,6 +28,7 @@ export class CacherSet {
   readonly #tasks: TaskGroup
   readonly #revisions: RevisionReader
   readonly #transformer: ValueTransformer | undefined
+  /** By storage path. */
   readonly #cachers = new Map<string, Cacher>()
   readonly #abortControllers = new Map<string, AbortController>()
 
@@ -52,9 +53,9 @@ export class CacherSet {
 
   /** Returns the cache for a kind, starting it if necessary. A new cache loads at `resumeFrom`. */
   for(kind: { readonly storagePath: string }, resumeFrom?: number): Cacher {
-    const prefix = kindPrefix(kind)
-    const known = this.#cachers.get(prefix)
+    const known = this.#cachers.get(kind.storagePath)
     if (known) return known
+    const prefix = kindPrefix(kind)
     const cacher = new Cacher({
       ...this.#platform,
       store: this.#store,
@@ -63,7 +64,7 @@ export class CacherSet {
       transformer: this.#transformer,
     })
     if (resumeFrom !== undefined) cacher.hintStart(resumeFrom)
-    this.#cachers.set(prefix, cacher)
+    this.#cachers.set(kind.storagePath, cacher)
     const drop = new AbortController()
     this.#abortControllers.set(prefix, drop)
     this.#tasks.run(`watch cache ${prefix}`, (signal) =>
@@ -84,7 +85,7 @@ export class CacherSet {
     const prefix = kindPrefix(kind)
     this.#abortControllers.get(prefix)?.abort()
     this.#abortControllers.delete(prefix)
-    this.#cachers.delete(prefix)
+    this.#cachers.delete(kind.storagePath)
   }
 
   /**
@@ -108,11 +109,11 @@ export class CacherSet {
 
   /** The cached object, which may be stale. Undefined if the key or the kind is not cached. */
   peek(kind: { readonly storagePath: string }, key: string): StoredObject | undefined {
-    const cacher = this.#cachers.get(kindPrefix(kind))
+    const cacher = this.#cachers.get(kind.storagePath)
     return cacher?.isReady ? cacher.get(key) : undefined
   }
 
-  /** The running caches by storage prefix, in start order. */
+  /** The running caches by storage path, in start order. */
   started(): ReadonlyMap<string, Cacher> {
     return this.#cachers
   }

@@ -1,11 +1,12 @@
 import fc from 'fast-check'
 import t from 'tap'
+import { encode, jsonMediaType, protobufMediaType } from '../../api/meta/codec.ts'
 import { silentLog } from '../../platform/log.ts'
 import { SimWorld } from '../../platform/sim/index.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
 import { runs } from '../../platform/testing/runs.ts'
 import { MemoryStore } from '../memory-store.fixture.ts'
-import type { StoredObject } from '../storage/stored-object.ts'
+import { StoredObject } from '../storage/stored-object.ts'
 import { Cacher, objectsPerIteration, RevisionTooOld, type WatchStart } from './cacher.ts'
 import type { RingLimits } from './event-ring.ts'
 import { nodeNameOf } from './node-index.ts'
@@ -345,6 +346,17 @@ void t.test('a sorted map lists the keys with a prefix in order', (t) => {
   t.same(map.withPrefix(''), [2, 1, 3, 0])
   t.same(map.withPrefix('c'), [])
   t.end()
+})
+
+void t.test("a pod's node is found in either stored format, and only in its spec", async (t) => {
+  const metadata = { name: 'a', labels: { nodeName: 'label' } }
+  for (const mediaType of [jsonMediaType, protobufMediaType]) {
+    const names = [{ spec: { nodeName: 'n1' } }, { metadata }, {}].map((fields) => {
+      const pod = { apiVersion: 'v1', kind: 'Pod', metadata: {}, ...fields }
+      return nodeNameOf(new StoredObject('a', 1, encode(pod, mediaType)))
+    })
+    t.same(names, ['n1', '', ''])
+  }
 })
 
 void t.test('lists and watches of one node see its pods, and examine no others', async (t) => {

@@ -7,8 +7,9 @@ import type { StoredObject } from '../storage/stored-object.ts'
 
 /** Empty for a pod that is unscheduled or cannot be decoded. */
 export function nodeNameOf(pod: StoredObject | undefined): string {
+  if (!pod?.mayHaveField('nodeName')) return ''
   try {
-    const name = fieldOf(pod?.object()['spec'], 'nodeName')
+    const name = fieldOf(pod.object()['spec'], 'nodeName')
     return typeof name === 'string' ? name : ''
   } catch {
     return ''

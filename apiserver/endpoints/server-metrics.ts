@@ -40,12 +40,12 @@ export function exposeServer({ platform: { metrics }, features, cachers, kinds }
     })
     .set(1, { git_version: gitVersion, major, minor, platform })
   metrics.collect(() => {
-    const names = new Map(kinds.all().map((kind) => [kindPrefix(kind), qualifiedName(kind)]))
+    const names = new Map(kinds.all().map((kind) => [kind.storagePath, qualifiedName(kind)]))
     // A request that was in flight when its CRD was deleted may have added a series again.
     pruneSeries(metrics, kinds.all())
     for (const gauge of [objects, revisions, watchers]) gauge.clear()
-    for (const [prefix, cacher] of cachers.started()) {
-      const resource = names.get(prefix) ?? prefix
+    for (const [storagePath, cacher] of cachers.started()) {
+      const resource = names.get(storagePath) ?? kindPrefix({ storagePath })
       objects.set(cacher.objectCount, { resource })
       revisions.set(cacher.revision, { resource })
       watchers.set(cacher.watcherCount, { resource })

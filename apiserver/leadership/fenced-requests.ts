@@ -5,6 +5,7 @@ import {
   parseFencedPath,
   type TermId,
 } from '../../api/coordination/leader-term.ts'
+import { extend } from '../../platform/extend.ts'
 import type { HttpHandler, HttpRequest, HttpResponse } from '../../platform/network.ts'
 import type { TermGuard } from './term-guard.ts'
 
@@ -16,14 +17,17 @@ const leasesPrefix = '/apis/coordination.k8s.io/'
 export function withFencedPaths(handler: HttpHandler, canAllFence: () => boolean): HttpHandler {
   const respond = async (http: HttpRequest): Promise<HttpResponse> => {
     const response = await handler.request(http)
-    return { ...response, headers: { ...response.headers, [fencingHeader]: canAllFence() ? 'all' : 'self' } }
+    return {
+      ...response,
+      headers: extend(response.headers, { [fencingHeader]: canAllFence() ? 'all' : 'self' }),
+    }
   }
   return {
     ...handler,
     request: (http) => {
       const fenced = parseFencedPath(http.url)
       if (!fenced) return http.url.startsWith(leasesPrefix) ? respond(http) : handler.request(http)
-      const headers = { ...http.headers, [termHeader]: fencedPath(fenced.term, '/') }
+      const headers = extend(http.headers, { [termHeader]: fencedPath(fenced.term, '/') })
       return respond({ ...http, url: fenced.path, headers })
     },
   }

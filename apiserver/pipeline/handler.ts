@@ -102,7 +102,7 @@ async function respond<R extends HttpResponse | HttpUpgrade>(
     info,
     auditId,
     warnings: [],
-    headers: {},
+    headers: general,
     measured,
     lap: beginLaps(parts.metrics.timeline, auditId, http.method, info.path),
     audit: undefined,
@@ -121,8 +121,8 @@ async function respond<R extends HttpResponse | HttpUpgrade>(
   }
   const delayMs = response.status === 429 ? (parts.pacer?.nextRejectionDelayMs() ?? 0) : 0
   if (delayMs > 0) await sleep(parts.clock, Math.min(delayMs, state.waitMsMax))
-  const extra = { ...general, ...state.headers, ...warningHeaders(state.warnings) }
-  const whole = measured.finish({ ...response, headers: { ...extra, ...response.headers } })
+  const headers = Object.assign(state.headers, warningHeaders(state.warnings), response.headers)
+  const whole = measured.finish({ ...response, headers })
   if (state.lap) parts.metrics.timeline.mark('responded', auditId)
   return state.audit ? state.audit.responded(whole) : whole
 }

@@ -36,11 +36,11 @@ export function recordManager(
 ): KubeObject {
   if (scope.isApply || scope.kind.ttlSeconds !== undefined) return next
   const owned = updateManagedFields({
-    ...writerOf(parts, scope),
     live: previous,
     next: previous === undefined && scope.kind.hasStatus ? withoutStatus(next) : next,
     definition: scope.kind.definition,
     schema: scope.kind.schema,
+    ...writerOf(parts, scope),
   })
   return { ...next, metadata: owned.metadata }
 }

@@ -88,11 +88,22 @@ export async function writtenOutcome(
   created: boolean,
 ): Promise<WriteOutcome> {
   await prepare(kind, [stored])
-  return {
-    created,
-    stored,
-    get object() {
-      return fromStorage(kind, stored)
-    },
+  return new Written(kind, stored, created)
+}
+
+/** V8 allocates the getter of an object literal in the old generation, where it would keep `stored` alive. */
+class Written implements WriteOutcome {
+  readonly #kind: Kind
+  readonly stored: StoredObject
+  readonly created: boolean
+
+  constructor(kind: Kind, stored: StoredObject, created: boolean) {
+    this.#kind = kind
+    this.stored = stored
+    this.created = created
+  }
+
+  get object(): KubeObject {
+    return fromStorage(this.#kind, this.stored)
   }
 }

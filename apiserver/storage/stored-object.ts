@@ -7,7 +7,8 @@
  */
 import type { KubeObject, Resource } from '../../api/kind.ts'
 import { stringifyJson } from '../../api/meta/json-text.ts'
-import { escapeJson, trusted } from '../../api/meta/json.ts'
+import { escapeJson, trusted, withFields } from '../../api/meta/json.ts'
+import { isEnvelope } from '../../api/meta/protobuf.ts'
 import type { Persisted } from '../../api/persisted.ts'
 import type { KeyValue } from '../../store/client/store-client.ts'
 import { keyText } from './keys.ts'
@@ -23,7 +24,7 @@ const canonicalHead = /^\{"apiVersion":"([^"\\]*)","kind":"([^"\\]*)","metadata"
 /** Encodes Go-compatible JSON with the canonical head and no resourceVersion. */
 export function encodeForStore(object: KubeObject): Uint8Array {
   const { apiVersion, kind, metadata, ...rest } = object
-  const { resourceVersion: _resourceVersion, selfLink: _selfLink, ...meta } = metadata
+  const meta = withFields(metadata, { resourceVersion: undefined, selfLink: undefined })
   return Buffer.from(escapeJson(stringifyJson({ apiVersion, kind, metadata: meta, ...rest })))
 }
 
@@ -81,6 +82,13 @@ export class StoredObject {
   object(): Persisted<KubeObject> {
     this.#object ??= withResourceVersion(this.#decode(), this.revision)
     return this.#object
+  }
+
+  /** False only if the object has no such field at any depth. This costs far less than decoding it. */
+  mayHaveField(name: string): boolean {
+    if (this.#object || isEnvelope(this.value)) return true
+    const { buffer, byteOffset, length } = this.value
+    return Buffer.from(buffer, byteOffset, length).includes(`${name}"`)
   }
 
   /** `object()`, typed as the kind that the key belongs to. The version is not converted. */
@@ -164,5 +172,8 @@ export class StoredObject {
 }
 
 function withResourceVersion(object: KubeObject, revision: number): Persisted<KubeObject> {
-  return trusted({ ...object, metadata: { ...object.metadata, resourceVersion: String(revision) } })
+  return trusted({
+    ...object,
+    metadata: withFields(object.metadata ?? {}, { resourceVersion: String(revision) }),
+  })
 }

@@ -3,6 +3,7 @@ import { encode as encodeMedia } from '../../api/meta/codec.ts'
 import type { Kind, KubeObject } from '../../api/kind.ts'
 import { stringifyJson } from '../../api/meta/json-text.ts'
 import { notAcceptable } from '../../api/meta/status.ts'
+import { extend } from '../../platform/extend.ts'
 import type { HttpResponse } from '../../platform/network.ts'
 import { concatBytes } from '../../platform/read-all.ts'
 import type { Representation } from '../pipeline/negotiation.ts'
@@ -32,7 +33,7 @@ export function objectResponse(
   const { representation, kind } = context
   if (representation.as === 'none' && representation.mediaType === 'application/json') {
     const body = concatBytes([...jsonFromStorage(kind, stored), newline])
-    return { status, headers: { ...headers, 'content-type': 'application/json' }, body }
+    return { status, headers: extend(headers, { 'content-type': 'application/json' }), body }
   }
   return valueResponse(context, status, fromStorage(kind, stored), headers)
 }

@@ -2,6 +2,7 @@
 import { decode } from '../../api/meta/codec.ts'
 import { badRequest, forbidden } from '../../api/meta/status.ts'
 import type { KubeObject } from '../../api/kind.ts'
+import { extend } from '../../platform/extend.ts'
 import type { HttpResponse } from '../../platform/network.ts'
 import { forbiddenText } from '../authz/authorizer.ts'
 import { termOf } from '../leadership/fenced-requests.ts'
@@ -59,7 +60,7 @@ export function decodeBody(
 ): KubeObject {
   if (bytes.length === 0) throw badRequest(`the request has no body: send a ${kind.kind}`)
   const contentType = http.headers['content-type'] ?? ''
-  const decoded = decode(bytes, contentType, { ...bodyKind(kind), previous }, options.fieldValidation)
+  const decoded = decode(bytes, contentType, extend(bodyKind(kind), { previous }), options.fieldValidation)
   warnings.push(...decoded.warnings)
   lap?.('decoding')
   return decoded.object

@@ -1,4 +1,5 @@
 /** An HTTP request over an HTTP/2 stream, for the same handler that serves HTTP/1.1. */
+import { extend } from '../extend.ts'
 import {
   type Address,
   type ByteSource,
@@ -57,7 +58,7 @@ export class HttpExchange implements StreamHandler {
     this.#request = {
       method: fieldOf(fields, ':method') ?? 'GET',
       url: fieldOf(fields, ':path') ?? '/',
-      headers: { ...(authority === undefined ? {} : { host: authority }), ...metadata },
+      headers: authority === undefined ? metadata : extend({ host: authority }, metadata),
       repeated: repeatedOf(fields, metadata),
       body: this.#body,
       peer: context.peer,

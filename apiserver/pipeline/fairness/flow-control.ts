@@ -12,6 +12,7 @@
  */
 import { tooManyRequests } from '../../../api/meta/status.ts'
 import type { Clock } from '../../../platform/clock.ts'
+import { extend } from '../../../platform/extend.ts'
 import type { User } from '../../authn/user.ts'
 import type { RequestInfo } from '../request-info.ts'
 import type { FlowConfig, LevelConfig } from './flow-config.ts'
@@ -172,15 +173,14 @@ export class FlowControl {
     const arrivedMs = clock.monotonicMs()
     let reservation: SeatReservation | undefined
     let wake = () => {}
-    const waiting: Ticket = {
-      ...ticket,
-      start: (onEnd) => {
+    const waiting: Ticket = extend(ticket, {
+      start: (onEnd: (tookMs: number) => void) => {
         const startedMs = clock.monotonicMs()
         observer.started(level.config.name, waiting, startedMs - arrivedMs)
         reservation = this.#reservationOf(level, waiting, { startedMs, onEnd })
         wake()
       },
-    }
+    })
     let outcome: Outcome = request.signal.aborted ? 'cancelled' : this.#seat(level, waiting)
     if (outcome === 'waits')
       outcome = await this.#waitInQueue(request, (onTurn) => {

@@ -1,5 +1,6 @@
 /** Flow control metrics, with upstream's names (k8s.io/apiserver/pkg/util/flowcontrol/metrics). */
 import type { Clock } from '../../../platform/clock.ts'
+import { extend } from '../../../platform/extend.ts'
 import type { Metrics } from '../../../platform/metrics.ts'
 import type { LevelConfig } from './flow-config.ts'
 
@@ -83,11 +84,11 @@ export function observeFlows(clock: Clock, metrics: Metrics): FlowObserver {
       inFlight[kindOf(request)].add(1)
       dispatched.add(1, labels(level, request))
       seats.observe(request.seats, labels(level, request))
-      waits.observe(waitedMs / 1000, { ...labels(level, request), execute: 'true' })
+      waits.observe(waitedMs / 1000, extend(labels(level, request), { execute: 'true' }))
     },
     ended: (level, request, tookMs) => {
       inFlight[kindOf(request)].add(-1)
-      runs.observe(tookMs / 1000, { ...labels(level, request), type: 'regular' })
+      runs.observe(tookMs / 1000, extend(labels(level, request), { type: 'regular' }))
     },
     rejected: (level, request, { reason, waitedMs }) => {
       rejected.add(1, { ...labels(level, request), reason })

@@ -4,6 +4,7 @@
  * responses pile up too, the connection is closed.
  */
 import type { Clock } from '../../../platform/clock.ts'
+import { extend } from '../../../platform/extend.ts'
 import type { GrpcObserver } from '../../../platform/grpc.ts'
 import type { FrameConnection } from '../../../platform/network.ts'
 import type { Caller } from '../../auth/actions.ts'
@@ -163,7 +164,7 @@ export class Session {
       case 'range':
       case 'arranged-range':
         return operations.kv.range(
-          { ...parseRange(message.slice(3)), serializable: parseFlag(message[2]) },
+          extend(parseRange(message.slice(3)), { serializable: parseFlag(message[2]) }),
           this.#responder(call, rangeMessage, sizeOfRange),
         )
       case 'txn':
