@@ -214,6 +214,12 @@ export const raftBugs: readonly Patch[] = [
     replace: 'if (true) {',
   },
   {
+    name: 'one-follower-confirms-a-read',
+    file: 'raft/read-index.ts',
+    find: 'if (!joint.hasQuorum(state.confState, (id) => id === state.id || round.acks.has(id))) return',
+    replace: '',
+  },
+  {
     name: 'an-old-terms-entry-is-committed-by-counting',
     file: 'raft/replication.ts',
     find: 'if (termOf(log, candidate) !== state.term) {',

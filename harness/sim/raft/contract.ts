@@ -39,6 +39,8 @@ export class CoreContract {
   readonly #requested = new Set<string>()
   /** When the last leadership transfer that each member accepted must end. */
   readonly #transfersMs = new Map<MemberId, number>()
+  /** By `leader/term/peer`: the last read that had been requested when the peer last answered a heartbeat. */
+  readonly #confirmations = new Map<string, number>()
   readonly #installing = new Set<MemberId>()
   readonly #acknowledgements: Acknowledgements
   #lastContext = 0
@@ -107,6 +109,8 @@ export class CoreContract {
     this.#acknowledgements.step(core, message, nowMs)
     const after = core.status()
     if (message.type === 'heartbeat' && message.term === after.term) this.#contactsMs.set(core.id, nowMs)
+    if (message.type === 'heartbeat-response')
+      this.#confirmations.set(`${core.id}/${message.term}/${message.from}`, this.#lastContext)
     if (message.type !== 'vote' || message.isTransfer || leaderId === undefined) return
     if (silentMs < this.#options.electionTimeoutMs && after.term > term)
       this.#simulation.violate(
@@ -199,8 +203,32 @@ export class CoreContract {
             'read index',
             `${core.id} may read at entry ${index}, but ${read.leastIndex} was committed before the request`,
           )
+        else if (!this.#isConfirmed(core, context, appliedIndex))
+          this.#simulation.violate(
+            'read index',
+            `${core.id} may read at entry ${index}, but no majority has responded since the request`,
+          )
       }
     }
+  }
+
+  /**
+   * A read without a quorum is stale only if a deposed leader still reaches a minority, which few schedules
+   * arrange. Any configuration that the leader had during this Ready may supply the quorum.
+   */
+  #isConfirmed(core: RawNode, context: number, appliedIndex: number): boolean {
+    const { role, term, log } = core.status()
+    if (role.kind !== 'leader') return true
+    const hasResponded = (id: MemberId): boolean =>
+      id === core.id || (this.#confirmations.get(`${core.id}/${term}/${id}`) ?? 0) >= context
+    const applied = [...this.#configurations].filter(([since]) => since <= log.appliedIndex)
+    return applied
+      .slice(applied.findLastIndex(([since]) => since <= appliedIndex))
+      .some(([, { voters, votersOutgoing }]) =>
+        [voters, votersOutgoing].every(
+          (ids) => ids.length === 0 || 2 * ids.filter(hasResponded).length > ids.length,
+        ),
+      )
   }
 
   #checkApplied({ id }: RawNode, { entry, confState }: AppliedEntry, index: number): void {
