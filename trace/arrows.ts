@@ -68,6 +68,8 @@ function lossTest(trace: Trace): (arrow: Arrow) => boolean {
   const { events, complete } = trace
   const faults = faultsOf(trace)
   const statuses = events.filter((event) => event.type === 'status')
+  // The record of another host may be missing.
+  const recording = new Set(events.map(({ process }) => process))
   return ({ sender: { atMs, process }, message: { peer, type } }) => {
     if (isWithin(complete, atMs) && isWithin(complete, atMs + flightMsMax)) return true
     const status = statuses.findLast((event) => event.process === peer && event.atMs <= atMs)?.status
@@ -76,7 +78,9 @@ function lossTest(trace: Trace): (arrow: Arrow) => boolean {
     const next = events.find(
       (event) => event.type === 'raft' && event.process === peer && event.atMs > atMs + flightMsMax,
     )
-    if (next?.type === 'raft') return !next.omitted
+    // A peer that was killed meanwhile may have lost the end of its record.
+    if (next?.type === 'raft') return !next.omitted && !next.reasons.includes('start')
+    if (!recording.has(peer)) return false
     return faults.some(
       ({ targets, startMs, endMs = Infinity }) =>
         !complete &&

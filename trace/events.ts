@@ -59,6 +59,8 @@ export interface Message {
   readonly index?: number
   /** In a request for a vote, the term of that entry. */
   readonly logTerm?: number
+  /** In an append, the term of the entry before those that it carries. */
+  readonly prevTerm?: number
   /** The number of entries that it carries. */
   readonly count?: number
   readonly isGranted?: boolean

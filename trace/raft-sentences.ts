@@ -36,6 +36,7 @@ const rules: readonly Rule[] = [
   leaderChange,
   tally,
   read,
+  uncheckedAppend,
   conflict,
   otherElectionMessage,
   replication,
@@ -74,7 +75,7 @@ function start({ process, reasons, state }: Situation): Sentence | undefined {
   return say(`${process} starts in term ${state.term} with ${log}.`)
 }
 
-function victory({ process, reasons, state, before, grants }: Situation): Sentence | undefined {
+function victory({ process, reasons, state, before, grants, isContinuous }: Situation): Sentence | undefined {
   if (!reasons.includes('won')) return undefined
   const voters = [
     process,
@@ -83,7 +84,13 @@ function victory({ process, reasons, state, before, grants }: Situation): Senten
       'vote-response',
     ),
   ]
-  const { text } = share(voters, state, before)
+  const { text, isMajority } = share(voters, state, before)
+  // A bounded record may have omitted some of the votes.
+  if (!isMajority && isContinuous)
+    return say(
+      `${process} becomes the leader of term ${state.term}, although only ${text} voted for it.`,
+      'bad',
+    )
   const first = state.terms.at(-1)?.[0]
   return say(
     `${process} becomes the leader of term ${state.term}, elected by ${text}, and appends the empty entry ${first}.`,
@@ -134,8 +141,11 @@ function ballot(turn: Situation): Sentence | undefined {
       return say(`${vote}, although it has voted for ${before.vote}.`, 'bad')
     if (isBehind(chosen, state) && isBehind(chosen, before))
       return say(`${vote}, although ${logsOf(chosen, state)}.`, 'bad')
+    const isSent = sent.some(
+      ({ type, isGranted, term }) => type === 'vote-response' && isGranted && term === state.term,
+    )
     return say(
-      `${vote}, because ${chosen.peer}'s log, which ends at ${chosen.index}, is at least as up to date as its own.`,
+      `${vote}${isSent ? ' and sends the vote at once' : ''}, because ${chosen.peer}'s log, which ends at ${chosen.index}, is at least as up to date as its own.`,
     )
   }
   const response = sent.find(({ isGranted }) => isGranted !== undefined)
@@ -230,11 +240,40 @@ function read({ process, state, before, read }: Situation): Sentence | undefined
   const fact = `${process} allows a read at entry ${read.index}`
   if (read.confirmedBy === undefined) return routine(`${fact}, which a leader has confirmed.`)
   const { text, isMajority } = share([process, ...read.confirmedBy], state, before)
+  const entryTerm = termAt(state, read.index)
+  if (entryTerm !== undefined && entryTerm < state.term)
+    return {
+      ...routine(
+        `${fact} of term ${entryTerm}, although it had not yet committed an entry of its own term ${state.term}.`,
+      ),
+      tone: 'bad',
+    }
   if (isMajority) return routine(`${fact}, after ${text} confirmed that it still leads.`)
   return {
     ...routine(`${fact}, although only ${text} confirmed that it still leads term ${state.term}.`),
     tone: 'bad',
   }
+}
+
+/** The consistency check of the Raft paper, 5.3. */
+function uncheckedAppend({
+  process,
+  state,
+  before,
+  received,
+  isContinuous,
+}: Situation): Sentence | undefined {
+  const [append, other] = received
+  if (append?.prevTerm === undefined || other || !isContinuous || state.leader !== append.peer)
+    return undefined
+  const { peer, index = 0, count = 0, prevTerm } = append
+  const ownTerm = termAt(state, index - count)
+  const isAccepted = state.commitIndex > before.commitIndex || termAt(state, index) !== termAt(before, index)
+  if (!isAccepted || ownTerm === undefined || ownTerm === prevTerm) return undefined
+  return say(
+    `${process} accepts ${peer}'s ${messageLabel(append)}, although its own entry ${index - count} is from term ${ownTerm} and ${peer}'s from term ${prevTerm}.`,
+    'bad',
+  )
 }
 
 function conflict({ process, state, before, sent }: Situation): Sentence | undefined {

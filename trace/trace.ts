@@ -82,6 +82,8 @@ export interface Report {
   readonly summary: string
   readonly commands: readonly string[]
   readonly warnings: readonly string[]
+  /** What the run did to the processes that no step shows. */
+  readonly setting?: string | undefined
   /** How to read the texts of operations. */
   readonly notation?: string | undefined
   readonly log: readonly string[]

@@ -34,6 +34,7 @@ export function narrate(
     const { quorum, leader, members } = await supervisor.status(
       supervisor.remote ? undefined : await supervisor.observe(['store']),
     )
+    await records.fetchRemote()
     if (signal.aborted) return
     const { failovers } = records.read()
     // The last phase of a fresh failover may still be missing.
@@ -72,6 +73,8 @@ export function narrate(
     })
   }
   tasks.run('watch', async (signal) => {
+    await records.fetchRemote()
+    if (signal.aborted) return
     told = new Set(records.read().failovers.map(keyOf))
     const watch = files.watch(clusterPaths(dir).elections, onChange)
     signal.addEventListener('abort', () => watch.close())

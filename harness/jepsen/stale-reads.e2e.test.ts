@@ -15,7 +15,9 @@ t.test(
     const plan = ['--reads', 'serializable', '--faults', 'partition', '--time', '8s', '--seed', '1']
     const found = { status: 1, stdout: /must see that write, but it read the older/ }
     t.match(skedia('check', ...members, ...plan, '--runs', runs), found)
-    t.match(skedia('replay', `${runs}/latest`), found)
+    const replayed = skedia('replay', `${runs}/latest`)
+    t.match(replayed, found)
+    t.match(replayed.stdout, /Fault: partition.*votes for m\d in term.*becomes the leader of term/s)
     t.match(skedia('check', '--target', 'api', ...plan), { status: 64 })
     const { schedule, options } = loadCheck(`${runs}/latest`)
     t.match(

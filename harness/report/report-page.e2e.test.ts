@@ -7,7 +7,6 @@ import { defined } from '../../platform/assert.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
 import type { Run } from '../history/run.ts'
 import { runWith } from '../planted/hunt.ts'
-import type { Patch } from '../planted/patch.ts'
 import { raftBugs } from '../planted/raft-bugs.ts'
 import type { Item } from '../sim/batch.ts'
 import { scenarioOf } from '../sim/index.ts'
@@ -28,7 +27,13 @@ async function open(name: string, run: Run): Promise<string> {
   return directory
 }
 
-async function openPlanted(patch: Patch, items: readonly Item[]): Promise<void> {
+const seeds = Array.from({ length: 200 }, (_, index) => ({ layer: 'raft', seed: `${index + 1}` }))
+
+async function openPlanted(name: string, items: readonly Item[] = seeds): Promise<void> {
+  const patch = defined(
+    raftBugs.find((bug) => bug.name === name),
+    name,
+  )
   const outcomes = await runWith({ ...patch, layers: [] }, { items }, false)
   await open(patch.name, defined(outcomes.at(-1)?.run, 'a failing run'))
 }
@@ -49,9 +54,7 @@ t.test('a stale read is shown with the longest valid order, and values stay text
 })
 
 t.test("the page of a broken commit rule shows the entry's term and the leader's", { timeout }, async (t) => {
-  const bug = raftBugs.find(({ name }) => name === 'an-old-terms-entry-is-committed-by-counting')
-  const seeds = Array.from({ length: 200 }, (_, index) => ({ layer: 'raft', seed: `${index + 1}` }))
-  await openPlanted(defined(bug, 'the bug'), seeds)
+  await openPlanted('an-old-terms-entry-is-committed-by-counting')
   t.match(await page.textContent('.sentence'), /^commit rule/)
   t.match(await page.textContent('#findings'), 'the entry is from its own term')
   await page.keyboard.press('ArrowLeft')
@@ -67,19 +70,13 @@ t.test("the page of a broken commit rule shows the entry's term and the leader's
 })
 
 t.test('the page of a read without a quorum shows who confirmed it', { timeout }, async (t) => {
-  const bug = {
-    name: 'a-read-is-confirmed-without-a-quorum',
-    file: 'raft/read-index.ts',
-    find: 'if (!joint.hasQuorum(state.confState, (id) => id === state.id || round.acks.has(id))) return',
-    replace: '',
-  }
   // The pause keeps the leader of the minority from stepping down in time.
   const schedule = [
     { kind: 'partition', size: 2, target: 'leader', atMs: 500, durationMs: 2000 },
     { kind: 'pause', target: 'leader', atMs: 520, durationMs: 700 },
   ] as const
   await openPlanted(
-    bug,
+    'one-follower-confirms-a-read',
     [1n, 2n, 3n, 4n].map((seed) => ({
       scenario: scenarioOf('store', seed, { members: 5, hasSmallLimits: false, schedule }),
     })),
@@ -88,8 +85,23 @@ t.test('the page of a read without a quorum shows who confirmed it', { timeout }
     await page.textContent('#findings'),
     /^read index.*a majority has confirmed.*suspect step.*although only .*\(\d of \d voters/,
   )
-  t.match(await page.textContent('.steps'), /becomes the leader of term.*allows a read/)
+  t.match(
+    await page.textContent('.steps'),
+    /separates m\d and m\d from m\d, m\d and m\d.*becomes the leader of term.*allows a read/,
+  )
 })
+
+const suspects = {
+  'half-of-the-voters-elect': /becomes the leader of term \d+, although only/,
+  'a-new-leader-reads-before-it-commits': /allows a read .* had not yet committed an entry of its own term/,
+  'an-append-ignores-the-previous-term': /accepts .* although its own entry \d+ is from term \d+/,
+  'one-follower-confirms-a-read': /allows a read .* although only/,
+}
+for (const [name, sentence] of Object.entries(suspects))
+  t.test(`the page of ${name} names the suspect step`, { timeout }, async (t) => {
+    await openPlanted(name)
+    t.match((await texts('#findings p .anchor'))[0], sentence)
+  })
 
 t.test('the page fits a phone, and loads nothing', { timeout }, async (t) => {
   await page.setViewportSize({ width: 360, height: 740 })

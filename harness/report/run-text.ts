@@ -34,7 +34,8 @@ export function summaryOf(run: Run): string {
   const { history, strikes, requests, checkOptions } = run
   const { ok, failed, unknown } = requests ?? countOutcomes(run)
   const effective = strikes.filter(({ evidence }) => evidence !== undefined).length
-  const faults = `${effective} of ${strikes.length} faults took effect`
+  const faults =
+    strikes.length === 0 ? 'no scheduled faults' : `${effective} of ${strikes.length} faults took effect`
   if (checkOptions.model && strikes.length === 0)
     return `${ok} operations succeeded, ${failed} failed, ${unknown} unknown`
   // Most layers of the simulation record no history.

@@ -1,8 +1,11 @@
 /** Converts a run, of this release or an earlier one, into a trace for the player. */
+import type { Injection } from '../../faults/fault.ts'
+import { linksOf } from '../../faults/links.ts'
 import type { TraceEvent } from '../../trace/events.ts'
 import { messageLabel } from '../../trace/raft-sentences.ts'
 import { stepsOf } from '../../trace/steps.ts'
 import type { Call, Finding, Linearization, Trace } from '../../trace/trace.ts'
+import { byName, listed } from '../../trace/wording.ts'
 import { longestOrder } from '../checkers/longest-order.ts'
 import { asLinearizableReads } from '../checkers/serializable-reads.ts'
 import { storeLogOf } from '../checkers/store-log.ts'
@@ -36,7 +39,11 @@ export function traceOf(run: Run): Trace {
     groups: [],
     faults: run.strikes.map((injection) => ({
       label: [injection.fault.kind, ...injection.targets].join(' '),
-      detail: describeInjection(injection).replace(/: injected into .*/, ''),
+      detail:
+        describeInjection(injection).replace(
+          injection.endMs === run.endMs ? / for \d+ ms: .*/ : /: injected into .*/,
+          '',
+        ) + sidesOf(injection, events),
       targets: injection.targets,
       startMs: injection.startMs,
       endMs: injection.endMs === run.endMs ? undefined : injection.endMs,
@@ -93,6 +100,22 @@ export function messagesOf({
     )
   const count = sent.findLastIndex(({ atMs }) => atMs <= first.atMs) + 1
   return sent.slice(Math.max(0, count - 30), count + 10)
+}
+
+/** A partition names one member and a size. Its sides follow from those if the membership has not changed. */
+function sidesOf(
+  { fault, targets: [target, other], startMs }: Injection,
+  events: readonly TraceEvent[],
+): string {
+  if (fault.kind !== 'partition' || target === undefined || other) return ''
+  const turns = events.filter((event) => event.type === 'raft')
+  const members = [...new Set(turns.map(({ process }) => process))].sort(byName)
+  const earlier = turns.filter(({ atMs }) => atMs <= startMs)
+  if (earlier.length === 0 || earlier.some(({ state }) => state.voters.length !== members.length)) return ''
+  const far = linksOf({ ...fault, target }, { members, hosts: members }).flatMap(([from, to]) =>
+    from === target ? to : [],
+  )
+  return `; it separates ${listed(members.filter((name) => !far.includes(name)))} from ${listed(far)}`
 }
 
 function callOf(operation: Operation): Call {

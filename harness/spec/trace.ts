@@ -159,8 +159,14 @@ function withSnapshot(state: State, { server, checkpointIndex: index }: Observat
 
 function attempt(state: State, action: Action): Next {
   const rules = rulesOf(state, action)
-  for (const rule in rules) if (!rules[rule]) return `${JSON.stringify(action)} breaks the rule that ${rule}`
+  for (const rule in rules) if (!rules[rule]) return `${describe(action)} breaks the rule that ${rule}`
   return perform(state, action)
+}
+
+/** `the step "commit" (server m3, term 7, index 34)` */
+function describe({ type, ...fields }: Action): string {
+  const details = Object.entries(fields).map(([name, value]) => `${name} ${JSON.stringify(value)}`)
+  return `the step "${type}" (${details.join(', ').replaceAll('"', '')})`
 }
 
 function andThen(next: Next, act: (state: State) => Next): Next {

@@ -74,6 +74,19 @@ t.test('a power cut gives a failover in three phases, lost messages and an old s
   )
 })
 
+t.test('a message is not shown as lost merely because the record of its receiver is missing', async (t) => {
+  const { leader, events } = await setUp()
+  const { name } = leader.member
+  const own = events.filter(({ process }) => process === name)
+  const starts = events.filter((event) => event.type === 'raft' && event.reasons.includes('start'))
+  const faults = [{ label: 'slow disk', targets: [name], startMs: 0 }]
+  for (const known of [own, [...own, ...starts.map((event) => ({ ...event, atMs: 60_000 }))]])
+    t.same(
+      [...new Set(arrowsOf({ ...emptyTrace, faults, events: known }).map(({ fate }) => fate))],
+      ['unknown'],
+    )
+})
+
 t.test('a refusal names both logs', async (t) => {
   const {
     cluster,

@@ -205,7 +205,12 @@ function fieldsOf(message: WireMessage): Partial<Message> | undefined {
       return { type: message.isPre ? 'pre-vote-response' : 'vote-response', isGranted: message.isGranted }
     case 'append': {
       const count = message.entries.length
-      return { index: message.prevIndex + count, count, tag: `${message.commitIndex}` }
+      return {
+        index: message.prevIndex + count,
+        count,
+        prevTerm: message.prevTerm,
+        tag: `${message.commitIndex}`,
+      }
     }
     case 'append-accepted':
       return { index: message.matchIndex }

@@ -44,6 +44,11 @@ function Failovers({ player }: Props): VNode | null {
   if (failovers.length === 0) return null
   return (
     <nav class="failovers" aria-label="Failovers, newest first">
+      <span class="hint">
+        Failovers,
+        <br />
+        newest first
+      </span>
       {failovers.toReversed().map((failover) => {
         const { subject, from, to, startMs, endMs, firstStepMs, phases } = failover
         return (

@@ -20,6 +20,7 @@ function Page({ report }: { readonly report: Report }): VNode {
         </p>
       </header>
       <Findings player={player} notation={report.notation} />
+      {report.setting && <p class="hint">{report.setting}</p>}
       {report.warnings.map((warning) => (
         <p class="panel warn">{warning}</p>
       ))}
@@ -61,7 +62,7 @@ function Findings({
             class="anchor"
             onClick={() => player.select(player.steps.find(({ finding }) => finding === index))}
           >
-            at {moment(atMs)}
+            (found at {moment(atMs)})
           </button>
         </h2>
         {ids.map((id) => (
