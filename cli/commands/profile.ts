@@ -5,6 +5,8 @@ import { CliError, exitCodes } from '../../component/cli-error.ts'
 import { type ProcessSpec, processNamed } from '../../cluster/definition/cluster-file.ts'
 import { healthUrl } from '../../cluster/health/health-client.ts'
 import { absolute } from '../../cluster/directory/location.ts'
+import { findingsOf, type Work } from '../../cluster/profiling/findings.ts'
+import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
 import { startLoad } from '../../cluster/profiling/load.ts'
 import { fetchProfile } from '../../cluster/profiling/profile-client.ts'
 import { storeScenarios } from '../../cluster/profiling/store-workloads.ts'
@@ -13,14 +15,12 @@ import { withNodeAccess } from '../../cluster/rootless/node-tunnel.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { installClinic, writeClinicReport } from '../../platform/node/profiling/clinic.ts'
-import { hottestOf, summarize } from '../../platform/node/profiling/cpu-profile.ts'
 import {
   type ClinicTool,
   clinicTools,
   durationMsMax,
   type Recording,
 } from '../../platform/node/profiling/recorder.ts'
-import { SourceNames } from '../../platform/node/profiling/source-names.ts'
 import { parseDurationFlag } from '../../component/component-flags.ts'
 import { integer } from '../../component/integer-flag.ts'
 import type { Subcommand } from '../subcommand.ts'
@@ -36,6 +36,8 @@ import {
 } from './profile-session.ts'
 
 const hottestCount = 10
+/** A process that serves fewer requests in a second spends its time on something else. */
+const requestRateMin = 10
 const progressIntervalMs = 2_000
 
 export const profile: Subcommand = {
@@ -108,28 +110,48 @@ async function profileProcess(
   tool: ClinicTool | 'cpu-prof',
 ): Promise<string> {
   const { platform, signal, report, print } = session
-  const { spec, activeReplica } = await resolveTarget(session, target)
-  if (activeReplica !== undefined && activeReplica !== spec.name)
-    report(`${spec.name} is on standby and does little work; the leader is ${activeReplica}`, '!')
-  const recording = await record(session, spec, tool === 'cpu-prof' ? 'flame' : tool)
+  const before = await statusOf(session)
+  const spec = resolveTarget(session, before, target)
+  const leader = leaderOf(before, spec)
+  if (leader !== undefined && leader !== spec.name)
+    report(`${spec.name} is on standby and does little work; the leader is ${leader}`, '!')
+  const { recording, work } = await record(session, spec, tool === 'cpu-prof' ? 'flame' : tool)
+  print(
+    `${findingsOf(recording, work, hottestCount)
+      .join('\n')
+      .replace(/^(?=.)/gm, '   ')}\n`,
+  )
   const stem = reportStem(session, spec.name)
   if (recording.tool === 'flame') {
-    const named = new SourceNames().inCpuProfile(recording.profile)
-    platform.files.write(`${stem}.cpuprofile`, JSON.stringify(named))
-    print(`   ${hottestOf(summarize(named, hottestCount))}\n`)
+    platform.files.write(`${stem}.cpuprofile`, JSON.stringify(recording.profile))
     report(`saved ${stem}.cpuprofile, which Chrome's DevTools open`)
   }
+  const [first, last] = [before, await statusOf(session)].map((status) => roleOf(status, spec))
+  if (first !== last)
+    report(
+      `leadership changed, so this profile may mix roles: ${spec.name} was ${first} and is now ${last}; record it again, with fewer --clients if the machine is overloaded`,
+      '!',
+    )
   if (tool === 'cpu-prof') return `${stem}.cpuprofile`
   await installClinic(tool, report, signal)
   report('building the report')
-  return await writeClinicReport(recording, stem)
+  const { path, diagnosis } = await writeClinicReport(recording, stem)
+  if (diagnosis) report(diagnosis)
+  return path
 }
 
-async function resolveTarget(
-  session: Session,
-  target: string,
-): Promise<{ readonly spec: ProcessSpec; readonly activeReplica: string | undefined }> {
-  const status = await statusOf(session)
+function leaderOf({ processes }: ClusterStatus, { kind }: ProcessSpec): string | undefined {
+  return processes.find((row) => row.kind === kind && row.leading)?.name
+}
+
+/** The term reveals a member that has lost its leadership and won it back. */
+function roleOf(status: ClusterStatus, spec: ProcessSpec): string {
+  const member = status.members.find(({ name }) => name === spec.name)
+  if (member) return member.term === null ? member.role : `${member.role} in term ${member.term}`
+  return leaderOf(status, spec) === spec.name ? 'the leader' : 'on standby'
+}
+
+function resolveTarget(session: Session, status: ClusterStatus, target: string): ProcessSpec {
   if (target === 'leader' && status.store === 'etcd') throw new Error('the store is an external etcd')
   const [name = target, other] = targetsOf(session.found.cluster, status, 'profile', [target])
   const failure = { message: `cannot profile ${target}`, fixes: [{ command: 'skedia status' }] }
@@ -137,10 +159,14 @@ async function resolveTarget(
   const spec = processNamed(session.found.cluster, name)
   if (!isUp(status, name))
     throw new CliError({ ...failure, code: 'E_NOT_RUNNING', found: `${name} is down or not responding` })
-  return { spec, activeReplica: status.processes.find((row) => row.kind === spec.kind && row.leading)?.name }
+  return spec
 }
 
-async function record(session: Session, spec: ProcessSpec, tool: ClinicTool): Promise<Recording> {
+async function record(
+  session: Session,
+  spec: ProcessSpec,
+  tool: ClinicTool,
+): Promise<{ readonly recording: Recording; readonly work: Work }> {
   const { platform, found, flags, signal, report } = session
   const { clock } = platform
   const { clients = 20, time: durationMs } = flags
@@ -158,13 +184,21 @@ async function record(session: Session, spec: ProcessSpec, tool: ClinicTool): Pr
   }
   let timer = clock.setTimer(progressIntervalMs, showProgress)
   try {
-    return await fetchProfile(withNodeAccess(platform, found), {
+    const { recording, requests } = await fetchProfile(withNodeAccess(platform, found), {
       healthUrl: healthUrl(spec),
       token,
       tool,
       durationMs,
       signal,
     })
+    const [operations, seconds] = [load?.counts.completed ?? 0, durationMs / 1000]
+    // A follower or a controller works for the load without serving its requests.
+    if (2 * requests < operations) return { recording, work: { count: operations, unit: 'operation' } }
+    const isServing = operations > 0 || requests >= requestRateMin * seconds
+    return {
+      recording,
+      work: isServing ? { count: requests, unit: 'request' } : { count: seconds, unit: 'second' },
+    }
   } finally {
     timer.cancel()
     await load?.stop().catch((error) => report(`cannot delete the load's data: ${messageOf(error)}`, '!'))

@@ -20,6 +20,9 @@ async function bench(command: string, ...args: readonly string[]): Promise<strin
 }
 
 const reports = {
+  'up --runs 1 --minutes 0.02': /"readyMs":\{"min":\d.*"writes":[1-9]/,
+  'recording --seconds 1 --clients 1': /\| 1 \| \d+ \| \d+ \| [\d.]+ %/,
+  'apiserver --http1 --only create --seconds 0.5 --clients 2 --pods 1': /create, json, 2 clients \| \d+\/s/,
   'failures --rounds 1 --only local': /power-off +\d.*pause +\d.*cut +\d.*lost +0/s,
   'lifecycle --rounds 1 --idle-seconds 1': /to Ready, ms \| \d.*10 clients \| \d/s,
   'failures --rounds 1 --nodes 2 --pods 4 --only scheduler:.kill|after':

@@ -14,6 +14,7 @@ import { benchNode, type NodeBenchOptions } from './node/node.ts'
 import { profile, type ProfileOptions } from './profile.ts'
 import { benchScheduler, schedulerBenchParts } from './scheduler/scheduler.ts'
 import { benchStore, defaultScenarios, scenarioNames, type StoreBenchOptions } from './store/store.ts'
+import { benchUp } from './up.ts'
 
 function parseNumber(text: string): number {
   if (/^\d+(\.\d+)?$/.test(text)) return Number(text)
@@ -45,15 +46,6 @@ function warnOfMemoryDisk(): void {
     )
 }
 
-/** Scripts for earlier releases may pass these flags. */
-function withRetiredFlags(command: Command, ...flags: readonly string[]): Command {
-  for (const option of flags.map((flag) => new Option(flag).hideHelp()))
-    command
-      .addOption(option)
-      .on(`option:${option.name()}`, () => console.error(`warning: ${option.long} has no effect`))
-  return command
-}
-
 const program = new Command()
   .name('npm run bench --')
   .description('benchmarks that run real processes')
@@ -70,14 +62,13 @@ program
   .option('--port <p>', 'first of 140 ports', parseNumber, 22_200)
   .action((flags: LifecycleBenchOptions) => withPorts(flags.port, 140, () => benchLifecycle(flags)))
 
-withRetiredFlags(program.command('up'), '--minutes <m>', '--out <file>')
-  .description('the same as lifecycle --only pods')
-  .option('--runs <n>', 'measurements per row', parseNumber, 5)
-  .action(({ runs }: { readonly runs: number }) =>
-    withPorts(22_200, 140, () =>
-      benchLifecycle({ only: ['pods'], rounds: runs, idleSeconds: 0, port: 22_200 }),
-    ),
-  )
+program
+  .command('up')
+  .description('cluster start and pod start times, and memory, as JSON')
+  .option('--runs <n>', 'number of runs', parseNumber, 5)
+  .option('--minutes <m>', 'minutes of load before memory is measured', parseNumber, 0)
+  .option('--out <file>', 'also write the results to this JSON file')
+  .action(benchUp)
 
 program
   .command('cluster')
@@ -146,13 +137,12 @@ program
 
 program
   .command('recording')
-  .description("the store's throughput with and without the record of elections")
-  .option('--rounds <n>', 'measurements per store and row', parseNumber, 12)
-  .option('--seconds <s>', 'duration of each measurement', parseNumber, 1)
+  .description("the share of the store's time that the record of elections takes")
+  .option('--seconds <s>', 'duration of each measurement', parseNumber, 10)
   .option('--clients <list>', 'concurrent writers', parseNumbers, [100, 1])
-  .option('--port <p>', 'first of 60 ports', parseNumber, 26_000)
+  .option('--port <p>', 'first of 30 ports', parseNumber, 26_000)
   .action((flags: RecordingBenchOptions) =>
-    withPorts(flags.port, 60, async () => (await import('./player.ts')).benchRecording(flags)),
+    withPorts(flags.port, 30, async () => (await import('./player.ts')).benchRecording(flags)),
   )
 
 program
@@ -184,20 +174,26 @@ program
   .option('--seconds <s>', 'duration of each measurement', parseNumber, 3)
   .option('--clients <list>', 'concurrent requests', parseNumbers, [100, 10, 1])
   .option('--formats <list>', `any of ${benchFormats.join(',')}`, parseSomeOf(benchFormats), benchFormats)
+  .option('--only <regex>', 'the rows whose label matches', '.')
+  .option('--http1', 'give each client an HTTP/1.1 connection, instead of a stream of a shared one')
   .option('--pods <n>', 'stored pods to read and list', parseNumber, 10_000)
   .option('--watches <n>', 'watches that receive each event', parseNumber, 300)
   .option('--port <p>', 'first of 20 ports', parseNumber, 11_800)
   .action((flags: ApiserverBenchOptions) => withPorts(flags.port, 20, () => benchApiserver(flags)))
 
-withRetiredFlags(program.command('profile'), '--top <n>', '--grpc', '--tls')
+program
+  .command('profile')
   .description('profiles the store under load: `npm run profile -- [flags]`')
   .addOption(new Option('--scenario <s>').choices(storeScenarios).default('put'))
   .option('--clients <n>', 'concurrent requests', parseNumber, 100)
   .option('--seconds <s>', 'duration of the load', parseNumber, 5)
   .addOption(new Option('--tool <t>').choices(['cpu-prof', ...clinicTools]).default('cpu-prof'))
+  .option('--top <n>', 'number of functions to list', parseNumber, 25)
+  .option('--grpc', "use etcd's gRPC API")
+  .option('--tls', 'mutual TLS', false)
   .option('--dir <d>', 'where profiles are written', `.clinic/${Math.round(performance.timeOrigin)}`)
-  .option('--port <p>', 'first of 140 ports', parseNumber, 26_400)
-  .action((flags: ProfileOptions) => withPorts(flags.port, 140, () => profile(flags)))
+  .option('--port <p>', 'first of 30 ports', parseNumber, 26_400)
+  .action((flags: ProfileOptions) => withPorts(flags.port, 30, () => profile(flags)))
 
 try {
   await program.parseAsync()

@@ -2,74 +2,65 @@
 import { mkdtempSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { launchPage } from '../../dashboard/testing/chromium.ts'
+import { cpuStacks, weightOf } from '../../platform/node/profiling/stacks.ts'
 import { keep, type RegisterOperation } from '../testing.ts'
 import { printHeading, printRow, withCleanup } from './driver.ts'
-import { median, spread } from './statistics.ts'
+import { spread } from './statistics.ts'
 import { closedLoop } from './store/closed-loop.ts'
 import { SkediaCluster } from './store/skedia-cluster.ts'
 
 export interface RecordingBenchOptions {
-  readonly rounds: number
   readonly seconds: number
   readonly clients: readonly number[]
   readonly port: number
 }
 
-/** Two stores take turns under the same load, so that a drift of the machine affects both alike. */
+const recorderFiles = /\/(turn-recorder|node\/recorder)\.ts$/
+const warmUpSeconds = 3
+
+/**
+ * Two equal stores differ in throughput by several percent, which is more than the record costs. So this
+ * counts the profiler's samples in the recorder. Their share bounds the throughput that it can take.
+ */
 export async function benchRecording({
-  rounds,
   seconds,
   clients: counts,
   port,
 }: RecordingBenchOptions): Promise<void> {
-  const home = mkdtempSync(`${tmpdir()}/skedia-recording-`)
-  const record = `${home}/members.jsonl`
-  const clusters = ['', record].map(
-    (file, index) =>
-      new SkediaCluster({
-        directory: `${home}/${index}`,
-        basePort: port + 30 * index,
-        isTls: false,
-        env: { SKEDIA_ELECTIONS_FILE: file },
-      }),
-  )
-  const measure = async (): Promise<void> => {
-    for (const cluster of clusters) await cluster.open()
-    const drivers = await Promise.all(clusters.map((cluster) => cluster.native().connect()))
-    const value = new Uint8Array(256)
-    printHeading(['clients', 'puts/s without', 'puts/s with the record', 'median cost', 'bytes recorded'])
-    for (const clients of counts) {
-      const sides = drivers.map((driver) => ({
-        rates: Array<number>(),
-        load: {
-          clients,
-          seconds,
-          warmUpMs: 100,
-          pids: new Map(),
-          request: (n: number) => driver.put(`key${n % 1000}`, value),
-        },
-      }))
-      for (const { load } of sides) await closedLoop({ ...load, seconds: 4 * seconds })
-      const sizeBytes = statSync(record).size
-      for (let round = 0; round < rounds; round += 1)
-        for (const { rates, load } of round % 2 === 0 ? sides : sides.toReversed())
-          rates.push((await closedLoop(load)).perSecond)
-      const [plain = [], recorded = []] = sides.map(({ rates }) => rates)
-      const cost = median(plain.map((rate, round) => 1 - (recorded[round] ?? 0) / rate))
-      printRow([
-        clients,
-        spread(plain),
-        spread(recorded),
-        `${(100 * cost).toFixed(1)} %`,
-        statSync(record).size - sizeBytes,
-      ])
-    }
-    for (const driver of drivers) await driver.close()
-  }
-  await withCleanup(measure, async () => {
-    for (const cluster of clusters) await cluster.close()
-    rmSync(home, { recursive: true })
+  const directory = `${tmpdir()}/skedia-recording-${process.pid}`
+  const record = `${directory}/members.jsonl`
+  const cluster = new SkediaCluster({
+    directory,
+    basePort: port,
+    isTls: false,
+    env: { SKEDIA_ELECTIONS_FILE: record },
   })
+  const measure = async (): Promise<void> => {
+    await cluster.open()
+    const driver = await cluster.native().connect()
+    const value = new Uint8Array(256)
+    const request = (n: number) => driver.put(`key${n % 1000}`, value)
+    printHeading(['clients', 'puts/s', 'busy samples', 'in the recorder', 'at most', 'bytes recorded'])
+    for (const clients of counts) {
+      const load = { clients, seconds, request, pids: new Map() }
+      await closedLoop({ ...load, seconds: warmUpSeconds })
+      const sizeBytes = statSync(record).size
+      const [{ perSecond }, ...recordings] = await Promise.all([
+        closedLoop(load),
+        ...cluster.members.map((member) => cluster.profile(member, 'flame', seconds * 1000)),
+      ])
+      const stacks = recordings.flatMap(({ tool, profile }) => (tool === 'flame' ? cpuStacks(profile) : []))
+      const all = weightOf(stacks)
+      const own = weightOf(stacks.filter(({ frames }) => frames.some(({ url }) => recorderFiles.test(url))))
+      // The upper end of the 95 % confidence interval of a Poisson count.
+      const shares = [own, (Math.sqrt(own + 1) + 0.98) ** 2].map(
+        (count) => `${((100 * count) / all).toFixed(2)} %`,
+      )
+      printRow([clients, Math.round(perSecond), all, ...shares, statSync(record).size - sizeBytes])
+    }
+    await driver.close()
+  }
+  await withCleanup(measure, () => cluster.close())
 }
 
 /** Ten clients share a register, and the last read is stale, so the longest valid order has all the rest. */

@@ -6,8 +6,9 @@ import { type ChildProcess, execFile, spawn } from 'node:child_process'
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import type { IncomingMessage } from 'node:http'
 import { type ClientHttp2Session, connect } from 'node:http2'
-import { request } from 'node:https'
+import { Agent, request } from 'node:https'
 import { text } from 'node:stream/consumers'
+import { createSecureContext } from 'node:tls'
 import { parseJsonText, stringifyJson } from '../../api/meta/json-text.ts'
 import { sleep } from '../../platform/clock.ts'
 import { createCa, issueCertificate } from '../../platform/node/certificates.ts'
@@ -85,6 +86,12 @@ export class KubeApiserver {
   /** An HTTP/2 connection as the administrator; the caller closes it. */
   connect(): ClientHttp2Session {
     return connect(this.#url, { ...this.#tls, settings: { initialWindowSize: 4 * 1024 * 1024 } })
+  }
+
+  /** A pool of HTTP/1.1 connections as the administrator; the caller destroys it. */
+  agent(): Agent {
+    const secureContext = createSecureContext(this.#tls)
+    return new Agent({ host: '127.0.0.1', port: this.#options.port, secureContext, keepAlive: true })
   }
 
   /** Its output so far. */

@@ -1,4 +1,5 @@
-/** `skedia profile --tool latency` finds delays that are injected at known places. */
+/** `skedia profile` finds delays that are injected at known places, and names what uses CPU and memory. */
+import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readdirSync, readFileSync } from 'node:fs'
 import { createServer } from 'node:https'
@@ -8,7 +9,10 @@ import t from 'tap'
 import { readClusterFile } from '../../cluster/definition/cluster-file.ts'
 import { openLoadApi } from '../../cluster/profiling/load-api.ts'
 import { requireControl } from '../../cluster/supervisor/control-client.ts'
+import { findChromium } from '../../dashboard/testing/chromium.ts'
 import { defined } from '../../platform/assert.ts'
+import { skip } from '../../platform/testing/skip.ts'
+import { shownBy } from './clinic-page.ts'
 import { E2eCluster, testTimeoutMs } from './cluster.ts'
 
 const cluster = new E2eCluster('latency', 28_600)
@@ -79,6 +83,19 @@ void t.test(
   },
 )
 
+void t.test("the page of a heap profile opens with Skedia's own frames", options, async (t) => {
+  if (!findChromium()) return skip(t, 'needs Chromium')
+  const { stdout, stderr } = await cluster.skedia(
+    'profile',
+    'a1',
+    '--tool=heapprofiler',
+    '--time=2s',
+    `--out=${dir}/profiles`,
+  )
+  t.match(stderr, /kB allocated per request.*codecs/s)
+  t.match(await shownBy(stdout.trim()), / \.\/api(server)?\/[\w/-]+\.ts.*In Application/)
+})
+
 void t.test('a slow webhook appears as admission, and is named', options, async (t) => {
   const read = (name: string) => readFileSync(`${dir}/pki/${name}`)
   const server = createServer(
@@ -143,4 +160,27 @@ void t.test('without clinic, the hottest functions and the CPU profile remain', 
     60_000,
     async () => !(await api.call('GET', '/api/v1/nodes')).includes('skedia-profile'),
   )
+})
+
+void t.test('a CPU profile has the time by part, and reports an election', options, async (t) => {
+  const control = requireControl(platform, found)
+  t.teardown(() => control.close())
+  const flags = ['--tool=cpu-prof', '--time=4s', `--out=${dir}/profiles`, `--dir=${dir}`]
+  const child = spawn(process.execPath, ['bin/skedia.js', 'profile', 'leader', ...flags])
+  const closed = once(child, 'close')
+  let output = ''
+  child.stderr.setEncoding('utf8').on('data', (chunk) => (output += chunk))
+  await cluster.waitFor('the recording', 60_000, async () => output.includes(' operations'))
+  // A frozen leader cannot finish its recording before its successor is elected.
+  const { name } = await control.act('pause', 'leader')
+  await cluster.waitFor(
+    'another leader',
+    60_000,
+    async () => ((await control.status()).leader ?? name) !== name,
+  )
+  await control.act('resume', name)
+  t.same(await closed, [0, null], output)
+  for (const part of ['TLS and HTTP', 'codecs', 'Raft', 'WAL', 'MVCC', 'total'])
+    t.match(output, `%  ${part}\n`)
+  t.match(output, `! leadership changed, so this profile may mix roles: ${name} was leader in term`)
 })

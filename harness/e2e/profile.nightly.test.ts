@@ -1,21 +1,24 @@
 /** Every clinic tool and every built-in load. The acceptance test covers a flame graph of the leader. */
-import { readFileSync } from 'node:fs'
 import t from 'tap'
 import { storeScenarios } from '../../cluster/profiling/store-workloads.ts'
+import { requireChromium } from '../../dashboard/testing/browser.ts'
+import { shownBy } from './clinic-page.ts'
 import { E2eCluster } from './cluster.ts'
 
+requireChromium()
 const cluster = new E2eCluster('profile', 28_700)
 t.before(() => cluster.create('--members=1', '--apiservers=1', '--runtime=fake'))
 t.teardown(() => cluster.purge())
 
 const cases = [
-  ['leader', 'doctor', /"name":"V8.GCScavenger".*"issueCategory"/s],
-  ['a', 'heapprofiler', /apiserver\/registry\/[\w-]+\.ts/],
-  ['c', 'flame', /controllers\/[\w/-]+\.ts/],
-  ['s', 'flame', /scheduler\/[\w/-]+\.ts/],
+  ['leader', 'doctor', /event-loop delay +\d.*GC pause.*doctor has found \w/s, /Detected \w/],
+  ['leader', 'flame', /per request.*WAL/s, /\/(raft|store)\/[\w/-]+\.ts/],
+  ['a', 'heapprofiler', /kB allocated per request.*codecs/s, /\/api(server)?\/[\w/-]+\.ts/],
+  ['c', 'flame', /per operation.*controllers/s, /\/(controllers|client)\/[\w/-]+\.ts/],
+  ['s', 'flame', /per operation.*scheduling/s, /\/(scheduler|client)\/[\w/-]+\.ts/],
 ] as const
 
-for (const [prefix, tool, expected] of cases) {
+for (const [prefix, tool, printed, shown] of cases) {
   t.test(`${tool} reports on ${prefix} without restarting it`, { timeout: 600_000 }, async (t) => {
     const { processes } = await cluster.status()
     const target =
@@ -30,7 +33,8 @@ for (const [prefix, tool, expected] of cases) {
     )
     t.equal(result.code, 0, result.stderr)
     t.notMatch(result.stderr, ' ! ')
-    t.ok(expected.test(readFileSync(result.stdout.trim(), 'utf8')))
+    t.match(result.stderr, printed)
+    t.match(await shownBy(result.stdout.trim()), shown)
     t.same(
       (await cluster.status()).processes.map(({ pid }) => pid),
       processes.map(({ pid }) => pid),
@@ -53,13 +57,18 @@ t.test('an unknown or stopped target is refused', async (t) => {
   t.match(await cluster.skedia('profile', 'n1'), { stderr: /E_NOT_RUNNING/ })
 })
 
-t.test('npm run profile finishes and prints its report', { timeout: 600_000 }, async (t) => {
+t.test('npm run profile takes a protocol and the length of its list', { timeout: 600_000 }, async (t) => {
   const args = [
     'dist/harness/bench/main.js',
     'profile',
-    '--tool=flame',
+    '--top=1',
+    '--grpc',
+    '--tls',
     '--seconds=2',
     `--dir=${t.testdir()}`,
   ]
-  t.match(await cluster.run(process.execPath, args), { code: 0, stdout: /clinic-flame.html/ })
+  t.match(await cluster.run(process.execPath, args), {
+    code: 0,
+    stdout: / 0 failed.*leader m\d:\nbusy [^\n]*\n[^\n]*\n\nµs.*WAL/s,
+  })
 })

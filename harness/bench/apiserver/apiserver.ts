@@ -3,6 +3,7 @@
  * three etcd members. Both keep running and are measured alternately, row by row.
  */
 import { once } from 'node:events'
+import type { Agent } from 'node:https'
 import { setTimeout as delay } from 'node:timers/promises'
 import { jsonMediaType, protobufMediaType } from '../../../api/meta/codec.ts'
 import { requirePrograms } from '../../processes/children.ts'
@@ -17,6 +18,8 @@ export interface ApiserverBenchOptions {
   readonly seconds: number
   readonly clients: readonly number[]
   readonly formats: readonly (typeof benchFormats)[number][]
+  readonly only: string
+  readonly http1?: true
   readonly pods: number
   readonly watches: number
   readonly port: number
@@ -39,11 +42,13 @@ const streamsMax = 100
 export async function benchApiserver(options: ApiserverBenchOptions): Promise<void> {
   if (options.kubeApiserver) requirePrograms('etcd', options.kubeApiserver)
   const { kubeApiserver, port, pods, watches } = options
+  const only = new RegExp(options.only)
   const all = [
     contender('skedia', bin, port + 1, 3),
     ...(kubeApiserver ? [contender('etcd', kubeApiserver, port + 11, 3)] : []),
   ]
   const row = async (label: string, measure: (one: Contender) => Promise<string> | string): Promise<void> => {
+    if (!only.test(label)) return
     const cells = [label]
     for (const one of all) cells.push(await measure(one))
     printRow(cells)
@@ -63,10 +68,16 @@ export async function benchApiserver(options: ApiserverBenchOptions): Promise<vo
       await row(`list of all ${pods}, ${format}`, (one) => wholeList(clientOf(one, mediaType)))
       for (const [verb, work] of Object.entries(works)) {
         const measure = (one: Contender, clients: number): Promise<string> =>
-          underLoad(one, work, { mediaType, clients, seconds: options.seconds })
+          underLoad(one, work, {
+            mediaType,
+            clients,
+            seconds: options.seconds,
+            isHttp1: options.http1 === true,
+          })
+        const labelOf = (clients: number): string => `${verb}, ${format}, ${clients} clients`
+        if (!options.clients.some((clients) => only.test(labelOf(clients)))) continue
         for (const one of all) await measure(one, warmUpClients)
-        for (const clients of options.clients)
-          await row(`${verb}, ${format}, ${clients} clients`, (one) => measure(one, clients))
+        for (const clients of options.clients) await row(labelOf(clients), (one) => measure(one, clients))
       }
       await row(`a patch reaches ${watches} watches, ${format}`, (one) => fanOut(one, mediaType, watches))
     }
@@ -81,11 +92,11 @@ export async function benchApiserver(options: ApiserverBenchOptions): Promise<vo
   }
 }
 
-function clientOf({ server, sessions }: Contender, mediaType: string): PodClient {
+function clientOf({ server, sessions }: Contender, mediaType: string, agent?: Agent): PodClient {
   const session = server.connect()
   session.once('connect', () => session.setLocalWindowSize(2 ** 30))
   sessions.push(session)
-  return new PodClient(session, mediaType)
+  return new PodClient(session, mediaType, agent)
 }
 
 async function startFilled(one: Contender, pods: number): Promise<void> {
@@ -109,16 +120,24 @@ function memory({ server }: Contender): string {
 async function underLoad(
   one: Contender,
   work: Work,
-  load: { readonly mediaType: string; readonly clients: number; readonly seconds: number },
+  load: {
+    readonly mediaType: string
+    readonly clients: number
+    readonly seconds: number
+    readonly isHttp1: boolean
+  },
 ): Promise<string> {
-  const client = clientOf(one, load.mediaType)
-  await work(client, 0)
+  const agent = load.isHttp1 ? one.server.agent() : undefined
+  const client = clientOf(one, load.mediaType, agent)
+  // The handshakes are not part of the measurement.
+  await Promise.all(Array.from({ length: agent ? load.clients : 1 }, (_, n) => work(client, n)))
   const pids = new Map([['server', one.server.pid]])
   const { perSecond, p99Ms, cpuUs, failed } = await closedLoop({
     ...load,
     pids,
     request: (n) => work(client, n),
   })
+  agent?.destroy()
   if (perSecond === 0) return `no response within ${load.seconds} s`
   return `${Math.round(perSecond)}/s, p99 ${p99Ms.toFixed(1)} ms, CPU ${Math.round(cpuUs['server'] ?? 0)} µs${failed > 0 ? `, ${failed} failed` : ''}`
 }

@@ -4,6 +4,7 @@
  */
 import { once } from 'node:events'
 import type { ClientHttp2Session, ClientHttp2Stream } from 'node:http2'
+import { type Agent, request } from 'node:https'
 import { encode } from '../../../api/meta/codec.ts'
 import { fieldOf } from '../../../api/meta/json.ts'
 
@@ -23,8 +24,11 @@ const spec = {
 export class PodClient {
   readonly #session: ClientHttp2Session
   readonly #mediaType: string
+  readonly #agent: Agent | undefined
 
-  constructor(session: ClientHttp2Session, mediaType: string) {
+  /** With an agent, all requests but watches use its HTTP/1.1 connections. */
+  constructor(session: ClientHttp2Session, mediaType: string, agent?: Agent) {
+    this.#agent = agent
     this.#session = session
     this.#mediaType = mediaType
   }
@@ -40,20 +44,18 @@ export class PodClient {
       },
       this.#mediaType,
     )
-    return finish(this.#open('POST', `${namespace}/pods`).end(body))
+    return this.#send('POST', `${namespace}/pods`, body)
   }
 
   /** `rest` follows `pods` in the path: a name or a query. */
   read(rest: string): Promise<void> {
-    return finish(this.#open('GET', `default/pods${rest}`))
+    return this.#send('GET', `default/pods${rest}`)
   }
 
   /** Never a no-op. */
   patch(name: string): Promise<void> {
     const body = JSON.stringify({ metadata: { annotations: { round: String(performance.now()) } } })
-    return finish(
-      this.#open('PATCH', `default/pods/${name}`, 'application/strategic-merge-patch+json').end(body),
-    )
+    return this.#send('PATCH', `default/pods/${name}`, body, 'application/strategic-merge-patch+json')
   }
 
   /** Resolves when the pod's present state has arrived; the caller closes the stream. */
@@ -65,6 +67,29 @@ export class PodClient {
     await accepted(stream)
     await once(stream, 'data')
     return stream
+  }
+
+  async #send(
+    method: string,
+    path: string,
+    body?: Uint8Array | string,
+    contentType = this.#mediaType,
+  ): Promise<void> {
+    if (!this.#agent) {
+      const stream = this.#open(method, path, contentType)
+      return finish(body ? stream.end(body) : stream)
+    }
+    const headers = { accept: this.#mediaType, 'content-type': contentType }
+    const target = {
+      agent: this.#agent,
+      host: '127.0.0.1',
+      path: `/api/v1/namespaces/${path}`,
+      method,
+      headers,
+    }
+    const [response] = await once(request(target).end(body), 'response')
+    await once(response.resume(), 'end')
+    if (response.statusCode >= 300) throw new Error(`${target.path} returned ${response.statusCode}`)
   }
 
   #open(method: string, path: string, contentType = this.#mediaType): ClientHttp2Stream {

@@ -3,8 +3,7 @@ import { pods } from '../../../api/core/pod.ts'
 import type { E2eCluster } from '../../e2e/cluster.ts'
 import type { User } from '../../e2e/user.ts'
 
-export async function deployToRunning(cluster: E2eCluster, user: User): Promise<number> {
-  const name = 'bench'
+export async function deployToRunning(cluster: E2eCluster, user: User, name = 'bench'): Promise<number> {
   const { clock } = cluster.platform
   const { resourceVersion } = await user.client.resource(pods, 'default').list()
   const watch = await user.client

@@ -1,10 +1,12 @@
 /** Three `skedia store` processes, with or without mutual TLS. */
 import { writeFileSync } from 'node:fs'
+import { fetchProfile } from '../../../cluster/profiling/profile-client.ts'
 import type { Address, TlsIdentity } from '../../../platform/network.ts'
 import { createCa, issueCertificate } from '../../../platform/node/certificates.ts'
 import { createNodePlatform } from '../../../platform/node/platform.ts'
+import type { ClinicTool, Recording } from '../../../platform/node/profiling/recorder.ts'
 import type { Platform } from '../../../platform/platform.ts'
-import { createStoreClient, type StoreClient } from '../../../store/client/index.ts'
+import { createEtcdClient, createStoreClient, type StoreClient } from '../../../store/client/index.ts'
 import type { MemberStart } from '../../processes/store-cluster.ts'
 import { bin } from '../driver.ts'
 import { BenchCluster } from './bench-cluster.ts'
@@ -43,7 +45,7 @@ export class SkediaCluster extends BenchCluster {
       basePort: basePort + 1,
       tls: isTls ? { ...files, isForPeers: true } : undefined,
       health: { firstPort: basePort + 21, token: faultToken },
-      flags: ['--log-level=warn', ...flags],
+      flags: [`--profiling-token-file=${dir}/token`, '--log-level=warn', ...flags],
       env: { SKEDIA_SUPERVISED: '1', ...env },
     })
     this.#options = options
@@ -77,6 +79,17 @@ export class SkediaCluster extends BenchCluster {
     } catch {
       return undefined // not up, or paused
     }
+  }
+
+  /** The frames have source names. */
+  async profile({ index }: MemberProcess, tool: ClinicTool, durationMs: number): Promise<Recording> {
+    const healthUrl = this.store.healthUrl(index)
+    return (await fetchProfile(this.platform, { healthUrl, token: faultToken, tool, durationMs })).recording
+  }
+
+  /** A client of etcd's gRPC API, on one member. */
+  etcdClient({ clientPort: port }: MemberProcess): StoreClient {
+    return createEtcdClient(this.platform, { endpoints: [{ host: '127.0.0.1', port }], tls: this.#tls })
   }
 
   /** A client of the native protocol. */

@@ -14,14 +14,15 @@ import {
   statSync,
   writeFileSync,
 } from 'node:fs'
-import type { Profiler } from 'node:inspector'
+import type { Profiler, Runtime } from 'node:inspector'
 import { createRequire } from 'node:module'
 import { homedir, userInfo } from 'node:os'
 import { basename, delimiter, dirname, resolve } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { promisify } from 'node:util'
 import type { ClinicTool, DoctorProfile, Recording } from './recorder.ts'
-import { SourceNames, sourceRoot } from './source-names.ts'
+import { mapHeapFrames, sourceRoot } from './source-names.ts'
+import { cpuStacks } from './stacks.ts'
 
 /** The tools of clinic 13. They are pinned because this file writes their data formats. */
 const packages = {
@@ -32,6 +33,8 @@ const packages = {
 
 /** Removed from reports, so that opening one contacts no server. */
 const webFontsUrl = 'https://clinicjs.org/assets/css/fonts.css'
+/** clinic hides a frame as V8's own unless its path contains `.js`. This is removed from the report again. */
+const markedRoot = `${sourceRoot}/bundle.js/..`
 const installTimeoutMs = 600_000
 const progressEveryMs = 30_000
 
@@ -101,8 +104,24 @@ export async function installClinic(
   }
 }
 
-/** Writes `<stem>.clinic-<tool>.html` and its data, and returns the path of the HTML file. */
-export async function writeClinicReport(recording: Recording, stem: string): Promise<string> {
+/** The headlines of doctor's page, by its category. */
+const diagnoses: Readonly<Record<string, string>> = {
+  gc: 'a potential Garbage Collection issue; --tool heapprofiler shows what allocates',
+  'event-loop': 'a potential Event Loop issue; --tool flame shows what keeps it busy',
+  io: 'a potential I/O issue, as it does if a process uses less than a core; --tool latency shows where writes wait',
+  data: 'a data analysis issue; record for longer',
+  unknown: 'an unknown issue, because its signs point to several causes',
+  none: 'no issue',
+}
+
+export interface ClinicReport {
+  readonly path: string
+  /** What doctor has concluded. */
+  readonly diagnosis: string | undefined
+}
+
+/** Writes `<stem>.clinic-<tool>.html` and its data. The frames of the recording must have source names. */
+export async function writeClinicReport(recording: Recording, stem: string): Promise<ClinicReport> {
   const load = createRequire(`${installDirectoryOf(recording.tool)}/`)
   const { name, version } = packages[recording.tool]
   const dataPath = resolve(`${stem}.clinic-${recording.tool}`)
@@ -116,15 +135,12 @@ export async function writeClinicReport(recording: Recording, stem: string): Pro
   switch (recording.tool) {
     case 'flame':
       write(part('systeminfo'), { ...system, mainDirectory: sourceRoot, pathSeparator: '/' })
-      write(part('samples'), stacksOf(new SourceNames().inCpuProfile(recording.profile)))
+      write(part('samples'), stacksOf(recording.profile))
       write(part('inlinedfunctions'), {})
       visualizer.elapsedTime = Math.round((recording.profile.endTime - recording.profile.startTime) / 1e6)
       break
     case 'heapprofiler':
-      write(dataPath, {
-        ...recording.profile,
-        head: new SourceNames().inHeapNode(recording.profile.head),
-      })
+      write(dataPath, mapHeapFrames(recording.profile, forClinic))
       break
     case 'doctor': {
       write(part('systeminfo'), { ...system, clock: { hrtime: [0, 0], unixtime: 0 } })
@@ -135,35 +151,33 @@ export async function writeClinicReport(recording: Recording, stem: string): Pro
   }
   const reportPath = `${dataPath}.html`
   await promisify(visualizer.visualize).call(visualizer, dataPath, reportPath)
-  writeFileSync(reportPath, readFileSync(reportPath, 'utf8').replaceAll(webFontsUrl, 'data:text/css,'))
-  return reportPath
+  const page = readFileSync(reportPath, 'utf8')
+  writeFileSync(reportPath, page.replaceAll(webFontsUrl, 'data:text/css,').replaceAll(markedRoot, '.'))
+  const diagnosis = diagnoses[/"issueCategory":\s*"([\w-]+)"/.exec(page)?.[1] ?? '']
+  return { path: reportPath, diagnosis: diagnosis && `clinic doctor has found ${diagnosis}` }
 }
 
-interface Frame {
-  readonly name: string
-  readonly type: 'JS' | 'CPP'
-}
-
-/** One stack per sample, outermost frame first. Idle samples are dropped. */
-function stacksOf({ nodes, samples = [] }: Profiler.Profile): readonly (readonly Frame[])[] {
-  const callers = new Map<number, readonly Frame[]>()
-  const stacks = new Map<number, readonly Frame[]>()
-  // V8 lists each node before its children.
-  for (const { id, callFrame, children = [] } of nodes) {
-    const { functionName, url, lineNumber, columnNumber } = callFrame
-    if (functionName === '(root)' || functionName === '(idle)') continue
-    const name = functionName || '(anonymous)'
-    // clinic hides a frame without `.js` as V8's own, and normalizes its path afterwards.
-    const file = url.replace(`${sourceRoot}/`, `${sourceRoot}/bundle.js/../`)
-    const frame: Frame =
-      url === ''
-        ? { name, type: 'CPP' }
-        : { name: `${name} ${file}:${lineNumber + 1}:${columnNumber + 1}`, type: 'JS' }
-    const stack = [...(callers.get(id) ?? []), frame]
-    stacks.set(id, stack)
-    for (const child of children) callers.set(child, stack)
+/** clinic takes the second word of a frame for its path, so a name such as `get size` must be one word. */
+function forClinic(frame: Runtime.CallFrame): Runtime.CallFrame {
+  return {
+    ...frame,
+    functionName: (frame.url ? frame.functionName.replaceAll(' ', '_') : frame.functionName) || '(anonymous)',
+    url: frame.url.replace(`${sourceRoot}/`, `${markedRoot}/`),
   }
-  return samples.map((id) => stacks.get(id)).filter((stack) => stack !== undefined)
+}
+
+/** One stack per sample. */
+function stacksOf(profile: Profiler.Profile): readonly object[] {
+  return cpuStacks(profile).flatMap(({ frames, weight }) => {
+    const stack = frames
+      .map(forClinic)
+      .map(({ functionName: name, url, lineNumber, columnNumber }) =>
+        url === ''
+          ? { name, type: 'CPP' }
+          : { name: `${name} ${url}:${lineNumber + 1}:${columnNumber + 1}`, type: 'JS' },
+      )
+    return Array.from({ length: weight }, () => stack)
+  })
 }
 
 function traceEventsOf({ pauses }: DoctorProfile): readonly object[] {

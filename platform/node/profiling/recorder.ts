@@ -2,6 +2,7 @@
  * Profiles the main thread of this process while it keeps running. clinic's own collectors must start the
  * process, which would cost a leader its leadership and fill the profile with startup work.
  */
+import { readFileSync } from 'node:fs'
 import type { HeapProfiler, Profiler } from 'node:inspector'
 import { Session } from 'node:inspector/promises'
 import { constants, PerformanceObserver } from 'node:perf_hooks'
@@ -35,8 +36,16 @@ export interface DoctorProfile {
   readonly pauses: GcPause[]
 }
 
+/** CPU time, which a sampling profiler cannot tell from waiting for a CPU or in a system call. */
+export interface CpuTime {
+  readonly processMs: number
+  /** Zero unless the system reports it, as Linux does. */
+  readonly mainThreadMs: number
+}
+
+/** `cpu` is absent if the process runs release 0.6.0 or earlier. */
 export type Recording =
-  | { readonly tool: 'flame'; readonly profile: Profiler.Profile }
+  | { readonly tool: 'flame'; readonly profile: Profiler.Profile; readonly cpu?: CpuTime }
   | { readonly tool: 'heapprofiler'; readonly profile: HeapProfiler.SamplingHeapProfile }
   | { readonly tool: 'doctor'; readonly profile: DoctorProfile }
 
@@ -59,8 +68,8 @@ export async function recordProfile(request: unknown, signal: AbortSignal): Prom
     if (tool === 'flame') {
       await session.post('Profiler.enable')
       await session.post('Profiler.start')
-      await wait()
-      return { tool, profile: (await session.post('Profiler.stop')).profile }
+      const cpu = await cpuTimeOf(wait)
+      return { tool, cpu, profile: (await session.post('Profiler.stop')).profile }
     }
     // Short-lived objects are included, because they cause most garbage collection.
     const sampling = {
@@ -84,6 +93,22 @@ function parseRequest(request: unknown): { readonly tool: ClinicTool; readonly d
     if (tool !== undefined && durationMs > 0 && durationMs <= durationMsMax) return { tool, durationMs }
   }
   throw new Error(`expected a tool (${clinicTools.join(', ')}) and durationMs from 1 to ${durationMsMax}`)
+}
+
+async function cpuTimeOf(wait: () => Promise<void>): Promise<CpuTime> {
+  const [usage, startMs] = [process.cpuUsage(), threadCpuMs()]
+  await wait()
+  const { user, system } = process.cpuUsage(usage)
+  return { processMs: (user + system) / 1000, mainThreadMs: threadCpuMs() - startMs }
+}
+
+/** Source: Linux, Documentation/scheduler/sched-stats.rst. */
+function threadCpuMs(): number {
+  try {
+    return Number.parseInt(readFileSync('/proc/thread-self/schedstat', 'utf8'), 10) / 1e6
+  } catch {
+    return 0
+  }
 }
 
 async function sampleProcess(wait: () => Promise<void>): Promise<DoctorProfile> {

@@ -2,12 +2,25 @@
 import { existsSync, readFileSync } from 'node:fs'
 import type { HeapProfiler, Profiler, Runtime } from 'node:inspector'
 import { SourceMap, type SourceMapping } from 'node:module'
+import { pathToFileURL } from 'node:url'
+import type { Recording } from './recorder.ts'
 
 /** The directory that source names are reported under. */
 export const sourceRoot = '/skedia'
 
 export class SourceNames {
   readonly #maps = new Map<string, SourceMap | undefined>()
+
+  inRecording(recording: Recording): Recording {
+    switch (recording.tool) {
+      case 'flame':
+        return { ...recording, profile: this.inCpuProfile(recording.profile) }
+      case 'heapprofiler':
+        return { ...recording, profile: mapHeapFrames(recording.profile, (frame) => this.of(frame)) }
+      case 'doctor':
+        return recording
+    }
+  }
 
   inCpuProfile(profile: Profiler.Profile): Profiler.Profile {
     // The ticks by line refer to the compiled file.
@@ -19,17 +32,11 @@ export class SourceNames {
     return { ...profile, nodes }
   }
 
-  inHeapNode(node: HeapProfiler.SamplingHeapProfileNode): HeapProfiler.SamplingHeapProfileNode {
-    return {
-      ...node,
-      callFrame: this.of(node.callFrame),
-      children: node.children.map((child) => this.inHeapNode(child)),
-    }
-  }
-
   /** Returns the frame with a `url` such as `/skedia/raft/log.ts`, and the position in that file. */
   of(frame: Runtime.CallFrame): Runtime.CallFrame {
-    const { url, lineNumber, columnNumber } = frame
+    const { lineNumber, columnNumber } = frame
+    // The heap profiler names CommonJS files by their paths.
+    const url = frame.url.startsWith('/') ? pathToFileURL(frame.url).href : frame.url
     if (!url.startsWith('file:')) return frame
     if (url.includes('/node_modules/') && !url.includes('/dist/bundle/'))
       return { ...frame, url: url.replace(/^.*(?=\/node_modules\/)/, sourceRoot) }
@@ -42,7 +49,7 @@ export class SourceNames {
     }
     const entry: Partial<SourceMapping> = this.#maps.get(url)?.findEntry(lineNumber, columnNumber) ?? {}
     if (entry.originalSource === undefined) return frame
-    const source = `${sourceRoot}/${entry.originalSource.replace(/^(\.\.\/)+/, '')}`
+    const source = `${sourceRoot}/${entry.originalSource.replace(/^.*(?=node_modules\/)|^(\.\.\/)+/, '')}`
     return {
       ...frame,
       url: source,
@@ -50,4 +57,16 @@ export class SourceNames {
       columnNumber: entry.originalColumn ?? 0,
     }
   }
+}
+
+export function mapHeapFrames(
+  profile: HeapProfiler.SamplingHeapProfile,
+  change: (frame: Runtime.CallFrame) => Runtime.CallFrame,
+): HeapProfiler.SamplingHeapProfile {
+  const visit = (node: typeof profile.head): typeof profile.head => ({
+    ...node,
+    callFrame: change(node.callFrame),
+    children: node.children.map(visit),
+  })
+  return { ...profile, head: visit(profile.head) }
 }

@@ -1,0 +1,39 @@
+/** Turns V8's CPU and heap profiles into weighted call stacks. */
+import type { HeapProfiler, Profiler, Runtime } from 'node:inspector'
+
+export interface Stack {
+  /** The outermost comes first. */
+  readonly frames: readonly Runtime.CallFrame[]
+  /** Samples or bytes. */
+  readonly weight: number
+}
+
+/**
+ * Leaves out idle time and the profiler's own start and stop. Samples are counted instead of timed, because
+ * the one that follows a wait for a CPU would otherwise be charged with that wait.
+ */
+export function cpuStacks({ nodes, samples = [] }: Profiler.Profile): readonly Stack[] {
+  const counts = new Map<number, number>()
+  for (const id of samples) counts.set(id, (counts.get(id) ?? 0) + 1)
+  const callers = new Map<number, Stack['frames']>()
+  // V8 lists each node before its children.
+  return nodes.flatMap(({ id, callFrame, children = [] }) => {
+    if (callFrame.functionName === '(root)' || callFrame.functionName === '(idle)') return []
+    const [frames, weight] = [[...(callers.get(id) ?? []), callFrame], counts.get(id)]
+    for (const child of children) callers.set(child, frames)
+    return weight && !frames.some(({ url }) => url === 'node:inspector') ? { frames, weight } : []
+  })
+}
+
+export function heapStacks({ head }: HeapProfiler.SamplingHeapProfile): readonly Stack[] {
+  const below = (node: typeof head, callers: Stack['frames']): readonly Stack[] =>
+    node.children.flatMap((child) => {
+      const frames = [...callers, child.callFrame]
+      return [{ frames, weight: child.selfSize }, ...below(child, frames)]
+    })
+  return below(head, []).filter(({ weight }) => weight > 0)
+}
+
+export function weightOf(stacks: readonly Stack[]): number {
+  return stacks.reduce((sum, { weight }) => sum + weight, 0)
+}
