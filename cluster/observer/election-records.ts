@@ -48,8 +48,12 @@ export class ElectionRecords {
       ...readRecords(this.#files, directory),
       ...others.flatMap((host) => host.events ?? []),
     ])
+    // A host that has lost power has no record, but the messages to its member need a lane.
+    const known = new Set(
+      events.flatMap((event) => [event.process, ...(event.type === 'raft' ? event.state.voters : [])]),
+    )
     const groups = machinesOf(this.#supervisor.cluster)
-      .filter(({ processes }) => events.some(({ process }) => processes.includes(process)))
+      .filter(({ processes }) => processes.some((name) => known.has(name)))
       .map(({ name, processes }) => ({ name: `machine ${name}`, processes }))
     const trace = { ...emptyTrace, events, groups }
     this.#elections = { version, trace, failovers: failoversOf(trace) }

@@ -171,8 +171,9 @@ void t.test('a CPU profile has the time by part, and reports an election', optio
   let output = ''
   child.stderr.setEncoding('utf8').on('data', (chunk) => (output += chunk))
   await cluster.waitFor('the recording', 60_000, async () => output.includes(' operations'))
+  const name = defined(/recording (m\d)/.exec(output)?.[1], 'the leader')
   // A frozen leader cannot finish its recording before its successor is elected.
-  const { name } = await control.act('pause', 'leader')
+  await control.act('pause', name)
   await cluster.waitFor(
     'another leader',
     60_000,

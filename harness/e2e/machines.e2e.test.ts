@@ -88,6 +88,14 @@ void t.test(
     await third.waitFor('the report of the loss', 30_000, async () =>
       (await third.status()).problems.some(({ code }) => code === 'machine-unreachable'),
     )
+    const { groups } = await third.waitFor("the second machine's record of elections", 60_000, async () => {
+      const trace = await third.elections()
+      return trace.events.some(({ type, process }) => type === 'raft' && process === 'm2') ? trace : undefined
+    })
+    t.same(
+      groups.map(({ name }) => name),
+      ['machine n1', 'machine n2', 'machine n3'],
+    )
     await third.mustSkedia('machine', 'remove', first.address)
     await load.stop()
     t.same(await load.lost(third.user.client), [])

@@ -3,11 +3,12 @@
  * bridge is in a namespace too, and the test reaches it through one veth pair.
  */
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process'
-import { existsSync, mkdirSync, rmSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { pods } from '../../api/core/pod.ts'
 import { services } from '../../api/core/service.ts'
-import type { MachineRole } from '../../cluster/definition/cluster-file.ts'
+import { clusterPaths, type MachineRole } from '../../cluster/definition/cluster-file.ts'
+import type { Trace } from '../../trace/trace.ts'
 import { type CommandResult, E2eCluster } from './cluster.ts'
 import { User } from './user.ts'
 
@@ -52,6 +53,15 @@ export class Machine extends E2eCluster {
 
   async join(through: Machine, role: MachineRole): Promise<void> {
     await this.mustSkedia('join', ...(await through.joinArguments(role)), '--detach')
+  }
+
+  /** What its dashboard plays. The records of other hosts are fetched only while somebody watches. */
+  async elections(): Promise<Trace> {
+    await this.mustSkedia('top', '--once')
+    const { port, token } = JSON.parse(readFileSync(clusterPaths(this.dir).control, 'utf8'))
+    const request = `fetch('http://127.0.0.1:${port}/trace', { headers: { authorization: 'Bearer ${token}' } })`
+    const script = `${request}.then((response) => response.text()).then(console.log)`
+    return JSON.parse((await this.run(process.execPath, ['--eval', script])).stdout)
   }
 
   /** As after a new DHCP lease. */

@@ -111,7 +111,8 @@ export function EntryLegend(): VNode {
   return (
     <ul class="legend">
       <li>
-        A box is a log entry, with its term as number and colour. Filled: committed. Dashed: not committed.
+        A box is a log entry, with its term as number and colour. Filled: committed. Dashed: not committed. A
+        dot: compacted, or not recorded.
       </li>
     </ul>
   )
