@@ -28,7 +28,8 @@ export function benchUp({ runs, minutes, out }: UpBenchOptions): Promise<void> {
       console.log(`run ${run} of ${runs}: Ready after ${readyMs.at(-1)} ms`)
     }
     const load = await writeFor(cluster, user, minutes)
-    const memory = [...cluster.pids()].map(([name, pid]) => {
+    const components = [...cluster.pids()].filter(([name]) => name !== 'supervisor' && name !== 'watchdog')
+    const memory = components.map(([name, pid]) => {
       const { pssMb, rssMb } = memoryOf(pid)
       return { name, pssMb: Math.round(pssMb), rssMb: Math.round(rssMb) }
     })

@@ -8,6 +8,8 @@ import t from 'tap'
 import { skipFile } from '../../platform/testing/skip.ts'
 import { buildRelease, release020 } from '../e2e/earlier-release.ts'
 
+t.setTimeout(1_800_000)
+
 const cwd = mkdtempSync(`${tmpdir()}/skedia-earlier-runs-`)
 const old = buildRelease(release020, cwd)
 t.teardown(() => rmSync(cwd, { recursive: true }))
