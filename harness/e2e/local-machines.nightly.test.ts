@@ -58,7 +58,7 @@ await step('the library starts five machines, which work on without two', async 
     await five.faults.powerOff(leader.replace('m', 'n'))
     await five.leader({ not: leader })
     await five.waitFor('a write', () =>
-      five.apply({ apiVersion: 'v1', kind: 'Namespace', metadata: { name } }),
+      five.apply({ apiVersion: 'v1', kind: 'Namespace', metadata: { name } }).then(() => true),
     )
     await five.waitFor('a controller', () => five.client.resource(serviceAccounts, name).get('default'))
   }
