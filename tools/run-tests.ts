@@ -34,7 +34,7 @@ async function execute(
   plan: Plan,
   signal: AbortSignal,
 ): Promise<{ readonly verdict: Verdict; readonly output: string; readonly seconds: number }> {
-  const { args, timeoutSeconds, skipReason } = job
+  const { wrapper = [], timeoutSeconds, skipReason } = job
   if (skipReason !== undefined)
     return { verdict: { ...noTests, skipped: [skipReason] }, output: '', seconds: 0 }
   const env = {
@@ -47,7 +47,8 @@ async function execute(
     ...(plan.grep === undefined ? {} : { TAP_GREP: `/${plan.grep}/` }),
   }
   const logPath = logPathOf(job)
-  const outcome = await runCommand({ program: process.execPath, args, env, timeoutSeconds, logPath, signal })
+  const [program = '', ...args] = [...wrapper, process.execPath, ...job.args]
+  const outcome = await runCommand({ program, args, env, timeoutSeconds, logPath, signal })
   const verdict = job.read?.(outcome.output) ?? noTests
   return { ...outcome, verdict: { ...verdict, failure: outcome.failure ?? verdict.failure } }
 }

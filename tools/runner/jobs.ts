@@ -16,6 +16,8 @@ export interface Job extends PoolJob {
   readonly name: string
   /** Arguments for `node`. */
   readonly args: readonly string[]
+  /** A command that runs `node` and its arguments. */
+  readonly wrapper?: readonly string[]
   readonly env?: Readonly<Record<string, string>>
   readonly timeoutSeconds: number
   /** Parses the output. Without it, only the exit code counts. */
@@ -54,6 +56,13 @@ const failoverTest = 'harness/e2e/leader-kills.e2e.test.ts'
 const machineLane = { cores: 1, lane: 'machine', timeoutSeconds: 900 }
 /** These start no cluster, and use no fixed port or address. */
 const portlessTests = /^(kubelet\/(images|runtime\/oci)|harness\/(containerd|power-cuts|upstream\/node))\//
+/** These install npm packages, so they need the host's network. */
+const onlineTests = /\/(latency|package|profile)\.e2e\./
+/** In a network namespace of its own, a test can run beside one of the machine lane. */
+const namespaceLane = {
+  lane: 'namespace',
+  wrapper: ['unshare', '--net', 'sh', '-c', 'ip link set lo up && exec "$@"', 'sh'],
+}
 
 /** `npm test`, which needs only Node. `times` multiplies the number of seeds and property test runs. */
 export function quickJobs(times: number): readonly Job[] {
@@ -70,7 +79,11 @@ export function remainingJobs(times: number): readonly Job[] {
   const skipReason = missing.length === 0 ? undefined : `needs ${missing.join(', ')}`
   const real = [...testFiles('kernel', { ...machineLane, skipReason }), ...testFiles('e2e', machineLane)]
     .filter(({ name }) => name !== failoverTest)
-    .map((job) => (portlessTests.test(job.name) ? { ...job, lane: 'portless' } : job))
+    .map((job) => {
+      if (portlessTests.test(job.name)) return { ...job, lane: 'portless' }
+      const canMove = job.step === 'e2e' && skipReason === undefined && !onlineTests.test(job.name)
+      return canMove ? { ...job, ...namespaceLane } : job
+    })
   const slow = unitTests(times).filter(({ step }) => step === 'slow')
   return [...staticChecks(), ...real, ...slow, ...remainingSimulations(times)]
 }
