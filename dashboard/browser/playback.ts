@@ -13,6 +13,8 @@ export interface Playback {
   /** The index of the displayed frame. Before the first frame nothing was polled, so it is the present. */
   readonly index: number
   readonly isLive: boolean
+  /** Whether the player's step is older than every frame. */
+  readonly isBeforeFrames: boolean
   seek(line: Omit<StoryLine, 'type'>): void
   /** Seeks to the previous or next line of the history. */
   step(direction: 'back' | 'forward'): void
@@ -35,6 +37,7 @@ export function usePlayback(live: Recording, present: Frame): Playback {
   const goLive = () => player.select(undefined)
   return {
     ...{ player, recording, index, seek, goLive },
+    isBeforeFrames: found < 0,
     isLive: player.step === undefined,
     toggle: () =>
       player.isFollowing

@@ -34,6 +34,11 @@ export function TopBar(props: {
       <p id="lamp" class="pill" title={frame.verdict.violation ?? verdictExplanation}>
         <Status {...verdictPhrase(frame)} />
       </p>
+      {playback.isBeforeFrames && (
+        <p class="pill">
+          <Status tone="warn" text="Only the timeline reaches back this far. The panels show the present" />
+        </p>
+      )}
       <nav>
         {hello.store === 'skedia' && (
           <button class="quiet" onClick={() => show('tour')}>

@@ -91,6 +91,7 @@ void t.test('a dashboard that is opened afterwards steps through all of them', {
     .first()
     .click()
   t.notMatch(await page.textContent('#failover'), 'None yet')
+  await page.getByText('The panels show the present').waitFor()
   t.same(await page.locator('.chart .machine').allTextContents(), ['machine n1', 'machine n2', 'machine n3'])
   let story = ''
   for (let isLast = false; !isLast; await page.keyboard.press('ArrowRight')) {
