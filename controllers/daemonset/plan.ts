@@ -7,6 +7,7 @@
  * replaced regardless of that limit.
  * Source: Kubernetes pkg/controller/daemon/daemon_controller.go, update.go.
  */
+import { templateGeneration } from '../../api/apps/daemon-set.ts'
 import {
   isPodAvailable,
   isPodReady,
@@ -88,7 +89,8 @@ interface NodePlan {
 
 const none: NodePlan = { create: [], delete: [], failed: [] }
 
-function viewsOf({ set, nodes, pods, hash }: ObservedDaemonSet): readonly NodeView[] {
+function viewsOf(observed: ObservedDaemonSet): readonly NodeView[] {
+  const { set, nodes, pods } = observed
   const byNode = new Map<string, Pod[]>()
   for (const pod of pods) {
     if (isPodTerminal(pod) && isPodTerminating(pod)) continue
@@ -97,7 +99,7 @@ function viewsOf({ set, nodes, pods, hash }: ObservedDaemonSet): readonly NodeVi
   }
   return [...nodes].sort(byName).map((node) => {
     const nodeName = node.metadata.name
-    const here = (byNode.get(nodeName) ?? []).sort((a, b) => byAge(a, b, hash))
+    const here = (byNode.get(nodeName) ?? []).sort((a, b) => byAge(observed, a, b))
     return {
       nodeName,
       fit: fitOf(set, node),
@@ -108,13 +110,13 @@ function viewsOf({ set, nodes, pods, hash }: ObservedDaemonSet): readonly NodeVi
 }
 
 /** Scheduled pods come first. Of those created in the same second, an outdated one is the older. */
-function byAge(a: Pod, b: Pod, hash: string): number {
+function byAge(observed: ObservedDaemonSet, a: Pod, b: Pod): number {
   const difference =
     (parseTime(a.metadata.creationTimestamp) ?? 0) - (parseTime(b.metadata.creationTimestamp) ?? 0)
   return (
     Number(isPodScheduled(b)) - Number(isPodScheduled(a)) ||
     difference ||
-    Number(isUpdated(a, hash)) - Number(isUpdated(b, hash)) ||
+    Number(isUpdated(observed, a)) - Number(isUpdated(observed, b)) ||
     compareTexts(a.metadata.name, b.metadata.name)
   )
 }
@@ -139,7 +141,7 @@ function manageNode(observed: ObservedDaemonSet, view: NodeView): NodePlan {
 /** The duplicates: all but the oldest pod or, during a surge, all but the oldest of each revision. */
 function surplusOf(observed: ObservedDaemonSet, running: readonly Pod[]): readonly Pod[] {
   if (limitsOf(observed, 1).maxSurge === 0) return running.slice(1)
-  const isNew = (pod: Pod) => isUpdated(pod, observed.hash)
+  const isNew = (pod: Pod) => isUpdated(observed, pod)
   const updated = running.filter(isNew)
   const old = running.filter((pod) => !isNew(pod))
   const isUseless = old[0] !== undefined && !isPodReady(old[0]) && mayGoUnreplaced(old[0])
@@ -155,8 +157,13 @@ function mayGoUnreplaced(pod: Pod): boolean {
   return pod.metadata.labels?.[generationLabel] !== undefined
 }
 
-function isUpdated(pod: Pod, hash: string): boolean {
-  return pod.metadata.labels?.[revisionHashLabel] === hash
+/** The generation keeps a pod current when a name collision gives the same template another hash. */
+function isUpdated({ set, hash }: ObservedDaemonSet, { metadata: { labels } }: Pod): boolean {
+  const generation = set.metadata.annotations?.[templateGeneration]
+  return (
+    labels?.[revisionHashLabel] === hash ||
+    (generation !== undefined && labels?.[generationLabel] === generation)
+  )
 }
 
 function isAvailable({ set, nowMs }: ObservedDaemonSet, pod: Pod): boolean {
@@ -196,7 +203,7 @@ function replace(observed: ObservedDaemonSet, views: readonly NodeView[], maxUna
   for (const { pods } of views) {
     const [pod] = pods
     if (pods.length !== 1 || !pod || !isAvailable(observed, pod)) missing += 1
-    if (pods.length !== 1 || !pod || isUpdated(pod, observed.hash)) continue
+    if (pods.length !== 1 || !pod || isUpdated(observed, pod)) continue
     if (isAvailable(observed, pod)) candidates.push(pod)
     else unavailable.push(pod)
   }
@@ -204,7 +211,7 @@ function replace(observed: ObservedDaemonSet, views: readonly NodeView[], maxUna
 }
 
 function surge(observed: ObservedDaemonSet, views: readonly NodeView[], maxSurge: number): NodePlan {
-  const isOld = (pod: Pod) => !isUpdated(pod, observed.hash)
+  const isOld = (pod: Pod) => !isUpdated(observed, pod)
   const isServed = ({ pods }: NodeView) => pods.some((pod) => isAvailable(observed, pod))
   const withOld = views.filter(({ pods }) => pods.some(isOld))
   const waiting = withOld.filter(({ pods }) => pods.every(isOld))
@@ -225,7 +232,7 @@ function surge(observed: ObservedDaemonSet, views: readonly NodeView[], maxSurge
 }
 
 function statusOf(observed: ObservedDaemonSet, views: readonly NodeView[]): DaemonSetStatus {
-  const { set, hash } = observed
+  const { set } = observed
   const wanted = views.filter(({ fit }) => fit.shouldRun)
   const counted = wanted.flatMap(({ oldest }) => oldest ?? [])
   const has = (test: (pod: Pod) => boolean) => counted.filter(test).length
@@ -238,7 +245,7 @@ function statusOf(observed: ObservedDaemonSet, views: readonly NodeView[]): Daem
     numberReady: has(isPodReady),
     numberAvailable: available,
     numberUnavailable: wanted.length - available,
-    updatedNumberScheduled: has((pod) => isUpdated(pod, hash)),
+    updatedNumberScheduled: has((pod) => isUpdated(observed, pod)),
     observedGeneration: set.metadata.generation,
   }
 }

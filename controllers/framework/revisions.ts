@@ -91,7 +91,10 @@ function isSameData(a: Unsaved<ControllerRevision>, b: Unsaved<ControllerRevisio
 /** Oldest first. */
 function sortRevisions(revisions: readonly ControllerRevision[]): readonly ControllerRevision[] {
   return [...revisions].sort(
-    (a, b) => a.revision - b.revision || compareTexts(a.metadata.name, b.metadata.name),
+    (a, b) =>
+      a.revision - b.revision ||
+      compareTexts(a.metadata.creationTimestamp ?? '', b.metadata.creationTimestamp ?? '') ||
+      compareTexts(a.metadata.name, b.metadata.name),
   )
 }
 
