@@ -44,6 +44,7 @@ function countingProblem(before: Job, after: Job, objects: ObjectLog): Problem {
   const ever = ownedBy(objects.versions(pods, after.metadata.namespace, 0), after.metadata.uid)
   const [succeeded, failed] = [total(after, 'succeeded'), total(after, 'failed')]
   // As in Kubernetes, an adoption restores the tracking finalizer, so a pod that was counted counts again.
+  // See "a Job counts a readopted pod again" in `transcripts/exemptions.txt`.
   const readopted = objects
     .changesOf(pods)
     .flatMap(({ before: orphan, after: pod }) =>

@@ -43,6 +43,7 @@ export const accountTokenInvariant: Invariant = {
       if (!after)
         return unless(
           // A cached account with another uid also ends a token.
+          // See "a token names another uid" in `transcripts/exemptions.txt`.
           view.statesSince(change, serviceAccounts, accountNameOf(before)).includes(undefined) ||
             accounts.some((account) => account && !belongsTo(before, account)),
           'was deleted while its account exists',

@@ -75,7 +75,11 @@ function hasUsableClaims(objects: ObjectLog, pod: Persisted<Pod>): boolean {
   })
 }
 
-/** As in Kubernetes, a pod waits while its generated claim is terminating or has another owner. */
+/**
+ * As in Kubernetes, a pod waits while its generated claim is terminating or has another owner.
+ * See "a pod waits for a terminating device claim" in `transcripts/exemptions.txt`.
+ * See "a pod waits for a disowned device claim" in `transcripts/exemptions.txt`.
+ */
 function hasUnusableDeviceClaim(objects: ObjectLog, { metadata, status }: Persisted<Pod>): boolean {
   return (status?.resourceClaimStatuses ?? []).some(({ resourceClaimName }) => {
     const claim = objects.get(resourceClaims, `${metadata.namespace}/${resourceClaimName}`)

@@ -1,6 +1,6 @@
 /** The invariants of ReplicaSets, ReplicationControllers, StatefulSets and DaemonSets. */
 import { controllerRevisions } from '../../api/apps/controller-revision.ts'
-import { daemonSets } from '../../api/apps/daemon-set.ts'
+import { daemonSets, templateGeneration } from '../../api/apps/daemon-set.ts'
 import { replicaSets } from '../../api/apps/replica-set.ts'
 import { statefulSets } from '../../api/apps/stateful-set.ts'
 import { nodes } from '../../api/core/node.ts'
@@ -248,13 +248,17 @@ function unreadyProblem(view: View, set: StatefulSet, count: number, except?: nu
   return unless(unready === undefined, `did not wait for ${name}-${unready} to be ready`)
 }
 
-/** As in Kubernetes, a revision that is created again after a collision has a new hash, and rolls out. */
+/**
+ * As in Kubernetes, a revision that is created again after a collision has a new hash, and rolls out.
+ * See "a StatefulSet rolls out after a hash collision" in `transcripts/exemptions.txt`.
+ */
 function hasLostRevision({ metadata }: Pod, set: StatefulSet | DaemonSet, view: View): boolean {
   const hash = metadata.labels?.['controller-revision-hash'] ?? ''
   const isLost = view.objects
     .changesOf(controllerRevisions)
     .some(({ key, after }) => !after && key.endsWith(hash))
   // A successor of the same name adopts the revision, but not the count.
+  // See "a successor rolls out after a hash collision" in `transcripts/exemptions.txt`.
   const versions = [statefulSets, daemonSets].flatMap((kind) =>
     view.objects.history<ApiObject>(kind, objectKey(metadata.namespace, set.metadata?.name ?? '')),
   )
@@ -339,6 +343,14 @@ function isEligible({ spec }: DaemonSet, node: Node | undefined, effects: readon
 
 const surgeOf = ({ spec }: DaemonSet): number => Number(spec?.updateStrategy?.rollingUpdate?.maxSurge ?? 0)
 
+/**
+ * Such a pod counts as current whatever its hash. See "a DaemonSet keeps its pods after a hash collision" and
+ * "a DaemonSet keeps an adopted pod of its template generation" in `transcripts/exemptions.txt`.
+ */
+function hasGeneration({ metadata }: Pod, set: DaemonSet): boolean {
+  return metadata.labels?.['pod-template-generation'] === set.metadata.annotations?.[templateGeneration]
+}
+
 export const daemonSetInvariant: Invariant = {
   safety: [
     ...ownershipRules(daemonSets),
@@ -373,9 +385,10 @@ export const daemonSetInvariant: Invariant = {
           // A pod that was adopted from an earlier DaemonSet can differ in its node selector.
           sets.some(
             (set) =>
-              wantedImage(set) !== imageOf(pod) ||
-              hasLostRevision(pod, set, view) ||
-              !deepEqual(set.spec?.template.spec?.nodeSelector, pod.spec?.nodeSelector),
+              !hasGeneration(pod, set) &&
+              (wantedImage(set) !== imageOf(pod) ||
+                hasLostRevision(pod, set, view) ||
+                !deepEqual(set.spec?.template.spec?.nodeSelector, pod.spec?.nodeSelector)),
           ),
           'was deleted, although it is wanted and up to date',
         ) ??
@@ -396,7 +409,12 @@ export const daemonSetInvariant: Invariant = {
       const wanted = objects.list(nodes).filter((node) => isEligible(set, node, ['NoSchedule', 'NoExecute']))
       const isServed = ({ metadata }: Node): boolean => {
         const here = owned.filter((pod) => targetOf(pod) === metadata.name)
-        return here.length === 1 && here.every((pod) => isPodReady(pod) && imageOf(pod) === wantedImage(set))
+        return (
+          here.length === 1 &&
+          here.every(
+            (pod) => isPodReady(pod) && (imageOf(pod) === wantedImage(set) || hasGeneration(pod, set)),
+          )
+        )
       }
       const { observedGeneration, numberAvailable = 0, numberMisscheduled } = set.status ?? {}
       return (

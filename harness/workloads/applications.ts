@@ -336,6 +336,7 @@ export const cronJobsWorkload: Workload = {
     ),
   },
   // As in Kubernetes, a run stays due if its Job is taken from the CronJob before the run is recorded.
+  // See "a run stays due after its Job is disowned" in `transcripts/exemptions.txt`.
   finish: async (user) => {
     for (const { metadata, status } of user.all(cronJobs)) {
       const firstRun = Math.floor(user.context.platform.clock.wallMs() / 86_400_000) * 1440 + 1

@@ -275,6 +275,7 @@ export const volumesWorkload: Workload = {
     'delete-volume': verb({ index: indexes }, (user, { index }) =>
       user.withOne(persistentVolumes, index, async ({ metadata, spec, status }) => {
         // As in Kubernetes, a provisioned volume that is deleted before its binding blocks its claim.
+        // See "a volume is deleted before its binding" in `transcripts/exemptions.txt`.
         if (!spec?.csi || status?.phase === 'Bound') await user.delete(persistentVolumes, metadata.name)
       }),
     ),

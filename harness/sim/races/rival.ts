@@ -114,6 +114,7 @@ export class Rival {
     if (change === 'disown') return patch({ ownerReferences: null })
     if (change === 'copy') {
       // The copy is an orphan that the owner could adopt. As in Kubernetes, a revision's would roll out.
+      // See "a copy of a revision rolls out" in `transcripts/exemptions.txt`.
       if (subject.kind.kind === 'ControllerRevision') return undefined
       const { labels, annotations = {} } = original.metadata
       const own = { name: `copy-${this.#changeCount}`, annotations, ...(labels && { labels }) }
@@ -162,6 +163,7 @@ export class Rival {
     const { namespace } = splitKey(subject.key)
     if (namespace) return namespace.startsWith(namespacePrefix)
     // As in Kubernetes, a provisioned volume that is deleted before its binding blocks its claim.
+    // See "a volume is deleted before its binding" in `transcripts/exemptions.txt`.
     return subject.kind.kind === 'PersistentVolume' ? author === 'user' : author !== 'kubelet'
   }
 }

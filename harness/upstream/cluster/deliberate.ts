@@ -91,6 +91,14 @@ export const deliberate: readonly Deliberate[] = [
       key.startsWith('ControllerRevision/') && /delete StatefulSet.*Foreground/.test(history),
   },
   {
+    when: "Another object has the name of a StatefulSet's new revision",
+    kubernetes: 'It labels the revision with the hash that collided, and can lose the new `collisionCount`',
+    skedia: "It stores the count first, so the label has the hash in the revision's name",
+    explains: ({ key }, history) =>
+      /controller\.kubernetes\.io\/hash$|^StatefulSet\S+ status\.collisionCount$/.test(key) &&
+      history.includes('apply ControllerRevision/'),
+  },
+  {
     when: 'A pod is deleted before its volume is attached',
     kubernetes: 'It keeps the VolumeAttachment until the attempt times out, after two minutes',
     skedia: 'It deletes the VolumeAttachment at once, so that another node can have the volume',

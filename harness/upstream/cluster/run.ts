@@ -85,7 +85,7 @@ export class Run {
 
   /** Returns the server's refusal, which is part of the transcript. */
   async #attempt(line: string): Promise<ApiError | undefined> {
-    const text = line.replaceAll('~', this.#scope.name).replace(/ref\((\w+)\/(.*?)\)/g, (_, kind, name) => {
+    const text = this.#scope.expand(line).replace(/ref\((\w+)\/(.*?)\)/g, (_, kind, name) => {
       const { apiVersion } = sampleOf(resourceOf(kind), name, '')
       const uid = this.#scope.find(kind, name)?.metadata.uid ?? `${this.#scope.name}-${name}`
       return `apiVersion: ${apiVersion}, kind: ${kind}, name: ${name}, uid: ${uid}`
@@ -105,6 +105,11 @@ export class Run {
         return this.#write(target, parseFields(rest), 'update')
       case 'status':
         return this.#write(target, parseFields(rest), 'updateStatus')
+      case 'copy': {
+        const { client, name } = this.#resolve(target)
+        const original = await client.get(name)
+        return client.create({ ...original, metadata: { name: rest, labels: original.metadata.labels } })
+      }
       case 'delete': {
         const { client, name } = this.#resolve(target)
         return client.delete(name, { propagationPolicy: 'Background', ...parseFields(rest) })

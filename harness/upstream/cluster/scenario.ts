@@ -3,6 +3,7 @@
 const verbs = [
   'apply',
   'status',
+  'copy',
   'delete',
   'evict',
   'set',

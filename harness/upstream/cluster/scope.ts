@@ -76,7 +76,16 @@ export class Scope {
     if (generateName && name.length >= Math.min(generateName.length + 5, 63))
       this.#placeholders.set(name, `${generateName}*`)
     const hash = object.kind === 'Pod' ? undefined : hashLabels.map((key) => labels?.[key]).find(Boolean)
-    if (hash && !this.#hashes.has(hash)) this.#hashes.set(hash, `#${this.#hashes.size + 1}`)
+    // After a collision, the hash in the name of a StatefulSet's revision differs from that in its label.
+    const suffix = object.kind === 'ControllerRevision' ? /-(\w{5,})$/.exec(name)?.[1] : undefined
+    for (const each of [hash, suffix])
+      if (each && !this.#hashes.has(each)) this.#hashes.set(each, `#${this.#hashes.size + 1}`)
+  }
+
+  /** Replaces the placeholders in a step: `~`, and template hashes such as `#1`. */
+  expand(step: string): string {
+    const hashes = [...this.#hashes.keys()]
+    return step.replaceAll('~', this.name).replace(/#(\d+)/g, (text, number) => hashes[number - 1] ?? text)
   }
 
   remove({ kind, metadata }: Stored): void {
