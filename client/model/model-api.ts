@@ -191,7 +191,8 @@ export class ModelApi {
       spec: {
         ...pod.spec,
         priority,
-        preemptionPolicy: 'PreemptLowerPriority',
+        preemptionPolicy:
+          this.objects.get(priorityClasses, priorityClassName)?.preemptionPolicy ?? 'PreemptLowerPriority',
         tolerations: [...tolerations, ...added],
       },
     }

@@ -129,7 +129,12 @@ function allocationProblem(service: Service, objects: ObjectLog): Problem {
 }
 
 /** The true usage of the resources that workloads limit. */
-export function usageOf({ metadata }: ResourceQuota, objects: ObjectLog): Readonly<Record<string, number>> {
+export function usageOf(
+  { metadata, spec }: ResourceQuota,
+  objects: ObjectLog,
+): Readonly<Record<string, number>> {
+  // The scopes of the workloads match none of their pods.
+  if (spec?.scopeSelector) return { pods: 0 }
   return {
     pods: objects.list(pods, metadata.namespace).filter((pod) => !isPodTerminal(pod) && isLive(pod)).length,
     configmaps: objects.list(configMaps, metadata.namespace).length,

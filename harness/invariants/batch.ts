@@ -8,7 +8,6 @@ import { controllerOf, isControlledBy } from '../../api/meta/owner.ts'
 import { parseTime } from '../../api/meta/time.ts'
 import type { CronJob, Job, Pod } from '../../api/types.ts'
 import { keyOf } from '../../client/index.ts'
-import type { ObjectLog } from '../../client/model/object-log.ts'
 import {
   countUids,
   firstProblem,
@@ -23,7 +22,9 @@ import {
   removesFinalizer,
   termOf,
   unless,
+  type View,
 } from './invariant.ts'
+import { failureActionOf, outcomeProblem, totalOf } from './job-policies.ts'
 import { ownershipRules, podsOf, surplusProblem } from './pod-owners.ts'
 
 const tracking = 'batch.kubernetes.io/job-tracking'
@@ -38,11 +39,9 @@ const isExternal = ({ spec }: Job): boolean => spec?.managedBy !== undefined
 const isIndexed = ({ spec }: Job): boolean => spec?.completionMode === 'Indexed'
 
 /** Each pod is counted at most once, and nothing that was counted is forgotten. */
-function countingProblem(before: Job, after: Job, objects: ObjectLog): Problem {
-  const total = ({ status }: Job, outcome: 'succeeded' | 'failed'): number =>
-    (status?.[outcome] ?? 0) + (status?.uncountedTerminatedPods?.[outcome]?.length ?? 0)
+function countingProblem(before: Job, after: Job, { objects, wallMs }: View): Problem {
   const ever = ownedBy(objects.versions(pods, after.metadata.namespace, 0), after.metadata.uid)
-  const [succeeded, failed] = [total(after, 'succeeded'), total(after, 'failed')]
+  const [succeeded, failed] = [totalOf(after, 'succeeded'), totalOf(after, 'failed')]
   // As in Kubernetes, an adoption restores the tracking finalizer, so a pod that was counted counts again.
   // See "a Job counts a readopted pod again" in `transcripts/exemptions.txt`.
   const readopted = objects
@@ -60,14 +59,12 @@ function countingProblem(before: Job, after: Job, objects: ObjectLog): Problem {
     ) ??
     unless(failed <= failedMax, `counts ${failed} failed pods, which it never had`) ??
     unless(
-      succeeded >= total(before, 'succeeded') && failed >= total(before, 'failed'),
+      succeeded >= totalOf(before, 'succeeded') && failed >= totalOf(before, 'failed'),
       'has forgotten a finished pod',
     ) ??
-    unless(!has(after, 'Complete') || succeeded >= (after.spec?.completions ?? 1), 'is complete too early') ??
-    unless(
-      !has(after, 'Failed') || failed > (after.spec?.backoffLimit ?? 6) || after.spec?.activeDeadlineSeconds,
-      'has failed too early',
-    ) ??
+    (isEnding(before) ? undefined : outcomeProblem(after, ever, wallMs)) ??
+    unless(!has(after, 'Complete') || has(after, 'SuccessCriteriaMet'), 'is complete too early') ??
+    unless(!has(after, 'Failed') || has(after, 'FailureTarget'), 'has failed too early') ??
     unless(
       !isFinished(before) ||
         (has(before, 'Complete') === has(after, 'Complete') &&
@@ -84,19 +81,28 @@ export const jobInvariant: Invariant = {
       const running = view
         .owners(jobs, pod)
         .filter((job) => !job.spec?.suspend && !isEnding(job) && !isExternal(job))
+      const failures = Number(pod.metadata.annotations?.['batch.kubernetes.io/job-index-failure-count'] ?? 0)
+      // A work queue, which has no `completions`, starts no pod after its first success.
       const limits = running.map(({ spec, status }) =>
-        Math.min(spec?.parallelism ?? 1, (spec?.completions ?? Infinity) - (status?.succeeded ?? 0)),
+        Math.min(
+          spec?.parallelism ?? 1,
+          (spec?.completions ?? (status?.succeeded ? 0 : Infinity)) - (status?.succeeded ?? 0),
+        ),
       )
       return (
         unless(running.length > 0, 'was created for a Job that is not running') ??
+        unless(
+          running.some(({ spec }) => failures <= (spec?.backoffLimitPerIndex ?? 0)),
+          'retries its index too often',
+        ) ??
         surplusProblem(change, view, Math.max(...limits))
       )
     }),
     onUpdate(
       jobs,
-      (before, after, { objects }) =>
+      (before, after, view) =>
         unless(!isExternal(after), 'is managed by another controller') ??
-        countingProblem(before, after, objects),
+        countingProblem(before, after, view),
     ),
     on(pods, (change, view) => {
       const pod = change.before
@@ -109,6 +115,7 @@ export const jobInvariant: Invariant = {
       if (!job || job.metadata.uid !== owner?.uid || isEnding(job)) return undefined
       // An Indexed Job records the index of a success instead of its pod.
       if (isIndexed(job) && isSucceeded(pod)) return undefined
+      if (view.versionsOf(pods, pod).some((each) => failureActionOf(job, each) === 'Ignore')) return undefined
       const isRecorded = history.some((each) =>
         each?.status?.uncountedTerminatedPods?.[outcome]?.includes(pod.metadata.uid),
       )
@@ -154,7 +161,11 @@ export const ttlAfterFinishedInvariant: Invariant = {
 const scheduledMsOf = ({ metadata }: Job): number => Number(metadata.name?.split('-').at(-1)) * minuteMs
 const lastRunMs = ({ status }: CronJob): number => parseTime(status?.lastScheduleTime) ?? 0
 
-/** Workloads schedule only minutes of the first hour of the day. */
+const latenessMsMax = ({ spec }: CronJob): number => (spec?.startingDeadlineSeconds ?? Infinity) * 1000
+const historyLimitOf = ({ spec }: CronJob, outcome: string): number =>
+  outcome === 'Failed' ? (spec?.failedJobsHistoryLimit ?? 1) : (spec?.successfulJobsHistoryLimit ?? 3)
+
+/** Workloads schedule only minutes of the first hour of the day in UTC, whatever their time zone. */
 function dueTimesMs({ metadata, spec }: CronJob): number[] {
   const createdMs = parseTime(metadata.creationTimestamp) ?? 0
   const dayMs = createdMs - (createdMs % (1440 * minuteMs))
@@ -172,8 +183,10 @@ export const cronJobInvariant: Invariant = {
       const isKnown = record && [record, change].every((each) => view.isKnown(each, termOf(change)))
       return unless(!isKnown, 'repeats a run that its leader has recorded')
     }),
-    onCreate(jobs, (job, view) => {
+    onCreate(jobs, (job, view, { atMs }) => {
       const dueMs = scheduledMsOf(job)
+      const horizonMs = view.objects.changes.findLast(({ revision }) => revision <= view.horizon)?.atMs ?? 0
+      const decidedMsMin = view.wallMs - (atMs - horizonMs)
       const owners = view.owners(cronJobs, job).filter((each) => isLive(each) && !each.spec?.suspend)
       const running = view.lasting(
         jobs,
@@ -188,6 +201,10 @@ export const cronJobInvariant: Invariant = {
           'is not due',
         ) ??
         unless(
+          owners.some((owner) => decidedMsMin <= dueMs + latenessMsMax(owner)),
+          'has missed its starting deadline',
+        ) ??
+        unless(
           owners.some((owner) => lastRunMs(owner) < dueMs),
           'has run before',
         ) ??
@@ -198,11 +215,14 @@ export const cronJobInvariant: Invariant = {
       )
     }),
     onDelete(jobs, (job, view) => {
-      const specs = view.owners(cronJobs, job).map(({ spec }) => spec)
-      const isReplaced = specs.some((spec) => spec?.concurrencyPolicy === 'Replace')
+      const owners = view.owners(cronJobs, job)
+      const isReplaced = owners.some(({ spec }) => spec?.concurrencyPolicy === 'Replace')
+      const outcome = has(job, 'Failed') ? 'Failed' : 'Complete'
+      const alike = ownedBy(view.all(jobs, job.metadata.namespace), controllerOf(job)?.uid).filter((each) =>
+        has(each, outcome),
+      )
       const isHistory =
-        isFinished(job) &&
-        (has(job, 'Failed') || specs.some((spec) => (spec?.successfulJobsHistoryLimit ?? 3) < 2))
+        isFinished(job) && owners.some((owner) => countUids(alike) > historyLimitOf(owner, outcome))
       return unless(
         isReplaced || isHistory,
         `was deleted, although CronJob ${controllerOf(job)?.name} should keep it`,
@@ -222,15 +242,21 @@ export const cronJobInvariant: Invariant = {
       )
     }),
   ],
-  findWork: (objects) =>
+  findWork: (objects, wallMs) =>
     firstProblem(objects.list(cronJobs), (cronJob) => {
       const dueMs = dueTimesMs(cronJob).at(-1) ?? 0
       const hasRun = objects.history(jobs, `${keyOf(cronJob)}-${dueMs / minuteMs}`).length > 0
-      const kept = ownedBy(objects.list(jobs), cronJob.metadata.uid).filter((job) => has(job, 'Complete'))
+      const kept = ownedBy(objects.list(jobs), cronJob.metadata.uid)
+      const isMissed = wallMs > dueMs + latenessMsMax(cronJob)
       return (
-        unless(kept.length <= (cronJob.spec?.successfulJobsHistoryLimit ?? 3), 'keeps too many Jobs') ??
         unless(
-          cronJob.spec?.suspend || dueMs === 0 || (hasRun && lastRunMs(cronJob) === dueMs),
+          ['Complete', 'Failed'].every(
+            (outcome) => kept.filter((job) => has(job, outcome)).length <= historyLimitOf(cronJob, outcome),
+          ),
+          'keeps too many Jobs',
+        ) ??
+        unless(
+          cronJob.spec?.suspend || dueMs === 0 || isMissed || (hasRun && lastRunMs(cronJob) === dueMs),
           'has a run that is due',
         ) ??
         unless(!cronJob.status?.active?.length, 'has an active Job')

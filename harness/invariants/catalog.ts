@@ -11,9 +11,11 @@ import {
   policyStatusInvariant,
   tokenCleanerInvariant,
 } from './credentials.ts'
+import { daemonSetInvariant } from './daemon-sets.ts'
 import { autoscalerInvariant, deploymentInvariant } from './deployments.ts'
 import { deviceTaintInvariant, resourceClaimInvariant } from './devices.ts'
 import type { Invariant } from './invariant.ts'
+import { kubeletInvariant } from './kubelet.ts'
 import {
   disruptionInvariant,
   garbageCollectorInvariant,
@@ -23,7 +25,6 @@ import {
   serviceAccountInvariant,
 } from './lifecycle.ts'
 import {
-  kubeletInvariant,
   nodeIpamInvariant,
   nodeLifecycleInvariant,
   nodeTtlInvariant,
@@ -31,18 +32,14 @@ import {
   schedulerInvariant,
   taintEvictionInvariant,
 } from './nodes.ts'
-import {
-  daemonSetInvariant,
-  replicaSetInvariant,
-  replicationControllerInvariant,
-  statefulSetInvariant,
-} from './pod-owners.ts'
+import { replicaSetInvariant, replicationControllerInvariant } from './pod-owners.ts'
 import {
   endpointSliceInvariant,
   endpointsInvariant,
   mirroringInvariant,
   serviceCidrInvariant,
 } from './services.ts'
+import { statefulSetInvariant } from './stateful-sets.ts'
 import {
   attachDetachInvariant,
   attributesClassInvariant,

@@ -4,8 +4,10 @@ import { replicaSets } from '../../api/apps/replica-set.ts'
 import { horizontalPodAutoscalers } from '../../api/autoscaling/horizontal-pod-autoscaler.ts'
 import { pods } from '../../api/core/pod.ts'
 import { isPodActive } from '../../api/core/pod-conditions.ts'
+import { findCondition } from '../../api/meta/conditions.ts'
 import { resolveIntOrPercent } from '../../api/meta/int-or-string.ts'
 import { controllerOf } from '../../api/meta/owner.ts'
+import { parseTime } from '../../api/meta/time.ts'
 import type { Deployment, ReplicaSet } from '../../api/types.ts'
 import {
   firstProblem,
@@ -23,6 +25,9 @@ import {
 import { replicasOf, wantedImage } from './pod-owners.ts'
 
 const sum = (numbers: readonly number[]): number => numbers.reduce((total, each) => total + each, 0)
+
+const hasTimedOut = ({ status }: Deployment): boolean =>
+  findCondition(status?.conditions, 'Progressing')?.reason === 'ProgressDeadlineExceeded'
 
 function isComplete(deployment: Deployment): boolean {
   const {
@@ -151,6 +156,15 @@ export const deploymentInvariant: Invariant = {
       ({ before, after }, view) => after && scalingProblem(view, after, before ? replicasOf(before) : 0),
     ),
     onUpdate(replicaSets, availabilityProblem),
+    onUpdate(deployments, (before, after, { wallMs }) => {
+      const sinceMs =
+        parseTime(findCondition(before.status?.conditions, 'Progressing')?.lastUpdateTime) ?? wallMs
+      const isLate = wallMs - sinceMs >= (after.spec?.progressDeadlineSeconds ?? 600) * 1000
+      return unless(
+        isLate || hasTimedOut(before) || !hasTimedOut(after),
+        'timed out before its progress deadline',
+      )
+    }),
     onDelete(replicaSets, (set, view) => {
       // Of several adopted sets with the wanted template, only the oldest is current (kubernetes#40415).
       const hasOlderTwin = ownedBy(
@@ -182,7 +196,7 @@ export const deploymentInvariant: Invariant = {
       const isScaled = sum(sets.map(replicasOf)) === replicasOf(deployment) && sum(old.map(replicasOf)) === 0
       return (
         unless(
-          isScaled && isComplete(deployment),
+          isScaled && isComplete(deployment) && !hasTimedOut(deployment),
           `has not rolled out: ${JSON.stringify({ ...status, conditions: undefined })}`,
         ) ?? unless(old.length <= (spec?.revisionHistoryLimit ?? 10), 'has too many old ReplicaSets')
       )
@@ -193,16 +207,21 @@ export const autoscalerInvariant: Invariant = {
   safety: [
     {
       kind: undefined,
-      check: ({ kind, after }, view) => {
-        if (!kind.scale || !after) return undefined
+      check: ({ kind, before, after }, view) => {
+        if (!kind.scale || !before || !after) return undefined
         const replicas = replicasOf(after)
+        const [direction, limit] =
+          replicas > replicasOf(before)
+            ? (['scaleUp', 'minReplicas'] as const)
+            : (['scaleDown', 'maxReplicas'] as const)
         const isAllowed = view
           .all(horizontalPodAutoscalers, after.metadata.namespace)
           .some(
             ({ spec }) =>
               spec?.scaleTargetRef.name === after.metadata.name &&
               replicas >= (spec.minReplicas ?? 1) &&
-              replicas <= spec.maxReplicas,
+              replicas <= spec.maxReplicas &&
+              (spec.behavior?.[direction]?.selectPolicy !== 'Disabled' || replicas === spec[limit]),
           )
         return unless(isAllowed, `was scaled to ${replicas}, outside the limits of its autoscaler`)
       },

@@ -1,8 +1,9 @@
-/** The invariants of the scheduler, the kubelet's writes, and the controllers of nodes. */
+/** The invariants of the scheduler and of the controllers of nodes. */
 import { leases } from '../../api/coordination/lease.ts'
 import { matchesRequiredNodeAffinity } from '../../api/core/node-affinity.ts'
 import { nodes } from '../../api/core/node.ts'
 import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.ts'
+import { persistentVolumes } from '../../api/core/persistent-volume.ts'
 import { isPodActive, isPodReady, isPodTerminal } from '../../api/core/pod-conditions.ts'
 import { pods } from '../../api/core/pod.ts'
 import { findUntoleratedTaint, isTaintTolerated, toleratesTaint } from '../../api/core/taints.ts'
@@ -10,7 +11,6 @@ import { claimNamesOf } from '../../api/core/volume-claims.ts'
 import { findCondition, isConditionTrue } from '../../api/meta/conditions.ts'
 import { deepEqual } from '../../api/meta/json.ts'
 import { controllerOf } from '../../api/meta/owner.ts'
-import { parseQuantity, toMilli } from '../../api/meta/quantity.ts'
 import type { Persisted } from '../../api/persisted.ts'
 import { podDisruptionBudgets } from '../../api/policy/pod-disruption-budget.ts'
 import { resourceClaims } from '../../api/resource/resource-claim.ts'
@@ -33,16 +33,15 @@ import {
   unless,
   type View,
 } from './invariant.ts'
+import { crowdingProblem, meetsAffinity, nodeOf, placementProblem, type Surroundings } from './placement.ts'
 
-const nodeOf = ({ spec }: Pod): string => spec?.nodeName ?? ''
 const isReady = ({ status }: Node): boolean => isConditionTrue(status?.conditions, 'Ready')
-const hasKubelet = (objects: ObjectLog, name: string): boolean =>
+export const hasKubelet = (objects: ObjectLog, name: string): boolean =>
   objects.history(leases, `kube-node-lease/${name}`).length > 0
-const requestOf = ({ spec }: Pod, resource: string): number =>
-  toMilli(parseQuantity(spec?.containers[0]?.resources?.requests?.[resource] ?? 0))
-const hasHostPort = ({ spec }: Pod): boolean =>
-  Boolean(spec?.containers[0]?.ports?.some(({ hostPort }) => hostPort))
-const isExclusive = ({ spec }: Pod): boolean => spec?.affinity?.podAntiAffinity !== undefined
+const priorityOf = ({ spec }: Pod): number => spec?.priority ?? 0
+const canPreempt = (pod: Pod, victim: Pod): boolean =>
+  pod.spec?.preemptionPolicy !== 'Never' && priorityOf(pod) > priorityOf(victim)
+const hasOtherScheduler = ({ spec }: Pod): boolean => spec?.schedulerName !== 'default-scheduler'
 const cordonTaint: Taint = { key: 'node.kubernetes.io/unschedulable', effect: 'NoSchedule' }
 
 function accepts(node: Node | undefined, pod: Pod): boolean {
@@ -54,21 +53,19 @@ function accepts(node: Node | undefined, pod: Pod): boolean {
   )
 }
 
-/** `together` are the pods on the node. Workloads use one host port and one anti-affinity term. */
-function crowdingProblem(node: Node | undefined, together: readonly Pod[]): Problem {
-  const exceeded = ['cpu', 'memory', 'ephemeral-storage'].find(
-    (resource) =>
-      together.reduce((total, pod) => total + requestOf(pod, resource), 0) >
-      toMilli(parseQuantity(node?.status?.allocatable?.[resource] ?? 0)),
-  )
-  return (
-    unless(exceeded === undefined, `makes the requests on its node exceed the allocatable ${exceeded}`) ??
-    unless(together.filter(hasHostPort).length <= 1, 'shares a host port') ??
-    unless(together.filter(isExclusive).length <= 1, 'violates its anti-affinity')
-  )
+/** Whether the node affinity of the pod's volumes allows the node. `at` is a revision. */
+function reachesVolumes(objects: ObjectLog, pod: Persisted<Pod>, node: Node, at?: number): boolean {
+  return claimNamesOf(pod).every((name) => {
+    const claim = objects.get(persistentVolumeClaims, `${pod.metadata.namespace}/${name}`, at)
+    const volume = objects.get(persistentVolumes, claim?.spec?.volumeName ?? '', at)
+    const nodeAffinity = {
+      requiredDuringSchedulingIgnoredDuringExecution: volume?.spec?.nodeAffinity?.required,
+    }
+    return matchesRequiredNodeAffinity({ spec: { containers: [], affinity: { nodeAffinity } } }, node)
+  })
 }
 
-function hasUsableClaims(objects: ObjectLog, pod: Persisted<Pod>): boolean {
+export function hasUsableClaims(objects: ObjectLog, pod: Persisted<Pod>): boolean {
   return claimNamesOf(pod).every((name) => {
     const claim = objects.get(persistentVolumeClaims, `${pod.metadata.namespace}/${name}`)
     return isLive(claim) && claim?.status?.phase === 'Bound'
@@ -88,6 +85,7 @@ function hasUnusableDeviceClaim(objects: ObjectLog, { metadata, status }: Persis
 }
 
 function bindingProblem(pod: Persisted<Pod>, view: View, change: ObjectChange<Pod>): Problem {
+  if (hasOtherScheduler(pod)) return 'belongs to another scheduler'
   // The binding of a pod with claims waits until they are bound or attached, long after the node was chosen.
   const chosenAt = claimNamesOf(pod).length > 0 || waitsForDevices(pod, view) ? 0 : view.horizon
   const node = view.objects.states(nodes, nodeOf(pod), chosenAt).findLast((each) => accepts(each, pod))
@@ -103,10 +101,37 @@ function bindingProblem(pod: Persisted<Pod>, view: View, change: ObjectChange<Po
     const binding = view.objects.history(pods, keyOf(other)).findLast(({ before }) => !before?.spec?.nodeName)
     return binding !== undefined && view.isKnown(binding, termOf(change))
   }
-  const together = view.objects
-    .list(pods)
-    .filter((each) => nodeOf(each) === nodeOf(pod) && !isPodTerminal(each) && isKnown(each))
-  return isKnown(pod) ? crowdingProblem(node, together) : undefined
+  if (![view.horizon, undefined].some((at) => reachesVolumes(view.objects, pod, node, at)))
+    return `was bound to ${nodeOf(pod)}, which cannot reach its volume`
+  if (!isKnown(pod)) return undefined
+  const bound = view.objects.list(pods).filter((each) => nodeOf(each) !== '' && isKnown(each))
+  const isOther = (each: Pod): boolean => each.metadata.uid !== pod.metadata.uid && !isPodTerminal(each)
+  // A pod that was bound at its first attempt cannot have been assumed on another node.
+  const mayBeAssumed = (each: Pod): boolean =>
+    each.status?.conditions !== undefined || !bound.some(({ metadata }) => metadata.uid === each.metadata.uid)
+  return placementProblem(pod, node, {
+    certain: { nodes: view.lasting(nodes, undefined, isLive), pods: bound.filter(isOther) },
+    possible: {
+      nodes: view.all(nodes),
+      pods: view.all(pods).filter((each) => isOther(each) && (nodeOf(each) !== '' || mayBeAssumed(each))),
+    },
+  })
+}
+
+/** In a cluster at rest, whether the pod fits on the node as it is, or after a preemption. */
+function fits(objects: ObjectLog, pod: Persisted<Pod>, node: Node): boolean {
+  const among = (others: readonly Pod[]): Surroundings => {
+    const seen = { nodes: objects.list(nodes), pods: others }
+    return { certain: seen, possible: seen }
+  }
+  const bound = objects.list(pods).filter((each) => nodeOf(each) !== '' && isPodActive(each))
+  const staying = bound.filter((each) => nodeOf(each) !== node.metadata.name || !canPreempt(pod, each))
+  return (
+    accepts(node, pod) &&
+    reachesVolumes(objects, pod, node) &&
+    meetsAffinity(pod, node, among(bound)) &&
+    [bound, staying].some((others) => !placementProblem(pod, node, among(others)))
+  )
 }
 
 /** A pod that a budget protects is preempted only if removing the unprotected ones cannot be enough. */
@@ -142,9 +167,7 @@ export const schedulerInvariant: Invariant = {
     onDelete(pods, budgetProblem),
     onDelete(pods, (victim, view) =>
       unless(
-        view
-          .all(pods)
-          .some((pod) => nodeOf(pod) === '' && (pod.spec?.priority ?? 0) > (victim.spec?.priority ?? 0)),
+        view.all(pods).some((pod) => nodeOf(pod) === '' && canPreempt(pod, victim)),
         'was preempted for no pod of higher priority',
       ),
     ),
@@ -154,99 +177,15 @@ export const schedulerInvariant: Invariant = {
     return firstProblem(active, (pod) => {
       if (nodeOf(pod) !== '' || pod.spec?.schedulingGates?.length || hasUnusableDeviceClaim(objects, pod))
         return undefined
+      if (hasOtherScheduler(pod)) return undefined
       const condition = findCondition(pod.status?.conditions, 'PodScheduled')
       if (!condition) return 'does not say why it is pending'
       if (condition.reason === 'SchedulerError') return 'has not been tried again after an error'
       if (!hasUsableClaims(objects, pod)) return undefined
-      const rivals = active.filter(({ spec }) => (spec?.priority ?? 0) >= (pod.spec?.priority ?? 0))
-      const free = objects
-        .list(nodes)
-        .find(
-          (node) =>
-            accepts(node, pod) &&
-            !crowdingProblem(node, [pod, ...rivals.filter((each) => nodeOf(each) === node.metadata.name)]),
-        )
+      const free = objects.list(nodes).find((node) => fits(objects, pod, node))
       return unless(!free, `is not scheduled, but fits on ${free?.metadata.name}`)
     })
   },
-}
-
-function statusProblem(before: Pod, after: Pod): Problem {
-  const restarts = ({ status }: Pod): number =>
-    (status?.containerStatuses ?? []).reduce((total, each) => total + each.restartCount, 0)
-  const isRunning = after.status?.containerStatuses?.some(({ state }) => state?.running)
-  const hasFailure = after.status?.containerStatuses?.some(({ state }) => state?.terminated?.exitCode !== 0)
-  return (
-    unless(
-      !isPodTerminal(before) || before.status?.phase === after.status?.phase,
-      `left the phase ${before.status?.phase}`,
-    ) ??
-    unless(restarts(after) >= restarts(before), 'has fewer restarts than before') ??
-    unless(
-      !isPodTerminal(after) || (!isRunning && !isPodReady(after)),
-      'is finished, but running or ready',
-    ) ??
-    unless(
-      after.status?.phase !== 'Succeeded' || !hasFailure,
-      'has succeeded, although a container has not',
-    ) ??
-    unless(
-      !isPodReady(after) ||
-        after.status?.containerStatuses?.every(({ ready, state }) => ready && state?.running),
-      'is ready, although a container is not',
-    )
-  )
-}
-
-/** A kubelet reads its Node again before it rejects a pod, so a stale cache is no excuse. */
-function rejectionProblem(before: Pod, after: Persisted<Pod>, { objects }: View): Problem {
-  if (after.status?.reason !== 'NodeAffinity' || before.status?.reason === 'NodeAffinity') return undefined
-  const binding = objects.history(pods, keyOf(after)).findLast((change) => !change.before?.spec?.nodeName)
-  const states = objects.states(nodes, nodeOf(after), binding?.revision ?? 0)
-  return unless(
-    states.some((node) => !node || !matchesRequiredNodeAffinity(after, node)),
-    'was rejected, although its node has had the right labels since the binding',
-  )
-}
-
-/** Whether the pod ends by itself. */
-function isFinite({ spec }: Pod): boolean {
-  const isTask = spec?.restartPolicy !== 'Always' && !spec?.containers[0]?.command?.includes('serve')
-  return isTask || spec?.activeDeadlineSeconds !== undefined
-}
-
-export const kubeletInvariant: Invariant = {
-  safety: [
-    onUpdate(pods, rejectionProblem),
-    on(pods, ({ before, after, causes }) => {
-      if (!before) return undefined
-      return (
-        unless(
-          causes.some(({ origin }) => origin.process === nodeOf(before)),
-          `was changed by a kubelet other than that of ${nodeOf(before)}`,
-        ) ??
-        unless(!isLive(before) || isLive(after), 'was deleted by its kubelet') ??
-        (after && statusProblem(before, after))
-      )
-    }),
-  ],
-  findWork: (objects) =>
-    firstProblem(objects.list(pods), (pod) => {
-      if (objects.get(nodes, nodeOf(pod)) && !hasKubelet(objects, nodeOf(pod))) return undefined
-      if (!isLive(pod)) return 'is terminating'
-      if (isPodTerminal(pod) || !objects.get(nodes, nodeOf(pod)) || !hasUsableClaims(objects, pod))
-        return undefined
-      const images = pod.status?.containerStatuses?.map(({ image }) => image)
-      const isCurrent = pod.spec?.containers.every(({ image = '' }) => images?.includes(image))
-      // Without restarts, a pod stays unready once one of its containers has ended.
-      const isDamaged =
-        pod.spec?.restartPolicy === 'Never' &&
-        pod.status?.containerStatuses?.some(({ state }) => state?.terminated)
-      return unless(
-        !isFinite(pod) && (isDamaged || (isPodReady(pod) && isCurrent)),
-        `is ${pod.status?.phase} and has not reached its final state`,
-      )
-    }),
 }
 
 const userTaints = ({ spec }: Node): readonly Taint[] =>

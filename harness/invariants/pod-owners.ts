@@ -1,20 +1,17 @@
-/** The invariants of ReplicaSets, ReplicationControllers, StatefulSets and DaemonSets. */
+/** What holds for every owner of pods, and the invariants of ReplicaSets and ReplicationControllers. */
 import { controllerRevisions } from '../../api/apps/controller-revision.ts'
-import { daemonSets, templateGeneration } from '../../api/apps/daemon-set.ts'
 import { replicaSets } from '../../api/apps/replica-set.ts'
-import { statefulSets } from '../../api/apps/stateful-set.ts'
-import { nodes } from '../../api/core/node.ts'
-import { isPodActive, isPodReady, isPodTerminal } from '../../api/core/pod-conditions.ts'
+import { isPodActive, isPodReady, podCondition } from '../../api/core/pod-conditions.ts'
 import { pods } from '../../api/core/pod.ts'
 import { replicationControllers } from '../../api/core/replication-controller.ts'
 import { resourceQuotas } from '../../api/core/resource-quota.ts'
-import { findUntoleratedTaint } from '../../api/core/taints.ts'
 import type { Kind } from '../../api/kind.ts'
-import { deepEqual, trusted, valueAt } from '../../api/meta/json.ts'
+import { trusted, valueAt } from '../../api/meta/json.ts'
 import { controllerOf } from '../../api/meta/owner.ts'
 import { matchesLabels, selectorFromLabels } from '../../api/meta/selector.ts'
+import { parseTime } from '../../api/meta/time.ts'
 import type { Persisted } from '../../api/persisted.ts'
-import type { DaemonSet, Node, Pod, PodTemplateSpec, ReplicaSet, StatefulSet } from '../../api/types.ts'
+import type { Pod, PodTemplateSpec, ReplicaSet } from '../../api/types.ts'
 import { type ApiObject, keyOf, objectKey } from '../../client/index.ts'
 import type { ObjectChange, ObjectLog } from '../../client/model/object-log.ts'
 import {
@@ -142,6 +139,16 @@ export function ownershipRules<T extends ApiObject & Templated>(kind: Kind<T>): 
         Math.max(...fields.map((field) => Number(valueAt(object, ['status', field]) ?? 0)))
       const fields = ['readyReplicas', 'availableReplicas', 'numberReady', 'numberAvailable', 'ready']
       const ready = reported(after, fields)
+      const minReadyMs = Number(valueAt(after, ['spec', 'minReadySeconds']) ?? 0) * 1000
+      const seasoned = seen.filter(
+        (pod) =>
+          isPodReady(pod) &&
+          (parseTime(podCondition(pod, 'Ready')?.lastTransitionTime) ?? 0) + minReadyMs <= view.wallMs,
+      )
+      const available = (object: ApiObject): number =>
+        reported(object, ['availableReplicas', 'numberAvailable'])
+      if (minReadyMs > 0 && available(after) > Math.max(countUids(seasoned), available(before)))
+        return 'counts a pod as available before its minReadySeconds'
       return unless(
         ready <= Math.max(countUids(seen.filter(isPodReady)), reported(before, fields)),
         `reports ${ready} ready pods, which it never had`,
@@ -225,210 +232,3 @@ function replicaInvariant(kind: Kind<ReplicaSet>): Invariant {
 
 export const replicaSetInvariant: Invariant = replicaInvariant(replicaSets)
 export const replicationControllerInvariant: Invariant = replicaInvariant(trusted(replicationControllers))
-
-const ordinalOf = ({ metadata }: Pod): number => Number(metadata.name?.split('-').at(-1))
-const isOrdered = ({ spec }: StatefulSet): boolean => spec?.podManagementPolicy !== 'Parallel'
-
-/** The first ordinal that the rolling update replaces. */
-function partitionOf({ spec }: StatefulSet): number {
-  return spec?.updateStrategy?.type === 'OnDelete'
-    ? Infinity
-    : (spec?.updateStrategy?.rollingUpdate?.partition ?? 0)
-}
-
-function unreadyProblem(view: View, set: StatefulSet, count: number, except?: number): Problem {
-  const { namespace, name } = set.metadata
-  const unready = Array.from({ length: count }, (_, ordinal) => ordinal).find(
-    (ordinal) =>
-      ordinal !== except &&
-      !view
-        .states(pods, namespace, `${name}-${ordinal}`)
-        .some((pod) => pod && isLive(pod) && isPodReady(pod)),
-  )
-  return unless(unready === undefined, `did not wait for ${name}-${unready} to be ready`)
-}
-
-/**
- * As in Kubernetes, a revision that is created again after a collision has a new hash, and rolls out.
- * See "a StatefulSet rolls out after a hash collision" in `transcripts/exemptions.txt`.
- */
-function hasLostRevision({ metadata }: Pod, set: StatefulSet | DaemonSet, view: View): boolean {
-  const hash = metadata.labels?.['controller-revision-hash'] ?? ''
-  const isLost = view.objects
-    .changesOf(controllerRevisions)
-    .some(({ key, after }) => !after && key.endsWith(hash))
-  // A successor of the same name adopts the revision, but not the count.
-  // See "a successor rolls out after a hash collision" in `transcripts/exemptions.txt`.
-  const versions = [statefulSets, daemonSets].flatMap((kind) =>
-    view.objects.history<ApiObject>(kind, objectKey(metadata.namespace, set.metadata?.name ?? '')),
-  )
-  return isLost && versions.some(({ after }) => valueAt(after, ['status', 'collisionCount']))
-}
-
-export const statefulSetInvariant: Invariant = {
-  safety: [
-    ...ownershipRules(statefulSets),
-    onCreate(pods, (pod, view) => {
-      const set = view.owners(statefulSets, pod).find((each) => ordinalOf(pod) < replicasOf(each))
-      if (!set) return 'is beyond the replicas'
-      return isOrdered(set) ? unreadyProblem(view, set, ordinalOf(pod)) : undefined
-    }),
-    onDelete(pods, (pod, view, { after }) => {
-      const sets = view.owners(statefulSets, pod)
-      const [set] = sets
-      const ordinal = ordinalOf(pod)
-      if (!set || isPodTerminal(pod)) return undefined
-      if (pod.spec?.nodeName && !after?.metadata.deletionGracePeriodSeconds)
-        return 'was deleted without a grace period'
-      if (sets.some((each) => ordinal >= replicasOf(each))) return undefined
-      const isOutdated = sets.some(
-        (each) =>
-          (wantedImage(each) !== imageOf(pod) || hasLostRevision(pod, each, view)) &&
-          ordinal >= partitionOf(each),
-      )
-      if (!isOutdated) return 'was deleted, although it is wanted and up to date'
-      return isOrdered(set)
-        ? unreadyProblem(view, set, Math.min(...sets.map(replicasOf)), ordinal)
-        : undefined
-    }),
-  ],
-  findWork: (objects) =>
-    firstProblem(objects.list(statefulSets).filter(isLive), (set) => {
-      const owned = podsOf(objects, set)
-      const wanted = replicasOf(set)
-      const { observedGeneration, availableReplicas = 0 } = set.status ?? {}
-      return (
-        unless(
-          owned.length === wanted && owned.every((pod) => ordinalOf(pod) < wanted && isPodReady(pod)),
-          `does not have ${wanted} ready pods`,
-        ) ??
-        unless(
-          owned.every((pod) => ordinalOf(pod) < partitionOf(set) || imageOf(pod) === wantedImage(set)),
-          'has an outdated pod',
-        ) ??
-        unless(
-          objects.get(
-            controllerRevisions,
-            objectKey(set.metadata.namespace, set.status?.updateRevision ?? ''),
-          ),
-          'lacks its revision',
-        ) ??
-        unless(
-          observedGeneration === set.metadata.generation && availableReplicas === wanted,
-          'has an outdated status',
-        )
-      )
-    }),
-}
-
-function targetOf({ spec }: Pod): string {
-  const [term] =
-    spec?.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution?.nodeSelectorTerms ?? []
-  return term?.matchFields?.[0]?.values?.[0] ?? ''
-}
-
-/** Daemons tolerate the taints of node conditions, and no others. */
-function isEligible({ spec }: DaemonSet, node: Node | undefined, effects: readonly string[]): boolean {
-  const isTolerated = (key: string, effect: string): boolean =>
-    key === 'node.kubernetes.io/unschedulable' ||
-    (key.startsWith('node.kubernetes.io/') && effect === 'NoExecute')
-  const taints = node?.spec?.taints?.filter(({ key, effect }) => !isTolerated(key, effect))
-  const selector = selectorFromLabels(spec?.template.spec?.nodeSelector)
-  return (
-    node !== undefined &&
-    matchesLabels(selector, node.metadata.labels) &&
-    !findUntoleratedTaint(taints, [], effects)
-  )
-}
-
-const surgeOf = ({ spec }: DaemonSet): number => Number(spec?.updateStrategy?.rollingUpdate?.maxSurge ?? 0)
-
-/**
- * Such a pod counts as current whatever its hash. See "a DaemonSet keeps its pods after a hash collision" and
- * "a DaemonSet keeps an adopted pod of its template generation" in `transcripts/exemptions.txt`.
- */
-function hasGeneration({ metadata }: Pod, set: DaemonSet): boolean {
-  return metadata.labels?.['pod-template-generation'] === set.metadata.annotations?.[templateGeneration]
-}
-
-export const daemonSetInvariant: Invariant = {
-  safety: [
-    ...ownershipRules(daemonSets),
-    onCreate(pods, (pod, view, change) => {
-      const sets = view.owners(daemonSets, pod)
-      const states = view.states(nodes, undefined, targetOf(pod))
-      return (
-        unless(
-          sets.some((set) => states.some((node) => isEligible(set, node, ['NoSchedule', 'NoExecute']))),
-          'is for a node that is not eligible',
-        ) ??
-        surplusProblem(
-          change,
-          view,
-          1 + Math.max(...sets.map(surgeOf)),
-          (each) => targetOf(each) === targetOf(pod),
-        )
-      )
-    }),
-    onDelete(pods, (pod, view) => {
-      const sets = view.owners(daemonSets, pod)
-      const states = view.states(nodes, undefined, targetOf(pod))
-      const siblings = ownedBy(view.all(pods, pod.metadata.namespace), controllerOf(pod)?.uid).filter(
-        isPodActive,
-      )
-      const isDoubled = countUids(siblings.filter((each) => targetOf(each) === targetOf(pod))) > 1
-      const isMisplaced = sets.some((set) => states.some((node) => !isEligible(set, node, ['NoExecute'])))
-      if (sets.length === 0 || isPodTerminal(pod) || isDoubled || isMisplaced) return undefined
-      const isAvailable = view.versionsOf(pods, pod).every(isPodReady)
-      return (
-        unless(
-          // A pod that was adopted from an earlier DaemonSet can differ in its node selector.
-          sets.some(
-            (set) =>
-              !hasGeneration(pod, set) &&
-              (wantedImage(set) !== imageOf(pod) ||
-                hasLostRevision(pod, set, view) ||
-                !deepEqual(set.spec?.template.spec?.nodeSelector, pod.spec?.nodeSelector)),
-          ),
-          'was deleted, although it is wanted and up to date',
-        ) ??
-        // A node that takes no new pod cannot have a replacement.
-        unless(
-          !isAvailable ||
-            sets.some(
-              (set) => surgeOf(set) === 0 || states.some((node) => !isEligible(set, node, ['NoSchedule'])),
-            ),
-          'was deleted before it had a replacement',
-        )
-      )
-    }),
-  ],
-  findWork: (objects) =>
-    firstProblem(objects.list(daemonSets).filter(isLive), (set) => {
-      const owned = podsOf(objects, set)
-      const wanted = objects.list(nodes).filter((node) => isEligible(set, node, ['NoSchedule', 'NoExecute']))
-      const isServed = ({ metadata }: Node): boolean => {
-        const here = owned.filter((pod) => targetOf(pod) === metadata.name)
-        return (
-          here.length === 1 &&
-          here.every(
-            (pod) => isPodReady(pod) && (imageOf(pod) === wantedImage(set) || hasGeneration(pod, set)),
-          )
-        )
-      }
-      const { observedGeneration, numberAvailable = 0, numberMisscheduled } = set.status ?? {}
-      return (
-        unless(wanted.every(isServed), 'lacks a current pod on a node') ??
-        unless(
-          owned.every((pod) => isEligible(set, objects.get(nodes, targetOf(pod)), ['NoExecute'])),
-          'has a pod on a node that is not eligible',
-        ) ??
-        unless(
-          observedGeneration === set.metadata.generation &&
-            numberAvailable === wanted.length &&
-            numberMisscheduled === owned.length - wanted.length,
-          'has an outdated status',
-        )
-      )
-    }),
-}

@@ -1,6 +1,6 @@
 /** The invariants of the controllers of Services. */
 import { endpoints } from '../../api/core/endpoints.ts'
-import { isPodReady } from '../../api/core/pod-conditions.ts'
+import { isPodReady, isPodTerminal } from '../../api/core/pod-conditions.ts'
 import { pods } from '../../api/core/pod.ts'
 import { services } from '../../api/core/service.ts'
 import { endpointSlices } from '../../api/discovery/endpoint-slice.ts'
@@ -8,13 +8,14 @@ import { isInBlock, parseIpAddress, parseIpBlock } from '../../api/meta/ip-addre
 import { matchesLabels, selectorFromLabels } from '../../api/meta/selector.ts'
 import { serviceCIDRs } from '../../api/networking/service-cidr.ts'
 import type { EndpointSlice, Endpoints, Pod, Service, ServiceCIDR } from '../../api/types.ts'
-import { keyOf, splitKey } from '../../client/index.ts'
+import { type ApiObject, keyOf, splitKey } from '../../client/index.ts'
 import type { ObjectLog } from '../../client/model/object-log.ts'
 import {
   firstProblem,
   type Invariant,
   isLive,
   on,
+  ownedBy,
   type Problem,
   removesFinalizer,
   unless,
@@ -39,7 +40,9 @@ function backendsOf(service: Service | undefined, candidates: readonly Pod[]): s
   const selected = candidates.filter(
     ({ metadata }) => selector && matchesLabels(selectorFromLabels(selector), metadata.labels),
   )
-  return selected.flatMap((pod) => (isLive(pod) && isPodReady(pod) && pod.status?.podIP) || [])
+  const isServing = (pod: Pod): boolean =>
+    service?.spec?.publishNotReadyAddresses ? !isPodTerminal(pod) : isLive(pod) && isPodReady(pod)
+  return selected.flatMap((pod) => (isServing(pod) && pod.status?.podIP) || [])
 }
 
 function unknownAddressProblem(added: readonly string[], allowed: readonly string[]): Problem {
@@ -64,6 +67,29 @@ function slicedAddresses(objects: ObjectLog, { metadata }: Service, manager: str
   return objects.list(endpointSlices, metadata.namespace).filter(isOwn).flatMap(readyInSlice)
 }
 
+/** Judges what Endpoints and EndpointSlices take from the spec of their Service. */
+function shapeProblem({ spec }: Service, { metadata }: ApiObject, ports: EndpointSlice['ports']): Problem {
+  const textsOf = (list: typeof ports): string[] =>
+    (list ?? []).map(({ name = '', port, protocol, appProtocol }) =>
+      [name, port, protocol, appProtocol].join('/'),
+    )
+  const wanted = spec?.ports?.map((each) => ({ ...each, port: Number(each.targetPort) }))
+  const isHeadless = metadata.labels?.['service.kubernetes.io/headless'] !== undefined
+  return (
+    unless(isHeadless === (spec?.clusterIP === 'None'), `has the wrong headless label on ${metadata.name}`) ??
+    (ports?.length ? differenceOf(textsOf(ports), textsOf(wanted)) : undefined)
+  )
+}
+
+function hintProblem({ spec }: Service, slice: EndpointSlice): Problem {
+  const isHinted = spec?.trafficDistribution === 'PreferSameNode'
+  const wrong = slice.endpoints?.find(
+    ({ conditions, hints, nodeName }) =>
+      conditions?.ready && hints?.forNodes?.[0]?.name !== (isHinted ? nodeName : undefined),
+  )
+  return unless(!wrong, `has the wrong hint for ${wrong?.addresses}`)
+}
+
 const selecting = (objects: ObjectLog): Service[] =>
   objects.list(services).filter(({ spec }) => spec?.selector)
 
@@ -81,12 +107,13 @@ export const endpointsInvariant: Invariant = {
     }),
   ],
   findWork: (objects) =>
-    firstProblem(selecting(objects), (service) =>
-      differenceOf(
-        readyIn(objects.get(endpoints, keyOf(service))),
-        backendsOf(service, objects.list(pods, service.metadata.namespace)),
-      ),
-    ),
+    firstProblem(selecting(objects), (service) => {
+      const found = objects.get(endpoints, keyOf(service))
+      return (
+        differenceOf(readyIn(found), backendsOf(service, objects.list(pods, service.metadata.namespace))) ??
+        (found && shapeProblem(service, found, found.subsets?.[0]?.ports))
+      )
+    }),
 }
 
 export const endpointSliceInvariant: Invariant = {
@@ -99,11 +126,17 @@ export const endpointSliceInvariant: Invariant = {
     ),
   ],
   findWork: (objects) =>
-    firstProblem(selecting(objects), (service) =>
-      differenceOf(
-        slicedAddresses(objects, service, sliceManager),
-        backendsOf(service, objects.list(pods, service.metadata.namespace)),
-      ),
+    firstProblem(
+      selecting(objects),
+      (service) =>
+        differenceOf(
+          slicedAddresses(objects, service, sliceManager),
+          backendsOf(service, objects.list(pods, service.metadata.namespace)),
+        ) ??
+        firstProblem(
+          ownedBy(objects.list(endpointSlices), service.metadata.uid),
+          (slice) => shapeProblem(service, slice, slice.ports) ?? hintProblem(service, slice),
+        ),
     ),
 }
 

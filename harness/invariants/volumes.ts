@@ -6,6 +6,7 @@ import { pods } from '../../api/core/pod.ts'
 import { claimNameOf, claimNamesOf } from '../../api/core/volume-claims.ts'
 import { claimProtection, volumeProtection } from '../../api/core/volume-protection.ts'
 import { parseQuantity, toNumber } from '../../api/meta/quantity.ts'
+import { labelSelectorFrom, matchesLabels } from '../../api/meta/selector.ts'
 import type { PersistentVolumeClaim, Pod, VolumeAttachment } from '../../api/persisted.ts'
 import { volumeAttachments } from '../../api/storage/volume-attachment.ts'
 import { volumeAttributesClasses } from '../../api/storage/volume-attributes-class.ts'
@@ -35,9 +36,14 @@ function claimOf(objects: ObjectLog, { spec }: PersistentVolume): PersistentVolu
   return claim?.metadata.uid === spec?.claimRef?.uid ? claim : undefined
 }
 
-function fits({ spec: volume }: PersistentVolume, { spec: claim }: PersistentVolumeClaim): boolean {
+function fits({ metadata, spec: volume }: PersistentVolume, { spec: claim }: PersistentVolumeClaim): boolean {
   return (
     volume?.storageClassName === claim?.storageClassName &&
+    (volume?.claimRef !== undefined ||
+      volume?.volumeAttributesClassName === claim?.volumeAttributesClassName) &&
+    volume?.volumeMode === claim?.volumeMode &&
+    (claim?.accessModes ?? []).every((mode) => volume?.accessModes?.includes(mode)) &&
+    matchesLabels(labelSelectorFrom(claim?.selector ?? {}), metadata.labels) &&
     bytesOf(volume?.capacity) >= bytesOf(claim?.resources?.requests)
   )
 }

@@ -58,6 +58,12 @@ export const planeBugs: readonly Patch[] = [
     replace: 'role.expiresMs + 9 * this.#config.renewDeadlineMs - clock.monotonicMs()',
   },
   {
+    name: 'a-pod-below-the-partition-is-updated',
+    file: 'controllers/statefulset/plan.ts',
+    find: 'index < untouched ? current : update',
+    replace: 'update',
+  },
+  {
     name: 'a-statefulset-deletes-by-force',
     file: 'controllers/statefulset/controller.ts',
     find: '{ preconditions: { uid }, signal }',

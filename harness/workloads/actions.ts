@@ -2,8 +2,10 @@
 import fc from 'fast-check'
 import { defined } from '../../platform/assert.ts'
 import { shorterLists } from '../../faults/arbitraries.ts'
-import { between, listOf, oneOf, type Rule, record, time } from '../sim/scenario-rules.ts'
+import { seededRandom } from '../../platform/random.ts'
+import { between, listOf, oneOf, optional, type Rule, record, time } from '../sim/scenario-rules.ts'
 import { workloads } from './catalog.ts'
+import { type Variant, type VariantGroup, variantSampler } from './variants/variant.ts'
 import type { Parameter, Verb, Workload } from './workload.ts'
 
 export interface Action {
@@ -14,6 +16,8 @@ export interface Action {
   readonly workload: string
   readonly verb: string
   readonly values: Readonly<Record<string, Parameter>>
+  /** Names in the workload's table of variants. */
+  readonly variants?: readonly string[]
 }
 
 export interface ActionOptions {
@@ -48,7 +52,25 @@ export function sampleActions(options: ActionOptions, seed: number): readonly Ac
     })
   })
   const sampled = fc.sample(fc.tuple(...lists), { seed, numRuns: 1, unbiased: true })
-  return sampled.flat(3).toSorted((a, b) => a.atMs - b.atMs)
+  const drawVariants = variantSampler(seededRandom(BigInt(seed)))
+  return sampled
+    .flat(3)
+    .toSorted((a, b) => a.atMs - b.atMs)
+    .map((action) => {
+      const variants = drawVariants(groupsOf(action.workload, action.verb, options.workloads))
+      return variants.length > 0 ? { ...action, variants } : action
+    })
+}
+
+function groupsOf(workload: unknown, verb: unknown, among = workloads): readonly VariantGroup[] {
+  const table = among.find(({ name }) => name === workload)?.variants ?? {}
+  return Object.entries(table).find(([name]) => name === verb)?.[1] ?? []
+}
+
+export function variantsOf({ workload, verb, variants = [] }: Action): readonly Variant[] {
+  return groupsOf(workload, verb).flatMap((group) =>
+    variants.map((name) => group[name]).filter((each) => each !== undefined),
+  )
 }
 
 function actionsOf(workload: Workload, verb: string): fc.Arbitrary<Action> {
@@ -64,9 +86,12 @@ function valuesOf({ parameters }: Verb): fc.Arbitrary<Action['values']> {
   return fc.record(Object.fromEntries(fields), { noNullPrototype: true })
 }
 
-/** Fewer actions first, then simpler values. */
+/** Fewer actions first, then fewer variants, then simpler values. */
 export function* simplerActions(actions: readonly Action[]): Generator<readonly Action[]> {
   yield* shorterLists(actions)
+  for (const [index, { variants = [], ...action }] of actions.entries())
+    for (const at of variants.keys())
+      yield actions.with(index, { ...action, variants: variants.toSpliced(at, 1) })
   for (const [index, action] of actions.entries())
     for (const { value } of valuesOf(verbOf(action)).shrink(action.values, undefined))
       yield actions.with(index, { ...action, values: value })
@@ -90,9 +115,9 @@ export function verbOf({ workload, verb }: Action): Verb {
 }
 
 /** For example `at 1.250 s: deployments scale (name a, replicas 3)`. */
-export function describeAction({ atMs, workload, verb, values }: Action): string {
+export function describeAction({ atMs, workload, verb, values, variants = [] }: Action): string {
   const details = Object.entries(values).map(([name, value]) => `${name} ${value === '' ? "''" : value}`)
-  return `at ${(atMs / 1000).toFixed(3)} s: ${workload} ${verb} (${details.join(', ')})`
+  return `at ${(atMs / 1000).toFixed(3)} s: ${workload} ${verb} (${[...details, ...variants].join(', ')})`
 }
 
 export const actionsRule: Rule = listOf((value, path) => {
@@ -106,6 +131,9 @@ export const actionsRule: Rule = listOf((value, path) => {
     verb: oneOf(Object.keys(verbs)),
     values: record(
       Object.fromEntries(Object.entries(parameters).map(([name, values]) => [name, oneOf(values)])),
+    ),
+    variants: optional(
+      listOf(oneOf(groupsOf(given.get('workload'), given.get('verb')).flatMap(Object.keys))),
     ),
   })(value, path)
 })

@@ -46,7 +46,7 @@ function setImage<T extends ApiObject>(kind: Kind<T>): Verb {
   )
 }
 
-function remove<T extends ApiObject>(kind: Kind<T>): Verb {
+export function remove<T extends ApiObject>(kind: Kind<T>): Verb {
   return verb({ name: ['b', 'a'], propagationPolicy: policies }, (user, { name, propagationPolicy }) =>
     user.delete(kind, name, { propagationPolicy }),
   )
@@ -301,6 +301,12 @@ export const jobsWorkload: Workload = {
     ),
     delete: remove(jobs),
     'delete-pod': deletePod,
+  },
+  // A failed pod carries the failure count of its index, so it is tracked until its replacement exists.
+  finish: async (user) => {
+    for (const { metadata, spec } of user.all(jobs))
+      if (spec?.suspend && spec.backoffLimitPerIndex !== undefined)
+        await user.patch(jobs, metadata.name, { spec: { suspend: false } })
   },
 }
 

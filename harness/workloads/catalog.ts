@@ -38,6 +38,20 @@ import {
   podRequestsWorkload,
   subresourcesWorkload,
 } from './requests.ts'
+import { claimTemplatesWorkload, rolloutVerbs } from './stateful-sets.ts'
+import {
+  claimTemplateVariants,
+  cronJobVariants,
+  daemonSetVariants,
+  deploymentVariants,
+  jobVariants,
+  replicaSetVariants,
+  replicationVariants,
+  statefulSetVariants,
+  taintVariants,
+} from './variants/owners.ts'
+import { containerVariants, schedulingVariants } from './variants/pods.ts'
+import { quotaVariants, serviceVariants, volumeVariants } from './variants/resources.ts'
 import type { Workload } from './workload.ts'
 
 /** For apiservers alone. Most of these do a controller's or a kubelet's work themselves. */
@@ -51,24 +65,28 @@ export const requestWorkloads: readonly Workload[] = [
   accessWorkload,
 ]
 
-/** For a cluster with controllers, a scheduler and kubelets. */
+/** For a cluster with controllers, a scheduler and simulated kubelets. Real clusters get no variants. */
 export const clusterWorkloads: readonly Workload[] = [
-  replicaSetsWorkload,
-  withStuckRollouts(deploymentsWorkload),
-  statefulSetsWorkload,
-  jobsWorkload,
-  schedulingWorkload,
-  containersWorkload,
+  { ...replicaSetsWorkload, variants: replicaSetVariants },
+  { ...withStuckRollouts(deploymentsWorkload), variants: deploymentVariants },
+  {
+    ...statefulSetsWorkload,
+    verbs: { ...statefulSetsWorkload.verbs, ...rolloutVerbs },
+    variants: statefulSetVariants,
+  },
+  { ...jobsWorkload, variants: jobVariants },
+  { ...schedulingWorkload, variants: schedulingVariants },
+  { ...containersWorkload, variants: containerVariants },
   withHandOvers(ownershipWorkload),
-  daemonSetsWorkload,
-  volumesWorkload,
-  nodesWorkload,
-  endpointsWorkload,
-  quotaWorkload,
+  { ...daemonSetsWorkload, variants: daemonSetVariants },
+  { ...volumesWorkload, variants: volumeVariants },
+  { ...nodesWorkload, variants: taintVariants },
+  { ...endpointsWorkload, variants: serviceVariants },
+  { ...quotaWorkload, variants: quotaVariants },
   disruptionWorkload,
   namespacesWorkload,
-  cronJobsWorkload,
-  replicationWorkload,
+  { ...cronJobsWorkload, variants: cronJobVariants },
+  { ...replicationWorkload, variants: replicationVariants },
   credentialsWorkload,
   certificatesWorkload,
   devicesWorkload,
@@ -82,6 +100,7 @@ export const modelWorkloads: readonly Workload[] = [
   outagesWorkload,
   preemptionWorkload,
   customOwnersWorkload,
+  { ...claimTemplatesWorkload, variants: claimTemplateVariants },
 ]
 
 export const workloads: readonly Workload[] = [...requestWorkloads, ...modelWorkloads]

@@ -169,7 +169,7 @@ export const nodesWorkload: Workload = {
       async (user, { node, effect }) => {
         const { metadata, spec } = await user.api.resource(nodes).get(node)
         const others = (spec?.taints ?? []).filter(({ key }) => key !== taintKey)
-        const taints = effect === '' ? others : [...others, { key: taintKey, effect }]
+        const taints = effect === '' ? others : [...others, { key: taintKey, value: 'disk', effect }]
         await user.patch(nodes, node, {
           metadata: { resourceVersion: metadata.resourceVersion },
           spec: { taints },

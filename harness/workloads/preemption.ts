@@ -27,6 +27,11 @@ export const preemptionWorkload: Workload = {
         await ensureHalfNodePod(user, app, {})
     }),
     preempt: verb({}, (user) => ensureHalfNodePod(user, 'urgent', { priorityClassName: 'high' })),
+    queue: verb({}, async (user) => {
+      const preemptionPolicy = 'Never'
+      await user.ensure(priorityClasses, 'patient', { value: 100, preemptionPolicy })
+      await ensureHalfNodePod(user, 'patient', { priorityClassName: 'patient', preemptionPolicy })
+    }),
     'delete-pod': deletePod,
   },
 }

@@ -17,6 +17,7 @@ import type { ObjectLog, Stored } from '../../client/model/object-log.ts'
 import { sleep } from '../../platform/clock.ts'
 import type { Platform } from '../../platform/platform.ts'
 import type { Problem } from '../objects/read-checks.ts'
+import { type Variant, withVariants } from './variants/variant.ts'
 
 /** A user without any permissions of its own. */
 export const guestName = 'guest'
@@ -52,16 +53,25 @@ export class User {
   readonly namespace: string
   /** Unique to the action. A write that includes it can be distinguished from all others. */
   readonly serial: string
+  /** They apply to every object that it builds. */
+  readonly variants: readonly Variant[]
 
-  constructor(context: UserContext, api: ApiClient, namespace: string, serial: string) {
+  constructor(
+    context: UserContext,
+    api: ApiClient,
+    namespace: string,
+    serial: string,
+    variants: readonly Variant[] = [],
+  ) {
     this.context = context
     this.api = api
     this.namespace = namespace
     this.serial = serial
+    this.variants = variants
   }
 
   in(namespace: string): User {
-    return new User(this.context, this.api, namespace, this.serial)
+    return new User(this.context, this.api, namespace, this.serial, this.variants)
   }
 
   of<T extends ApiObject>(kind: Kind<T>): ResourceClient<KubeObject, Persisted<KubeObject>> {
@@ -88,7 +98,10 @@ export class User {
     const naming = name === '' ? { generateName: `generated-${this.serial}-` } : { name }
     const annotations = { serial: this.serial, ...fields.metadata?.annotations }
     const metadata = { ...naming, ...fields.metadata, annotations }
-    return { apiVersion: apiVersionOf(kind), kind: kind.kind, ...fields, metadata }
+    return withVariants(
+      { apiVersion: apiVersionOf(kind), kind: kind.kind, ...fields, metadata },
+      this.variants,
+    )
   }
 
   patch<T extends ApiObject>(

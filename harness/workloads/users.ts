@@ -7,7 +7,7 @@ import { defined } from '../../platform/assert.ts'
 import { DeadlineExceeded, sleep } from '../../platform/clock.ts'
 import { NetworkError } from '../../platform/network.ts'
 import type { Problem } from '../objects/read-checks.ts'
-import { type Action, describeAction, verbOf, workloadsOf } from './actions.ts'
+import { type Action, describeAction, variantsOf, verbOf, workloadsOf } from './actions.ts'
 import { hold } from './manifests.ts'
 import { Abandoned } from './requests.ts'
 import { User, type UserContext } from './user.ts'
@@ -55,7 +55,7 @@ export class Users {
       await sleep(clock, Math.max(0, startMs + action.atMs - clock.monotonicMs()), signal)
       log.info(describeAction(action))
       this.#actionCount += 1
-      const user = this.#user(action.workload, action.user, String(this.#actionCount))
+      const user = this.#user(action.workload, action.user, String(this.#actionCount), variantsOf(action))
       if (await this.#succeeds(verbOf(action).run(user, action.values))) this.successCount += 1
     }
     await Promise.all(actions.map(perform))
@@ -95,13 +95,14 @@ export class Users {
     return this.#expectations.map((find) => find()).find((problem) => problem !== undefined)
   }
 
-  #user(workload: string, index: number, serial: string): User {
+  #user(workload: string, index: number, serial: string, variants?: User['variants']): User {
     const { clients, prefix } = this.#options
     return new User(
       this.#context,
       defined(clients[index % clients.length], 'a client'),
       `${prefix}${workload}`,
       serial,
+      variants,
     )
   }
 

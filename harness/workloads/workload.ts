@@ -3,6 +3,7 @@
  * parameters, from which actions are generated, validated and shrunk. The first value is the simplest.
  */
 import type { User } from './user.ts'
+import type { VariantTable } from './variants/variant.ts'
 
 export type Parameter = string | number | boolean
 
@@ -24,6 +25,7 @@ export interface Workload {
   readonly checkSetUp?: (user: User) => Promise<unknown>
   /** Every scenario begins with the first verb, which should create something. */
   readonly verbs: Readonly<Record<string, Verb>>
+  readonly variants?: VariantTable
   /** Runs after the faults, and is repeated until it succeeds. */
   readonly finish?: (user: User) => Promise<unknown>
 }

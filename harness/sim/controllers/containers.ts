@@ -155,11 +155,14 @@ function startProblem(
     others.some(
       (each) => each.containerName === init.name && (init.restartPolicy === 'Always' || each.exitCode === 0),
     )
+  const { restartPolicy = spec?.restartPolicy, restartPolicyRules = [] } =
+    spec?.containers.find(({ name }) => name === record.containerName) ?? {}
   // A changed image restarts a container under any policy, and a new sandbox repeats the init containers.
   const isFinal = (each: ContainerRecord): boolean =>
     each.specHash === record.specHash &&
     !outdated.has(each.id) &&
-    (spec?.restartPolicy === 'Never' || (spec?.restartPolicy === 'OnFailure' && each.exitCode === 0))
+    !restartPolicyRules.some(({ exitCodes }) => exitCodes?.values?.includes(each.exitCode ?? 0)) &&
+    (restartPolicy === 'Never' || (restartPolicy === 'OnFailure' && each.exitCode === 0))
   const last = earlier.at(-1)
   return (
     unless(
@@ -170,9 +173,6 @@ function startProblem(
       inits.slice(0, index === -1 ? undefined : index).every(isDone),
       'before its init containers had finished',
     ) ??
-    unless(
-      index !== -1 || !last || !isFinal(last),
-      `again, against the restart policy ${spec?.restartPolicy}`,
-    )
+    unless(index !== -1 || !last || !isFinal(last), `again, against the restart policy ${restartPolicy}`)
   )
 }

@@ -29,7 +29,8 @@ t.setTimeout(300_000)
 /** Requests that the model does not serve, or whose outcome depends on what a server generates. */
 function isComparable({ verb, values }: Action): boolean {
   const isGenerated =
-    values['name'] === '' || ['create-pod', 'create-volumes', 'strand-pod', 'fill', 'drain'].includes(verb)
+    values['name'] === '' ||
+    ['create-pod', 'create-volumes', 'provision', 'strand-pod', 'fill', 'drain'].includes(verb)
   return !isGenerated && !['get', 'list', 'watch', 'apply', 'extend-range'].includes(verb)
 }
 

@@ -3,7 +3,8 @@ import type { KubeObject, Resource } from '../../../api/kind.ts'
 import type { JsonObject } from '../../../api/meta/json.ts'
 import type { ApiClient } from '../../../client/index.ts'
 import type { Platform } from '../../../platform/platform.ts'
-import { customKinds, edited, resourceOf, sampleOf } from './manifests.ts'
+import { edited } from '../../workloads/field-paths.ts'
+import { customKinds, resourceOf, sampleOf } from './manifests.ts'
 
 /** The release from which the transcripts are recorded. */
 export const recordedVersion = '1.34'

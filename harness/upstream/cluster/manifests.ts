@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs'
 import { parse } from 'yaml'
 import { catalog } from '../../../api/catalog.ts'
 import type { KubeObject, Resource } from '../../../api/kind.ts'
-import { fieldOf, isArray, type JsonObject, trusted, withValueAt } from '../../../api/meta/json.ts'
+import type { JsonObject } from '../../../api/meta/json.ts'
 import { apiVersionOf } from '../../../api/meta/owner.ts'
 
 export const directory = 'harness/upstream/cluster'
@@ -49,33 +49,4 @@ export function sampleOf(resource: Resource, name: string, scope: string): KubeO
 /** Parses the rest of a step, such as `spec.replicas: 2, container.image: unready`. */
 export function parseFields(text: string): JsonObject {
   return parse(`{${text}}`)
-}
-
-/** Sets each field of a step. `null` removes one. */
-export function edited(object: KubeObject, fields: JsonObject): KubeObject {
-  let result: unknown = object
-  for (const [field, value] of Object.entries(fields))
-    result = replaced(result, pathOf(object.kind, field), value ?? undefined)
-  return trusted(result)
-}
-
-const podSpecs: Readonly<Record<string, string>> = {
-  Pod: 'spec',
-  CronJob: 'spec.jobTemplate.spec.template.spec',
-}
-
-function pathOf(kind: string, field: string): readonly string[] {
-  const full = field
-    .replace(/^container\./, 'pod.containers.0.')
-    .replace(/^pod(?=\.)/, podSpecs[kind] ?? 'spec.template.spec')
-    .replace(/^(?=labels|annotations|finalizers|ownerReferences)/, 'metadata.')
-  // The key of a label or an annotation may contain dots.
-  const [path = '', key] = full.split(/(?<=\.labels|\.annotations)\.(.*)/)
-  return [...path.split('.'), ...(key ? [key] : [])]
-}
-
-function replaced(parent: unknown, [field, ...rest]: readonly string[], value: unknown): unknown {
-  if (field === undefined) return value
-  if (isArray(parent)) return parent.with(Number(field), replaced(parent[Number(field)], rest, value))
-  return withValueAt(parent, [field], replaced(fieldOf(parent, field), rest, value))
 }

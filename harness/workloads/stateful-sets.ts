@@ -1,0 +1,42 @@
+/** What the simulation does to StatefulSets, beyond the verbs that also run on real clusters. */
+import { statefulSets } from '../../api/apps/stateful-set.ts'
+import { pods } from '../../api/core/pod.ts'
+import { collector, deletePod, remove, scale } from './applications.ts'
+import { claimSpec, replicated, templateOf } from './manifests.ts'
+import { withVariants } from './variants/variant.ts'
+import { type Verb, verb, type Workload } from './workload.ts'
+
+/** Applies the action's variants to a set that exists. */
+const edit = verb({}, async (user) =>
+  user.of(statefulSets).update(withVariants(await user.of(statefulSets).get('a'), user.variants)),
+)
+
+export const rolloutVerbs: Readonly<Record<string, Verb>> = {
+  edit,
+  // A partition, a new template and the loss of a pod below the partition rarely coincide by chance.
+  canary: verb({ partition: [1, 2], pauseMs: [300, 0] }, async (user, { partition, pauseMs }) => {
+    const updateStrategy = { rollingUpdate: { partition } }
+    await user.ensure(statefulSets, 'canary', { spec: { ...replicated('canary', 2), updateStrategy } })
+    await user.sleep(300)
+    await user.patch(statefulSets, 'canary', { spec: { template: templateOf('canary', 2) } })
+    await user.sleep(pauseMs)
+    await user.delete(pods, 'canary-0')
+  }),
+}
+
+/** The claims never bind and the pods stay pending, which is enough to create, keep and delete claims. */
+export const claimTemplatesWorkload: Workload = {
+  name: 'claim-templates',
+  controllers: ['statefulset-controller', 'persistentvolumeclaim-protection-controller', collector],
+  verbs: {
+    create: verb({ replicas: [2, 1] }, (user, { replicas }) => {
+      const volumeClaimTemplates = [{ metadata: { name: 'data' }, spec: claimSpec('absent') }]
+      const spec = { ...replicated('a', replicas), podManagementPolicy: 'Parallel', volumeClaimTemplates }
+      return user.create(statefulSets, 'a', { spec })
+    }),
+    edit,
+    scale: scale(statefulSets),
+    delete: remove(statefulSets),
+    'delete-pod': deletePod,
+  },
+}
