@@ -25,6 +25,18 @@ up() {
 drop() { launcher="setpriv --bounding-set $1 --inh-caps -all"; }
 readOnly() { mount --rbind "$1" "$1"; mount -o remount,bind,ro "$1"; }
 
+# crun refuses a mixture of cgroup v1 and v2, and would write into a bare mount point.
+withoutHybridCgroups() {
+  local path
+  [[ -d /sys/fs/cgroup/unified ]] || return 0
+  mount --mkdir -t tmpfs none /run/cgroup
+  for path in /sys/fs/cgroup/*; do
+    [[ $path == */unified ]] || mount --mkdir --bind "$path" "/run/cgroup/${path##*/}"
+  done
+  umount -l /sys/fs/cgroup
+  mount --move /run/cgroup /sys/fs/cgroup
+}
+
 becomeUser() {
   mkdir /run/project /run/etc
   mount --rbind . /run/project

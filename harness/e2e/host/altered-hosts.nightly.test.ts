@@ -66,10 +66,9 @@ const cases: readonly HostCase[] = [
     `alter missing busybox; up; $(grep -o 'apt-get .*' <<<"$output"); skedia down; up`,
     'a static busybox is missing',
   ),
-  // crun refuses a mixture of cgroup v1 and v2.
   terminalsWork(
     'with crun in place of runc',
-    'umount /sys/fs/cgroup/unified || :; ln -s "$(type -P crun)" "$DIR/bin/runc"',
+    'withoutHybridCgroups; ln -s "$(type -P crun)" "$DIR/bin/runc"',
   ),
   upFallsBack('becomeUser; alter missing runc', 'runc missing'),
   ...capabilities.map((name) => upRefuses(`drop -${name}`, `CAP_${name.toUpperCase()}`)),
