@@ -11,12 +11,12 @@ import { parseAddress } from '../../component/component-flags.ts'
 import { applyConfig, clusterWideKeys, type Configured } from '../config/apply-config.ts'
 import type { Subcommand } from '../subcommand.ts'
 import type { ClusterFlags } from './cluster-flags.ts'
-import { up } from './up.ts'
+import { defaultTimeoutSeconds, up } from './up.ts'
 
 interface JoinFlags extends ClusterFlags {
   readonly token: string
   readonly config?: string
-  readonly timeout: number
+  readonly timeout?: number
   readonly advertiseAddress?: string
 }
 
@@ -53,7 +53,7 @@ export const join: Subcommand = {
           token,
           nodeName: flags.nodeIdentities?.[0]?.name,
           address: flags.advertiseAddress,
-          timeoutMs: flags.timeout * 1000,
+          timeoutMs: (flags.timeout ?? defaultTimeoutSeconds) * 1000,
           signal: new AbortController().signal,
         })
         return runUp(upShell)

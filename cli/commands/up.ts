@@ -67,7 +67,7 @@ interface UpFlags
   readonly schedulerConfig?: string
   readonly ipFamily?: 'ipv4' | 'dual'
   readonly runtime?: string
-  readonly timeout: number
+  readonly timeout?: number
   readonly stepTimeout?: number
   readonly mergeKubeconfig?: boolean
   readonly ephemeral?: boolean
@@ -82,6 +82,8 @@ interface UpFlags
   readonly color?: boolean
   readonly quiet?: boolean
 }
+
+export const defaultTimeoutSeconds = 60
 
 export const up: Subcommand = {
   define: (command: Command, choose) => {
@@ -123,9 +125,8 @@ export const up: Subcommand = {
       .option('--scheduler-config <file>', "a KubeSchedulerConfiguration, or '' (default: as before)")
       .option(
         '--timeout <seconds>',
-        'how long to wait for Ready, and for each request before that',
+        `how long to wait for Ready, and for each request before that (default: ${defaultTimeoutSeconds}, or longer on a slow machine)`,
         integer(1, 3600),
-        60,
       )
       .option('--detach', 'run in the background, and return when the cluster is Ready')
       .addOption(ephemeralOption())
@@ -292,7 +293,8 @@ async function runInForeground(
     loadConsistencyCheck: async () => (await import('../../harness/index.ts')).RegisterCheck,
     requested: requestedOf(shell, flags),
     runtime: flags.runtime,
-    timeoutMs: flags.timeout * 1000,
+    timeoutMs: (flags.timeout ?? defaultTimeoutSeconds) * 1000,
+    canExtendTimeout: flags.timeout === undefined,
     stepTimeoutMs: flags.stepTimeout && flags.stepTimeout * 1000,
     onStep: (step) => write(renderStep(form, step)),
     onStop: () => {

@@ -3,30 +3,45 @@ import type { Clock } from '../../platform/clock.ts'
 import { isBusy, type Processes } from '../../platform/processes.ts'
 import { stretchMs } from '../../platform/slowdown.ts'
 
+interface DeadlinePlatform {
+  readonly clock: Pick<Clock, 'monotonicMs' | 'slowdown'>
+  readonly processes: Pick<Processes, 'find'>
+}
+
 /** Ends the wait for a process that never stops computing. */
 const busyMaxMs = 300_000
 
 /**
- * Time does not count while the process runs, or waits for a CPU or its disk. The caller's own slowdown would
- * not show that, because the kernel prefers a process that is mostly idle. A restarted process gets no
- * extra time.
+ * A restarted process gets no extra time.
  * @returns a function to poll with the current pid, which tells whether the deadline has passed
  */
 export function startDeadline(
-  {
-    clock,
-    processes,
-  }: { readonly clock: Pick<Clock, 'monotonicMs' | 'slowdown'>; readonly processes: Pick<Processes, 'find'> },
+  platform: DeadlinePlatform,
   timeoutMs: number,
 ): (pid: number | undefined) => boolean {
-  const startMs = clock.monotonicMs()
-  let [polledMs, busyMs] = [startMs, 0]
+  const idleMs = idleStopwatch(platform)
   let firstPid: number | undefined
   return (pid) => {
-    const nowMs = clock.monotonicMs()
     firstPid ??= pid
-    if (pid !== undefined && pid === firstPid && isBusy(processes.find(pid))) busyMs += nowMs - polledMs
+    return (
+      idleMs(pid !== undefined && pid === firstPid ? [pid] : []) >
+      stretchMs(timeoutMs, platform.clock.slowdown())
+    )
+  }
+}
+
+/**
+ * Time does not count while one of the processes runs, or waits for a CPU or its disk. The caller's own
+ * slowdown would not show that, because the kernel prefers a process that is mostly idle.
+ * @returns a function to poll with the current pids, which tells the time that has counted
+ */
+export function idleStopwatch({ clock, processes }: DeadlinePlatform): (pids: readonly number[]) => number {
+  const startMs = clock.monotonicMs()
+  let [polledMs, busyMs] = [startMs, 0]
+  return (pids) => {
+    const nowMs = clock.monotonicMs()
+    if (pids.some((pid) => isBusy(processes.find(pid)))) busyMs += nowMs - polledMs
     polledMs = nowMs
-    return nowMs - startMs - Math.min(busyMs, busyMaxMs) > stretchMs(timeoutMs, clock.slowdown())
+    return nowMs - startMs - Math.min(busyMs, busyMaxMs)
   }
 }

@@ -42,6 +42,8 @@ export interface Step {
 export interface BringUpOptions extends PreflightOptions, Omit<ServicesOptions, 'platform'> {
   /** For each wait. */
   readonly timeoutMs: number
+  /** The wait for Ready may then take longer on a slow machine. */
+  readonly canExtendTimeout?: boolean
   /** For each step of an upgrade. Default: a limit that suits the step. */
   readonly stepTimeoutMs?: number | undefined
   /** A watchdog will adopt the processes if this supervisor dies. */

@@ -13,12 +13,14 @@ import { endpointOf } from '../definition/configuration.ts'
 import { etcdReadyText } from '../store/etcd-engine.ts'
 import { fetchText } from '../../platform/http-text.ts'
 import { memberStatusOf, type Observation } from './observation.ts'
+import { idleStopwatch } from '../host/start-deadline.ts'
 import { failuresMax } from '../host/supervised-process.ts'
 import { isDiverged } from './quorum-diagnosis.ts'
 import type { Supervisor } from './supervisor.ts'
 import { nodeNameOf } from '../definition/node-identity.ts'
 
 const followTimeoutMinMs = 5_000
+const slowStartMs = 5_000
 /** Polling competes with the starting processes for CPU time. */
 const pollMs = 120
 
@@ -36,6 +38,8 @@ export interface ReadinessOptions {
   readonly supervisor: Supervisor
   readonly adminTls: TlsIdentity
   readonly timeoutMs: number
+  /** The user has not set the timeout, so a slow machine may extend it. */
+  readonly canExtendTimeout?: boolean
   readonly signal: AbortSignal
   /** Returns whether the built-in objects exist. */
   readonly ensureAddons: () => Promise<boolean>
@@ -56,18 +60,25 @@ export async function awaitReady(options: ReadinessOptions): Promise<Readiness> 
   const stages = stagesOf(options, api)
   const startMs = platform.clock.monotonicMs()
   let stageStartMs = startMs
+  const countedMs = idleStopwatch(platform)
   try {
     for (const stage of stages) {
       for (;;) {
         const observed = await supervisor.observe(stage.kinds)
         const detail = await stage.reached(observed)
         const nowMs = platform.clock.monotonicMs()
+        // A fast start does not pay for looking at the processes, which takes a run of ps on macOS.
+        const isSlow = options.canExtendTimeout && nowMs - startMs > slowStartMs
+        const starting = observed.flatMap(
+          ({ view }) => (isSlow && view.failuresInRow === 0 && view.pid) || [],
+        )
+        const isLate = countedMs(starting) > options.timeoutMs
         if (detail !== undefined) {
           if (!hasLostEveryKubelet(observed)) options.onStage(stage.name, detail, nowMs - stageStartMs)
           stageStartMs = nowMs
           break
         }
-        if (nowMs - startMs > options.timeoutMs) {
+        if (isLate) {
           const silent = unready(await supervisor.observe())
           return { missing: silent.length > 0 ? silent : [stage.name], timedOut: true }
         }
@@ -75,7 +86,7 @@ export async function awaitReady(options: ReadinessOptions): Promise<Readiness> 
       }
     }
     const elapsedMs = platform.clock.monotonicMs() - startMs
-    const leftMs = options.timeoutMs - elapsedMs
+    const leftMs = options.timeoutMs - countedMs([])
     // A slow start shows a slow machine, on which members need longer too.
     const detached = await detachedMembers(options, Math.max(followTimeoutMinMs, Math.min(elapsedMs, leftMs)))
     const missing = [...new Set([...detached, ...givenUp(await supervisor.observe())])]
