@@ -4,7 +4,7 @@
 import { spawnSync } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { resolve } from 'node:path'
-import t from 'tap'
+import t, { type Test } from 'tap'
 import { defined } from '../../platform/assert.ts'
 import type { Verdict } from '../checkers/verdict.ts'
 import { bugs } from './bugs.ts'
@@ -37,7 +37,7 @@ const names = [
 const timeout = 3_600_000
 t.setTimeout(timeout)
 
-async function check(target: 'skedia' | 'etcd', bug?: Bug): Promise<Verdict['result']> {
+async function check(t: Test, target: 'skedia' | 'etcd', bug?: Bug): Promise<Verdict['result']> {
   const directory = mkdtempSync(resolve('dist/mutant-'))
   try {
     await buildMutant(bug, `${directory}/cli`, 'cli/main.ts')
@@ -59,7 +59,7 @@ async function check(target: 'skedia' | 'etcd', bug?: Bug): Promise<Verdict['res
 }
 
 t.test('the same build without a bug raises no alarm, and neither does etcd', { timeout }, async (t) => {
-  for (const target of ['skedia', 'etcd'] as const) t.equal(await check(target), 'held', target)
+  for (const target of ['skedia', 'etcd'] as const) t.equal(await check(t, target), 'held', target)
 })
 
 t.test('a default check finds a planted bug in nine runs of ten', { timeout }, async (t) => {
@@ -69,7 +69,7 @@ t.test('a default check finds a planted bug in nine runs of ten', { timeout }, a
       bugs.find((one) => one.name === name),
       name,
     )
-    if ((await check('skedia', bug)) !== 'violated') missed.push(name)
+    if ((await check(t, 'skedia', bug)) !== 'violated') missed.push(name)
   }
   t.ok(missed.length <= names.length / 10, `missed ${missed.length} of ${names.length}: ${missed.join(', ')}`)
 })
