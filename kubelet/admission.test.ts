@@ -77,6 +77,8 @@ t.test('a conflicting host port is rejected', async (t) => {
   const containers = [containerOf('c', { ports: [{ containerPort: 80, hostPort: 8080 }] })]
   t.equal(admit({ containers }, { others: [podOf({ containers }, 'other')] })?.reason, 'NodePorts')
   t.equal(admit({ containers }), undefined)
+  const initContainers = containers.map((one) => ({ ...one, name: 's', restartPolicy: 'Always' as const }))
+  t.equal(admit({ initContainers }, { others: [podOf({ containers }, 'other')] })?.reason, 'NodePorts')
 })
 
 t.test('the same host port on different host IPs does not conflict', async (t) => {

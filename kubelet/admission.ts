@@ -18,7 +18,7 @@ import { isTaintTolerated } from '../api/core/taints.ts'
 import type { Node } from '../api/types.ts'
 import type { Pressure } from './eviction/thresholds.ts'
 import { isExtendedResource } from './node/node-object.ts'
-import { isCriticalPod } from './pod-model.ts'
+import { isCriticalPod, isSidecar } from './pod-model.ts'
 import type { Pod } from './pod.ts'
 import { forbiddenSysctl } from './sysctls.ts'
 
@@ -147,7 +147,8 @@ interface HostPort {
 }
 
 function portsOf(pod: Pod): readonly HostPort[] {
-  return (pod.spec?.containers ?? []).flatMap((container) =>
+  const { containers = [], initContainers = [] } = pod.spec ?? {}
+  return [...initContainers.filter(isSidecar), ...containers].flatMap((container) =>
     (container.ports ?? [])
       .filter((port) => port.hostPort)
       .map(({ protocol, hostPort, hostIP }) => ({
