@@ -41,6 +41,7 @@ export const triggers = {
   'membership-changed': 'a member has applied a membership change',
   'api-write': 'a controller-manager or scheduler has sent a write',
   'creating-container': 'a kubelet has created a container and not started it yet',
+  stored: 'an object, a file in a volume, an image or a backup has just been reported as stored',
   'previous-fault': 'the cluster has not recovered from the previous fault',
 } as const
 

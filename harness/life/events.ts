@@ -86,9 +86,13 @@ export function sampleEvents(
     eventsOf(first, mix === 'commands' ? shortMs : longMs),
     fc.array(overlapping, { maxLength: laterMax }),
   )
-  const rare = { weight: mix === 'commands' ? 1 : 0, arbitrary: forks }
+  const aimedCuts = eventsOf([['power-cut', 1]], shortMs).map((cut): Fault[] => [{ ...cut, when: 'stored' }])
+  const aimed = [
+    { weight: mix === 'commands' ? 1 : 0, arbitrary: forks },
+    { weight: mix === 'life' ? 4 : 0, arbitrary: aimedCuts },
+  ]
   return fc
-    .sample(fc.noBias(fc.oneof({ weight: 12, arbitrary: round }, rare)), { seed, numRuns: rounds })
+    .sample(fc.noBias(fc.oneof({ weight: 12, arbitrary: round }, ...aimed)), { seed, numRuns: rounds })
     .flat(2)
 }
 
@@ -113,7 +117,7 @@ export function isImpairment(event: Fault): boolean {
 }
 
 export function roundsOf(events: readonly Fault[]): readonly (readonly Fault[])[] {
-  const starts = events.flatMap(({ when }, at) => (when && at > 0 ? [] : at))
+  const starts = events.flatMap(({ when }, at) => (when === 'previous-fault' && at > 0 ? [] : at))
   return starts.map((start, at) => events.slice(start, starts[at + 1]))
 }
 

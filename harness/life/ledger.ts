@@ -104,8 +104,8 @@ export class Ledger {
     this.#firstRevision = firstRevision
   }
 
-  /** Stores one file of each kind. An event may interrupt any of them, which then does not count. */
-  async storeFiles(round: number): Promise<void> {
+  /** Functions that store an object, and a file of each kind. One that an event interrupts does not count. */
+  storesOf(round: number): readonly (() => Promise<unknown>)[] {
     const observer = this.#observer
     const { machine } = observer
     const attempts = {
@@ -113,11 +113,10 @@ export class Ledger {
       image: async () => (await machine.skedia('image', 'load', await writeArchive(machine, round))).isOk,
       backup: async () => (await machine.skedia('backup', backupPathOf(round))).isOk,
     }
-    await Promise.all(
-      (['row', 'image', 'backup'] as const).map(async (kind) => {
-        if ((await attempts[kind]().catch(() => false)) !== false) this.rounds[kind].push(round)
-      }),
-    )
+    const files = (['row', 'image', 'backup'] as const).map((kind) => async () => {
+      if ((await attempts[kind]().catch(() => false)) !== false) this.rounds[kind].push(round)
+    })
+    return [() => this.write(), ...files]
   }
 
   /** `newcomer` is a running pod with a container for each of `images`. @throws LifeViolation */

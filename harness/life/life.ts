@@ -69,14 +69,19 @@ export class Life<M extends Machine = Machine> {
     const hasPods = !observer.site.withStore
     this.#round += 1
     if (hasPods) await workload.pushImage(observer.machine, this.#round)
-    const work = Promise.allSettled(
-      hasPods ? [this.#startVisitors(), ledger.write(), ledger.storeFiles(this.#round)] : [],
-    )
+    const stores = hasPods ? ledger.storesOf(this.#round) : []
+    const concurrent = round[0]?.when === 'stored' ? [] : stores
+    const work = Promise.allSettled([hasPods && this.#startVisitors(), ...concurrent.map((store) => store())])
     for (const event of round) {
       this.log(`round ${this.#round} ${describeFault(event)}`)
       await observer.sleep(event.atMs)
       // What is stored between a copy and its return would rightly be lost.
       if (event.kind === 'old-copy' || event.kind === 'move-directory') await work
+      // Any of them can be the last, because the sync of a later one could hide that it lacks its own.
+      if (event.when === 'stored') {
+        const first = this.#random.int(Math.max(1, stores.length))
+        for (const store of [...stores.slice(first), ...stores.slice(0, first)]) await store()
+      }
       const startMs = clock.monotonicMs()
       const targets = await this.#inject(event, perform)
       const isStopped = observer.machine.processes().every(({ name }) => name !== 'supervisor')

@@ -15,6 +15,12 @@ export const lifeBugs: readonly Patch[] = [
     replace: 'void 0',
   },
   {
+    name: 'the-record-of-a-loaded-image-is-not-synced',
+    file: 'kubelet/images/image-store.ts',
+    find: 'writeDurableState(this.#files, this.#imagePath(id), stored, 0o644)',
+    replace: 'this.#files.write(this.#imagePath(id), JSON.stringify(stored), { mode: 0o644 })',
+  },
+  {
     name: 'status-does-not-ask-whether-admission-works',
     file: 'cluster/supervisor/admission-check.ts',
     find: '...(await findProblem(request)),',
