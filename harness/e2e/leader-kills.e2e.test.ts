@@ -5,7 +5,7 @@ import { createStoreClient, prefixEnd, StoreError } from '../../store/client/ind
 import { E2eCluster, parsed } from './cluster.ts'
 
 /** `npm test` must pass on a fraction of a core, so no step has a shorter limit than the whole file. */
-const timeoutMs = 880_000
+const timeoutMs = 3_600_000
 const cluster = new E2eCluster('leader-kills', 21200, timeoutMs)
 const writesMin = 1000
 const encode = (text: string) => new TextEncoder().encode(text)
