@@ -81,7 +81,8 @@ async function recover(
       shell.stderr.write(` ! nothing changed: ${name} had no fault that ${action} undoes\n`)
       requireNoOtherFault(status, action, name, nameFlag(found))
     }
-    for (const name of all.flatMap((acted) => awaitedOf(found.cluster, acted, status))) {
+    const awaited = all.flatMap((acted) => awaitedOf(found.cluster, acted, status))
+    for (const name of awaited) {
       const isLate = timeoutMs ? () => elapsedMs() > timeoutMs : startDeadline(platform, readyTimeoutMs)
       for (; !serves(status, name); status = await control.status()) {
         if (isLate(pidOf(status, name)) || isHopeless(status, name)) {
@@ -95,10 +96,10 @@ async function recover(
     const changed = [...new Set(all.filter((one) => one.changed !== false).map(({ name }) => name))]
     const scope = found.cluster.machine ? ' on this machine' : ''
     const subject = changed.includes('all') ? `all faults${scope} undone` : `${changed.join(', ')} ${done}`
+    const ready = awaited.length > 0 && quorum ? `, ready after ${elapsedMs()} ms` : ''
+    const health = quorum ? `can lose ${toleratesLosing}` : 'no quorum yet'
     const lines = [
-      ...(changed.length > 0
-        ? [` ✓ ${subject}, ready after ${elapsedMs()} ms · can lose ${toleratesLosing}\n`]
-        : []),
+      ...(changed.length > 0 ? [` ✓ ${subject}${ready} · ${health}\n`] : []),
       ...faults.map((fault) => `   still active: ${describeHostFault(fault)}\n`),
     ]
     const fields = {
