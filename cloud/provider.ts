@@ -50,7 +50,7 @@ export interface LoadBalancers {
    */
   initialize?(context: CloudContext): void
   /** Creates or updates the load balancer. @throws Error, whose message becomes an Event */
-  ensure(service: Service): Promise<LoadBalancerStatus>
+  ensure(service: Service, nodes: readonly Node[]): Promise<LoadBalancerStatus>
   /** Idempotent. */
   ensureDeleted(service: Service): Promise<void>
 }

@@ -6,10 +6,11 @@
  *
  * Source: k8s.io/cloud-provider controllers/service.
  */
+import { nodes } from '../api/core/node.ts'
 import { services } from '../api/core/service.ts'
 import { deepEqual } from '../api/meta/json.ts'
 import { isNotFound } from '../api/meta/status.ts'
-import type { Service } from '../api/persisted.ts'
+import type { Node, Service } from '../api/persisted.ts'
 import type { LoadBalancerStatus } from '../api/types.ts'
 import { keyOf, splitKey } from '../client/index.ts'
 import { messageOf } from '../platform/assert.ts'
@@ -17,6 +18,8 @@ import type { CloudContext, CloudController } from './context.ts'
 import type { LoadBalancers } from './provider.ts'
 
 export const cleanupFinalizer = 'service.kubernetes.io/load-balancer-cleanup'
+const excludedLabel = 'node.kubernetes.io/exclude-from-external-load-balancers'
+const deletionTaint = 'ToBeDeletedByClusterAutoscaler'
 
 export function serviceController(loadBalancers: LoadBalancers): CloudController {
   return {
@@ -24,6 +27,7 @@ export function serviceController(loadBalancers: LoadBalancers): CloudController
     start: (context) => {
       loadBalancers.initialize?.(context)
       const ofServices = context.informer(services)
+      const ofNodes = context.informer(nodes)
       const queue = context.reconciler('service-lb', {
         reconcile: (key, signal) => reconcile(context, loadBalancers, key, signal),
       })
@@ -31,6 +35,14 @@ export function serviceController(loadBalancers: LoadBalancers): CloudController
         if (wantsLoadBalancer(service) || isOurs(service)) queue.add(keyOf(service))
       }
       ofServices.onChange({ add: enqueue, update: (_previous, next) => enqueue(next) })
+      const enqueueAll = () => ofServices.list().forEach(enqueue)
+      ofNodes.onChange({
+        add: enqueueAll,
+        update: (previous, next) => {
+          if (balancingKey(previous) !== balancingKey(next)) enqueueAll()
+        },
+        delete: enqueueAll,
+      })
     },
   }
 }
@@ -43,8 +55,32 @@ export function wantsLoadBalancer({ metadata, spec }: Service): boolean {
   )
 }
 
+/**
+ * The nodes that may receive traffic. Unready nodes are used if none is ready, because their kernel rules
+ * still forward. With the `Local` policy the health check port decides. Pure.
+ */
+export function balancedNodes(all: readonly Node[], service: Service): readonly Node[] {
+  const usable = all.filter(
+    ({ metadata, spec }) =>
+      metadata.labels?.[excludedLabel] === undefined &&
+      !spec?.taints?.some(({ key }) => key === deletionTaint),
+  )
+  if (service.spec?.externalTrafficPolicy === 'Local') return usable
+  const ready = usable.filter(isReady)
+  return ready.length > 0 ? ready : usable
+}
+
 function isOurs({ metadata }: Service): boolean {
   return (metadata.finalizers ?? []).includes(cleanupFinalizer)
+}
+
+function isReady({ status }: Node): boolean {
+  return status?.conditions?.some(({ type, status: value }) => type === 'Ready' && value === 'True') ?? false
+}
+
+function balancingKey(node: Node): string {
+  const { metadata, spec, status } = node
+  return JSON.stringify([isReady(node), metadata.labels?.[excludedLabel], spec?.taints, status?.addresses])
 }
 
 async function reconcile(
@@ -90,7 +126,8 @@ async function ensure(
     events.event(service, 'Normal', 'EnsuringLoadBalancer', 'Ensuring load balancer')
     await writeFinalizers(context, service, true, signal)
   }
-  const status = await loadBalancers.ensure(service)
+  const chosen = balancedNodes(context.informer(nodes).list(), service)
+  const status = await loadBalancers.ensure(service, chosen)
   await writeStatus(context, service, status, signal)
   if (isNew) events.event(service, 'Normal', 'EnsuredLoadBalancer', 'Ensured load balancer')
 }

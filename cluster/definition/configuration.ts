@@ -63,10 +63,10 @@ function cloudConfigOf({ machine, id, network, runtime }: ClusterFile) {
   if (network === undefined) return { balancerRange: '192.0.2.0/24' }
   // Only root can add routes to the host. Pods still reach a load balancer's address.
   if (runtime.rootless) return { balancerRange: network.balancerCidr }
+  const routed = { balancerRange: network.balancerCidr, bridge: network.bridge, hasFront: true }
   // The provider deletes Nodes whose namespace it cannot find, so it must not look for those of other
   // machines.
-  if (machine) return { balancerRange: network.balancerCidr, bridge: network.bridge }
-  return { balancerRange: network.balancerCidr, bridge: network.bridge, namespacePrefix: `sk-${id}-` }
+  return machine ? routed : { ...routed, namespacePrefix: `sk-${id}-` }
 }
 
 function adminKubeconfig(files: Files, dir: string, cluster: ClusterFile): string {

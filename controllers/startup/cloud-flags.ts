@@ -51,6 +51,7 @@ function configIn(parsed: unknown): Parameters<typeof createLocalCloud>[1] {
   return {
     balancerRange: text('balancerRange') ?? '',
     bridge: text('bridge'),
+    hasFront: fields.get('hasFront') === true,
     namespacePrefix: text('namespacePrefix'),
   }
 }
