@@ -33,9 +33,10 @@ export function loadBundle(directory, user, entry = 'main.js') {
 
 function openBundle(directory, user) {
   const require = createRequire(`${directory}/main.js`)
-  // V8 accepts only the code of its own version and flags.
+  // V8 accepts only the code of its own version and flags. That code keeps the paths from which it was compiled, and
+  // profiles and stack traces show them.
   const flags = process.execArgv.filter((arg) => /^--[\w-]+(=\d+)?$/.test(arg))
-  const path = `${directory}/${crc32([user, process.version, process.arch, ...flags].join(' '))}.cache`
+  const path = `${directory}/${crc32([directory, user, process.version, process.arch, ...flags].join(' '))}.cache`
   const cache = readCache(path)
   const loaded = new Map()
   let isComplete = cache.runs >= runsToLearn

@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process'
-import { readdirSync, readFileSync, statSync, utimesSync, writeFileSync } from 'node:fs'
+import { cpSync, readdirSync, readFileSync, statSync, utimesSync, writeFileSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
 import { Script } from 'node:vm'
 import t, { type Test } from 'tap'
@@ -61,6 +61,18 @@ t.test('a cache is used, unless it is damaged or its chunk was edited', async (t
   t.same([run(), run()], ['two', 'two'])
   writeFileSync(cache, readFileSync(cache).fill(0xff, 300, 310))
   t.equal(run(), 'two')
+})
+
+t.test('a copy of the bundle shows its own path in stack traces', async (t) => {
+  const root = t.testdir({ first: { 'main.js': 'const { stack } = new Error();\nexport {\n  stack\n};\n' } })
+  const stackIn = (name: string) => {
+    const program = `import { loadBundle } from '${loader}'
+      process.stdout.write(loadBundle(${JSON.stringify(`${root}/${name}`)}, 'test').stack)`
+    return spawnSync(process.execPath, ['--input-type=module', '-e', program], { encoding: 'utf8' }).stdout
+  }
+  t.match(stackIn('first'), '/first/main.js')
+  cpSync(`${root}/first`, `${root}/second`, { recursive: true })
+  t.match(stackIn('second'), '/second/main.js')
 })
 
 t.test('caches are writable only by their owner, and their size is limited', async (t) => {
