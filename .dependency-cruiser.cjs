@@ -19,7 +19,7 @@ function only(name, allowed, comment, options = {}) {
 
 /** Tests and their support files. */
 const test = '\\.(test|fixture|conformance)\\.ts$|/testing/'
-const simulated = '^(platform/sim|cluster/simulated|client/model|store/model)/'
+const simulated = '^(platform/sim|cluster/simulated|client/model|raft/model|store/model)/'
 
 /** The layers of cluster/, from the top, as drawn in its README. */
 const clusterLayers = [
@@ -78,7 +78,7 @@ module.exports = {
     { name: 'cli-alone-imports-harness', severity: 'error', comment: 'Only cli/ and tools/ may import the harness.', from: { pathNot: `^(cli|harness|tools)/|^(cluster|library)/.*(${test})` }, to: { path: '^harness/' } },
     { name: 'node-apis-only-in-platform', severity: 'error', comment: 'Use platform/ for sockets, files, processes and other Node APIs.', from: { pathNot: `^(platform|library|tools|bin|store/backend/level|kubelet/runtime/oci|harness/(conformance|containerd|e2e|bench|life/real|power-cuts|processes|jepsen|planted|spec/tlc|upstream))/|${test}` }, to: { dependencyTypes: ['core'] } },
     { name: 'libraries-behind-platform', severity: 'error', comment: 'ws and level are reached through platform/ and store/backend/level.', from: { pathNot: `^(platform|store/backend/level|harness/bench)/|${test}` }, to: { path: 'node_modules/(ws|level|classic-level)/' } },
-    { name: 'no-simulation-in-production', severity: 'error', comment: 'Production code must not depend on the simulation.', from: { pathNot: `^(platform/sim|cluster/simulated|client/model|store/model|library|harness|tools)/|${test}` }, to: { path: simulated } },
+    { name: 'no-simulation-in-production', severity: 'error', comment: 'Production code must not depend on the simulation.', from: { pathNot: `^(platform/sim|cluster/simulated|client/model|raft/model|store/model|library|harness|tools)/|${test}` }, to: { path: simulated } },
     { name: 'real-platform-only-in-entry-points', severity: 'error', comment: 'Only entry points create the real platform. Other modules receive it as an argument.', from: { pathNot: `^(platform|component|cluster|cli|library|tools|harness|bin)/|${startup}|${test}` }, to: { path: '^platform/node/' } },
   ],
   options: {

@@ -325,7 +325,7 @@ function describeProgress(member: RawMember): readonly string[] {
 
 /** Describes a member's unsynced writes. */
 function describeWrites(member: RawMember): string {
-  const writes = member.pendingWrites.map(({ hardState, entries }) => {
+  const writes = member.disk.pending.map(({ hardState, entries }) => {
     const parts = [
       ...(hardState ? [`term ${hardState.term} vote ${hardState.vote ?? '-'}`] : []),
       ...(entries.length > 0 ? [entries.map(({ index, term }) => `${index}/${term}`).join(' ')] : []),

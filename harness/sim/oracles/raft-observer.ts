@@ -1,7 +1,7 @@
 /** Passes each step of a Raft member to the oracles, fires its triggers and samples it for the report. */
 import type { MemberSample } from '../../history/run.ts'
 import type { Simulation } from '../simulation.ts'
-import { type MemberState, RaftSafety, type Step } from './raft-safety.ts'
+import { type MemberState, RaftSafety, type Step } from '../../../raft/model/safety.ts'
 import { Refinement } from './refinement.ts'
 
 const sampleEveryEntries = 20

@@ -1,7 +1,7 @@
 /** Validates every step of the simulated members against the model of Raft in `harness/spec`. */
 import { initialState, type State } from '../../spec/raft-model.ts'
 import { follow } from '../../spec/trace.ts'
-import type { Step } from './raft-safety.ts'
+import type { Step } from '../../../raft/model/safety.ts'
 
 export class Refinement {
   readonly #violate: (checker: string, message: string) => void

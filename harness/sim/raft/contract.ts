@@ -11,7 +11,7 @@ import type { RawNode, Ready } from '../../../raft/raw-node.ts'
 import type { AppliedEntry } from '../../../raft/state-machine.ts'
 import type { CoreOptions } from '../../../raft/state.ts'
 import { type ConfState, type Entry, type MemberId, toLogIndex } from '../../../raft/types.ts'
-import type { MemberState, RaftSafety } from '../oracles/raft-safety.ts'
+import type { MemberState, RaftSafety } from '../../../raft/model/safety.ts'
 import type { Simulation } from '../simulation.ts'
 import { Acknowledgements } from './acknowledgements.ts'
 

@@ -10,12 +10,12 @@ import { RawNode, type Ready } from '../../../raft/raw-node.ts'
 import type { SnapshotMeta } from '../../../raft/state-machine.ts'
 import type { ConfState, MemberId } from '../../../raft/types.ts'
 import { toLogIndex } from '../../../raft/types.ts'
-import type { MemberState, Step } from '../oracles/raft-safety.ts'
+import { type MemberState, memberStateOf, type Step } from '../../../raft/model/safety.ts'
 import type { Simulation } from '../simulation.ts'
 import { Slot } from '../slot.ts'
 import type { FrameFaults } from '../store/peer-tap.ts'
 import type { CoreContract } from './contract.ts'
-import { ModelDisk } from './disk.ts'
+import { ModelDisk } from '../../../raft/model/disk.ts'
 import type { CoreNetwork } from './network.ts'
 import type { RaftSettings } from './scenario.ts'
 
@@ -96,12 +96,13 @@ export class CoreProcess {
     this.#parts = parts
     this.#random = random
     this.#applied = disk.checkpoint
+    disk.crash(random.int(disk.pending.length + 1))
     this.core = new RawNode({
       id,
       core: parts.settings.core,
       random,
       nowMs: clock.monotonicMs(),
-      restored: disk.recover(random),
+      restored: disk.restored,
       storage: { heldBytesMax: parts.settings.heldLogBytes, read: (...range) => disk.read(...range) },
     })
     this.#turns = recorder && new TurnRecorder(recorder, this.core, String)
@@ -272,9 +273,7 @@ export class CoreProcess {
 
   #observe(): void {
     const { id } = this.core
-    const { role, term, confState, log } = this.core.status()
-    const { commitIndex, appliedIndex, lastIndex } = log
-    const after = { id, role: role.kind, term, commitIndex, appliedIndex, lastIndex, confState }
+    const after = memberStateOf(this.core)
     const records = this.#disk.takeRecords()
     const checkpointIndex = this.#disk.checkpoint.index
     const step = { name: id, before: this.status, after, records, checkpointIndex, sent: this.#sent }

@@ -17,7 +17,7 @@ import {
 } from '../../../store/index.ts'
 import { DurableLog } from '../oracles/durable-log.ts'
 import type { RaftObserver } from '../oracles/raft-observer.ts'
-import type { Step } from '../oracles/raft-safety.ts'
+import type { Step } from '../../../raft/model/safety.ts'
 import type { Replicas } from '../oracles/replicas.ts'
 import type { Simulation } from '../simulation.ts'
 import { Slot } from '../slot.ts'

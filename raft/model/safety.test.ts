@@ -1,9 +1,9 @@
 import t from 'tap'
-import { initialConfState } from '../../../raft/conf-change.ts'
-import { type RaftRole, toLogIndex, toMemberId, toTerm } from '../../../raft/index.ts'
-import type { WireMessage } from '../../../raft/message.ts'
-import type { WalRecord } from '../../../raft/wal/records.ts'
-import { type MemberState, RaftSafety } from './raft-safety.ts'
+import { initialConfState } from '../conf-change.ts'
+import { type RaftRole, toLogIndex, toMemberId, toTerm } from '../index.ts'
+import type { WireMessage } from '../message.ts'
+import type { WalRecord } from '../wal/records.ts'
+import { type MemberState, RaftSafety } from './safety.ts'
 
 const confState = initialConfState(['a', 'b', 'c'].map(toMemberId))
 const zero = { index: toLogIndex(0), term: toTerm(0) }

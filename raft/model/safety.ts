@@ -8,11 +8,12 @@
  *
  * A log is an array of terms by index, with 0 at index 0. By Log Matching, index and term identify an entry.
  */
-import { crc32c } from '../../../platform/crc32c.ts'
-import type { ConfState, Entry, MemberId, RaftStatus } from '../../../raft/index.ts'
-import type { VoteRequest, WireMessage } from '../../../raft/message.ts'
-import type { HardState } from '../../../raft/types.ts'
-import type { WalRecord } from '../../../raft/wal/records.ts'
+import { crc32c } from '../../platform/crc32c.ts'
+import type { ConfState, Entry, MemberId, RaftStatus } from '../index.ts'
+import type { VoteRequest, WireMessage } from '../message.ts'
+import type { RawNode } from '../raw-node.ts'
+import type { HardState } from '../types.ts'
+import type { WalRecord } from '../wal/records.ts'
 
 export type MemberState = Pick<
   RaftStatus,
@@ -85,6 +86,11 @@ export class RaftSafety {
       )
     }
     for (const message of step.sent) this.#checkMessage(step.name, disk, message)
+  }
+
+  /** For a member that has been given another disk. */
+  forgetDisk(id: MemberId): void {
+    this.#disks.delete(id)
   }
 
   /** Checks the match index that a leader has for one of its peers. */
@@ -270,6 +276,12 @@ export class RaftSafety {
         this.#violate('durability', `${name} granted a vote in term ${term} that its disk does not hold`)
     }
   }
+}
+
+export function memberStateOf(core: RawNode): MemberState {
+  const { role, term, confState, log } = core.status()
+  const { commitIndex, appliedIndex, lastIndex } = log
+  return { id: core.id, role: role.kind, term, commitIndex, appliedIndex, lastIndex, confState }
 }
 
 const monotonic = ['term', 'commitIndex', 'appliedIndex'] as const

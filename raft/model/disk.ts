@@ -1,16 +1,15 @@
 /** A model of one member's WAL and state machine checkpoint: what the Raft core may assume about storage. */
-import { assert } from '../../../platform/assert.ts'
-import type { Random } from '../../../platform/random.ts'
-import { type DiskWrite, initialState, type Restored } from '../../../raft/raw-node.ts'
-import type { SnapshotMeta } from '../../../raft/state-machine.ts'
+import { assert } from '../../platform/assert.ts'
+import { type DiskWrite, initialState, type Restored } from '../raw-node.ts'
+import type { SnapshotMeta } from '../state-machine.ts'
 import {
   type ConfState,
   type Entry,
   type HardState,
   type LogPosition,
   toLogIndex,
-} from '../../../raft/types.ts'
-import type { WalRecord } from '../../../raft/wal/records.ts'
+} from '../types.ts'
+import type { WalRecord } from '../wal/records.ts'
 
 export class ModelDisk {
   /** Writes that are not synced yet, oldest first. */
@@ -29,10 +28,14 @@ export class ModelDisk {
     this.checkpoint = { ...offset, confState }
   }
 
-  /** What a restart finds. Any prefix of the pending writes may have survived. */
-  recover(random: Random): Restored {
-    this.sync(random.int(this.pending.length + 1))
+  /** Loses all but the oldest `kept` pending writes. Any prefix of them can survive a crash. */
+  crash(kept: number): void {
+    this.sync(kept)
     this.pending.length = 0
+  }
+
+  /** What a start finds. */
+  get restored(): Restored {
     const { index: appliedIndex, confState } = this.checkpoint
     return {
       hardState: this.#hardState,
