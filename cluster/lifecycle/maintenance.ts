@@ -71,7 +71,7 @@ export function resumeInBackground(managed: ManagedCluster): void {
       try {
         for (const { name } of faults) countRenewalError(managed.platform.files, managed.paths.nodes, name)
       } catch (problem) {
-        managed.platform.log.warn('cannot count a failed renewal', { error: messageOf(problem) })
+        managed.supervisor.log.warn('cannot count a failed renewal', { error: messageOf(problem) })
       }
       throw error
     })

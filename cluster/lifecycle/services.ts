@@ -74,7 +74,7 @@ export async function openServices(
       // This tells `down --purge` that no kubelet would restart the pods that it kills.
       if (managed.cluster.network) await control.close()
       try {
-        await givePodsGrace(platform, managed)
+        await givePodsGrace({ ...platform, log: supervisor.log }, managed)
       } finally {
         await supervisor.stop()
         await release()

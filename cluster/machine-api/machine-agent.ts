@@ -328,7 +328,7 @@ export class MachineAgent implements RemoteMachines {
         const machines = [...known.filter(({ number }) => number !== machine.number), machine]
         return replan(current, { isRemoved: true, registry: { ...registry, machines } })
       })
-    if (running.length > 0) await stopPods(platform, managed)
+    if (running.length > 0) await stopPods({ ...platform, log: managed.supervisor.log }, managed)
   }
 
   /** @throws CliError E_MEMBER_REMOVED, after it has left */

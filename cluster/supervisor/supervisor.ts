@@ -99,6 +99,8 @@ const etcdTimeoutMs = 1_000
 const notesInRowMax = 3
 
 export class Supervisor {
+  /** For warnings that the user must see. */
+  readonly log: Platform['log']
   readonly faults: InjectedFaults
   /** The token of the metrics relay. */
   readonly metricsToken: string
@@ -124,6 +126,7 @@ export class Supervisor {
   constructor(options: SupervisorOptions) {
     this.#options = options
     this.#cluster = options.cluster
+    this.log = notingLog(options.platform.log, options.onNote)
     this.metricsToken = metricsTokenOf(options.platform.crypto, options.faultToken)
     this.#health = options.platform.network.httpClient({
       connectTimeoutMs: stretchMs(healthTimeoutMs, slowdownMax),
@@ -134,7 +137,7 @@ export class Supervisor {
     const currentCluster = () => this.#cluster
     this.faults = new InjectedFaults({
       ...options,
-      platform: { ...options.platform, log: notingLog(options.platform.log, options.onNote) },
+      platform: { ...options.platform, log: this.log },
       get cluster() {
         return currentCluster()
       },
@@ -505,7 +508,7 @@ export class Supervisor {
       platform.files.write(clusterPaths(dir).hostProcesses, JSON.stringify(shown), { mode: 0o600 })
     } catch (error) {
       // A full disk must not stop the cluster. The next change retries.
-      platform.log.warn('cannot record the running processes', { error })
+      this.log.warn('cannot record the running processes', { error })
     }
   }
 }

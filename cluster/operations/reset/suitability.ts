@@ -56,7 +56,7 @@ export function foreignOriginOf(
 
 /** The first key that the apiservers could not decrypt. Two different keys often have the same name. */
 async function findUnreadable(
-  { platform, cluster }: ManagedCluster,
+  { platform, cluster, supervisor }: ManagedCluster,
   { snapshot }: Backup,
 ): Promise<string | undefined> {
   const encrypted = [...restoredOf(await completeInTurns(platform.clock, readSnapshotKeys(snapshot)))].filter(
@@ -68,7 +68,7 @@ async function findUnreadable(
   if (file === undefined || encrypted.length === 0) return encrypted[0]?.[0]
   const { createTransformer, parseEncryptionConfiguration } = await import('../../../apiserver/index.ts')
   const transformer = createTransformer(platform, parseEncryptionConfiguration(platform.files.readText(file)))
-  const tasks = new TaskGroup((error) => platform.log.warn('a KMS plugin failed', { error }))
+  const tasks = new TaskGroup((error) => supervisor.log.warn('a KMS plugin failed', { error }))
   for (const plugin of transformer.plugins) tasks.run('KMS plugin', (signal) => plugin.run(signal))
   try {
     for (const [key, value] of encrypted)
