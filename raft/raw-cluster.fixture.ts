@@ -133,7 +133,10 @@ export class RawCluster {
     member.core.durable(last.sequence, this.nowMs)
     const free = member.heldMessages.filter(({ after }) => after <= last.sequence)
     member.heldMessages = member.heldMessages.filter(({ after }) => after > last.sequence)
-    this.#observe(member, free.flatMap(({ messages }) => messages))
+    this.#observe(
+      member,
+      free.flatMap(({ messages }) => messages),
+    )
     return true
   }
 
@@ -212,7 +215,11 @@ export class RawCluster {
         entry.index === member.applied.index + 1,
         () => `${member.id} applies ${entry.index} after ${member.applied.index}`,
       )
-      member.applied = { index: entry.index, term: entry.term, confState: confState ?? member.applied.confState }
+      member.applied = {
+        index: entry.index,
+        term: entry.term,
+        confState: confState ?? member.applied.confState,
+      }
       this.#trace(`${member.id}  applies ${describeEntry(entry)}`)
     }
   }

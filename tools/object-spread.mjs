@@ -13,8 +13,7 @@ export const leadingSpread = /\{(?=\s+\.\.\.[\w(])/g
 export const notRewritten = /\.(test\.ts|tsx)$|(^|\/)harness\/planted\//
 
 /** The text of a source file, as both the tests and the bundle run it. */
-export function readRewritten(path) {
-  const text = readFileSync(path, 'utf8')
+export function readRewritten(path, text = readFileSync(path, 'utf8')) {
   return notRewritten.test(path) ? text : text.replace(leadingSpread, '{ ...null,')
 }
 

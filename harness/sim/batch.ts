@@ -29,6 +29,8 @@ export interface Focus {
 /** Chooses the items of a search. */
 export interface Strategy {
   next(): Promise<Item>
+  /** Whether the current run, which has used this much time, should end early. */
+  isFruitless?(cpuMs: number): boolean
   /** Call after the run of each item. Returns `Outcome.probes`. */
   learn(layer: Layer, scenario: BaseScenario, cpuMs: number): readonly number[]
 }

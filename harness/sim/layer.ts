@@ -19,6 +19,8 @@ export interface LayerRunOptions {
   readonly onStart?: ((fail: (error: unknown) => void) => void) | undefined
   /** Stops the run at this time and checks what has happened so far. */
   readonly untilMs?: number | undefined
+  /** Does the same when it aborts. */
+  readonly signal?: AbortSignal | undefined
   /** Records every turn of every Raft member for the report. That is slower, and changes nothing else. */
   readonly isRecorded?: boolean | undefined
 }

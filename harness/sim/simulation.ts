@@ -92,7 +92,7 @@ export class Simulation {
   /** Runs the world until `main` has finished, a violation occurs or `untilMs` is reached. */
   async run(
     main: Promise<unknown>,
-    { onStart, untilMs, isRecorded = false }: LayerRunOptions,
+    { onStart, untilMs, signal, isRecorded = false }: LayerRunOptions,
   ): Promise<void> {
     const { world } = this
     this.#recorder.isComplete = isRecorded
@@ -103,6 +103,7 @@ export class Simulation {
       'client',
       main.then(() => world.loop.stop()),
     )
+    signal?.addEventListener('abort', () => world.loop.stop())
     const endMs = this.#faultsEndMs + endWithinMs
     this.outside.clock.setTimer(endMs, () => this.violate('liveness', 'the run did not end'))
     await world.run(untilMs ?? endMs).catch((error: unknown) => world.violate(messageOf(error)))

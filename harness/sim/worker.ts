@@ -48,7 +48,10 @@ async function runAll(batch: Batch): Promise<void> {
     const { scenario, untilMs } =
       'layer' in item ? { scenario: layer.scenarioOf(BigInt(item.seed)), untilMs: undefined } : item
     const counts = startCounting()
-    const result = await layer.run(scenario, { untilMs, onStart })
+    const early = new AbortController()
+    const poll = setInterval(() => strategy?.isFruitless?.(cpuMs() - startMs) && early.abort(), 100)
+    const result = await layer.run(scenario, { untilMs, onStart, signal: early.signal })
+    clearInterval(poll)
     const workerCpuMs = cpuMs()
     const { verdict, strikes, history } = result.run
     const isViolated = verdict.result === 'violated'
@@ -61,8 +64,9 @@ async function runAll(batch: Batch): Promise<void> {
     const record = recorded?.traceHash === smallest.traceHash ? recorded.run.record : undefined
     // A seed alone does not give a scenario that was aimed, focused or edited.
     const command = 'layer' in item ? smallest.run.command : 'npm run sim -- --scenario run.json'
+    const isInconclusive = verdict.result === 'unknown' && !early.signal.aborted
     const run =
-      batch.keepsRuns || verdict.result !== 'held' ? { ...smallest.run, record, command } : undefined
+      batch.keepsRuns || isViolated || isInconclusive ? { ...smallest.run, record, command } : undefined
     const outcome: Outcome = {
       ...result,
       layer: scenario.scope,

@@ -2,13 +2,7 @@
 import { assert } from '../../platform/assert.ts'
 import { type DiskWrite, initialState, type Restored } from '../raw-node.ts'
 import type { SnapshotMeta } from '../state-machine.ts'
-import {
-  type ConfState,
-  type Entry,
-  type HardState,
-  type LogPosition,
-  toLogIndex,
-} from '../types.ts'
+import { type ConfState, type Entry, type HardState, type LogPosition, toLogIndex } from '../types.ts'
 import type { WalRecord } from '../wal/records.ts'
 
 export class ModelDisk {

@@ -26,7 +26,7 @@ export interface Mutant {
   readonly operator: '!' | 'void' | '!void'
 }
 
-export const sampleCount = 10
+const samplesPerCircle = 10
 
 /** The guards of all safety-critical files. */
 export function readGuards(): readonly Guard[] {
@@ -70,12 +70,20 @@ export function mutantsOf(guard: Guard): readonly Mutant[] {
 
 /**
  * Orders the mutants on a circle by a hash of their ids, and starts each sample at its own point. Samples are
- * therefore random, stable under edits, and disjoint while each has less than a tenth of all mutants.
+ * therefore random and stable under edits. Every ten samples share a circle, and are disjoint while each has
+ * less than a tenth of all mutants.
  */
 export function drawSample(mutants: readonly Mutant[], sample: number, size: number): readonly Mutant[] {
+  const salt = String(Math.floor(sample / samplesPerCircle) || '')
+  const start = (sample % samplesPerCircle) / samplesPerCircle
   const ranked = mutants.map((mutant) => {
-    const point = createHash('sha256').update(mutant.id).digest().readUInt32BE(0) / 2 ** 32
-    return { mutant, rank: (1 + point - sample / sampleCount) % 1 }
+    const point =
+      createHash('sha256')
+        .update(salt + mutant.id)
+        .digest()
+        .readUInt32BE(0) /
+      2 ** 32
+    return { mutant, rank: (1 + point - start) % 1 }
   })
   return ranked
     .sort((a, b) => a.rank - b.rank)

@@ -8,13 +8,13 @@ import { parseArgs } from 'node:util'
 import { messageOf } from '../../../platform/assert.ts'
 import { createNodePlatform } from '../../../platform/node/platform.ts'
 import { equivalents } from './equivalents.ts'
-import { drawSample, type Mutant, mutantsOf, readGuards, sampleCount } from './guards.ts'
+import { drawSample, type Mutant, mutantsOf, readGuards } from './guards.ts'
 import { continueTrial, type Trial } from './trial.ts'
 
 const usage = `usage: npm run mutants -- [--sample K] [--size N] [--under DIR,…] [--seconds S] [--jobs J] [--state FILE] [PATTERN…]
 
   PATTERN    all mutants whose id contains it, instead of a random sample
-  --sample   which of ${sampleCount} disjoint random samples to use, from 0 (default 0)
+  --sample   the number of the random sample (default 0)
   --size     the number of mutants in the sample (default 50)
   --under    draw the sample only from these directories, such as raft,store
   --seconds  CPU time for each mutant (default 60)
@@ -54,7 +54,7 @@ function parseOptions(): Options {
     return value
   }
   return {
-    sample: number('sample', 0, sampleCount - 1),
+    sample: number('sample', 0, 999_999),
     size: number('size', 1, 99_999),
     seconds: number('seconds', 1, 99_999),
     jobs: number('jobs', 1, 999),

@@ -32,7 +32,7 @@ export async function buildFocused(given: readonly Target[], directory: string):
     const root = '../'.repeat(target.path.split('/').length - 1)
     sources.set(
       target.path,
-      `import { hit as $hit, branch as $branch } from './${root}${runtimePath}';${code}`,
+      `import { hit as $hit, branch as $branch, probed as $probed } from './${root}${runtimePath}';$probed.isLoaded = true;${code}`,
     )
     targets.push({ ...target, probes, first: changed.length })
     const own = changedProbes(probes, target.lines)

@@ -15,7 +15,7 @@ import type { Focus, Item, Search, Strategy } from '../batch.ts'
 import type { BaseScenario, Layer } from '../layer.ts'
 import { layerNamed } from '../layers/catalog.ts'
 import { racesAt } from '../races/aim.ts'
-import { takeHits } from './probes.ts'
+import { isHit, probed, takeHits } from './probes.ts'
 
 interface Arm {
   readonly layer: string
@@ -28,6 +28,8 @@ interface Arm {
 
 /** The survey stops a workload at this virtual time, when it has shown which code it uses. */
 const surveyUntilMs = 2500
+/** Time enough for the costliest layer to start its cluster and its first pods. */
+const fruitlessCpuMsMax = 7000
 /** The survey's part of the time before a changed line has been hit, and afterwards. */
 const surveyShares = { before: 0.6, after: 0.25 }
 /** Roughly what the `testSeeds` of any layer cost together. */
@@ -69,6 +71,11 @@ export class FocusedSearch implements Strategy {
   async next(): Promise<Item> {
     const arm = this.#nextOfSurvey() ?? this.#mostRewarding()
     const layer = await layerNamed(arm.layer).load()
+    if (!probed.isLoaded && this.#arms.some((each) => each.layer !== arm.layer)) {
+      // A run loads no code, so this layer cannot reach the files.
+      this.#arms = this.#arms.filter((each) => each !== arm)
+      return this.next()
+    }
     if (layer.workloads && arm.workload === undefined) {
       const split = layer.workloads.map((workload) => newArm(arm.layer, workload))
       this.#arms = this.#arms.flatMap((each) => (each === arm ? split : each))
@@ -78,6 +85,18 @@ export class FocusedSearch implements Strategy {
     const scenario = this.#scenarioOf(arm, layer)
     this.#hitsOfLoading = [...takeHits(this.#credits.length).counts.keys()]
     return arm.runs === 0 && arm.workload ? { scenario, untilMs: surveyUntilMs } : { scenario }
+  }
+
+  /** The survey leaves a layer that shows nothing new in half the time of an average seed. */
+  isFruitless(cpuMs: number): boolean {
+    const arm = defined(this.#running, 'the arm of a run')
+    // The cheapest layer that loads the files is usually the one that is meant to test them.
+    if (arm.runs > 0 || arm.workload || arm === this.#arms[0]) return false
+    if (cpuMs < Math.min(fruitlessCpuMsMax, costMs(arm) / 2)) return false
+    const isReached = this.#isReached
+    const isNews = (mark: string, probe: number): boolean =>
+      isHit(probe) && !this.#hits.has(probe) && (mark === '1' || !isReached)
+    return !Array.from(this.#focus.changed).some(isNews)
   }
 
   learn(layer: Layer, scenario: BaseScenario, cpuMs: number): readonly number[] {
@@ -101,6 +120,10 @@ export class FocusedSearch implements Strategy {
     return news
   }
 
+  get #isReached(): boolean {
+    return [...this.#hits.keys()].some((probe) => this.#focus.changed[probe] === '1')
+  }
+
   #nextOfSurvey(): Arm | undefined {
     const layersWhere = (holds: (arm: Arm) => boolean) =>
       new Set(this.#arms.filter(holds).map(({ layer }) => layer))
@@ -111,13 +134,11 @@ export class FocusedSearch implements Strategy {
     const untried = this.#arms.filter(({ runs }) => runs === 0)
     // Another workload of a layer that uses the files may use them much more.
     const promising = untried.find(({ layer }) => hitting.has(layer))
-    const costMs = ({ layer }: Arm): number => testSeedsCpuMs / layerNamed(layer).testSeeds
     // Each cheap layer gets one run before any layer's other workloads do.
     const [arm] = [...untried.filter((each) => !begun.has(each.layer) && costMs(each) <= 2000), ...untried]
     if (promising || !arm || hitting.size === 0) return promising ?? arm
-    const isReached = [...this.#hits.keys()].some((probe) => this.#focus.changed[probe] === '1')
     const totalMs = this.#arms.reduce((sum, { cpuMs }) => sum + cpuMs, costMs(arm))
-    return this.#surveyCpuMs + costMs(arm) <= totalMs * surveyShares[isReached ? 'after' : 'before']
+    return this.#surveyCpuMs + costMs(arm) <= totalMs * surveyShares[this.#isReached ? 'after' : 'before']
       ? arm
       : undefined
   }
@@ -157,6 +178,10 @@ export class FocusedSearch implements Strategy {
     this.#repeats.set(probe, repeatsOf(probe))
     return { ...scenario, seed: String(seed) }
   }
+}
+
+function costMs({ layer }: Arm): number {
+  return testSeedsCpuMs / layerNamed(layer).testSeeds
 }
 
 function newArm(layer: string, workload: string | undefined): Arm {

@@ -3,6 +3,9 @@
 /** Keeps the description of a focus within the size of one command-line argument. */
 export const probesMax = 100_000
 
+/** A file with probes sets this when it is loaded. */
+export const probed: { isLoaded: boolean } = { isLoaded: false }
+
 const counts = new Uint32Array(probesMax)
 let isHitSinceRequest = false
 /** By site, the requests that followed a probe, minus those that did not. */
@@ -31,6 +34,11 @@ export interface Hits {
   readonly counts: ReadonlyMap<number, number>
   /** The sites at which most requests came directly after instrumented code. */
   readonly sites: readonly string[]
+}
+
+/** Whether it was hit since the last call of `takeHits`. */
+export function isHit(probe: number): boolean {
+  return counts[probe] !== 0
 }
 
 /** Returns what has happened since the last call. */
