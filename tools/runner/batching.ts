@@ -6,8 +6,14 @@ import type { Job } from './jobs.ts'
 const filesMax = 40
 /** These files end their process, or measure it. */
 const needsOwnProcess = /\bskipFile\(|'node:v8'|\bmemoryUsage\(/
-/** The other cores run other tests, so the collector's helper threads would only add overhead. */
-const v8Flags = ['--single-threaded-gc', '--min-semi-space-size=32', '--max-semi-space-size=32']
+const v8Flags = [
+  // The other cores run other tests, so the collector's helper threads would only add overhead.
+  '--single-threaded-gc',
+  '--min-semi-space-size=32',
+  '--max-semi-space-size=32',
+  // Tests end before inlining has paid for its compile time.
+  '--no-turbo-inlining',
+]
 
 /** Each batch has files of one module, and takes the place of the first of them. */
 export function batched(jobs: readonly Job[]): readonly Job[] {

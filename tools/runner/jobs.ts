@@ -37,8 +37,11 @@ const slowTests = new Set([
   'harness/sim/controllers/model-faults.test.ts',
   'harness/sim/search.test.ts',
   'harness/sim/slow-cluster.test.ts',
+  'harness/testing.test.ts',
   'harness/upstream/oldest.test.ts',
   'kubelet/perl.test.ts',
+  'library/clock-step.test.ts',
+  'library/controller-test/known-bugs/known-bugs.test.ts',
   'library/controller-test/search.test.ts',
   'library/controller-test/small-operators.test.ts',
   'library/controller-test/waiting.test.ts',
@@ -82,7 +85,8 @@ export function remainingJobs(times: number): readonly Job[] {
     .map((job) => {
       if (portlessTests.test(job.name)) return { ...job, lane: 'portless' }
       const canMove = job.step === 'e2e' && skipReason === undefined && !onlineTests.test(job.name)
-      return canMove ? { ...job, ...namespaceLane } : job
+      // A cluster often waits, so two of them leave room for a job that only computes.
+      return { ...job, cores: 0.5, ...(canMove && namespaceLane) }
     })
   const slow = unitTests(times).filter(({ step }) => step === 'slow')
   return [...staticChecks(), ...real, ...slow, ...remainingSimulations(times)]
