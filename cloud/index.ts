@@ -8,6 +8,7 @@ import { serviceController } from './service-controller.ts'
 export type { CloudContext, CloudController } from './context.ts'
 export { createLocalCloud, type LocalCloudConfig } from './local-cloud.ts'
 export type { CloudProvider } from './provider.ts'
+export { isBalancerNode } from './service-controller.ts'
 
 /** The controllers for the interfaces that the provider implements. */
 export function cloudControllers(provider: CloudProvider): readonly CloudController[] {

@@ -60,14 +60,17 @@ export function wantsLoadBalancer({ metadata, spec }: Service): boolean {
  * still forward. With the `Local` policy the health check port decides. Pure.
  */
 export function balancedNodes(all: readonly Node[], service: Service): readonly Node[] {
-  const usable = all.filter(
-    ({ metadata, spec }) =>
-      metadata.labels?.[excludedLabel] === undefined &&
-      !spec?.taints?.some(({ key }) => key === deletionTaint),
-  )
+  const usable = all.filter(isBalancerNode)
   if (service.spec?.externalTrafficPolicy === 'Local') return usable
   const ready = usable.filter(isReady)
   return ready.length > 0 ? ready : usable
+}
+
+/** Whether the traffic of load balancers may enter the cluster at this node. */
+export function isBalancerNode({ metadata, spec }: Node): boolean {
+  return (
+    metadata.labels?.[excludedLabel] === undefined && !spec?.taints?.some(({ key }) => key === deletionTaint)
+  )
 }
 
 function isOurs({ metadata }: Service): boolean {

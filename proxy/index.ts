@@ -13,3 +13,4 @@ export {
 export { type BalancedPort, type BalancerRules, createBalancerRules } from './balancer-rules.ts'
 export { protocolOf, type Target, type VirtualService, virtualServices } from './rules.ts'
 export { SyncLoop } from './sync-loop.ts'
+export { admitsHost, policyPodOf } from './policies.ts'

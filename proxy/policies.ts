@@ -91,6 +91,20 @@ export function resolvePolicies(facts: PolicyInput): readonly ResolvedPolicy[] {
     .sort((a, b) => (a.policy === b.policy ? 0 : a.policy < b.policy ? -1 : 1))
 }
 
+/** Whether a pod's ingress policies admit a host that is not a pod. */
+export function admitsHost(
+  policies: readonly NetworkPolicy[],
+  pod: PolicyPod,
+  { host, protocol, port }: { readonly host: string; readonly protocol: string; readonly port: number },
+): boolean {
+  const facts = { policies, pods: [pod], namespaces: new Map(), nodeName: pod.nodeName }
+  const selected = policies.flatMap((policy) => resolvePolicy(facts, policy, 'ingress') ?? [])
+  const isNamed = (named: NamedPort): boolean => named.protocol === protocol && named.port === port
+  const admits = (rule: AllowRule) =>
+    allowsHost(rule, [host]) && (allowsPort(rule, protocol, port) || rule.ports?.named.some(isNamed))
+  return selected.length === 0 || selected.some(({ allowRules }) => allowRules.some(admits))
+}
+
 /** Undefined for pods that policies ignore. */
 export function policyPodOf({ metadata, spec, status }: Pod): PolicyPod | undefined {
   const addresses = (status?.podIPs ?? [{ ip: status?.podIP ?? '' }])
@@ -179,7 +193,7 @@ function apiRulesOf(
     rules.some(
       (rule) =>
         allowsHost(rule, [published.host, target.host]) &&
-        [published.port, target.port, usualApiPort].some((port) => allowsPort(rule, port)),
+        [published.port, target.port, usualApiPort].some((port) => allowsPort(rule, 'TCP', port)),
     )
   const named = apiservers.filter(isAllowed).flatMap(({ target }) =>
     [target.port, apiBalancerPort ?? target.port].map((port) => ({
@@ -200,10 +214,9 @@ function allowsHost({ peers }: AllowRule, addresses: readonly string[]): boolean
   return peers?.blocks.some(({ cidr, except }) => contains(cidr) && !except.some(contains)) ?? true
 }
 
-function allowsPort({ ports }: AllowRule, port: number): boolean {
+function allowsPort({ ports }: AllowRule, protocol: string, port: number): boolean {
   return (
-    ports?.ranges.some(({ protocol, first, last }) => protocol === 'TCP' && first <= port && port <= last) ??
-    true
+    ports?.ranges.some((one) => one.protocol === protocol && one.first <= port && port <= one.last) ?? true
   )
 }
 

@@ -16,7 +16,7 @@ import { dnsPort } from '../../dns/startup/flags.ts'
 import { runComponent, type RunningComponent } from '../../component/run-component.ts'
 import { type ComponentPlatform, parseFlags } from '../../component/entry-point.ts'
 import { type Command, InvalidArgumentError } from 'commander'
-import { parseIpBlock } from '../../api/meta/ip-address.ts'
+import { parseIpAddress, parseIpBlock } from '../../api/meta/ip-address.ts'
 import type { Publisher } from './port-publisher.ts'
 
 const readyPollMs = 100
@@ -34,6 +34,7 @@ interface FrontFlags extends ComponentFlags {
   readonly publishAddress: string
   readonly nodeName?: string
   readonly balancerCidr?: string
+  readonly bridgeAddress?: string
   readonly stateFile?: string
 }
 
@@ -100,9 +101,15 @@ export function defineFlags(command: Command): Command {
       'addresses of LoadBalancer Services to serve with nftables; needs root',
       parseCidr,
     )
+    .option('--bridge-address <ip>', 'address of this host as NetworkPolicies see it', parseIp)
     .option('--state-file <file>', 'file that caches the published ports for API outages')
     .option('--master <url,…>', 'apiservers to use for watching Services', (text: string) => text.split(','))
   return addComponentFlags(command)
+}
+
+function parseIp(text: string): string {
+  if (!parseIpAddress(text)) throw new InvalidArgumentError('expected an IP address, such as 10.64.0.1.')
+  return text
 }
 
 function parseCidr(text: string): string {
@@ -157,7 +164,7 @@ async function relayNames(platform: Platform, { dnsRelay }: FrontFlags): Promise
 }
 
 async function publishPorts(platform: Platform, flags: FrontFlags): Promise<Publisher | undefined> {
-  const { kubeconfig, master, publishAddress: host, nodeName, balancerCidr, stateFile } = flags
+  const { kubeconfig, master, publishAddress: host } = flags
   if (kubeconfig === undefined) return undefined
   const { apiClientFrom } = await import('../../component/api-access.ts')
   const { createEventRecorder, createInformers } = await import('../../client/index.ts')
@@ -166,7 +173,7 @@ async function publishPorts(platform: Platform, flags: FrontFlags): Promise<Publ
   const tasks = new TaskGroup((error) => platform.log.warn('ports are no longer published', { error }))
   const informers = createInformers(platform, client, tasks)
   const events = createEventRecorder(platform, client, { component: 'front' })
-  const running = startPortPublisher(platform, { informers, events, host, nodeName, balancerCidr, stateFile })
+  const running = startPortPublisher(platform, { ...flags, informers, events, host })
   informers.start()
   return {
     failure: () => running.failure(),

@@ -4,8 +4,9 @@ import { nodes } from '../../api/core/node.ts'
 import { pods } from '../../api/core/pod.ts'
 import { services } from '../../api/core/service.ts'
 import { endpointSlices } from '../../api/discovery/endpoint-slice.ts'
+import { networkPolicies } from '../../api/networking/network-policy.ts'
 import { sliceOf } from '../../proxy/testing/objects.ts'
-import type { Pod, Service } from '../../api/persisted.ts'
+import type { Node, Pod, Service } from '../../api/persisted.ts'
 import { createEventRecorder, createInformers } from '../../client/index.ts'
 import { TestWorld } from '../../client/testing/world.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
@@ -32,7 +33,13 @@ async function setup(seed: bigint) {
       status: { addresses: [{ type: 'InternalIP', address: name }] },
     })
   const recorder = createEventRecorder(platform, client, { component: 'front' })
-  const config = { informers, events: recorder, host: 'localhost', stateFile: '/ports.json' }
+  const config = {
+    informers,
+    events: recorder,
+    host: 'localhost',
+    stateFile: '/ports.json',
+    bridgeAddress: '10.64.0.1',
+  }
   const publisher = startPortPublisher(platform, config)
   const restartWithoutApi = async () => {
     await world.settle(publisher.close())
@@ -185,6 +192,62 @@ void t.test(
         [[onN1.ip, 8080]],
       )
     t.same(balancersOf(view, '10.65.128.0/17'), [])
+  },
+)
+
+const nodeOf = (number: number, labels: Record<string, string> = {}): Node => ({
+  apiVersion: 'v1',
+  kind: 'Node',
+  metadata: { name: `n${number}`, uid: `uid-n${number}`, resourceVersion: '1', labels },
+  status: { addresses: [{ type: 'InternalIP', address: `10.64.0.1${number}` }] },
+})
+
+void t.test("a load balancer's traffic does not enter at an excluded node", async (t) => {
+  const label = { 'node.kubernetes.io/exclude-from-external-load-balancers': '' }
+  const status = { loadBalancer: { ingress: [{ ip: '10.64.128.1' }] } }
+  for (const [externalTrafficPolicy, n2, expected] of [
+    ['Local', nodeOf(2), [onN2.ip]],
+    ['Cluster', nodeOf(2), [onN1.ip, onN2.ip]],
+    ['Cluster', nodeOf(2, label), []],
+  ] as const) {
+    const service = { ...balancerOf('a', 30001, { clusterIP, externalTrafficPolicy }), status }
+    const slices = [sliceOf('a', [onN1, onN2])]
+    const view = { host: '127.0.0.1', services: [service], slices, nodes: [nodeOf(1, label), n2], pods: [] }
+    const [balancer] = balancersOf(view, '10.64.128.0/17')
+    t.same(
+      balancer?.targets.map(({ ip }) => ip),
+      expected,
+    )
+    t.equal(balancer?.serving.length, 2, 'open flows stay')
+    t.equal(portClaims(view)[0]?.port.targets.length, 2, 'published ports ignore the label')
+  }
+})
+
+void t.test(
+  'traffic enters through another node only if a policy admits that and not the host',
+  async (t) => {
+    const { world, ask } = await setup(8n)
+    for (const number of [1, 2]) world.api.set(nodes, nodeOf(number))
+    for (const host of ['10.64.0.11', '10.64.0.12', onN1.ip]) await greet(world, host, [8080, 30001])
+    world.api.set(pods, { ...podWith(''), status: { podIP: onN1.ip } })
+    world.api.set(endpointSlices, sliceOf('a', [onN1]))
+    const direct = `${onN1.ip}:8080`
+    for (const [externalTrafficPolicy, cidr, port, expected] of [
+      ['Cluster', '10.64.0.0/16', 8080, direct],
+      ['Cluster', '10.64.0.8/29', 8080, '10.64.0.12:30001'],
+      ['Cluster', '10.64.0.8/29', 9090, direct],
+      ['Local', '10.64.0.8/29', 8080, direct],
+    ] as const) {
+      world.api.set(services, balancerOf('a', 30001, { clusterIP, externalTrafficPolicy }))
+      world.api.set(networkPolicies, {
+        apiVersion: 'networking.k8s.io/v1',
+        kind: 'NetworkPolicy',
+        metadata: { name: 'a', namespace: 'default' },
+        spec: { podSelector: {}, ingress: [{ from: [{ ipBlock: { cidr } }], ports: [{ port }] }] },
+      })
+      await world.run(500)
+      t.same([await world.settle(ask(80)), await world.settle(ask(80))], [expected, expected])
+    }
   },
 )
 

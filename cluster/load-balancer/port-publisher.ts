@@ -9,17 +9,21 @@ import { nodes } from '../../api/core/node.ts'
 import { pods } from '../../api/core/pod.ts'
 import { services } from '../../api/core/service.ts'
 import { endpointSlices } from '../../api/discovery/endpoint-slice.ts'
+import { networkPolicies } from '../../api/networking/network-policy.ts'
 import type { Node, Pod, Service } from '../../api/persisted.ts'
-import type { EndpointSlice } from '../../api/types.ts'
+import type { EndpointSlice, NetworkPolicy } from '../../api/types.ts'
 import { type EventRecorder, type Informer, type Informers, WorkQueue } from '../../client/index.ts'
+import { isBalancerNode } from '../../cloud/index.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { sleep } from '../../platform/clock.ts'
 import { LastKnown } from '../../platform/last-known.ts'
 import { NetworkError } from '../../platform/network.ts'
 import type { Component, Platform } from '../../platform/platform.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
+import { policyPodOf } from '../../proxy/index.ts'
 import { BalancerAddresses, type BalancerPlatform } from './balancer-addresses.ts'
 import { type Affinities, EndpointChooser } from './endpoint-chooser.ts'
+import { hasIngressBlock } from './entry-nodes.ts'
 import { openRelay, type RelayPlatform } from './port-relay.ts'
 import {
   addressOf,
@@ -45,6 +49,8 @@ export interface PublisherConfig {
   readonly nodeName?: string | undefined
   /** The addresses of load balancers, if the host can route to pods. */
   readonly balancerCidr?: string | undefined
+  /** See `IngressView`. Without it, NetworkPolicies are not watched. */
+  readonly bridgeAddress?: string | undefined
   readonly stateFile?: string | undefined
 }
 
@@ -86,6 +92,9 @@ class PortPublisher implements Publisher {
   readonly #nodes: Informer<Node>
   /** Watched once a Service is published. */
   #slices: Informer<EndpointSlice> | undefined
+  #policies: Informer<NetworkPolicy> | undefined
+  /** If so, the pods of all real nodes matter, and not only the local ones with hostPorts. */
+  #hasIngressBlocks = false
   /** By node, so that the pods of simulated nodes cost nothing. */
   readonly #pods = new Map<string, Informer<Pod>>()
   readonly #open = new Map<string, { port: PublishedPort; relay?: Component }>()
@@ -111,7 +120,10 @@ class PortPublisher implements Publisher {
   start(): void {
     const [queue, addresses] = [this.#queue, this.#addresses]
     this.#follow(this.#services, (service) => isPublished(service) && service)
-    this.#follow(this.#nodes, (node) => addressOf(node) && `${addressOf(node)} ${isReady(node)}`)
+    this.#follow(
+      this.#nodes,
+      (node) => addressOf(node) && `${addressOf(node)} ${isReady(node)} ${isBalancerNode(node)}`,
+    )
     this.#tasks.signal.addEventListener('abort', () => queue.close(), { once: true })
     if (addresses) this.#tasks.run('load balancers', (signal) => addresses.loop.run(signal))
     queue.add('all')
@@ -150,20 +162,24 @@ class PortPublisher implements Publisher {
 
   /** Returns whether it has added any. */
   #addWatches(): boolean {
-    const { informers, nodeName } = this.#config
+    const { informers, nodeName, bridgeAddress } = this.#config
+    this.#hasIngressBlocks = this.#policies?.list().some(hasIngressBlock) ?? false
     const names = this.#nodes
       .list()
       .flatMap((node) => (addressOf(node) ? node.metadata.name : []))
-      .filter((name) => !this.#pods.has(name) && name === (nodeName ?? name))
+      .filter((name) => !this.#pods.has(name) && (this.#hasIngressBlocks || name === (nodeName ?? name)))
     for (const name of names) {
       const informer = informers.for(pods, { fieldSelector: `spec.nodeName=${name}` })
       this.#pods.set(
         name,
-        this.#follow(informer, (pod) => hasHostPort(pod) && pod),
+        this.#follow(informer, (pod) =>
+          hasHostPort(pod) ? pod : this.#hasIngressBlocks && JSON.stringify(policyPodOf(pod)),
+        ),
       )
     }
     if (this.#slices || !this.#services.list().some(isPublished)) return names.length > 0
     this.#slices = this.#follow(informers.for(endpointSlices), (slice) => this.#isOfPublished(slice) && slice)
+    if (bridgeAddress) this.#policies = this.#follow(informers.for(networkPolicies), (policy) => policy)
     return true
   }
 
@@ -182,13 +198,16 @@ class PortPublisher implements Publisher {
   }
 
   async #sync(): Promise<void> {
-    const { host, balancerCidr } = this.#config
+    const { host, balancerCidr, bridgeAddress, nodeName } = this.#config
+    const all = [...this.#pods.values()].flatMap((informer) => informer.list())
+    const policies = this.#policies?.list() ?? []
     const view = {
       host,
       services: this.#services.list().filter(isPublished),
       slices: this.#slices?.list().filter((slice) => this.#isOfPublished(slice)) ?? [],
       nodes: this.#nodes.list(),
-      pods: [...this.#pods.values()].flatMap((informer) => informer.list()),
+      pods: all.filter(({ spec }) => nodeName === undefined || spec?.nodeName === nodeName),
+      ingress: bridgeAddress && this.#hasIngressBlocks ? { bridgeAddress, policies, pods: all } : undefined,
     }
     const [claims, balancers] = [portClaims(view), balancerCidr ? balancersOf(view, balancerCidr) : []]
     const holders = new Map(claims.toReversed().map((claim) => [nameOf(claim.port), claim]))

@@ -3,11 +3,13 @@
  *
  * The endpoints of a Service are the proxy's choice (`proxy/rules.ts`). The host connects to them directly,
  * so a flow depends on no node but that of its pod, which also satisfies `externalTrafficPolicy: Local`.
+ * `entry-nodes.ts` finds the exceptions.
  */
 import { isPodReady, isPodTerminal } from '../../api/core/pod-conditions.ts'
 import { isInBlock, parseIpAddress, parseIpBlock } from '../../api/meta/ip-address.ts'
 import type { Node, Pod, Service } from '../../api/persisted.ts'
 import type { EndpointSlice, ServicePort } from '../../api/types.ts'
+import { isBalancerNode } from '../../cloud/index.ts'
 import { type Address, formatAddress } from '../../platform/network.ts'
 import { isLoopback } from '../../platform/resolver-file.ts'
 import {
@@ -17,6 +19,7 @@ import {
   type VirtualService,
   virtualServices,
 } from '../../proxy/index.ts'
+import { entryChooserOf, type IngressView } from './entry-nodes.ts'
 
 export interface Endpoint extends Target {
   /** The address of its node, if it has one. */
@@ -59,6 +62,8 @@ export interface ClusterView {
   readonly nodes: readonly Node[]
   /** Those of this machine's nodes. */
   readonly pods: readonly Pod[]
+  /** Undefined while no policy has an `ipBlock` for ingress. */
+  readonly ingress?: IngressView | undefined
 }
 
 /** Where several want one port, the first in this list gets it: a NodePort, and then the oldest. */
@@ -79,7 +84,7 @@ export function portClaims(view: ClusterView): readonly PortClaim[] {
 
 /** The ports of the load balancers' addresses. An address outside `cidr` is not this cluster's to divert. */
 export function balancersOf(view: ClusterView, cidr: string): readonly Balancer[] {
-  const destinationOf = destinationsIn(view)
+  const destinationOf = destinationsIn(view, isBalancerNode)
   const all = view.services.filter(isBalanced).flatMap((service) => {
     const address = service.status?.loadBalancer?.ingress?.find(({ ip = '' }) => contains(cidr, ip))?.ip
     if (address === undefined) return []
@@ -129,11 +134,11 @@ export function areReplicas(one: PortClaim, other: PortClaim): boolean {
   return own !== undefined && own === others && nameOf(one.port) === nameOf(other.port)
 }
 
-function destinationsIn({
-  services,
-  slices,
-  nodes,
-}: ClusterView): (service: Service, port: ServicePort) => Destination {
+/** `isEntry` says at which nodes traffic may enter. With the `Cluster` policy, it goes on to all pods. */
+function destinationsIn(
+  { services, slices, nodes, ingress }: ClusterView,
+  isEntry: (node: Node) => boolean = () => true,
+): (service: Service, port: ServicePort) => Destination {
   // A dual-stack Service is reached over IPv4.
   const resolved = new Map<string, VirtualService>()
   for (const family of ['IPv6', 'IPv4'] as const)
@@ -147,9 +152,14 @@ function destinationsIn({
   )
   const located = (all: readonly Target[] = []) =>
     all.map((target) => ({ ...target, node: nodeAt.get(target.ip) }))
+  const entries = real.filter(isEntry)
+  const excluded = new Set(real.filter((node) => !isEntry(node)).map(addressOf))
   // A node that is not Ready may have outdated rules.
-  const gateways = (real.some(isReady) ? real.filter(isReady) : real).flatMap((node) => addressOf(node) ?? [])
-  return ({ metadata, spec }, { name = '', protocol, nodePort }) => {
+  const gateways = (entries.some(isReady) ? entries.filter(isReady) : entries).flatMap(
+    (node) => addressOf(node) ?? [],
+  )
+  const chooseEntries = ingress && entryChooserOf(ingress)
+  return ({ metadata, spec }, { name = '', protocol = 'TCP', nodePort }) => {
     const id = `${metadata.namespace}/${metadata.name}/${protocolOf(protocol)}/${name}`
     const found = resolved.get(id)
     const annotation = metadata.annotations?.['service.beta.kubernetes.io/load-balancer-source-ranges']
@@ -159,12 +169,17 @@ function destinationsIn({
       affinitySeconds: found?.affinitySeconds,
       sourceRanges: ranges.map((range) => range.trim()),
     }
-    const targets = located(found?.cluster)
-    if (!nodePort || (found && targets.every(({ node }) => node)))
-      return { ...common, targets, serving: located(found?.serving) }
+    const isLocal = found?.externalPolicy === 'Local'
+    const canForward = !isLocal && entries.length > 0
+    const targets = located(found?.cluster).filter(({ node }) => canForward || !excluded.has(node))
+    const direct = { ...common, targets, serving: located(found?.serving) }
+    if (!nodePort) return direct
+    const through = (ips: readonly string[]) => ips.map((ip) => ({ ip, port: nodePort, node: ip }))
     // Only a node knows the way to the endpoints of another proxy, or to one such as `host.skedia.internal`.
-    const indirect = gateways.map((ip) => ({ ip, port: nodePort, node: ip }))
-    return { ...common, targets: indirect, serving: indirect }
+    if (!found || targets.some(({ node }) => !node))
+      return { ...common, targets: through(gateways), serving: through(gateways) }
+    const chosen = canForward && chooseEntries ? chooseEntries({ protocol, targets, gateways }) : []
+    return chosen.length === 0 ? direct : { ...common, targets: through(chosen), serving: through(gateways) }
   }
 }
 

@@ -335,7 +335,9 @@ function frontFlags(input: ArgumentsInput): readonly string[] {
     ...(cluster.network && !cluster.runtime.rootless
       ? [`--dns-relay=${cluster.network.bridgeAddress}`, `--balancer-cidr=${cluster.network.balancerCidr}`]
       : []),
-    ...(cluster.network ? [`--state-file=${input.paths.run}/f1-ports.json`] : []),
+    ...(cluster.network
+      ? [`--state-file=${input.paths.run}/f1-ports.json`, `--bridge-address=${cluster.network.bridgeAddress}`]
+      : []),
     ...(cluster.publishAddress ? [`--publish-address=${cluster.publishAddress}`] : []),
     ...(cluster.machine ? [`--node-name=${nodeNameOf(cluster, `n${cluster.machine.number}`)}`] : []),
     // A proxy's permissions are sufficient for publishing ports.
