@@ -31,7 +31,10 @@ export class LastKnown<T> {
     }
   }
 
-  /** A failure is only logged, because a full disk must not stop traffic. */
+  /**
+   * A failure is only logged, because a full disk must not stop traffic. The outdated file is removed, so
+   * that no successor goes back to it.
+   */
   write(value: T): void {
     const text = JSON.stringify({ version: this.#version, value })
     if (this.#path === undefined || text === this.#text) return
@@ -40,6 +43,16 @@ export class LastKnown<T> {
       this.#text = text
     } catch (error) {
       this.#platform.log.warn(`cannot save ${this.#path}`, { error: messageOf(error) })
+      this.#discard(this.#path)
+    }
+  }
+
+  #discard(path: string): void {
+    this.#text = undefined
+    try {
+      this.#platform.files.remove(path)
+    } catch (error) {
+      this.#platform.log.warn(`cannot remove ${path}`, { error: messageOf(error) })
     }
   }
 }

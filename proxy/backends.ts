@@ -4,7 +4,15 @@
  */
 import type { IpFamily } from '../api/meta/ip-address.ts'
 import type { KernelRules } from './kernel-rules.ts'
-import { type IpvsTable, ipvsDevice, ipvsFirewall, ipvsJumps, ipvsScripts, ipvsTable } from './ipvs.ts'
+import {
+  type IpvsTable,
+  ipvsDevice,
+  ipvsFirewall,
+  ipvsJumps,
+  ipvsScripts,
+  ipvsTable,
+  parseIpvs,
+} from './ipvs.ts'
 import { iptablesInput, iptablesRemoval, missingJumps, serviceChainsIn } from './iptables.ts'
 import { KernelTable } from './kernel-table.ts'
 import { serviceTables } from './nft-script.ts'
@@ -20,7 +28,7 @@ export interface Backend {
    * @throws ProcessError; some or all of the previous rules then remain
    */
   apply(services: readonly VirtualService[], network: NetworkConfig): Promise<void>
-  /** Checks whether the rules were removed externally. If so, the next `apply` rewrites them. */
+  /** Checks whether the rules were changed externally. If so, the next `apply` rewrites them. */
   verify(): Promise<void>
   /** Removes all rules, including those of earlier processes. */
   cleanup(): Promise<void>
@@ -81,11 +89,13 @@ const iptablesProbe = [
   'COMMIT',
   '',
 ].join('\n')
-const ownRule = /^-A KUBE-\S+/gm
+const ownRule = /^-A KUBE-.*/gm
 
 export function iptablesBackend(kernel: KernelRules, digest: Digest): Backend {
   const knownDigest = memoized(digest)
   let text: string | undefined
+  /** How `iptables-save` showed the rules after a full sync, unless they have been updated since. */
+  let listed: string | undefined
   let chains: ReadonlySet<string> = new Set()
   return {
     name: 'iptables',
@@ -103,14 +113,14 @@ export function iptablesBackend(kernel: KernelRules, digest: Digest): Backend {
       if (input.text === text) return
       text = undefined
       await kernel.iptablesRestore(input.text)
+      listed = isFirst ? (await kernel.iptablesSave()).match(ownRule)?.join() : undefined
       text = input.text
       chains = input.serviceChains
     },
     async verify() {
       const saved = await kernel.iptablesSave()
-      const filled = new Set(saved.match(ownRule))
-      const isFlushed = text?.match(ownRule)?.some((start) => !filled.has(start))
-      if (isFlushed || missingJumps(saved).length > 0) text = undefined
+      const isIntact = listed !== undefined && listed === saved.match(ownRule)?.join()
+      if (!isIntact || missingJumps(saved).length > 0) text = undefined
     },
     async cleanup() {
       text = undefined
@@ -122,16 +132,18 @@ export function iptablesBackend(kernel: KernelRules, digest: Digest): Backend {
 
 /** `nodeAddresses` returns the addresses on which node ports are served. */
 export function ipvsBackend(kernel: KernelRules, nodeAddresses: () => readonly string[]): Backend {
-  let applied: IpvsTable | undefined
+  /** Undefined after a failure. */
+  let applied: IpvsTable | 'unknown' | undefined = 'unknown'
   let firewall = ''
   return {
     name: 'ipvs',
     probe: () => kernel.ipvs({ ip: [], ipvsadm: [] }),
     async apply(services, network) {
       const next = ipvsTable(services, nodeAddresses())
-      const scripts = ipvsScripts(applied, next)
-      const isFirst = applied === undefined
+      const known = applied
+      const isFirst = typeof known !== 'object'
       applied = undefined
+      const scripts = ipvsScripts(known === 'unknown' ? parseIpvs(await kernel.listIpvs()) : known, next)
       if (scripts.ip.length + scripts.ipvsadm.length > 0) await kernel.ipvs(scripts)
       const text = ipvsFirewall(services, network, nodeAddresses())
       if (isFirst || text !== firewall) await kernel.iptablesRestore(text)
@@ -140,8 +152,7 @@ export function ipvsBackend(kernel: KernelRules, nodeAddresses: () => readonly s
       applied = next
     },
     async verify() {
-      const saved = await kernel.iptablesSave()
-      if (!ipvsJumps.every(({ rule }) => saved.includes(`-A ${rule}`))) applied = undefined
+      applied &&= 'unknown'
     },
     async cleanup() {
       applied = undefined

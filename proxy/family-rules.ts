@@ -4,10 +4,11 @@
  */
 import type { IpFamily } from '../api/meta/ip-address.ts'
 import type { EndpointSlice, Node, Service } from '../api/types.ts'
+import type { LastKnown } from '../platform/last-known.ts'
 import type { Log } from '../platform/log.ts'
 import type { Backend } from './backends.ts'
 import type { KernelRules } from './kernel-rules.ts'
-import { isRangeOf, virtualServices } from './rules.ts'
+import { isRangeOf, type VirtualService, virtualServices } from './rules.ts'
 import { FlowCleaner } from './stale-flows.ts'
 
 export interface FamilyOptions {
@@ -16,6 +17,14 @@ export interface FamilyOptions {
   /** Undefined if the kernel or the mode does not support the family. */
   readonly backend: Backend | undefined
   readonly kernel: KernelRules
+  readonly lastKnown: LastKnown<WantedRules>
+}
+
+interface WantedRules {
+  readonly services: readonly VirtualService[]
+  readonly clusterCidr: string
+  /** That of this node. */
+  readonly podCidr: string | undefined
 }
 
 /** The input of a sync, shared by both families. */
@@ -45,32 +54,46 @@ export class FamilyRules {
 
   /** @throws ProcessError */
   async apply(facts: SyncInput): Promise<void> {
-    const { family, backend } = this.#options
+    const { family, lastKnown } = this.#options
     const { nodeName, node, clusterCidr, ownAddresses } = facts
     const zone = zoneOf(node)
-    const next = virtualServices(facts.services, facts.slices, { family, name: nodeName, zone, ownAddresses })
-    const isIdle = family === 'IPv6' && next.length === 0 && !this.#isPrepared
+    const wanted = {
+      services: virtualServices(facts.services, facts.slices, { family, name: nodeName, zone, ownAddresses }),
+      clusterCidr: clusterCidr.split(',').find((range) => isRangeOf(family, range)) ?? '',
+      podCidr: podRangeOf(node, family),
+    }
+    // The file comes first, so that it is never older than the kernel's rules.
+    lastKnown.write(wanted)
+    await this.#write(wanted, facts.isPeriodic)
+  }
+
+  /** Restores the rules that an earlier process has saved. @throws ProcessError */
+  async restore(): Promise<void> {
+    const wanted = this.#options.lastKnown.read()
+    if (wanted) await this.#write(wanted, true)
+  }
+
+  async #write({ services, clusterCidr, podCidr }: WantedRules, isPeriodic: boolean): Promise<void> {
+    const { family, backend } = this.#options
+    const isIdle = family === 'IPv6' && services.length === 0 && !this.#isPrepared
     // The rules of an earlier process are for Services that are gone.
     if (isIdle) return backend?.cleanup()
     if (backend === undefined) {
       this.#warn()
       return
     }
-    if (!this.#isPrepared) await this.#prepare()
-    const own = podRangeOf(node, family)
-    if (facts.isPeriodic) await backend.verify()
-    await backend.apply(next, {
-      family,
-      clusterCidr: clusterCidr.split(',').find((range) => isRangeOf(family, range)) ?? '',
-      unfilteredBridgeCidr: this.#bridgesAreFiltered ? undefined : own,
-    })
-    await this.#flows.clean(next, facts.isPeriodic)
+    if (isPeriodic || !this.#isPrepared) await this.#prepare()
+    if (isPeriodic) await backend.verify()
+    const unfilteredBridgeCidr = this.#bridgesAreFiltered ? undefined : podCidr
+    await backend.apply(services, { family, clusterCidr, unfilteredBridgeCidr })
+    await this.#flows.clean(services, isPeriodic)
   }
 
   async #prepare(): Promise<void> {
     const { kernel, family, log } = this.#options
     this.#bridgesAreFiltered = await kernel.filterBridges(family).catch(() => false)
     const isForwarding = await kernel.forwardPackets(family).catch(() => false)
+    if (this.#isPrepared) return
     if (!isForwarding)
       log.warn('cannot enable IP forwarding: pods cannot reach anything outside this node', { family })
     await kernel.extendTimeouts?.()

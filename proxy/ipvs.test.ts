@@ -112,3 +112,16 @@ void t.test('externally removed chains are restored', async (t) => {
   await backend.apply([], network)
   t.equal(kernel.iptablesInputs.filter((input) => input.includes(':KUBE-IPVS-MASQ')).length, 2)
 })
+
+void t.test("a new process changes its predecessor's virtual servers in place", async (t) => {
+  const listing = [
+    '    inet 10.96.0.10/32 scope global kube-ipvs0',
+    '-A -t 10.96.0.10:80 -s rr',
+    '-a -t 10.96.0.10:80 -r 10.244.0.2:8080 -m -w 1',
+    '-a -t 10.96.0.10:80 -r 10.244.0.3:8080 -m -w 1',
+  ]
+  const kernel = { ...createFakeKernelRules(), listIpvs: async () => listing.join('\n') }
+  const services = virtual([serviceOf({ name: 'web' })], [sliceOf('web', [{ ip: '10.244.0.2' }])])
+  await ipvsBackend(kernel, () => []).apply(services, network)
+  t.same(kernel.ipvsLines, ['-d -t 10.96.0.10:80 -r 10.244.0.3:8080'])
+})

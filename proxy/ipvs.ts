@@ -65,6 +65,17 @@ export function ipvsScripts(
   }
 }
 
+/** Parses `KernelRules.listIpvs`. Undefined if the device has no address, and may thus be missing. */
+export function parseIpvs(text: string): IpvsTable | undefined {
+  const addresses = new Set(Array.from(text.matchAll(/ inet (\S+)\/32 /g), ([, address = '']) => address))
+  const servers = new Map<string, { options: string; targets: string[] }>()
+  for (const [, key = '', options = ''] of text.matchAll(/^-A (\S+ \S+) (.*)/gm))
+    servers.set(key, { options, targets: [] })
+  for (const [, key = '', target = ''] of text.matchAll(/^-a (\S+ \S+) -r (\S+)/gm))
+    servers.get(key)?.targets.push(target)
+  return addresses.size === 0 ? undefined : { addresses, servers }
+}
+
 /** Input for `iptables-restore --noflush` that replaces this mode's two chains. */
 export function ipvsFirewall(
   services: readonly VirtualService[],

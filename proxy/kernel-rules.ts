@@ -29,6 +29,8 @@ export interface KernelRules {
    * @throws ProcessError
    */
   ipvs(scripts: { readonly ip: readonly string[]; readonly ipvsadm: readonly string[] }): Promise<void>
+  /** `ip address show` for the IPVS device, followed by `ipvsadm --save`. @throws ProcessError */
+  listIpvs(): Promise<string>
   /** @throws ProcessError */
   listFlows(family: IpFamily): Promise<readonly UdpFlow[]>
   /** Deletes matching conntrack entries, if any. @throws ProcessError */
@@ -75,6 +77,7 @@ export function createFakeKernelRules(): FakeKernelRules {
       iptablesInputs.push(input)
     },
     listTable: async () => '',
+    listIpvs: async () => '',
     listFlows: async () => [...fake.flows],
     iptablesSave: async () => '',
     async ipvs({ ip, ipvsadm }) {

@@ -2,6 +2,9 @@
  * Keeps one nftables table in the kernel. An update sends the difference from what the table holds. That is
  * read from the kernel at the first update, after a failure and at each verification, so a new process
  * changes its predecessor's table in place, and the clients in the session affinity sets stay.
+ *
+ * nft lists rules in its own words, which vary by version. So a verification compares each chain, set and map
+ * with an earlier listing, and one that has changed since, for whatever reason, is written and listed again.
  */
 import type { KernelRules } from './kernel-rules.ts'
 import { type NftTableId, nftScripts, removalScript } from './nft-script.ts'
@@ -11,6 +14,9 @@ export class KernelTable {
   readonly #kernel: KernelRules
   readonly #id: NftTableId
   #content: NftTable | 'unknown' | 'absent' = 'unknown'
+  /** What was written, and how nft listed it immediately afterwards. */
+  #reference: { readonly written: NftTable; readonly listed: NftTable } | undefined
+  #needsReference = true
 
   constructor(kernel: KernelRules, id: NftTableId) {
     this.#kernel = kernel
@@ -30,14 +36,36 @@ export class KernelTable {
       await this.#change(undefined, next)
     }
     this.#content = next
+    if (!this.#needsReference) return
+    const listed = await this.#read()
+    this.#reference = listed && outlineOf(listed) === outlineOf(next) ? { written: next, listed } : undefined
+    this.#needsReference = false
   }
 
-  /** The next `apply` restores the chains, rules and elements that another program has removed or added. */
+  /** The next `apply` restores whatever another program has removed, added or replaced. */
   async verify(): Promise<void> {
-    const written = this.#content
-    if (typeof written === 'string') return
+    const [content, reference] = [this.#content, this.#reference]
+    if (typeof content === 'string') return
     const present = await this.#read()
-    if (present === undefined || outlineOf(present) !== outlineOf(written)) this.#content = 'unknown'
+    if (present === undefined || reference === undefined) {
+      this.#content = 'unknown'
+      this.#needsReference = true
+      return
+    }
+    const translate = <T>(partsOf: (table: NftTable) => ReadonlyMap<string, T>): Map<string, T> => {
+      const parts = new Map(partsOf(present))
+      for (const [name, part] of parts) {
+        const written = partsOf(reference.written).get(name)
+        if (written && isSame(part, partsOf(reference.listed).get(name))) parts.set(name, written)
+        else this.#needsReference = true
+      }
+      return parts
+    }
+    this.#content = {
+      chains: translate(({ chains }) => chains),
+      sets: translate(({ sets }) => sets),
+      maps: translate(({ maps }) => maps),
+    }
   }
 
   /** Also removes the table of an earlier process. @throws ProcessError */
@@ -64,7 +92,13 @@ export class KernelTable {
   }
 }
 
-/** nft prints rules in its own words, which vary by version, so only their number can be compared. */
+function isSame(one: unknown, other: unknown): boolean {
+  const textOf = (part: unknown): string =>
+    JSON.stringify(part, (_key, value: unknown) => (value instanceof Map ? [...value] : value))
+  return textOf(one) === textOf(other)
+}
+
+/** A table can be flushed between a write and its listing, which then is no reference. */
 function outlineOf({ chains, sets, maps }: NftTable): string {
   const lines = [
     ...Array.from(chains, ([name, { rules }]) => `chain ${name} ${rules.length}`),
@@ -84,7 +118,11 @@ function parseListing(text: string): NftTable | undefined {
     const elements = /elements = \{ (.*) \}/s.exec(body)?.[1]?.split(/,\s+/) ?? []
     if (kind === 'chain') {
       const lines = body.split('\n').map((line) => line.trim())
-      chains.set(name, { rules: lines.filter((line) => !/^(type |comment |$)/.test(line)) })
+      const hook = lines.find((line) => line.startsWith('type '))
+      chains.set(name, {
+        ...(hook && { hook }),
+        rules: lines.filter((line) => !/^(type |comment |$)/.test(line)),
+      })
     } else if (kind === 'set') {
       sets.set(name, { declaration: '', ...(!/^\s+flags .*timeout/m.test(body) && { elements }) })
     } else {

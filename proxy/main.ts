@@ -115,7 +115,7 @@ async function start(platform: Platform, flags: ProxyFlags): Promise<RunningComp
   const client = await apiClientFrom(platform, flags, 'skedia-proxy')
   const tasks = new TaskGroup((error) => platform.fatal(error))
   const informers = createInformers(platform, client, tasks)
-  const kernel = createKernelRules(platform.processes)
+  const kernel = createKernelRules(platform.processes, { files: platform.files })
   const running = await startProxy(platform, {
     nodeName: flags.hostnameOverride,
     features: featuresOf(flags),
@@ -125,7 +125,7 @@ async function start(platform: Platform, flags: ProxyFlags): Promise<RunningComp
     ownAddresses: clusterDns === undefined ? [] : [clusterDns],
     apiBalancerPort,
     kernel,
-    stateFile: flags.statePrefix && `${flags.statePrefix}-ports.json`,
+    statePrefix: flags.statePrefix,
   })
   const dns =
     clusterDns &&
@@ -145,7 +145,7 @@ async function start(platform: Platform, flags: ProxyFlags): Promise<RunningComp
           dnsAddress: clusterDns,
           apiBalancerPort,
           isAwaited: networkPolicyAddress !== undefined,
-          stateFile: flags.statePrefix && `${flags.statePrefix}-pods.json`,
+          statePrefix: flags.statePrefix,
         })
   const policyPort =
     networkPolicyAddress && (await listenForKubelet(platform.network, networkPolicyAddress, policies))

@@ -41,17 +41,15 @@ async function setup(seed: bigint) {
     })
   world.api.set(pods, podOf('web', '10.244.1.5'))
   const { process, client } = world.client('p1')
-  const informers = createInformers(
-    process.platform,
-    client,
-    new TaskGroup((error) => process.platform.fatal(error)),
-  )
+  const newInformers = () =>
+    createInformers(process.platform, client, new TaskGroup((error) => process.platform.fatal(error)))
+  const informers = newInformers()
   const kernel = createFakeKernelRules()
-  const start = () =>
+  const start = ({ hasApi = true } = {}) =>
     startNetworkPolicies(process.platform, {
-      stateFile: '/pods.json',
+      statePrefix: '/p1',
       nodeName: 'n1',
-      informers,
+      informers: hasApi ? informers : newInformers(),
       kernel,
       dnsAddress: '10.96.0.10',
     })
@@ -127,3 +125,15 @@ void t.test(
     await recorded(release, 'the release of the address')
   },
 )
+
+void t.test('a proxy that cannot reach the API restores the policies of its predecessor', async (t) => {
+  const { world, kernel, policies, recorded, start } = await setup(9n)
+  world.api.set(networkPolicies, policyOf({ podSelector: {}, policyTypes: ['Ingress'] }))
+  await recorded('ingress-pods { 10.244.1.5', 'the rules')
+  await world.settle(policies.close())
+  const before = kernel.nftScripts.length
+  const successor = start({ hasApi: false })
+  await world.run(6_000)
+  t.match(kernel.nftScripts.slice(before).join(), 'ingress-pods { 10.244.1.5')
+  t.equal(successor.enforcedFor('10.244.1.5'), undefined, 'it lets no pod start')
+})

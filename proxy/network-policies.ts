@@ -20,9 +20,8 @@ import { TaskGroup } from '../platform/tasks.ts'
 import type { KernelRules } from './kernel-rules.ts'
 import { KernelTable } from './kernel-table.ts'
 import type { NftTableId } from './nft-script.ts'
-import type { NftTable } from './nftables.ts'
 import { type ResolvedPolicy, resolvePolicies, type PolicyPod, policyPodOf } from './policies.ts'
-import { policyTable } from './policy-nftables.ts'
+import { type PolicyNetwork, policyTable } from './policy-nftables.ts'
 import { digestWith } from './proxy.ts'
 import { isRangeOf } from './rules.ts'
 import { SyncLoop } from './sync-loop.ts'
@@ -37,8 +36,8 @@ export interface NetworkPoliciesConfig {
   readonly apiBalancerPort?: number | undefined
   /** Whether the kubelet asks `enforcedFor` before it starts a pod that a policy selects. */
   readonly isAwaited?: boolean
-  /** Tells the next process of the local pods, some of which the API may no longer have. */
-  readonly stateFile?: string | undefined
+  /** Of the files that tell the next process of the rules, and of pods that the API may no longer have. */
+  readonly statePrefix?: string | undefined
 }
 
 type PolicyPlatform = Pick<Platform, 'clock' | 'crypto' | 'files' | 'log' | 'fatal'>
@@ -85,6 +84,10 @@ interface Watches {
   readonly api: Informer<EndpointSlice>
 }
 
+interface WantedTable extends PolicyNetwork {
+  readonly resolvedPolicies: readonly ResolvedPolicy[]
+}
+
 class PolicyWorker implements NetworkPolicies {
   readonly #platform: PolicyPlatform
   readonly #config: NetworkPoliciesConfig
@@ -98,6 +101,7 @@ class PolicyWorker implements NetworkPolicies {
   /** By address, the local pods that were deleted before they had ended. */
   readonly #deleted = new Map<string, { readonly pod: PolicyPod; readonly untilMs: number }>()
   readonly #lastKnown: LastKnown<readonly PolicyPod[]>
+  readonly #lastTables: LastKnown<readonly WantedTable[]>
   #enforced: { readonly policies: readonly NetworkPolicy[]; readonly pods: readonly PolicyPod[] } | undefined
   #hasWarned = false
 
@@ -110,7 +114,9 @@ class PolicyWorker implements NetworkPolicies {
     this.#tables = new Map(
       allFamilies.map((family) => [family, new KernelTable(config.kernel, policyTables[family])]),
     )
-    this.#lastKnown = new LastKnown(platform, config.stateFile, 1)
+    const { statePrefix } = config
+    this.#lastKnown = new LastKnown(platform, statePrefix && `${statePrefix}-pods.json`, 1)
+    this.#lastTables = new LastKnown(platform, statePrefix && `${statePrefix}-policies.json`, 1)
     const digest = digestWith(platform.crypto)
     this.#digest = (text) => digest(text).slice(0, 8)
     this.#loop = new SyncLoop({
@@ -132,7 +138,10 @@ class PolicyWorker implements NetworkPolicies {
     const touch = () => this.#loop.touch()
     this.#policies.onChange({ add: touch, update: touch, delete: touch })
     this.#tasks.run('network policies', async (signal) => {
-      while (!this.#policies.hasSynced()) await sleep(this.#platform.clock, pollMs, signal)
+      await this.#loop.restoreUntil(this.#untilListed(signal), async () => {
+        const wanted = this.#lastTables.read()
+        if (wanted) await this.#write(wanted, true)
+      })
       touch()
       await this.#loop.run(signal)
     })
@@ -153,6 +162,10 @@ class PolicyWorker implements NetworkPolicies {
     return this.#tasks.close()
   }
 
+  async #untilListed(signal: AbortSignal): Promise<void> {
+    while (!this.#policies.hasSynced()) await sleep(this.#platform.clock, pollMs, signal)
+  }
+
   async #sync(isPeriodic: boolean): Promise<void> {
     const policies = this.#policies.list()
     if (policies.length > 0) this.#watches ??= await this.#startWatches()
@@ -162,13 +175,24 @@ class PolicyWorker implements NetworkPolicies {
     for (const [address, { untilMs }] of this.#deleted)
       if (inUse.has(address) || untilMs < this.#platform.clock.monotonicMs()) this.#deleted.delete(address)
     const hasIpv6 = [...inUse, ...this.#deleted.keys()].some((address) => address.includes(':'))
-    for (const [family, table] of this.#tables) {
-      if (isPeriodic) await table.verify()
-      if (policies.length === 0 || (family === 'IPv6' && !hasIpv6)) await table.remove()
-      else await table.apply(this.#tableFor(family, policies, pods))
-    }
+    const wanted = allFamilies
+      .filter((family) => policies.length > 0 && (family === 'IPv4' || hasIpv6))
+      .map((family) => this.#tableFor(family, policies, pods))
+    this.#lastTables.write(wanted)
+    await this.#write(wanted, isPeriodic)
     this.#lastKnown.write([...local, ...Array.from(this.#deleted.values(), ({ pod }) => pod)])
     this.#enforced = { policies, pods: local }
+  }
+
+  async #write(all: readonly WantedTable[], isPeriodic: boolean): Promise<void> {
+    for (const [family, table] of this.#tables) {
+      const wanted = all.find((one) => one.family === family)
+      if (isPeriodic) await table.verify()
+      if (isPeriodic && wanted) await this.#config.kernel.filterBridges(family)
+      await (wanted
+        ? table.apply(policyTable(wanted.resolvedPolicies, wanted, this.#digest))
+        : table.remove())
+    }
   }
 
   #noteDeleted(object: Pod): void {
@@ -219,7 +243,7 @@ class PolicyWorker implements NetworkPolicies {
     return watches
   }
 
-  #tableFor(family: IpFamily, policies: readonly NetworkPolicy[], found: readonly PolicyPod[]): NftTable {
+  #tableFor(family: IpFamily, policies: readonly NetworkPolicy[], found: readonly PolicyPod[]): WantedTable {
     const { nodeName } = this.#config
     const resolvedPolicies: readonly ResolvedPolicy[] = resolvePolicies({
       policies,
@@ -238,7 +262,7 @@ class PolicyWorker implements NetworkPolicies {
     const localPods = found.filter((pod) => pod.nodeName === nodeName).flatMap(({ addresses }) => addresses)
     const spec = this.#config.isAwaited ? undefined : this.#node.get(undefined, nodeName)?.spec
     const podCidr = (spec?.podCIDRs ?? [spec?.podCIDR ?? '']).find((range) => isRangeOf(family, range))
-    return policyTable(resolvedPolicies, { family, localPods: localPods.sort(), podCidr }, this.#digest)
+    return { resolvedPolicies, family, localPods: localPods.sort(), podCidr }
   }
 
   /** Represents the node's DNS server as a kube-dns pod. */

@@ -90,7 +90,9 @@ export function halvesOf(script: string): readonly string[] | undefined {
 const emptyTable: NftTable = { chains: new Map(), sets: new Map(), maps: new Map() }
 
 function addChain(table: string, name: string, { hook }: NftChain): string {
-  return hook === undefined ? `add chain ${table} ${name}` : `add chain ${table} ${name} { ${hook} ; }`
+  return hook === undefined
+    ? `add chain ${table} ${name}`
+    : `add chain ${table} ${name} { ${hook} ; policy accept ; }`
 }
 
 function changeRules(

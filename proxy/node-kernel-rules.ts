@@ -1,5 +1,7 @@
 /** `KernelRules` on a real machine: nft, iptables-restore, conntrack, in this process's network namespace. */
+import type { Files } from '../platform/files.ts'
 import { ProcessError, type Processes } from '../platform/processes.ts'
+import { ipvsDevice } from './ipvs.ts'
 import type { FlowFilter, KernelRules, UdpFlow } from './kernel-rules.ts'
 import { halvesOf } from './nft-script.ts'
 
@@ -29,23 +31,18 @@ const flowsScript = String.raw`
   }
   close($flows) or die "conntrack failed\n"`
 
-/** `namespace` is a path such as /run/netns/x. The default is this process's network namespace. */
-export function createKernelRules(
-  processes: Processes,
-  options: { readonly namespace?: string } = {},
-): KernelRules {
-  const run = (command: string, args: readonly string[], input?: string, allowFailure?: boolean) => {
-    const call = options.namespace
-      ? { command: 'nsenter', args: [`--net=${options.namespace}`, command, ...args] }
-      : { command, args }
-    return processes.run({
-      ...call,
-      timeoutMs,
-      ...(input === undefined ? {} : { input }),
-      ...(allowFailure ? { allowFailure } : {}),
-    })
-  }
+interface KernelOptions {
+  /** A path such as /run/netns/x. The default is this process's network namespace. */
+  readonly namespace?: string
+  /** Reads the sysctls of this process's namespace, which saves a child process for each check. */
+  readonly files?: Files
+}
+
+export function createKernelRules(processes: Processes, options: KernelOptions = {}): KernelRules {
+  const run = runnerIn(processes, options.namespace)
   const turnOn = async (path: string): Promise<boolean> => {
+    if (options.files?.exists(path) === false) return false
+    if (options.files?.readText(path).trim() === '1') return true
     const script = `[ "$(cat ${path} 2>/dev/null)" = 1 ] || { echo 1 > ${path}; } 2>/dev/null`
     const { code } = await run('sh', ['-c', script], undefined, true)
     return code === 0
@@ -76,6 +73,10 @@ export function createKernelRules(
       ]
       return `\n${nat.stdout}\n${filter.stdout}`
     },
+    async listIpvs() {
+      const addresses = await run('ip', ['-4', 'address', 'show', 'dev', ipvsDevice], undefined, true)
+      return addresses.stdout + (await run('ipvsadm', ['--save', '-n'])).stdout
+    },
     async ipvs({ ip, ipvsadm }) {
       if (ip.length > 0) await run('ip', ['-force', '-batch', '-'], `${ip.join('\n')}\n`, true)
       await run('ipvsadm', ['--restore'], `${ipvsadm.join('\n')}\n`)
@@ -101,6 +102,18 @@ export function createKernelRules(
     filterBridges: (family = 'IPv4') => turnOn(bridgeSysctls[family]),
     forwardPackets: (family = 'IPv4') => turnOn(forwardSysctls[family]),
   }
+}
+
+function runnerIn(processes: Processes, namespace: string | undefined) {
+  return (command: string, args: readonly string[], input?: string, allowFailure?: boolean) =>
+    processes.run({
+      ...(namespace
+        ? { command: 'nsenter', args: [`--net=${namespace}`, command, ...args] }
+        : { command, args }),
+      timeoutMs,
+      ...(input === undefined ? {} : { input }),
+      ...(allowFailure ? { allowFailure } : {}),
+    })
 }
 
 function parseFlows(text: string): readonly UdpFlow[] {

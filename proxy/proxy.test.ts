@@ -163,6 +163,26 @@ void t.test('changes do not postpone the verification of the rules', async (t) =
   t.equal(kernel.nftScripts.filter((script) => script.includes('delete table ip kube-proxy\n')).length, 3)
 })
 
+void t.test(
+  'a proxy that cannot reach the API restores the rules and sysctls of its predecessor',
+  async (t) => {
+    const { world, kernel, proxy, restart } = await setup(12n, { statePrefix: '/p1' })
+    world.api.set(services, serviceOf({ name: 'web' }))
+    world.api.set(endpointSlices, sliceOf('web', [{ ip: '10.244.1.5' }]))
+    await world.run(1_000)
+    await world.settle(proxy.close())
+    const before = kernel.nftScripts.length
+    const forwardings = t.capture(kernel, 'forwardPackets', async () => true)
+    await restart()
+    await world.run(36_000)
+    t.equal(
+      kernel.nftScripts.slice(before).filter((script) => script.includes('dnat to 10.244.1.5')).length,
+      2,
+    )
+    t.equal(forwardings().length, 2)
+  },
+)
+
 const codesOf = (proxy: Proxy) => [proxy.probe('/healthz').status, proxy.probe('/livez').status]
 
 void t.test('both probes fail once a change has waited for a minute, also while nft hangs', async (t) => {
@@ -205,7 +225,7 @@ void t.test('a proxy removes the rules of other modes, and keeps its own', async
 })
 
 void t.test('the health check port reports whether this node has endpoints', async (t) => {
-  const { world, kernel, proxy, restart } = await setup(9n, { stateFile: '/ports.json' })
+  const { world, kernel, proxy, restart } = await setup(9n, { statePrefix: '/p1' })
   const spec = { type: 'LoadBalancer', externalTrafficPolicy: 'Local', healthCheckNodePort: 31_000 }
   world.api.set(services, serviceOf({ name: 'web', spec }))
   const { process } = world.client('balancer')

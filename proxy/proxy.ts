@@ -45,8 +45,8 @@ export interface ProxyConfig {
   /** Cluster IPs that this node serves itself while they have no endpoints, such as that of cluster DNS. */
   readonly ownAddresses?: readonly string[]
   readonly kernel: KernelRules
-  /** Lets the next process serve the health check node ports before it reaches the API. */
-  readonly stateFile?: string | undefined
+  /** Of the files with which the next process keeps the rules and health check ports without the API. */
+  readonly statePrefix?: string | undefined
 }
 
 export interface ProxyHealth extends RulesHealth {
@@ -182,14 +182,22 @@ class ProxyWorker implements Proxy {
     this.#config = config
     this.mode = backends.IPv4?.name ?? 'none'
     const families: readonly IpFamily[] = this.mode === 'none' ? [] : ['IPv4', 'IPv6']
+    const lastKnownOf = <T>(name: string) =>
+      new LastKnown<T>(platform, config.statePrefix && `${config.statePrefix}-${name}.json`, 1)
     this.#families = families.map(
       (family) =>
-        new FamilyRules({ log: platform.log, kernel: config.kernel, family, backend: backends[family] }),
+        new FamilyRules({
+          log: platform.log,
+          kernel: config.kernel,
+          family,
+          backend: backends[family],
+          lastKnown: lastKnownOf(`services-${family}`),
+        }),
     )
     this.#tasks = new TaskGroup((error) => platform.fatal(error))
     this.#programmed = families.filter((family) => backends[family])
     this.#healthPorts = new HealthPorts(platform, () => !this.#loop.isLate)
-    this.#lastKnown = new LastKnown(platform, config.stateFile, 1)
+    this.#lastKnown = lastKnownOf('ports')
     this.#loop = new SyncLoop({
       clock: platform.clock,
       minIntervalMs: minSyncMs,
@@ -230,7 +238,9 @@ class ProxyWorker implements Proxy {
     sources.node.onChange({ add: nodeChanged, update: (_previous, next) => nodeChanged(next) })
     this.#tasks.run('proxy', async (signal) => {
       if (this.mode !== 'none') await this.#healthPorts.apply(this.#lastKnown.read() ?? [])
-      await informers.waitForSync(signal)
+      await this.#loop.restoreUntil(informers.waitForSync(signal), async () => {
+        for (const family of this.#families) await family.restore()
+      })
       this.#loop.touch()
       await this.#loop.run(signal)
     })

@@ -137,6 +137,17 @@ for (const backend of [nftablesBackend(kernel, digest), iptablesBackend(kernel, 
       t.equal(await node.responderAt('client', clusterIp), 'pod2')
     })
 
+    await t.test('so does a rule that was replaced by another', async (t) => {
+      const replacement =
+        backend.name === 'nftables'
+          ? "nft 'flush chain ip kube-proxy nat-prerouting; add rule ip kube-proxy nat-prerouting accept'"
+          : 'iptables -t nat -R KUBE-SERVICES 1 -j RETURN'
+      await node.sh('node', replacement)
+      await backend.verify()
+      await applyTo(backend, [serviceOf({ name: 'web' })], [endpoints(2)])
+      t.equal(await node.responderAt('client', clusterIp), 'pod2')
+    })
+
     await t.test('a deleted Service is unreachable, and cleanup removes all rules', async (t) => {
       await applyTo(backend, [], [])
       t.equal(await node.responderAt('client', clusterIp), '')
@@ -175,11 +186,21 @@ void t.test('a table is observed, and changed in place', async (t) => {
     'flush map ip kube-proxy service-nodeports',
     'delete element ip kube-proxy cluster-ips { 10.96.0.11 }',
     'insert rule ip kube-proxy services accept',
+    'flush chain ip kube-proxy nat-output; add rule ip kube-proxy nat-output accept',
+    'delete element ip kube-proxy cluster-ips { 10.96.0.11 }; add element ip kube-proxy cluster-ips { 10.96.0.12 }',
+    'add chain ip kube-proxy filter-forward { policy drop ; }',
   ]) {
     await kernel.nft(damage)
     await sync(successor)
     t.equal(await listing(), before, damage)
   }
+  await applyTo(successor, [service], [endpoints(1, 2, 3)])
+  await kernel.nft('flush chain ip kube-proxy reject-chain; add rule ip kube-proxy reject-chain accept')
+  await sync(successor)
+  t.equal(await listing(), before, 'an update does not hide a replacement')
+  scripts.length = 0
+  await sync(successor)
+  t.same(scripts, [], 'a repaired table is not written again')
 })
 
 void t.test('an IPv6 cluster IP reaches its endpoints', async (t) => {

@@ -3,6 +3,7 @@
  * per `maxIntervalMs`, however many changes there are. Failures are retried with backoff.
  */
 import { type Clock, sleep, pollingClock } from '../platform/clock.ts'
+import { deferred } from '../platform/deferred.ts'
 import { backoffMs } from '../platform/liveness.ts'
 import { messageOf } from '../platform/assert.ts'
 
@@ -19,6 +20,9 @@ const retryBaseMs = 500
 const retryMaxMs = 30_000
 /** Long enough for four retries. */
 const failingMaxMs = 10_000
+
+/** A process that can reach the API has usually done so by then. */
+const firstRestoreMs = 5_000
 
 export class SyncLoop {
   readonly #options: SyncLoopOptions
@@ -53,6 +57,20 @@ export class SyncLoop {
   touch(): void {
     this.#dirtySinceMs ??= this.#options.clock.monotonicMs()
     this.#wake?.()
+  }
+
+  /**
+   * Calls `restore` once per period until `synced` resolves, so that the rules of an earlier process are
+   * verified too. It does not count as a sync.
+   */
+  async restoreUntil(synced: Promise<unknown>, restore: () => Promise<void>): Promise<void> {
+    const { clock, maxIntervalMs, onFailure } = this.#options
+    for (let waitMs = firstRestoreMs; ; waitMs = maxIntervalMs) {
+      const due = deferred<'due'>()
+      const timer = pollingClock(clock).setTimer(waitMs, () => due.resolve('due'))
+      if ((await Promise.race([synced, due.promise]).finally(() => timer.cancel())) !== 'due') return
+      await restore().catch((error: unknown) => onFailure(error, 1, maxIntervalMs))
+    }
   }
 
   /** Runs until `signal` aborts. */
