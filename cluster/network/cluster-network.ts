@@ -11,11 +11,19 @@ import {
   clusterPaths,
   readClusterFile,
 } from '../definition/cluster-file.ts'
+import { insideVirtualHost } from '../rootless/virtual-host.ts'
 import { ensureOverlay } from './overlay.ts'
-import { type NetworkOptions, startRootlessNetwork } from './rootless-network.ts'
-import { ensureHostRules, loadBridgeNetfilter, restoreHostRules, writeHostTable } from './host-rules.ts'
-import { ensureNodeNetwork, restoreNodeRules } from './node-network.ts'
+import { keptUplinkTable, type NetworkOptions, startRootlessNetwork } from './rootless-network.ts'
+import {
+  ensureHostRules,
+  keptHostTable,
+  loadBridgeNetfilter,
+  restoreHostRules,
+  writeHostTable,
+} from './host-rules.ts'
+import { ensureNodeNetwork, keptNodeTables } from './node-network.ts'
 import { proxyEnvironment, relayForNodes } from './registry-proxy.ts'
+import { createTableKeeper } from './table-keeper.ts'
 
 /** `close` stops the maintenance. Rules and interfaces stay for the pods; `node-cleanup.ts` removes them. */
 export interface RunningNetwork extends Component {
@@ -25,8 +33,8 @@ export interface RunningNetwork extends Component {
 
 /** Starting or reloading a firewall can delete the cluster's rules. */
 const resyncMs = 10_000
-/** The host's firewall does not reach into the nodes, so their rules are checked less often. */
-const nodeRounds = 3
+/** A firewall neither edits the cluster's tables nor reaches into the nodes, so those checks are rarer. */
+const tableRounds = 3
 
 /** @throws CliError E_NETWORK_SETUP */
 export async function startClusterNetwork(
@@ -36,10 +44,15 @@ export async function startClusterNetwork(
   const { platform, shell, dir } = options
   const { network } = cluster
   if (network === undefined) return { kubeletEnv: {}, close: async () => {} }
+  const tasks = new TaskGroup((error, name) => options.onNote(`${name}: ${error.message}`))
+  const keepRules = (): void =>
+    tasks.run('firewall rules', (signal) => resyncRules(options, network, cluster, signal))
   if (cluster.runtime.rootless) {
     // In a rootless cluster, the bridge's address already maps to the host's loopback.
     const kubeletEnv = await proxyEnvironment(shell.env, network, async ({ port }) => port)
-    return { kubeletEnv, ...(await startRootlessNetwork(options, network, cluster.basePort)) }
+    const helpers = await startRootlessNetwork(options, network, cluster.basePort)
+    keepRules()
+    return { kubeletEnv, close: () => tasks.close().then(() => helpers.close()) }
   }
   await loadBridgeNetfilter(platform)
   await ensureNodeNetwork(platform, network, cluster.basePort)
@@ -47,14 +60,13 @@ export async function startClusterNetwork(
   await ensureOverlay(platform, cluster)
   await ensureHostRules(platform, network, clusterPaths(dir).run)
 
-  const tasks = new TaskGroup((error, name) => options.onNote(`${name}: ${error.message}`))
   const relays: Listener[] = []
   const kubeletEnv = await proxyEnvironment(shell.env, network, async (address) => {
     const relay = await relayForNodes(platform, tasks, network, address)
     relays.push(relay)
     return relay.address.port
   })
-  tasks.run('host rules', (signal) => resyncHostRules(options, network, cluster, signal))
+  keepRules()
   return {
     kubeletEnv,
     close: async () => {
@@ -63,24 +75,28 @@ export async function startClusterNetwork(
   }
 }
 
-async function resyncHostRules(
+async function resyncRules(
   { platform, dir, onNote }: NetworkOptions,
   network: ClusterNetwork,
   cluster: ClusterFile,
   signal: AbortSignal,
 ): Promise<void> {
+  const { basePort, runtime } = cluster
+  const keep = createTableKeeper(runtime.rootless ? insideVirtualHost(platform, dir) : platform)
+  const hostTable = runtime.rootless ? keptUplinkTable(network, basePort) : keptHostTable(network, cluster)
   let hasFailed = false
   for (let round = 1; ; round += 1) {
     await sleep(pollingClock(platform.clock), resyncMs, signal)
     try {
-      await restoreHostRules(platform, network, cluster, clusterPaths(dir).run)
+      if (!runtime.rootless) await restoreHostRules(platform, network, cluster, clusterPaths(dir).run)
       // Nodes may have been added since the start.
-      const current = round % nodeRounds === 0 && readClusterFile(platform.files, dir)?.network
-      if (current) await restoreNodeRules(platform, current, cluster.basePort)
+      const current = round % tableRounds === 0 && readClusterFile(platform.files, dir)?.network
+      if (!current) continue
+      await keep([hostTable, ...keptNodeTables(current, basePort)])
       hasFailed = false
     } catch (error) {
       const reason = error instanceof CliError ? error.found : messageOf(error)
-      if (!hasFailed) onNote(`cannot restore the host's firewall rules: ${reason}`)
+      if (!hasFailed) onNote(`cannot restore the cluster's firewall rules: ${reason}`)
       hasFailed = true
     }
   }

@@ -8,6 +8,7 @@
 import type { ClusterFile, ClusterNetwork } from '../definition/cluster-file.ts'
 import { firewallRules, hostRules, hostTableOf, hostTablesOf, tableRemoval } from './network-plan.ts'
 import { type NetworkPlatform, runTool, setupError, tryTool } from '../host/network-tools.ts'
+import { type KeptTable, ownNamespace } from './table-keeper.ts'
 
 const forwardingPath = '/proc/sys/net/ipv4/ip_forward'
 
@@ -22,6 +23,11 @@ export async function writeHostTable(
 ): Promise<void> {
   await runTool(platform, ['nft', '-f', '-'], { input: hostRules(network, cluster) })
   routeLoopback(platform, network, cluster.machine === undefined)
+}
+
+export function keptHostTable(network: ClusterNetwork, cluster: ClusterFile): KeptTable {
+  const sysctls = cluster.machine ? [] : [`ipv4/conf/${network.bridge}/route_localnet`]
+  return { namespace: ownNamespace, name: hostTableOf(network), rules: hostRules(network, cluster), sysctls }
 }
 
 /** Whether packets from the bridge may be translated to the host's loopback. */

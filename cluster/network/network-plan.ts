@@ -181,20 +181,20 @@ export function firewallRules({ bridge }: ClusterNetwork): readonly string[] {
   ]
 }
 
+export const nodeTable = 'skedia_node'
+
 /**
  * A node shares the host's resolv.conf but not its loopback. Queries to a stub resolver such as
  * systemd-resolved's 127.0.0.53 go to the node's DNS server instead, so that the kubelet can find registries.
  */
 export function nodeRules(network: ClusterNetwork, basePort: number): string {
   const { dnsAddress, bridgeAddress } = network
-  const resolver = tableReplacement(
-    'stub_resolver',
-    `chain output {
+  const chains = `chain stub_resolver {
       type nat hook output priority -110
       ip daddr 127.0.0.0/8 meta l4proto { tcp, udp } th dport 53 dnat to ${dnsAddress}
-    }`,
-  )
-  return resolver + tableReplacement('apiservers', aliasChains(network, { basePort, target: bridgeAddress }))
+    }${aliasChains(network, { basePort, target: bridgeAddress })}`
+  // Up to release 0.6.0, the first chain had a table of its own.
+  return tableReplacement(nodeTable, chains) + tableRemoval('stub_resolver')
 }
 
 /** An nft script that creates a table, or replaces it atomically. */

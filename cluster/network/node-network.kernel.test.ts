@@ -5,7 +5,8 @@ import { defined } from '../../platform/assert.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import { planCluster } from '../definition/cluster-plan.ts'
 import { hostRules } from './network-plan.ts'
-import { chooseNetworkIndex, ensureNodeNetwork, removeNodeNetwork } from './node-network.ts'
+import { chooseNetworkIndex, ensureNodeNetwork, keptNodeTables, removeNodeNetwork } from './node-network.ts'
+import { createTableKeeper } from './table-keeper.ts'
 
 const platform = createNodePlatform({ component: 'test', logLevel: 'silent' })
 
@@ -90,6 +91,25 @@ void t.test('two nodes reach each other and the host; afterwards nothing is left
   })
   t.equal(dialled.code, 0, 'a node reaches the host at the bridge')
   await close()
+
+  const keep = createTableKeeper(platform)
+  const inNode = async (script: string) => {
+    const args = [`--net=/run/netns/${two.namespace}`, 'sh', '-ec', script]
+    return (await platform.processes.run({ command: 'nsenter', args, timeoutMs: 10_000 })).stdout
+  }
+  const stateAfter = async (damage: string, flags = '') => {
+    await inNode(damage)
+    await keep(keptNodeTables(network, 6443))
+    return inNode(`nft ${flags} list ruleset; cat /proc/sys/net/ipv4/ip_forward`)
+  }
+  const intact = await stateAfter('true')
+  for (const damage of [
+    'nft flush ruleset',
+    "nft 'flush chain skedia_node stub_resolver; add rule skedia_node stub_resolver accept'",
+    'echo 0 > /proc/sys/net/ipv4/ip_forward',
+  ])
+    t.equal(await stateAfter(damage), intact, damage)
+  t.equal(await stateAfter('true', '--handle'), await stateAfter('true', '--handle'), 'an intact table stays')
 
   await removeNodeNetwork(platform, network)
   t.notOk(existsSync(`/sys/class/net/${network.bridge}`), 'no bridge')

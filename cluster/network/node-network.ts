@@ -3,8 +3,9 @@ import { CliError } from '../../component/cli-error.ts'
 import { defaultServiceCidr, nodeCidrOf, overlaps, podCidrOf } from '../definition/address-ranges.ts'
 import type { AddressRanges, ClusterNetwork, NodeNetworkSpec } from '../definition/cluster-file.ts'
 import { networksMax } from '../definition/cluster-plan.ts'
-import { hostLines, nodeLines, nodeRules, removalLines } from './network-plan.ts'
+import { hostLines, nodeLines, nodeRules, nodeTable, removalLines } from './network-plan.ts'
 import { type NetworkPlatform, runIpBatch, runTool } from '../host/network-tools.ts'
+import type { KeptTable } from './table-keeper.ts'
 
 const alreadyDone = /File exists|already assigned/
 const alreadyGone = /Cannot find device|No such file or directory|No such device|Invalid argument/
@@ -19,22 +20,9 @@ export async function ensureNodeNetwork(
   await Promise.all(network.nodes.map((node) => configureNode(platform, network, node, basePort)))
 }
 
-/** Writes the tables of `nodeRules` again in each node that has lost them. @throws CliError */
-export async function restoreNodeRules(
-  platform: NetworkPlatform,
-  network: ClusterNetwork,
-  basePort: number,
-): Promise<void> {
-  // One shell for all nodes, because each child process costs the supervisor more than it costs the shell.
-  const script = `rules=$(cat); for namespace; do
-    [ -e $namespace ] || continue
-    case $(nsenter --net=$namespace nft list tables) in
-      *'ip stub_resolver'*'ip apiservers'*) ;;
-      *) echo "$rules" | nsenter --net=$namespace nft -f - || exit ;;
-    esac
-  done`
-  const paths = network.nodes.map(({ namespace }) => `/run/netns/${namespace}`)
-  await runTool(platform, ['sh', '-c', script, 'sh', ...paths], { input: nodeRules(network, basePort) })
+export function keptNodeTables(network: ClusterNetwork, basePort: number): readonly KeptTable[] {
+  const table = { name: nodeTable, rules: nodeRules(network, basePort), sysctls: sysctlsOf(network) }
+  return network.nodes.map(({ namespace }) => ({ ...table, namespace: `/run/netns/${namespace}` }))
 }
 
 /** Processes inside the namespaces must have exited. */
@@ -90,7 +78,12 @@ async function configureNode(
 ): Promise<void> {
   const enter = ['nsenter', `--net=/run/netns/${node.namespace}`] as const
   await runIpBatch(platform, [...enter, 'ip'], nodeLines(network, node), alreadyDone)
-  const sysctls = ['ipv4/ip_forward', ...(network.ipv6 ? ['ipv6/conf/all/forwarding'] : [])]
-  const script = [...sysctls.map((name) => `echo 1 > /proc/sys/net/${name}`), 'nft -f -'].join(' && ')
+  const script = [...sysctlsOf(network).map((name) => `echo 1 > /proc/sys/net/${name}`), 'nft -f -'].join(
+    ' && ',
+  )
   await runTool(platform, [...enter, 'sh', '-c', script], { input: nodeRules(network, basePort) })
+}
+
+function sysctlsOf({ ipv6 }: ClusterNetwork): readonly string[] {
+  return ['ipv4/ip_forward', ...(ipv6 ? ['ipv6/conf/all/forwarding'] : [])]
 }

@@ -16,6 +16,9 @@ import { ensureNodeNetwork } from './node-network.ts'
 import type { Shell } from '../host/shell.ts'
 import { SupervisedProcess } from '../host/supervised-process.ts'
 import { ensureVirtualHost, insideVirtualHost } from '../rootless/virtual-host.ts'
+import { type KeptTable, ownNamespace } from './table-keeper.ts'
+
+const uplinkTable = 'uplink'
 
 export interface NetworkOptions {
   readonly platform: Platform
@@ -62,6 +65,12 @@ export async function startRootlessNetwork(
   }
 }
 
+/** The table of the virtual host. */
+export function keptUplinkTable(network: ClusterNetwork, basePort: number): KeptTable {
+  const rules = uplinkRules(network, uplinkOf(network), basePort)
+  return { namespace: ownNamespace, name: uplinkTable, rules, sysctls: ['ipv4/ip_forward'] }
+}
+
 /** The device is persistent, so its routes survive a restart of slirp4netns. */
 function uplinkLines(uplink: string): readonly string[] {
   return [
@@ -82,7 +91,7 @@ function uplinkRules(network: ClusterNetwork, uplink: string, basePort: number):
   const { bridgeAddress, nodeCidr } = network
   const toHost = `ip daddr ${bridgeAddress}`
   return tableReplacement(
-    'uplink',
+    uplinkTable,
     `chain prerouting {
       type nat hook prerouting priority dstnat
       ${toHost} meta l4proto { tcp, udp } th dport 53 dnat to ${uplink}.3
