@@ -414,38 +414,47 @@ t.test('a followed log has every line although the shim rotates it twice', async
   t.equal(text.match(/^\d+/gm)?.join(), Array.from({ length: 3000 }, (_, at) => at + 1).join())
 })
 
-t.test('node shutdown runs preStop, sends the stop signal, and stops sidecars last', async (t) => {
-  const path = `${node.dir}/order`
-  const volumeMounts = [{ name: 'order', mountPath: '/order' }]
-  const listening = (signal: string) => ({
-    ...script(`trap "echo ${signal} >> /order; exit" ${signal}; echo up >> /order; sleep 1000 & wait`),
-    volumeMounts,
-  })
-  const lifecycle = {
-    stopSignal: 'SIGUSR1',
-    preStop: { exec: { command: ['sh', '-c', 'echo $WORD >> /order'] } },
-  }
-  await node.create('last', {
-    terminationGracePeriodSeconds: 60,
-    volumes: [{ name: 'order', hostPath: { path, type: 'FileOrCreate' } }],
-    initContainers: [containerOf('sidecar', { ...listening('TERM'), restartPolicy: 'Always' })],
-    containers: [
-      containerOf('c', { ...listening('USR1'), lifecycle, env: [{ name: 'WORD', value: 'hook' }] }),
-    ],
-  })
-  await node.untilPod('last', 'to run', isPodReady)
-  await node.until('both traps', async () => node.platform.files.readText(path) === 'up\nup\n')
-  await node.stop()
-  const { processes } = node.platform
-  const run: typeof processes.run = (call) => {
-    t.notMatch(call.args.join(' '), 'WORD', 'the hook is not among the arguments')
-    return processes.run(call)
-  }
-  await stopContainersGracefully({ ...node.platform, processes: { ...processes, run } }, [
-    node.machine.rootDir,
-  ])
-  t.equal(node.platform.files.readText(path), 'up\nup\nhook\nUSR1\nTERM\n')
-  await node.start()
-})
+t.test(
+  'node shutdown runs preStop, sends the stop signal, and stops sidecars and critical pods last',
+  async (t) => {
+    const path = `${node.dir}/order`
+    const volumeMounts = [{ name: 'order', mountPath: '/order' }]
+    const listening = (signal: string) => ({
+      ...script(`trap "echo ${signal} >> /order; exit" ${signal}; echo up >> /order; sleep 1000 & wait`),
+      volumeMounts,
+    })
+    const lifecycle = {
+      stopSignal: 'SIGUSR1',
+      preStop: { exec: { command: ['sh', '-c', 'echo $WORD >> /order'] } },
+    }
+    await node.create('last', {
+      terminationGracePeriodSeconds: 60,
+      volumes: [{ name: 'order', hostPath: { path, type: 'FileOrCreate' } }],
+      initContainers: [containerOf('sidecar', { ...listening('TERM'), restartPolicy: 'Always' })],
+      containers: [
+        containerOf('c', { ...listening('USR1'), lifecycle, env: [{ name: 'WORD', value: 'hook' }] }),
+      ],
+    })
+    await node.create('critical', {
+      priority: 2_000_000_000,
+      priorityClassName: 'system-cluster-critical',
+      volumes: [{ name: 'order', hostPath: { path, type: 'FileOrCreate' } }],
+      containers: [containerOf('c', { ...listening('USR2'), lifecycle: { stopSignal: 'SIGUSR2' } })],
+    })
+    for (const name of ['last', 'critical']) await node.untilPod(name, 'to run', isPodReady)
+    await node.until('all traps', async () => node.platform.files.readText(path) === 'up\nup\nup\n')
+    await node.stop()
+    const { processes } = node.platform
+    const run: typeof processes.run = (call) => {
+      t.notMatch(call.args.join(' '), 'WORD', 'the hook is not among the arguments')
+      return processes.run(call)
+    }
+    await stopContainersGracefully({ ...node.platform, processes: { ...processes, run } }, [
+      node.machine.rootDir,
+    ])
+    t.equal(node.platform.files.readText(path), 'up\nup\nup\nhook\nUSR1\nTERM\nUSR2\n')
+    await node.start()
+  },
+)
 
 testCleanUp(node, ['containers', 'exits', 'sandboxes'])
