@@ -24,8 +24,8 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { period_ms = 2000, timeout_ms = 5000, refusal_ms = 500, dns_timeout_ms = 2000, text_max = 400 };
-enum { source_ports = 10000, rest_ms = 420000 };
+enum { period_ms = 500, timeout_ms = 3000, refusal_ms = 500, dns_timeout_ms = 2000, text_max = 400 };
+enum { source_ports = 15000, port_step_ms = 4 };
 
 struct probe {
   char id[text_max], host[100];
@@ -74,9 +74,23 @@ static void watch(int poller, int socket) {
   epoll_ctl(poller, EPOLL_CTL_ADD, socket, &(struct epoll_event){EPOLLIN, {.fd = socket}});
 }
 
-/* Records every request but the usual one. */
+/* Records every request but the usual one. Returns false if there is none. */
+static bool respond(int socket, bool is_udp) {
+  char text[text_max + 1] = "";
+  union address from;
+  socklen_t size = sizeof from;
+  if (recvfrom(socket, text, text_max, MSG_DONTWAIT, &from.any, &size) <= 0) return false;
+  text[strcspn(text, "\n")] = 0;
+  if (strcmp(text, "hello"))
+    record("{\"kind\":\"received\",\"id\":\"%s\",\"text\":\"%s\",\"atMs\":%lld}\n", id, text, now_ms());
+  sendto(socket, id, strlen(id), MSG_NOSIGNAL, is_udp ? &from.any : NULL, size);
+  return true;
+}
+
+/* A listening socket is drained in its turn, or else all its clients would share the turn of one connection. */
 static void *serve(void *port) {
-  int poller = epoll_create1(0), tcp = socket(AF_INET6, SOCK_STREAM, 0), udp = socket(AF_INET6, SOCK_DGRAM, 0);
+  int poller = epoll_create1(0), tcp = socket(AF_INET6, SOCK_STREAM | SOCK_NONBLOCK, 0);
+  int udp = socket(AF_INET6, SOCK_DGRAM, 0);
   setsockopt(tcp, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int));
   if (bind_port(udp, AF_INET6, atoi(port)) || bind_port(tcp, AF_INET6, atoi(port)) || listen(tcp, 1024))
     err(1, "cannot listen");
@@ -84,37 +98,27 @@ static void *serve(void *port) {
   watch(poller, udp);
   for (struct epoll_event event;;) {
     if (epoll_wait(poller, &event, 1, -1) < 1) continue;
-    int ready = event.data.fd;
-    char text[text_max + 1] = "";
-    union address from;
-    socklen_t size = sizeof from;
-    if (ready == tcp) watch(poller, accept(tcp, NULL, NULL));
-    else if (recvfrom(ready, text, text_max, 0, &from.any, &size) > 0) {
-      text[strcspn(text, "\n")] = 0;
-      if (strcmp(text, "hello"))
-        record("{\"kind\":\"received\",\"id\":\"%s\",\"text\":\"%s\",\"atMs\":%lld}\n", id, text, now_ms());
-      sendto(ready, id, strlen(id), MSG_NOSIGNAL, ready == udp ? &from.any : NULL, size);
-    } else if (ready != udp) close(ready);
+    int ready = event.data.fd, flow;
+    if (ready == tcp) while ((flow = accept(tcp, NULL, NULL)) >= 0) watch(poller, flow);
+    else if (ready == udp) while (respond(udp, true)) {}
+    else if (!respond(ready, false)) close(ready);
   }
   return NULL;
 }
 
 /*
- * The kernel may choose a recent source port again, and conntrack would take the new flow for the old one. So
- * the ports follow the clock, which also holds over a restart, and repeat after 100 s. Conntrack remembers a
- * connection that ended without an answer for five minutes, so the port of a failed one rests for longer.
+ * A datagram from a recent source port belongs to the old flow, because UDP cannot say that a flow is new. So
+ * UDP ports follow the clock, which also holds over a restart, and repeat after 60 s. The kernel chooses for TCP.
  */
-static atomic_llong rests_until_ms[source_ports];
-static _Thread_local int last_offset;
-
-static int next_offset(void) {
+static int next_udp_port(void) {
   static atomic_llong next;
-  long long seen = next, tick = now_ms() / 10;
+  long long seen = next, tick = now_ms() / port_step_ms;
   if (seen < tick) atomic_compare_exchange_strong(&next, &seen, tick);
-  do last_offset = next++ % source_ports;
-  while (rests_until_ms[last_offset] > now_ms());
-  return last_offset;
+  return first_source_port + next++ % source_ports;
 }
+
+/* Of the thread's latest flow. It identifies the flow in conntrack. */
+static _Thread_local int source_port;
 
 /* Returns a connected socket, or -1 and sets errno. */
 static int dial(union address *to, bool is_tcp, int limit_ms) {
@@ -122,8 +126,12 @@ static int dial(union address *to, bool is_tcp, int limit_ms) {
   struct timeval limit = {limit_ms / 1000, limit_ms % 1000 * 1000};
   setsockopt(flow, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit);
   setsockopt(flow, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit);
-  while (bind_port(flow, family, first_source_port + next_offset()) && errno == EADDRINUSE) {}
-  if (connect(flow, &to->any, sizeof *to) == 0) return flow;
+  while (!is_tcp && bind_port(flow, family, next_udp_port()) && errno == EADDRINUSE) {}
+  bool is_connected = connect(flow, &to->any, sizeof *to) == 0;
+  union address from;
+  getsockname(flow, &from.any, &(socklen_t){sizeof from});
+  source_port = ntohs(from.v4.sin_port);
+  if (is_connected) return flow;
   close(flow);
   return -1;
 }
@@ -173,10 +181,9 @@ static void *repeat(void *argument) {
     char answer[text_max + 1] = "";
     long long start_ms = now_ms();
     const char *error = ask(probe, &flow, answer);
-    record("{\"kind\":\"sample\",\"probe\":\"%s\",\"startMs\":%lld,\"endMs\":%lld,\"%s\":\"%s\"%s}\n",
-           probe->id, start_ms, now_ms(), error ? "error" : "answer", error ? error : answer,
+    record("{\"kind\":\"sample\",\"probe\":\"%s\",\"port\":%d,\"startMs\":%lld,\"endMs\":%lld,\"%s\":\"%s\"%s}\n",
+           probe->id, source_port, start_ms, now_ms(), error ? "error" : "answer", error ? error : answer,
            is_first ? ",\"isFirst\":true" : "");
-    if (error && probe->is_tcp && !probe->is_forbidden) rests_until_ms[last_offset] = now_ms() + rest_ms;
     if (probe->is_open && !error) continue;
     close(flow);
     flow = -1;
@@ -213,7 +220,7 @@ int main(int count, char **arguments) {
   if (log_file < 0) err(1, "%s", path);
   srandom(now_ms());
   /* The two clients on the host can share a network namespace. */
-  first_source_port = strcmp(name, "host") ? 20000 : 10000;
+  first_source_port = strcmp(name, "host") ? 40000 : 10000;
   sigset_t term;
   sigemptyset(&term);
   if (app) {

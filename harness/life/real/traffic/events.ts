@@ -7,7 +7,7 @@ import { sleep } from '../../../../platform/clock.ts'
 import { propagationMs } from './model.ts'
 import { nowMs } from './oracle.ts'
 import type { TrafficEvent } from './scenario.ts'
-import type { Site } from './site.ts'
+import { commandTimeoutMs, type Site } from './site.ts'
 import { policyOf, visitorOf } from './workload.ts'
 
 export async function cause(site: Site, event: TrafficEvent): Promise<unknown> {
@@ -100,7 +100,10 @@ async function startPodsWithoutProxy(site: Site, node: string): Promise<void> {
 async function upgrade(site: Site): Promise<void> {
   const lastProxy = defined(pidOf(site, `p${site.network.nodes.length}`), 'the pid of a proxy')
   const done = site.skedia('upgrade')
-  const isNext = site.until(() => (site.platform.processes.find(lastProxy) ? ['the last proxy to stop'] : []))
+  const isNext = site.until(
+    () => (site.platform.processes.find(lastProxy) ? ['the last proxy to stop'] : []),
+    commandTimeoutMs,
+  )
   await Promise.all([done, isNext.then(() => site.except('relay restarts', undefined, () => done))])
 }
 

@@ -7,7 +7,7 @@ const never = Number.POSITIVE_INFINITY
 
 /** `a` and `b` are ready throughout. `old` runs on, but has left the Service at 20 s. */
 function historyWith(...exceptions: Exception[]): History {
-  const history: History = { pods: new Map(), listings: new Map(), exceptions }
+  const history: History = { pods: new Map(), listings: new Map(), exceptions, failures: new Map() }
   for (const [id, untilMs] of Object.entries({ a: never, b: never, old: 20_000 })) {
     const times = { atMs: 0, endedMs: never, withdrawnMs: untilMs }
     const pod: PodRun = { kind: 'started', id, name: id, app: 'server', node: id, addresses: [id], ...times }
@@ -30,7 +30,7 @@ function verdict(changes: Partial<Probe>, answers: readonly string[], history = 
     ...changes,
   }
   const sample = (startMs: number, answer?: string) =>
-    ({ kind: 'sample', probe: '', startMs, endMs: startMs, ...(answer && { answer }) }) as const
+    ({ kind: 'sample', probe: '', port: 40_000, startMs, endMs: startMs, ...(answer && { answer }) }) as const
   return judge(history, probe, sample(30_000, answers[1]), sample(28_000, answers[0])) ?? 'allowed'
 }
 
@@ -62,6 +62,17 @@ void t.test('an exception covers only its own ways, node and time', async (t) =>
     [leaks('node is flushed', 'a'), leaks('node is flushed', 'b'), leaks('cluster starts', 'a')],
     [false, true, true],
   )
+})
+
+void t.test('a connection may fail like a recent one only if it has the same ports', async (t) => {
+  const after = (sourcePort: number, failedMs: number, way: Probe['way'] = 'NodePort') =>
+    verdict({ way, host: 'n1' }, ['a'], {
+      ...historyWith(),
+      failures: new Map([[`host ${sourcePort} TCP n1 0`, failedMs]]),
+    })
+  t.equal(after(40_000, 0), 'allowed')
+  for (const other of [after(40_001, 0), after(40_000, -300_000), after(40_000, 0, 'published port')])
+    t.match(other, 'failed')
 })
 
 void t.test('twenty events include all eleven kinds', async (t) => {

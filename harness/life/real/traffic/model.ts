@@ -8,6 +8,8 @@ import type { Probe, Received, Sample, Started } from './records.ts'
 export const propagationMs = 5_000
 /** For the EndpointSlices to drop a pod that has died, even with its machine. */
 const lostPodMs = 60_000
+/** For conntrack to forget a connection whose packets get no answer. */
+const lostConnectionMs = 300_000
 
 /** `untilMs` is infinite while it lasts. */
 export interface Span {
@@ -33,6 +35,8 @@ export interface History {
   /** By `listingKey`, when an EndpointSlice had an address in that condition. */
   readonly listings: Map<string, Span[]>
   readonly exceptions: Exception[]
+  /** By `connectionKey`, when a request last failed. */
+  readonly failures: Map<string, number>
 }
 
 type Covers = (probe: Probe, node: string | undefined, flowsPod: PodRun | undefined) => boolean
@@ -58,6 +62,17 @@ export function listingKey(service: string, address: string, condition: 'ready' 
   return `${service} ${address} ${condition}`
 }
 
+export function connectionKey({ client, protocol, host, port }: Probe, sample: Sample): string {
+  return `${client} ${sample.port} ${protocol} ${host} ${port}`
+}
+
+/** Conntrack takes a connection for a failed one with the same ports, and translates it in the same way. */
+function repeatsLostConnection({ failures }: History, probe: Probe, sample: Sample): boolean {
+  const isTranslated = ['cluster IP', 'NodePort', 'hostPort', 'load balancer'].includes(probe.way)
+  const failedMs = failures.get(connectionKey(probe, sample)) ?? Number.NEGATIVE_INFINITY
+  return isTranslated && probe.protocol === 'TCP' && sample.startMs < failedMs + lostConnectionMs
+}
+
 /** Returns the rule that `sample` breaks, if any. `previous` is the probe's sample before it. */
 export function judge(history: History, probe: Probe, sample: Sample, previous?: Sample): string | undefined {
   if (probe.isForbidden) return undefined // The receiver is the witness, because a datagram needs no answer.
@@ -77,6 +92,7 @@ export function judge(history: History, probe: Probe, sample: Sample, previous?:
       ? 'a UDP flow stayed with a former endpoint'
       : undefined
   }
+  if (pod === undefined && repeatsLostConnection(history, probe, sample)) return undefined
   if (pod === undefined) return view.mustSucceed() ? 'a request failed that a pod could serve' : undefined
   if (!view.mayBeChosen(pod)) return 'a new flow reached a former endpoint'
   const isMoved = probe.hasAffinity && before && before !== pod && view.isSteady(before)
@@ -96,7 +112,8 @@ export function isLeak({ pods, exceptions }: History, { id, text, atMs }: Receiv
 }
 
 export function isInScope({ scope }: Probe, pod: PodRun): boolean {
-  return (['id', 'app', 'node'] as const).every((field) => (scope[field] ?? pod[field]) === pod[field])
+  const { id = pod.id, app = pod.app, node = pod.node } = scope
+  return id === pod.id && app === pod.app && node === pod.node
 }
 
 function overlaps({ fromMs, untilMs }: Span, startMs: number, endMs: number): boolean {

@@ -3,13 +3,22 @@ import type { EndpointSlice } from '../../../../api/types.ts'
 import { defined } from '../../../../platform/assert.ts'
 import type { Files } from '../../../../platform/files.ts'
 import { machineMs } from '../../../../platform/node/clock.ts'
-import { type History, isInScope, isLeak, judge, listingKey, type PodRun, propagationMs } from './model.ts'
+import {
+  connectionKey,
+  type History,
+  isInScope,
+  isLeak,
+  judge,
+  listingKey,
+  type PodRun,
+  propagationMs,
+} from './model.ts'
 import { type AgentRecord, planLineOf, type Probe, type Received, type Sample } from './records.ts'
 
 export const nowMs = (): number => Math.floor(machineMs())
 
 export class Oracle {
-  readonly history: History = { pods: new Map(), listings: new Map(), exceptions: [] }
+  readonly history: History = { pods: new Map(), listings: new Map(), exceptions: [], failures: new Map() }
   readonly received: Received[] = []
   /** Judged requests. `failed` includes those that the model allows to fail. */
   readonly counts = { answered: 0, failed: 0, refused: 0 }
@@ -107,10 +116,18 @@ export class Oracle {
     this.#unjudged = this.#unjudged.filter(({ sample }) => sample.endMs > untilMs)
     for (const { sample, previous } of due) {
       const probe = defined(this.#probes.get(sample.probe), 'the probe of a sample')
-      this.counts[sample.answer ? 'answered' : probe.isForbidden ? 'refused' : 'failed'] += 1
-      const rule = judge(this.history, probe, sample, previous)
+      const isJudged = sample.startMs > this.beganMs
+      if (isJudged) this.counts[sample.answer ? 'answered' : probe.isForbidden ? 'refused' : 'failed'] += 1
+      const rule = isJudged ? judge(this.history, probe, sample, previous) : undefined
+      if (sample.error && !probe.isForbidden)
+        this.history.failures.set(connectionKey(probe, sample), sample.endMs)
+      if (rule === undefined) continue
       const result = `${sample.answer ?? sample.error}, after ${previous?.answer ?? previous?.error}`
-      if (rule) add(`${rule} (${probe.way}, ${probe.protocol})`, sample.startMs, `${probe.id}: ${result}`)
+      add(
+        `${rule} (${probe.way}, ${probe.protocol})`,
+        sample.startMs,
+        `${probe.id} from port ${sample.port}: ${result}`,
+      )
     }
     for (const one of this.received.splice(0))
       if (one.atMs > this.beganMs && isLeak(this.history, one))
@@ -136,7 +153,7 @@ export class Oracle {
         return void this.received.push(record)
       case 'sample': {
         const previous = record.isFirst ? undefined : this.#latest.get(record.probe)
-        if (record.startMs > this.beganMs) this.#unjudged.push({ sample: record, previous })
+        this.#unjudged.push({ sample: record, previous })
         this.#latest.set(record.probe, record)
       }
     }

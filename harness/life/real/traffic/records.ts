@@ -56,6 +56,8 @@ export interface Started {
 export interface Sample {
   readonly kind: 'sample'
   readonly probe: string
+  /** The flow's source port. */
+  readonly port: number
   readonly startMs: number
   readonly endMs: number
   /** The probe has just been added to the plan, perhaps not for the first time. */

@@ -28,6 +28,8 @@ import { applicationOf, policiesOf, replicas, visitorOf } from './workload.ts'
 
 const pollMs = 250
 const waitTimeoutMs = 90_000
+/** An upgrade restarts some twenty processes, one after the other. */
+export const commandTimeoutMs = 400_000
 const visitMs = 8_000
 
 export class Site {
@@ -108,7 +110,7 @@ export class Site {
   }
 
   skedia(args: string): Promise<string> {
-    return this.#machine.sh(`${this.scenario.isRootless ? '' : 'sudo-'}skedia ${args}`)
+    return this.#machine.sh(`${this.scenario.isRootless ? '' : 'sudo-'}skedia ${args}`, commandTimeoutMs)
   }
 
   kubectl(args: string): Promise<string> {
@@ -153,8 +155,11 @@ export class Site {
   }
 
   /** `missing` returns what is still awaited. */
-  async until(missing: () => readonly string[] | Promise<readonly string[]>): Promise<void> {
-    for (const deadlineMs = nowMs() + waitTimeoutMs; ; await sleep(this.platform.clock, pollMs)) {
+  async until(
+    missing: () => readonly string[] | Promise<readonly string[]>,
+    timeoutMs = waitTimeoutMs,
+  ): Promise<void> {
+    for (const deadlineMs = nowMs() + timeoutMs; ; await sleep(this.platform.clock, pollMs)) {
       const left = await missing()
       if (left.length === 0) return
       if (nowMs() > deadlineMs)

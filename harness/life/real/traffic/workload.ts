@@ -139,6 +139,8 @@ function templateOf(app: string, { shared, dns }: Surroundings): object {
       ...{ name: protocol.toLowerCase(), protocol, containerPort: podPorts.open },
       ...(app === 'agent' && { hostPort }),
     })),
+    // A BestEffort pod would wait for seconds while other pods of its node start.
+    resources: { requests: { cpu: app === 'server' ? '300m' : '100m' } },
     readinessProbe: { tcpSocket: { port: podPorts.open }, periodSeconds: 1, timeoutSeconds: 5 },
     volumeMounts: [{ name: 'shared', mountPath: '/shared' }],
   }
