@@ -23,6 +23,9 @@ export interface BackendWatch {
 
 type WatchPlatform = Pick<Platform, 'clock' | 'log' | 'network'>
 
+/** Under load, some request is nearly always in flight. Only a silence this long suggests a failure. */
+const suspiciousSilenceMs = 20
+
 /** Runs until `signal` aborts. */
 export async function watchBackend(
   platform: WatchPlatform,
@@ -65,7 +68,8 @@ async function untilCheckIsDue(clock: Clock, backend: Backend, signal: AbortSign
   const looks = clock.monotonicMs() - backend.lastRequestMs < silencesMs.requests ? 5 : 1
   for (let look = 0; look < looks; look += 1) {
     await sleep(clock, silencesMs.watches / looks, signal)
-    if (backend.lastRequestMs > backend.lastDataMs) return
+    const isSilent = clock.monotonicMs() - backend.lastDataMs > stretchMs(suspiciousSilenceMs, clock.slowdown())
+    if (isSilent && backend.lastRequestMs > backend.lastDataMs) return
   }
 }
 

@@ -30,7 +30,8 @@ export function wrapSocket(socket: Socket, head?: Uint8Array): ByteConnection {
   socket.pause()
   socket.on('data', (chunk) => {
     chunks.push(chunk)
-    socket.pause()
+    // A reader that keeps up is spared the cost of pausing and resuming for each chunk.
+    if (wake === undefined) socket.pause()
     signal()
   })
   socket.on('end', () => {
