@@ -1,11 +1,5 @@
 import t from 'tap'
-import {
-  type BackoffState,
-  backoffAfterRestarts,
-  crashBackoffLimits,
-  nextBackoff,
-  retryAtMs,
-} from './backoff.ts'
+import { type BackoffState, crashBackoffLimits, nextBackoff, retryAtMs } from './backoff.ts'
 
 t.test('the wait doubles from 10 s to 300 s and stays there', async (t) => {
   let backoff: BackoffState | undefined
@@ -23,14 +17,6 @@ t.test('the first retry is immediate', async (t) => {
 
 t.test('later delays are measured from the failure', async (t) => {
   t.equal(retryAtMs({ delayMs: 20_000, sinceMs: 0 }, 5000), 25_000)
-})
-
-t.test('the backoff is reconstructed from the restart count', async (t) => {
-  t.equal(backoffAfterRestarts(0, 5), undefined)
-  t.same(
-    [1, 2, 5, 6, 50].map((restarts) => (backoffAfterRestarts(restarts, 5)?.delayMs ?? 0) / 1000),
-    [10, 20, 160, 300, 300],
-  )
 })
 
 t.test('the backoff resets after ten minutes', async (t) => {

@@ -2,9 +2,10 @@
  * Exponential backoff: 10 s, doubling up to 300 s, and reset after ten minutes without a failure. The first
  * retry is immediate. Pure; times are on the monotonic clock.
  *
+ * As upstream, a new kubelet starts without backoffs. A restart count cannot tell crashes from reboots.
+ *
  * Source: client-go `util/flowcontrol/backoff.go`, kubelet's `MaxContainerBackOff`.
  */
-import { backoffMs } from '../platform/liveness.ts'
 
 export interface BackoffState {
   /** The current delay. */
@@ -39,16 +40,6 @@ export function nextBackoff(
     return { delayMs: limits.initialMs, sinceMs: nowMs }
   }
   return { delayMs: Math.min(previous.delayMs * 2, limits.maxMs), sinceMs: nowMs }
-}
-
-/** Reconstructs the backoff after a kubelet restart, assuming that all restarts were consecutive crashes. */
-export function backoffAfterRestarts(
-  restarts: number,
-  sinceMs: number,
-  limits = crashBackoffLimits,
-): BackoffState | undefined {
-  if (restarts === 0) return undefined
-  return { delayMs: backoffMs({ baseMs: limits.initialMs, maxMs: limits.maxMs }, restarts - 1), sinceMs }
 }
 
 /** The earliest time for a retry after a failure at `failedAtMs`. */

@@ -9,7 +9,6 @@ import { monotonicTimeOf, sleep } from '../platform/clock.ts'
 import { withAnySignal } from '../platform/signals.ts'
 import type { TaskGroup } from '../platform/tasks.ts'
 import {
-  backoffAfterRestarts,
   type BackoffLimits,
   type BackoffState,
   crashBackoffLimitsOf,
@@ -122,16 +121,6 @@ export class ContainerWorker implements ContainerWork {
 
   get #crashLimits(): BackoffLimits {
     return crashBackoffLimitsOf(this.#parent.context.config.restartDelayMsMax)
-  }
-
-  /** Restores the crash backoff from a container that an earlier kubelet created. */
-  adopt({ attempt, createdAtMs, image, resources = {} }: ContainerRecord): void {
-    const sinceMs = monotonicTimeOf(this.#parent.context.platform.clock, createdAtMs)
-    const backoff = backoffAfterRestarts(attempt, sinceMs, this.#crashLimits)
-    if (backoff === undefined || backoff.delayMs < (this.#crashBackoff?.delayMs ?? 0)) return
-    if (backoff.delayMs === this.#crashBackoff?.delayMs && sinceMs < this.#crashBackoff.sinceMs) return
-    this.#crashBackoff = backoff
-    this.#backoffKey = { image, resources }
   }
 
   /**

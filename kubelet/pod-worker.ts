@@ -95,8 +95,8 @@ export class PodWorker {
   #timer: Timer | undefined
   /** `outdated`: something has changed since the last pass began, so another one follows. */
   #loop: 'idle' | 'running' | 'outdated' = 'idle'
-  /** The first pass adopts the containers that it finds. Until the first report, the status is the API's. */
-  #progress: 'new' | 'adopted' | 'reported' = 'new'
+  /** Until the first report, the status is the API's. */
+  #hasReported = false
 
   constructor(options: PodWorkerOptions) {
     const { context, pod } = options
@@ -191,7 +191,7 @@ export class PodWorker {
     if (!isSame) this.#upkeep.invalidate()
     this.#pod = pod
     // The worker may have begun with a checkpoint, which can be older than the status in the API.
-    if (this.#progress !== 'reported') this.#status = pod.status ?? this.#status
+    if (!this.#hasReported) this.#status = pod.status ?? this.#status
     const { deletionTimestamp, deletionGracePeriodSeconds } = pod.metadata
     if (deletionTimestamp !== undefined)
       this.terminate({ graceSeconds: deletionGracePeriodSeconds ?? graceSecondsOf(pod) })
@@ -280,10 +280,6 @@ export class PodWorker {
 
   /** Creates the container workers and updates their probes. */
   #sync(containers: readonly ContainerRecord[]): void {
-    if (this.#progress === 'new') {
-      for (const record of containers) this.#workerOf(record.containerName).adopt(record)
-      this.#progress = 'adopted'
-    }
     for (const container of allContainersOf(this.#pod))
       this.#workerOf(container.name).sync(container, latestRecord({ containers }, container.name))
   }
@@ -475,7 +471,7 @@ export class PodWorker {
   #report(observed: PodObservation): void {
     const { metrics, platform } = this.#context
     const known = this.#status
-    this.#progress = 'reported'
+    this.#hasReported = true
     // A terminal status cannot be derived without records, as after a restart if no container ever ran.
     const final = [known, this.#pod.status].find((status) => isPodTerminal({ ...this.#pod, status }))
     if (final && observed.containers.length === 0) {

@@ -123,6 +123,18 @@ t.test('a crashed container restarts after its backoff, although the clock was s
   await node.stop()
 })
 
+t.test('a container that ends with its node starts again at once, however often that happens', async (t) => {
+  const { node } = await nodeWithVolumes()
+  const { runtime } = node.host
+  for (const attempt of [1, 2, 3]) {
+    await restart(node, async () => {
+      for (const { id } of await runtime.list()) await runtime.kill(id, 'SIGKILL')
+    })
+    t.same(await node.running(), [`web/c/${attempt}`])
+  }
+  await node.stop()
+})
+
 t.test('a pod whose checkpoint is lost keeps its container and its volumes', async (t) => {
   const { node } = await nodeWithVolumes()
   const before = await node.host.runtime.list()
