@@ -18,6 +18,8 @@ export interface FamilyOptions {
   readonly backend: Backend | undefined
   readonly kernel: KernelRules
   readonly lastKnown: LastKnown<WantedRules>
+  /** Whether another sync will follow at once. */
+  readonly hasMoreChanges: () => boolean
 }
 
 interface WantedRules {
@@ -86,7 +88,7 @@ export class FamilyRules {
     if (isPeriodic) await backend.verify()
     const unfilteredBridgeCidr = this.#bridgesAreFiltered ? undefined : podCidr
     await backend.apply(services, { family, clusterCidr, unfilteredBridgeCidr })
-    await this.#flows.clean(services, isPeriodic)
+    await this.#flows.clean(services, isPeriodic, this.#options.hasMoreChanges())
   }
 
   async #prepare(): Promise<void> {

@@ -153,6 +153,36 @@ void t.test('a UDP flow stays for as long as its endpoint serves', async (t) => 
   t.same(await left(), ['unrelated'])
 })
 
+void t.test('conntrack is scanned only if flows can be stale, and after the changes that wait', async (t) => {
+  const { world, kernel } = await setup(13n)
+  const setEndpoints = (...numbers: number[]) => {
+    const endpoints = numbers.map((number) => ({ ip: `10.244.1.${number}` }))
+    world.api.set(endpointSlices, sliceOf('dns', endpoints, { protocol: 'UDP', port: 53 }))
+    return world.run(500)
+  }
+  world.api.set(services, serviceOf({ name: 'dns', protocol: 'UDP', port: 53 }))
+  await setEndpoints(5)
+  const scans = t.capture(kernel, 'listFlows', async () => [])
+  await setEndpoints(5, 6, 7)
+  t.equal(scans().length, 0)
+  const slow = deferred<void>()
+  Object.assign(kernel, { nft: () => slow.promise })
+  await setEndpoints(5, 6)
+  await setEndpoints(5)
+  slow.resolve()
+  await world.run(500)
+  t.equal(scans().length, 1)
+})
+
+void t.test('IPv6 rules do not wait for the IPv4 conntrack entries', async (t) => {
+  const { world, kernel } = await setup(14n)
+  Object.assign(kernel, { listFlows: () => deferred<never>().promise })
+  const spec = { clusterIPs: ['10.96.0.10', 'fd00:96::10'] }
+  world.api.set(services, serviceOf({ name: 'dns', protocol: 'UDP', spec }))
+  await world.run(500)
+  t.match(kernel.nftScripts.join(), 'fd00:96::10')
+})
+
 void t.test('changes do not postpone the verification of the rules', async (t) => {
   const { world, kernel } = await setup(11n)
   for (let index = 1; index <= 13; index += 1) {

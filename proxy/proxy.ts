@@ -192,6 +192,7 @@ class ProxyWorker implements Proxy {
           family,
           backend: backends[family],
           lastKnown: lastKnownOf(`services-${family}`),
+          hasMoreChanges: () => this.#loop.isDirty,
         }),
     )
     this.#tasks = new TaskGroup((error) => platform.fatal(error))
@@ -282,9 +283,10 @@ class ProxyWorker implements Proxy {
     const all = this.#sources.services.list()
     const slices = throughBalancer(this.#sources.slices.list(), this.#config.apiBalancerPort)
     const node = this.#sources.node.get(undefined, nodeName)
-    for (const family of this.#families) {
-      await family.apply({ nodeName, node, services: all, slices, clusterCidr, ownAddresses, isPeriodic })
-    }
+    const input = { nodeName, node, services: all, slices, clusterCidr, ownAddresses, isPeriodic }
+    // Neither family waits for the other, or depends on its success.
+    for (const result of await Promise.allSettled(this.#families.map((family) => family.apply(input))))
+      if (result.status === 'rejected') throw result.reason
     const ports = healthPorts(all, slices, nodeName)
     await this.#healthPorts.apply(ports)
     this.#lastKnown.write(ports)

@@ -18,7 +18,9 @@ export class FlowCleaner {
   readonly #kernel: KernelRules
   readonly #family: IpFamily
   readonly #log: Log
-  #cleaned: Frontends = new Map()
+  #latest: Frontends = new Map()
+  /** While a cleanup is due, all frontends that have existed since the last one. */
+  #uncleaned: Frontends | undefined
 
   constructor({
     kernel,
@@ -32,21 +34,42 @@ export class FlowCleaner {
 
   /**
    * Call it after the rules for `services` have been written. A failure is logged, and tried again next time.
+   * With `hasMoreChanges`, a cleanup waits for the next call, but only once. It is slow on a busy node, and
+   * cheapest when a pod has left all of its Services.
    */
-  async clean(services: readonly VirtualService[], isPeriodic: boolean): Promise<void> {
+  async clean(
+    services: readonly VirtualService[],
+    isPeriodic: boolean,
+    hasMoreChanges = false,
+  ): Promise<void> {
     const next = frontendsOf(services)
-    const isSame = JSON.stringify([...next]) === JSON.stringify([...this.#cleaned])
-    if (isSame && (!isPeriodic || next.size === 0)) return
+    const [previous, overdue] = [this.#latest, this.#uncleaned]
+    this.#latest = next
+    if (!overdue && !canStrandFlows(previous, next) && (!isPeriodic || next.size === 0)) return
+    const known = new Map([...(overdue ?? previous), ...next])
+    this.#uncleaned = known
+    if (hasMoreChanges && !overdue) return
     try {
-      const stale = (await this.#kernel.listFlows(this.#family)).filter((flow) =>
-        isStale(flow, this.#cleaned, next),
-      )
+      const stale = (await this.#kernel.listFlows(this.#family)).filter((flow) => isStale(flow, known, next))
       for (const filter of filtersFor(stale, next)) await this.#kernel.deleteFlow(filter, this.#family)
-      this.#cleaned = next
+      this.#uncleaned = undefined
     } catch (error) {
       this.#log.warn('cannot delete stale UDP conntrack entries', { error: messageOf(error) })
     }
   }
+}
+
+/** Whether an endpoint has gone, or a frontend may have had flows before it had an endpoint. */
+function canStrandFlows(previous: Frontends, next: Frontends): boolean {
+  return [...new Set([...previous.keys(), ...next.keys()])].some((key) => {
+    const [before, after] = [previous, next].map((one) =>
+      one.get(key)?.map(({ ip, port }) => `${ip} ${port}`),
+    )
+    const kept = new Set(after)
+    return (
+      before === undefined || (before.length === 0 ? kept.size > 0 : before.some((one) => !kept.has(one)))
+    )
+  })
 }
 
 function isStale({ original, actual }: UdpFlow, previous: Frontends, next: Frontends): boolean {

@@ -42,6 +42,11 @@ export class SyncLoop {
     return this.#waitedMs() >= 2 * this.#options.maxIntervalMs
   }
 
+  /** Whether a change waits for the next sync. */
+  get isDirty(): boolean {
+    return this.#dirtySinceMs !== undefined
+  }
+
   /** Why changes do not take effect. Undefined if they do. */
   get failure(): string | undefined {
     if (this.#lastError !== undefined && this.#waitedMs() >= failingMaxMs) return this.#lastError
