@@ -25,7 +25,7 @@
 #include <unistd.h>
 
 enum { period_ms = 500, timeout_ms = 3000, refusal_ms = 500, dns_timeout_ms = 2000, text_max = 400 };
-enum { source_ports = 15000, port_step_ms = 4 };
+enum { source_ports = 15000, port_step_ms = 4, udp_stream_ms = 125000 };
 
 struct probe {
   char id[text_max], host[100];
@@ -109,12 +109,16 @@ static void *serve(void *port) {
 /*
  * A datagram from a recent source port belongs to the old flow, because UDP cannot say that a flow is new. So
  * UDP ports follow the clock, which also holds over a restart, and repeat after 60 s. The kernel chooses for TCP.
+ * Conntrack keeps a flow with several datagrams for two minutes, so its port stays taken for that long.
  */
+static atomic_llong taken_until_ms[65536];
+
 static int next_udp_port(void) {
   static atomic_llong next;
   long long seen = next, tick = now_ms() / port_step_ms;
   if (seen < tick) atomic_compare_exchange_strong(&next, &seen, tick);
-  return first_source_port + next++ % source_ports;
+  int port = first_source_port + next++ % source_ports;
+  return taken_until_ms[port] > now_ms() ? next_udp_port() : port;
 }
 
 /* Of the thread's latest flow. It identifies the flow in conntrack. */
@@ -184,6 +188,7 @@ static void *repeat(void *argument) {
     record("{\"kind\":\"sample\",\"probe\":\"%s\",\"port\":%d,\"startMs\":%lld,\"endMs\":%lld,\"%s\":\"%s\"%s}\n",
            probe->id, source_port, start_ms, now_ms(), error ? "error" : "answer", error ? error : answer,
            is_first ? ",\"isFirst\":true" : "");
+    if (probe->is_open && !probe->is_tcp && !error) taken_until_ms[source_port] = now_ms() + udp_stream_ms;
     if (probe->is_open && !error) continue;
     close(flow);
     flow = -1;
