@@ -68,7 +68,8 @@ async function untilCheckIsDue(clock: Clock, backend: Backend, signal: AbortSign
   const looks = clock.monotonicMs() - backend.lastRequestMs < silencesMs.requests ? 5 : 1
   for (let look = 0; look < looks; look += 1) {
     await sleep(clock, silencesMs.watches / looks, signal)
-    const isSilent = clock.monotonicMs() - backend.lastDataMs > stretchMs(suspiciousSilenceMs, clock.slowdown())
+    const isSilent =
+      clock.monotonicMs() - backend.lastDataMs > stretchMs(suspiciousSilenceMs, clock.slowdown())
     if (isSilent && backend.lastRequestMs > backend.lastDataMs) return
   }
 }
