@@ -1,5 +1,6 @@
 /** The life of a component: opens the health endpoint, starts it, and shuts it down on request. */
 import { CliError, type ErrorCode } from './cli-error.ts'
+import { fullDiskFixes, readOnlyDiskFix } from './disk-fixes.ts'
 import { listenHealth, listenMetrics, type HealthSource } from './health-server.ts'
 import type { Problem } from './problem.ts'
 import { codeOf, messageOf } from '../platform/assert.ts'
@@ -189,9 +190,10 @@ function diagnose(error: unknown): { code: ErrorCode; fixes: readonly { command:
         code: 'E_PORT_IN_USE',
         fixes: [{ command: 'ss -ltnp', why: 'find the process that uses the port' }],
       }
+    case 'EROFS':
+      return { code: 'E_DIR_UNWRITABLE', fixes: [readOnlyDiskFix] }
     case 'EACCES':
     case 'EPERM':
-    case 'EROFS':
     case 'unwritable':
       return {
         code: 'E_DIR_UNWRITABLE',
@@ -200,7 +202,7 @@ function diagnose(error: unknown): { code: ErrorCode; fixes: readonly { command:
     case 'ENOSPC':
     case 'EDQUOT':
     case 'no-space':
-      return { code: 'E_DISK_FULL', fixes: [{ command: 'df -h', why: 'free disk space, then start again' }] }
+      return { code: 'E_DISK_FULL', fixes: fullDiskFixes() }
     case 'ELOCKED':
     case 'locked':
       return {

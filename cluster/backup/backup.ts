@@ -8,7 +8,7 @@ import type { FoundCluster } from '../directory/location.ts'
 import type { ClusterPlatform } from '../host/cluster-platform.ts'
 import { CliError, describeError } from '../../component/cli-error.ts'
 import { isDiskFull } from '../messages/full-disk.ts'
-import { quoted } from '../../platform/shell-words.ts'
+import { fullDiskFixes } from '../../component/disk-fixes.ts'
 import { withStoreMember } from '../store/admin-clients.ts'
 import { rootCredentialFiles } from '../pki/certificate-plan.ts'
 import { createPrivateFile, fileSource } from '../store/member-data.ts'
@@ -74,9 +74,7 @@ export async function takeBackup(
       code: 'E_BACKUP',
       message: `cannot write the backup ${path}`,
       found: describeError(cause),
-      fixes: isDiskFull(cause)
-        ? [{ command: `df -h ${quoted(directory)}`, why: 'free space, or use another file system' }]
-        : [{ command: 'skedia status' }],
+      fixes: isDiskFull(cause) ? fullDiskFixes(directory) : [{ command: 'skedia status' }],
       cause,
     })
   } finally {

@@ -37,7 +37,13 @@ void t.test('an unwritable directory and a full disk have different errors', asy
   files.writeError = 'EACCES'
   t.throws(() => prepareDirectory(files, '/c'), { code: 'E_DIR_UNWRITABLE', exitCode: 73 })
   files.writeError = 'ENOSPC'
-  t.throws(() => prepareDirectory(files, '/c'), { code: 'E_DISK_FULL', exitCode: 73 })
+  t.throws(() => prepareDirectory(files, '/c'), {
+    code: 'E_DISK_FULL',
+    exitCode: 73,
+    fixes: [{}, { command: 'df -h /c' }, { command: 'df -i /c' }],
+  })
+  files.writeError = 'EROFS'
+  t.throws(() => prepareDirectory(files, '/c'), { fixes: [{}, { command: 'dmesg' }] })
 })
 
 void t.test('a truncated or incompatible cluster.json is refused', async (t) => {

@@ -3,6 +3,7 @@ import type { Disk } from '../../platform/disk.ts'
 import { type Files, FilesError } from '../../platform/files.ts'
 import type { Processes } from '../../platform/processes.ts'
 import { CliError } from '../../component/cli-error.ts'
+import { fullDiskFixes, readOnlyDiskFix } from '../../component/disk-fixes.ts'
 import { clusterPaths, readClusterFile } from '../definition/cluster-file.ts'
 import { quoted } from '../../platform/shell-words.ts'
 import type { Shell } from '../host/shell.ts'
@@ -29,7 +30,7 @@ export function prepareDirectory(files: Files, dir: string): void {
     files.remove(canary)
   } catch (error) {
     if (!(error instanceof FilesError)) throw error
-    throw unwritable(dir, error)
+    throw unwritable(dir, error, nameAt(files, dir) === undefined)
   }
 }
 
@@ -109,17 +110,17 @@ function refuseForeign(files: Files, dir: string): void {
   })
 }
 
-function unwritable(dir: string, error: FilesError): CliError {
+function unwritable(dir: string, error: FilesError, isNew: boolean): CliError {
   const isFull = error.code === 'ENOSPC' || error.code === 'EDQUOT'
+  const checkOwner = { command: `ls -ld ${quoted(dir)}`, why: 'check its owner and mode' }
   return new CliError({
     code: isFull ? 'E_DISK_FULL' : 'E_DIR_UNWRITABLE',
     message: `cannot write to the cluster's directory ${dir}`,
     found: error.message,
     fixes: [
-      { command: 'skedia up --dir /path/with/space', why: 'use another directory' },
-      isFull
-        ? { command: `df -h ${quoted(dir)}` }
-        : { command: `ls -ld ${quoted(dir)}`, why: 'check its owner and mode' },
+      // Another directory would not have the data of an existing cluster.
+      ...(isNew ? [{ command: 'skedia up --dir /path/with/space', why: 'use another directory' }] : []),
+      ...(isFull ? fullDiskFixes(dir) : [error.code === 'EROFS' ? readOnlyDiskFix : checkOwner]),
     ],
     cause: error,
   })

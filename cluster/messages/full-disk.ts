@@ -1,13 +1,12 @@
 /** A full disk can fail any write of any command, and is not a bug. */
 import { codeOf, messageOf } from '../../platform/assert.ts'
 import { CliError } from '../../component/cli-error.ts'
-import { quoted } from '../../platform/shell-words.ts'
+import { fullDiskFixes } from '../../component/disk-fixes.ts'
 
 /** Undefined for any other error. `dir` is on the file system that was written to, if that is known. */
 export function fullDiskError(error: unknown, dir?: string): CliError | undefined {
   if (error instanceof CliError || !isDiskFull(error)) return undefined
-  const command = dir === undefined ? 'df -h' : `df -h ${quoted(dir)}`
-  const fixes = [{ command, why: 'free space on this file system' }]
+  const fixes = fullDiskFixes(dir)
   return new CliError({ code: 'E_DISK_FULL', message: messageOf(error), fixes, cause: error })
 }
 
