@@ -43,7 +43,10 @@ void t.test('an unwritable directory and a full disk have different errors', asy
     fixes: [{}, { command: 'df -h /c' }, { command: 'df -i /c' }],
   })
   files.writeError = 'EROFS'
-  t.throws(() => prepareDirectory(files, '/c'), { fixes: [{}, { command: 'dmesg' }] })
+  t.throws(() => prepareDirectory(files, '/c'), {
+    code: 'E_DIR_UNWRITABLE',
+    fixes: [{}, { command: 'dmesg' }],
+  })
 })
 
 void t.test('a truncated or incompatible cluster.json is refused', async (t) => {
