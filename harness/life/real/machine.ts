@@ -190,7 +190,7 @@ export class RealLifeMachine implements Machine {
 
   async hide(directory: string): Promise<() => Promise<void>> {
     const putBack = await this.copy(directory)
-    await this.#sh(`rm -rf ${directory}; mkdir ${directory}`)
+    await this.#sh(`rm -rf ${directory}; mkdir ${directory}; sync -f ${directory}`)
     return () => putBack(directory)
   }
 

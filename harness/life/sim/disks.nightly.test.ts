@@ -10,6 +10,7 @@ const disks: readonly Fault[] = [
   { ...timing, kind: 'read-only-disk' },
   { ...timing, kind: 'read-only-disk', target: 'n1' },
   { ...timing, kind: 'full-store' },
+  { ...timing, kind: 'absent-disk', directory: 'nodes' },
 ]
 const restarts: readonly Fault[] = [
   { ...timing, kind: 'power-cut' },

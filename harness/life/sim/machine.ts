@@ -183,6 +183,8 @@ export class SimLifeMachine implements Machine {
     const putBack = await this.copy(directory)
     await this.remove(directory)
     this.platform.files.makeDirectory(directory)
+    // A power cut does not bring an absent disk back.
+    this.host.machine.disk.syncAll()
     return () => putBack(directory)
   }
 
