@@ -4,7 +4,8 @@
  * records.ts to DIRECTORY/<id>.log.
  *
  * It is in C because all pods together get the CPU share of one process. On a busy machine, a heavier program
- * would itself be the reason why requests time out.
+ * would itself be the reason why requests time out. All probes share one thread, so that a pod that is short
+ * of CPU sends less and still answers.
  */
 #define _GNU_SOURCE
 #include <arpa/inet.h>
@@ -14,7 +15,6 @@
 #include <pthread.h>
 #include <signal.h>
 #include <stdarg.h>
-#include <stdatomic.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -24,15 +24,21 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { period_ms = 500, timeout_ms = 3000, refusal_ms = 500, dns_timeout_ms = 2000, text_max = 400 };
+enum { tick_ms = 10, period_ms = 500, timeout_ms = 3000, refusal_ms = 500, dns_timeout_ms = 2000, text_max = 400 };
 enum { source_ports = 15000, port_step_ms = 4, udp_stream_ms = 125000 };
 
 struct probe {
   char id[text_max], host[100];
   int port, is_ipv6, is_tcp, is_open, is_forbidden;
-  /* The last version of the plan that listed it. Its thread ends when `is_dropped` is set. */
+  /* The last version of the plan that listed it. */
   int version;
-  atomic_bool is_dropped;
+  enum { idle, resolving, sending, receiving } state;
+  /* The socket, or -1, and its port, which identifies the flow in conntrack. */
+  int flow, source_port;
+  int phase_ms, query_size, query_count;
+  bool has_sample;
+  /* The next request begins at `due_ms`, or the current one times out. */
+  long long start_ms, due_ms;
   struct probe *next;
 };
 
@@ -43,7 +49,8 @@ union address {
 };
 
 static char id[100];
-static int log_file, first_source_port;
+static int log_file, first_source_port, plan_version;
+static struct probe *probes;
 
 static long long now_ms(void) {
   struct timespec now;
@@ -111,108 +118,146 @@ static void *serve(void *port) {
  * UDP ports follow the clock, which also holds over a restart, and repeat after 60 s. The kernel chooses for TCP.
  * Conntrack keeps a flow with several datagrams for two minutes, so its port stays taken for that long.
  */
-static atomic_llong taken_until_ms[65536];
+static long long taken_until_ms[65536];
 
 static int next_udp_port(void) {
-  static atomic_llong next;
-  long long seen = next, tick = now_ms() / port_step_ms;
-  if (seen < tick) atomic_compare_exchange_strong(&next, &seen, tick);
+  static long long next;
+  if (next < now_ms() / port_step_ms) next = now_ms() / port_step_ms;
   int port = first_source_port + next++ % source_ports;
   return taken_until_ms[port] > now_ms() ? next_udp_port() : port;
 }
 
-/* Of the thread's latest flow. It identifies the flow in conntrack. */
-static _Thread_local int source_port;
-
-/* Returns a connected socket, or -1 and sets errno. */
-static int dial(union address *to, bool is_tcp, int limit_ms) {
-  int family = to->any.sa_family, flow = socket(family, is_tcp ? SOCK_STREAM : SOCK_DGRAM, 0);
-  struct timeval limit = {limit_ms / 1000, limit_ms % 1000 * 1000};
-  setsockopt(flow, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit);
-  setsockopt(flow, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit);
-  while (!is_tcp && bind_port(flow, family, next_udp_port()) && errno == EADDRINUSE) {}
-  bool is_connected = connect(flow, &to->any, sizeof *to) == 0;
-  union address from;
-  getsockname(flow, &from.any, &(socklen_t){sizeof from});
-  source_port = ntohs(from.v4.sin_port);
-  if (is_connected) return flow;
-  close(flow);
-  return -1;
+static void hang_up(struct probe *probe) {
+  if (probe->flow >= 0) close(probe->flow);
+  probe->flow = -1;
 }
 
-/* Picks one address of a name (RFC 1035). It asks again after a lost datagram, as every resolver does. */
-static bool resolve(struct probe *probe, void *address) {
-  unsigned char query[200] = {0, 1, 1, 0, 0, 1}, reply[512], *end = query + 12;
+/* The probes take turns, so that every node sees a request every few milliseconds. */
+static void await_turn(struct probe *probe) {
+  long long now = now_ms();
+  probe->state = idle;
+  probe->due_ms = now + period_ms - (now + probe->phase_ms) % period_ms;
+}
+
+/* `text` is the answer or the error. */
+static void finish(struct probe *probe, bool is_answered, const char *text) {
+  record("{\"kind\":\"sample\",\"probe\":\"%s\",\"port\":%d,\"startMs\":%lld,\"endMs\":%lld,\"%s\":\"%s\"%s}\n",
+         probe->id, probe->source_port, probe->start_ms, now_ms(), is_answered ? "answer" : "error", text,
+         probe->has_sample ? "" : ",\"isFirst\":true");
+  probe->has_sample = true;
+  if (!probe->is_open || !is_answered) hang_up(probe);
+  else if (!probe->is_tcp) taken_until_ms[probe->source_port] = now_ms() + udp_stream_ms;
+  await_turn(probe);
+}
+
+/* Begins to connect. If that fails at once, it finishes the request and returns false. */
+static bool dial(struct probe *probe, union address to, bool is_tcp) {
+  hang_up(probe);
+  probe->flow = socket(to.any.sa_family, (is_tcp ? SOCK_STREAM : SOCK_DGRAM) | SOCK_NONBLOCK, 0);
+  while (!is_tcp && bind_port(probe->flow, to.any.sa_family, next_udp_port()) && errno == EADDRINUSE) {}
+  int error = connect(probe->flow, &to.any, sizeof to) && errno != EINPROGRESS ? errno : 0;
+  union address from;
+  getsockname(probe->flow, &from.any, &(socklen_t){sizeof from});
+  probe->source_port = ntohs(from.v4.sin_port);
+  if (error) finish(probe, false, strerror(error));
+  return !error;
+}
+
+/* Without an address, it uses the open flow. */
+static void begin_request(struct probe *probe, const void *address) {
+  union address to = {.v6 = {.sin6_family = probe->is_ipv6 ? AF_INET6 : AF_INET, .sin6_port = htons(probe->port)}};
+  if (address && probe->is_ipv6) memcpy(&to.v6.sin6_addr, address, 16);
+  else if (address) memcpy(&to.v4.sin_addr, address, 4);
+  if (address && !dial(probe, to, probe->is_tcp)) return;
+  probe->state = sending;
+  probe->due_ms = now_ms() + (probe->is_forbidden ? refusal_ms : timeout_ms);
+}
+
+/* RFC 1035. */
+static void send_query(struct probe *probe) {
+  unsigned char query[200] = {0, 1, 1, 0, 0, 1}, *end = query + 12;
   for (char *label = probe->host; *label; label += *end + 1, end += *end + 1) {
     *end = strcspn(label, ".");
     memcpy(end + 1, label, *end);
   }
   end = mempcpy(end, (char[]){0, 0, probe->is_ipv6 ? 28 : 1, 0, 1}, 5);
-  union address server = {.v4 = {AF_INET, htons(53), {inet_addr(getenv("DNS"))}}};
-  int flow = dial(&server, false, dns_timeout_ms), size = -1;
-  for (int attempt = 0; attempt < 2 && size < 0; attempt++)
-    size = send(flow, query, end - query, 0) < 0 ? -1 : recv(flow, reply, sizeof reply, 0);
-  close(flow);
-  if (size < 12 || reply[7] == 0) return false;
-  /* The answers have the same size, and each ends with its address. */
-  int answer_size = (size - (end - query)) / reply[7], address_size = probe->is_ipv6 ? 16 : 4;
-  memcpy(address, reply + size - answer_size * (random() % reply[7]) - address_size, address_size);
-  return true;
+  probe->query_size = end - query;
+  send(probe->flow, query, probe->query_size, 0);
+  probe->query_count++;
+  probe->state = resolving;
+  probe->due_ms = now_ms() + dns_timeout_ms;
 }
 
-/* Opens `flow` if necessary. Returns an error, or else NULL and fills `answer`. */
-static const char *ask(struct probe *probe, int *flow, char *answer) {
-  if (*flow < 0) {
-    union address to = {.v6 = {.sin6_family = probe->is_ipv6 ? AF_INET6 : AF_INET, .sin6_port = htons(probe->port)}};
-    void *host = probe->is_ipv6 ? (void *)&to.v6.sin6_addr : (void *)&to.v4.sin_addr;
-    if (!inet_pton(to.any.sa_family, probe->host, host) && !resolve(probe, host)) return "the name does not resolve";
-    *flow = dial(&to, probe->is_tcp, probe->is_forbidden ? refusal_ms : timeout_ms);
+/* Picks one address of the name. It asks again after a lost datagram, as every resolver does. */
+static void resolve(struct probe *probe) {
+  unsigned char reply[512];
+  bool is_late = now_ms() >= probe->due_ms;
+  int size = recv(probe->flow, reply, sizeof reply, 0);
+  if (size < 0 && errno == EAGAIN && !is_late) return;
+  if (size < 0 && probe->query_count < 2) send_query(probe);
+  else if (size < 12 || reply[7] == 0) finish(probe, false, "the name does not resolve");
+  else {
+    /* The answers have the same size, and each ends with its address. */
+    int answer_size = (size - probe->query_size) / reply[7];
+    begin_request(probe, reply + size - answer_size * (random() % reply[7]) - (probe->is_ipv6 ? 16 : 4));
   }
-  char text[2 * text_max] = "hello";
+}
+
+static void begin(struct probe *probe) {
+  struct in6_addr address;
+  probe->start_ms = now_ms();
+  probe->query_count = 0;
+  if (probe->flow >= 0) begin_request(probe, NULL);
+  else if (inet_pton(probe->is_ipv6 ? AF_INET6 : AF_INET, probe->host, &address)) begin_request(probe, &address);
+  else if (dial(probe, (union address){.v4 = {AF_INET, htons(53), {inet_addr(getenv("DNS"))}}}, false)) send_query(probe);
+}
+
+/* Sends the request, or receives its answer. The connection and the answer have a timeout each. */
+static void exchange(struct probe *probe) {
+  char text[2 * text_max] = "hello", answer[text_max + 1] = "";
+  bool is_late = now_ms() >= probe->due_ms, is_sending = probe->state == sending;
   if (probe->is_forbidden) snprintf(text, sizeof text, "forbidden %s %s", getenv("NODE"), probe->id);
-  int size = *flow < 0 || send(*flow, text, strlen(text), MSG_NOSIGNAL) < 0 ? -1 : recv(*flow, answer, text_max, 0);
-  if (size >= 0) return size ? NULL : "closed";
-  return errno == EAGAIN || errno == EINPROGRESS ? "timed out" : strerror(errno);
+  int size = is_sending ? send(probe->flow, text, strlen(text), MSG_NOSIGNAL) : recv(probe->flow, answer, text_max, 0);
+  if (size < 0 && errno == EAGAIN && !is_late) return;
+  if (size < 0) finish(probe, false, errno == EAGAIN ? "timed out" : strerror(errno));
+  else if (!is_sending) finish(probe, size > 0, size > 0 ? answer : "closed");
+  else {
+    probe->state = receiving;
+    probe->due_ms = now_ms() + (probe->is_forbidden ? refusal_ms : timeout_ms);
+  }
 }
 
-/* The probes take turns, so that every node sees a request every few milliseconds. */
-static void *repeat(void *argument) {
-  struct probe *probe = argument;
-  int flow = -1, phase_ms = random() % period_ms;
-  for (bool is_first = true;; is_first = false) {
-    usleep(1000 * (period_ms - (now_ms() + phase_ms) % period_ms));
-    if (probe->is_dropped) break;
-    char answer[text_max + 1] = "";
-    long long start_ms = now_ms();
-    const char *error = ask(probe, &flow, answer);
-    record("{\"kind\":\"sample\",\"probe\":\"%s\",\"port\":%d,\"startMs\":%lld,\"endMs\":%lld,\"%s\":\"%s\"%s}\n",
-           probe->id, source_port, start_ms, now_ms(), error ? "error" : "answer", error ? error : answer,
-           is_first ? ",\"isFirst\":true" : "");
-    if (probe->is_open && !probe->is_tcp && !error) taken_until_ms[source_port] = now_ms() + udp_stream_ms;
-    if (probe->is_open && !error) continue;
-    close(flow);
-    flow = -1;
+/* Nothing here blocks. A probe that has left the plan finishes its request first. */
+static void advance_probes(void) {
+  long long now = now_ms();
+  for (struct probe **link = &probes, *probe; (probe = *link);) {
+    if (probe->state == idle && probe->version != plan_version) {
+      *link = probe->next;
+      hang_up(probe);
+      free(probe);
+      continue;
+    }
+    if (probe->state == resolving) resolve(probe);
+    if (probe->state == idle && now >= probe->due_ms) begin(probe);
+    if (probe->state == sending || probe->state == receiving) exchange(probe);
+    link = &probe->next;
   }
-  close(flow);
-  return NULL;
 }
 
 static void follow_plan(FILE *plan) {
-  static struct probe *probes;
-  static int version;
-  struct probe line = {0}, *probe;
-  version++;
+  struct probe line = {.flow = -1}, *probe;
+  plan_version++;
   while (fscanf(plan, "%99s %d %d %d %d %d %399[^\n]", line.host, &line.port, &line.is_ipv6, &line.is_tcp,
                 &line.is_open, &line.is_forbidden, line.id) == 7) {
-    for (probe = probes; probe && (probe->is_dropped || strcmp(probe->id, line.id));) probe = probe->next;
+    for (probe = probes; probe && strcmp(probe->id, line.id);) probe = probe->next;
     if (!probe) {
       line.next = probes;
+      line.phase_ms = random() % period_ms;
       probes = probe = memcpy(malloc(sizeof line), &line, sizeof line);
-      spawn(repeat, probe);
+      await_turn(probe);
     }
-    probe->version = version;
+    probe->version = plan_version;
   }
-  for (probe = probes; probe; probe = probe->next) probe->is_dropped = probe->version != version;
   fclose(plan);
 }
 
@@ -238,7 +283,8 @@ int main(int count, char **arguments) {
   }
   snprintf(path, sizeof path, "%s.plan", id);
   struct stat known = {0}, found;
-  for (long long end_ms = 0; !end_ms || now_ms() < end_ms; usleep(200000)) {
+  for (long long end_ms = 0; !end_ms || now_ms() < end_ms; usleep(probes ? 1000 * tick_ms : 200000)) {
+    advance_probes();
     sigpending(&term);
     if (!end_ms && sigismember(&term, SIGTERM)) end_ms = now_ms() + atoi(getenv("DRAIN_MS"));
     if (stat(path, &found) || !memcmp(&found.st_mtim, &known.st_mtim, sizeof found.st_mtim)) continue;
