@@ -88,6 +88,7 @@ const dayMs = 24 * hourMs
 export const operationNames = (
   [
     [4, ['add member', 'remove member', 'replace member', 'lose majority', 'recover needlessly', 'restore']],
+    [4, ['kill recovery', 'restore twice']],
     [2, ['lose minority', 'upgrade', 'kill upgrade', 'isolate upgrade', 'change address']],
     [1, ['add node', 'remove node', 'renew certificates', 'rotate']],
   ] as const

@@ -22,6 +22,9 @@ const stepCounts: Partial<Record<Kind, number>> = {
   'lose majority': 16,
   'recover needlessly': 13,
   restore: 10,
+  'restore twice': 10,
+  // Those before its commit.
+  'kill recovery': 7,
   upgrade: 40,
   'kill upgrade': 20,
   'isolate upgrade': 20,
@@ -30,6 +33,7 @@ const stepCounts: Partial<Record<Kind, number>> = {
 }
 /** Combinations that chance would reach less than once in fifty seeds. */
 const faultKinds: Partial<Record<Kind, FaultKind>> = {
+  'kill recovery': 'kill',
   'kill upgrade': 'kill',
   'isolate upgrade': 'isolate',
 }
@@ -66,7 +70,11 @@ export class Operations {
 
   async perform({ name: kind, seed }: FaultEffect<'operation'>): Promise<void> {
     const [site, random] = [this.#site, seededRandom(BigInt(seed))]
-    if (kind === 'restore') await this.#takeBackup(random)
+    if (kind === 'restore' || kind === 'restore twice') await this.#takeBackup(random)
+    if (kind === 'restore twice') {
+      await this.#perform('restore', random)
+      await site.life.settle()
+    }
     site.fault = new StepFault(site.life, random, stepCounts[kind] ?? 7, faultKinds[kind])
     await this.#perform(kind, random)
     for (let rounds = random.int(4); rounds > 0; rounds -= 1) {
@@ -95,8 +103,10 @@ export class Operations {
       case 'lose majority':
         return this.#lose(random, kind === 'lose majority')
       case 'recover needlessly':
+      case 'kill recovery':
         return this.#recoverNeedlessly(random, machine)
       case 'restore':
+      case 'restore twice':
         if (this.#operator.backup === undefined) return undefined
         for (const each of random.int(2) === 0 ? site.machines : [machine]) await this.#run(each, 'down')
         return this.#run(
