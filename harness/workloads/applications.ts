@@ -302,11 +302,16 @@ export const jobsWorkload: Workload = {
     delete: remove(jobs),
     'delete-pod': deletePod,
   },
-  // A failed pod carries the failure count of its index, so it is tracked until its replacement exists.
   finish: async (user) => {
+    // A failed pod carries the failure count of its index, so it is tracked until its replacement exists.
     for (const { metadata, spec } of user.all(jobs))
       if (spec?.suspend && spec.backoffLimitPerIndex !== undefined)
         await user.patch(jobs, metadata.name, { spec: { suspend: false } })
+    // Only its Job ends the restarts of a failing pod. An orphaning deletion may still be under way.
+    const restarting = () => user.all(pods).filter(({ spec }) => spec?.restartPolicy === 'OnFailure')
+    if (restarting().length > 0) await user.sleep(8000)
+    for (const { metadata } of restarting())
+      if (!metadata.ownerReferences?.length) await user.delete(pods, metadata.name)
   },
 }
 
