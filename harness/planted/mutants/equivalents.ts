@@ -5,6 +5,7 @@
  */
 export const equivalents: Readonly<Record<string, string>> = {
   'remove raft/wal/wal.ts: if (this.#currentRef) #2': 'a frame is synced only after its segment has begun',
+  'remove raft/wal/wal.ts: if (!batch)': 'the lines above it have closed a batch, or returned',
   'remove raft/log.ts: if (!last)': 'the only caller checks that there is an entry',
   'remove store/server/reads.ts: if (this.#ready.length > 0) #2': 'serving an empty list does nothing',
   'remove store/server/reads.ts: if (this.#waiting.length + this.#ready.length === 0)':
