@@ -18,21 +18,17 @@ export function crc32c(bytes: Uint8Array, previous = 0, start = 0): number {
   let at = start
   for (; at + sliceBytes <= bytes.length; at += sliceBytes) {
     crc =
-      lookUp(7, crc ^ (bytes[at] ?? 0)) ^
-      lookUp(6, (crc >>> 8) ^ (bytes[at + 1] ?? 0)) ^
-      lookUp(5, (crc >>> 16) ^ (bytes[at + 2] ?? 0)) ^
-      lookUp(4, (crc >>> 24) ^ (bytes[at + 3] ?? 0)) ^
-      lookUp(3, bytes[at + 4] ?? 0) ^
-      lookUp(2, bytes[at + 5] ?? 0) ^
-      lookUp(1, bytes[at + 6] ?? 0) ^
-      lookUp(0, bytes[at + 7] ?? 0)
+      (tables[7 * 256 + ((crc ^ (bytes[at] ?? 0)) & 0xff)] ?? 0) ^
+      (tables[6 * 256 + (((crc >>> 8) ^ (bytes[at + 1] ?? 0)) & 0xff)] ?? 0) ^
+      (tables[5 * 256 + (((crc >>> 16) ^ (bytes[at + 2] ?? 0)) & 0xff)] ?? 0) ^
+      (tables[4 * 256 + (((crc >>> 24) ^ (bytes[at + 3] ?? 0)) & 0xff)] ?? 0) ^
+      (tables[3 * 256 + (bytes[at + 4] ?? 0)] ?? 0) ^
+      (tables[2 * 256 + (bytes[at + 5] ?? 0)] ?? 0) ^
+      (tables[256 + (bytes[at + 6] ?? 0)] ?? 0) ^
+      (tables[bytes[at + 7] ?? 0] ?? 0)
   }
-  for (; at < bytes.length; at += 1) crc = (crc >>> 8) ^ lookUp(0, crc ^ (bytes[at] ?? 0))
+  for (; at < bytes.length; at += 1) crc = (crc >>> 8) ^ (tables[(crc ^ (bytes[at] ?? 0)) & 0xff] ?? 0)
   return ~crc >>> 0
-}
-
-function lookUp(table: number, byte: number): number {
-  return tables[table * 256 + (byte & 0xff)] ?? 0
 }
 
 /** Table k holds the CRC of each byte followed by k zero bytes. */
