@@ -177,7 +177,9 @@ function manifest(path: string, isIpv6: boolean) {
   }
   // The listener accepts once, so the stream can resume only on the same connection.
   const streams: Readonly<Record<string, string>> = {
-    a: `while sleep 1; do while sleep .1; do echo || exit; done | nc ${addressOf('c')} 9000; done`,
+    // A connection that begins before the Service has its rules would hang for two minutes.
+    a: `while sleep 1; do nc -w 1 ${addressOf('c')} 8080 -e true || continue
+      while sleep .1; do echo || exit; done | nc ${addressOf('c')} 9000; done`,
     c: 'sleep 9999 | nc -l -p 9000 >>/out/stream',
   }
   const items = Object.entries(nodes).flatMap(([name, nodeName], at) => {
