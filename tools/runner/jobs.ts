@@ -30,6 +30,7 @@ export interface Job extends PoolJob {
 const slowTests = new Set([
   'cluster/pki/certificate-store.test.ts',
   'controllers/garbage-collector/unseen-dependents.test.ts',
+  'controllers/manager.test.ts',
   'dashboard/page.test.ts',
   'harness/application-recorder.test.ts',
   'harness/corpus/corpus.test.ts',
@@ -38,6 +39,7 @@ const slowTests = new Set([
   'harness/sim/search.test.ts',
   'harness/sim/slow-cluster.test.ts',
   'harness/testing.test.ts',
+  'harness/upstream/cluster/replay.test.ts',
   'harness/upstream/oldest.test.ts',
   'kubelet/perl.test.ts',
   'library/clock-step.test.ts',
@@ -48,7 +50,9 @@ const slowTests = new Set([
   'library/machine-faults.test.ts',
   'library/memory.test.ts',
   'library/time-skip.test.ts',
+  'platform/web-socket.test.ts',
   'store/client/etcd/etcd-client.test.ts',
+  'store/client/native-client.test.ts',
   'store/crash-install.test.ts',
   'store/fork.test.ts',
   'store/server/membership-faults.test.ts',
@@ -85,8 +89,7 @@ export function remainingJobs(times: number): readonly Job[] {
     .map((job) => {
       if (portlessTests.test(job.name)) return { ...job, lane: 'portless' }
       const canMove = job.step === 'e2e' && skipReason === undefined && !onlineTests.test(job.name)
-      // A cluster often waits, so two of them leave room for a job that only computes.
-      return { ...job, cores: 0.5, ...(canMove && namespaceLane) }
+      return canMove ? { ...job, ...namespaceLane } : job
     })
   const slow = unitTests(times).filter(({ step }) => step === 'slow')
   return [...staticChecks(), ...real, ...slow, ...remainingSimulations(times)]

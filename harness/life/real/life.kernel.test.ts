@@ -6,7 +6,7 @@ import { liveThrough } from './live.ts'
 const timing = { target: 'machine', atMs: 1200, durationMs: 100 }
 const overlapping = { ...timing, kind: 'command', atMs: 100, when: 'previous-fault' } as const
 
-const timeout = 600_000
+const timeout = 380_000
 
 t.setTimeout(timeout)
 void t.test('a cluster is as good as before', { timeout }, async (t) => {
