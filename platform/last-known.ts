@@ -32,6 +32,17 @@ export class LastKnown<T> {
   }
 
   /**
+   * For a value that will overwrite live state. Undefined if the file cannot be written, because on a
+   * read-only disk the earlier process could neither update nor remove it.
+   */
+  readIfWritable(): T | undefined {
+    const value = this.read()
+    this.#text = undefined
+    if (value !== undefined) this.write(value)
+    return this.#text === undefined ? undefined : value
+  }
+
+  /**
    * A failure is only logged, because a full disk must not stop traffic. The outdated file is removed, so
    * that no successor goes back to it.
    */

@@ -71,7 +71,7 @@ export class FamilyRules {
 
   /** Restores the rules that an earlier process has saved. @throws ProcessError */
   async restore(): Promise<void> {
-    const wanted = this.#options.lastKnown.read()
+    const wanted = this.#options.lastKnown.readIfWritable()
     if (wanted) await this.#write(wanted, true)
   }
 

@@ -57,7 +57,7 @@ async function setup(seed: bigint) {
   informers.start()
   const recorded = (text: string, what: string) =>
     world.until(() => kernel.nftScripts.join('\n').includes(text), what, 1_000)
-  return { world, kernel, policies, recorded, start }
+  return { disk: process.machine.disk, world, kernel, policies, recorded, start }
 }
 
 void t.test('rules follow policies and pods, and are removed with the last policy', async (t) => {
@@ -136,4 +136,18 @@ void t.test('a proxy that cannot reach the API restores the policies of its pred
   await world.run(6_000)
   t.match(kernel.nftScripts.slice(before).join(), 'ingress-pods { 10.244.1.5')
   t.equal(successor.enforcedFor('10.244.1.5'), undefined, 'it lets no pod start')
+})
+
+void t.test('a file that could not be updated does not bring back older policies', async (t) => {
+  const { disk, world, kernel, policies, recorded, start } = await setup(10n)
+  world.api.set(networkPolicies, policyOf({ podSelector: {}, policyTypes: ['Egress'] }))
+  await world.run(1_000)
+  disk.faults.isReadOnly = true
+  world.api.set(networkPolicies, policyOf({ podSelector: {}, policyTypes: ['Ingress'] }))
+  await recorded('ingress-pods { 10.244.1.5', 'the rules')
+  await world.settle(policies.close())
+  const before = kernel.nftScripts.length
+  start({ hasApi: false })
+  await world.run(6_000)
+  t.same(kernel.nftScripts.slice(before), [])
 })

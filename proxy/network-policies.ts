@@ -139,7 +139,7 @@ class PolicyWorker implements NetworkPolicies {
     this.#policies.onChange({ add: touch, update: touch, delete: touch })
     this.#tasks.run('network policies', async (signal) => {
       await this.#loop.restoreUntil(this.#untilListed(signal), async () => {
-        const wanted = this.#lastTables.read()
+        const wanted = this.#lastTables.readIfWritable()
         if (wanted) await this.#write(wanted, true)
       })
       touch()
