@@ -307,9 +307,10 @@ export const jobsWorkload: Workload = {
     for (const { metadata, spec } of user.all(jobs))
       if (spec?.suspend && spec.backoffLimitPerIndex !== undefined)
         await user.patch(jobs, metadata.name, { spec: { suspend: false } })
-    // Only its Job ends the restarts of a failing pod. An orphaning deletion may still be under way.
+    // Only its Job ends the restarts of a failing pod. An orphaning deletion may still be in progress.
     const restarting = () => user.all(pods).filter(({ spec }) => spec?.restartPolicy === 'OnFailure')
-    if (restarting().length > 0) await user.sleep(8000)
+    const isOrphaning = () => user.all(jobs).some(({ metadata }) => metadata.finalizers?.includes('orphan'))
+    while (restarting().length > 0 && isOrphaning()) await user.sleep(500)
     for (const { metadata } of restarting())
       if (!metadata.ownerReferences?.length) await user.delete(pods, metadata.name)
   },
