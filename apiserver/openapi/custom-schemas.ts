@@ -1,8 +1,8 @@
 /**
  * Builds OpenAPI definitions from a CRD's schema, adding apiVersion, kind, metadata and a list type.
  *
- * The v2 output omits what kubectl's validation cannot handle: combinators such as `oneOf`, and the children
- * of fields that are nullable or preserve unknown fields.
+ * The v2 output omits what kubectl's validation cannot handle: combinators such as `oneOf`, and the type and
+ * children of fields that are nullable or preserve unknown fields.
  * Source: apiextensions-apiserver pkg/controller/openapi/{builder/builder,v2/conversion}.go.
  */
 import { isObject } from '../../api/meta/json.ts'
@@ -93,16 +93,30 @@ function publish(schema: Schema, dialect: SchemaDialect): Json {
   const isOld = dialect.version === 2
   const isOpen = isOld && (schema.nullable === true || preserves(schema))
   const result: Record<string, unknown> = {}
-  for (const [name, value] of Object.entries(schema)) {
+  for (const [name, value] of Object.entries(isOld ? { ...schema, ...v2Overrides(schema) } : schema)) {
+    if (value === undefined) continue
     if (isOld && (combinators.has(name) || name === 'nullable')) continue
     if (isOpen && (name === 'items' || name === 'properties')) continue
-    if (isOld && schema.nullable === true && name === 'type') continue
     result[name] = publishPart(name, value, dialect)
   }
   if (schema['x-kubernetes-embedded-resource'] !== true || isOpen) return result
   const properties = isObject(result['properties']) ? result['properties'] : {}
-  const required = new Set([...(schema.required ?? []), 'kind', 'apiVersion'])
+  const required = new Set([...((isOld ? v2Overrides(schema) : schema).required ?? []), 'kind', 'apiVersion'])
   return { ...result, properties: { ...properties, ...metadata(dialect) }, required: [...required] }
+}
+
+/**
+ * kubectl rejects the whole document if an array has no `items`. It also rejects null as a value in an object
+ * without properties, and takes a required field that is null for missing.
+ */
+function v2Overrides(schema: Schema) {
+  const { type, nullable, properties, additionalProperties } = schema
+  const isUntyped = nullable === true || (preserves(schema) && (type === 'object' || type === 'array'))
+  const hasNullValues = isObject(additionalProperties) && additionalProperties['nullable'] === true
+  const required = schema.required?.filter(
+    (name) => !hasNullValues && (isUntyped || properties?.[name]?.nullable !== true),
+  )
+  return { type: isUntyped ? undefined : type, required: required?.length ? required : undefined }
 }
 
 function publishPart(name: string, value: unknown, dialect: SchemaDialect): unknown {

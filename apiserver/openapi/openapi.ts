@@ -82,7 +82,6 @@ export class OpenApi {
   #parts: readonly Part[] = []
   #version = 0
 
-  /** Only v3, which `kubectl explain` uses, includes descriptions. This keeps v2 small. */
   constructor(
     crypto: Pick<Crypto, 'digest'>,
     { features, kinds, aggregator }: Sources,
@@ -194,6 +193,7 @@ export class OpenApi {
     const kinds = this.#kinds.all()
     this.#builtIn ??= fragmentOf(
       kinds.filter(({ schema }) => schema === undefined),
+      { ...this.#dialect, ...v2Dialect },
       this.#info,
     )
     const custom = kinds.filter(({ schema }) => schema !== undefined)
@@ -210,7 +210,7 @@ export class OpenApi {
   #fragment(kind: Kind): Fragment {
     const known = this.#fragments.get(kind)
     if (known) return known
-    const fragment = fragmentOf([kind])
+    const fragment = fragmentOf([kind], v2Dialect)
     this.#fragments.set(kind, fragment)
     return fragment
   }
@@ -229,9 +229,9 @@ function nameOf(kind: Kind): string {
   return `${kind.resource}:${kind.verbs.join('+')}${kind.schemaRevision ?? ''}`
 }
 
-function fragmentOf(kinds: readonly Kind[], info?: Info): Fragment {
-  const paths = pathsOf(kinds, v2Dialect)
-  const definitions = info ? definitionsOf(kinds, v2Dialect) : ownDefinitions(kinds, v2Dialect)
+function fragmentOf(kinds: readonly Kind[], dialect: SchemaDialect, info?: Info): Fragment {
+  const paths = pathsOf(kinds, dialect)
+  const definitions = info ? definitionsOf(kinds, dialect) : ownDefinitions(kinds, dialect)
   return encodeFragment({ ...(info ? { info } : {}), paths, definitions })
 }
 
