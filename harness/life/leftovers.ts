@@ -1,4 +1,7 @@
-/** The oracle "nothing is left over": each address, mount, file, cgroup and rule has an owner that exists. */
+/**
+ * The oracle "nothing is left over": each address, mount, file, cgroup and rule has an owner that exists. No
+ * cleanup may take the address of a running pod, which the next pod would then get too.
+ */
 import { persistentVolumes } from '../../api/core/persistent-volume.ts'
 import { isPodTerminal } from '../../api/core/pod-conditions.ts'
 import { pods } from '../../api/core/pod.ts'
@@ -108,6 +111,10 @@ function* leftoversOfNode(
     ...below('volumes').filter((path) => !volumes.some((name) => nameOf(path).startsWith(name))),
   ]
   yield* strays
+  const reserved = below('ipam/skedia').map(nameOf)
+  for (const { metadata, spec, status } of live)
+    if (status?.podIP && !spec?.hostNetwork && !reserved.includes(status.podIP))
+      yield `${metadata.name} uses ${status.podIP} without a reservation`
   for (const path of observer.machine.mountPoints())
     if (path.includes(`/nodes/${node}/`))
       if (

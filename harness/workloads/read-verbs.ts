@@ -1,19 +1,8 @@
 /** Gets, lists, watches and informers on any kind. The audit checks what they receive. */
 import type { Kind } from '../../api/kind.ts'
-import { deepEqual } from '../../api/meta/json.ts'
 import { anyKind } from '../../api/meta/kind-definition.ts'
-import {
-  type ApiObject,
-  Cache,
-  keyOf,
-  type ListOptions,
-  type ReflectorTarget,
-  runReflector,
-  type SelectorOptions,
-} from '../../client/index.ts'
-import { revisionOf, type Stored } from '../../client/model/object-log.ts'
-import { Selection } from '../../client/model/read-model.ts'
-import { describeObject, listProblem, WatchCheck } from '../objects/read-checks.ts'
+import type { ApiObject, ListOptions, SelectorOptions } from '../../client/index.ts'
+import { inform } from './checked-informer.ts'
 import type { User } from './user.ts'
 import { flag, rarely, type Verb, verb } from './workload.ts'
 
@@ -71,6 +60,9 @@ export function readVerbs<T extends ApiObject>(
     inform: verb({ ...scope, isClusterWide: flag }, async (user, { selector, isClusterWide }) =>
       inform(scoped(user, isClusterWide), kind, selectorOf(selector)),
     ),
+    'resume-informer': verb({ ...scope, pauseMs: [20, 400, 1500] }, async (user, values) =>
+      inform(scoped(user, values.isClusterWide), kind, selectorOf(values.selector), values.pauseMs),
+    ),
   }
 }
 
@@ -89,68 +81,4 @@ function versionOf(
   if (version === 'any') return '0'
   if (typeof version === 'string') return String(objects.revision + (version === 'ahead' ? 2 : 0))
   return String(objects.changesOf(kind).at(-1 - version)?.revision ?? 1)
-}
-
-/** Runs an informer until the end. It must never skip, repeat or reorder a change, and must catch up. */
-function inform(user: User, kind: Kind, selectors: SelectorOptions): void {
-  const { platform, objects, signal, check, expect } = user.context
-  const name = `an informer of ${kind.resource} with ${JSON.stringify(selectors)}`
-  const selection = new Selection(objects, { kind, namespace: user.namespace || undefined }, selectors)
-  const cache = new Cache<Stored>({
-    onHandlerError: (error) => check('informers', name, () => String(error)),
-  })
-  const handled = new Map<string, Stored>()
-  const handle = (previous: Stored | undefined, next: Stored | undefined, key: string): void => {
-    const known = handled.get(key)
-    const isUpdate =
-      previous &&
-      next &&
-      previous.metadata.uid === next.metadata.uid &&
-      revisionOf(next) > revisionOf(previous)
-    if (
-      known?.metadata.uid !== previous?.metadata.uid ||
-      (previous && next && !(isUpdate && known === previous))
-    )
-      check(
-        'informers',
-        name,
-        () =>
-          `went from ${describeObject(previous)} to ${describeObject(next)}, after ${describeObject(known)}`,
-      )
-    if (next) handled.set(key, next)
-    else handled.delete(key)
-  }
-  cache.onChange({
-    add: (object) => handle(undefined, object, keyOf(object)),
-    update: (previous, next) => handle(previous, next, keyOf(next)),
-    delete: (object) => handle(object, undefined, keyOf(object)),
-  })
-  let events: WatchCheck | undefined
-  let floor = 0
-  const target: ReflectorTarget<Stored> = {
-    replace: (items, resourceVersion) => {
-      const window = { floor, ceiling: Infinity }
-      check('informers', name, () => {
-        events = new WatchCheck(selection, { resourceVersion }, window)
-        return listProblem(selection, { options: {}, window, after: undefined }, { items, resourceVersion })
-      })
-      cache.replace(items, resourceVersion)
-    },
-    apply: (event) => {
-      if (event.type !== 'BOOKMARK') floor = revisionOf(event.object)
-      check('informers', name, () => events?.check(event, Infinity))
-      cache.apply(event)
-    },
-  }
-  const client = user.api.resource(kind, user.namespace || undefined)
-  const resourceVersionOf = ({ metadata }: Stored): string => metadata.resourceVersion
-  runReflector(platform, { name, client, selectors, target, resourceVersionOf }, signal).catch(
-    (error: unknown) => check('informers', name, () => String(error)),
-  )
-  expect(() => {
-    const stored = selection.listAt(Infinity)
-    const isComplete = (copy: readonly Stored[]): boolean =>
-      copy.length === stored.length && stored.every((object) => copy.some((each) => deepEqual(each, object)))
-    return isComplete(cache.list()) && isComplete([...handled.values()]) ? undefined : `${name} is behind`
-  })
 }

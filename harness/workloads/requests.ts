@@ -114,7 +114,13 @@ export const objectsWorkload: Workload = {
       return user.of(configMaps).patch(name, patch, { type: 'json' })
     }),
     apply: verb(
-      { name: names, fieldManager: ['one', 'two'], key: ['x', 'y'], force: flag, dryRun: rarely },
+      {
+        name: names,
+        fieldManager: ['one', 'two'],
+        key: ['x', 'y', 'x', 'y', 'not valid'],
+        force: flag,
+        dryRun: rarely,
+      },
       (user, { name, key, ...options }) => {
         const intent = {
           apiVersion: 'v1',

@@ -55,12 +55,14 @@ export const controllersLayer: Layer<ControllersScenario> = {
 
 function scenarioOf(seed: bigint, workload?: string): ControllersScenario {
   const random = seededRandom(seed).fork('scenario')
-  // Without faults that delay caches, the invariants are at their strictest.
   const others = ['restarts', 'requests', 'requests', 'everything', 'everything', 'takeover'] as const
-  const profile = random.int(2) === 0 ? 'races' : pick(random, others)
+  const faulty = random.int(2) === 0 ? 'races' : pick(random, others)
+  // Stale caches excuse many wrong decisions. A calm run has none, and it ends sooner.
+  const profile = seededRandom(seed).fork('calm').int(4) === 0 ? 'calm' : faulty
+  const hasRequestFaults = !['calm', 'restarts', 'races'].includes(profile)
   const count = BigInt(modelWorkloads.length)
   // Races are local to a namespace, so several workloads can share the cost of a cluster.
-  const moreCount = profile === 'races' ? 2 : Number(random.int(3) === 0)
+  const moreCount = profile === 'races' || profile === 'calm' ? 2 : Number(random.int(3) === 0)
   const more = Array.from({ length: moreCount }, () => pick(random, modelWorkloads))
   const workloads = modelWorkloads.filter((each, index) =>
     workload
@@ -70,7 +72,7 @@ function scenarioOf(seed: bigint, workload?: string): ControllersScenario {
   const actionsEndMs = 12_000
   const names = workloads.map(({ name }) => name)
   const schedule = [
-    ...scheduleOf(profile, random, actionsEndMs),
+    ...(profile === 'calm' ? [] : scheduleOf(profile, random, actionsEndMs)),
     ...outageOf(random, names),
     ...cronCrashOf(random, names),
     ...handOversOf(names),
@@ -80,8 +82,8 @@ function scenarioOf(seed: bigint, workload?: string): ControllersScenario {
     seed: String(seed),
     settings: drawSettings(choices, random),
     rates: {
-      ...(profile === 'restarts' || profile === 'races' ? noRequestFaults : drawRates(random)),
-      race: pick(random, profile === 'races' ? [40, 100] : [0, 0, 40]),
+      ...(hasRequestFaults ? drawRates(random) : noRequestFaults),
+      race: profile === 'calm' ? 0 : pick(random, profile === 'races' ? [40, 100] : [0, 0, 40]),
     },
     faultsEndMs: Math.max(actionsEndMs, ...schedule.map(({ atMs, durationMs }) => atMs + durationMs)),
     actions: sampleActions(

@@ -31,7 +31,7 @@ const surveyUntilMs = 2500
 /** Time enough for the costliest layer to start its cluster and its first pods. */
 const fruitlessCpuMsMax = 7000
 /** The survey's part of the time before a changed line has been hit, and afterwards. */
-const surveyShares = { before: 0.6, after: 0.25 }
+const surveyShares = { before: 0.6, after: 0.4 }
 /** Roughly what the `testSeeds` of any layer cost together. */
 const testSeedsCpuMs = 30_000
 /** The credit of all changed lines, against 1 for the rest of their files. */
@@ -134,8 +134,11 @@ export class FocusedSearch implements Strategy {
     const untried = this.#arms.filter(({ runs }) => runs === 0)
     // Another workload of a layer that uses the files may use them much more.
     const promising = untried.find(({ layer }) => hitting.has(layer))
-    // Each cheap layer gets one run before any layer's other workloads do.
-    const [arm] = [...untried.filter((each) => !begun.has(each.layer) && costMs(each) <= 2000), ...untried]
+    // Each cheap layer gets one run before any layer's other workloads do. Once the changed lines have been
+    // reached, a costly layer does too, because it brings other oracles.
+    const isFirst = (each: Arm): boolean =>
+      !begun.has(each.layer) && (costMs(each) <= 2000 || this.#isReached)
+    const arm = untried.find(isFirst) ?? untried[0]
     if (promising || !arm || hitting.size === 0) return promising ?? arm
     const totalMs = this.#arms.reduce((sum, { cpuMs }) => sum + cpuMs, costMs(arm))
     return this.#surveyCpuMs + costMs(arm) <= totalMs * surveyShares[this.#isReached ? 'after' : 'before']
@@ -143,11 +146,17 @@ export class FocusedSearch implements Strategy {
       : undefined
   }
 
-  /** An arm's time converges to the square of its credit per second. Without hits, all take turns. */
+  /**
+   * Within a layer, an arm's time converges to the square of its credit per second. A layer's time follows
+   * only the square root, because its oracles may be the only ones that notice. Without hits, all take
+   * turns.
+   */
   #mostRewarding(): Arm {
-    const priorityOf = ({ probes, cpuMs }: Arm): number =>
+    const layersMs = new Map<string, number>()
+    for (const { layer, cpuMs } of this.#arms) layersMs.set(layer, (layersMs.get(layer) ?? 0) + cpuMs)
+    const priorityOf = ({ layer, probes, cpuMs }: Arm): number =>
       [...probes].reduce((sum, [probe, { hits }]) => sum + hits * this.#creditPerHit(probe), 1e-6) /
-      cpuMs ** 1.5
+      (cpuMs * (layersMs.get(layer) ?? cpuMs)) ** 1.5
     return defined(
       maxBy(
         this.#arms.filter(({ runs }) => runs > 0),

@@ -181,7 +181,7 @@ export class CoreCluster implements Administration {
     else if (draw === 1) this.transferLeadership(member.id)
     else
       for (const each of this.members.values())
-        each.running?.after(0, (core, nowMs) => core.leaderGone(leader.id, nowMs))
+        each.running?.after(0, (core, nowMs) => this.#parts.contract.leaderGone(core, leader.id, nowMs))
   }
 
   #changeAnything(): void {

@@ -146,6 +146,19 @@ export class CoreContract {
       )
   }
 
+  /** A follower gives up a leader that is reported as gone. Any other member ignores the report. */
+  leaderGone(core: RawNode, id: MemberId, nowMs: number): void {
+    const { term, leaderId } = core.status()
+    const isFollower = leaderId === id && core.id !== id
+    const expected = isFollower ? `follower in term ${term} with leader undefined` : leadershipOf(core)
+    core.leaderGone(id, nowMs)
+    if (leadershipOf(core) !== expected)
+      this.#simulation.violate(
+        'stable leader',
+        `after the loss of ${id}, ${core.id} is ${leadershipOf(core)} instead of ${expected}`,
+      )
+  }
+
   installEnded(id: MemberId): void {
     this.#installing.delete(id)
   }
@@ -186,7 +199,10 @@ export class CoreContract {
   ready(core: RawNode, ready: Ready, appliedIndex: number): void {
     for (const [at, applied] of ready.committed.entries())
       this.#checkApplied(core, applied, appliedIndex + 1 + at)
-    for (const message of ready.messages) this.#checkAppend(core, message)
+    for (const message of ready.messages) {
+      this.#checkAppend(core, message)
+      this.#checkSuccessor(core, message)
+    }
     this.#acknowledgements.checkSent(core, ready.messagesAfterSync)
     this.#checkReports(core, ready)
     const change = ready.write?.entries.findLast(isChange)
@@ -301,6 +317,18 @@ export class CoreContract {
     }
     if (this.#reported.get(core.id) !== leadershipOf(core))
       this.#simulation.violate('reports', `${core.id} did not report that it is ${leadershipOf(core)}`)
+  }
+
+  /** A successor that lacks a committed entry would depose the leader, and then lose the election. */
+  #checkSuccessor(core: RawNode, { type, to }: Message): void {
+    if (type !== 'timeout-now') return
+    const { role, log } = core.status()
+    const matchIndex = role.kind === 'leader' ? role.progress.get(to)?.matchIndex : undefined
+    if (matchIndex !== undefined && matchIndex < log.commitIndex)
+      this.#simulation.violate(
+        'transfers',
+        `${core.id} hands over to ${to}, which has ${matchIndex} of ${log.commitIndex} committed entries`,
+      )
   }
 
   #checkAppend(core: RawNode, message: Message): void {
