@@ -16,8 +16,11 @@ import { crc32 } from 'node:zlib'
 
 /** Runs differ, for example between a leader and a standby, so the first few all add to the cache. */
 const runsToLearn = 4
-/** Every command, Node version and set of V8 flags has its own cache. Beyond this, the oldest are removed. */
-const cachesBytesMax = 32 * 1024 * 1024
+/**
+ * Every command, Node version and set of V8 flags has its own cache. Beyond this, the oldest are removed. Those belong
+ * to a cluster's components, so the caches of all commands must fit.
+ */
+const cachesBytesMax = 96 * 1024 * 1024
 /** The exit code after a mistyped command, which gets no cache. */
 const usageError = 64
 

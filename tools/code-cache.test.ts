@@ -79,7 +79,7 @@ t.test('caches are writable only by their owner, and their size is limited', asy
   const { directory, run, caches } = bundleIn(t)
   run('process.exit(64)')
   t.same(caches(), [], 'a mistyped command leaves none')
-  writeFileSync(`${directory}/old.cache`, new Uint8Array(32 << 20), { mode: 0o600 })
+  writeFileSync(`${directory}/old.cache`, new Uint8Array(96 << 20), { mode: 0o600 })
   utimesSync(`${directory}/old.cache`, 0, 0)
   run('process.umask(0)')
   t.same(
