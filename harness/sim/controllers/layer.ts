@@ -56,9 +56,8 @@ export const controllersLayer: Layer<ControllersScenario> = {
 function scenarioOf(seed: bigint, workload?: string): ControllersScenario {
   const random = seededRandom(seed).fork('scenario')
   const others = ['restarts', 'requests', 'requests', 'everything', 'everything', 'takeover'] as const
-  const faulty = random.int(2) === 0 ? 'races' : pick(random, others)
   // Stale caches excuse many wrong decisions. A calm run has none, and it ends sooner.
-  const profile = seededRandom(seed).fork('calm').int(4) === 0 ? 'calm' : faulty
+  const profile = random.int(2) === 0 ? 'races' : random.int(5) < 2 ? 'calm' : pick(random, others)
   const hasRequestFaults = !['calm', 'restarts', 'races'].includes(profile)
   const count = BigInt(modelWorkloads.length)
   // Races are local to a namespace, so several workloads can share the cost of a cluster.
