@@ -19,7 +19,8 @@ export interface CommandResult {
 /** Applies to each test and to each file. */
 export const testTimeoutMs = 300_000
 
-const pollMs = 100
+/** The pause is as long as the probe took, because one that runs a command would otherwise occupy a core. */
+const pollMs = { min: 100, max: 1000 }
 
 /** A member or process in `skedia status -o json`. */
 export interface StatusRow {
@@ -172,6 +173,7 @@ export class E2eCluster {
     const deadlineMs = clock.monotonicMs() + timeoutMs
     let last = 'nothing'
     for (;;) {
+      const startMs = clock.monotonicMs()
       try {
         const found = await probe()
         if (found !== undefined && found !== false) return found
@@ -184,7 +186,7 @@ export class E2eCluster {
           `${what}: not within ${timeoutMs} ms; last: ${last}\n${status.stdout}${status.stderr}`,
         )
       }
-      await sleep(clock, pollMs)
+      await sleep(clock, Math.min(pollMs.max, Math.max(pollMs.min, clock.monotonicMs() - startMs)))
     }
   }
 }

@@ -1,4 +1,4 @@
-/** `up --machines 3`: its layout, its mirror pods, and the loss of each machine. */
+/** The cluster of `npm start`: its layout, its mirror pods, and the loss of each machine. */
 import { existsSync, readFileSync } from 'node:fs'
 import t from 'tap'
 import { clusterPaths } from '../../cluster/definition/cluster-file.ts'
@@ -10,7 +10,7 @@ import { User } from './user.ts'
 const cluster = new E2eCluster('local-machines', 18_200)
 const user = new User(cluster)
 t.setTimeout(2 * timeout)
-t.before(() => cluster.create('--machines=3', '--timeout=200'))
+t.before(() => cluster.create('--default-machines=3', '--timeout=200'))
 t.teardown(() => {
   user.close()
   return cluster.purge()

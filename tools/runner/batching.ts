@@ -42,7 +42,7 @@ function batchOf(first: Job, more: readonly Job[]): Job {
     name: more.length === 0 ? first.name : `${first.name}+${more.length}`,
     // tap derives the path of `t.testdir()` from the arguments, so they must be short and distinct.
     args: [...v8Flags, 'dist/tools/runner/batch.js', first.name],
-    env: { SKEDIA_TEST_FILES: [first, ...more].map(({ name }) => name).join(' ') },
+    env: { ...first.env, SKEDIA_TEST_FILES: [first, ...more].map(({ name }) => name).join(' ') },
     timeoutSeconds: 3 * first.timeoutSeconds,
   }
 }

@@ -36,11 +36,14 @@ const slowTests = new Set([
   'harness/corpus/corpus.test.ts',
   'harness/jepsen/run-check.test.ts',
   'harness/sim/controllers/model-faults.test.ts',
+  'harness/sim/progress/fenced-leaders.test.ts',
+  'harness/sim/progress/large-data.test.ts',
   'harness/sim/search.test.ts',
   'harness/sim/slow-cluster.test.ts',
   'harness/testing.test.ts',
   'harness/upstream/cluster/replay.test.ts',
   'harness/upstream/oldest.test.ts',
+  'harness/upstream/upstream.test.ts',
   'kubelet/perl.test.ts',
   'library/clock-step.test.ts',
   'library/controller-test/known-bugs/known-bugs.test.ts',
@@ -51,12 +54,15 @@ const slowTests = new Set([
   'library/memory.test.ts',
   'library/time-skip.test.ts',
   'platform/web-socket.test.ts',
+  'store/backend/level/table-check.test.ts',
   'store/client/etcd/etcd-client.test.ts',
   'store/client/native-client.test.ts',
   'store/crash-install.test.ts',
   'store/fork.test.ts',
   'store/server/membership-faults.test.ts',
 ])
+/** One seed of these layers takes as long as a slow test. */
+const slowLayers = new Set(['progress', 'operations', 'life'])
 /** The real cluster of `npm test`. */
 const failoverTest = 'harness/e2e/leader-kills.e2e.test.ts'
 /** Tests of real processes share ports and addresses, so they run one at a time, beside other jobs. */
@@ -64,7 +70,9 @@ const machineLane = { cores: 1, lane: 'machine', timeoutSeconds: 900 }
 /** These start no cluster, and use no fixed port or address. */
 const portlessTests = /^(kubelet\/(images|runtime\/oci)|harness\/(containerd|power-cuts|upstream\/node))\//
 /** These install npm packages, so they need the host's network. */
-const onlineTests = /\/(latency|package|profile)\.e2e\./
+const onlineTests = /\/(latency|package|profile)\.e2e\.|\/acceptance\/|\.nightly\./
+/** Node 20 parses these CAs at every start, which then takes three times as long. */
+const offlineEnv = { NODE_EXTRA_CA_CERTS: '' }
 /** In a network namespace of its own, a test can run beside one of the machine lane. */
 const namespaceLane = {
   lane: 'namespace',
@@ -164,21 +172,24 @@ function unitTests(times: number): readonly Job[] {
 }
 
 /** How many of a layer's seeds `npm test` runs. Layers with few test seeds have expensive ones. */
-function quickSeedsOf({ testSeeds }: LayerEntry): number {
+function quickSeedsOf({ name, testSeeds }: LayerEntry): number {
+  if (slowLayers.has(name)) return 0
   return testSeeds < 30 ? 1 : 5
 }
 
 /** Layers share a process, because a first seed costs several times as much as a later one. */
 function quickSimulations(times: number): readonly Job[] {
-  return [...new Set(layers.map(quickSeedsOf))].map((count) => {
-    // The last seed is repeated in a second process, so the cheapest layer comes last.
-    const names = layers
-      .filter((layer) => quickSeedsOf(layer) === count)
-      .map(({ name }) => name)
-      .reverse()
-      .join()
-    return simulation(`sim-${names}`, 600 * times, '--layer', names, '--seeds', String(count * times))
-  })
+  return [...new Set(layers.map(quickSeedsOf))]
+    .filter((count) => count > 0)
+    .map((count) => {
+      // The last seed is repeated in a second process, so the cheapest layer comes last.
+      const names = layers
+        .filter((layer) => quickSeedsOf(layer) === count)
+        .map(({ name }) => name)
+        .reverse()
+        .join()
+      return simulation(`sim-${names}`, 600 * times, '--layer', names, '--seeds', String(count * times))
+    })
 }
 
 /** Each layer has a job with at least one seed, which checks that the layer is deterministic. */
@@ -223,7 +234,8 @@ function testFiles(
   const paths = sourcePaths().filter((path) => path.endsWith('.test.ts') && kindOf(path) === kind)
   if (paths.length === 0) throw new Error(`no ${kind} test was found: run this from the project's root`)
   return paths.map((path) => {
-    return { step: kind, name: path, args: [`dist/${path.slice(0, -3)}.js`], read: readTap, ...limits }
+    const env = onlineTests.test(path) ? {} : offlineEnv
+    return { step: kind, name: path, args: [`dist/${path.slice(0, -3)}.js`], env, read: readTap, ...limits }
   })
 }
 

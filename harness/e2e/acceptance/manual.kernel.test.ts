@@ -62,22 +62,25 @@ await step('the profiling tutorial', async (t) => {
   )
 })
 
-await step('a backup, and the kubeconfig', async (t) => {
+await step('a backup', async (t) => {
   await reader.follow('docs/operations.md', 'Backup and restore')
   t.match(await reader.run('kubectl get deployments -o name'), /web/)
-  await reader.run('skedia down --purge')
-  await reader.follow('docs/configuration.md', 'Add the cluster to your kubeconfig')
-  t.match(await reader.run('unset KUBECONFIG; kubectl get nodes'), /n1 +Ready/)
 })
 
 await step('the README', async (t) => {
-  // The cluster is running, as after `npm start`.
-  await reader.run('skedia down --purge && skedia up --detach --default-machines 3')
+  // The cluster is running and has no workload, as after `npm start`.
+  await reader.run('kubectl delete deployment,service web')
   t.match(
     await reader.follow('README.md', 'Skedia', { skipped: /^npm / }),
     /n3 +Ready.*lost power.*0 lost.*linearizable.*\.html/s,
   )
   t.notMatch(await reader.run('skedia ls'), /running/)
+})
+
+await step('the kubeconfig', async (t) => {
+  await reader.follow('docs/configuration.md', 'Add the cluster to your kubeconfig')
+  t.match(await reader.run('unset KUBECONFIG; kubectl get nodes'), /n1 +Ready/)
+  await reader.run('skedia down --purge')
 })
 
 await step('a standalone store', async (t) => {

@@ -52,7 +52,7 @@ export class Terminal {
       ? ['nsenter', `--target=${this.#machine.pid}`, '--net', '--mount', '--wd']
       : []
     const inherited = Object.entries(process.env).filter(
-      ([name]) => !this.#machine || !/^SUDO_|_proxy$/i.test(name),
+      ([name]) => !this.#machine || !/^SUDO_|_proxy$|^NODE_EXTRA_CA_CERTS$/i.test(name),
     )
     const env = {
       ...Object.fromEntries(inherited),
