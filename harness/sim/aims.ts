@@ -24,8 +24,13 @@ export class Aims {
   }
 
   /** Returns whether the scenario can be aimed at the counter. It then replaces any earlier one. */
-  offer(layer: Layer, scenario: BaseScenario, counter: string): boolean {
-    const aimed = layer.aimAt?.(scenario, counter, this.#runs.get(counter) ?? 0)
+  offer(
+    layer: Layer,
+    scenario: BaseScenario,
+    counter: string,
+    runs: number = this.#runs.get(counter) ?? 0,
+  ): boolean {
+    const aimed = layer.aimAt?.(scenario, counter, runs)
     if (aimed) this.#of(scenario.scope).set(counter, aimed)
     return aimed !== undefined
   }

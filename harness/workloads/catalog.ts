@@ -16,6 +16,7 @@ import { attributesWorkload, devicesWorkload } from './devices.ts'
 import {
   containersWorkload,
   endpointsWorkload,
+  importService,
   nodesWorkload,
   schedulingWorkload,
   volumesWorkload,
@@ -81,7 +82,11 @@ export const clusterWorkloads: readonly Workload[] = [
   { ...daemonSetsWorkload, variants: daemonSetVariants },
   { ...volumesWorkload, variants: volumeVariants },
   { ...nodesWorkload, variants: taintVariants },
-  { ...endpointsWorkload, variants: serviceVariants },
+  {
+    ...endpointsWorkload,
+    verbs: { ...endpointsWorkload.verbs, import: importService },
+    variants: serviceVariants,
+  },
   { ...quotaWorkload, variants: quotaVariants },
   disruptionWorkload,
   namespacesWorkload,

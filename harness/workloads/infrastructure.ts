@@ -12,7 +12,7 @@ import { priorityClasses } from '../../api/scheduling/priority-class.ts'
 import { storageClasses } from '../../api/storage/storage-class.ts'
 import { collector, deletePod, indexes, killContainer, relabel, scale } from './applications.ts'
 import { claimSpec, imageOf, replicated, templateOf, versions } from './manifests.ts'
-import { flag, verb, type Workload } from './workload.ts'
+import { flag, type Verb, verb, type Workload } from './workload.ts'
 
 const names = ['a', 'b', 'c']
 /** The first node is left alone, so that ordinary pods always fit somewhere. */
@@ -282,6 +282,14 @@ export const volumesWorkload: Workload = {
     'delete-pod': deletePod,
   },
 }
+
+/** Applies an exported Service with its Endpoints, which the controller's caches can see in either order. */
+export const importService: Verb = verb({}, async (user) => {
+  const name = `imported-${user.serial}`
+  const labels = { 'endpoints.kubernetes.io/managed-by': 'endpoint-controller' }
+  await user.create(services, name, { spec: { selector: { app: 'b' }, ports: [{ port: 80 }] } })
+  await user.create(endpoints, name, { metadata: { labels } })
+})
 
 export const endpointsWorkload: Workload = {
   name: 'endpoints',

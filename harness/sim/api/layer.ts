@@ -133,7 +133,7 @@ async function run(scenario: ApiScenario, options: LayerRunOptions): Promise<Sim
   return simulation.resultOf(scenario, {
     subject: 'two apiservers on a model store',
     strikes: nemesis.injections,
-    ignored: { aim: scenario.aim, 'rates.race': rates.race },
+    ignored: { aim: scenario.aim, 'rates.race': rates.race, 'rates.stall': rates.stall },
   })
 }
 

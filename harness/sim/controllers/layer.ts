@@ -15,11 +15,17 @@ import { sampleActions } from '../../workloads/actions.ts'
 import { modelWorkloads } from '../../workloads/catalog.ts'
 import { type ActionScenario, actionLayer, drawSettings, sampleSchedule } from '../action-scenario.ts'
 import { limitChoices, withClientLimits } from '../api/limits.ts'
-import { drawRates, noRequestFaults, RequestFaults } from '../faults/request-faults.ts'
+import {
+  drawRates,
+  noRequestFaults,
+  type RequestFaultRates,
+  RequestFaults,
+} from '../faults/request-faults.ts'
 import { createNemesis } from '../faults/sim-target.ts'
 import type { Layer, LayerRunOptions, SimResult } from '../layer.ts'
 import { ModelLink } from '../model-link.ts'
-import { nextAim } from '../races/aim.ts'
+import { nextAim, racesAt } from '../races/aim.ts'
+import { lateWatchesPercent } from '../races/races.ts'
 import { planeNames } from '../scenario.ts'
 import { Simulation } from '../simulation.ts'
 import { Slot } from '../slot.ts'
@@ -35,6 +41,24 @@ const choices = {
 
 export type ControllersScenario = ActionScenario<typeof choices>
 
+type Profile = 'calm' | 'stalls' | 'races' | 'restarts' | 'requests' | 'everything' | 'takeover'
+
+/**
+ * More faults do not find more bugs. Stale caches excuse many wrong decisions, and a calm run has none. A
+ * missing live read matters only if one cache is late while the others are not, as in a run with stalls.
+ */
+const weights: readonly (readonly [Profile, number])[] = [
+  ['calm', 4],
+  ['stalls', 5],
+  ['races', 9],
+  ['restarts', 1],
+  ['requests', 2],
+  ['everything', 2],
+  ['takeover', 1],
+]
+const profiles = weights.flatMap(([profile, length]) => Array.from({ length }, () => profile))
+const onlyStalls = { ...noRequestFaults, stall: lateWatchesPercent }
+
 const serverName = 'a1'
 /** By then the nodes are ready. */
 const startMs = 500
@@ -49,19 +73,19 @@ export const controllersLayer: Layer<ControllersScenario> = {
   shrinkRunsMax: 150,
   aimAt: (scenario, counter, runs) => {
     const aim = nextAim(scenario.aim, counter, runs)
-    return aim && { ...scenario, aim, ...(aim.attempt > 0 && { rates: { ...scenario.rates, race: 100 } }) }
+    const hasRaces = counter.startsWith(racesAt('')) || BigInt(scenario.seed) % 2n === 0n
+    const rates = hasRaces ? { ...scenario.rates, race: 100 } : onlyStalls
+    return aim && { ...scenario, aim, ...(aim.attempt > 0 && { rates }) }
   },
 }
 
 function scenarioOf(seed: bigint, workload?: string): ControllersScenario {
   const random = seededRandom(seed).fork('scenario')
-  const others = ['restarts', 'requests', 'requests', 'everything', 'everything', 'takeover'] as const
-  // Stale caches excuse many wrong decisions. A calm run has none, and it ends sooner.
-  const profile = random.int(2) === 0 ? 'races' : random.int(5) < 2 ? 'calm' : pick(random, others)
-  const hasRequestFaults = !['calm', 'restarts', 'races'].includes(profile)
+  const profile = pick(random, profiles)
+  const rates = ratesOf(profile, random)
   const count = BigInt(modelWorkloads.length)
   // Races are local to a namespace, so several workloads can share the cost of a cluster.
-  const moreCount = profile === 'races' || profile === 'calm' ? 2 : Number(random.int(3) === 0)
+  const moreCount = ['races', 'stalls', 'calm'].includes(profile) ? 2 : Number(random.int(3) === 0)
   const more = Array.from({ length: moreCount }, () => pick(random, modelWorkloads))
   const workloads = modelWorkloads.filter((each, index) =>
     workload
@@ -71,7 +95,7 @@ function scenarioOf(seed: bigint, workload?: string): ControllersScenario {
   const actionsEndMs = 12_000
   const names = workloads.map(({ name }) => name)
   const schedule = [
-    ...(profile === 'calm' ? [] : scheduleOf(profile, random, actionsEndMs)),
+    ...(profile === 'calm' || profile === 'stalls' ? [] : scheduleOf(profile, random, actionsEndMs)),
     ...outageOf(random, names),
     ...cronCrashOf(random, names),
     ...handOversOf(names),
@@ -80,10 +104,7 @@ function scenarioOf(seed: bigint, workload?: string): ControllersScenario {
     scope: 'controllers',
     seed: String(seed),
     settings: drawSettings(choices, random),
-    rates: {
-      ...(hasRequestFaults ? drawRates(random) : noRequestFaults),
-      race: profile === 'calm' ? 0 : pick(random, profile === 'races' ? [40, 100] : [0, 0, 40]),
-    },
+    rates,
     faultsEndMs: Math.max(actionsEndMs, ...schedule.map(({ atMs, durationMs }) => atMs + durationMs)),
     actions: sampleActions(
       { workloads, startMs, endMs: actionsEndMs, bursts: 14, burstMax: 3 },
@@ -93,11 +114,14 @@ function scenarioOf(seed: bigint, workload?: string): ControllersScenario {
   }
 }
 
-function scheduleOf(
-  profile: 'restarts' | 'races' | 'requests' | 'everything' | 'takeover',
-  random: Random,
-  endMs: number,
-): Schedule {
+function ratesOf(profile: Profile, random: Random): RequestFaultRates {
+  if (profile === 'calm') return noRequestFaults
+  if (profile === 'stalls') return onlyStalls
+  if (profile === 'races') return { ...noRequestFaults, race: pick(random, [15, 40, 100]) }
+  return { ...(profile === 'restarts' ? noRequestFaults : drawRates(random)), race: pick(random, [0, 0, 40]) }
+}
+
+function scheduleOf(profile: Exclude<Profile, 'calm' | 'stalls'>, random: Random, endMs: number): Schedule {
   const { controllerManagers, schedulers, nodes } = planeNames
   const others = ['lease-holders', ...controllerManagers, ...schedulers, ...nodes]
   const common = {
@@ -108,7 +132,7 @@ function scheduleOf(
     startMs,
     endMs,
   } as const
-  const profiles = {
+  const options = {
     restarts: { kinds: ['kill', 'stop'], countMax: 4, durationsMs: [5, 400] },
     races: { kinds: ['kill', 'stop'], countMax: 1, durationsMs: [5] },
     requests: { kinds: ['stale-apiserver'], countMax: 2, durationsMs: [150, 700, 2000] },
@@ -127,7 +151,7 @@ function scheduleOf(
     },
   } as const
   // The model API has no process to kill or pause.
-  return sampleSchedule({ ...common, ...profiles[profile] }, random).filter(
+  return sampleSchedule({ ...common, ...options[profile] }, random).filter(
     ({ kind, target }) => target !== serverName || !['kill', 'stop', 'pause'].includes(kind),
   )
 }

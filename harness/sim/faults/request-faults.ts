@@ -21,17 +21,20 @@ export interface RequestFaultRates {
   readonly refuse: number
   /** A rival changes objects around a component's request; see `races/races.ts`. */
   readonly race?: number
+  /** A component's watch of one kind stalls. This is a percentage of the watches, at any time. */
+  readonly stall?: number
 }
 
 type Name = keyof RequestFaultRates
 
-const names: readonly Name[] = ['lose', 'hold', 'lag', 'expire', 'refuse', 'race']
+const names: readonly Name[] = ['lose', 'hold', 'lag', 'expire', 'refuse', 'race', 'stall']
 
 export const noRequestFaults: RequestFaultRates = { lose: 0, hold: 0, lag: 0, expire: 0, refuse: 0 }
 
 export const ratesRule: Rule = record({
   ...Object.fromEntries(names.map((name) => [name, between(0, 100)])),
   race: optional(between(0, 100)),
+  stall: optional(between(0, 100)),
 })
 
 export function drawRates(random: Random): RequestFaultRates {
@@ -82,9 +85,9 @@ export class RequestFaults {
     return Boolean(rates[name]) && nowMs >= startMs && nowMs < endMs
   }
 
-  /** Decides whether the fault affects the next request. */
-  occurs(name: Name): boolean {
-    return this.isActive(name) && this.random.int(100) < (this.#options.rates[name] ?? 0)
+  /** Decides whether the fault affects the next request, or whatever has drawn `percentile`. */
+  occurs(name: Name, percentile?: number): boolean {
+    return this.isActive(name) && (percentile ?? this.random.int(100)) < (this.#options.rates[name] ?? 0)
   }
 
   /**

@@ -111,6 +111,9 @@ export class FocusedSearch implements Strategy {
       arm.probes.set(probe, { hits: (arm.probes.get(probe)?.hits ?? 0) + hits, scenario })
       this.#hits.set(probe, (this.#hits.get(probe) ?? 0) + hits)
     }
+    // A rare state need not do harm, so the files' own counters stay aims however often they were reached.
+    if ([...counts.keys()].some((probe) => this.#focus.changed[probe] === '1'))
+      for (const counter of this.#focus.counters) this.#aims.offer(layer, scenario, counter, 0)
     for (const site of sites) {
       this.#sites.add(site)
       this.#aims.offer(layer, scenario, racesAt(site))

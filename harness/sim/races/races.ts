@@ -10,6 +10,8 @@
  * A change by a user, or by the rival, can also be hidden from one component. On a real apiserver a write
  * waits between its checks and its commit, and its sender may be deposed meanwhile.
  *
+ * The fault `stall` hides a few watches at a time, without a rival.
+ *
  * Rare requests are preferred: the chance of a race falls with each request of the same *site*, which is its
  * author, verb and resource.
  */
@@ -32,9 +34,13 @@ import { noteRequest } from '../focus/probes.ts'
 import { type Aim, racesAt, sitePrefixes } from './aim.ts'
 import { type Change, Rival, type RivalOptions, type Subject } from './rival.ts'
 
+export const lateWatchesPercent = 33
+
 const hiddenMs = [30, 30, 300, 300, 1500, 1500, 4000, 7000]
 /** Some guards act only after a minute. That makes a run much longer, so only aimed runs have it. */
 const longHiddenMs = 100_000
+/** Long enough for a pod to start, and short enough for a run to try several sets of late watches. */
+const stallMs = 1500
 /** Longer than a Lease of the simulation. */
 const deposeWithinMs = 4000
 const pollMs = 20
@@ -178,10 +184,12 @@ export class Races {
     // The list before it can be of any age, so the caches of a new process need not agree.
     if (kind.kind !== 'Lease' && this.#options.faults.occurs('race') && this.#random.int(10) === 0)
       this.#hide(role, kind)
+    const key = `${role} ${storagePath}`
+    const leftMs = (): number => (this.#hiddenUntilMs.get(key) ?? 0) - this.#simulation.world.nowMs
     const read = async () => {
       const event = await stream.read()
-      const leftMs = (this.#hiddenUntilMs.get(`${role} ${storagePath}`) ?? 0) - this.#simulation.world.nowMs
-      if (leftMs > 0) await sleep(process.platform.clock, leftMs, signal)
+      if (kind.kind !== 'Lease' && leftMs() <= 0) this.#stall(role, kind)
+      if (leftMs() > 0) await sleep(process.platform.clock, leftMs(), signal)
       return event
     }
     return { read, cancel: () => stream.cancel() }
@@ -249,13 +257,26 @@ export class Races {
     }
   }
 
-  #hide(role: string, kind: Kind): void {
+  #stall(role: string, kind: Kind): void {
+    const { faults } = this.#options
+    if (!faults.isActive('stall')) return
+    const { nowMs } = this.#simulation.world
+    const period = Math.floor(nowMs / stallMs)
+    if (faults.occurs('stall', this.#percentileOf(`${role} ${kind.storagePath}`, period)))
+      this.#hide(role, kind, (period + 1) * stallMs - nowMs)
+  }
+
+  /** A component does nothing if all of its watches are late, so the same few are during a period. */
+  #percentileOf(key: string, period = 0): number {
+    return this.#simulation.world.random.fork(`${this.#options.aim?.attempt ?? 0} ${period} ${key}`).int(100)
+  }
+
+  #hide(role: string, kind: Kind, forMs = pick(this.#random, hiddenMs)): void {
     const { world } = this.#simulation
     const key = `${role} ${kind.storagePath}`
     const { attempt = 0 } = this.#options.aim ?? {}
-    // A component does nothing if all of its watches are that late, so an attempt has the same few.
-    const isLong = attempt % 2 === 1 && world.random.fork(`${attempt} ${key}`).int(3) === 0
-    const durationMs = this.#options.faults.noteDelay(isLong ? longHiddenMs : pick(this.#random, hiddenMs))
+    const isLong = attempt % 2 === 1 && this.#percentileOf(key) < lateWatchesPercent
+    const durationMs = this.#options.faults.noteDelay(isLong ? longHiddenMs : forMs)
     world.log('world', 'race', `the ${role} sees no change of ${kind.resource} for ${durationMs} ms`)
     this.#hiddenUntilMs.set(key, Math.max(this.#hiddenUntilMs.get(key) ?? 0, world.nowMs + durationMs))
   }
