@@ -123,7 +123,8 @@ export class ModelApi {
     const before = this.objects.get(kind, objectKey(namespace, name))
     const admit = (object: KubeObject): KubeObject => {
       const admitted = this.#admit(step, object)
-      this.#chargeQuotas(step, admitted)
+      // A quota can refuse a duplicate, but is not charged for it.
+      this.#chargeQuotas(before ? { ...step, options: { dryRun: true } } : step, admitted)
       return admitted
     }
     const { object, isRemoved, isMarkedFirst } = effectOf(step, before, {
@@ -222,8 +223,12 @@ export class ModelApi {
       disruptedPods,
     } = budget.status ?? {}
     if (!isPodReady(pod) && desiredHealthy > 0 && currentHealthy >= desiredHealthy) return
-    if (disruptionsAllowed <= 0 || observedGeneration < (budget.metadata.generation ?? 0))
-      throw tooManyRequests(undefined, "Cannot evict pod as it would violate the pod's disruption budget.")
+    const retryAfterSeconds = observedGeneration < (budget.metadata.generation ?? 0) ? 10 : undefined
+    if (disruptionsAllowed <= 0 || retryAfterSeconds)
+      throw tooManyRequests(
+        retryAfterSeconds,
+        "Cannot evict pod as it would violate the pod's disruption budget.",
+      )
     const charged = {
       disruptionsAllowed: disruptionsAllowed - 1,
       disruptedPods: { ...disruptedPods, [name]: formatTime(this.#platform.clock.wallMs()) },

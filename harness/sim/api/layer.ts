@@ -149,9 +149,10 @@ export function assemble(
     readonly hasProgress: boolean
     readonly rates: RequestFaultRates
     readonly faultsEndMs: number
+    readonly serviceCidr?: string
   },
 ): Parts {
-  const { rates, faultsEndMs: endMs, hasProgress } = options
+  const { rates, faultsEndMs: endMs, hasProgress, serviceCidr = smallRanges.serviceCidr } = options
   const store = new ModelStore()
   const faults = new RequestFaults(simulation, {
     rates,
@@ -164,6 +165,7 @@ export function assemble(
   const limits = apiserverLimits({ ...defaultSettings(limitChoices), ...options })
   const watchGates: ReadonlyMap<string, Gate> = addApiservers(simulation, (process, gate) => ({
     ...smallRanges,
+    serviceCidr,
     ...limits,
     store: modelStoreClient(store, new ModelLink(simulation, faults, process, storeName), {
       gate,

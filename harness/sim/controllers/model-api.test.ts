@@ -57,6 +57,8 @@ async function play(server: 'model' | 'real') {
     hasProgress: true,
     rates: noRequestFaults,
     faultsEndMs: 0,
+    // The model never runs out of addresses.
+    serviceCidr: '10.96.0.0/24',
   })
   const outcomes: string[] = []
   const recording = (backend: ApiBackend): ApiBackend => ({
@@ -65,9 +67,7 @@ async function play(server: 'model' | 'real') {
       const index =
         outcomes.push(`${write.verb} ${write.kind.resource}/${write.name}/${write.subresource}`) - 1
       const response = backend.write(write)
-      response.catch(
-        (error: unknown) => (outcomes[index] += error instanceof ApiError ? ` ${error.code}` : ' abandoned'),
-      )
+      response.catch((error: unknown) => (outcomes[index] += ` ${outcomeOf(error)}`))
       return response
     },
   })
@@ -121,6 +121,11 @@ async function play(server: 'model' | 'real') {
     own.map(({ kind, key, after }) => [`${kind.kind} ${key}`, after && comparable(after)]),
   )
   return { violations: simulation.violations, outcomes, state }
+}
+
+/** Only the real client obeys Retry-After, and its user gives up before the next attempt. */
+function outcomeOf(error: unknown) {
+  return error instanceof ApiError && !error.status.details?.retryAfterSeconds ? error.code : 'abandoned'
 }
 
 /** Without generated values, and without the token volume that the model does not add to pods. */
