@@ -24,8 +24,7 @@ import {
 import { createNemesis } from '../faults/sim-target.ts'
 import type { Layer, LayerRunOptions, SimResult } from '../layer.ts'
 import { ModelLink } from '../model-link.ts'
-import { nextAim, racesAt } from '../races/aim.ts'
-import { lateWatchesPercent } from '../races/races.ts'
+import { nextAim, racesAt, stuckBefore } from '../races/aim.ts'
 import { planeNames } from '../scenario.ts'
 import { Simulation } from '../simulation.ts'
 import { Slot } from '../slot.ts'
@@ -57,7 +56,7 @@ const weights: readonly (readonly [Profile, number])[] = [
   ['takeover', 1],
 ]
 const profiles = weights.flatMap(([profile, length]) => Array.from({ length }, () => profile))
-const onlyStalls = { ...noRequestFaults, stall: lateWatchesPercent }
+const onlyStalls = { ...noRequestFaults, stall: 33 }
 
 const serverName = 'a1'
 /** By then the nodes are ready. */
@@ -74,7 +73,8 @@ export const controllersLayer: Layer<ControllersScenario> = {
   aimAt: (scenario, counter, runs) => {
     const aim = nextAim(scenario.aim, counter, runs)
     const hasRaces = counter.startsWith(racesAt('')) || BigInt(scenario.seed) % 2n === 0n
-    const rates = hasRaces ? { ...scenario.rates, race: 100 } : onlyStalls
+    const rates =
+      hasRaces && !counter.startsWith(stuckBefore('')) ? { ...scenario.rates, race: 100 } : onlyStalls
     return aim && { ...scenario, aim, ...(aim.attempt > 0 && { rates }) }
   },
 }

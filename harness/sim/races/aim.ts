@@ -32,3 +32,8 @@ export function nextAim(last: Aim | undefined, counter: string, runs: number): A
 export function racesAt(site: string): string {
   return `races at ${site}`
 }
+
+/** The counter of a live list that is sent while the sender's watch of that kind delivers nothing. */
+export function stuckBefore(site: string): string {
+  return `a watch is stuck before ${site}`
+}

@@ -10,7 +10,8 @@
  * A change by a user, or by the rival, can also be hidden from one component. On a real apiserver a write
  * waits between its checks and its commit, and its sender may be deposed meanwhile.
  *
- * The fault `stall` hides a few watches at a time, without a rival.
+ * The fault `stall` hides a few watches at a time, without a rival. Aimed at a live list, it hides only the
+ * listed kind, and for longer than a guard waits.
  *
  * Rare requests are preferred: the chance of a race falls with each request of the same *site*, which is its
  * author, verb and resource.
@@ -31,10 +32,8 @@ import { collector } from '../../workloads/applications.ts'
 import type { RequestFaults } from '../faults/request-faults.ts'
 import type { Simulation } from '../simulation.ts'
 import { noteRequest } from '../focus/probes.ts'
-import { type Aim, racesAt, sitePrefixes } from './aim.ts'
+import { type Aim, racesAt, sitePrefixes, stuckBefore } from './aim.ts'
 import { type Change, Rival, type RivalOptions, type Subject } from './rival.ts'
-
-export const lateWatchesPercent = 33
 
 const hiddenMs = [30, 30, 300, 300, 1500, 1500, 4000, 7000]
 /** Some guards act only after a minute. That makes a run much longer, so only aimed runs have it. */
@@ -53,6 +52,8 @@ const firstChanges: readonly (Change | undefined)[] = [
   'replace',
 ]
 const secondChanges: readonly (Change | undefined)[] = [undefined, 'touch', 'delete', 'disown', 'copy']
+
+const listersOfAllKinds = [collector, 'namespace-controller'].map(accountOf)
 
 const text = new TextDecoder()
 
@@ -106,6 +107,14 @@ export class Races {
       ...backend,
       get: (collection, name, options) =>
         this.#get(sender, { ...collection, name }, () => backend.get(collection, name, options)),
+      list: (collection, options) => {
+        // An informer lists all namespaces, so a list of one is a live read.
+        if (collection.namespace !== undefined && !listersOfAllKinds.includes(sender.author)) {
+          const counter = stuckBefore(siteOf(sender.author, 'list', collection))
+          sometimesAt(counter, this.#hiddenLeftMs(sender.role, collection.kind) > 0)
+        }
+        return backend.list(collection, options)
+      },
       write: (write) => this.#write(sender, write, () => backend.write(write)),
       watch: async (collection, options) =>
         this.#watch(sender, collection, await backend.watch(collection, options), options.signal),
@@ -184,8 +193,7 @@ export class Races {
     // The list before it can be of any age, so the caches of a new process need not agree.
     if (kind.kind !== 'Lease' && this.#options.faults.occurs('race') && this.#random.int(10) === 0)
       this.#hide(role, kind)
-    const key = `${role} ${storagePath}`
-    const leftMs = (): number => (this.#hiddenUntilMs.get(key) ?? 0) - this.#simulation.world.nowMs
+    const leftMs = (): number => this.#hiddenLeftMs(role, kind)
     const read = async () => {
       const event = await stream.read()
       if (kind.kind !== 'Lease' && leftMs() <= 0) this.#stall(role, kind)
@@ -257,28 +265,40 @@ export class Races {
     }
   }
 
-  #stall(role: string, kind: Kind): void {
-    const { faults } = this.#options
-    if (!faults.isActive('stall')) return
-    const { nowMs } = this.#simulation.world
-    const period = Math.floor(nowMs / stallMs)
-    if (faults.occurs('stall', this.#percentileOf(`${role} ${kind.storagePath}`, period)))
-      this.#hide(role, kind, (period + 1) * stallMs - nowMs)
-  }
-
   /** A component does nothing if all of its watches are late, so the same few are during a period. */
-  #percentileOf(key: string, period = 0): number {
-    return this.#simulation.world.random.fork(`${this.#options.aim?.attempt ?? 0} ${period} ${key}`).int(100)
+  #stall(role: string, kind: Kind): void {
+    const { faults, aim } = this.#options
+    if (!faults.isActive('stall')) return
+    if (aim?.counter.startsWith(stuckBefore(''))) {
+      if (aim.counter.endsWith(` ${kind.resource}`) && faults.occurs('stall'))
+        this.#hideFor(role, kind, longHiddenMs)
+      return
+    }
+    const { nowMs, random } = this.#simulation.world
+    const period = Math.floor(nowMs / stallMs)
+    const percentile = random.fork(`${aim?.attempt ?? 0} ${period} ${role} ${kind.storagePath}`).int(100)
+    if (faults.occurs('stall', percentile)) this.#hideFor(role, kind, (period + 1) * stallMs - nowMs)
   }
 
-  #hide(role: string, kind: Kind, forMs = pick(this.#random, hiddenMs)): void {
-    const { world } = this.#simulation
-    const key = `${role} ${kind.storagePath}`
+  #hide(role: string, kind: Kind): void {
     const { attempt = 0 } = this.#options.aim ?? {}
-    const isLong = attempt % 2 === 1 && this.#percentileOf(key) < lateWatchesPercent
-    const durationMs = this.#options.faults.noteDelay(isLong ? longHiddenMs : forMs)
+    // A component does nothing if all of its watches are that late, so an attempt has the same few.
+    const isLong =
+      attempt % 2 === 1 &&
+      this.#simulation.world.random.fork(`${attempt} ${role} ${kind.storagePath}`).int(3) === 0
+    this.#hideFor(role, kind, isLong ? longHiddenMs : pick(this.#random, hiddenMs))
+  }
+
+  #hideFor(role: string, kind: Kind, durationMs: number): void {
+    const { world } = this.#simulation
+    this.#options.faults.noteDelay(durationMs)
     world.log('world', 'race', `the ${role} sees no change of ${kind.resource} for ${durationMs} ms`)
-    this.#hiddenUntilMs.set(key, Math.max(this.#hiddenUntilMs.get(key) ?? 0, world.nowMs + durationMs))
+    if (durationMs > this.#hiddenLeftMs(role, kind))
+      this.#hiddenUntilMs.set(`${role} ${kind.storagePath}`, world.nowMs + durationMs)
+  }
+
+  #hiddenLeftMs(role: string, { storagePath }: Kind): number {
+    return (this.#hiddenUntilMs.get(`${role} ${storagePath}`) ?? 0) - this.#simulation.world.nowMs
   }
 
   async #holdWrite(
