@@ -6,7 +6,7 @@
  * The caches are written at exit, next to the bundle, so a rebuild or reinstall removes them. Without write access
  * there is no cache. They hold only compiled code, which is used if the chunk's text still has the same checksum.
  */
-import { readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { readdirSync, readFileSync, renameSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { dirname } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -16,10 +16,7 @@ import { crc32 } from 'node:zlib'
 
 /** Runs differ, for example between a leader and a standby, so the first few all add to the cache. */
 const runsToLearn = 4
-/**
- * Every command, Node version and set of V8 flags has its own cache. Beyond this, the oldest are removed. Those belong
- * to a cluster's components, so the caches of all commands must fit.
- */
+/** Every command, Node version and set of V8 flags has its own cache. Beyond this, the least recently used are removed. */
 const cachesBytesMax = 96 * 1024 * 1024
 /** The exit code after a mistyped command, which gets no cache. */
 const usageError = 64
@@ -62,7 +59,10 @@ function openBundle(directory, user) {
     return exports
   }
 
-  process.once('exit', (code) => isComplete || code === usageError || writeCache(path, loaded))
+  process.once('exit', (code) => {
+    if (isComplete) markUsed(path)
+    else if (code !== usageError) writeCache(path, loaded)
+  })
   return load
 }
 
@@ -117,6 +117,14 @@ function writeCache(path, loaded) {
   } catch (error) {
     // The installation is read-only, or the disk is full.
     if (error.code === 'ENOSPC' || error.code === 'EDQUOT') rmSync(part, { force: true })
+  }
+}
+
+function markUsed(path) {
+  try {
+    utimesSync(path, new Date(), new Date())
+  } catch {
+    // The installation is read-only, or the cache has just been removed.
   }
 }
 

@@ -53,7 +53,9 @@ t.test('a cache is used, unless it is damaged or its chunk was edited', async (t
   for (let count = 0; count < 4; count += 1) t.equal(run(), 'one')
   const [cache = ''] = caches()
   const learned = readFileSync(cache)
+  utimesSync(cache, 0, 0)
   run()
+  t.ok(statSync(cache).mtimeMs > 0, 'a use keeps it from being evicted')
   t.ok(readFileSync(cache).equals(learned), 'it is rewritten unless V8 accepts all of it')
 
   // V8 itself compares only the length of the source.
