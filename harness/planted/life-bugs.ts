@@ -15,6 +15,12 @@ export const lifeBugs: readonly Patch[] = [
     replace: 'void 0',
   },
   {
+    name: 'a-cleanup-frees-the-address-of-a-running-pod',
+    file: 'kubelet/network/cni-network.ts',
+    find: 'if (this.#read(id) === undefined) files.remove(',
+    replace: 'files.remove(',
+  },
+  {
     name: 'the-record-of-a-loaded-image-is-not-synced',
     file: 'kubelet/images/image-store.ts',
     find: 'writeDurableState(this.#files, this.#imagePath(id), stored, 0o644)',
