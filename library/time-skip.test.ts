@@ -3,6 +3,7 @@ import t from 'tap'
 import { pods } from '../api/core/pod.ts'
 import type { HttpHandler, Network } from '../platform/network.ts'
 import { SimWorld } from '../platform/sim/index.ts'
+import { nightly } from '../platform/testing/skip.ts'
 import { type AnyObject, type Cluster, resources, startCluster } from './index.ts'
 import { MemoryCluster } from './memory-cluster.ts'
 import { settingsOf } from './settings.ts'
@@ -88,7 +89,7 @@ t.test(
   },
 )
 
-t.test('under faults, failures are detected and work is done at the usual times', async (t) => {
+t.test('under faults, failures are detected and work is done at the usual times', nightly, async (t) => {
   const manifests = [hourlyCronJob, pod('stranded', {}, { nodeName: 'n2' })]
   await using cluster = await startCluster({ isolation: 'sim', apiservers: 2, nodes: 2, manifests })
   const jobs = await completedJobs(cluster)
@@ -115,34 +116,38 @@ t.test('under faults, failures are detected and work is done at the usual times'
   t.equal(jobs.size, 6, 'the last run that the outage prevented, and the next one')
 })
 
-t.test("a user's own heartbeats and short timers run on time, and their end is noticed", async (t) => {
-  await using cluster = await startCluster({ isolation: 'sim', members: 1 })
-  let ticks = 0
-  await cluster.runController('ticker', async ({ sleep }) => {
-    for (; ; ticks += 1) await sleep(700)
-  })
-  await cluster.runController('kubelet', async ({ client, sleep }) => {
-    await sleep(hourMs)
-    await client
-      .resource(resources.nodes)
-      .create({ apiVersion: 'v1', kind: 'Node', metadata: { name: 'silent' } })
-  })
-  const renewals: number[] = []
-  await cluster.runController('elected', async ({ client, sleep }) => {
-    const leases = client.resource(resources.leases, 'default')
-    const lease = { apiVersion: 'coordination.k8s.io/v1', kind: 'Lease', metadata: { name: 'own' } }
-    for (await leases.create(lease); ; await sleep(10_000)) {
-      await leases.patch('own', { spec: { leaseTransitions: renewals.length } }, { type: 'merge' })
-      renewals.push(ticks)
-    }
-  })
-  await cluster.sleep(70 * minuteMs + 100)
-  t.equal(ticks, 6000)
-  t.ok(renewals.length >= 420 && renewals.every((at, index) => at - (renewals[index - 1] ?? 0) <= 15))
-  const { status } = await cluster.client.resource(resources.nodes).get('silent')
-  const unknownAt = secondsAt(status?.conditions?.[0]?.lastTransitionTime)
-  t.ok(unknownAt >= 3660 && unknownAt <= 3671, `the node became Unknown at ${unknownAt} s`)
-})
+t.test(
+  "a user's own heartbeats and short timers run on time, and their end is noticed",
+  nightly,
+  async (t) => {
+    await using cluster = await startCluster({ isolation: 'sim', members: 1 })
+    let ticks = 0
+    await cluster.runController('ticker', async ({ sleep }) => {
+      for (; ; ticks += 1) await sleep(700)
+    })
+    await cluster.runController('kubelet', async ({ client, sleep }) => {
+      await sleep(hourMs)
+      await client
+        .resource(resources.nodes)
+        .create({ apiVersion: 'v1', kind: 'Node', metadata: { name: 'silent' } })
+    })
+    const renewals: number[] = []
+    await cluster.runController('elected', async ({ client, sleep }) => {
+      const leases = client.resource(resources.leases, 'default')
+      const lease = { apiVersion: 'coordination.k8s.io/v1', kind: 'Lease', metadata: { name: 'own' } }
+      for (await leases.create(lease); ; await sleep(10_000)) {
+        await leases.patch('own', { spec: { leaseTransitions: renewals.length } }, { type: 'merge' })
+        renewals.push(ticks)
+      }
+    })
+    await cluster.sleep(70 * minuteMs + 100)
+    t.equal(ticks, 6000)
+    t.ok(renewals.length >= 420 && renewals.every((at, index) => at - (renewals[index - 1] ?? 0) <= 15))
+    const { status } = await cluster.client.resource(resources.nodes).get('silent')
+    const unknownAt = secondsAt(status?.conditions?.[0]?.lastTransitionTime)
+    t.ok(unknownAt >= 3660 && unknownAt <= 3671, `the node became Unknown at ${unknownAt} s`)
+  },
+)
 
 t.test('a call that is made during a long sleep does not wait for its end', async (t) => {
   await using cluster = await startCluster({ isolation: 'sim', members: 1 })
@@ -212,7 +217,7 @@ t.test("the harness can skip too, and a pod's token is renewed at 80% of its hou
   t.same(gaps, Array(29).fill(48))
 })
 
-t.test('a seed replays exactly', async (t) => {
+t.test('a seed replays exactly', nightly, async (t) => {
   const run = async (seed: number) => {
     await using cluster = await startCluster({ isolation: 'sim', seed, manifests: [hourlyCronJob] })
     await cluster.sleep(2 * hourMs + minuteMs)

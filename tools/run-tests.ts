@@ -42,6 +42,7 @@ async function execute(
     // Under `sudo npm test`, test clusters must not be shared with the user.
     SUDO_UID: '',
     SKEDIA_TEST_TIMES: String(plan.times),
+    SKEDIA_TEST_SKIP_NIGHTLY: String(plan.skipsNightly),
     // Unit tests only compute, so their deadline is the runner's, which counts CPU time.
     TAP_TIMEOUT: String(['unit', 'slow'].includes(job.step) ? 0 : timeoutSeconds - tapMarginSeconds),
     ...(plan.grep === undefined ? {} : { TAP_GREP: `/${plan.grep}/` }),

@@ -2,6 +2,7 @@
 import { spawnSync } from 'node:child_process'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import t from 'tap'
+import { nightly } from '../../platform/testing/skip.ts'
 import { parseResults } from './results.ts'
 
 const timeout = 300_000
@@ -11,7 +12,7 @@ const conformance = (...args: readonly string[]) =>
 t.setTimeout(timeout)
 void t.test(
   'the selected tests run on an isolated cluster, and each verdict is recorded',
-  { timeout },
+  { timeout, ...nightly },
   async (t) => {
     const dir = t.testdir()
     const program = `#!/bin/sh\nexec "${process.execPath}" dist/harness/conformance/e2e-test.fixture.js "$@"\n`

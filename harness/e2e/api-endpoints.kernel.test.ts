@@ -1,7 +1,7 @@
 /** A client that uses the Endpoints `kubernetes` survives the loss of any apiserver. */
 import { existsSync } from 'node:fs'
 import t from 'tap'
-import { skipFile } from '../../platform/testing/skip.ts'
+import { nightly, skipFile } from '../../platform/testing/skip.ts'
 import { apiSubsets, reachableFrom, startClientPod } from './api-endpoints.ts'
 import { E2eCluster, testTimeoutMs } from './cluster.ts'
 import { hasKubectl } from './user.ts'
@@ -16,7 +16,7 @@ t.teardown(() => cluster.purge())
 
 void t.test(
   'each apiserver has an address of its own in one subset',
-  { timeout: testTimeoutMs },
+  { timeout: testTimeoutMs, ...nightly },
   async (t) => {
     await cluster.create('--members=1', '--runtime=runc', '--ip-family=dual')
     const hosts = await cluster.waitFor('two addresses in one subset', 30_000, async () => {

@@ -4,6 +4,7 @@ import { createServer } from 'node:net'
 import t, { type Test } from 'tap'
 import { type ApiClient, createApiClient } from '../../client/index.ts'
 import { issueCertificate } from '../../platform/node/certificates.ts'
+import { nightly } from '../../platform/testing/skip.ts'
 import { type CommandResult, E2eCluster, parsed, testTimeoutMs } from './cluster.ts'
 import { User } from './user.ts'
 
@@ -209,7 +210,7 @@ void t.test(
 
 void t.test(
   "another member's directory and a corrupt LevelDB are rejected, and the intact directory is accepted",
-  { timeout: testTimeoutMs },
+  { timeout: testTimeoutMs, ...nightly },
   async (t) => {
     await restartM2(1, (directory) => cpSync(`${cluster.dir}/data/m3/identity`, `${directory}/identity`))
     await cluster.waitFor('the status to name the foreign directory', 60_000, async () =>

@@ -13,7 +13,7 @@ import { createCa, issueCertificate } from '../../platform/node/certificates.ts'
 import { createTokenKey } from '../../platform/node/token-key.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import { end } from '../processes/children.ts'
-import { skip } from '../../platform/testing/skip.ts'
+import { nightly, skip } from '../../platform/testing/skip.ts'
 
 const dir = mkdtempSync(`${tmpdir()}/skedia-envtest-`)
 const [etcdUrl, port] = ['http://127.0.0.1:11471', 11_472]
@@ -187,7 +187,7 @@ void t.test('a CRD larger than 818 kB is applied while 25 clients keep reading',
   t.ok(run.longestMs < wholeMs / 5)
 })
 
-void t.test('500 CRDs that are created at once are all served', async (t) => {
+void t.test('500 CRDs that are created at once are all served', nightly, async (t) => {
   const numbers = Array.from({ length: 500 }, (_, n) => n)
   const waiting = numbers.values()
   const creator = async () => {

@@ -7,6 +7,7 @@ import { requireControl } from '../../cluster/supervisor/control-client.ts'
 import { fakeShell } from '../../cluster/testing/fakes.ts'
 import { sleep } from '../../platform/clock.ts'
 import { issueCertificate } from '../../platform/node/certificates.ts'
+import { nightly } from '../../platform/testing/skip.ts'
 import { E2eCluster, parsed, type Status, testTimeoutMs } from './cluster.ts'
 import { User } from './user.ts'
 import { WriteLoad } from './write-load.ts'
@@ -168,16 +169,20 @@ void t.test('a damaged backup is refused, and an intact one restores objects and
   t.same(await user.readyNodes(), ['n2'])
 })
 
-void t.test("etcd's timeout flags are checked, reach every member and are remembered", options, async (t) => {
-  await cluster.mustSkedia('down')
-  t.match(await cluster.skedia('up', '--detach', '--heartbeat-interval=300', '--election-timeout=900'), {
-    code: 64,
-    stderr: /at least 5 times/,
-  })
-  await cluster.up('--heartbeat-interval=100', '--election-timeout=900')
-  await cluster.mustSkedia('upgrade')
-  for (const { name, pid } of (await cluster.status()).members) {
-    const { stdout } = await cluster.run('ps', ['-ww', '-o', 'args=', '-p', `${pid}`])
-    t.match(stdout, /--heartbeat-interval=100 --election-timeout=900/, name)
-  }
-})
+void t.test(
+  "etcd's timeout flags are checked, reach every member and are remembered",
+  { ...options, ...nightly },
+  async (t) => {
+    await cluster.mustSkedia('down')
+    t.match(await cluster.skedia('up', '--detach', '--heartbeat-interval=300', '--election-timeout=900'), {
+      code: 64,
+      stderr: /at least 5 times/,
+    })
+    await cluster.up('--heartbeat-interval=100', '--election-timeout=900')
+    await cluster.mustSkedia('upgrade')
+    for (const { name, pid } of (await cluster.status()).members) {
+      const { stdout } = await cluster.run('ps', ['-ww', '-o', 'args=', '-p', `${pid}`])
+      t.match(stdout, /--heartbeat-interval=100 --election-timeout=900/, name)
+    }
+  },
+)

@@ -14,6 +14,7 @@ import { tmpdir } from 'node:os'
 import { resolve } from 'node:path'
 import { promisify } from 'node:util'
 import t from 'tap'
+import { nightly } from '../../platform/testing/skip.ts'
 import { E2eCluster, testTimeoutMs } from './cluster.ts'
 
 t.setTimeout(2 * testTimeoutMs)
@@ -86,6 +87,19 @@ t.test("the examples pass, and the README's test is one of them", async (t) => {
   t.match(await run(process.execPath, 'tap.mjs'), /pass: 1/)
   t.match(await run(process.execPath, 'properties.mjs'), /held/)
   t.match(
+    await run(
+      process.execPath,
+      'node_modules/vitest/vitest.mjs',
+      'run',
+      'vitest.spec',
+      '--testTimeout=60000',
+    ),
+    /2 passed/,
+  )
+})
+
+t.test('the examples that search for a counterexample find it', nightly, async (t) => {
+  t.match(
     await run(process.execPath, 'stale-read.mjs'),
     /^\[\{"kind":"partition"[^{]*\]\nviolated\n.*read the older/,
   )
@@ -98,16 +112,6 @@ t.test("the examples pass, and the README's test is one of them", async (t) => {
     stdout: /cannot be extended/,
   })
   t.match(await run(process.execPath, 'lock.mjs', '--fenced'), /held/)
-  t.match(
-    await run(
-      process.execPath,
-      'node_modules/vitest/vitest.mjs',
-      'run',
-      'vitest.spec',
-      '--testTimeout=60000',
-    ),
-    /2 passed/,
-  )
 })
 
 t.test('the first fault test fails, and passes with the fix that its page gives', async (t) => {

@@ -2,7 +2,7 @@
 import t from 'tap'
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { skipFile } from '../../platform/testing/skip.ts'
+import { nightly, skipFile } from '../../platform/testing/skip.ts'
 import { E2eCluster, testTimeoutMs } from './cluster.ts'
 import { RealSite } from './real-site.ts'
 import { StepKiller } from './step-killer.ts'
@@ -69,7 +69,7 @@ void t.test('a reset brings back the objects and the data of a claim', options, 
   t.notOk(existsSync(`${cluster.dir}/nodes/n1/volumes.old`))
 })
 
-void t.test('a reset that is killed is undone or finished', options, async (t) => {
+void t.test('a reset that is killed is undone or finished', { ...options, ...nightly }, async (t) => {
   await change()
   t.ok(await killer.during(2, () => cluster.skedia('reset', backup)), 'after the staging')
   await site.settle()
@@ -90,7 +90,7 @@ void t.test('a reset that is killed is undone or finished', options, async (t) =
   }
 })
 
-void t.test('a backup refuses volumes that keep changing', options, async (t) => {
+void t.test('a backup refuses volumes that keep changing', { ...options, ...nightly }, async (t) => {
   // Two copies of a small volume can both fall into one moment in which the writer has no CPU.
   await inPod('dd if=/dev/zero of=/data/filler bs=1M count=64')
   await inPod('(while :; do echo x >> /data/log; done) >/dev/null 2>&1 & until [ -s /data/log ]; do :; done')

@@ -9,6 +9,7 @@ import { controllerManagerLeaseName } from '../../controllers/index.ts'
 import { defined, messageOf } from '../../platform/assert.ts'
 import type { Component } from '../../platform/platform.ts'
 import { runs } from '../../platform/testing/runs.ts'
+import { nightly } from '../../platform/testing/skip.ts'
 import { addApiservers } from './api/apiservers.ts'
 import {
   adminIdentity,
@@ -152,22 +153,26 @@ for (const seed of seeds) {
   })
 
   for (const [name, timings] of Object.entries({ default: {}, explicit: leaderElectionTimings }))
-    t.test(`with 100 ms of latency and 5 % loss, ${name} timings are stable, seed ${seed}`, async (t) => {
-      const plane = new ControlPlane(seed, timings)
-      const { slots, world } = plane.simulation
-      await plane.run(async () => {
-        const faults = {
-          delayUs: [100_000, 105_000],
-          lossProbability: 0.05,
-          retransmitUs: [250_000, 900_000],
-        }
-        for (const from of slots.keys())
-          for (const to of slots.keys())
-            if (from !== to) Object.assign(world.network.links.faults(from, to), faults)
-        t.same(await plane.endure(), undisturbed)
-      })
-      t.same(plane.simulation.violations, [])
-    })
+    t.test(
+      `with 100 ms of latency and 5 % loss, ${name} timings are stable, seed ${seed}`,
+      nightly,
+      async (t) => {
+        const plane = new ControlPlane(seed, timings)
+        const { slots, world } = plane.simulation
+        await plane.run(async () => {
+          const faults = {
+            delayUs: [100_000, 105_000],
+            lossProbability: 0.05,
+            retransmitUs: [250_000, 900_000],
+          }
+          for (const from of slots.keys())
+            for (const to of slots.keys())
+              if (from !== to) Object.assign(world.network.links.faults(from, to), faults)
+          t.same(await plane.endure(), undisturbed)
+        })
+        t.same(plane.simulation.violations, [])
+      },
+    )
 
   t.test(`the first write after an idle leader froze takes less than a second, seed ${seed}`, async (t) => {
     const plane = new ControlPlane(seed)

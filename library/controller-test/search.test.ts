@@ -1,5 +1,6 @@
 import t from 'tap'
 import { trusted } from '../../api/meta/json.ts'
+import { nightly } from '../../platform/testing/skip.ts'
 import { lockAnnotation } from '../clients/fault-proxy.ts'
 import {
   type ApiObject,
@@ -24,7 +25,7 @@ t.setTimeout(timeout)
 
 t.test(
   'generated steps show a state that depends on its path, and a failure to recover',
-  { timeout },
+  { timeout, ...nightly },
   async (t) => {
     const controller = onBoats(({ spec: { size, colour } }, context) =>
       putMap(context, 'ida', { data: size < 0 ? { broken: 'true' } : { size: `${size}`, [colour]: 'true' } }),

@@ -1,5 +1,13 @@
-/** Reporting of tests that cannot run on this machine. */
+/** Reporting of tests that are not run. */
 import type { Test } from 'tap'
+
+/**
+ * The options of a test that is too slow for CI, but shares its setup with others. It runs every night, and
+ * whenever its file is run by name.
+ */
+export const nightly: { readonly skip: string | false } = {
+  skip: process.env['SKEDIA_TEST_SKIP_NIGHTLY'] === 'true' && 'runs nightly',
+}
 
 /**
  * Marks `t` as skipped; the caller then returns. `reason` names what is missing, such as "needs root". In CI

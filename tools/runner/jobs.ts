@@ -61,6 +61,8 @@ const slowTests = new Set([
   'store/fork.test.ts',
   'store/server/membership-faults.test.ts',
 ])
+/** These mostly wait for timers, so they reserve no core. */
+const idleTests = new Set(['library/controller-test/waiting.test.ts'])
 /** One seed of these layers takes as long as a slow test. */
 const slowLayers = new Set(['progress', 'operations', 'life'])
 /** The real cluster of `npm test`. */
@@ -90,17 +92,20 @@ export function quickJobs(times: number): readonly Job[] {
 
 /** What `npm run test:full` adds. */
 export function remainingJobs(times: number): readonly Job[] {
+  const slow = unitTests(times).filter(({ step }) => step === 'slow')
+  return [...staticChecks(), ...realTests(), ...slow, ...remainingSimulations(times)]
+}
+
+function realTests(): readonly Job[] {
   const missing = missingForKernelTests()
   const skipReason = missing.length === 0 ? undefined : `needs ${missing.join(', ')}`
-  const real = [...testFiles('kernel', { ...machineLane, skipReason }), ...testFiles('e2e', machineLane)]
+  return [...testFiles('kernel', { ...machineLane, skipReason }), ...testFiles('e2e', machineLane)]
     .filter(({ name }) => name !== failoverTest)
     .map((job) => {
       if (portlessTests.test(job.name)) return { ...job, lane: 'portless' }
       const canMove = job.step === 'e2e' && skipReason === undefined && !onlineTests.test(job.name)
       return canMove ? { ...job, ...namespaceLane } : job
     })
-  const slow = unitTests(times).filter(({ step }) => step === 'slow')
-  return [...staticChecks(), ...real, ...slow, ...remainingSimulations(times)]
 }
 
 /** Static checks, and the unit tests of `npm test` that depend on a file with unpushed changes. */
@@ -131,14 +136,18 @@ export function nightlyJobs(times: number): readonly Job[] {
   const quiet = files.filter(({ name }) => quietTests.test(name))
   const independent = files.filter(({ name }) => independentTests.test(name))
   const onThisMachine = files.filter((job) => !quiet.includes(job) && !independent.includes(job))
-  const propertyTests = unitTests(times).filter(({ name }) => /\bruns\(/.test(readFileSync(name, 'utf8')))
+  const longerAtNight = [...realTests(), ...unitTests(times)].filter(({ name, step }) => {
+    const source = readFileSync(name, 'utf8')
+    const isPropertyTest = ['unit', 'slow'].includes(step) && /\bruns\(/.test(source)
+    return isPropertyTest || /^import \{[^}]*\bnightly\b/m.test(source)
+  })
   return [
     ...quiet.map((job) => ({ ...job, cores: Number.POSITIVE_INFINITY })),
     ...onThisMachine.map((job) => ({ ...job, lane: 'machine' })),
     simulationSearch(),
     ...independent.filter(({ name }) => longTests.test(name)),
     ...independent.filter(({ name }) => !longTests.test(name)),
-    ...propertyTests,
+    ...longerAtNight,
   ]
 }
 
@@ -167,7 +176,7 @@ function readModuleCount(output: string): Verdict {
 
 function unitTests(times: number): readonly Job[] {
   return testFiles('unit', { cores: 1, timeoutSeconds: 300 * times }).map((job) =>
-    slowTests.has(job.name) ? { ...job, step: 'slow' } : job,
+    slowTests.has(job.name) ? { ...job, step: 'slow', cores: idleTests.has(job.name) ? 0 : 1 } : job,
   )
 }
 

@@ -8,6 +8,8 @@ export interface Plan {
   readonly times: number
   /** A regular expression that selects top-level tests by name. */
   readonly grep: string | undefined
+  /** Whether the tests with the option `nightly` are skipped. */
+  readonly skipsNightly: boolean
   readonly isStrict: boolean
   readonly isWatching: boolean
 }
@@ -52,6 +54,7 @@ export function readPlan(args: string[], env: NodeJS.ProcessEnv): Plan {
     jobs,
     times,
     grep: values.grep,
+    skipsNightly: !values.nightly && positionals.length === 0,
     isStrict: values.strict ?? env['CI'] === 'true',
     isWatching: values.watch === true,
   }

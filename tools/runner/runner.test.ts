@@ -150,6 +150,15 @@ t.test('npm test and its remainder together run every test file and seed', async
   )
 })
 
+t.test('what CI leaves out of a file runs every night, and when the file is named', async (t) => {
+  const plans = [['--full'], ['--nightly'], ['--check', 'fork.e2e']].map((args) => readPlan(args, {}))
+  t.same(
+    plans.map(({ skipsNightly }) => skipsNightly),
+    [true, false, false],
+  )
+  for (const { jobs } of plans) t.ok(jobs.some(({ name }) => name === 'harness/e2e/fork.e2e.test.ts'))
+})
+
 t.test('a test is selected by what it imports, and by the data beside that', async (t) => {
   const test = 'harness/upstream/upstream.test.ts'
   const changes = ['api/core/pod.ts', 'harness/upstream/outcomes/core.tsv', 'proxy/index.ts', 'api/README.md']

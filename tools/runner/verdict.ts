@@ -13,16 +13,20 @@ export interface Verdict {
 export const noTests: Verdict = { passed: 0, failed: 0, skipped: [], failure: undefined }
 
 /** Setup cannot install these programs, because Debian and Ubuntu do not package them. */
-const expectedSkip = /^needs (kube-(apiserver|controller-manager|scheduler)|kubeadm|helm|TLC)\b/
+const needsUnpackaged = /^needs (kube-(apiserver|controller-manager|scheduler)|kubeadm|helm|TLC)\b/
+
+function isExpected(reason: string): boolean {
+  return reason === 'runs nightly' || needsUnpackaged.test(reason)
+}
 
 /** In strict mode, an unexpected skip counts as a failed test. */
 export function failUnexpectedSkips(verdict: Verdict): Verdict {
-  const unexpected = verdict.skipped.filter((reason) => !expectedSkip.test(reason))
+  const unexpected = verdict.skipped.filter((reason) => !isExpected(reason))
   if (unexpected.length === 0) return verdict
   return {
     passed: verdict.passed,
     failed: verdict.failed + unexpected.length,
-    skipped: verdict.skipped.filter((reason) => expectedSkip.test(reason)),
+    skipped: verdict.skipped.filter(isExpected),
     failure: verdict.failure ?? `skipped in strict mode: ${[...new Set(unexpected)].join('; ')}`,
   }
 }

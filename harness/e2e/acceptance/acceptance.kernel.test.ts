@@ -6,7 +6,7 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import t, { type Test } from 'tap'
 import { installClinic } from '../../../platform/node/profiling/clinic.ts'
-import { skipFile } from '../../../platform/testing/skip.ts'
+import { nightly, skipFile } from '../../../platform/testing/skip.ts'
 import { testTimeoutMs } from '../cluster.ts'
 import { hasKubectl } from '../user.ts'
 import { checkExec, checkPortForward, checkProbes, startRudePod } from './rude-programs.ts'
@@ -24,8 +24,8 @@ const webPage = /^web version 1 on pod web-/
 t.setTimeout(2 * testTimeoutMs)
 t.teardown(() => terminal.close())
 
-async function step(name: string, body: (t: Test) => Promise<unknown>): Promise<void> {
-  if (t.passing()) await t.test(name, { timeout: testTimeoutMs }, body)
+async function step(name: string, body: (t: Test) => Promise<unknown>, options = {}): Promise<void> {
+  if (t.passing()) await t.test(name, { timeout: testTimeoutMs, ...options }, body)
 }
 
 async function eventually(t: Test, script: string, expected: RegExp): Promise<void> {
@@ -76,11 +76,15 @@ await step('probes, exec and port-forward cope with badly behaved programs', asy
 
 await step('a pod reaches a Service on another node by name', (t) => eventually(t, fetchWeb, webPage))
 
-await step('the DNS Service returns after it is deleted', async (t) => {
-  await run('kubectl delete service kube-dns -n kube-system')
-  await eventually(t, 'kubectl get service kube-dns -n kube-system -o name', /^service\/kube-dns$/)
-  await eventually(t, fetchWeb, webPage)
-})
+await step(
+  'the DNS Service returns after it is deleted',
+  async (t) => {
+    await run('kubectl delete service kube-dns -n kube-system')
+    await eventually(t, 'kubectl get service kube-dns -n kube-system -o name', /^service\/kube-dns$/)
+    await eventually(t, fetchWeb, webPage)
+  },
+  nightly,
+)
 
 await step("a node's proxy answers on its loopback interface", async (t) => {
   const script = 'wget -qO- 127.0.0.1:10256/healthz && wget -qO- 127.0.0.1:10249/proxyMode'

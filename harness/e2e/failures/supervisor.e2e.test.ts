@@ -1,5 +1,6 @@
 /** The loss of the supervisor itself. */
 import t from 'tap'
+import { nightly } from '../../../platform/testing/skip.ts'
 import { E2eCluster, testTimeoutMs } from '../cluster.ts'
 
 const cluster = new E2eCluster('supervisor', 15_600)
@@ -61,7 +62,7 @@ void t.test('down ends every process, even if the supervisor is frozen', options
 
 void t.test(
   'without a watchdog, status names a frozen supervisor and no process outlives it',
-  options,
+  { ...options, ...nightly },
   async (t) => {
     await cluster.up()
     const pids = [...cluster.pids().values()]

@@ -1,7 +1,7 @@
 /** A sample of `altered-hosts.nightly.test.ts`, and starts and purges that fail halfway. */
 import t from 'tap'
 import { programs } from '../../../platform/programs.ts'
-import { skipFile } from '../../../platform/testing/skip.ts'
+import { nightly, skipFile } from '../../../platform/testing/skip.ts'
 import { hasKubectl } from '../user.ts'
 import { type HostCase, onAlteredHost, terminalsWork, upFallsBack, upRefuses } from './altered-host.ts'
 
@@ -43,6 +43,9 @@ const cases: readonly HostCase[] = [
     /E_NO_CLUSTER.*kept/s,
   ],
   upFallsBack('drop -net_admin', 'CAP_NET_ADMIN'),
+]
+
+const rareCases: readonly HostCase[] = [
   terminalsWork(
     "with BusyBox's utilities, and runc and the CNI plugins only on the PATH",
     `mkdir "$DIR/other"; cp "$(type -P runc)" /usr/lib/cni/{bridge,host-local} "$DIR/other"
@@ -70,3 +73,5 @@ const cases: readonly HostCase[] = [
 
 for (const [name, script, expected] of cases)
   void t.test(name, async (t) => t.match(onAlteredHost(script), expected))
+for (const [name, script, expected] of rareCases)
+  void t.test(name, nightly, async (t) => t.match(onAlteredHost(script), expected))

@@ -6,7 +6,7 @@ import { execFileSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import t from 'tap'
-import { skipFile } from '../../../platform/testing/skip.ts'
+import { nightly, skipFile } from '../../../platform/testing/skip.ts'
 import { testTimeoutMs } from '../cluster.ts'
 import { hasKubectl } from '../user.ts'
 import { shellWith, takeTour } from './tour.ts'
@@ -45,7 +45,7 @@ await t.test(
   },
 )
 
-await t.test('on macOS, the tests of Linux features are skipped', limits, async (t) => {
+await t.test('on macOS, the tests of Linux features are skipped', { ...limits, ...nightly }, async (t) => {
   const files = [
     'kubelet/runtime/oci/open-inside',
     'kubelet/volumes/linux-volume-host',

@@ -1,5 +1,6 @@
-/** One life with the events that depend most on the real kernel, and commands in the wrong order. */
+/** Lives with the events that depend most on the real kernel, and commands in the wrong order. */
 import t from 'tap'
+import { nightly } from '../../../platform/testing/skip.ts'
 import { podTarget } from '../pod-claims.ts'
 import { liveThrough } from './live.ts'
 
@@ -8,7 +9,7 @@ const overlapping = { ...timing, kind: 'command', atMs: 100, when: 'previous-fau
 
 const timeout = 380_000
 
-t.setTimeout(timeout)
+t.setTimeout(2 * timeout)
 void t.test('a cluster is as good as before', { timeout }, async (t) => {
   await liveThrough(t, [
     { ...timing, kind: 'cut', target: 'm1', to: 'm2' },
@@ -19,7 +20,16 @@ void t.test('a cluster is as good as before', { timeout }, async (t) => {
     { ...overlapping, action: 'pause', target: podTarget },
     { ...timing, kind: 'kill', target: 'n1', atMs: 0, when: 'previous-fault' },
     { ...timing, kind: 'power-cut' },
-    { ...timing, kind: 'move-directory', keepsOld: false },
-    { ...timing, kind: 'rotate', by: 'kill', steps: 14 },
   ])
 })
+
+void t.test(
+  'a cluster that was moved finishes a rotation that was killed',
+  { timeout, ...nightly },
+  async (t) => {
+    await liveThrough(t, [
+      { ...timing, kind: 'move-directory', keepsOld: false },
+      { ...timing, kind: 'rotate', by: 'kill', steps: 14 },
+    ])
+  },
+)

@@ -9,7 +9,7 @@ export interface LayerEntry {
   readonly summary: string
   /** Its weight when `--time` is divided among layers. */
   readonly share: number
-  /** The number of seeds in `npm run test:full`. `npm test` runs the first few. */
+  /** The number of seeds in `npm run test:full`. `npm test` runs the first few of the cheaper layers. */
   readonly testSeeds: number
   readonly load: () => Promise<Layer>
 }

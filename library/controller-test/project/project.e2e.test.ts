@@ -5,7 +5,7 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import t from 'tap'
 import { trusted } from '../../../api/meta/json.ts'
-import { skip } from '../../../platform/testing/skip.ts'
+import { nightly, skip } from '../../../platform/testing/skip.ts'
 import { namespaceProblem } from '../sandbox/sandbox.ts'
 import { operatorCommand, operatorManifests, operatorSteps, runTestController } from './project.fixture.ts'
 
@@ -46,7 +46,7 @@ t.test(
 
 t.test(
   'a program that logs nothing reaches the apiserver by name, and is told what else it lacks',
-  { timeout },
+  { timeout, ...nightly },
   async (t) => {
     const problem = spawnSync('nft', ['--version']).error?.message ?? (await namespaceProblem())
     if (problem) return skip(t, `needs nft and user namespaces: ${problem}`)
