@@ -20,6 +20,8 @@ import type { KubeletFlags } from './flags.ts'
 const startsMax = 32
 /** Bounds the responses that one event loop iteration handles, so that all nodes renew their Leases. */
 const requestsMax = 128
+/** Likewise for watch events. Otherwise the response to a renewal waits while thousands of pods start. */
+const watchReadsMax = 16
 /** Each has two watches, and an apiserver allows a connection 1,000 streams. */
 const nodesPerConnection = 100
 
@@ -45,11 +47,13 @@ export async function startFakeNodes(
   const shared = platform.files.exists(`${flags.kubeconfig}/fake.kubeconfig`) ? await read('fake') : undefined
   const connections: HttpClient[] = []
   const [starting, sharedInFlight] = [new Semaphore(startsMax), new Semaphore(requestsMax)]
+  const reading = new Semaphore(watchReadsMax)
+  const nextTurn = (): Promise<void> => reading.run(() => sleep(platform.clock, 0))
   const connect = async (index: number): Promise<Pick<KubeletConfig, 'client' | 'serverTls'>> => {
     const { access, serverTls } = shared ?? (await read(nameOf(index)))
     const options = { tls: access.context.tls, connectTimeoutMs: deadlinesMs.handshake, prefersHttp2: true }
     const at = shared ? Math.floor(index / nodesPerConnection) : index
-    const connection = (connections[at] ??= platform.network.httpClient(options))
+    const connection = (connections[at] ??= pacingWatches(platform.network.httpClient(options), nextTurn))
     const http = shared ? impersonating(connection, nameOf(index)) : connection
     // The Lease renewal every 10 s already shows whether the apiserver is alive.
     const tuning = { http, inFlightMax: 1, sharedInFlight, probeAfterMs: 15_000, isEager: false }
@@ -88,6 +92,16 @@ function platformOf(platform: Platform, index: number): Platform {
     clock: coalescingClock(platform.clock, 1000),
     random: platform.random.fork(`node/${index}`),
   }
+}
+
+function pacingWatches(http: HttpClient, nextTurn: () => Promise<void>): HttpClient {
+  const request: HttpClient['request'] = async (call) => {
+    const response = await http.request(call)
+    if (!call.url.includes('watch=true')) return response
+    const { body } = response
+    return { ...response, body: { read: () => body.read().finally(nextTurn), cancel: () => body.cancel() } }
+  }
+  return { ...http, request }
 }
 
 function impersonating(http: HttpClient, nodeName: string): HttpClient {
