@@ -1,6 +1,7 @@
 /** Remembers the scenarios that came close to a coverage counter, so that a search can aim them at it. */
 import type { Outcome } from './batch.ts'
 import type { BaseScenario, Layer } from './layer.ts'
+import { isStuckCounter } from './races/aim.ts'
 
 export class Aims {
   /** By layer and counter. */
@@ -38,7 +39,9 @@ export class Aims {
   /** Removes and returns the next scenario. A counter that no run has reached gets the most attempts. */
   take(layer: string, isWanted: (counter: string) => boolean = () => true): BaseScenario | undefined {
     const attemptOf = (counter: string): number => (this.#attempts.get(counter) ?? 0) + 1
-    const rankOf = (counter: string): number => attemptOf(counter) * ((this.#runs.get(counter) ?? 0) + 1) ** 2
+    // Few seeds have a live list, so those need not wait for the hundreds of other counters.
+    const rankOf = (counter: string): number =>
+      isStuckCounter(counter) ? 0 : attemptOf(counter) * ((this.#runs.get(counter) ?? 0) + 1) ** 2
     const [next] = [...this.#of(layer)]
       .filter(([counter]) => isWanted(counter))
       .sort(([a], [b]) => rankOf(a) - rankOf(b))

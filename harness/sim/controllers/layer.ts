@@ -24,7 +24,7 @@ import {
 import { createNemesis } from '../faults/sim-target.ts'
 import type { Layer, LayerRunOptions, SimResult } from '../layer.ts'
 import { ModelLink } from '../model-link.ts'
-import { nextAim, racesAt, stuckBefore } from '../races/aim.ts'
+import { isStuckCounter, nextAim, racesAt } from '../races/aim.ts'
 import { planeNames } from '../scenario.ts'
 import { Simulation } from '../simulation.ts'
 import { Slot } from '../slot.ts'
@@ -73,8 +73,7 @@ export const controllersLayer: Layer<ControllersScenario> = {
   aimAt: (scenario, counter, runs) => {
     const aim = nextAim(scenario.aim, counter, runs)
     const hasRaces = counter.startsWith(racesAt('')) || BigInt(scenario.seed) % 2n === 0n
-    const rates =
-      hasRaces && !counter.startsWith(stuckBefore('')) ? { ...scenario.rates, race: 100 } : onlyStalls
+    const rates = hasRaces && !isStuckCounter(counter) ? { ...scenario.rates, race: 100 } : onlyStalls
     return aim && { ...scenario, aim, ...(aim.attempt > 0 && { rates }) }
   },
 }

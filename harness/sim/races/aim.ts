@@ -22,6 +22,8 @@ const reachedEnough = 3
  * number of runs that have reached the counter.
  */
 export function nextAim(last: Aim | undefined, counter: string, runs: number): Aim | undefined {
+  // Whether the stale cache does harm depends on the seed's actions, so each seed gets one attempt.
+  if (isStuckCounter(counter)) return last ? undefined : { counter, attempt: 1 }
   if (runs >= reachedEnough) return undefined
   const isSite = Object.values(sitePrefixes).some((prefix) => counter.startsWith(prefix))
   if (isSite) return last || runs > 0 ? undefined : { counter, attempt: 0 }
@@ -36,4 +38,8 @@ export function racesAt(site: string): string {
 /** The counter of a live list that is sent while the sender's watch of that kind delivers nothing. */
 export function stuckBefore(site: string): string {
   return `a watch is stuck before ${site}`
+}
+
+export function isStuckCounter(counter: string): boolean {
+  return counter.startsWith(stuckBefore(''))
 }

@@ -32,7 +32,7 @@ import { collector } from '../../workloads/applications.ts'
 import type { RequestFaults } from '../faults/request-faults.ts'
 import type { Simulation } from '../simulation.ts'
 import { noteRequest } from '../focus/probes.ts'
-import { type Aim, racesAt, sitePrefixes, stuckBefore } from './aim.ts'
+import { type Aim, isStuckCounter, racesAt, sitePrefixes, stuckBefore } from './aim.ts'
 import { type Change, Rival, type RivalOptions, type Subject } from './rival.ts'
 
 const hiddenMs = [30, 30, 300, 300, 1500, 1500, 4000, 7000]
@@ -52,8 +52,6 @@ const firstChanges: readonly (Change | undefined)[] = [
   'replace',
 ]
 const secondChanges: readonly (Change | undefined)[] = [undefined, 'touch', 'delete', 'disown', 'copy']
-
-const listersOfAllKinds = [collector, 'namespace-controller'].map(accountOf)
 
 const text = new TextDecoder()
 
@@ -108,8 +106,7 @@ export class Races {
       get: (collection, name, options) =>
         this.#get(sender, { ...collection, name }, () => backend.get(collection, name, options)),
       list: (collection, options) => {
-        // An informer lists all namespaces, so a list of one is a live read.
-        if (collection.namespace !== undefined && !listersOfAllKinds.includes(sender.author)) {
+        if (isLiveList(sender, collection)) {
           const counter = stuckBefore(siteOf(sender.author, 'list', collection))
           sometimesAt(counter, this.#hiddenLeftMs(sender.role, collection.kind) > 0)
         }
@@ -269,8 +266,8 @@ export class Races {
   #stall(role: string, kind: Kind): void {
     const { faults, aim } = this.#options
     if (!faults.isActive('stall')) return
-    if (aim?.counter.startsWith(stuckBefore(''))) {
-      if (aim.counter.endsWith(` ${kind.resource}`) && faults.occurs('stall'))
+    if (aim && isStuckCounter(aim.counter)) {
+      if (aim.counter.endsWith(` ${kind.resource}`) && this.#random.int(3) === 0)
         this.#hideFor(role, kind, longHiddenMs)
       return
     }
@@ -345,6 +342,12 @@ function siteOf(
 ): string {
   const resource = author === accountOf(collector) ? 'objects' : kind.resource
   return `${author} ${verb} ${resource}${subresource ? `/${subresource}` : ''}`
+}
+
+/** Informers list in the name of their component, and two controllers go through every kind. */
+function isLiveList({ author }: Sender, { namespace }: Collection): boolean {
+  const listsAllKinds = [collector, 'namespace-controller'].map(accountOf).includes(author)
+  return namespace !== undefined && author.endsWith('-controller') && !listsAllKinds
 }
 
 function subjectOf({ kind, namespace, name }: Request): Subject {
