@@ -3,7 +3,7 @@ import type { Command } from 'commander'
 import { humanDuration } from '../../api/meta/time.ts'
 import { clusterPaths } from '../../cluster/definition/cluster-file.ts'
 import {
-  loadClusterImages,
+  loadImageArchive,
   needsUserNamespace,
   ociArchitecture,
   runImageCommand,
@@ -13,7 +13,6 @@ import { pruneImages, removeImages } from '../../cluster/images/image-removal.ts
 import type { Shell } from '../../cluster/host/shell.ts'
 import { CliError, exitCodes } from '../../component/cli-error.ts'
 import { type Image, openImageStore } from '../../kubelet/images/index.ts'
-import { messageOf } from '../../platform/assert.ts'
 import { formatTime } from '../../platform/clock.ts'
 import { withInputFile } from '../../platform/node/piped-input.ts'
 import { renderTable } from '../output/table.ts'
@@ -76,18 +75,7 @@ function loadOne(
 ): Promise<readonly string[]> {
   const absolute = path.startsWith('/') ? path : `${shell.cwd}/${path}`
   const archive = { path: absolute, ...(flags.tag ? { name: flags.tag } : {}) }
-  return loadClusterImages(platform, shell, found, archive).catch((error: unknown) => {
-    throw new CliError({
-      code: 'E_IMAGE',
-      message: `cannot load images from ${absolute}`,
-      found: (error instanceof CliError ? String(error.found) : messageOf(error)).replace(
-        `cannot load ${absolute}: `,
-        '',
-      ),
-      fixes: [{ command: 'skedia image import NAME', why: 'import from docker or podman instead' }],
-      cause: error,
-    })
-  })
+  return loadImageArchive(platform, shell, found, archive)
 }
 
 async function runImport(shell: Shell, flags: ImageFlags, names: readonly string[]): Promise<number> {

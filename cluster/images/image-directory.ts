@@ -1,9 +1,12 @@
 /** A cluster's images: one store that all of its nodes share. */
+import { messageOf } from '../../platform/assert.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
 import type { FoundCluster } from '../directory/location.ts'
 import { findStaticBusybox, hasHttpd, isStaticExecutable } from '../../platform/programs.ts'
 import { runInUserNamespace } from '../host/user-namespace.ts'
+import { isDiskFull } from '../messages/full-disk.ts'
+import { fullDiskFixes } from '../../component/disk-fixes.ts'
 import { findVirtualHost, insideVirtualHost } from '../rootless/virtual-host.ts'
 import { CliError, type Fix } from '../../component/cli-error.ts'
 import type { Shell } from '../host/shell.ts'
@@ -50,6 +53,29 @@ export async function ensureSampleImages(
   platform.files.write(marker, `${webImageNames.join(' ')}\n`)
   if (hasHttpd(platform.files, busyboxPath)) return undefined
   return `skedia.local/web:1 cannot serve HTTP, because ${busyboxPath} lacks httpd`
+}
+
+/** The work of `skedia image load`. @throws CliError */
+export function loadImageArchive(
+  platform: Platform,
+  shell: Shell,
+  found: FoundCluster,
+  archive: { readonly path: string; readonly name?: string },
+): Promise<readonly string[]> {
+  return loadClusterImages(platform, shell, found, archive).catch((error: unknown) => {
+    const reason = error instanceof CliError ? String(error.found) : messageOf(error)
+    // Layers are unpacked by another program, which passes on only the text of its error.
+    const isFull = isDiskFull(error) || /no space left/i.test(reason)
+    throw new CliError({
+      code: 'E_IMAGE',
+      message: `cannot load images from ${archive.path}`,
+      found: reason.replace(`cannot load ${archive.path}: `, ''),
+      fixes: isFull
+        ? fullDiskFixes(found.dir)
+        : [{ command: 'skedia image import NAME', why: 'import from docker or podman instead' }],
+      cause: error,
+    })
+  })
 }
 
 /** Loads an OCI layout or a docker archive, and returns the names of its images. */

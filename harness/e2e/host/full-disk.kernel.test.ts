@@ -3,6 +3,7 @@ import { execFileSync } from 'node:child_process'
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statfsSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import t from 'tap'
+import { writeLayout } from '../../../kubelet/images/image-build.ts'
 import { E2eCluster, testTimeoutMs } from '../cluster.ts'
 
 const mebibyte = 2 ** 20
@@ -38,6 +39,19 @@ void t.test('a backup leaves the store the space that it needs', { timeout: test
   rmSync(`${disk}/filler`)
   t.match(await skedia('backup', `${disk}/backup.tar`), { code: 0 }, 'so does this one, with free space')
   t.ok(existsSync(`${disk}/backup.tar`))
+})
+
+void t.test('an image that does not fit is loaded once space has been freed, as advised', async (t) => {
+  const images = `${dir}/images`
+  mkdirSync(images, { recursive: true })
+  execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=1m', 'tmpfs', images])
+  t.teardown(() => void execFileSync('umount', [images]))
+  const file = { type: 'file', path: 'large', content: new Uint8Array(2 * mebibyte), mode: 0o644 } as const
+  const image = { name: 'large.test/app:1', architecture: 'amd64', layers: [[file]], config: {} }
+  await writeLayout(cluster.platform, `${scratch}/image`, [image])
+  t.match(await skedia('image', 'load', `${scratch}/image`), { code: 1, stderr: /fix +df -h .*E_IMAGE/s })
+  execFileSync('mount', ['-o', 'remount,size=16m', images])
+  t.match(await skedia('image', 'load', `${scratch}/image`), { code: 0, stdout: image.name })
 })
 
 void t.test('no new cluster is created while the disk of the old one is not mounted', async (t) => {

@@ -4,7 +4,7 @@
  */
 import { takeBackup } from '../../../cluster/backup/backup.ts'
 import { readBackup } from '../../../cluster/backup/backup-file.ts'
-import { loadClusterImages } from '../../../cluster/images/image-directory.ts'
+import { loadImageArchive } from '../../../cluster/images/image-directory.ts'
 import { findCluster } from '../../../cluster/directory/location.ts'
 import { stopCluster } from '../../../cluster/lifecycle/teardown.ts'
 import { enroll } from '../../../cluster/machine-api/join.ts'
@@ -70,7 +70,7 @@ async function command(
   if (name === 'down') return stopCluster(platform, found, false).then(() => ok)
   if (name === 'backup') return { ...ok, printed: await takeBackup(platform, found, second, { isRunning }) }
   if (name === 'image')
-    return loadClusterImages(platform, host.shell, found, { path: third ?? '' }).then(() => ok)
+    return loadImageArchive(platform, host.shell, found, { path: third ?? '' }).then(() => ok)
   if (name === 'token') {
     const role = third === 'worker' ? third : 'control-plane'
     return {
