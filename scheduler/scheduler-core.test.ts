@@ -167,6 +167,37 @@ void t.test('a preemptor does not preempt again while its victims terminate', as
   }
 })
 
+void t.test('a victim that terminates anyway is preempted once, although the cache is late', async (t) => {
+  const cluster = configuredCluster(t, undefined, 12n)
+  const low = podOf({ name: 'low', cpu: '1', priority: 1, nodeName: 'n1' })
+  const deletion = { deletionTimestamp: '2026-01-01T00:01:00Z', deletionGracePeriodSeconds: 30 }
+  cluster.graceMs = 3000
+  cluster.informerDelayMs = 700
+  cluster.setNode(nodeOf({ name: 'n1', cpu: '1' }))
+  cluster.setPod({ ...low, metadata: { ...low.metadata, ...deletion } })
+  await cluster.run(10)
+  cluster.setPod(podOf({ name: 'high', cpu: '1', priority: 100 }))
+  await cluster.run(6000)
+  t.same([cluster.messagesOf('low', 'Preempted').length, cluster.nodeOf('high')], [1, 'n1'])
+})
+
+void t.test('a refused deletion of a victim is repeated once a second', async (t) => {
+  const cluster = configuredCluster(t, undefined, 12n)
+  let attempts = 0
+  cluster.onRemove = () => {
+    attempts += 1
+    if (attempts < 5) throw new Error('a webhook denied the request')
+  }
+  cluster.setNode(nodeOf({ name: 'n1', cpu: '1' }))
+  cluster.setPod(podOf({ name: 'low', cpu: '1', priority: 1, nodeName: 'n1' }))
+  await cluster.run(10)
+  cluster.setPod(podOf({ name: 'high', cpu: '1', priority: 100 }))
+  await cluster.run(2500)
+  t.equal(attempts, 3)
+  await cluster.run(2500)
+  t.equal(cluster.nodeOf('high'), 'n1')
+})
+
 void t.test('hung bindings are limited in number and do not block shutdown', async (t) => {
   const cluster = configuredCluster(t, undefined, 13n)
   cluster.outcomeOf = () => 'hangs'

@@ -7,7 +7,7 @@
  */
 import { isNotFound } from '../../api/meta/status.ts'
 import { messageOf } from '../../platform/assert.ts'
-import { formatTime } from '../../platform/clock.ts'
+import { formatTime, sleep } from '../../platform/clock.ts'
 import type { NodeInfo } from '../cache/node-info.ts'
 import type { PodInfo } from '../cache/pod-info.ts'
 import { schedulerNameOf } from '../configuration/settings.ts'
@@ -20,6 +20,8 @@ import { type Candidate, pickCandidate, selectVictims } from '../preemption.ts'
 
 const name = 'DefaultPreemption'
 const disruptionReason = 'PreemptionByScheduler'
+/** The pause after a victim could not be deleted, because activating a pod skips its backoff. */
+const retryMs = 1000
 
 /** A preemptor's victims. It is gated until the informer shows each of them as terminating or deleted. */
 interface Preemption {
@@ -30,18 +32,21 @@ interface Preemption {
 
 export function defaultPreemption(handle: Handle): Plugin {
   const preemptions = new Map<string, Preemption>()
-  const isTerminating = (victim: PodInfo) => handle.podNow(victim)?.metadata.deletionTimestamp !== undefined
-  const isInFlight = ({ isEvicting, victims }: Preemption) =>
-    isEvicting ||
-    victims.some(
-      (victim) => handle.isOnNode(victim) && handle.podNow(victim) !== undefined && !isTerminating(victim),
-    )
+  const isUnseen = (victim: PodInfo): boolean => {
+    const now = handle.podNow(victim)
+    if (now === undefined || !handle.isOnNode(victim)) return false
+    // A victim that was terminating anyway would be chosen again at once, until its condition arrives.
+    const isUnchanged = now.metadata.resourceVersion === victim.pod.metadata.resourceVersion
+    return now.metadata.deletionTimestamp === undefined || (isUnchanged && !isPreempted(victim))
+  }
+  const isInFlight = ({ isEvicting, victims }: Preemption) => isEvicting || victims.some(isUnseen)
   const start = (pod: PodInfo, candidate: Candidate) => {
     for (const [uid, { pod: other }] of preemptions) if (!handle.podNow(other)) preemptions.delete(uid)
     const preemption: Preemption = { pod, victims: candidate.victims, isEvicting: true }
     preemptions.set(pod.uid, preemption)
     handle.tasks.run(`preempt for ${pod.key}`, async (signal) => {
       const isDone = await evict(handle, { candidate, pod }, signal)
+      if (!isDone) await sleep(handle.clock, retryMs, signal)
       preemption.isEvicting = false
       if (!isDone) preemptions.delete(pod.uid)
       handle.activate(pod.uid)

@@ -38,6 +38,8 @@ export class CoreCluster extends TestWorld {
   /** Whether the scheduling loop has exited. */
   hasEnded = false
   outcomeOf: () => BindResult = () => 'ok'
+  /** Runs before each deletion, and can refuse it by throwing. */
+  onRemove: () => void = () => {}
   selectorOf: (pod: PodInfo) => Selector = () => nothing
   readonly #stop = new AbortController()
   /** Pending requests, pod terminations and informer events. */
@@ -156,6 +158,7 @@ export class CoreCluster extends TestWorld {
       patchStatus: (pod, change, signal) => flight().then(() => real.patchStatus(pod, change, signal)),
       remove: async (pod, signal) => {
         await flight()
+        this.onRemove()
         await real.remove(pod, signal)
         this.#later(this.graceMs, () => this.removePod(pod.namespace, pod.name))
       },
