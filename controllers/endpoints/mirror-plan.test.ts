@@ -48,6 +48,11 @@ t.test('each address family gets its own slices, and a second sync writes nothin
   t.end()
 })
 
+t.test('Endpoints that are being deleted get no new slice', async (t) => {
+  const endpoints = endpointsOf(['10.0.0.1'], { deletionTimestamp: '2026-01-01T00:00:00Z' })
+  t.same(planMirror({ endpoints, service, slices: [] }).create, [])
+})
+
 t.test('nothing is mirrored with a selector, without a Service, or with skip-mirror', (t) => {
   const endpoints = endpointsOf(['10.0.0.1'])
   const slices = planMirror({ endpoints, service, slices: [] }).create.map(persisted)

@@ -64,7 +64,8 @@ export function planMirror({ endpoints, service, slices }: ObservedEndpoints): S
     }),
   )
   return {
-    create: plans.flatMap((plan) => plan.create),
+    // A foreground deletion might never end if each deleted slice were replaced.
+    create: endpoints.metadata.deletionTimestamp ? [] : plans.flatMap((plan) => plan.create),
     // As in Kubernetes, a rewritten slice has only its name.
     update: plans
       .flatMap((plan) => plan.update)
