@@ -84,6 +84,7 @@ const roomyBytes = 2 ** 34
 const systemFiles = [
   '/proc/sys/net/ipv4/ip_forward',
   '/proc/sys/net/bridge/bridge-nf-call-iptables',
+  '/skedia/dist/descriptions.json',
   '/sys/fs/cgroup/cgroup.controllers',
   '/usr/lib/cni/bridge',
   '/usr/lib/cni/host-local',
@@ -94,7 +95,7 @@ export function installSystem(files: Files): void {
   files.makeDirectory('/backups')
   for (const path of systemFiles) {
     files.makeDirectory(path.slice(0, path.lastIndexOf('/')))
-    files.write(path, '1', { isDurable: true })
+    files.write(path, path.endsWith('.json') ? '{}' : '1', { isDurable: true })
   }
 }
 
