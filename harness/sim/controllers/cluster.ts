@@ -116,6 +116,8 @@ export class Cluster {
     let count = 0
     this.#options.objects.onChange((change) => {
       count += Number(isSignificant(change))
+      // A controller that has not seen an owner's deletion rightly replaces what the collector deletes.
+      if (count > changesMax / 2) this.races.releaseWatches()
       if (count > changesMax)
         this.#simulation.violate(
           'liveness',

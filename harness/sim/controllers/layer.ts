@@ -29,6 +29,7 @@ import { planeNames } from '../scenario.ts'
 import { Simulation } from '../simulation.ts'
 import { Slot } from '../slot.ts'
 import { Cluster } from './cluster.ts'
+import { checkingHotLoops } from './hot-loops.ts'
 import { delayingDiscovery, modelBackend } from './model-client.ts'
 import { checkingOwnWrites } from './own-writes.ts'
 
@@ -209,7 +210,8 @@ async function run(
     aim: scenario.aim,
     terminateMs: settings.terminateMs,
     connect: (process, _client, originOf, adjust) => {
-      const backend = checkingOwnWrites(simulation, withClientLimits(backendOf(process, faults), settings))
+      const limited = withClientLimits(backendOf(process, faults), settings)
+      const backend = checkingHotLoops(simulation, checkingOwnWrites(simulation, limited))
       const write: ApiBackend['write'] = (request) => {
         const {
           kind,

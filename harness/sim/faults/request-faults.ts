@@ -79,10 +79,14 @@ export class RequestFaults {
     this.#options = options
   }
 
-  isActive(name: Name): boolean {
-    const { rates, startMs, endMs } = this.#options
+  /** Whether this is the time for faults, whatever their rates. */
+  get isInPeriod(): boolean {
     const { nowMs } = this.#simulation.world
-    return Boolean(rates[name]) && nowMs >= startMs && nowMs < endMs
+    return nowMs >= this.#options.startMs && nowMs < this.#options.endMs
+  }
+
+  isActive(name: Name): boolean {
+    return Boolean(this.#options.rates[name]) && this.isInPeriod
   }
 
   /** Decides whether the fault affects the next request, or whatever has drawn `percentile`. */

@@ -23,7 +23,7 @@ const reachedEnough = 3
  */
 export function nextAim(last: Aim | undefined, counter: string, runs: number): Aim | undefined {
   // Whether the stale cache does harm depends on the seed's actions, so each seed gets one attempt.
-  if (isStuckCounter(counter)) return last ? undefined : { counter, attempt: 1 }
+  if (isStuckCounter(counter)) return last || runs >= 2 * reachedEnough ? undefined : { counter, attempt: 1 }
   if (runs >= reachedEnough) return undefined
   const isSite = Object.values(sitePrefixes).some((prefix) => counter.startsWith(prefix))
   if (isSite) return last || runs > 0 ? undefined : { counter, attempt: 0 }

@@ -36,6 +36,7 @@ import { type Aim, isStuckCounter, racesAt, sitePrefixes, stuckBefore } from './
 import { type Change, Rival, type RivalOptions, type Subject } from './rival.ts'
 
 const hiddenMs = [30, 30, 300, 300, 1500, 1500, 4000, 7000]
+const hiddenMsMax = Math.max(...hiddenMs)
 /** Some guards act only after a minute. That makes a run much longer, so only aimed runs have it. */
 const longHiddenMs = 100_000
 /** Long enough for a pod to start, and short enough for a run to try several sets of late watches. */
@@ -118,6 +119,11 @@ export class Races {
     }
   }
 
+  /** The watches that are hidden now deliver again within `hiddenMsMax`. */
+  releaseWatches(): void {
+    this.#hiddenUntilMs.clear()
+  }
+
   /** From now on, the transactions of an apiserver's client can be held. */
   holdCommits(store: StoreClient, process: SimProcess): void {
     const waiting = (this.#beforeCommit ??= new Map())
@@ -141,9 +147,7 @@ export class Races {
     const counter = sitePrefixes.return + site
     const isGone = this.#rival.canRestore(subjectOf(request))
     const hold: Hold = (meanwhile) => meanwhile().then(send)
-    for (const change of this.#options.faults.isActive('race')
-      ? this.#rival.upsets(subjectOf(request))
-      : []) {
+    for (const change of this.#options.faults.isInPeriod ? this.#rival.upsets(subjectOf(request)) : []) {
       const isAimed = this.#aim === sitePrefixes[change] + site
       sometimesAt(sitePrefixes[change] + site, isAimed)
       if (isAimed) return this.#raceOnAim(change, request, hold)
@@ -194,7 +198,8 @@ export class Races {
     const read = async () => {
       const event = await stream.read()
       if (kind.kind !== 'Lease' && leftMs() <= 0) this.#stall(role, kind)
-      if (leftMs() > 0) await sleep(process.platform.clock, leftMs(), signal)
+      for (let restMs = leftMs(); restMs > 0 && leftMs() > 0; restMs -= hiddenMsMax)
+        await sleep(process.platform.clock, Math.min(restMs, hiddenMsMax), signal)
       return event
     }
     return { read, cancel: () => stream.cancel() }

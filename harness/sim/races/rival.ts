@@ -131,8 +131,11 @@ export class Rival {
     const { name, namespace } = splitKey(subject.key)
     const client = this.#api.resource(subject.kind, namespace)
     // One at a time, because some are immutable.
-    for (const [field, value] of this.#numbersOf(subject))
-      await client.patch(name, { spec: { [field]: value + 1 } }, { type: 'merge' }).catch(ignoreRefusal)
+    for (const [field, value] of this.#numbersOf(subject)) {
+      // One more second rarely saves an object that has expired.
+      const spec = { [field]: value + (field.startsWith('ttl') ? 3600 : 1) }
+      await client.patch(name, { spec }, { type: 'merge' }).catch(ignoreRefusal)
+    }
   }
 
   /** The numbers at the top of the spec, if a user has created the object. */
