@@ -278,6 +278,14 @@ export class InjectedFaults {
     const under = (kind: HostFault['kind']) =>
       faults.flatMap((fault) => (fault.kind === kind ? processesOf(layout, fault.target) : []))
     this.#record(faults)
+    // They are frozen until the links are cut, which can take longer than the election of their successors.
+    for (const process of under('power-off').filter((name) => this.#options.process(name).view().isPaused))
+      platform.recorder?.record({
+        type: 'status',
+        atMs: platform.recorder.nowMs(),
+        process,
+        status: 'killed',
+      })
     this.#resync?.cancel()
     if (faults.length > 0) this.#resync = platform.clock.setTimer(resyncMs, () => this.#dropEnded())
     this.#isolated = under('cut')
