@@ -69,6 +69,6 @@ t.test('npm run profile takes a protocol and the length of its list', { timeout:
   ]
   t.match(await cluster.run(process.execPath, args), {
     code: 0,
-    stdout: / 0 failed.*leader m\d:\nbusy [^\n]*\n[^\n]*\n\nµs.*WAL/s,
+    stdout: / 0 failed.*leader s\d:\nbusy [^\n]*\n[^\n]*\n\nµs.*WAL/s,
   })
 })
