@@ -3,6 +3,7 @@ import type { Verdict } from './verdict.ts'
 
 interface OpenTest {
   readonly indent: string
+  readonly isFile: boolean
   hasSubtests: boolean
   isSkipped: boolean
 }
@@ -30,11 +31,13 @@ function countTests(output: string): Omit<Verdict, 'failure'> {
     const current = open.at(-1)
     if (kind === '# Subtest') {
       if (current) current.hasSubtests = true
-      open.push({ indent, hasSubtests: false, isSkipped: false })
+      open.push({ indent, isFile: rest.endsWith('.test.ts'), hasSubtests: false, isSkipped: false })
       continue
     }
     const reason = / # SKIP ?(.*)/.exec(rest)?.[1]
-    if (reason !== undefined && !current?.isSkipped) skipped.push(reason)
+    // In a batch, each file is a subtest, and its skipped tests count one by one.
+    const isInFile = current?.isFile === true && current.indent !== indent
+    if (reason !== undefined && (isInFile || !current?.isSkipped)) skipped.push(reason)
     if (current === undefined) continue
     current.isSkipped ||= reason !== undefined
     if (current.indent !== indent) continue
