@@ -5,6 +5,7 @@ import { skipFile } from '../../../platform/testing/skip.ts'
 import { enterUserMachine } from '../host/user-machine.ts'
 import { commandsOf } from '../manual.ts'
 
+if (process.getuid?.() !== 0) skipFile(t, 'needs root')
 for (const program of ['redis-cli', 'etcd'])
   if (!existsSync(`/usr/bin/${program}`)) skipFile(t, `needs ${program}`)
 
