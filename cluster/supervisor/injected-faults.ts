@@ -278,7 +278,8 @@ export class InjectedFaults {
     const under = (kind: HostFault['kind']) =>
       faults.flatMap((fault) => (fault.kind === kind ? processesOf(layout, fault.target) : []))
     this.#record(faults)
-    // They are frozen until the links are cut, which can take longer than the election of their successors.
+    // A process without power is frozen first, and killed once its links are cut. Its successor can be
+    // elected before that, so the trace shows it as killed from now on.
     for (const process of under('power-off').filter((name) => this.#options.process(name).view().isPaused))
       platform.recorder?.record({
         type: 'status',

@@ -4,7 +4,7 @@ import type { ApiBackend } from '../../../client/model/api-backend.ts'
 import type { Simulation } from '../simulation.ts'
 
 const periodMs = 2000
-/** Far above what any backoff allows, and below what the latency of the model API does. */
+/** A retry with a backoff stays far below this. One without a pause exceeds it on the model API. */
 const repeatsMax = 500
 
 export function checkingHotLoops(simulation: Simulation, backend: ApiBackend): ApiBackend {

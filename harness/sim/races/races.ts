@@ -349,7 +349,10 @@ function siteOf(
   return `${author} ${verb} ${resource}${subresource ? `/${subresource}` : ''}`
 }
 
-/** Informers list in the name of their component, and two controllers go through every kind. */
+/**
+ * Whether a controller lists one namespace to check its cache. An informer's list has its component as the
+ * author. The two controllers that list every kind are left out, because each kind would need an aimed run.
+ */
 function isLiveList({ author }: Sender, { namespace }: Collection): boolean {
   const listsAllKinds = [collector, 'namespace-controller'].map(accountOf).includes(author)
   return namespace !== undefined && author.endsWith('-controller') && !listsAllKinds
