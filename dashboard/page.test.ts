@@ -1,5 +1,5 @@
 /**
- * Tests the built page in Chromium with fixture data. `harness/e2e/dashboard.e2e.test.ts` uses a real
+ * Tests the built page in Chromium with fixture data. `test/e2e/dashboard.e2e.test.ts` uses a real
  * cluster.
  */
 import t from 'tap'

@@ -6,7 +6,7 @@ import { implementedGates, switchableGates } from '../api/gates.ts'
 import type { Kind } from '../api/kind.ts'
 import { subresourcesOf } from '../api/meta/kind-definition.ts'
 import { controllerCatalog } from '../controllers/index.ts'
-import { readPublished, verdicts } from '../harness/conformance/results.ts'
+import { readPublished, verdicts } from '../test/conformance/results.ts'
 import { access, admissionPlugins, type Feature } from './features.ts'
 import { table } from './markdown-table.ts'
 
@@ -28,10 +28,10 @@ function conformanceSection(): string {
     `The rows for 1.36 and 1.33 are from commits before Skedia 0.5.0. Those tests were built from OpenShift's patched copy of Kubernetes,
 and ran on two runc nodes, in a cluster that acted as the suite's release.`,
     `Only the row for 1.20 is from Skedia 0.7.0. Skedia does not claim compatibility with 1.20: that suite ran against clusters that acted as 1.33,
-to find regressions. Its failures, and the four tests that were left out, [expect behaviour that Kubernetes has since changed](../harness/conformance/README.md#the-suite-of-120).`,
+to find regressions. Its failures, and the four tests that were left out, [expect behaviour that Kubernetes has since changed](../test/conformance/README.md#the-suite-of-120).`,
     table(['suite', 'commit', 'images', 'run', ...verdicts], rows.toReversed()),
     `\`passed-alone\` counts tests that failed, and then passed with no other test running. Each row is one run, not a
-certification. See [how they were made](../harness/conformance/README.md), and the results of [other e2e tests](../harness/conformance/README.md#tests-outside-conformance).`,
+certification. See [how they were made](../test/conformance/README.md), and the results of [other e2e tests](../test/conformance/README.md#tests-outside-conformance).`,
   ]
   return paragraphs.join('\n\n')
 }

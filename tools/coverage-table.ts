@@ -8,8 +8,7 @@ interface Lines {
   readonly total: number
 }
 
-const notMeasured =
-  /\.(test|fixture|conformance|d)\.ts$|\/testing\/|^(tools|dashboard\/browser|harness\/e2e)\//
+const notMeasured = /\.(test|fixture|conformance|d)\.ts$|\/testing\/|^(tools|dashboard\/browser|test\/e2e)\//
 const summary: Record<string, { lines: Lines }> = JSON.parse(
   readFileSync('.tap/coverage/coverage-summary.json', 'utf8'),
 )

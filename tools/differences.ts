@@ -2,9 +2,9 @@
 import { readFileSync } from 'node:fs'
 import { gaps } from '../api/gaps.ts'
 import { ignoredGates, missingGates } from '../api/gates.ts'
-import { deliberate as ofControllers } from '../harness/upstream/cluster/deliberate.ts'
-import { deliberate as ofKubelet } from '../harness/upstream/node/deliberate.ts'
-import { deliberate as ofApiserver } from '../harness/upstream/sequences/deliberate.ts'
+import { deliberate as ofControllers } from '../test/upstream/cluster/deliberate.ts'
+import { deliberate as ofKubelet } from '../test/upstream/node/deliberate.ts'
+import { deliberate as ofApiserver } from '../test/upstream/sequences/deliberate.ts'
 import { assert } from '../platform/assert.ts'
 import { table } from './markdown-table.ts'
 

@@ -14,13 +14,13 @@ export const admissionPlugins: readonly Feature[] = [
   { name: 'ServiceAccount', test: ['apiserver/server.test.ts', 'a pod gets its account'] },
   { name: 'NodeRestriction', test: ['apiserver/admission/node-restriction.test.ts', 'its own Node'] },
   { name: 'TaintNodesByCondition', test: ['apiserver/admission/admission.test.ts', 'a new node'] },
-  { name: 'PodSecurity', test: ['harness/upstream/requests.yaml', 'pod-security-levels:'] },
-  { name: 'Priority', test: ['harness/upstream/requests.yaml', 'a default priority:'] },
+  { name: 'PodSecurity', test: ['test/upstream/requests.yaml', 'pod-security-levels:'] },
+  { name: 'Priority', test: ['test/upstream/requests.yaml', 'a default priority:'] },
   { name: 'DefaultTolerationSeconds', test: ['apiserver/admission/admission.test.ts', 'pods tolerate'] },
-  { name: 'DefaultStorageClass', test: ['harness/upstream/requests.yaml', 'goes into a claim:'] },
-  { name: 'StorageObjectInUseProtection', test: ['harness/upstream/requests.yaml', '  a claim:'] },
-  { name: 'PersistentVolumeClaimResize', test: ['harness/upstream/requests.yaml', 'cannot grow:'] },
-  { name: 'RuntimeClass', test: ['harness/upstream/requests.yaml', 'a runtime class:'] },
+  { name: 'DefaultStorageClass', test: ['test/upstream/requests.yaml', 'goes into a claim:'] },
+  { name: 'StorageObjectInUseProtection', test: ['test/upstream/requests.yaml', '  a claim:'] },
+  { name: 'PersistentVolumeClaimResize', test: ['test/upstream/requests.yaml', 'cannot grow:'] },
+  { name: 'RuntimeClass', test: ['test/upstream/requests.yaml', 'a runtime class:'] },
   { name: 'CertificateApproval', test: ['apiserver/subresources/approval.test.ts', 'approving and signing'] },
   { name: 'CertificateSigning', test: ['apiserver/subresources/approval.test.ts', 'approving and signing'] },
   { name: 'ClusterTrustBundleAttest' },
@@ -28,7 +28,7 @@ export const admissionPlugins: readonly Feature[] = [
     name: 'CertificateSubjectRestriction',
     test: ['apiserver/subresources/approval.test.ts', 'the system:masters group'],
   },
-  { name: 'DefaultIngressClass', test: ['harness/upstream/requests.yaml', 'goes into an ingress:'] },
+  { name: 'DefaultIngressClass', test: ['test/upstream/requests.yaml', 'goes into an ingress:'] },
   {
     name: 'MutatingAdmissionWebhook',
     test: ['apiserver/admission/webhooks/webhooks.test.ts', 'mutating webhooks run in order'],
@@ -46,7 +46,7 @@ export const admissionPlugins: readonly Feature[] = [
     name: 'ValidatingAdmissionWebhook',
     test: ['apiserver/admission/webhooks/webhooks.test.ts', 'denials of writes'],
   },
-  { name: 'ResourceQuota', test: ['harness/upstream/requests.yaml', 'scoped-quota:'] },
+  { name: 'ResourceQuota', test: ['test/upstream/requests.yaml', 'scoped-quota:'] },
 ]
 
 export const access: readonly Feature[] = [

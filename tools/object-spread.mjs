@@ -10,7 +10,7 @@ import { readFileSync } from 'node:fs'
 export const leadingSpread = /\{(?=\s+\.\.\.[\w(])/g
 
 /** Tests and planted bugs quote source code, so they are left as they are. */
-export const notRewritten = /\.(test\.ts|tsx)$|(^|\/)harness\/planted\//
+export const notRewritten = /\.(test\.ts|tsx)$|(^|\/)test\/planted\//
 
 /** The text of a source file, as both the tests and the bundle run it. */
 export function readRewritten(path, text = readFileSync(path, 'utf8')) {

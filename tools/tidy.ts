@@ -33,7 +33,7 @@ interface LineRule {
 const inProduction = (source: Source): boolean => !source.isTest && !source.isGenerated
 const abovePlatform = (source: Source): boolean =>
   inProduction(source) &&
-  !/^(platform|tools|harness\/(bench|conformance|containerd|power-cuts|processes|jepsen|planted|spec\/tlc)|harness\/sim\/(main|worker)\.ts)/.test(
+  !/^(platform|tools|test\/(bench|conformance|containerd|power-cuts|processes|planted|tlc)|harness\/real|harness\/sim\/(main|worker|patch)\.ts)/.test(
     source.path,
   )
 
@@ -121,7 +121,8 @@ function checkDeletions(sources: readonly Source[]): string[] {
   return sources
     .filter(
       (source) =>
-        inProduction(source) && !/^(platform|harness|tools)\/|\/testing\/|\.fixture\./.test(source.path),
+        inProduction(source) &&
+        !/^(platform|test|tools|harness(?!\/controller-test))\/|\/testing\/|\.fixture\./.test(source.path),
     )
     .filter(({ lines }) => patterns.some((pattern) => pattern.test(lines.join('\n'))))
     .map(

@@ -2,8 +2,8 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import t from 'tap'
 import { skip } from '../../platform/testing/skip.ts'
-import { E2eCluster, parsed, testTimeoutMs } from '../e2e/cluster.ts'
-import { hasKubectl } from '../e2e/user.ts'
+import { E2eCluster, parsed, testTimeoutMs } from '../../test/e2e/cluster.ts'
+import { hasKubectl } from '../../test/e2e/user.ts'
 import { steps } from '../history/history.ts'
 
 const cluster = new E2eCluster('api-check', 24_300)

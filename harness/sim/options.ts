@@ -16,7 +16,7 @@ export const usage = `usage: npm run sim -- --changed | SOURCE… [--time DURATI
   --seeds, --base     run seeds B to B+N-1 (default: 1 to 100)
   --layer             the layers to run (default: all in a search, otherwise plane)
   --store             the same as --layer store
-  --scenario          run the scenario in a file of harness/corpus, or in a run's run.json
+  --scenario          run the scenario in a file of test/corpus, or in a run's run.json
 
   --jobs              number of worker processes (default 2)
   --bail              stop at the first violation

@@ -33,7 +33,7 @@ const slowTests = new Set([
   'controllers/manager.test.ts',
   'dashboard/page.test.ts',
   'harness/application-recorder.test.ts',
-  'harness/corpus/corpus.test.ts',
+  'test/corpus/corpus.test.ts',
   'harness/jepsen/run-check.test.ts',
   'harness/sim/controllers/model-faults.test.ts',
   'harness/sim/progress/fenced-leaders.test.ts',
@@ -41,9 +41,9 @@ const slowTests = new Set([
   'harness/sim/search.test.ts',
   'harness/sim/slow-cluster.test.ts',
   'harness/testing.test.ts',
-  'harness/upstream/cluster/replay.test.ts',
-  'harness/upstream/oldest.test.ts',
-  'harness/upstream/upstream.test.ts',
+  'test/upstream/cluster/replay.test.ts',
+  'test/upstream/oldest.test.ts',
+  'test/upstream/upstream.test.ts',
   'kubelet/perl.test.ts',
   'library/clock-step.test.ts',
   'library/controller-test/known-bugs/known-bugs.test.ts',
@@ -66,11 +66,11 @@ const idleTests = new Set(['library/controller-test/waiting.test.ts'])
 /** One seed of these layers takes as long as a slow test. */
 const slowLayers = new Set(['progress', 'operations', 'life'])
 /** The real cluster of `npm test`. */
-const failoverTest = 'harness/e2e/leader-kills.e2e.test.ts'
+const failoverTest = 'test/e2e/leader-kills.e2e.test.ts'
 /** Tests of real processes share ports and addresses, so they run one at a time, beside other jobs. */
 const machineLane = { cores: 1, lane: 'machine', timeoutSeconds: 900 }
 /** These start no cluster, and use no fixed port or address. */
-const portlessTests = /^(kubelet\/(images|runtime\/oci)|harness\/(containerd|power-cuts|upstream\/node))\//
+const portlessTests = /^(kubelet\/(images|runtime\/oci)|test\/(containerd|power-cuts|upstream\/node))\//
 /** These install npm packages, so they need the host's network. */
 const onlineTests = /\/(latency|package|profile)\.e2e\.|\/acceptance\/|\.nightly\./
 /** Node 20 parses these CAs at every start, which then takes three times as long. */
@@ -124,9 +124,10 @@ function changedPaths(): readonly string[] {
 }
 
 /** These measure what a cluster does with its share of the CPU, so nothing may run beside them. */
-const quietTests = /^harness\/e2e\/(overload|starved)\./
+const quietTests = /^test\/e2e\/(overload|starved)\./
 /** These share no ports or addresses with other tests. */
-const independentTests = /^(library|harness\/(checkers|containerd|planted|power-cuts|report|spec))\//
+const independentTests =
+  /^(library|harness\/(checkers|controller-test|report)|test\/(containerd|planted|power-cuts|tlc))\//
 /** These take about half an hour each. They start early, so that no core is idle at the end. */
 const longTests = /\/(controller-test|planted)\.nightly\./
 

@@ -111,7 +111,7 @@ t.test('the nightly run has every nightly file once, and only those that need qu
   )
   t.same(
     jobs.filter(({ cores }) => cores > 1).map(({ name }) => name),
-    ['harness/e2e/overload.nightly.test.ts', 'harness/e2e/starved.nightly.test.ts'],
+    ['test/e2e/overload.nightly.test.ts', 'test/e2e/starved.nightly.test.ts'],
   )
   t.ok(
     jobs.some(({ name }) => name === 'raft/log.test.ts'),
@@ -166,21 +166,17 @@ t.test('what CI leaves out of a file runs every night, and when the file is name
     plans.map(({ skipsNightly }) => skipsNightly),
     [true, false, false],
   )
-  for (const { jobs } of plans) t.ok(jobs.some(({ name }) => name === 'harness/e2e/fork.e2e.test.ts'))
+  for (const { jobs } of plans) t.ok(jobs.some(({ name }) => name === 'test/e2e/fork.e2e.test.ts'))
 })
 
 t.test('a test is selected by what it imports, and by the data beside that', async (t) => {
-  const test = 'harness/upstream/upstream.test.ts'
-  const changes = ['api/core/pod.ts', 'harness/upstream/outcomes/core.tsv', 'proxy/index.ts', 'api/README.md']
+  const test = 'test/upstream/upstream.test.ts'
+  const changes = ['api/core/pod.ts', 'test/upstream/outcomes/core.tsv', 'proxy/index.ts', 'api/README.md']
   t.same(
     changes.map((path) => isAffected(test, [path])),
     [true, true, false, false],
   )
-  const tests = [
-    'raft/log.test.ts',
-    'harness/e2e/leader-kills.e2e.test.ts',
-    'harness/e2e/package.e2e.test.ts',
-  ]
+  const tests = ['raft/log.test.ts', 'test/e2e/leader-kills.e2e.test.ts', 'test/e2e/package.e2e.test.ts']
   t.same(
     tests.map((path) => stageFor([path])),
     ['modules', 'bundle', 'package'],

@@ -1,5 +1,5 @@
 /** A build of the worker with probes in the target files, and the report of what they have missed. */
-import { buildWorker } from '../../planted/patch.ts'
+import { buildWorker } from '../patch.ts'
 import type { Focus } from '../batch.ts'
 import { countersIn } from '../counters.ts'
 import { instrument, type Probe } from './instrument.ts'

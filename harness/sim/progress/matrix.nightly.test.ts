@@ -1,6 +1,6 @@
 import t from 'tap'
 import { describeFault } from '../../../faults/fault.ts'
-import { median } from '../../bench/statistics.ts'
+import { median } from '../../../test/bench/statistics.ts'
 import { progressLayer } from './layer.ts'
 import { rowOf, rows } from './matrix.ts'
 

@@ -1,0 +1,190 @@
+/**
+ * `npm run bench -- cluster`: the same fake nodes and Deployments on a cluster started by `skedia up`, and
+ * then on Kubernetes' own control plane.
+ */
+import type { ChildProcess } from 'node:child_process'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { setTimeout as delay } from 'node:timers/promises'
+import { mallocEnvironment } from '../../../cluster/definition/memory-settings.ts'
+import { type E2eCluster, parsed } from '../../e2e/cluster.ts'
+import { cpuMicroseconds, end, pidOf, start, until } from '../../../harness/jepsen/children.ts'
+import { requireUpstreamPrograms, UpstreamPlane } from '../../processes/upstream-plane.ts'
+import { withCluster } from '../driver.ts'
+import { memoryOf } from '../memory.ts'
+import { Workload } from './workload.ts'
+
+export interface ClusterBenchOptions {
+  /** 0: the default cluster, with its one real node. */
+  readonly nodes: number
+  readonly pods: number
+  readonly idleSeconds: number
+  readonly timeoutSeconds: number
+  readonly upstream?: string
+  readonly faults?: true
+  readonly port: number
+}
+
+type Pids = ReadonlyMap<string, number>
+
+const pollMs = 2_000
+const startSecondsMax = 300
+/** Skedia's apiserver lets the fake nodes' certificate impersonate them. Kubernetes needs a policy for it. */
+const fakeNodesPolicy = {
+  apiVersion: 'abac.authorization.kubernetes.io/v1beta1',
+  kind: 'Policy',
+  spec: { group: 'system:simulated-nodes', apiGroup: '*', resource: '*', namespace: '*' },
+}
+const groups = {
+  store: /^m\d/,
+  apiservers: /^a\d/,
+  controllers: /^c\d/,
+  schedulers: /^s\d/,
+  'fake nodes': /^fake/,
+}
+
+export async function benchCluster(options: ClusterBenchOptions): Promise<void> {
+  checkOptions(options)
+  const { nodes, upstream } = options
+  const shape = nodes === 0 ? [] : ['--runtime=fake', '--nodes=0', `--fake-nodes=${nodes}`]
+  await withCluster(options.port + 20, async (cluster) => {
+    const { readyMs } = await cluster.create(...shape, `--timeout=${startSecondsMax}`)
+    process.stdout.write('Skedia\n')
+    report('start to Ready', `${(readyMs / 1000).toFixed(1)} s`)
+    const pids = cluster.pids()
+    await measure(new Workload(cluster), pids, options)
+    if (options.faults) await injectFaults(cluster)
+    if (upstream === undefined) return
+    const fakeNodesCommand = readFileSync(`/proc/${pids.get('fake')}/cmdline`, 'utf8')
+      .split('\0')
+      .slice(0, -1)
+    await cluster.mustSkedia('down')
+    await measureUpstream(cluster, fakeNodesCommand, options)
+  })
+}
+
+function checkOptions({ upstream, nodes }: ClusterBenchOptions): void {
+  if (upstream === undefined) return
+  if (nodes === 0) throw new Error('--upstream needs fake nodes: set --nodes to 1 or more')
+  requireUpstreamPrograms(`${upstream}/kube-apiserver`)
+}
+
+/** It takes over the CA and the ports of the stopped cluster, so the fake nodes run with the same command. */
+async function measureUpstream(
+  cluster: E2eCluster,
+  [path = '', ...args]: readonly string[],
+  options: ClusterBenchOptions,
+): Promise<void> {
+  const { dir, platform } = cluster
+  const servers = args.flatMap((arg) => /^--master=(.*)/.exec(arg)?.[1]?.split(',') ?? [])
+  const read = (name: string): string => readFileSync(`${dir}/pki/${name}`, 'utf8')
+  writeFileSync(`${dir}/policy.jsonl`, JSON.stringify(fakeNodesPolicy))
+  const plane = new UpstreamPlane(platform, {
+    binary: `${options.upstream}/kube-apiserver`,
+    dir: `${dir}/upstream`,
+    ports: servers.map((server) => Number(new URL(server).port)),
+    etcdPort: options.port + 1,
+    members: 3,
+    keys: {
+      authority: { certificate: read('ca.crt'), privateKey: read('ca.key') },
+      tokenKey: read('sa.key'),
+    },
+    flags: [
+      '--authorization-mode=Node,RBAC,ABAC',
+      `--authorization-policy-file=${dir}/policy.jsonl`,
+      '--enable-admission-plugins=ServiceAccount,NodeRestriction',
+    ],
+  })
+  const workload = new Workload(cluster, servers[0])
+  const [startMs, timeoutMs] = [performance.now(), startSecondsMax * 1000]
+  let fake: ChildProcess | undefined
+  try {
+    await plane.startAll(timeoutMs)
+    fake = start({ path, args, env: mallocEnvironment('supervised'), name: 'fake', directory: dir })
+    const areReady = async (): Promise<boolean> =>
+      (await workload.nodesReadySince(Infinity)) === options.nodes
+    await until('the fake nodes are Ready', areReady, { timeoutMs, everyMs: 1_000 })
+    process.stdout.write('\nKubernetes\n')
+    report('start to Ready', secondsSince(startMs))
+    await measure(workload, new Map([...plane.pids(), ['fake', pidOf(fake)]]), options)
+  } finally {
+    if (fake) await end(fake)
+    await plane.close()
+  }
+}
+
+async function measure(workload: Workload, pids: Pids, options: ClusterBenchOptions): Promise<void> {
+  const { pods, idleSeconds } = options
+  const sinceMs = Date.now()
+  if (idleSeconds > 0) {
+    await delay(idleSeconds * 1000) // lets the work of the start finish
+    const idleCpu = cpuMeter(pids)
+    await delay(idleSeconds * 1000)
+    report('idle CPU', breakdown(idleCpu(idleSeconds * 10_000), '% of a core'))
+    report('idle memory', memory(pids))
+  }
+  if (pods === 0) return
+  const cpu = cpuMeter(pids)
+  const startMs = performance.now()
+  await workload.deploy(pods)
+  let ready = 0
+  let slowestMs = 0
+  while (ready < pods && performance.now() - startMs < options.timeoutSeconds * 1000) {
+    await delay(pollMs)
+    slowestMs = Math.max(slowestMs, await workload.responseMs().catch(() => Infinity))
+    ready = await workload.readyPods().catch(() => ready)
+  }
+  report('pods ready', `${ready} of ${pods} after ${secondsSince(startMs)}`)
+  report('slowest new connection', slowestMs === Infinity ? 'failed' : `${Math.round(slowestMs)} ms`)
+  const exited = [...pids].filter(([, pid]) => !existsSync(`/proc/${pid}`)).map(([name]) => name)
+  if (exited.length > 0) report('processes that exited', exited.join(', '))
+  else {
+    if (ready > 0) report('CPU per ready pod', breakdown(cpu(ready * 1000), 'ms'))
+    report('memory', memory(pids))
+  }
+  await reportHealth(workload, sinceMs)
+}
+
+async function injectFaults(cluster: E2eCluster): Promise<void> {
+  const sinceMs = Date.now()
+  for (const target of ['leader', 'a1']) {
+    const { apiFailoverMs, lost }: Record<string, number> = parsed(
+      await cluster.mustSkedia('kill', target, '--json'),
+    )
+    report(`kill ${target}`, `API writes resumed after ${apiFailoverMs} ms, ${lost} lost`)
+  }
+  await delay(60_000) // longer than the grace period for node heartbeats
+  await reportHealth(new Workload(cluster), sinceMs)
+}
+
+async function reportHealth(workload: Workload, sinceMs: number): Promise<void> {
+  report('nodes Ready throughout', `${await workload.nodesReadySince(sinceMs)}`)
+  report('leader Lease changes', `${(await workload.leaderLeases()).transitions}`)
+}
+
+/** The result gives each process's CPU time since this call, in units of `unitUs`. */
+function cpuMeter(pids: Pids): (unitUs: number) => ReadonlyMap<string, number> {
+  const before = [...pids].map(([name, pid]) => ({ name, pid, usedUs: cpuMicroseconds(pid) }))
+  return (unitUs) =>
+    new Map(before.map(({ name, pid, usedUs }) => [name, (cpuMicroseconds(pid) - usedUs) / unitUs]))
+}
+
+function memory(pids: Pids): string {
+  return breakdown(new Map([...pids].map(([name, pid]) => [name, memoryOf(pid).pssMb])), 'MB')
+}
+
+function breakdown(byProcess: ReadonlyMap<string, number>, unit: string): string {
+  const total = (pattern: RegExp): number =>
+    Number(
+      [...byProcess].reduce((sum, [name, value]) => sum + (pattern.test(name) ? value : 0), 0).toPrecision(3),
+    )
+  const parts = Object.entries(groups).map(([group, pattern]) => `${group} ${total(pattern)}`)
+  return `${total(/./)} ${unit} (${parts.join(', ')})`
+}
+
+function secondsSince(startMs: number): string {
+  return `${((performance.now() - startMs) / 1000).toFixed(1)} s`
+}
+
+function report(label: string, value: string): void {
+  process.stdout.write(`  ${label.padEnd(24)}${value}\n`)
+}

@@ -1,0 +1,156 @@
+/** Installs the package without scripts in an empty directory and uses it from there. */
+import { execFile } from 'node:child_process'
+import {
+  cpSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
+import { tmpdir } from 'node:os'
+import { resolve } from 'node:path'
+import { promisify } from 'node:util'
+import t from 'tap'
+import { nightly } from '../../platform/testing/skip.ts'
+import { E2eCluster, testTimeoutMs } from './cluster.ts'
+
+t.setTimeout(2 * testTimeoutMs)
+
+const tarballBytesMax = 3_000_000
+const compiler = resolve('node_modules/typescript7/bin/tsc')
+const directory = mkdtempSync(`${tmpdir()}/skedia-package-`)
+const cluster = new E2eCluster('package', 28_900)
+t.teardown(async () => {
+  await cluster.purge()
+  rmSync(directory, { recursive: true, force: true })
+})
+
+async function run(command: string, ...args: readonly string[]): Promise<string> {
+  const env = { ...process.env, XDG_STATE_HOME: cluster.stateHome, NO_COLOR: '1' }
+  return (await promisify(execFile)(command, args, { cwd: directory, env, timeout: 120_000 })).stdout
+}
+
+t.test('the package is packed and installed', async (t) => {
+  const { stdout } = await cluster.run('npm', [
+    'pack',
+    '--silent',
+    '--ignore-scripts',
+    '--pack-destination',
+    directory,
+  ])
+  const tarball = `${directory}/${stdout.trim()}`
+  const { size } = statSync(tarball)
+  t.comment(`note: the tarball has ${Math.round(size / 1000)} kB`)
+  t.ok(size < tarballBytesMax)
+  writeFileSync(`${directory}/package.json`, '{"private":true,"type":"module"}')
+  await run(
+    'npm',
+    'install',
+    '--ignore-scripts',
+    '--prefer-offline',
+    '--no-audit',
+    '--no-fund',
+    tarball,
+    'jest@29.7.0',
+  )
+  // Jest brings the newest types of Node, and the package promises those of Node 20.
+  for (const name of ['tap', 'vitest', '@kubernetes', '@types', 'fast-check']) {
+    rmSync(`${directory}/node_modules/${name}`, { recursive: true, force: true })
+    symlinkSync(resolve('node_modules', name), `${directory}/node_modules/${name}`)
+  }
+})
+
+t.test('the programs that were written for earlier releases compile and pass', async (t) => {
+  cpSync('test/e2e/consumers', directory, { recursive: true })
+  const programs = readdirSync(directory).filter((name) => name.startsWith('release-'))
+  t.equal(
+    await run(process.execPath, compiler, '--strict', '--module', 'nodenext', '--types', 'node', ...programs),
+    '',
+  )
+  t.match(await run('npx', '--no', '--', 'skedia', '--version'), /\d+\.\d+\.\d+/)
+  await cluster.purge()
+  await t.resolves(run(process.execPath, 'release-0.1.0.mjs', cluster.name, 'up', '28900'), '0.1.0')
+  await t.resolves(run(process.execPath, 'release-0.2.0.mjs'), '0.2.0')
+  await t.resolves(run(process.execPath, 'release-0.3.0.mjs', cluster.name), '0.3.0')
+  await t.resolves(run(process.execPath, 'release-0.4.0.mjs', cluster.name), '0.4.0')
+  await t.resolves(run(process.execPath, 'release-0.1.0.mjs', cluster.name, 'down'), '0.1.0')
+})
+
+t.test("the examples pass, and the README's test is one of them", async (t) => {
+  cpSync('examples', directory, { recursive: true })
+  const shown = /```js\n([^`]+)```/.exec(readFileSync('README.md', 'utf8'))?.[1] ?? 'no example'
+  t.match(readFileSync('examples/node-test.mjs', 'utf8'), shown)
+  t.match(await run(process.execPath, '--test', 'node-test.mjs'), /pass 1/)
+  t.match(await run(process.execPath, 'tap.mjs'), /pass: 1/)
+  t.match(await run(process.execPath, 'properties.mjs'), /held/)
+  t.match(
+    await run(
+      process.execPath,
+      'node_modules/vitest/vitest.mjs',
+      'run',
+      'vitest.spec',
+      '--testTimeout=60000',
+    ),
+    /2 passed/,
+  )
+})
+
+t.test('the examples that search for a counterexample find it', nightly, async (t) => {
+  t.match(
+    await run(process.execPath, 'stale-read.mjs'),
+    /^\[\{"kind":"partition"[^{]*\]\nviolated\n.*read the older/,
+  )
+  t.match(
+    readFileSync(`${directory}/runs/stale-read/report.html`, 'utf8'),
+    /It cannot be next.*becomes the leader of term/s,
+  )
+  t.match(await run(process.execPath, 'lock.mjs').catch((error: unknown) => error), {
+    code: 1,
+    stdout: /cannot be extended/,
+  })
+  t.match(await run(process.execPath, 'lock.mjs', '--fenced'), /held/)
+})
+
+t.test('the first fault test fails, and passes with the fix that its page gives', async (t) => {
+  const page = readFileSync('docs/first-fault-test.md', 'utf8')
+  const [program, fix] = Array.from(page.matchAll(/```js\n(.*?)```/gs), ([, code]) => code ?? '')
+  const test = (text = '') => {
+    writeFileSync(`${directory}/keys.test.mjs`, text)
+    return run(process.execPath, '--test', 'keys.test.mjs')
+  }
+  t.match(await test(program).catch((error: { stdout: string }) => error.stdout), /2 !== 1/)
+  const fixed = program?.replace(/.*generateName.*\n/, () => fix ?? '')
+  t.match(await test(fixed), /pass 1/)
+  t.match(await test(fixed?.replace('loseResponse', 'crashAfter')), /pass 1/)
+})
+
+t.test('Jest with its defaults, and CommonJS, load the package', async (t) => {
+  await t.resolves(run(process.execPath, 'node_modules/jest/bin/jest.js', '--config={}', '--rootDir=jest'))
+  const program = "import('skedia').then((one) => console.log(one.ApiError === require('skedia').ApiError))"
+  t.equal(await run(process.execPath, '--input-type=commonjs', '-e', program), 'true\n')
+  writeFileSync(
+    `${directory}/typed.cts`,
+    `import { type Cluster, startCluster } from 'skedia'
+    export { faults } from 'skedia/testing'
+    export const cluster: Promise<Cluster> = startCluster()`,
+  )
+  const flags = ['--noEmit', '--strict', '--module', 'node16', '--types', 'node']
+  t.equal(await run(process.execPath, compiler, ...flags, 'typed.cts'), '')
+})
+
+t.test('the type declarations are complete', async (t) => {
+  const program = `
+    import { type Kubernetes, resources, startCluster } from 'skedia'
+    export { faults, linearizable } from 'skedia/testing'
+    const cluster = await startCluster({ members: 3 })
+    export const pod: Kubernetes.Pod = await cluster.client.resource(resources.pods).get('a')
+    await cluster.apply(pod)
+    // @ts-expect-error
+    pod.spec?.contianers`
+  writeFileSync(`${directory}/typed.ts`, program)
+  const flags = ['--noEmit', '--strict', '--module', 'nodenext', '--types', 'node']
+  t.equal(await run(process.execPath, compiler, ...flags, 'typed.ts'), '')
+})

@@ -1,0 +1,114 @@
+/** Bugs to plant in the apiserver, its clients and the controllers. */
+import type { Patch } from '../../harness/sim/patch.ts'
+
+export const planeBugs: readonly Patch[] = [
+  {
+    name: 'an-update-ignores-its-resource-version',
+    file: 'apiserver/registry/update.ts',
+    find: 'version !== current.metadata.resourceVersion',
+    replace: 'false',
+  },
+  {
+    name: 'a-list-does-not-wait-for-the-cache',
+    file: 'apiserver/cacher/fresh-objects.ts',
+    find: 'await cacher.waitFor(wanted,',
+    replace: 'await cacher.waitFor(0,',
+  },
+  {
+    name: 'a-second-page-is-of-a-later-version',
+    file: 'apiserver/verbs/list.ts',
+    find: 'token.revision > 0 ? token.revision : undefined',
+    replace: 'undefined',
+  },
+  {
+    name: 'a-resumed-watch-repeats-an-event',
+    file: 'client/reflector.ts',
+    find: 'resourceVersion: from,',
+    replace: 'resourceVersion: String(Math.max(1, Number(from) - 1)),',
+  },
+  {
+    name: 'a-bookmark-runs-ahead-of-events',
+    file: 'apiserver/verbs/watch.ts',
+    find: 'bookmark(options.cacher.revision)',
+    replace: 'bookmark(options.cacher.revision + 20)',
+  },
+  {
+    name: 'a-reflector-continues-after-410',
+    file: 'client/reflector.ts',
+    find: 'if (isGone(error)) resourceVersion = undefined',
+    replace: "if (isGone(error)) resourceVersion = '0'",
+  },
+  {
+    name: 'a-recreated-object-keeps-its-uid',
+    file: 'apiserver/registry/metadata.ts',
+    find: 'uid: uuid(parts.random),',
+    replace:
+      "uid: object.kind === 'ConfigMap' ? object.metadata.namespace + object.metadata.name : uuid(parts.random),",
+  },
+  {
+    name: 'a-binding-overwrites-the-node',
+    file: 'apiserver/subresources/binding.ts',
+    find: "if (present !== '')",
+    replace: 'if (false)',
+  },
+  {
+    name: 'a-leader-ignores-its-lease-expiry',
+    file: 'client/leadership/leader-election.ts',
+    find: 'role.expiresMs - clock.monotonicMs()',
+    replace: 'role.expiresMs + 9 * this.#config.renewDeadlineMs - clock.monotonicMs()',
+  },
+  {
+    name: 'a-pod-below-the-partition-is-updated',
+    file: 'controllers/statefulset/plan.ts',
+    find: 'index < untouched ? current : update',
+    replace: 'update',
+  },
+  {
+    name: 'a-statefulset-deletes-by-force',
+    file: 'controllers/statefulset/controller.ts',
+    find: '{ preconditions: { uid }, signal }',
+    replace: '{ preconditions: { uid }, signal, gracePeriodSeconds: 0 }',
+  },
+  {
+    name: 'a-replicaset-ignores-its-expectations',
+    file: 'controllers/replicaset.ts',
+    find: 'expectations.isSatisfied(object.metadata.uid)',
+    replace: 'true',
+  },
+  {
+    name: 'a-controller-reacts-to-its-own-write-forever',
+    file: 'controllers/endpoints/endpoints-plan.ts',
+    find: 'existing?.metadata.annotations ?? {}',
+    replace: "{ seen: existing?.metadata.resourceVersion ?? '' }",
+  },
+  {
+    name: 'the-collector-finds-owners-by-name',
+    file: 'controllers/garbage-collector/live-reads.ts',
+    find: 'live.metadata.uid === identity.uid ? live : undefined',
+    replace: 'live',
+  },
+  {
+    name: 'the-collector-takes-an-uncached-owner-for-deleted',
+    file: 'controllers/garbage-collector/controller.ts',
+    find: 'collector.absent.has(scoped) ?',
+    replace: 'collector.graph.get(scoped.uid)?.isVirtual !== false ?',
+  },
+  {
+    name: 'the-collector-orphans-only-cached-dependents',
+    file: 'controllers/garbage-collector/controller.ts',
+    find: 'listDependents(context.client, namespace, context.signal)',
+    replace: 'Promise.resolve(new Map())',
+  },
+  {
+    name: 'the-collector-does-not-wait-for-discovered-kinds',
+    file: 'controllers/garbage-collector/controller.ts',
+    find: 'owner && covered.has(owner)',
+    replace: 'owner && covered.add(owner)',
+  },
+  {
+    name: 'a-rollout-counts-pods-that-it-has-given-up',
+    file: 'controllers/deployment/rolling.ts',
+    find: 'Math.min(availableOf(set), sizeOf(set))',
+    replace: 'availableOf(set)',
+  },
+]

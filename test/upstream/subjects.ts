@@ -1,0 +1,44 @@
+/** Loads the test objects from `objects/*.yaml`. */
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { parse } from 'yaml'
+import { type KubernetesVersion, latestVersion, oldestVersion } from '../../api/features.ts'
+import type { KubeObject } from '../../api/kind.ts'
+import { trusted } from '../../api/meta/json.ts'
+import { parseOutcomes } from './outcome-file.ts'
+
+/** A valid object and the variations to try. Paths are dotted: `spec.containers.0.name`. */
+export interface Subject {
+  /** The name of the namespace, and the default name of the object. */
+  readonly name: string
+  readonly object: KubeObject
+  /** The paths to vary. Defaults to all. */
+  readonly vary?: readonly string[]
+  /** Extra values to try, by path, in addition to those from `variations.ts`. */
+  readonly also?: Readonly<Record<string, readonly unknown[]>>
+  /** The first release that accepts the object. Default: the oldest. */
+  readonly since?: KubernetesVersion
+  /** If false, variations are sent only as creates. */
+  readonly updates?: boolean
+}
+
+const directory = 'test/upstream'
+
+/** The file names in `objects/`, without extensions. */
+export function topics(): readonly string[] {
+  return readdirSync(`${directory}/objects`).map((file) => file.replace(/\.yaml$/, ''))
+}
+
+export function subjectsOf(topic: string, version: KubernetesVersion = latestVersion): readonly Subject[] {
+  const all = trusted<Subject[]>(parse(readFileSync(`${directory}/objects/${topic}.yaml`, 'utf8')))
+  return all.filter(({ since = version }) => since <= version)
+}
+
+/** The file of a topic's outcomes. That of a later release has only what differs from the oldest. */
+export function outcomesPath(topic: string, version: KubernetesVersion): string {
+  return `${directory}/outcomes/${version === oldestVersion ? '' : `${version}/`}${topic}.tsv`
+}
+
+export function readOutcomes(topic: string, version: KubernetesVersion): ReadonlyMap<string, string> {
+  const paths = [outcomesPath(topic, oldestVersion), outcomesPath(topic, version)]
+  return new Map(paths.filter(existsSync).flatMap((path) => [...parseOutcomes(readFileSync(path, 'utf8'))]))
+}
