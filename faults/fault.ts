@@ -155,7 +155,7 @@ export const faultKinds = {
   /** Timers fire up to `delayMs` late, so that other events come between two steps of the process. */
   'late-timers': { delayMs: wholeNumber(0, hourMs, [1, 5, 30]) },
 
-  // Events in the life of a cluster, for the target `machine`. See harness/life/.
+  // Events in the life of a cluster, for the target `machine`. See harness/workloads/life/.
   /** `skedia down`, and a boot with empty memory. */
   reboot: {},
   /** `skedia down` and `skedia up`. */

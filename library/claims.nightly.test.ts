@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import t from 'tap'
 import { messageOf } from '../platform/assert.ts'
 import { configMap } from './cluster.conformance.ts'
-import { startCluster } from './index.ts'
+import { startCluster } from '../exports/index.ts'
 
 const timeout = 600_000
 

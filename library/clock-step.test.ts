@@ -1,5 +1,5 @@
 import t from 'tap'
-import { resources, startCluster } from './index.ts'
+import { resources, startCluster } from '../exports/index.ts'
 import { completedJobs, dayMs, hourlyCronJob, minuteMs } from './time-skip.fixture.ts'
 
 t.setTimeout(240_000)

@@ -1,7 +1,7 @@
 /** The contract test that every isolation must pass. */
 import type { Test } from 'tap'
 import { clientFaultConformance } from './clients/clients.conformance.ts'
-import { type Cluster, type ClusterOptions, resources, startCluster } from './index.ts'
+import { type Cluster, type ClusterOptions, resources, startCluster } from '../exports/index.ts'
 
 export const configMap = (name: string) =>
   ({ apiVersion: 'v1', kind: 'ConfigMap', metadata: { name } }) as const

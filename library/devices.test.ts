@@ -2,7 +2,7 @@
 import t from 'tap'
 import { resourceClaims } from '../api/resource/resource-claim.ts'
 import { resourceSlices } from '../api/resource/resource-slice.ts'
-import { resources, startCluster } from './index.ts'
+import { resources, startCluster } from '../exports/index.ts'
 
 const apiVersion = 'resource.k8s.io/v1'
 const namespace = 'default'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { resources, startCluster } from './index.ts'
+import { resources, startCluster } from '../exports/index.ts'
 
 const manifest = `
 apiVersion: apps/v1

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { configMap } from './cluster.conformance.ts'
-import { resources, startCluster } from './index.ts'
+import { resources, startCluster } from '../exports/index.ts'
 
 t.test('a simulated cluster works on without the machine of its leader', async (t) => {
   await using cluster = await startCluster({ isolation: 'sim', machines: 3 })

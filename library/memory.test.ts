@@ -9,7 +9,7 @@ import { createApiClient, parseKubeconfig } from '../client/index.ts'
 import { createSelfSigned } from '../platform/node/certificates.ts'
 import { createNodePlatform } from '../platform/node/platform.ts'
 import { clusterConformance, configMap } from './cluster.conformance.ts'
-import { resources, startCluster } from './index.ts'
+import { resources, startCluster } from '../exports/index.ts'
 import { readManifests } from './manifests.ts'
 
 t.test('a cluster in virtual time', (t) => clusterConformance(t, { isolation: 'sim' }))

@@ -2,7 +2,7 @@
 import t from 'tap'
 import { controllerRevisions } from '../api/apps/controller-revision.ts'
 import type { OwnerReference } from '../api/types.ts'
-import { resources, startCluster } from './index.ts'
+import { resources, startCluster } from '../exports/index.ts'
 
 const cluster = await startCluster({ isolation: 'sim', members: 1, nodes: 1 })
 t.teardown(() => cluster.close())

@@ -6,7 +6,7 @@ import type {
   V1NetworkPolicy,
 } from '@kubernetes/client-node'
 import t from 'tap'
-import { type Resource, resources, startCluster } from './index.ts'
+import { type Resource, resources, startCluster } from '../exports/index.ts'
 
 const cluster = await startCluster({ isolation: 'sim', members: 1, nodes: 0 })
 t.teardown(() => cluster.close())

@@ -2,7 +2,7 @@
 import t from 'tap'
 import { volumeAttributesClasses } from '../api/storage/volume-attributes-class.ts'
 import type { PodSpec, PodStatus } from '../api/types.ts'
-import { resources, startCluster } from './index.ts'
+import { resources, startCluster } from '../exports/index.ts'
 
 const image = 'app:1'
 const cluster = await startCluster({ isolation: 'sim', members: 1, kubernetesVersion: '1.36' })

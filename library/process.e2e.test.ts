@@ -6,7 +6,7 @@ import t from 'tap'
 import { createNodeProcesses } from '../platform/node/processes.ts'
 import { nightly } from '../platform/testing/skip.ts'
 import { clusterConformance } from './cluster.conformance.ts'
-import { resources, startCluster } from './index.ts'
+import { resources, startCluster } from '../exports/index.ts'
 import { snapshotConformance } from './snapshot.conformance.ts'
 
 const timeout = 300_000

@@ -6,7 +6,7 @@ import t from 'tap'
 import { isPodReady } from '../api/core/pod-conditions.ts'
 import { createSelfSigned } from '../platform/node/certificates.ts'
 import { configMap } from './cluster.conformance.ts'
-import { resources, startCluster } from './index.ts'
+import { resources, startCluster } from '../exports/index.ts'
 
 const container = (name: string, more = {}) => ({ name, image: 'example:1', ...more })
 const annotations = (script: object) =>

@@ -2,7 +2,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import type { Test } from 'tap'
 import { configMap } from './cluster.conformance.ts'
-import { type Cluster, type ClusterOptions, resources, startCluster } from './index.ts'
+import { type Cluster, type ClusterOptions, resources, startCluster } from '../exports/index.ts'
 
 const labels = { app: 'web' }
 const deployment = (replicas: number, namespace = 'default') => ({

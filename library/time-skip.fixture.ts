@@ -1,5 +1,5 @@
 /** Objects and observations that the tests of skipped time share. */
-import { type Cluster, resources } from './index.ts'
+import { type Cluster, resources } from '../exports/index.ts'
 
 export const minuteMs = 60_000
 export const hourMs = 60 * minuteMs

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { resources, startCluster } from './index.ts'
+import { resources, startCluster } from '../exports/index.ts'
 import { completedJobs, dayMs, hourlyCronJob, livenessOf, minuteMs } from './time-skip.fixture.ts'
 
 t.setTimeout(900_000)

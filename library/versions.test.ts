@@ -1,7 +1,7 @@
 /** What a user observes of the cluster's Kubernetes release and feature gates. */
 import t from 'tap'
 import { kubernetesVersions } from '../api/features.ts'
-import { resources, startCluster } from './index.ts'
+import { resources, startCluster } from '../exports/index.ts'
 
 for (const kubernetesVersion of kubernetesVersions)
   void t.test(

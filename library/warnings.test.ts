@@ -1,7 +1,7 @@
 import t from 'tap'
 import { warningsOf } from '../platform/testing/warnings.ts'
 import { configMap } from './cluster.conformance.ts'
-import { resources, startCluster } from './index.ts'
+import { resources, startCluster } from '../exports/index.ts'
 
 t.test('mistakes that weaken a test give one warning each, and do not throw', async (t) => {
   const warnings = await warningsOf(async () => {

@@ -124,7 +124,7 @@ ${table(['', 'state', 'test'], access.map(featureRow))}
 
 ## Controllers
 
-Each of these runs in the simulation, where its writes are checked against its [invariants](../harness/invariants/catalog.ts):
+Each of these runs in the simulation, where its writes are checked against its [invariants](../harness/checkers/invariants/catalog.ts):
 
 ${controllerCatalog
   .map(({ name }) => `- ${name}`)

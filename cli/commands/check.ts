@@ -11,7 +11,7 @@ import {
   type ReadMode,
   readModes,
   timeMsMin,
-} from '../../harness/jepsen/index.ts'
+} from '../../harness/real/index.ts'
 import { describeInjection, Progress, type Run, timedLine, writeRun } from '../../harness/report/index.ts'
 import { formatTime } from '../../platform/clock.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'

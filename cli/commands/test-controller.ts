@@ -5,13 +5,13 @@ import { nodesMax } from '../../cluster/definition/cluster-plan.ts'
 import { quoted } from '../../platform/shell-words.ts'
 import { absolute } from '../../cluster/directory/location.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
-import { type Config, configOf } from '../../library/controller-test/config.ts'
-import { perturbationKinds } from '../../library/controller-test/perturbation.ts'
-import { faultCounts, gapLines } from '../../library/controller-test/coverage.ts'
-import { junitReport } from '../../library/controller-test/report-junit.ts'
-import { reportPage } from '../../library/controller-test/report-page.ts'
-import { findingText, summaryOf } from '../../library/controller-test/report-text.ts'
-import { search, UntestableError } from '../../library/controller-test/search.ts'
+import { type Config, configOf } from '../../harness/controller-test/config.ts'
+import { perturbationKinds } from '../../harness/controller-test/perturbation.ts'
+import { faultCounts, gapLines } from '../../harness/controller-test/coverage.ts'
+import { junitReport } from '../../harness/controller-test/report-junit.ts'
+import { reportPage } from '../../harness/controller-test/report-page.ts'
+import { findingText, summaryOf } from '../../harness/controller-test/report-text.ts'
+import { search, UntestableError } from '../../harness/controller-test/search.ts'
 import type {
   ControllerTestOptions,
   ControllerTestProgress,
@@ -19,7 +19,7 @@ import type {
   Finding,
   Invariant,
   StepFiles,
-} from '../../library/index.ts'
+} from '../../exports/index.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { formatTime } from '../../platform/clock.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'

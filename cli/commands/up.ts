@@ -290,7 +290,7 @@ async function runInForeground(
     ...own,
     balancer: startBalancerThread(platform, onNote),
     hasWatchdog: flags.background,
-    loadConsistencyCheck: async () => (await import('../../harness/index.ts')).RegisterCheck,
+    loadConsistencyCheck: async () => (await import('../../harness/real/register-check.ts')).RegisterCheck,
     requested: requestedOf(shell, flags),
     runtime: flags.runtime,
     timeoutMs: (flags.timeout ?? defaultTimeoutSeconds) * 1000,

@@ -18,7 +18,7 @@ import {
   runCheck,
   type Subject,
   startOwnMembers,
-} from '../../harness/jepsen/index.ts'
+} from '../../harness/real/index.ts'
 import type { Run } from '../../harness/report/index.ts'
 import { messageOf } from '../../platform/assert.ts'
 import type { Platform } from '../../platform/platform.ts'
@@ -95,8 +95,8 @@ function runningApi(platform: Platform, found: FoundCluster, flags: TargetFlags)
     flagsText: `${nameFlag(found)} --target api`,
     open: async () => {
       // Loaded on demand, because they need all kinds of the API.
-      const { openRunningApi } = await import('../../harness/jepsen/running-api.ts')
-      const { runApiCheck } = await import('../../harness/jepsen/api-check.ts')
+      const { openRunningApi } = await import('../../harness/real/running-api.ts')
+      const { runApiCheck } = await import('../../harness/real/api-check.ts')
       const subject = await openRunningApi(platform, found)
       return {
         title: subject.title,

@@ -4,7 +4,7 @@ import { deepEqual } from '../../api/meta/json.ts'
 import { Cache, keyOf, type ReflectorTarget, runReflector, type SelectorOptions } from '../../client/index.ts'
 import { revisionOf, type Stored } from '../../client/model/object-log.ts'
 import { Selection } from '../../client/model/read-model.ts'
-import { describeObject, listProblem, WatchCheck } from '../objects/read-checks.ts'
+import { describeObject, listProblem, WatchCheck } from '../checkers/audit/read-checks.ts'
 import type { User } from './user.ts'
 
 /** Enough for a first list, unless a fault delays it. */

@@ -16,7 +16,7 @@ import {
 import type { ObjectLog, Stored } from '../../client/model/object-log.ts'
 import { sleep } from '../../platform/clock.ts'
 import type { Platform } from '../../platform/platform.ts'
-import type { Problem } from '../objects/read-checks.ts'
+import type { Problem } from '../checkers/audit/read-checks.ts'
 import { type Variant, withVariants } from './variants/variant.ts'
 
 /** A user without any permissions of its own. */

@@ -1,6 +1,6 @@
 /** Per-client faults, controllers and invariants, which must work in every isolation. */
 import type { Test } from 'tap'
-import { type Cluster, resources } from '../index.ts'
+import { type Cluster, resources } from '../../exports/index.ts'
 
 const secret = (name: string) => ({ apiVersion: 'v1', kind: 'Secret', metadata: { name } }) as const
 

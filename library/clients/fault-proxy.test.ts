@@ -1,5 +1,5 @@
 import t from 'tap'
-import { resources, startCluster } from '../index.ts'
+import { resources, startCluster } from '../../exports/index.ts'
 
 const cluster = await startCluster({ isolation: 'sim', members: 1, nodes: 0 })
 t.teardown(() => cluster.close())

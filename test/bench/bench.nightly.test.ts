@@ -8,7 +8,7 @@ import t from 'tap'
 import { skip } from '../../platform/testing/skip.ts'
 import { E2eCluster, testTimeoutMs } from '../e2e/cluster.ts'
 import { findKubeApiserver } from '../e2e/kube-apiserver.ts'
-import { isListening } from '../../harness/jepsen/children.ts'
+import { isListening } from '../../harness/real/children.ts'
 
 const main = 'dist/test/bench/main.js'
 const timeout = testTimeoutMs

@@ -16,7 +16,7 @@ import {
   type ProgressVerdict,
   watchProgress,
 } from '../../faults/progress/progress-oracle.ts'
-import { end, requirePrograms, start, until } from '../../harness/jepsen/children.ts'
+import { end, requirePrograms, start, until } from '../../harness/real/children.ts'
 import { upstreamLeaderFlags } from '../processes/upstream-plane.ts'
 import { Workload } from './cluster/workload.ts'
 import { withCleanup, withCluster } from './driver.ts'

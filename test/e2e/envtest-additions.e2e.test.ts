@@ -14,7 +14,7 @@ import { trusted, valueAt } from '../../api/meta/json.ts'
 import { createApiClient } from '../../client/index.ts'
 import { createCa, issueCertificate } from '../../platform/node/certificates.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
-import { end } from '../../harness/jepsen/children.ts'
+import { end } from '../../harness/real/children.ts'
 
 const timeout = 120_000
 t.setTimeout(timeout)

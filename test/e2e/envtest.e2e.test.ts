@@ -12,7 +12,7 @@ import { readBody } from '../../apiserver/pipeline/read-body.ts'
 import { createCa, issueCertificate } from '../../platform/node/certificates.ts'
 import { createTokenKey } from '../../platform/node/token-key.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
-import { end } from '../../harness/jepsen/children.ts'
+import { end } from '../../harness/real/children.ts'
 import { nightly, skip } from '../../platform/testing/skip.ts'
 
 const dir = mkdtempSync(`${tmpdir()}/skedia-envtest-`)

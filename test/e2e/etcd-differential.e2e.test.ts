@@ -13,7 +13,7 @@ import { createNodePlatform } from '../../platform/node/platform.ts'
 import { pick, type Random, seededRandom } from '../../platform/random.ts'
 import { etcdMethods } from '../../store/etcd-protocol/methods.ts'
 import { startStoreMember } from '../../store/index.ts'
-import { StoreCluster } from '../../harness/jepsen/store-cluster.ts'
+import { StoreCluster } from '../../harness/real/store-cluster.ts'
 import { hasEtcd } from '../processes/store-tools.ts'
 import { skip } from '../../platform/testing/skip.ts'
 

@@ -4,8 +4,8 @@
  */
 import { tmpdir } from 'node:os'
 import t from 'tap'
-import { until } from '../../harness/jepsen/children.ts'
-import { StoreCluster } from '../../harness/jepsen/store-cluster.ts'
+import { until } from '../../harness/real/children.ts'
+import { StoreCluster } from '../../harness/real/store-cluster.ts'
 import { Etcdctl, etcdctlPath, type RunningCtl } from './etcdctl.ts'
 
 t.setTimeout(600_000)

@@ -14,7 +14,7 @@ import { sleep } from '../../platform/clock.ts'
 import { createCa, issueCertificate } from '../../platform/node/certificates.ts'
 import { createTokenKey } from '../../platform/node/token-key.ts'
 import type { Platform } from '../../platform/platform.ts'
-import { end, start } from '../../harness/jepsen/children.ts'
+import { end, start } from '../../harness/real/children.ts'
 
 const readyTimeoutMs = 120_000
 const commandTimeoutMs = 60_000

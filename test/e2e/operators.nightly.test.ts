@@ -11,7 +11,7 @@ import { anyKind } from '../../api/meta/kind-definition.ts'
 import { definitionOf } from '../../apiserver/custom-resources/definitions.fixture.ts'
 import { certificates, largeDefinition } from '../../apiserver/custom-resources/operators.fixture.ts'
 import { createCa, issueCertificate } from '../../platform/node/certificates.ts'
-import { end, start, untilListening } from '../../harness/jepsen/children.ts'
+import { end, start, untilListening } from '../../harness/real/children.ts'
 import { E2eCluster, testTimeoutMs } from './cluster.ts'
 import { User } from './user.ts'
 

@@ -6,7 +6,7 @@ import { execFile, execFileSync } from 'node:child_process'
 import { tmpdir } from 'node:os'
 import t from 'tap'
 import { createNodePlatform } from '../../platform/node/platform.ts'
-import { StoreCluster } from '../../harness/jepsen/store-cluster.ts'
+import { StoreCluster } from '../../harness/real/store-cluster.ts'
 import { untilCapable } from '../processes/store-tools.ts'
 import { skip } from '../../platform/testing/skip.ts'
 

@@ -2,7 +2,7 @@
 import type { Fix } from '../../component/cli-error.ts'
 import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
 import { actions } from '../../faults/actions.ts'
-import { type Outcome, type Site, tendOnce } from '../../harness/operator/advice.ts'
+import { type Outcome, type Site, tendOnce } from '../../harness/workloads/life/advice.ts'
 import { type CommandResult, type E2eCluster, parsed } from './cluster.ts'
 
 const extraFlags: Readonly<Record<string, readonly string[]>> = {

@@ -6,7 +6,7 @@ import { sleep } from '../../platform/clock.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import * as auth from '../../store/etcd-protocol/auth.ts'
 import * as kv from '../../store/etcd-protocol/kv.ts'
-import { StoreCluster } from '../../harness/jepsen/store-cluster.ts'
+import { StoreCluster } from '../../harness/real/store-cluster.ts'
 import { etcdctl, hasEtcd, untilCapable } from '../processes/store-tools.ts'
 import { skip } from '../../platform/testing/skip.ts'
 

@@ -13,8 +13,8 @@ import t from 'tap'
 import type { Address } from '../../platform/network.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import { createEtcdClient, type StoreClient } from '../../store/client/index.ts'
-import { until } from '../../harness/jepsen/children.ts'
-import { StoreCluster } from '../../harness/jepsen/store-cluster.ts'
+import { until } from '../../harness/real/children.ts'
+import { StoreCluster } from '../../harness/real/store-cluster.ts'
 import { skip } from '../../platform/testing/skip.ts'
 
 t.setTimeout(300_000)

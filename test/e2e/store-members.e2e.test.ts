@@ -7,8 +7,8 @@ import { tmpdir } from 'node:os'
 import t from 'tap'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import { createStoreClient } from '../../store/client/index.ts'
-import { until } from '../../harness/jepsen/children.ts'
-import { StoreCluster } from '../../harness/jepsen/store-cluster.ts'
+import { until } from '../../harness/real/children.ts'
+import { StoreCluster } from '../../harness/real/store-cluster.ts'
 
 t.setTimeout(240_000)
 

@@ -1,7 +1,7 @@
 import { tmpdir } from 'node:os'
 import t from 'tap'
 import { createNodePlatform } from '../../platform/node/platform.ts'
-import { StoreCluster } from '../../harness/jepsen/store-cluster.ts'
+import { StoreCluster } from '../../harness/real/store-cluster.ts'
 import { etcdctl, etcdutl, hasEtcd, keysAt, skedia, untilCapable } from '../processes/store-tools.ts'
 import { skip } from '../../platform/testing/skip.ts'
 

@@ -5,7 +5,7 @@ import { sleep } from '../../platform/clock.ts'
 import type { TlsIdentity } from '../../platform/network.ts'
 import { createCa, issueCertificate } from '../../platform/node/certificates.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
-import { StoreCluster } from '../../harness/jepsen/store-cluster.ts'
+import { StoreCluster } from '../../harness/real/store-cluster.ts'
 import { etcdctl, hasEtcd, skedia } from '../processes/store-tools.ts'
 import { skip } from '../../platform/testing/skip.ts'
 

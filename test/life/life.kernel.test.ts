@@ -1,7 +1,7 @@
 /** Lives with the events that depend most on the real kernel, and commands in the wrong order. */
 import t from 'tap'
 import { nightly } from '../../platform/testing/skip.ts'
-import { podTarget } from '../../harness/life/pod-claims.ts'
+import { podTarget } from '../../harness/workloads/life/pod-claims.ts'
 import { liveThrough } from './live.ts'
 
 const timing = { target: 'machine', atMs: 1200, durationMs: 100 }

@@ -1,6 +1,6 @@
 /** Lives with fifty generated events each. `SKEDIA_SEED` repeats the events of an earlier run. */
 import t from 'tap'
-import { sampleEvents } from '../../harness/life/events.ts'
+import { sampleEvents } from '../../harness/workloads/life/events.ts'
 import { liveThrough } from './live.ts'
 
 const seed = Number(process.env['SKEDIA_SEED'] ?? Date.now() % 1_000_000)

@@ -3,8 +3,8 @@ import type { Test } from 'tap'
 import type { Fault } from '../../faults/fault.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { seededRandom } from '../../platform/random.ts'
-import { roundsOf } from '../../harness/life/events.ts'
-import { Life } from '../../harness/life/life.ts'
+import { roundsOf } from '../../harness/workloads/life/events.ts'
+import { Life } from '../../harness/workloads/life/life.ts'
 import { RealLifeMachine } from './machine.ts'
 
 export async function liveThrough(t: Test, events: readonly Fault[]): Promise<void> {

@@ -15,7 +15,7 @@ import { createNodePlatform } from '../../platform/node/platform.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { ProcessError } from '../../platform/processes.ts'
 import { machineFlagsOf, outcomeOf } from '../e2e/real-site.ts'
-import type { Outcome } from '../../harness/operator/advice.ts'
+import type { Outcome } from '../../harness/workloads/life/advice.ts'
 import {
   type ContainerShell,
   type DiskTrouble,
@@ -23,7 +23,7 @@ import {
   type Machine,
   type ProcessEntry,
   userDirectory,
-} from '../../harness/life/machine.ts'
+} from '../../harness/workloads/life/machine.ts'
 import { Namespaces } from './namespaces.ts'
 
 const filler = `${diskDirectory}/filler`

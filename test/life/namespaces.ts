@@ -7,7 +7,7 @@ import { defined } from '../../platform/assert.ts'
 import { sleep } from '../../platform/clock.ts'
 import type { Platform } from '../../platform/platform.ts'
 import type { ChildProcess, ProcessResult } from '../../platform/processes.ts'
-import { diskDirectory, registryDirectory, userDirectory } from '../../harness/life/machine.ts'
+import { diskDirectory, registryDirectory, userDirectory } from '../../harness/workloads/life/machine.ts'
 
 /** Process 1. It first reads its pid from the host's /proc. */
 const initScript = `

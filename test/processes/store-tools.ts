@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import type { Address } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
-import { until } from '../../harness/jepsen/children.ts'
+import { until } from '../../harness/real/children.ts'
 
 const commandTimeoutMs = 60_000
 

@@ -5,8 +5,8 @@ import { defined } from '../../platform/assert.ts'
 import { issueCertificate } from '../../platform/node/certificates.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { createServerKeys, KubeApiserver, type ServerKeys } from '../e2e/kube-apiserver.ts'
-import { end, pidOf, requirePrograms, start, until } from '../../harness/jepsen/children.ts'
-import { StoreCluster } from '../../harness/jepsen/store-cluster.ts'
+import { end, pidOf, requirePrograms, start, until } from '../../harness/real/children.ts'
+import { StoreCluster } from '../../harness/real/store-cluster.ts'
 
 const leaders = ['scheduler', 'controller-manager'] as const
 export type UpstreamLeader = (typeof leaders)[number]

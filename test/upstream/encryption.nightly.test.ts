@@ -7,7 +7,7 @@ import { resolve } from 'node:path'
 import t from 'tap'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import { findKubeApiserver, KubeApiserver } from '../e2e/kube-apiserver.ts'
-import { StoreCluster } from '../../harness/jepsen/store-cluster.ts'
+import { StoreCluster } from '../../harness/real/store-cluster.ts'
 import { skip } from '../../platform/testing/skip.ts'
 
 const upstream = findKubeApiserver()

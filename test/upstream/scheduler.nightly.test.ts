@@ -15,7 +15,7 @@ import { nodeOf, podOf } from '../../scheduler/testing/objects.ts'
 import { E2eCluster } from '../e2e/cluster.ts'
 import { findKubeApiserver } from '../e2e/kube-apiserver.ts'
 import { User } from '../e2e/user.ts'
-import { end, start } from '../../harness/jepsen/children.ts'
+import { end, start } from '../../harness/real/children.ts'
 import { skip } from '../../platform/testing/skip.ts'
 
 const binary = findKubeApiserver()?.replace(/kube-apiserver$/, 'kube-scheduler')

@@ -32,24 +32,24 @@ const slowTests = new Set([
   'controllers/garbage-collector/unseen-dependents.test.ts',
   'controllers/manager.test.ts',
   'dashboard/page.test.ts',
-  'harness/application-recorder.test.ts',
+  'harness/history/application-recorder.test.ts',
   'test/corpus/corpus.test.ts',
-  'harness/jepsen/run-check.test.ts',
+  'harness/real/run-check.test.ts',
   'harness/sim/controllers/model-faults.test.ts',
   'harness/sim/progress/fenced-leaders.test.ts',
   'harness/sim/progress/large-data.test.ts',
   'harness/sim/search.test.ts',
   'harness/sim/slow-cluster.test.ts',
-  'harness/testing.test.ts',
+  'exports/testing.test.ts',
   'test/upstream/cluster/replay.test.ts',
   'test/upstream/oldest.test.ts',
   'test/upstream/upstream.test.ts',
   'kubelet/perl.test.ts',
   'library/clock-step.test.ts',
-  'library/controller-test/known-bugs/known-bugs.test.ts',
-  'library/controller-test/search.test.ts',
-  'library/controller-test/small-operators.test.ts',
-  'library/controller-test/waiting.test.ts',
+  'harness/controller-test/known-bugs/known-bugs.test.ts',
+  'harness/controller-test/search.test.ts',
+  'harness/controller-test/small-operators.test.ts',
+  'harness/controller-test/waiting.test.ts',
   'library/machine-faults.test.ts',
   'library/memory.test.ts',
   'library/time-skip.test.ts',
@@ -62,7 +62,7 @@ const slowTests = new Set([
   'store/server/membership-faults.test.ts',
 ])
 /** These mostly wait for timers, so they reserve no core. */
-const idleTests = new Set(['library/controller-test/waiting.test.ts'])
+const idleTests = new Set(['harness/controller-test/waiting.test.ts'])
 /** One seed of these layers takes as long as a slow test. */
 const slowLayers = new Set(['progress', 'operations', 'life'])
 /** The real cluster of `npm test`. */

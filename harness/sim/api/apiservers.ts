@@ -10,7 +10,7 @@ import {
   userIdentity,
 } from '../../../cluster/simulated/components.ts'
 import type { SimProcess } from '../../../platform/sim/index.ts'
-import { Audit } from '../../objects/audit.ts'
+import { Audit } from '../../checkers/audit/audit.ts'
 import { guestName } from '../../workloads/user.ts'
 import { failingOnErrors, namespacePrefix } from '../playback.ts'
 import { planeNames } from '../scenario.ts'

@@ -8,7 +8,7 @@ import type { ObjectChange, ObjectLog, Stored } from '../../../client/model/obje
 import { podCidrOf } from '../../../cluster/simulated/components.ts'
 import { createFakeNodeHost, type FakeNodeHost } from '../../../kubelet/index.ts'
 import type { ContainerOwner, ContainerRecord } from '../../../kubelet/runtime/oci-runtime.ts'
-import { unless } from '../../invariants/invariant.ts'
+import { unless } from '../../checkers/invariants/invariant.ts'
 import { planeNames } from '../scenario.ts'
 import type { Problem, Simulation } from '../simulation.ts'
 

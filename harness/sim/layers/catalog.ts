@@ -1,7 +1,7 @@
 /** The layers of the simulation. Each is loaded on demand, because loading costs as much as many runs. */
-import type { Mix } from '../../life/events.ts'
+import type { Mix } from '../../workloads/life/events.ts'
 import type { BaseScenario, Layer } from '../layer.ts'
-import { preloadSupervisor } from '../../life/host/preload.ts'
+import { preloadSupervisor } from '../host/preload.ts'
 
 export interface LayerEntry {
   /** The value of `--layer`, and the `scope` of its scenarios. */
@@ -105,7 +105,7 @@ export const layers: readonly LayerEntry[] = [
 
 async function loadLife(mix: Mix): Promise<Layer> {
   await preloadSupervisor()
-  return (await import('../../life/sim/layer.ts')).lifeLayer(mix)
+  return (await import('../life/layer.ts')).lifeLayer(mix)
 }
 
 /** @throws RangeError */

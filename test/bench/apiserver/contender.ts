@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { componentV8Flags, mallocEnvironment } from '../../../cluster/definition/memory-settings.ts'
 import { createNodePlatform } from '../../../platform/node/platform.ts'
 import { KubeApiserver } from '../../e2e/kube-apiserver.ts'
-import { StoreCluster, type StoreProgram } from '../../../harness/jepsen/store-cluster.ts'
+import { StoreCluster, type StoreProgram } from '../../../harness/real/store-cluster.ts'
 
 export interface Contender {
   readonly name: string

@@ -12,7 +12,7 @@ import { type ApiClient, createInformers } from '../../../client/index.ts'
 import type { Platform } from '../../../platform/platform.ts'
 import { TaskGroup } from '../../../platform/tasks.ts'
 import type { E2eCluster } from '../../e2e/cluster.ts'
-import { type Command, cpuMicroseconds, end, pidOf, start, until } from '../../../harness/jepsen/children.ts'
+import { type Command, cpuMicroseconds, end, pidOf, start, until } from '../../../harness/real/children.ts'
 import { bin, printHeading, printRow, withCluster } from '../driver.ts'
 import { benchNode, benchPod } from './workloads.ts'
 

@@ -1,7 +1,7 @@
 /**
  * `npm run bench -- scheduler`: prints two tables, one row at a time. See docs/performance.md.
  */
-import { requirePrograms } from '../../../harness/jepsen/children.ts'
+import { requirePrograms } from '../../../harness/real/children.ts'
 import { printHeading, printRow } from '../driver.ts'
 import { benchBindings, type BindingOptions } from './bindings.ts'
 import { decisionMicroseconds } from './decisions.ts'

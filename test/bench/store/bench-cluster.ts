@@ -1,12 +1,12 @@
 /** What the benchmark's clusters of Skedia and etcd have in common: three members of a `StoreCluster`. */
 import type { Action } from '../../../faults/actions.ts'
 import { defined } from '../../../platform/assert.ts'
-import { until } from '../../../harness/jepsen/children.ts'
+import { until } from '../../../harness/real/children.ts'
 import {
   type MemberStart,
   StoreCluster,
   type StoreClusterOptions,
-} from '../../../harness/jepsen/store-cluster.ts'
+} from '../../../harness/real/store-cluster.ts'
 import { GrpcDriver } from './grpc-driver.ts'
 import type { Cluster, MemberProcess, Subject } from './subject.ts'
 

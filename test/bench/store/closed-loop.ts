@@ -3,7 +3,7 @@
  * and CPU time per process.
  */
 import { setTimeout as delay } from 'node:timers/promises'
-import { cpuMicroseconds } from '../../../harness/jepsen/children.ts'
+import { cpuMicroseconds } from '../../../harness/real/children.ts'
 
 export interface Load {
   readonly clients: number

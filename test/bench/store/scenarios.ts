@@ -8,7 +8,7 @@ import { waitForWrites, WriteProbe, writeTimeoutMs } from '../../../faults/progr
 import { failoverStatsOf } from '../../../faults/progress/write-record.ts'
 import { defined } from '../../../platform/assert.ts'
 import { createNodeClock } from '../../../platform/node/clock.ts'
-import { cpuMicroseconds, until } from '../../../harness/jepsen/children.ts'
+import { cpuMicroseconds, until } from '../../../harness/real/children.ts'
 import { memoryOf } from '../memory.ts'
 import { closedLoop, type LoadResult, quantile } from './closed-loop.ts'
 import { GrpcDriver } from './grpc-driver.ts'

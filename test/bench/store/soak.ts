@@ -5,7 +5,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { prefixEnd, type StoreClient } from '../../../store/client/index.ts'
-import { end, pidOf, start, untilCalm } from '../../../harness/jepsen/children.ts'
+import { end, pidOf, start, untilCalm } from '../../../harness/real/children.ts'
 import { describeStall, isLong, ownMs, readDelays, type Stall, sharedMs } from './delays.ts'
 import type { LoadResult } from './closed-loop.ts'
 import type { Row } from './report.ts'

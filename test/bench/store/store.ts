@@ -4,7 +4,7 @@
  */
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { untilCalm, requirePrograms } from '../../../harness/jepsen/children.ts'
+import { untilCalm, requirePrograms } from '../../../harness/real/children.ts'
 import type { LoadResult } from './closed-loop.ts'
 import { EtcdCluster, etcdVersion } from './etcd-cluster.ts'
 import { type Report, type Row, thisMachine, toMarkdown, toText } from './report.ts'

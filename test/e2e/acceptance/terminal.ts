@@ -7,7 +7,7 @@ import { dirname } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { messageOf } from '../../../platform/assert.ts'
-import { until } from '../../../harness/jepsen/children.ts'
+import { until } from '../../../harness/real/children.ts'
 
 const installCommands: Readonly<Record<string, string>> = {
   npm: 'npm install --ignore-scripts --prefer-offline --no-audit --no-fund ./skedia-*.tgz',

@@ -7,7 +7,7 @@ import t from 'tap'
 import { fetchText } from '../../../platform/http-text.ts'
 import { createCa, createSelfSigned, issueCertificate } from '../../../platform/node/certificates.ts'
 import { createNodePlatform } from '../../../platform/node/platform.ts'
-import { end, start, until, untilListening } from '../../../harness/jepsen/children.ts'
+import { end, start, until, untilListening } from '../../../harness/real/children.ts'
 import { testTimeoutMs } from '../cluster.ts'
 import { kubeadmFlags, ports } from './flags.ts'
 

@@ -2,7 +2,7 @@
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import type { Test } from 'tap'
-import { until } from '../../../harness/jepsen/children.ts'
+import { until } from '../../../harness/real/children.ts'
 
 /** Runs a script and returns its output. @throws with `code`, `stdout` and `stderr` if it fails */
 export type Script = (script: string) => Promise<string>

@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs'
 import { createCriNodeHost } from '../../../kubelet/index.ts'
 import { Containerd } from '../../../kubelet/testing/containerd.ts'
 import { RealNode } from '../../../kubelet/testing/real-node.ts'
-import { end, start } from '../../../harness/jepsen/children.ts'
+import { end, start } from '../../../harness/real/children.ts'
 
 /** The kubelet insists on these, so its mount namespace shows them in place of the real ones. */
 const sysctls = {

@@ -1,0 +1,317 @@
+/**
+ * Checks every request of the clients that it wraps, and every change in the log:
+ *
+ *     each response   is correct for a state that the store had while the request was in flight
+ *     each change     is the effect of a request that was in flight or whose outcome is unknown
+ *     each request    takes effect at most once, and not at all if it was refused
+ *
+ * It also attributes changes to requests, so register it with the log before anything that reads `causes`.
+ */
+import type { KubeObject } from '../../../api/kind.ts'
+import { deepEqual, trusted, valueAt } from '../../../api/meta/json.ts'
+import { ApiError, isNotFound } from '../../../api/meta/status.ts'
+import {
+  type ApiClient,
+  keyOf,
+  type ListOptions,
+  type ListResult,
+  objectKey,
+  type WatchOptions,
+  type WatchStream,
+} from '../../../client/index.ts'
+import {
+  type ApiBackend,
+  backendOf,
+  type Collection,
+  clientOf,
+  describeWrite,
+  isRefusal,
+  type Origin,
+  type Write,
+} from '../../../client/model/api-backend.ts'
+import { isLogged, type ObjectChange, type ObjectLog } from '../../../client/model/object-log.ts'
+import { Selection } from '../../../client/model/read-model.ts'
+import { isAboutToBeRemoved } from '../../../client/model/write-model.ts'
+import {
+  describeObject,
+  listProblem,
+  oldestAllowed,
+  type PageEnd,
+  type Problem,
+  WatchCheck,
+  type Window,
+} from './read-checks.ts'
+import {
+  describeDifference,
+  explains,
+  isAlike,
+  isComposite,
+  refusalProblem,
+  successProblem,
+} from './write-checks.ts'
+
+export interface AuditOptions {
+  readonly objects: ObjectLog
+  readonly violate: (checker: string, message: string) => void
+  /** Whether only audited clients write the object, so that each of its changes needs a cause. */
+  readonly isClosed: (change: ObjectChange) => boolean
+  /**
+   * Set if a response can arrive before the log has its change. Checks then wait for `stop`. The returned
+   * function must by then give a bound on the store's revision at the time of this call.
+   */
+  readonly laterCeiling?: () => () => number
+}
+
+/** A write that may take effect. */
+interface OpenWrite {
+  readonly write: Write
+  window: Window
+  /** The change that no other request can have made. */
+  effect: ObjectChange | undefined
+}
+
+/** The apiserver itself updates their status, when it admits a write or an eviction. */
+const chargedKinds = new Set(['ResourceQuota', 'PodDisruptionBudget'])
+
+export class Audit {
+  readonly #options: AuditOptions
+  readonly #open = new Set<OpenWrite>()
+  readonly #pages = new Map<string, PageEnd>()
+  readonly #deferred: (() => void)[] = []
+  /** The highest revision in any response. */
+  #seen = 0
+
+  constructor(options: AuditOptions) {
+    this.#options = options
+    options.objects.onChange((change) => this.check('API writes', '', () => this.#attribute(change)))
+  }
+
+  /** `adjust` can wrap the audited backend, to change requests before they are checked. */
+  client(inner: ApiClient, originOf: () => Origin, adjust = (backend: ApiBackend) => backend): ApiClient {
+    const backend = backendOf(inner)
+    const audited: ApiBackend = {
+      get: (collection, name, options) =>
+        isLogged(collection.kind) && !options.subresource
+          ? this.#get(collection, name, options.resourceVersion, backend.get(collection, name, options))
+          : backend.get(collection, name, options),
+      list: (collection, options) =>
+        isLogged(collection.kind)
+          ? this.#list(backend, collection, options)
+          : backend.list(collection, options),
+      watch: (collection, options) =>
+        isLogged(collection.kind)
+          ? this.#watch(backend, collection, options)
+          : backend.watch(collection, options),
+      write: (write) =>
+        isLogged(write.kind) && !['token', 'storage'].includes(write.subresource)
+          ? this.#write(backend, write)
+          : backend.write(write),
+    }
+    return clientOf(adjust(audited), originOf, inner)
+  }
+
+  /**
+   * Returns a function that runs the checks deferred so far. Call it when the log has reached the present.
+   */
+  stop(): () => void {
+    const checks = this.#deferred.splice(0)
+    return () => {
+      for (const check of checks) check()
+    }
+  }
+
+  get #floor(): number {
+    return Math.max(this.#options.objects.revision, this.#seen)
+  }
+
+  #windowFrom(floor: number, response?: unknown): Window {
+    const ceiling = this.#options.laterCeiling?.()
+    if (!ceiling) return { floor, ceiling: this.#options.objects.revision }
+    this.#seen = Math.max(this.#seen, Number(valueAt(response, ['metadata', 'resourceVersion']) ?? 0))
+    return {
+      floor,
+      get ceiling() {
+        return ceiling()
+      },
+    }
+  }
+
+  /** Runs `find` now, or after `stop` if the log is behind. */
+  check(checker: string, subject: string | (() => string), find: () => Problem): void {
+    const run = (): void => {
+      const problem = find()
+      if (problem === undefined) return
+      this.#options.violate(checker, `${typeof subject === 'string' ? subject : subject()} ${problem}`.trim())
+    }
+    if (this.#options.laterCeiling) this.#deferred.push(run)
+    else run()
+  }
+
+  async #get(
+    { kind, namespace }: Collection,
+    name: string,
+    version: string | undefined,
+    call: Promise<unknown>,
+  ): Promise<unknown> {
+    const floor = this.#floor
+    const check = (found: KubeObject | undefined): void => {
+      const window = this.#windowFrom(floor, found)
+      const key = objectKey(namespace, name)
+      const oldest = oldestAllowed(version, window)
+      this.check('API reads', `a get of ${kind.resource}/${key} at version ${oldest} or later`, () => {
+        const states =
+          oldest > window.ceiling ? [] : this.#options.objects.states(kind, key, oldest, window.ceiling)
+        if (states.some((state) => deepEqual(state, found))) return undefined
+        return `returned ${describeObject(found)}, while the object was ${states.map(describeObject).join(', ')}`
+      })
+    }
+    try {
+      const found = await call
+      check(trusted(found))
+      return found
+    } catch (error) {
+      if (isNotFound(error)) check(undefined)
+      else this.#checkReadError(`a get of ${kind.resource}`, error)
+      throw error
+    }
+  }
+
+  /**
+   * The clients send only valid reads, so these can fail only for lack of permission, history or capacity.
+   */
+  #checkReadError(subject: string, error: unknown): void {
+    if (error instanceof ApiError && [400, 404, 405, 409, 422, 500].includes(error.code))
+      this.#options.violate('API reads', `${subject} failed with ${error.code}: ${error.message}`)
+  }
+
+  async #list(
+    backend: ApiBackend,
+    collection: Collection,
+    options: ListOptions,
+  ): Promise<ListResult<KubeObject>> {
+    const floor = this.#floor
+    const subject = (): string => describeRead('list', collection, options)
+    const list = await backend.list(collection, options).catch((error: unknown) => {
+      this.#checkReadError(subject(), error)
+      throw error
+    })
+    const window = this.#windowFrom(floor, { metadata: list })
+    const after = this.#pages.get(`${collection.kind.resource} ${options.continue}`)
+    const last = list.items.at(-1)
+    if (list.continue && last)
+      this.#pages.set(`${collection.kind.resource} ${list.continue}`, {
+        revision: Number(list.resourceVersion),
+        key: keyOf(last),
+      })
+    const selection = new Selection(this.#options.objects, collection, options)
+    this.check('API lists', subject, () => listProblem(selection, { options, window, after }, list))
+    return list
+  }
+
+  async #watch(
+    backend: ApiBackend,
+    collection: Collection,
+    options: WatchOptions,
+  ): Promise<WatchStream<KubeObject>> {
+    const floor = this.#floor
+    const subject = (): string => describeRead('watch', collection, options)
+    const fail = (error: unknown): never => {
+      this.#checkReadError(subject(), error)
+      throw error
+    }
+    const stream = await backend.watch(collection, options).catch(fail)
+    const window = this.#windowFrom(floor)
+    let check: WatchCheck | undefined
+    return {
+      cancel: () => stream.cancel(),
+      read: async () => {
+        const event = await stream.read().catch(fail)
+        const now = this.#windowFrom(floor)
+        if (event)
+          this.check('API watches', subject, () => {
+            check ??= new WatchCheck(
+              new Selection(this.#options.objects, collection, options),
+              options,
+              window,
+            )
+            return check.check(event, now.ceiling)
+          })
+        return event
+      },
+    }
+  }
+
+  async #write(backend: ApiBackend, write: Write): Promise<unknown> {
+    const { objects, laterCeiling } = this.#options
+    const open: OpenWrite = { write, window: { floor: this.#floor, ceiling: Infinity }, effect: undefined }
+    const subject = (): string => `${describeWrite(write)} by ${write.origin.process}`
+    this.#open.add(open)
+    try {
+      const response = await backend.write(write)
+      const window = this.#windowFrom(open.window.floor, response)
+      open.window = window
+      if (!laterCeiling) this.#open.delete(open)
+      this.check('API writes', subject, () =>
+        open.effect?.after && deepEqual(open.effect.after, response)
+          ? undefined
+          : successProblem(objects, write, window, response),
+      )
+      return response
+    } catch (error) {
+      // A write whose outcome is unknown fails with 504. As in Kubernetes, a full range fails with 500.
+      if (error instanceof ApiError && error.code === 500 && !error.message.includes('is full'))
+        this.#options.violate('API writes', `${subject()} failed with 500: ${error.message}`)
+      if (!isRefusal(error)) throw error
+      const window = this.#windowFrom(open.window.floor)
+      open.window = window
+      if (!laterCeiling || !isComposite(write)) this.#open.delete(open)
+      this.check('API writes', subject, () => {
+        if (open.effect) return `took effect at revision ${open.effect.revision}, but was refused: ${error}`
+        return error instanceof ApiError ? refusalProblem(objects, write, window, error) : undefined
+      })
+      throw error
+    }
+  }
+
+  #attribute(change: ObjectChange): Problem {
+    const { objects, isClosed } = this.#options
+    const { kind, key, revision, before, after } = change
+    const causes = [...this.#open].filter(
+      ({ write, window, effect }) =>
+        write.kind === kind &&
+        window.floor < revision &&
+        revision <= window.ceiling &&
+        !effect &&
+        explains(objects, write, change),
+    )
+    change.causes = causes.map(({ write }) => write)
+    if (!isClosed(change)) return undefined
+    const subject = `${kind.resource}/${key} at revision ${revision}`
+    if (
+      before &&
+      after &&
+      deepEqual({ ...before, metadata: { ...before.metadata, resourceVersion: String(revision) } }, after)
+    )
+      return `${subject} was written without a change`
+    const isCharge =
+      chargedKinds.has(kind.kind) &&
+      before &&
+      after &&
+      isAlike({ ...before, status: {} }, { ...after, status: {} })
+    const [first] = causes
+    if (isCharge) return undefined
+    const isLast = first && !isComposite(first.write) && !isAboutToBeRemoved(after)
+    if (isLast && causes.length === 1) first.effect = change
+    if (first) return undefined
+    return `no request explains the change of ${subject}: ${describeDifference(before, after)}`
+  }
+}
+
+function describeRead(
+  verb: string,
+  { kind, namespace }: Collection,
+  options: ListOptions | WatchOptions,
+): string {
+  const query = JSON.stringify({ ...options, signal: undefined, timeoutMs: undefined })
+  return `a ${verb} of ${kind.resource} in ${namespace ?? 'the cluster'} with ${query}`
+}

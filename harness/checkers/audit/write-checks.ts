@@ -1,0 +1,211 @@
+/**
+ * Compares writes with the model in `write-model.ts`. A write is atomic: its response and its effect must be
+ * the model's for one state that the object had while the request was in flight.
+ */
+import { termRecordOf } from '../../../api/coordination/leader-term.ts'
+import { leases } from '../../../api/coordination/lease.ts'
+import { namespaces } from '../../../api/core/namespace.ts'
+import { pods } from '../../../api/core/pod.ts'
+import { resourceQuotas } from '../../../api/core/resource-quota.ts'
+import { serviceAccounts } from '../../../api/core/service-account.ts'
+import type { KubeObject } from '../../../api/kind.ts'
+import { deepEqual, fieldOf, isArray, isObject, trusted, valueAt } from '../../../api/meta/json.ts'
+import { ApiError, isNamespaceTerminating } from '../../../api/meta/status.ts'
+import { podDisruptionBudgets } from '../../../api/policy/pod-disruption-budget.ts'
+import { objectKey, splitKey } from '../../../client/index.ts'
+import type { Write } from '../../../client/model/api-backend.ts'
+import type { ObjectChange, ObjectLog } from '../../../client/model/object-log.ts'
+import { Selection } from '../../../client/model/read-model.ts'
+import { type Effect, effectOf, isAboutToBeRemoved, stepsOf } from '../../../client/model/write-model.ts'
+import { describeObject, type Problem, type Window } from './read-checks.ts'
+
+/** Fields whose values depend on a server's clock or bookkeeping. */
+const unpredictable = /^(managedFields|resourceVersion|creationTimestamp|last\w+Time)$/
+/** Admission completes the spec of these kinds from other objects. */
+const admittedKinds = new Set(['Pod', 'PersistentVolumeClaim', 'CertificateSigningRequest'])
+
+/** Whether the write affects several objects or takes several steps. */
+export function isComposite({ verb, subresource }: Write): boolean {
+  return verb === 'deletecollection' || subresource === 'eviction'
+}
+
+/** Whether the write can have made the change. */
+export function explains(objects: ObjectLog, write: Write, { key, before, after }: ObjectChange): boolean {
+  const { name, namespace } = splitKey(key)
+  const generateName = (after ?? before)?.metadata.generateName
+  if (write.options.dryRun || write.namespace !== namespace) return false
+  if (write.verb === 'deletecollection') {
+    // The objects are selected first and deleted one by one, so their labels may have changed since.
+    const { matches } = new Selection(objects, write, write.options)
+    if (!objects.states(write.kind, key, 0).some((state) => state && matches(state))) return false
+  } else if (
+    write.name === ''
+      ? generateName !== valueAt(write.body, ['metadata', 'generateName'])
+      : write.name !== name
+  )
+    return false
+  return stepsOf(write, name).some((step) => {
+    // The resourceVersion of a precondition is that of the pod before it was marked.
+    const preconditions = { uid: step.options.preconditions?.uid }
+    const rest = isAboutToBeRemoved(before) ? { ...step, options: { ...step.options, preconditions } } : step
+    const effect = attempt(rest, before, after)
+    const isMarking = !(effect instanceof ApiError) && effect.isMarkedFirst
+    return leadsTo(isMarking ? { ...effect, isRemoved: false } : effect, before, after)
+  })
+}
+
+export function successProblem(objects: ObjectLog, write: Write, window: Window, response: unknown): Problem {
+  if (write.verb === 'deletecollection') return survivorProblem(objects, write, window)
+  const hasObject = write.verb !== 'delete' && (write.subresource === '' || write.subresource === 'status')
+  const returned = hasObject ? trusted<KubeObject>(response) : undefined
+  const name = returned?.metadata.name ?? write.name
+  const states = objects.states(write.kind, objectKey(write.namespace, name), window.floor, window.ceiling)
+  const step = stepsOf(write, name).at(-1) ?? write
+  const isExplained = states.some((state, index) => {
+    const effect = attempt(step, state, returned)
+    if (effect instanceof ApiError) return false
+    if (write.options.dryRun) return !returned || leadsTo({ ...effect, isRemoved: false }, state, returned)
+    // After a lost response the apiserver cannot tell whether it or another request removed the object.
+    if (effect.isRemoved) return states.includes(undefined, index + 1)
+    return [state, states[index + 1]].some(
+      (result) => result && (!returned || deepEqual(returned, result)) && leadsTo(effect, state, result),
+    )
+  })
+  if (isExplained) return undefined
+  return `succeeded with ${describeObject(returned)}, while the object was ${states.map(describeObject).join(', ')}`
+}
+
+export function refusalProblem(objects: ObjectLog, write: Write, window: Window, error: ApiError): Problem {
+  const { kind, namespace, name } = write
+  const { floor, ceiling } = window
+  const term = write.options.fence?.term
+  if (term && error.code === 409 && error.status.details?.kind === leases.resource) {
+    const hasEnded = objects
+      .states(leases, objectKey(term.namespace, term.leaseName), floor, ceiling)
+      .some((lease) => termRecordOf(lease)?.id !== term.id)
+    return hasEnded ? undefined : `was refused during its own term: ${error.message}`
+  }
+  const isAboutNamespace =
+    kind.namespaced && error.code === 404 && error.status.details?.kind === 'namespaces'
+  if (isAboutNamespace || isNamespaceTerminating(error)) {
+    const isRight = objects
+      .states(namespaces, namespace ?? '', floor, ceiling)
+      .some((state) => (isAboutNamespace ? !state : state?.metadata.deletionTimestamp))
+    return isRight ? undefined : `was refused, although its namespace was active: ${error.message}`
+  }
+  const states = objects.states(kind, objectKey(namespace, name), floor, ceiling)
+  if (!mayBeForbidden(objects, write, window, error) || !mayBeDisruptive(objects, write, window, error))
+    return `was refused without a reason: ${error.message}`
+  // The other refusals depend on load or allocations.
+  const isAboutObject =
+    [400, 404, 405, 409].includes(error.code) || (error.code === 422 && kind.kind !== 'Service')
+  if (!isAboutObject || write.verb === 'deletecollection') return undefined
+  // An eviction takes several steps, between which the pod can change.
+  if (isComposite(write) && states.length > 1) return undefined
+  // A request with several faults may be refused for any of them.
+  const isRight = states.some((state) => {
+    const [step = write] = stepsOf(write, name)
+    const effect = attempt(step, state, undefined)
+    return effect instanceof ApiError && (effect.code === 404) === (error.code === 404)
+  })
+  if (isRight) return undefined
+  return `was refused while the object was ${states.map(describeObject).join(', ')}: ${error.message}`
+}
+
+/** Users are administrators, so only a quota or a missing ServiceAccount can forbid their writes. */
+function mayBeForbidden(
+  objects: ObjectLog,
+  { origin, namespace }: Write,
+  { floor }: Window,
+  error: ApiError,
+): boolean {
+  if (error.code !== 403 || origin.author !== 'user') return true
+  if (error.message.includes('error looking up service account'))
+    return objects.states(serviceAccounts, objectKey(namespace, 'default'), floor).includes(undefined)
+  return objects.versions(resourceQuotas, namespace, 0).length > 0 && error.message.includes('quota')
+}
+
+/** A budget protects only a pod that runs, and only while it is out of date or allows no disruption. */
+function mayBeDisruptive(objects: ObjectLog, write: Write, window: Window, error: ApiError): boolean {
+  if (error.code !== 429 || !error.message.includes('disruption budget')) return true
+  const { namespace, name } = write
+  const isRunning = objects
+    .states(pods, objectKey(namespace, name), window.floor, window.ceiling)
+    .some((pod) => pod?.status?.phase === 'Running' && !pod.metadata.deletionTimestamp)
+  const isExhausted = objects
+    .versions(podDisruptionBudgets, namespace, window.floor)
+    .some(
+      ({ metadata, status }) =>
+        !status?.disruptionsAllowed || (status.observedGeneration ?? 0) < (metadata.generation ?? 0),
+    )
+  return isRunning && isExhausted
+}
+
+/** An object that matched during the whole request must be terminating afterwards. */
+function survivorProblem(objects: ObjectLog, write: Write, { floor, ceiling }: Window): Problem {
+  const selection = new Selection(objects, write, write.options)
+  const survivor = selection
+    .listAt(floor)
+    .find(({ metadata }) =>
+      objects
+        .states(write.kind, objectKey(metadata.namespace, metadata.name), floor, ceiling)
+        .every((state) => state && selection.matches(state) && !state.metadata.deletionTimestamp),
+    )
+  return survivor && !write.options.dryRun ? `did not delete ${describeObject(survivor)}` : undefined
+}
+
+/** `result` supplies the name and uid that the server chose. */
+function attempt(
+  write: Write,
+  before: KubeObject | undefined,
+  result: KubeObject | undefined,
+): Effect | ApiError {
+  const { name = write.name || 'generated', uid = '' } = result?.metadata ?? {}
+  try {
+    return effectOf(write, before, { nowMs: 0, name, uid })
+  } catch (error) {
+    if (error instanceof ApiError) return error
+    throw error
+  }
+}
+
+function leadsTo(
+  effect: Effect | ApiError,
+  before: KubeObject | undefined,
+  after: KubeObject | undefined,
+): boolean {
+  if (effect instanceof ApiError) return false
+  if (effect.isRemoved || !after) return effect.isRemoved && !after
+  const comparable = (object: KubeObject): unknown => {
+    if (object.kind === 'Service') return { ...object, spec: valueAt(object, ['spec', 'type']) }
+    return !before && admittedKinds.has(object.kind) ? { ...object, spec: {} } : object
+  }
+  return isAlike(comparable(effect.object), comparable(after))
+}
+
+/** Equality up to unpredictable fields, and up to zero values, which Go omits. */
+export function isAlike(a: unknown, b: unknown): boolean {
+  if (a === b) return true
+  if (isArray(a) || isArray(b)) {
+    const [left, right] = [isArray(a) ? a : [], isArray(b) ? b : []]
+    return left.length === right.length && left.every((item, index) => isAlike(item, right[index]))
+  }
+  if (!isObject(a) && !isObject(b)) return !a && !b
+  return Object.keys({ ...(isObject(a) && a), ...(isObject(b) && b) }).every((field) => {
+    const [left, right] = [fieldOf(a, field), fieldOf(b, field)]
+    return field === 'deletionTimestamp'
+      ? !left === !right
+      : isAlike(left, right) || unpredictable.test(field)
+  })
+}
+
+/** The fields in which two versions differ. */
+export function describeDifference(before: unknown, after: unknown, path: string = ''): string {
+  if (!before || !after || typeof before !== 'object' || typeof after !== 'object')
+    return `${path || 'the object'}: ${JSON.stringify(before) ?? 'absent'} → ${JSON.stringify(after) ?? 'absent'}`
+  const [left, right] = [new Map(Object.entries(before)), new Map(Object.entries(after))]
+  return [...new Set([...left.keys(), ...right.keys()])]
+    .filter((field) => !unpredictable.test(field) && !isAlike(left.get(field), right.get(field)))
+    .map((field) => describeDifference(left.get(field), right.get(field), `${path}.${field}`))
+    .join('; ')
+}

@@ -1,0 +1,265 @@
+/** The invariants of Jobs and CronJobs. */
+import { cronJobs } from '../../../api/batch/cron-job.ts'
+import { jobs } from '../../../api/batch/job.ts'
+import { isPodActive, isPodTerminal } from '../../../api/core/pod-conditions.ts'
+import { pods } from '../../../api/core/pod.ts'
+import { isConditionTrue } from '../../../api/meta/conditions.ts'
+import { controllerOf, isControlledBy } from '../../../api/meta/owner.ts'
+import { parseTime } from '../../../api/meta/time.ts'
+import type { CronJob, Job, Pod } from '../../../api/types.ts'
+import { keyOf } from '../../../client/index.ts'
+import {
+  countUids,
+  firstProblem,
+  type Invariant,
+  isLive,
+  on,
+  onCreate,
+  onDelete,
+  onUpdate,
+  ownedBy,
+  type Problem,
+  removesFinalizer,
+  termOf,
+  unless,
+  type View,
+} from './invariant.ts'
+import { failureActionOf, outcomeProblem, totalOf } from './job-policies.ts'
+import { ownershipRules, podsOf, surplusProblem } from './pod-owners.ts'
+
+const tracking = 'batch.kubernetes.io/job-tracking'
+const minuteMs = 60_000
+
+const has = ({ status }: Job, ...types: readonly string[]): boolean =>
+  types.some((type) => isConditionTrue(status?.conditions, type))
+const isFinished = (job: Job): boolean => has(job, 'Complete', 'Failed')
+const isEnding = (job: Job): boolean => isFinished(job) || has(job, 'FailureTarget', 'SuccessCriteriaMet')
+const isSucceeded = ({ status }: Pod): boolean => status?.phase === 'Succeeded'
+const isExternal = ({ spec }: Job): boolean => spec?.managedBy !== undefined
+const isIndexed = ({ spec }: Job): boolean => spec?.completionMode === 'Indexed'
+
+/** Each pod is counted at most once, and nothing that was counted is forgotten. */
+function countingProblem(before: Job, after: Job, { objects, wallMs }: View): Problem {
+  const ever = ownedBy(objects.versions(pods, after.metadata.namespace, 0), after.metadata.uid)
+  const [succeeded, failed] = [totalOf(after, 'succeeded'), totalOf(after, 'failed')]
+  // As in Kubernetes, an adoption restores the tracking finalizer, so a pod that was counted counts again.
+  // See "a Job counts a readopted pod again" in `transcripts/exemptions.txt`.
+  const readopted = objects
+    .changesOf(pods)
+    .flatMap(({ before: orphan, after: pod }) =>
+      orphan && !controllerOf(orphan) && pod && isPodTerminal(pod) && isControlledBy(pod, after) ? [pod] : [],
+    )
+  const failedMax =
+    readopted.filter((pod) => !isSucceeded(pod)).length +
+    countUids(isEnding(after) ? ever : ever.filter((pod) => pod.status?.phase === 'Failed' || !isLive(pod)))
+  return (
+    unless(
+      succeeded <= countUids(ever.filter(isSucceeded)) + readopted.filter(isSucceeded).length,
+      `counts ${succeeded} succeeded pods, which it never had`,
+    ) ??
+    unless(failed <= failedMax, `counts ${failed} failed pods, which it never had`) ??
+    unless(
+      succeeded >= totalOf(before, 'succeeded') && failed >= totalOf(before, 'failed'),
+      'has forgotten a finished pod',
+    ) ??
+    (isEnding(before) ? undefined : outcomeProblem(after, ever, wallMs)) ??
+    unless(!has(after, 'Complete') || has(after, 'SuccessCriteriaMet'), 'is complete too early') ??
+    unless(!has(after, 'Failed') || has(after, 'FailureTarget'), 'has failed too early') ??
+    unless(
+      !isFinished(before) ||
+        (has(before, 'Complete') === has(after, 'Complete') &&
+          has(before, 'Failed') === has(after, 'Failed')),
+      'changed its outcome',
+    )
+  )
+}
+
+export const jobInvariant: Invariant = {
+  safety: [
+    ...ownershipRules(jobs),
+    onCreate(pods, (pod, view, change) => {
+      const running = view
+        .owners(jobs, pod)
+        .filter((job) => !job.spec?.suspend && !isEnding(job) && !isExternal(job))
+      const failures = Number(pod.metadata.annotations?.['batch.kubernetes.io/job-index-failure-count'] ?? 0)
+      // A work queue, which has no `completions`, starts no pod after its first success.
+      const limits = running.map(({ spec, status }) =>
+        Math.min(
+          spec?.parallelism ?? 1,
+          (spec?.completions ?? (status?.succeeded ? 0 : Infinity)) - (status?.succeeded ?? 0),
+        ),
+      )
+      return (
+        unless(running.length > 0, 'was created for a Job that is not running') ??
+        unless(
+          running.some(({ spec }) => failures <= (spec?.backoffLimitPerIndex ?? 0)),
+          'retries its index too often',
+        ) ??
+        surplusProblem(change, view, Math.max(...limits))
+      )
+    }),
+    onUpdate(
+      jobs,
+      (before, after, view) =>
+        unless(!isExternal(after), 'is managed by another controller') ??
+        countingProblem(before, after, view),
+    ),
+    on(pods, (change, view) => {
+      const pod = change.before
+      if (!pod || !removesFinalizer(change, tracking) || !view.versionsOf(pods, pod).every(isPodTerminal))
+        return undefined
+      const outcome = isSucceeded(pod) ? 'succeeded' : 'failed'
+      const owner = controllerOf(pod)
+      const history = view.objects.states(jobs, `${pod.metadata.namespace}/${owner?.name}`, 0)
+      const job = history.at(-1)
+      if (!job || job.metadata.uid !== owner?.uid || isEnding(job)) return undefined
+      // An Indexed Job records the index of a success instead of its pod.
+      if (isIndexed(job) && isSucceeded(pod)) return undefined
+      if (view.versionsOf(pods, pod).some((each) => failureActionOf(job, each) === 'Ignore')) return undefined
+      const isRecorded = history.some((each) =>
+        each?.status?.uncountedTerminatedPods?.[outcome]?.includes(pod.metadata.uid),
+      )
+      // A pod that is being deleted can count as failed.
+      return unless(isRecorded || !isLive(pod), `lost its finalizer before it was recorded as ${outcome}`)
+    }),
+  ],
+  findWork: (objects) =>
+    firstProblem(
+      objects.list(jobs).filter((job) => isLive(job) && !isExternal(job)),
+      (job) =>
+        unless(
+          (isFinished(job) || (job.spec?.suspend && has(job, 'Suspended') && !isEnding(job))) &&
+            !podsOf(objects, job).some(isPodActive),
+          `is still running: ${JSON.stringify(job.status)}`,
+        ),
+    ) ??
+    firstProblem(objects.list(pods), (pod) =>
+      unless(!isPodTerminal(pod) || !pod.metadata.finalizers?.includes(tracking), 'is still tracked'),
+    ),
+}
+
+function expiryMs(job: Job): number {
+  const ended = job.status?.conditions?.find(
+    ({ type, status }) => ['Complete', 'Failed'].includes(type) && status === 'True',
+  )
+  return (
+    (parseTime(ended?.lastTransitionTime) ?? Infinity) +
+    (job.spec?.ttlSecondsAfterFinished ?? Infinity) * 1000
+  )
+}
+
+export const ttlAfterFinishedInvariant: Invariant = {
+  safety: [
+    onDelete(jobs, (job, { wallMs }) => unless(expiryMs(job) <= wallMs, 'was deleted before it expired')),
+  ],
+  findWork: (objects, wallMs) =>
+    firstProblem(objects.list(jobs), (job) =>
+      unless(expiryMs(job) > wallMs + minuteMs, 'has expired or is about to'),
+    ),
+}
+
+const scheduledMsOf = ({ metadata }: Job): number => Number(metadata.name?.split('-').at(-1)) * minuteMs
+const lastRunMs = ({ status }: CronJob): number => parseTime(status?.lastScheduleTime) ?? 0
+
+const latenessMsMax = ({ spec }: CronJob): number => (spec?.startingDeadlineSeconds ?? Infinity) * 1000
+const historyLimitOf = ({ spec }: CronJob, outcome: string): number =>
+  outcome === 'Failed' ? (spec?.failedJobsHistoryLimit ?? 1) : (spec?.successfulJobsHistoryLimit ?? 3)
+
+/** Workloads schedule only minutes of the first hour of the day in UTC, whatever their time zone. */
+function dueTimesMs({ metadata, spec }: CronJob): number[] {
+  const createdMs = parseTime(metadata.creationTimestamp) ?? 0
+  const dayMs = createdMs - (createdMs % (1440 * minuteMs))
+  const minutes = spec?.schedule.split(' ')[0]?.split(',') ?? []
+  return minutes.map((minute) => dayMs + Number(minute) * minuteMs).filter((dueMs) => dueMs > createdMs)
+}
+
+export const cronJobInvariant: Invariant = {
+  safety: [
+    // The Job of a recorded run may be deleted already, so only a live read of the CronJob prevents a repeat.
+    onCreate(jobs, (job, view, change) => {
+      const record = view.objects
+        .changesOf(cronJobs)
+        .find(({ after }) => after && isControlledBy(job, after) && lastRunMs(after) >= scheduledMsOf(job))
+      const isKnown = record && [record, change].every((each) => view.isKnown(each, termOf(change)))
+      return unless(!isKnown, 'repeats a run that its leader has recorded')
+    }),
+    onCreate(jobs, (job, view, { atMs }) => {
+      const dueMs = scheduledMsOf(job)
+      const horizonMs = view.objects.changes.findLast(({ revision }) => revision <= view.horizon)?.atMs ?? 0
+      const decidedMsMin = view.wallMs - (atMs - horizonMs)
+      const owners = view.owners(cronJobs, job).filter((each) => isLive(each) && !each.spec?.suspend)
+      const running = view.lasting(
+        jobs,
+        job.metadata.namespace,
+        (each) => controllerOf(each)?.uid === controllerOf(job)?.uid && !isFinished(each),
+      )
+      const isListed = ({ status }: CronJob): boolean =>
+        running.some(({ metadata }) => status?.active?.some(({ uid }) => uid === metadata.uid))
+      return (
+        unless(
+          dueMs <= view.wallMs && owners.some((owner) => dueTimesMs(owner).includes(dueMs)),
+          'is not due',
+        ) ??
+        unless(
+          owners.some((owner) => decidedMsMin <= dueMs + latenessMsMax(owner)),
+          'has missed its starting deadline',
+        ) ??
+        unless(
+          owners.some((owner) => lastRunMs(owner) < dueMs),
+          'has run before',
+        ) ??
+        unless(
+          owners.some((owner) => owner.spec?.concurrencyPolicy === 'Allow' || !isListed(owner)),
+          'runs concurrently with another',
+        )
+      )
+    }),
+    onDelete(jobs, (job, view) => {
+      const owners = view.owners(cronJobs, job)
+      const isReplaced = owners.some(({ spec }) => spec?.concurrencyPolicy === 'Replace')
+      const outcome = has(job, 'Failed') ? 'Failed' : 'Complete'
+      const alike = ownedBy(view.all(jobs, job.metadata.namespace), controllerOf(job)?.uid).filter((each) =>
+        has(each, outcome),
+      )
+      const isHistory =
+        isFinished(job) && owners.some((owner) => countUids(alike) > historyLimitOf(owner, outcome))
+      return unless(
+        isReplaced || isHistory,
+        `was deleted, although CronJob ${controllerOf(job)?.name} should keep it`,
+      )
+    }),
+    onUpdate(cronJobs, (before, after, { objects }) => {
+      const lists = ({ status }: CronJob, { metadata }: Job): boolean =>
+        Boolean(status?.active?.some(({ uid }) => uid === metadata.uid))
+      return (
+        unless(lastRunMs(after) >= lastRunMs(before), 'went back to an earlier run') ??
+        firstProblem(objects.list(jobs, after.metadata.namespace), (job) =>
+          unless(
+            !lists(before, job) || lists(after, job) || isFinished(job) || !isLive(job),
+            'still runs, but is no longer listed as active',
+          ),
+        )
+      )
+    }),
+  ],
+  findWork: (objects, wallMs) =>
+    firstProblem(objects.list(cronJobs), (cronJob) => {
+      const dueMs = dueTimesMs(cronJob).at(-1) ?? 0
+      const hasRun = objects.history(jobs, `${keyOf(cronJob)}-${dueMs / minuteMs}`).length > 0
+      const kept = ownedBy(objects.list(jobs), cronJob.metadata.uid)
+      const isMissed = wallMs > dueMs + latenessMsMax(cronJob)
+      return (
+        unless(
+          ['Complete', 'Failed'].every(
+            (outcome) => kept.filter((job) => has(job, outcome)).length <= historyLimitOf(cronJob, outcome),
+          ),
+          'keeps too many Jobs',
+        ) ??
+        unless(
+          cronJob.spec?.suspend || dueMs === 0 || isMissed || (hasRun && lastRunMs(cronJob) === dueMs),
+          'has a run that is due',
+        ) ??
+        unless(!cronJob.status?.active?.length, 'has an active Job')
+      )
+    }),
+}

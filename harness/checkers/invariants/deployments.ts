@@ -1,0 +1,230 @@
+/** The invariants of Deployments and of the autoscaler. */
+import { deployments } from '../../../api/apps/deployment.ts'
+import { replicaSets } from '../../../api/apps/replica-set.ts'
+import { horizontalPodAutoscalers } from '../../../api/autoscaling/horizontal-pod-autoscaler.ts'
+import { pods } from '../../../api/core/pod.ts'
+import { isPodActive } from '../../../api/core/pod-conditions.ts'
+import { findCondition } from '../../../api/meta/conditions.ts'
+import { resolveIntOrPercent } from '../../../api/meta/int-or-string.ts'
+import { controllerOf } from '../../../api/meta/owner.ts'
+import { parseTime } from '../../../api/meta/time.ts'
+import type { Deployment, ReplicaSet } from '../../../api/types.ts'
+import {
+  firstProblem,
+  type Invariant,
+  isLive,
+  on,
+  onCreate,
+  onDelete,
+  onUpdate,
+  ownedBy,
+  type Problem,
+  unless,
+  type View,
+} from './invariant.ts'
+import { replicasOf, wantedImage } from './pod-owners.ts'
+
+const sum = (numbers: readonly number[]): number => numbers.reduce((total, each) => total + each, 0)
+
+const hasTimedOut = ({ status }: Deployment): boolean =>
+  findCondition(status?.conditions, 'Progressing')?.reason === 'ProgressDeadlineExceeded'
+
+function isComplete(deployment: Deployment): boolean {
+  const {
+    observedGeneration,
+    replicas = 0,
+    updatedReplicas = 0,
+    availableReplicas = 0,
+  } = deployment.status ?? {}
+  const counts = [replicas, updatedReplicas, availableReplicas]
+  return (
+    observedGeneration === deployment.metadata.generation &&
+    counts.every((count) => count === replicasOf(deployment))
+  )
+}
+
+/**
+ * The Deployment, if all recent writes of its controller belong to one rollout between two ReplicaSets. While
+ * the spec keeps changing, a stale cache can lead Kubernetes' algorithm beyond its bounds.
+ */
+function steadyOwner(view: View, set: ReplicaSet): Deployment | undefined {
+  const versions = view.owners(deployments, set)
+  const [first, last] = [versions[0], versions.at(-1)]
+  if (!first || !last || replicasOf(first) !== replicasOf(last) || last.spec?.paused) return undefined
+  const changeCount = (last.metadata.generation ?? 0) - (first.metadata.generation ?? 0)
+  const sets = ownedBy(view.all(replicaSets, set.metadata.namespace), last.metadata.uid)
+  const isUndisturbed = sets.every(
+    (each) =>
+      isLive(each) &&
+      view.objects.get(replicaSets, `${each.metadata.namespace}/${each.metadata.name}`)?.metadata.uid ===
+        each.metadata.uid,
+  )
+  return isUndisturbed && (changeCount === 0 || (changeCount === 1 && isComplete(first))) ? last : undefined
+}
+
+function scalingProblem(view: View, set: ReplicaSet, before: number): Problem {
+  const deployment = steadyOwner(view, set)
+  if (!deployment || replicasOf(set) === before) return undefined
+  const { namespace, uid } = deployment.metadata
+  const wanted = replicasOf(deployment)
+  const sets = ownedBy(view.objects.list(replicaSets, namespace), uid)
+  const old = sets.filter((each) => wantedImage(each) !== wantedImage(deployment))
+  const { type, rollingUpdate } = deployment.spec?.strategy ?? {}
+  const isGrowing = replicasOf(set) > before
+  if (type === 'Recreate') {
+    // As upstream, a change of `replicas` first scales the active set, even an old one that was adopted.
+    const rivals = before > 0 ? sets.filter((each) => wantedImage(each) !== wantedImage(set)) : old
+    const running = view
+      .lasting(pods, namespace, isPodActive)
+      .filter((pod) => rivals.some(({ metadata }) => metadata.uid === controllerOf(pod)?.uid))
+    return unless(
+      !isGrowing || sum(rivals.map(replicasOf)) + running.length === 0,
+      'was scaled up before the old pods were gone',
+    )
+  }
+  const total = sum(sets.map(replicasOf))
+  const limit = wanted + resolveIntOrPercent(rollingUpdate?.maxSurge ?? 0, wanted, true)
+  if (isGrowing)
+    return unless(total <= limit, `was scaled up to a total of ${total} replicas, where ${limit} are allowed`)
+  const updated = ownedBy(view.all(replicaSets, namespace), uid).filter(
+    (each) => wantedImage(each) === wantedImage(deployment),
+  )
+  const available =
+    sum(old.map(replicasOf)) + Math.max(0, ...updated.map(({ status }) => status?.availableReplicas ?? 0))
+  const needed = minAvailableOf(deployment)
+  const isOld = wantedImage(set) !== wantedImage(deployment)
+  return unless(
+    !isOld || available >= needed,
+    `was scaled down to ${available} available replicas, where ${needed} are needed`,
+  )
+}
+
+/**
+ * A step of a rollout leaves enough available pods, even while the spec keeps changing. Proportional scaling
+ * promises no such thing. It is in progress until every active ReplicaSet records the Deployment's new size.
+ */
+function availabilityProblem(before: ReplicaSet, after: ReplicaSet, view: View): Problem {
+  const availableOf = (set: ReplicaSet): number =>
+    Math.min(replicasOf(set), set.status?.availableReplicas ?? 0)
+  const recordedSize = ({ metadata }: ReplicaSet): unknown =>
+    metadata.annotations?.['deployment.kubernetes.io/desired-replicas']
+  if (availableOf(after) >= availableOf(before)) return undefined
+  const { namespace, uid } = after.metadata
+  const [versions, owner] = [view.owners(deployments, after), controllerOf(after)?.uid]
+  const isRolling =
+    versions.length > 0 && versions.every(({ spec }) => !spec?.paused && spec?.strategy?.rollingUpdate)
+  const isScaling = [before, ...ownedBy(view.objects.list(replicaSets, namespace), owner)].some(
+    (set) => replicasOf(set) > 0 && recordedSize(set) !== recordedSize(after),
+  )
+  if (!isRolling || isScaling) return undefined
+  const most = new Map<unknown, number>()
+  for (const set of ownedBy(view.all(replicaSets, namespace), owner))
+    most.set(set.metadata.uid, Math.max(most.get(set.metadata.uid) ?? 0, availableOf(set)))
+  const left = sum([...most.set(uid, availableOf(after)).values()])
+  const needed = Math.min(...versions.map(minAvailableOf))
+  return unless(left >= needed, `gave up working pods, leaving ${left} where ${needed} are needed`)
+}
+
+function minAvailableOf(deployment: Deployment): number {
+  const wanted = replicasOf(deployment)
+  return (
+    wanted - resolveIntOrPercent(deployment.spec?.strategy?.rollingUpdate?.maxUnavailable ?? 0, wanted, false)
+  )
+}
+
+export const deploymentInvariant: Invariant = {
+  safety: [
+    onCreate(replicaSets, (set, view) => {
+      const isWanted = view
+        .owners(deployments, set)
+        .some((each) => isLive(each) && !each.spec?.paused && wantedImage(each) === wantedImage(set))
+      const twins = view.lasting(
+        replicaSets,
+        set.metadata.namespace,
+        (each) =>
+          isLive(each) &&
+          controllerOf(each)?.uid === controllerOf(set)?.uid &&
+          wantedImage(each) === wantedImage(set),
+      )
+      return (
+        unless(isWanted, 'has a template that no active Deployment wants') ??
+        unless(twins.length === 0, 'duplicates another')
+      )
+    }),
+    on(
+      replicaSets,
+      ({ before, after }, view) => after && scalingProblem(view, after, before ? replicasOf(before) : 0),
+    ),
+    onUpdate(replicaSets, availabilityProblem),
+    onUpdate(deployments, (before, after, { wallMs }) => {
+      const sinceMs =
+        parseTime(findCondition(before.status?.conditions, 'Progressing')?.lastUpdateTime) ?? wallMs
+      const isLate = wallMs - sinceMs >= (after.spec?.progressDeadlineSeconds ?? 600) * 1000
+      return unless(
+        isLate || hasTimedOut(before) || !hasTimedOut(after),
+        'timed out before its progress deadline',
+      )
+    }),
+    onDelete(replicaSets, (set, view) => {
+      // Of several adopted sets with the wanted template, only the oldest is current (kubernetes#40415).
+      const hasOlderTwin = ownedBy(
+        view.all(replicaSets, set.metadata.namespace),
+        controllerOf(set)?.uid ?? '',
+      ).some(
+        (each) =>
+          each.metadata.uid !== set.metadata.uid &&
+          wantedImage(each) === wantedImage(set) &&
+          (each.metadata.creationTimestamp ?? '') <= (set.metadata.creationTimestamp ?? ''),
+      )
+      return unless(
+        view
+          .versionsOf(replicaSets, set)
+          .some((each) => replicasOf(each) + (each.status?.replicas ?? 0) === 0) &&
+          (hasOlderTwin ||
+            view.owners(deployments, set).some((each) => wantedImage(each) !== wantedImage(set))),
+        'was deleted while in use',
+      )
+    }),
+  ],
+  findWork: (objects) =>
+    firstProblem(objects.list(deployments).filter(isLive), (deployment) => {
+      const { metadata, spec, status } = deployment
+      if (spec?.paused)
+        return unless(status?.observedGeneration === metadata.generation, 'has an outdated status')
+      const sets = ownedBy(objects.list(replicaSets, metadata.namespace), metadata.uid)
+      const old = sets.filter((set) => wantedImage(set) !== wantedImage(deployment))
+      const isScaled = sum(sets.map(replicasOf)) === replicasOf(deployment) && sum(old.map(replicasOf)) === 0
+      return (
+        unless(
+          isScaled && isComplete(deployment) && !hasTimedOut(deployment),
+          `has not rolled out: ${JSON.stringify({ ...status, conditions: undefined })}`,
+        ) ?? unless(old.length <= (spec?.revisionHistoryLimit ?? 10), 'has too many old ReplicaSets')
+      )
+    }),
+}
+
+export const autoscalerInvariant: Invariant = {
+  safety: [
+    {
+      kind: undefined,
+      check: ({ kind, before, after }, view) => {
+        if (!kind.scale || !before || !after) return undefined
+        const replicas = replicasOf(after)
+        const [direction, limit] =
+          replicas > replicasOf(before)
+            ? (['scaleUp', 'minReplicas'] as const)
+            : (['scaleDown', 'maxReplicas'] as const)
+        const isAllowed = view
+          .all(horizontalPodAutoscalers, after.metadata.namespace)
+          .some(
+            ({ spec }) =>
+              spec?.scaleTargetRef.name === after.metadata.name &&
+              replicas >= (spec.minReplicas ?? 1) &&
+              replicas <= spec.maxReplicas &&
+              (spec.behavior?.[direction]?.selectPolicy !== 'Disabled' || replicas === spec[limit]),
+          )
+        return unless(isAllowed, `was scaled to ${replicas}, outside the limits of its autoscaler`)
+      },
+    },
+  ],
+}

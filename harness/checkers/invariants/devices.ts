@@ -1,0 +1,102 @@
+/** Invariants of dynamic resource allocation. The workload's devices are all exclusive. */
+import { pods } from '../../../api/core/pod.ts'
+import { isPodTerminal } from '../../../api/core/pod-conditions.ts'
+import { claimNamesOf } from '../../../api/resource/pod-claims.ts'
+import { resourceClaims } from '../../../api/resource/resource-claim.ts'
+import { resourceSlices } from '../../../api/resource/resource-slice.ts'
+import type { Pod, ResourceV1ResourceClaim as Claim } from '../../../api/types.ts'
+import {
+  firstProblem,
+  type Invariant,
+  isLive,
+  onDelete,
+  onUpdate,
+  type Rule,
+  unless,
+  type View,
+} from './invariant.ts'
+
+const devicesOf = ({ status }: Claim): string[] =>
+  (status?.allocation?.devices?.results ?? []).map(({ device }) => device)
+const consumersOf = ({ status }: Claim) => status?.reservedFor ?? []
+
+/** Whether a device of the pod has binding conditions, which the scheduler awaits in PreBind (KEP-5007). */
+export function waitsForDevices(pod: Pod, view: View): boolean {
+  return claimNamesOf(pod)
+    .flatMap((name) => view.states(resourceClaims, pod.metadata?.namespace, name))
+    .some((claim) =>
+      claim?.status?.allocation?.devices?.results?.some(({ bindingConditions }) => bindingConditions),
+    )
+}
+
+/** The scheduler's rules. */
+export const allocationRules: readonly Rule[] = [
+  onUpdate(resourceClaims, (before, after, { objects }) => {
+    const held = objects.list(resourceClaims).flatMap(devicesOf)
+    const twice = devicesOf(after).find(
+      (device) => !devicesOf(before).includes(device) && held.indexOf(device) !== held.lastIndexOf(device),
+    )
+    return unless(!twice, `was allocated ${twice}, which is already allocated`)
+  }),
+  onUpdate(pods, (before, after, view) => {
+    if (before.spec?.nodeName === after.spec?.nodeName) return undefined
+    const { namespace, uid } = after.metadata
+    const unreserved = claimNamesOf(after).find(
+      (name) =>
+        !view
+          .states(resourceClaims, namespace, name)
+          .some((claim) => claim && consumersOf(claim).some((one) => one.uid === uid)),
+    )
+    return unless(!unreserved, `was bound without a reservation of the claim ${unreserved}`)
+  }),
+]
+
+export const resourceClaimInvariant: Invariant = {
+  safety: [
+    onUpdate(resourceClaims, (before, after, { objects }) => {
+      const user = objects
+        .list(pods, after.metadata.namespace)
+        .find(
+          (pod) =>
+            pod.spec?.nodeName &&
+            !isPodTerminal(pod) &&
+            isLive(pod) &&
+            consumersOf(before).some(({ uid }) => uid === pod.metadata.uid) &&
+            !(consumersOf(after).some(({ uid }) => uid === pod.metadata.uid) && after.status?.allocation),
+        )
+      return unless(!user, `was taken from the running pod ${user?.metadata.name}`)
+    }),
+  ],
+  findWork: (objects) =>
+    firstProblem(objects.list(resourceClaims), (claim) => {
+      const uids = new Set(objects.list(pods).map(({ metadata }) => metadata.uid))
+      return (
+        unless(
+          consumersOf(claim).every(({ uid }) => uids.has(uid)),
+          'is reserved for a deleted pod',
+        ) ??
+        unless(!claim.status?.allocation || consumersOf(claim).length > 0, 'holds devices for no pod') ??
+        unless(isLive(claim) || consumersOf(claim).length > 0, 'is terminating, although no pod uses it')
+      )
+    }),
+}
+
+export const deviceTaintInvariant: Invariant = {
+  safety: [
+    onDelete(pods, (pod, view) => {
+      const tainted = view
+        .all(resourceSlices)
+        .flatMap(({ spec }) => spec.devices ?? [])
+        .filter(({ taints }) => taints?.some(({ effect }) => effect === 'NoExecute'))
+        .map(({ name }) => name)
+      const used = view
+        .all(resourceClaims, pod.metadata.namespace)
+        .filter(({ metadata }) => claimNamesOf(pod).includes(metadata.name))
+        .flatMap(devicesOf)
+      return unless(
+        used.some((device) => tainted.includes(device)),
+        'was evicted, although none of its devices is tainted',
+      )
+    }),
+  ],
+}

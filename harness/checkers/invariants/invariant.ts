@@ -1,0 +1,196 @@
+/**
+ * Invariants judge changes in the log. A component acts on caches, so most of them cannot demand that a write
+ * fits the current state. They demand that it fits a *recent* one: a state since the `horizon`, before which
+ * everything has reached every cache. Without faults the horizon is a fraction of a second ago.
+ */
+import type { Kind } from '../../../api/kind.ts'
+import { trusted } from '../../../api/meta/json.ts'
+import { controllerOf } from '../../../api/meta/owner.ts'
+import type { Identified } from '../../../api/persisted.ts'
+import { type ApiObject, keyOf, objectKey } from '../../../client/index.ts'
+import type { ObservedTerm } from '../../../client/model/api-backend.ts'
+import type { ObjectChange, ObjectLog, Storage, Stored } from '../../../client/model/object-log.ts'
+import type { Problem } from '../audit/read-checks.ts'
+
+export type { Problem }
+
+export interface Rule {
+  /** Undefined for all kinds. */
+  readonly kind: Storage<unknown> | undefined
+  readonly check: (change: ObjectChange, view: View) => Problem
+}
+
+export interface Invariant {
+  /** Checked on each change that the component makes. */
+  readonly safety: readonly Rule[]
+  /** Describes what the component has yet to do. Checked after the faults. */
+  readonly findWork?: (objects: ObjectLog, wallMs: number) => Problem
+}
+
+export function on<T extends ApiObject>(
+  kind: Kind<T>,
+  check: (change: ObjectChange<T>, view: View) => Problem,
+): Rule {
+  return { kind, check: trusted(check) }
+}
+
+/** Judges new objects. */
+export function onCreate<T extends ApiObject>(
+  kind: Kind<T>,
+  check: (object: Stored<T>, view: View, change: ObjectChange<T>) => Problem,
+): Rule {
+  return on(kind, (change, view) =>
+    change.after && !change.before ? check(change.after, view, change) : undefined,
+  )
+}
+
+/** Judges changes of an object that exists afterwards. */
+export function onUpdate<T extends ApiObject>(
+  kind: Kind<T>,
+  check: (before: Stored<T>, after: Stored<T>, view: View, change: ObjectChange<T>) => Problem,
+): Rule {
+  return on(
+    kind,
+    (change, view) => change.before && change.after && check(change.before, change.after, view, change),
+  )
+}
+
+/** Judges the first step of a deletion. */
+export function onDelete<T extends ApiObject>(
+  kind: Kind<T>,
+  check: (object: Stored<T>, view: View, change: ObjectChange<T>) => Problem,
+): Rule {
+  return on(kind, (change, view) =>
+    change.before && beginsDeletion(change) ? check(change.before, view, change) : undefined,
+  )
+}
+
+export function beginsDeletion({ before, after }: ObjectChange<ApiObject>): boolean {
+  return isLive(before) && !isLive(after)
+}
+
+/** Whether the object exists and is not being deleted. */
+export function isLive(object: ApiObject | undefined): boolean {
+  return object !== undefined && object.metadata.deletionTimestamp === undefined
+}
+
+export function removesFinalizer({ before, after }: ObjectChange<ApiObject>, finalizer: string): boolean {
+  return (
+    Boolean(before?.metadata.finalizers?.includes(finalizer)) &&
+    !after?.metadata.finalizers?.includes(finalizer)
+  )
+}
+
+/** Returns `problem` unless the condition holds. */
+export function unless(condition: unknown, problem: string): Problem {
+  return condition ? undefined : problem
+}
+
+/** The first problem of any object, prefixed with its name. */
+export function firstProblem<T extends ApiObject>(
+  objects: readonly T[],
+  find: (object: T) => Problem,
+): Problem {
+  for (const object of objects) {
+    const problem = find(object)
+    if (problem !== undefined) return `${object.kind} ${keyOf(object)} ${problem}`
+  }
+  return undefined
+}
+
+export function ownedBy<T extends ApiObject>(objects: readonly T[], uid: string | undefined): T[] {
+  return objects.filter((object) => controllerOf(object)?.uid === uid)
+}
+
+export function countUids(objects: readonly ApiObject[]): number {
+  return new Set(objects.map(({ metadata }) => metadata.uid)).size
+}
+
+export function termOf({ causes }: ObjectChange<ApiObject>): ObservedTerm | undefined {
+  return causes[0]?.origin.term
+}
+
+/** The log as a component may have seen it when it made a change. */
+export class View {
+  readonly objects: ObjectLog
+  readonly wallMs: number
+  readonly #findHorizon: () => number
+  #horizon: number | undefined
+
+  constructor(objects: ObjectLog, wallMs: number, findHorizon: () => number) {
+    this.objects = objects
+    this.wallMs = wallMs
+    this.#findHorizon = findHorizon
+  }
+
+  /** A revision. */
+  get horizon(): number {
+    this.#horizon ??= this.#findHorizon()
+    return this.#horizon
+  }
+
+  /** The recent states of a name, oldest first. Undefined stands for its absence. */
+  states<T extends ApiObject>(
+    kind: Storage<T>,
+    namespace: string | undefined,
+    name: string,
+  ): (Stored<T> | undefined)[] {
+    return this.objects.states(kind, objectKey(namespace, name), this.horizon)
+  }
+
+  /**
+   * The states that a live read can have found if it followed the creation of `seen`. Unlike a cache, such a
+   * read is never older than an object that its sender has seen.
+   */
+  statesSince<T extends ApiObject>(
+    seen: ObjectChange<ApiObject>,
+    kind: Storage<T>,
+    name: string,
+  ): (Stored<T> | undefined)[] {
+    const creation = this.objects.history(seen.kind, seen.key).findLast(({ before }) => !before)
+    const key = objectKey(seen.before?.metadata.namespace, name)
+    return this.objects.states(kind, key, Math.max(this.horizon, creation?.revision ?? 0))
+  }
+
+  /** The recent versions of one object. */
+  versionsOf<T extends ApiObject>(kind: Storage<T>, { metadata }: Identified<object>): Stored<T>[] {
+    const { namespace, name, uid } = metadata
+    return this.states(kind, namespace, name).flatMap((state) =>
+      state && state.metadata.uid === uid ? [state] : [],
+    )
+  }
+
+  /** The recent versions of the object's controller. */
+  owners<T extends ApiObject>(kind: Storage<T>, object: ApiObject): Stored<T>[] {
+    const owner = controllerOf(object)
+    if (!owner) return []
+    const { name, uid } = owner
+    return this.versionsOf(kind, { metadata: { namespace: object.metadata.namespace, name, uid } })
+  }
+
+  /** The recent versions of all objects. */
+  all<T extends ApiObject>(kind: Storage<T>, namespace?: string): Stored<T>[] {
+    return this.objects.versions(kind, namespace, this.horizon)
+  }
+
+  /** The objects that have existed and satisfied `holds` in every recent state. */
+  lasting<T extends ApiObject>(
+    kind: Storage<T>,
+    namespace: string | undefined,
+    holds: (object: Stored<T>) => unknown,
+  ): Stored<T>[] {
+    return this.objects
+      .list(kind, namespace)
+      .filter(({ metadata }) =>
+        this.states(kind, metadata.namespace, metadata.name).every(
+          (state) => state?.metadata.uid === metadata.uid && holds(state),
+        ),
+      )
+  }
+
+  /** Whether a leader must know of the change: it is the leader's own acknowledged write, or it is old. */
+  isKnown(change: ObjectChange<ApiObject>, term: ObservedTerm | undefined): boolean {
+    const isOwn = change.causes.every(({ origin, outcome }) => origin.term === term && outcome !== 'unknown')
+    return change.revision <= this.horizon || (change.causes.length > 0 && isOwn)
+  }
+}

@@ -1,0 +1,93 @@
+/** When a Job must end, and when it must not: its limits, its pod failure policy and its success policy. */
+import { isConditionTrue } from '../../../api/meta/conditions.ts'
+import { parseTime } from '../../../api/meta/time.ts'
+import type { Job, Pod } from '../../../api/types.ts'
+import { countUids, isLive, type Problem, unless } from './invariant.ts'
+
+export function totalOf({ status }: Job, outcome: 'succeeded' | 'failed'): number {
+  return (status?.[outcome] ?? 0) + (status?.uncountedTerminatedPods?.[outcome]?.length ?? 0)
+}
+
+/** The action of the first rule that matches a failed pod. */
+export function failureActionOf({ spec }: Job, { status }: Pod): string | undefined {
+  if (status?.phase !== 'Failed') return undefined
+  const code = status.containerStatuses?.[0]?.state?.terminated?.exitCode
+  const rule = spec?.podFailurePolicy?.rules.find(({ onExitCodes, onPodConditions }) =>
+    onExitCodes
+      ? code && onExitCodes.values.includes(code) === (onExitCodes.operator === 'In')
+      : onPodConditions?.some(({ type }) => isConditionTrue(status.conditions, type)),
+  )
+  return rule?.action ?? 'Count'
+}
+
+/** Reads a text such as `0,2-4`. */
+function indexesOf(text: string | undefined): number[] {
+  return (text ? text.split(',') : []).flatMap((range) => {
+    const [first = 0, last = first] = range.split('-').map(Number)
+    return Array.from({ length: last - first + 1 }, (_, offset) => first + offset)
+  })
+}
+
+/** The reasons to end that follow from the Job's own status. */
+function evidentReasons(job: Job): Readonly<Record<string, unknown>> {
+  const { backoffLimit = 6, maxFailedIndexes = Infinity, completions = 1, successPolicy } = job.spec ?? {}
+  const [completed, lost] = [indexesOf(job.status?.completedIndexes), indexesOf(job.status?.failedIndexes)]
+  return {
+    BackoffLimitExceeded: totalOf(job, 'failed') > backoffLimit,
+    MaxFailedIndexesExceeded: lost.length > maxFailedIndexes,
+    FailedIndexes: lost.length > 0 && lost.length + completed.length >= completions,
+    SuccessPolicy: successPolicy?.rules.some(
+      ({ succeededCount = 0, succeededIndexes }) =>
+        completed.length >= succeededCount &&
+        indexesOf(succeededIndexes).every((index) => completed.includes(index)),
+    ),
+  }
+}
+
+/** Judges a new status of a Job that had no outcome. `ever` are all versions of its pods. */
+export function outcomeProblem(job: Job, ever: readonly Pod[], wallMs: number): Problem {
+  const { spec, status } = job
+  const evident = evidentReasons(job)
+  const { type, reason } = status?.conditions?.find((each) => each.type !== 'Suspended') ?? {}
+  if (reason === undefined) {
+    const missed = Object.keys(evident).find((each) => evident[each])
+    return unless(!missed, `goes on despite ${missed}`) ?? failurePolicyProblem(job, ever)
+  }
+  const others: typeof evident = {
+    BackoffLimitExceeded:
+      spec?.template.spec?.restartPolicy === 'OnFailure' &&
+      ever.some((pod) => pod.status?.containerStatuses?.[0]?.restartCount),
+    CompletionsReached: totalOf(job, 'succeeded') >= (spec?.completions ?? 1),
+    DeadlineExceeded:
+      (parseTime(status?.startTime) ?? 0) + (spec?.activeDeadlineSeconds ?? Infinity) * 1000 <= wallMs,
+    PodFailurePolicy: ever.some((pod) => failureActionOf(job, pod) === 'FailJob'),
+  }
+  const isSuccess = ['CompletionsReached', 'SuccessPolicy'].includes(reason)
+  return unless(
+    (evident[reason] || others[reason]) && type === (isSuccess ? 'SuccessCriteriaMet' : 'FailureTarget'),
+    `got ${type} for ${reason} too early`,
+  )
+}
+
+function failurePolicyProblem(job: Job, ever: readonly Pod[]): Problem {
+  const { spec, status } = job
+  const miscounted = status?.uncountedTerminatedPods?.failed?.find((uid) => {
+    const actions = ever.flatMap((pod) => (pod.metadata.uid === uid && failureActionOf(job, pod)) || [])
+    return actions.length > 0 && actions.every((action) => action === 'Ignore' || action === 'FailJob')
+  })
+  const premature = indexesOf(status?.failedIndexes).find((index) => {
+    const failed = ever.filter(
+      (pod) =>
+        pod.metadata.annotations?.['batch.kubernetes.io/job-completion-index'] === String(index) &&
+        (pod.status?.phase === 'Failed' || !isLive(pod)),
+    )
+    return (
+      countUids(failed) <= (spec?.backoffLimitPerIndex ?? Infinity) &&
+      !failed.some((pod) => failureActionOf(job, pod) === 'FailIndex')
+    )
+  })
+  return (
+    unless(!miscounted, `counts the pod ${miscounted} against its podFailurePolicy`) ??
+    unless(premature === undefined, `gave up the index ${premature} too early`)
+  )
+}

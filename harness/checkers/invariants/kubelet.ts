@@ -1,0 +1,148 @@
+/** The invariant of the kubelet's writes. */
+import { matchesRequiredNodeAffinity } from '../../../api/core/node-affinity.ts'
+import { nodes } from '../../../api/core/node.ts'
+import { isPodReady, isPodTerminal } from '../../../api/core/pod-conditions.ts'
+import { pods } from '../../../api/core/pod.ts'
+import { parseTime } from '../../../api/meta/time.ts'
+import type { Persisted } from '../../../api/persisted.ts'
+import type { Pod, Probe } from '../../../api/types.ts'
+import { keyOf } from '../../../client/index.ts'
+import {
+  firstProblem,
+  type Invariant,
+  isLive,
+  on,
+  onUpdate,
+  type Problem,
+  unless,
+  type View,
+} from './invariant.ts'
+import { hasKubelet, hasUsableClaims } from './nodes.ts'
+import { crowdingProblem, nodeOf } from './placement.ts'
+
+function statusProblem(before: Pod, after: Pod): Problem {
+  const restarts = ({ status }: Pod): number =>
+    (status?.containerStatuses ?? []).reduce((total, each) => total + each.restartCount, 0)
+  const isRunning = after.status?.containerStatuses?.some(({ state }) => state?.running)
+  const hasFailure = after.status?.containerStatuses?.some(({ state }) => state?.terminated?.exitCode !== 0)
+  return (
+    unless(
+      !isPodTerminal(before) || before.status?.phase === after.status?.phase,
+      `left the phase ${before.status?.phase}`,
+    ) ??
+    unless(restarts(after) >= restarts(before), 'has fewer restarts than before') ??
+    unless(
+      !isPodTerminal(after) || (!isRunning && !isPodReady(after)),
+      'is finished, but running or ready',
+    ) ??
+    unless(
+      after.status?.phase !== 'Succeeded' || !hasFailure,
+      'has succeeded, although a container has not',
+    ) ??
+    unless(
+      !isPodReady(after) ||
+        after.status?.containerStatuses?.every(({ ready, state }) => ready && state?.running),
+      'is ready, although a container is not',
+    )
+  )
+}
+
+/** A kubelet reads its Node again before it rejects a pod, so a stale cache is no excuse. */
+function rejectionProblem(before: Pod, after: Persisted<Pod>, { objects }: View): Problem {
+  if (after.status?.reason !== 'NodeAffinity' || before.status?.reason === 'NodeAffinity') return undefined
+  const binding = objects.history(pods, keyOf(after)).findLast((change) => !change.before?.spec?.nodeName)
+  const states = objects.states(nodes, nodeOf(after), binding?.revision ?? 0)
+  return unless(
+    states.some((node) => !node || !matchesRequiredNodeAffinity(after, node)),
+    'was rejected, although its node has had the right labels since the binding',
+  )
+}
+
+const fails = (handler: Pick<Probe, 'exec'> | undefined): boolean => handler?.exec?.command?.[0] === 'false'
+
+/** Nothing sets the condition of a readiness gate. */
+const isNeverReady = ({ spec }: Pod): boolean =>
+  spec?.readinessGates !== undefined || fails(spec?.containers[0]?.readinessProbe)
+
+/** Simulated nodes run Linux without AppArmor, and allow none of the sysctls of the workloads. */
+function isInadmissible({ spec }: Pod): boolean {
+  return Boolean(
+    spec?.os?.name === 'windows' || spec?.securityContext?.sysctls || spec?.securityContext?.appArmorProfile,
+  )
+}
+
+/** Judges what the spec demands of a status. */
+function specProblem(pod: Pod, wallMs: number): Problem {
+  const { spec, status } = pod
+  const { started, state } = status?.containerStatuses?.[0] ?? {}
+  const delaySeconds = spec?.containers[0]?.startupProbe?.initialDelaySeconds ?? -Infinity
+  const isRejected = ['PodOSNotSupported', 'SysctlForbidden', 'AppArmor'].includes(status?.reason ?? '')
+  return (
+    unless(!isInadmissible(pod) || !state?.running, 'runs, although its node cannot admit it') ??
+    unless(!isRejected || isInadmissible(pod), `was rejected for ${status?.reason} without a cause`) ??
+    unless(!isNeverReady(pod) || !isPodReady(pod), 'is ready against its probe or gate') ??
+    unless(
+      !started || (parseTime(state?.running?.startedAt) ?? 0) + delaySeconds * 1000 <= wallMs,
+      'has started before its startup probe',
+    ) ??
+    unless(
+      !isPodReady(pod) || (status?.podIP === status?.hostIP) === Boolean(spec?.hostNetwork),
+      `has the address ${status?.podIP}, against its hostNetwork`,
+    )
+  )
+}
+
+/** Whether the pod ends by itself. */
+function isFinite(pod: Pod): boolean {
+  const { spec } = pod
+  const { command, livenessProbe, lifecycle, restartPolicy = spec?.restartPolicy } = spec?.containers[0] ?? {}
+  const exits = !command?.includes('serve') || fails(livenessProbe) || fails(lifecycle?.postStart)
+  return (
+    (exits && restartPolicy !== 'Always') || spec?.activeDeadlineSeconds !== undefined || isInadmissible(pod)
+  )
+}
+
+export const kubeletInvariant: Invariant = {
+  safety: [
+    onUpdate(pods, rejectionProblem),
+    onUpdate(pods, (_before, after, { wallMs }) => specProblem(after, wallMs)),
+    on(pods, ({ before, after, causes }) => {
+      if (!before) return undefined
+      return (
+        unless(
+          causes.some(({ origin }) => origin.process === nodeOf(before)),
+          `was changed by a kubelet other than that of ${nodeOf(before)}`,
+        ) ??
+        unless(!isLive(before) || isLive(after), 'was deleted by its kubelet') ??
+        (after && statusProblem(before, after))
+      )
+    }),
+  ],
+  findWork: (objects) =>
+    firstProblem(objects.list(pods), (pod) => {
+      if (objects.get(nodes, nodeOf(pod)) && !hasKubelet(objects, nodeOf(pod))) return undefined
+      if (!isLive(pod)) return 'is terminating'
+      if (isPodTerminal(pod) || !objects.get(nodes, nodeOf(pod)) || !hasUsableClaims(objects, pod))
+        return undefined
+      const images = pod.status?.containerStatuses?.map(({ image }) => image)
+      const isCurrent = pod.spec?.containers.every(({ image = '' }) => images?.includes(image))
+      const isUp = isNeverReady(pod)
+        ? pod.status?.containerStatuses?.every(({ state }) => state?.running)
+        : isPodReady(pod)
+      // Without restarts, a pod stays unready once one of its containers has ended.
+      const isDamaged =
+        pod.spec?.restartPolicy === 'Never' &&
+        pod.status?.containerStatuses?.some(({ state }) => state?.terminated)
+      return unless(
+        !isFinite(pod) && (isDamaged || (isUp && isCurrent)),
+        `is ${pod.status?.phase} and has not reached its final state`,
+      )
+    }) ??
+    firstProblem(objects.list(nodes), (node) => {
+      const admitted = objects
+        .list(pods)
+        .filter((pod) => nodeOf(pod) === keyOf(node) && pod.status?.phase === 'Running')
+      const problem = crowdingProblem(node, admitted)
+      return problem && `has admitted a pod that ${problem}`
+    }),
+}

@@ -1,0 +1,329 @@
+/** The invariants of the garbage collector, namespaces, quotas and disruption budgets. */
+import { replicaSets } from '../../../api/apps/replica-set.ts'
+import { findKindByGvk } from '../../../api/catalog.ts'
+import { configMaps } from '../../../api/core/config-map.ts'
+import { namespaces } from '../../../api/core/namespace.ts'
+import { isPodReady, isPodTerminal } from '../../../api/core/pod-conditions.ts'
+import { pods } from '../../../api/core/pod.ts'
+import { resourceQuotas } from '../../../api/core/resource-quota.ts'
+import { secrets } from '../../../api/core/secret.ts'
+import { serviceAccounts } from '../../../api/core/service-account.ts'
+import type { Kind } from '../../../api/kind.ts'
+import { findCondition, isConditionTrue } from '../../../api/meta/conditions.ts'
+import { controllerOf, parseApiVersion } from '../../../api/meta/owner.ts'
+import { labelSelectorFrom, matchesLabels } from '../../../api/meta/selector.ts'
+import { parseTime } from '../../../api/meta/time.ts'
+import { podDisruptionBudgets } from '../../../api/policy/pod-disruption-budget.ts'
+import type { OwnerReference, Pod, PodDisruptionBudget } from '../../../api/types.ts'
+import { type ApiObject, objectKey } from '../../../client/index.ts'
+import type { ObjectChange, ObjectLog, Stored } from '../../../client/model/object-log.ts'
+import { widgets } from '../../../client/model/widgets.ts'
+import { usageOf, usageProblem } from './api-rules.ts'
+import {
+  beginsDeletion,
+  countUids,
+  firstProblem,
+  type Invariant,
+  isLive,
+  on,
+  onUpdate,
+  type Problem,
+  removesFinalizer,
+  unless,
+  View,
+} from './invariant.ts'
+
+const kindsIn = ({ changes }: ObjectLog): Kind[] => [...new Set(changes.map(({ kind }) => kind))]
+const everything = (objects: ObjectLog): Stored[] => kindsIn(objects).flatMap((kind) => objects.list(kind))
+
+/** The owner's states since `from`, with undefined for the time when it does not exist. */
+function ownerStates(
+  objects: ObjectLog,
+  { metadata }: ApiObject,
+  reference: OwnerReference,
+  from: number,
+): (Stored | undefined)[] {
+  const { group, version } = parseApiVersion(reference.apiVersion)
+  const kind = group === widgets.group ? widgets : findKindByGvk(group, version, reference.kind)
+  if (!kind) return []
+  const states = objects.states(
+    kind,
+    objectKey(kind.namespaced ? metadata.namespace : undefined, reference.name),
+    from,
+  )
+  const own = states.map((state) => (state?.metadata.uid === reference.uid ? state : undefined))
+  // The collector must confirm an absence with a live read, so the time before the creation does not count.
+  return own.slice(Math.max(0, own.findIndex(Boolean)))
+}
+
+/** A foreground deletion cascades. Otherwise the object's own finalizer selects the policy. */
+function policyProblem(before: Stored, after: Stored | undefined, view: View): Problem {
+  const { uid, namespace, ownerReferences = [], finalizers = [] } = before.metadata
+  const hasOwnerSince = (revision: number): boolean =>
+    ownerReferences.some((each) => ownerStates(view.objects, before, each, revision).some(Boolean))
+  const isDependent = ({ metadata }: ApiObject): unknown =>
+    metadata.ownerReferences?.some((each) => each.uid === uid)
+  const hasDependent = kindsIn(view.objects).some(
+    (kind) => view.lasting(kind, namespace, isDependent).length > 0,
+  )
+  const policy = ['orphan', 'foregroundDeletion'].find((name) => after?.metadata.finalizers?.includes(name))
+  const own = ['orphan', 'foregroundDeletion'].find((name) => finalizers.includes(name))
+  if (policy === 'foregroundDeletion' && hasOwnerSince(view.horizon)) return undefined
+  return (
+    unless(!hasDependent || !hasOwnerSince(Infinity), 'was not deleted in the foreground, as its owner is') ??
+    unless(policy === own, `was deleted with the policy ${policy ?? 'background'} instead of its own`)
+  )
+}
+
+function collectionProblem(change: ObjectChange, view: View): Problem {
+  const { before, after } = change
+  if (!before) return undefined
+  const { uid, namespace, ownerReferences = [] } = before.metadata
+  const isGoing = (reference: OwnerReference, finalizers: readonly string[]): boolean =>
+    ownerStates(view.objects, before, reference, view.horizon).some(
+      (owner) =>
+        !owner || (!isLive(owner) && finalizers.some((name) => owner.metadata.finalizers?.includes(name))),
+    )
+  if (beginsDeletion(change))
+    return (
+      unless(
+        ownerReferences.length > 0 && ownerReferences.every((each) => isGoing(each, ['foregroundDeletion'])),
+        'was deleted while an owner exists',
+      ) ?? policyProblem(before, after, view)
+    )
+  const dropped = after
+    ? ownerReferences.filter((each) => !after.metadata.ownerReferences?.some((kept) => kept.uid === each.uid))
+    : []
+  if (!dropped.every((each) => isGoing(each, ['foregroundDeletion', 'orphan'])))
+    return 'lost its reference to an owner that exists'
+  const isOrphaning = removesFinalizer(change, 'orphan')
+  if (!isOrphaning && !removesFinalizer(change, 'foregroundDeletion')) return undefined
+  const isDependent = ({ metadata }: ApiObject): unknown =>
+    metadata.ownerReferences?.some((each) => each.uid === uid && (isOrphaning || each.blockOwnerDeletion))
+  // A dependent that is not orphaned gets deleted, so no stale cache excuses one that predates the request.
+  const deletedAt = view.objects.history(change.kind, change.key).findLast(beginsDeletion)?.revision ?? 0
+  const known = isOrphaning
+    ? new View(view.objects, view.wallMs, () => Math.max(view.horizon, deletedAt))
+    : view
+  const [left] = kindsIn(view.objects).flatMap((kind) => known.lasting(kind, namespace, isDependent))
+  return left && `was released before its dependent ${left.metadata.name}`
+}
+
+export const garbageCollectorInvariant: Invariant = {
+  safety: [{ kind: undefined, check: collectionProblem }],
+  findWork: (objects) =>
+    firstProblem(everything(objects), (object) => {
+      const { ownerReferences = [], finalizers = [] } = object.metadata
+      if (!isLive(object))
+        return unless(
+          !finalizers.includes('orphan') && !finalizers.includes('foregroundDeletion'),
+          'waits for its dependents',
+        )
+      const owners = ownerReferences.map((each) => ownerStates(objects, object, each, Infinity))
+      // An owner of an unknown kind has no states, and keeps the collector from deciding.
+      const isUndecided = owners.some((states) => states.length === 0)
+      return unless(isUndecided || owners.flat().every(Boolean), 'has outlived an owner')
+    }),
+}
+
+/** A pod that predates the deletion of its namespace, and that every recent list has shown. */
+function remainingPod(namespace: string, view: View): Pod | undefined {
+  const deletedAt = view.objects.history(namespaces, namespace).findLast(beginsDeletion)?.revision
+  const uids = view.objects.list(pods, namespace, deletedAt).map(({ metadata }) => metadata.uid)
+  return view.lasting(pods, namespace, ({ metadata }) => uids.includes(metadata.uid))[0]
+}
+
+export const namespaceInvariant: Invariant = {
+  safety: [
+    {
+      kind: undefined,
+      check: ({ kind, before }, view) => {
+        const namespace = kind.kind === pods.kind ? undefined : before?.metadata.namespace
+        const pod = namespace === undefined ? undefined : remainingPod(namespace, view)
+        return pod && `was deleted before the pod ${pod.metadata.name}`
+      },
+    },
+    on(namespaces, ({ key, before, after }, view) => {
+      const conditions = (after ?? before)?.status?.conditions ?? []
+      const reported = conditions.filter(({ status }) => status === 'True').map(({ type }) => type)
+      if (conditions.length === 0) return 'was changed without a report on its content'
+      if (!after?.spec?.finalizers?.length)
+        return unless(reported.length === 0, `was finalized despite ${reported}`)
+      const isExplained = ['NamespaceContentRemaining', 'NamespaceDeletionContentFailure'].some((type) =>
+        reported.includes(type),
+      )
+      return unless(isExplained || !remainingPod(key, view), 'does not report that a pod remains')
+    }),
+    {
+      kind: undefined,
+      check: ({ kind, before }, view) =>
+        unless(
+          !kind.namespaced ||
+            !view.states(namespaces, undefined, before?.metadata.namespace ?? '').every(isLive),
+          'was deleted in an active namespace',
+        ),
+    },
+    on(namespaces, ({ key, after }, { objects }) => {
+      if (after) return undefined
+      // Admission reads a cache, so it can still let objects in after the deletion has begun.
+      const deletedAt = objects.history(namespaces, key).findLast(beginsDeletion)?.revision
+      const uids = kindsIn(objects).flatMap((kind) =>
+        objects.list(kind, key, deletedAt).map(({ metadata }) => metadata.uid),
+      )
+      return firstProblem(everything(objects), ({ metadata }) =>
+        unless(!uids.includes(metadata.uid), 'is left in it'),
+      )
+    }),
+  ],
+  findWork: (objects) =>
+    firstProblem(objects.list(namespaces), (namespace) => unless(isLive(namespace), 'is terminating')),
+}
+
+export const serviceAccountInvariant: Invariant = {
+  safety: [
+    on(serviceAccounts, ({ before, after }) =>
+      unless(!before && after?.metadata.name === 'default', 'is not a new default account'),
+    ),
+  ],
+  findWork: (objects) =>
+    firstProblem(objects.list(namespaces).filter(isLive), ({ metadata }) =>
+      unless(objects.get(serviceAccounts, `${metadata.name}/default`), 'has no default account'),
+    ),
+}
+
+const rootCaName = 'kube-root-ca.crt'
+const isRootCa = (data: Readonly<Record<string, string>> | undefined): boolean =>
+  Boolean(data?.['ca.crt']) && data?.['ca.crt'] !== 'wrong'
+
+export const rootCaInvariant: Invariant = {
+  safety: [
+    on(configMaps, ({ after }) =>
+      unless(after?.metadata.name === rootCaName && isRootCa(after.data), 'is not the root certificate'),
+    ),
+  ],
+  findWork: (objects) =>
+    firstProblem(objects.list(namespaces).filter(isLive), ({ metadata }) =>
+      unless(
+        isRootCa(objects.get(configMaps, `${metadata.name}/${rootCaName}`)?.data),
+        'lacks the root certificate',
+      ),
+    ),
+}
+
+export const quotaInvariant: Invariant = {
+  safety: [onUpdate(resourceQuotas, (_before, after, { objects }) => usageProblem(after, objects))],
+  findWork: (objects) =>
+    firstProblem(objects.list(resourceQuotas), (quota) => {
+      // Secrets can predate their quota, so their count is exact only in the end.
+      const usage: Readonly<Record<string, number>> = {
+        ...usageOf(quota, objects),
+        secrets: objects.list(secrets, quota.metadata.namespace).length,
+      }
+      return unless(
+        Object.entries(quota.spec?.hard ?? {}).every(
+          ([name, hard]) =>
+            quota.status?.hard?.[name] === hard && Number(quota.status.used?.[name]) === usage[name],
+        ),
+        `has the outdated status ${JSON.stringify(quota.status)}`,
+      )
+    }),
+}
+
+function isHealthyIn({ spec }: PodDisruptionBudget, pod: Pod): boolean {
+  return (
+    isLive(pod) &&
+    !isPodTerminal(pod) &&
+    isPodReady(pod) &&
+    matchesLabels(labelSelectorFrom(spec?.selector), pod.metadata.labels)
+  )
+}
+
+/** Undefined if the budget depends on the scale of an owner that does not exist. */
+function desiredHealthyOf({ metadata, spec }: PodDisruptionBudget, objects: ObjectLog): number | undefined {
+  const { minAvailable, maxUnavailable, selector } = spec ?? {}
+  if (typeof minAvailable === 'number') return minAvailable
+  const uids = objects
+    .list(pods, metadata.namespace)
+    .filter((pod) => matchesLabels(labelSelectorFrom(selector), pod.metadata.labels))
+    .flatMap((pod) => controllerOf(pod)?.uid ?? [])
+  const owners = objects.list(replicaSets).filter((set) => uids.includes(set.metadata.uid))
+  if (owners.length < new Set(uids).size) return undefined
+  const scale = owners.reduce((total, set) => total + (set.spec?.replicas ?? 1), 0)
+  // Without a scale, nothing says how many pods there should be.
+  if (scale === 0) return Infinity
+  return minAvailable === undefined
+    ? scale - Number(maxUnavailable)
+    : Math.ceil((scale * Number.parseInt(minAvailable, 10)) / 100)
+}
+
+export const disruptionInvariant: Invariant = {
+  safety: [
+    onUpdate(podDisruptionBudgets, (before, after, view) => {
+      const {
+        currentHealthy = 0,
+        desiredHealthy = 0,
+        disruptionsAllowed = 0,
+        disruptedPods = {},
+      } = after.status ?? {}
+      const { namespace } = after.metadata
+      const isPending = (name: string): boolean =>
+        (parseTime(before.status?.disruptedPods?.[name]) ?? 0) > view.wallMs - 110_000
+      // A pod whose eviction is pending counts in no cache: it is either listed or seen to terminate.
+      const healthy = view
+        .all(pods, namespace)
+        .filter((pod) => isHealthyIn(after, pod))
+        .filter(({ metadata: { name } }) => !disruptedPods[name] && !isPending(name))
+      const forgotten = view
+        .lasting(pods, namespace, isLive)
+        .find(({ metadata: { name } }) => isPending(name) && !disruptedPods[name])
+      const { minAvailable } = after.spec ?? {}
+      // As in Kubernetes, a budget that cannot be computed allows nothing, and keeps its last counts.
+      const isFailSafe =
+        after.status?.conditions?.some(({ reason }) => reason === 'SyncFailed') &&
+        disruptionsAllowed === 0 &&
+        currentHealthy === (before.status?.currentHealthy ?? 0)
+      return (
+        unless(
+          isFailSafe || currentHealthy <= countUids(healthy),
+          `counts ${currentHealthy} healthy pods, which it never had`,
+        ) ??
+        unless(
+          typeof minAvailable !== 'number' || desiredHealthy === minAvailable,
+          `wants ${desiredHealthy} healthy pods`,
+        ) ??
+        unless(
+          disruptionsAllowed <= Math.max(0, currentHealthy - desiredHealthy),
+          `allows ${disruptionsAllowed} disruptions`,
+        ) ??
+        unless(!forgotten, `has forgotten the eviction of ${forgotten?.metadata.name}`)
+      )
+    }),
+  ],
+  findWork: (objects) =>
+    firstProblem(objects.list(podDisruptionBudgets), (budget) => {
+      const {
+        currentHealthy = 0,
+        disruptionsAllowed = 0,
+        disruptedPods,
+        observedGeneration,
+        conditions,
+      } = budget.status ?? {}
+      const desired = desiredHealthyOf(budget, objects)
+      // Kubernetes then keeps the last counts; see `upstream/cluster/transcripts/disruption.txt`.
+      if (desired === undefined)
+        return unless(
+          disruptionsAllowed === 0 && findCondition(conditions, 'DisruptionAllowed')?.reason === 'SyncFailed',
+          `does not report the missing owner of a pod: ${JSON.stringify(budget.status)}`,
+        )
+      const healthy = objects.list(pods, budget.metadata.namespace).filter((pod) => isHealthyIn(budget, pod))
+      const allowed = Math.max(0, healthy.length - desired)
+      return unless(
+        currentHealthy === healthy.length &&
+          disruptionsAllowed === allowed &&
+          isConditionTrue(conditions, 'DisruptionAllowed') === allowed > 0 &&
+          !disruptedPods &&
+          observedGeneration === budget.metadata.generation,
+        `has the outdated status ${JSON.stringify(budget.status)}`,
+      )
+    }),
+}

@@ -1,0 +1,409 @@
+/** The invariants of the scheduler and of the controllers of nodes. */
+import { leases } from '../../../api/coordination/lease.ts'
+import { matchesRequiredNodeAffinity } from '../../../api/core/node-affinity.ts'
+import { nodes } from '../../../api/core/node.ts'
+import { persistentVolumeClaims } from '../../../api/core/persistent-volume-claim.ts'
+import { persistentVolumes } from '../../../api/core/persistent-volume.ts'
+import { isPodActive, isPodReady, isPodTerminal } from '../../../api/core/pod-conditions.ts'
+import { pods } from '../../../api/core/pod.ts'
+import { findUntoleratedTaint, isTaintTolerated, toleratesTaint } from '../../../api/core/taints.ts'
+import { claimNamesOf } from '../../../api/core/volume-claims.ts'
+import { findCondition, isConditionTrue } from '../../../api/meta/conditions.ts'
+import { deepEqual } from '../../../api/meta/json.ts'
+import { controllerOf } from '../../../api/meta/owner.ts'
+import type { Persisted } from '../../../api/persisted.ts'
+import { podDisruptionBudgets } from '../../../api/policy/pod-disruption-budget.ts'
+import { resourceClaims } from '../../../api/resource/resource-claim.ts'
+import type { Node, Pod, Taint } from '../../../api/types.ts'
+import { keyOf } from '../../../client/index.ts'
+import type { ObjectChange, ObjectLog } from '../../../client/model/object-log.ts'
+import { outOfServiceTaint, silentZone, zoneLabel } from '../../workloads/outages.ts'
+import { protectedApp } from '../../workloads/preemption.ts'
+import { allocationRules, waitsForDevices } from './devices.ts'
+import {
+  beginsDeletion,
+  firstProblem,
+  type Invariant,
+  isLive,
+  on,
+  onDelete,
+  onUpdate,
+  type Problem,
+  termOf,
+  unless,
+  type View,
+} from './invariant.ts'
+import { crowdingProblem, meetsAffinity, nodeOf, placementProblem, type Surroundings } from './placement.ts'
+
+const isReady = ({ status }: Node): boolean => isConditionTrue(status?.conditions, 'Ready')
+export const hasKubelet = (objects: ObjectLog, name: string): boolean =>
+  objects.history(leases, `kube-node-lease/${name}`).length > 0
+const priorityOf = ({ spec }: Pod): number => spec?.priority ?? 0
+const canPreempt = (pod: Pod, victim: Pod): boolean =>
+  pod.spec?.preemptionPolicy !== 'Never' && priorityOf(pod) > priorityOf(victim)
+const hasOtherScheduler = ({ spec }: Pod): boolean => spec?.schedulerName !== 'default-scheduler'
+const cordonTaint: Taint = { key: 'node.kubernetes.io/unschedulable', effect: 'NoSchedule' }
+
+function accepts(node: Node | undefined, pod: Pod): boolean {
+  const { tolerations } = pod.spec ?? {}
+  if (!node || (node.spec?.unschedulable && !isTaintTolerated(tolerations, cordonTaint))) return false
+  return (
+    matchesRequiredNodeAffinity(pod, node) &&
+    !findUntoleratedTaint(node.spec?.taints, tolerations, ['NoSchedule', 'NoExecute'])
+  )
+}
+
+/** Whether the node affinity of the pod's volumes allows the node. `at` is a revision. */
+function reachesVolumes(objects: ObjectLog, pod: Persisted<Pod>, node: Node, at?: number): boolean {
+  return claimNamesOf(pod).every((name) => {
+    const claim = objects.get(persistentVolumeClaims, `${pod.metadata.namespace}/${name}`, at)
+    const volume = objects.get(persistentVolumes, claim?.spec?.volumeName ?? '', at)
+    const nodeAffinity = {
+      requiredDuringSchedulingIgnoredDuringExecution: volume?.spec?.nodeAffinity?.required,
+    }
+    return matchesRequiredNodeAffinity({ spec: { containers: [], affinity: { nodeAffinity } } }, node)
+  })
+}
+
+export function hasUsableClaims(objects: ObjectLog, pod: Persisted<Pod>): boolean {
+  return claimNamesOf(pod).every((name) => {
+    const claim = objects.get(persistentVolumeClaims, `${pod.metadata.namespace}/${name}`)
+    return isLive(claim) && claim?.status?.phase === 'Bound'
+  })
+}
+
+/**
+ * As in Kubernetes, a pod waits while its generated claim is terminating or has another owner.
+ * See "a pod waits for a terminating device claim" in `transcripts/exemptions.txt`.
+ * See "a pod waits for a disowned device claim" in `transcripts/exemptions.txt`.
+ */
+function hasUnusableDeviceClaim(objects: ObjectLog, { metadata, status }: Persisted<Pod>): boolean {
+  return (status?.resourceClaimStatuses ?? []).some(({ resourceClaimName }) => {
+    const claim = objects.get(resourceClaims, `${metadata.namespace}/${resourceClaimName}`)
+    return claim !== undefined && (!isLive(claim) || controllerOf(claim)?.uid !== metadata.uid)
+  })
+}
+
+function bindingProblem(pod: Persisted<Pod>, view: View, change: ObjectChange<Pod>): Problem {
+  if (hasOtherScheduler(pod)) return 'belongs to another scheduler'
+  // The binding of a pod with claims waits until they are bound or attached, long after the node was chosen.
+  const chosenAt = claimNamesOf(pod).length > 0 || waitsForDevices(pod, view) ? 0 : view.horizon
+  const node = view.objects.states(nodes, nodeOf(pod), chosenAt).findLast((each) => accepts(each, pod))
+  if (!node) return `was bound to ${nodeOf(pod)}, which does not accept it`
+  const unbound = claimNamesOf(pod).find(
+    (name) =>
+      !view
+        .states(persistentVolumeClaims, pod.metadata.namespace, name)
+        .some((claim) => claim?.spec?.volumeName),
+  )
+  if (unbound) return `was bound before its claim ${unbound}`
+  const isKnown = (other: Pod): boolean => {
+    const binding = view.objects.history(pods, keyOf(other)).findLast(({ before }) => !before?.spec?.nodeName)
+    return binding !== undefined && view.isKnown(binding, termOf(change))
+  }
+  if (![view.horizon, undefined].some((at) => reachesVolumes(view.objects, pod, node, at)))
+    return `was bound to ${nodeOf(pod)}, which cannot reach its volume`
+  if (!isKnown(pod)) return undefined
+  const bound = view.objects.list(pods).filter((each) => nodeOf(each) !== '' && isKnown(each))
+  const isOther = (each: Pod): boolean => each.metadata.uid !== pod.metadata.uid && !isPodTerminal(each)
+  // A pod that was bound at its first attempt cannot have been assumed on another node.
+  const mayBeAssumed = (each: Pod): boolean =>
+    each.status?.conditions !== undefined || !bound.some(({ metadata }) => metadata.uid === each.metadata.uid)
+  return placementProblem(pod, node, {
+    certain: { nodes: view.lasting(nodes, undefined, isLive), pods: bound.filter(isOther) },
+    possible: {
+      nodes: view.all(nodes),
+      pods: view.all(pods).filter((each) => isOther(each) && (nodeOf(each) !== '' || mayBeAssumed(each))),
+    },
+  })
+}
+
+/** In a cluster at rest, whether the pod fits on the node as it is, or after a preemption. */
+function fits(objects: ObjectLog, pod: Persisted<Pod>, node: Node): boolean {
+  const among = (others: readonly Pod[]): Surroundings => {
+    const seen = { nodes: objects.list(nodes), pods: others }
+    return { certain: seen, possible: seen }
+  }
+  const bound = objects.list(pods).filter((each) => nodeOf(each) !== '' && isPodActive(each))
+  const staying = bound.filter((each) => nodeOf(each) !== node.metadata.name || !canPreempt(pod, each))
+  return (
+    accepts(node, pod) &&
+    reachesVolumes(objects, pod, node) &&
+    meetsAffinity(pod, node, among(bound)) &&
+    [bound, staying].some((others) => !placementProblem(pod, node, among(others)))
+  )
+}
+
+/** A pod that a budget protects is preempted only if removing the unprotected ones cannot be enough. */
+function budgetProblem(victim: Persisted<Pod>, view: View): Problem {
+  const isProtected = ({ metadata }: Pod): boolean => metadata.labels?.['app'] === protectedApp
+  const budgets = view.lasting(podDisruptionBudgets, victim.metadata.namespace, isLive)
+  if (!isProtected(victim) || budgets.length === 0) return undefined
+  // A pending pod may be assumed on the node, or nominated for it.
+  const staying = view
+    .all(pods)
+    .filter((pod) => ['', nodeOf(victim)].includes(nodeOf(pod)) && (isProtected(pod) || pod.spec?.priority))
+  const distinct = new Map(staying.map((pod) => [pod.metadata.uid, pod]))
+  return unless(
+    crowdingProblem(view.objects.get(nodes, nodeOf(victim)), [...distinct.values()]),
+    'was preempted against its budget, although other victims would have been enough',
+  )
+}
+
+export const schedulerInvariant: Invariant = {
+  safety: [
+    ...allocationRules,
+    onUpdate(pods, (before, after, view, change) =>
+      nodeOf(before) === nodeOf(after) ? undefined : bindingProblem(after, view, change),
+    ),
+    onUpdate(pods, (before, { status }) =>
+      unless(
+        nodeOf(before) === '' ||
+          !status?.nominatedNodeName ||
+          status.nominatedNodeName === before.status?.nominatedNodeName,
+        'was nominated after it was bound',
+      ),
+    ),
+    onDelete(pods, budgetProblem),
+    onDelete(pods, (victim, view) =>
+      unless(
+        view.all(pods).some((pod) => nodeOf(pod) === '' && canPreempt(pod, victim)),
+        'was preempted for no pod of higher priority',
+      ),
+    ),
+  ],
+  findWork: (objects) => {
+    const active = objects.list(pods).filter(isPodActive)
+    return firstProblem(active, (pod) => {
+      if (nodeOf(pod) !== '' || pod.spec?.schedulingGates?.length || hasUnusableDeviceClaim(objects, pod))
+        return undefined
+      if (hasOtherScheduler(pod)) return undefined
+      const condition = findCondition(pod.status?.conditions, 'PodScheduled')
+      if (!condition) return 'does not say why it is pending'
+      if (condition.reason === 'SchedulerError') return 'has not been tried again after an error'
+      if (!hasUsableClaims(objects, pod)) return undefined
+      const free = objects.list(nodes).find((node) => fits(objects, pod, node))
+      return unless(!free, `is not scheduled, but fits on ${free?.metadata.name}`)
+    })
+  },
+}
+
+const userTaints = ({ spec }: Node): readonly Taint[] =>
+  (spec?.taints ?? []).filter(({ key }) => !key.startsWith('node.kubernetes.io/'))
+const hasTaint = ({ spec }: Node, name: string): boolean =>
+  Boolean(spec?.taints?.some(({ key }) => key === `node.kubernetes.io/${name}`))
+/** The grace period of 50 s, less the rounding of clocks. */
+const silenceMsMin = 49_000
+
+/** The controller checks all nodes every five seconds. */
+const noticeMsMax = 6000
+/** A zone's rate is one node in ten seconds. */
+const evictionGapMsMin = 9000
+
+/** The taints that follow from the Ready condition, as `name:effect`. */
+function healthTaints(node: Node | undefined): string[] {
+  return (node?.spec?.taints ?? [])
+    .flatMap(({ key, effect }) => {
+      const [, name] = /^node\.kubernetes\.io\/(unreachable|not-ready)$/.exec(key) ?? []
+      return name ? [`${name}:${effect}`] : []
+    })
+    .sort()
+}
+
+/** A node becomes unreachable long after the faults of single requests, so these writes are not delayed. */
+function beginsEviction({ before, after }: ObjectChange<Node>): boolean {
+  return (
+    healthTaints(after).includes('unreachable:NoExecute') &&
+    !healthTaints(before).some((taint) => taint.endsWith(':NoExecute'))
+  )
+}
+
+function evictionProblem(change: ObjectChange<Node>, { objects }: View): Problem {
+  const isSilent = ({ after }: ObjectChange<Node>): boolean =>
+    after?.metadata.labels?.[zoneLabel] === silentZone
+  const previous = objects
+    .changesOf(nodes)
+    .findLast(
+      (each) => each !== change && beginsEviction(each) && isSilent(each) && termOf(each) === termOf(change),
+    )
+  const isTooSoon = isSilent(change) && previous && change.atMs - previous.atMs < evictionGapMsMin
+  return (
+    unless(
+      objects.versions(nodes, undefined, objects.revisionAt(change.atMs - noticeMsMax)).some(isReady),
+      'was tainted for eviction while all nodes are down',
+    ) ?? unless(!isTooSoon, `was tainted for eviction too soon after ${previous?.key}`)
+  )
+}
+
+/** What is left to do for a node that never sends a heartbeat. */
+function silenceProblem(node: Node, objects: ObjectLog): Problem {
+  const ready = objects.list(pods).find((pod) => nodeOf(pod) === node.metadata.name && isPodReady(pod))
+  return (
+    unless(
+      findCondition(node.status?.conditions, 'Ready')?.status === 'Unknown',
+      'is silent, but not Unknown',
+    ) ??
+    unless(
+      deepEqual(healthTaints(node), ['unreachable:NoExecute', 'unreachable:NoSchedule']),
+      `is unreachable, but has the taints [${healthTaints(node)}]`,
+    ) ??
+    unless(!ready, `is unreachable, but its pod ${ready?.metadata.name} is ready`)
+  )
+}
+
+export const nodeLifecycleInvariant: Invariant = {
+  safety: [
+    on(nodes, (change, view) => (beginsEviction(change) ? evictionProblem(change, view) : undefined)),
+    onUpdate(pods, (before, after, view) =>
+      unless(
+        isPodReady(before) === isPodReady(after) ||
+          !view.states(nodes, undefined, nodeOf(after)).every((node) => node && isReady(node)),
+        'changed its readiness, although its node is ready',
+      ),
+    ),
+    onUpdate(nodes, (before, after, view, { key, atMs }) => {
+      const renewals = [
+        ...view.objects.history(leases, `kube-node-lease/${key}`),
+        ...view.objects.history(nodes, key).slice(0, 1),
+      ]
+      const lastSeenMs = Math.max(
+        0,
+        ...renewals.filter(({ revision }) => revision <= view.horizon).map((change) => change.atMs),
+      )
+      const isNewlyTainted = ['unreachable', 'not-ready'].some(
+        (name) => hasTaint(after, name) && !hasTaint(before, name),
+      )
+      return (
+        unless(
+          !isReady(before) || isReady(after) || atMs - lastSeenMs >= silenceMsMin,
+          'was marked unreachable within its grace period',
+        ) ??
+        unless(!isNewlyTainted || !isReady(after), 'was tainted while ready') ??
+        unless(deepEqual(userTaints(before), userTaints(after)), "lost a user's taint")
+      )
+    }),
+  ],
+  findWork: (objects) =>
+    firstProblem(objects.list(nodes), (node) =>
+      !hasKubelet(objects, node.metadata.name)
+        ? silenceProblem(node, objects)
+        : unless(
+            isReady(node) &&
+              healthTaints(node).length === 0 &&
+              hasTaint(node, 'unschedulable') === Boolean(node.spec?.unschedulable),
+            'is not ready, or has the wrong taints',
+          ),
+    ),
+}
+
+/** How long the pod may stay on the node. */
+function toleratedMs(node: Node | undefined, { spec }: Pod): number {
+  const limits = (node?.spec?.taints ?? [])
+    .filter(({ effect }) => effect === 'NoExecute')
+    .map((taint) => {
+      const matching = (spec?.tolerations ?? []).filter((toleration) => toleratesTaint(toleration, taint))
+      return matching.length === 0
+        ? 0
+        : Math.min(...matching.map(({ tolerationSeconds }) => tolerationSeconds ?? Infinity))
+    })
+  return Math.min(...limits) * 1000
+}
+
+export const taintEvictionInvariant: Invariant = {
+  safety: [
+    onDelete(pods, (pod, view, { key, atMs }) => {
+      const history = view.objects
+        .history(pods, key)
+        .filter(({ after }) => after?.metadata.uid === pod.metadata.uid)
+      if (!history.some(({ after }) => isConditionTrue(after?.status?.conditions, 'DisruptionTarget')))
+        return 'was evicted without the condition DisruptionTarget'
+      const limitMs = Math.min(
+        ...view.states(nodes, undefined, nodeOf(pod)).map((node) => toleratedMs(node, pod)),
+      )
+      const tainted = view.objects
+        .history(nodes, nodeOf(pod))
+        .find(({ after }) => toleratedMs(after, pod) < Infinity)
+      // Timestamps are rounded down to seconds.
+      return unless(
+        atMs - Math.max(tainted?.atMs ?? atMs, history[0]?.atMs ?? 0) >= limitMs - 1000,
+        'was evicted while it tolerated the taints of its node',
+      )
+    }),
+  ],
+  findWork: (objects) =>
+    firstProblem(objects.list(pods).filter(isLive), (pod) =>
+      unless(toleratedMs(objects.get(nodes, nodeOf(pod)), pod) === Infinity, 'is on a tainted node'),
+    ),
+}
+
+const quarantineMs = 40_000
+
+const isShutDown = (node: Node | undefined): boolean =>
+  node !== undefined &&
+  !isReady(node) &&
+  Boolean(node.spec?.taints?.some(({ key }) => key === outOfServiceTaint))
+
+function abandonmentProblem(pod: Pod, view: View, atMs: number): Problem {
+  if (nodeOf(pod) === '') return unless(!isLive(pod), 'was collected, although it can still be scheduled')
+  const states = view.states(nodes, undefined, nodeOf(pod))
+  if (!isLive(pod) && states.some(isShutDown)) return undefined
+  // The quarantine cannot begin before a pod names the node.
+  const first = view.objects.changesOf(pods).find(({ after }) => after && nodeOf(after) === nodeOf(pod))
+  return (
+    unless(states.includes(undefined), 'was collected, although its node exists') ??
+    unless(atMs - (first?.atMs ?? atMs) >= quarantineMs, 'was collected during the quarantine of its node')
+  )
+}
+
+export const podCollectorInvariant: Invariant = {
+  safety: [
+    on(pods, ({ before, atMs }, view) => before && abandonmentProblem(before, view, atMs)),
+    on(pods, (change) => {
+      const { before, after } = change
+      const isDeleted = !after || beginsDeletion(change)
+      return unless(
+        !before || !isDeleted || isPodTerminal(before),
+        'was collected before it was marked Failed',
+      )
+    }),
+  ],
+  findWork: (objects) =>
+    firstProblem(objects.list(pods), (pod) => {
+      const node = objects.get(nodes, nodeOf(pod))
+      return (
+        unless(nodeOf(pod) === '' || node, 'is on a missing node') ??
+        unless(isLive(pod) || !isShutDown(node), 'is terminating on a node that is out of service')
+      )
+    }),
+}
+
+export const nodeIpamInvariant: Invariant = {
+  safety: [
+    onUpdate(nodes, (before, after, view, change) => {
+      const range = after.spec?.podCIDR
+      if (before.spec?.podCIDR === range || !view.isKnown(change, termOf(change))) return undefined
+      const holders = view.objects.list(nodes).filter((node) => {
+        const allocation = view.objects
+          .history(nodes, keyOf(node))
+          .findLast((each) => !each.before?.spec?.podCIDR)
+        return node.spec?.podCIDR === range && allocation && view.isKnown(allocation, termOf(change))
+      })
+      return unless(holders.length <= 1, `shares the pod CIDR ${range}`)
+    }),
+  ],
+}
+
+const ttlOf = ({ metadata }: Node): string | undefined =>
+  metadata.annotations?.['node.alpha.kubernetes.io/ttl']
+
+export const nodeTtlInvariant: Invariant = {
+  safety: [
+    onUpdate(nodes, (before, after) =>
+      unless(
+        ttlOf(after) === '0' && deepEqual(before.spec, after.spec),
+        'has the wrong TTL for a small cluster',
+      ),
+    ),
+  ],
+  findWork: (objects) => firstProblem(objects.list(nodes), (node) => unless(ttlOf(node), 'has no TTL')),
+}

@@ -1,0 +1,135 @@
+/** Where a pod may run among other pods. It shares no code with the scheduler or the kubelet's admission. */
+import { matchesRequiredNodeAffinity } from '../../../api/core/node-affinity.ts'
+import { findUntoleratedTaint } from '../../../api/core/taints.ts'
+import { parseQuantity, toMilli } from '../../../api/meta/quantity.ts'
+import { labelSelectorFrom, matchesLabels } from '../../../api/meta/selector.ts'
+import type { Container, Node, Pod, PodAffinityTerm, TopologySpreadConstraint } from '../../../api/types.ts'
+import { countUids, isLive, type Problem, unless } from './invariant.ts'
+
+/** Bounds on what the scheduler sees. They are equal in a cluster at rest. */
+export interface Surroundings {
+  readonly certain: { readonly nodes: readonly Node[]; readonly pods: readonly Pod[] }
+  /** A pod without a node may be assumed on any. */
+  readonly possible: Surroundings['certain']
+}
+
+export const nodeOf = ({ spec }: Pod): string => spec?.nodeName ?? ''
+
+/** No workload has both sidecars and ordinary init containers with requests. */
+function requestOf({ spec }: Pod, resource: string): number {
+  const amountOf = (holder: Pick<Container, 'resources'> | undefined): number =>
+    toMilli(parseQuantity(holder?.resources?.requests?.[resource] ?? 0))
+  const inits = spec?.initContainers ?? []
+  const lasting = [...(spec?.containers ?? []), ...inits.filter((init) => init.restartPolicy === 'Always')]
+  return Math.max(
+    amountOf(spec),
+    ...inits.map(amountOf),
+    lasting.reduce((total, each) => total + amountOf(each), 0),
+  )
+}
+
+/** `together` are the pods on the node. Workloads name one host address, so all their addresses overlap. */
+export function crowdingProblem(node: Node | undefined, together: readonly Pod[]): Problem {
+  const exceeded = ['cpu', 'memory', 'ephemeral-storage'].find(
+    (resource) =>
+      together.reduce((total, pod) => total + requestOf(pod, resource), 0) >
+      toMilli(parseQuantity(node?.status?.allocatable?.[resource] ?? 0)),
+  )
+  const ports = together
+    .flatMap(({ spec }) => spec?.containers[0]?.ports ?? [])
+    .flatMap(({ hostPort, protocol }) => (hostPort ? `${hostPort}/${protocol}` : []))
+  return (
+    unless(exceeded === undefined, `makes the requests on its node exceed the allocatable ${exceeded}`) ??
+    unless(new Set(ports).size === ports.length, 'shares a host port')
+  )
+}
+
+/** The pod itself is not part of its surroundings. */
+export function placementProblem(pod: Pod, node: Node, around: Surroundings): Problem {
+  const { nodes, pods } = around.certain
+  const repels = (owner: Pod, other: Pod, placed: Pod): boolean =>
+    termsOf(owner, 'podAntiAffinity').some(
+      (term) => selects(term, owner, other) && sharesDomain(term, node, placed, nodes),
+    )
+  const rival = pods.find((other) => repels(pod, other, other) || repels(other, pod, other))
+  const constraints = pod.spec?.topologySpreadConstraints ?? []
+  return (
+    crowdingProblem(node, [pod, ...pods.filter((each) => nodeOf(each) === node.metadata.name)]) ??
+    unless(!rival, `violates an anti-affinity with ${rival?.metadata.name}`) ??
+    unless(meetsAffinity(pod, node, around), 'violates its affinity') ??
+    unless(
+      constraints.every(
+        (each) =>
+          each.whenUnsatisfiable === 'ScheduleAnyway' || skewOf(each, pod, node, around) <= each.maxSkew,
+      ),
+      'exceeds its maxSkew',
+    )
+  )
+}
+
+/** The first pod of a group that selects itself can go anywhere. */
+export function meetsAffinity(pod: Pod, node: Node, { certain, possible }: Surroundings): boolean {
+  return termsOf(pod, 'podAffinity').every((term) => {
+    const isPlaced = (other: Pod) => certain.nodes.some(({ metadata }) => metadata.name === nodeOf(other))
+    const isNear = (other: Pod) => nodeOf(other) === '' || sharesDomain(term, node, other, possible.nodes)
+    return (
+      possible.pods.some((other) => selects(term, pod, other) && isNear(other)) ||
+      (selects(term, pod, pod) && !certain.pods.some((other) => selects(term, pod, other) && isPlaced(other)))
+    )
+  })
+}
+
+function termsOf({ spec }: Pod, type: 'podAffinity' | 'podAntiAffinity'): readonly PodAffinityTerm[] {
+  return spec?.affinity?.[type]?.requiredDuringSchedulingIgnoredDuringExecution ?? []
+}
+
+/** The only `namespaceSelector` of the workloads selects everything. */
+function selects(term: PodAffinityTerm, owner: Pod, { metadata }: Pod): boolean {
+  const { labelSelector, namespaceSelector, namespaces = [owner.metadata.namespace] } = term
+  return (
+    (namespaceSelector !== undefined || namespaces.some((name) => name === metadata.namespace)) &&
+    matchesLabels(labelSelectorFrom(labelSelector), metadata.labels)
+  )
+}
+
+function sharesDomain(
+  { topologyKey }: PodAffinityTerm,
+  node: Node,
+  other: Pod,
+  nodes: readonly Node[],
+): boolean {
+  const domain = node.metadata.labels?.[topologyKey]
+  return (
+    domain !== undefined &&
+    [node, ...nodes].some(
+      ({ metadata }) => metadata.name === nodeOf(other) && metadata.labels?.[topologyKey] === domain,
+    )
+  )
+}
+
+/** The least skew that the scheduler can have computed. The domains of the workloads are nodes. */
+function skewOf(
+  constraint: TopologySpreadConstraint,
+  pod: Pod,
+  node: Node,
+  { certain, possible }: Surroundings,
+): number {
+  const { topologyKey, minDomains = 1, nodeAffinityPolicy, nodeTaintsPolicy } = constraint
+  const isEligible = (each: Node): boolean =>
+    each.metadata.labels?.[topologyKey] !== undefined &&
+    (nodeAffinityPolicy === 'Ignore' || matchesRequiredNodeAffinity(pod, each)) &&
+    (nodeTaintsPolicy !== 'Honor' ||
+      !findUntoleratedTaint(each.spec?.taints, pod.spec?.tolerations, ['NoSchedule', 'NoExecute']))
+  const countOn = (pods: readonly Pod[], ...names: readonly unknown[]): number =>
+    countUids(
+      pods.filter((each) => isLive(each) && names.includes(nodeOf(each)) && selects(constraint, pod, each)),
+    )
+  if (node.metadata.labels?.[topologyKey] === undefined) return Infinity
+  const counts = certain.nodes
+    .filter(({ metadata }) =>
+      possible.nodes.every((each) => each.metadata.name !== metadata.name || isEligible(each)),
+    )
+    .map(({ metadata }) => countOn(possible.pods, metadata.name, ''))
+  const least = countUids(possible.nodes.filter(isEligible)) < minDomains ? 0 : Math.min(...counts)
+  return countOn(certain.pods, node.metadata.name) + 1 - least
+}

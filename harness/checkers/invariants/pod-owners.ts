@@ -1,0 +1,234 @@
+/** What holds for every owner of pods, and the invariants of ReplicaSets and ReplicationControllers. */
+import { controllerRevisions } from '../../../api/apps/controller-revision.ts'
+import { replicaSets } from '../../../api/apps/replica-set.ts'
+import { isPodActive, isPodReady, podCondition } from '../../../api/core/pod-conditions.ts'
+import { pods } from '../../../api/core/pod.ts'
+import { replicationControllers } from '../../../api/core/replication-controller.ts'
+import { resourceQuotas } from '../../../api/core/resource-quota.ts'
+import type { Kind } from '../../../api/kind.ts'
+import { trusted, valueAt } from '../../../api/meta/json.ts'
+import { controllerOf } from '../../../api/meta/owner.ts'
+import { matchesLabels, selectorFromLabels } from '../../../api/meta/selector.ts'
+import { parseTime } from '../../../api/meta/time.ts'
+import type { Persisted } from '../../../api/persisted.ts'
+import type { Pod, PodTemplateSpec, ReplicaSet } from '../../../api/types.ts'
+import { type ApiObject, keyOf, objectKey } from '../../../client/index.ts'
+import type { ObjectChange, ObjectLog } from '../../../client/model/object-log.ts'
+import {
+  beginsDeletion,
+  countUids,
+  firstProblem,
+  type Invariant,
+  isLive,
+  onCreate,
+  onDelete,
+  onUpdate,
+  ownedBy,
+  type Problem,
+  type Rule,
+  termOf,
+  unless,
+  type View,
+} from './invariant.ts'
+
+interface Templated {
+  readonly spec?: { readonly template?: PodTemplateSpec | undefined } | undefined
+}
+
+export const imageOf = (pod: Pick<Pod, 'spec'> | undefined): string | undefined =>
+  pod?.spec?.containers[0]?.image
+export const wantedImage = ({ spec }: Templated): string | undefined => imageOf(spec?.template)
+export const replicasOf = (owner: ApiObject): number => Number(valueAt(owner, ['spec', 'replicas']) ?? 1)
+
+/** Every workload selects exactly the labels of its template. */
+function selects({ spec }: Templated, pod: Pod): boolean {
+  return matchesLabels(selectorFromLabels(spec?.template?.metadata?.labels), pod.metadata.labels)
+}
+
+export function podsOf(objects: ObjectLog, { metadata }: ApiObject): Pod[] {
+  return ownedBy(objects.list(pods, metadata.namespace), metadata.uid)
+}
+
+/**
+ * A controller must not create a pod while `limit` pods that it knows of are active, however stale its cache.
+ * Each creation that it could not account for, because the response was lost or another leader or a user made
+ * it, can satisfy one of its expectations early, and raises the limit by one.
+ */
+export function surplusProblem(
+  change: ObjectChange<Pod>,
+  view: View,
+  limit: number,
+  counts: (pod: Persisted<Pod>) => boolean = () => true,
+): Problem {
+  const term = termOf(change)
+  const uid = change.after && controllerOf(change.after)?.uid
+  const creations = view.objects
+    .changesOf(pods)
+    .filter(
+      ({ before, after }) =>
+        after && controllerOf(after)?.uid === uid && (!before || controllerOf(before)?.uid !== uid),
+    )
+  const isKnown = (each: ObjectChange<Pod>): boolean =>
+    each.revision <= (term?.startRevision ?? 0) || (!each.before && view.isKnown(each, term))
+  const known = creations.filter(isKnown).flatMap(({ key, after }) => {
+    const now = view.objects.get(pods, key)
+    const isCounted = now && now.metadata.uid === after?.metadata.uid && controllerOf(now)?.uid === uid
+    return isCounted && isPodActive(now) && counts(now) ? [now] : []
+  })
+  const allowance = creations.filter((each) => !isKnown(each)).length
+  const count = countUids(known)
+  return unless(
+    !isKnown(change) || count <= limit + allowance,
+    `is one of ${count} active pods, where ${limit} are wanted`,
+  )
+}
+
+/** An adoption follows a live read of the owner, so the owner was live after the pod became an orphan. */
+function adoptionProblem<T extends ApiObject>(
+  kind: Kind<T>,
+  pod: Persisted<Pod>,
+  objects: ObjectLog,
+): Problem {
+  const owner = controllerOf(pod)
+  const orphaning = objects
+    .history(pods, keyOf(pod))
+    .find(({ after }) => after?.metadata.uid === pod.metadata.uid && !controllerOf(after))
+  const states = objects.states(
+    kind,
+    objectKey(pod.metadata.namespace, owner?.name ?? ''),
+    orphaning?.revision ?? 0,
+  )
+  return unless(
+    !owner || states.some((state) => isLive(state) && state?.metadata.uid === owner.uid),
+    'was adopted by an owner that was deleted before',
+  )
+}
+
+/** What holds for every controller that adopts and releases pods. */
+export function ownershipRules<T extends ApiObject & Templated>(kind: Kind<T>): readonly Rule[] {
+  return [
+    onCreate(pods, (pod, view) =>
+      unless(view.owners(kind, pod).some(isLive), 'was created for an owner that is being deleted'),
+    ),
+    onCreate(controllerRevisions, (revision, view) =>
+      unless(view.owners(kind, revision).some(isLive), 'was created for an owner that is being deleted'),
+    ),
+    onDelete(pods, (pod, view) =>
+      unless(
+        view.versionsOf(pods, pod).some((version) => view.owners(kind, version).length > 0),
+        `was deleted, but belongs to no ${kind.kind}`,
+      ),
+    ),
+    onUpdate(pods, (before, after, view) => {
+      const [had, has] = [controllerOf(before), controllerOf(after)]
+      if (had?.uid === has?.uid) return undefined
+      const owners = view.owners(kind, has ? after : before).filter(isLive)
+      const isRight = view
+        .versionsOf(pods, after)
+        .some((pod) => owners.some((owner) => selects(owner, pod) === Boolean(has)))
+      return (
+        unless(
+          isRight && !(had && has),
+          `was ${has ? 'adopted' : 'released'} against its owner's selector or state`,
+        ) ?? adoptionProblem(kind, after, view.objects)
+      )
+    }),
+    onUpdate(kind, (before, after, view) => {
+      const seen = ownedBy(view.all(pods, after.metadata.namespace), after.metadata.uid)
+      const reported = (object: ApiObject, fields: readonly string[]): number =>
+        Math.max(...fields.map((field) => Number(valueAt(object, ['status', field]) ?? 0)))
+      const fields = ['readyReplicas', 'availableReplicas', 'numberReady', 'numberAvailable', 'ready']
+      const ready = reported(after, fields)
+      const minReadyMs = Number(valueAt(after, ['spec', 'minReadySeconds']) ?? 0) * 1000
+      const seasoned = seen.filter(
+        (pod) =>
+          isPodReady(pod) &&
+          (parseTime(podCondition(pod, 'Ready')?.lastTransitionTime) ?? 0) + minReadyMs <= view.wallMs,
+      )
+      const available = (object: ApiObject): number =>
+        reported(object, ['availableReplicas', 'numberAvailable'])
+      if (minReadyMs > 0 && available(after) > Math.max(countUids(seasoned), available(before)))
+        return 'counts a pod as available before its minReadySeconds'
+      return unless(
+        ready <= Math.max(countUids(seen.filter(isPodReady)), reported(before, fields)),
+        `reports ${ready} ready pods, which it never had`,
+      )
+    }),
+  ]
+}
+
+function replicaInvariant(kind: Kind<ReplicaSet>): Invariant {
+  return {
+    safety: [
+      ...ownershipRules(kind),
+      onCreate(pods, (pod, view, change) => {
+        const owners = view.owners(kind, pod)
+        // The controller does not count a pod that it is about to release.
+        const isSelected = (each: Persisted<Pod>): boolean =>
+          view.versionsOf(pods, each).every((version) => owners.every((owner) => selects(owner, version)))
+        return surplusProblem(change, view, Math.max(...owners.map(replicasOf)), isSelected)
+      }),
+      onDelete(pods, (pod, view, change) => {
+        const wanted = Math.min(...view.owners(kind, pod).map(replicasOf))
+        if (
+          wanted === Infinity ||
+          view.versionsOf(pods, pod).some((version) => controllerOf(version)?.uid !== controllerOf(pod)?.uid)
+        )
+          return undefined
+        // Controllers share a leader, but learn of each other's writes only from the cache.
+        const author = change.causes[0]?.origin.author
+        const isKnown = (each: ObjectChange<Pod>): boolean =>
+          each.causes[0]?.origin.author === author
+            ? view.isKnown(each, termOf(change))
+            : each.revision <= view.horizon
+        const deleted = view.objects
+          .changesOf(pods)
+          .filter((each) => each === change || (beginsDeletion(each) && isKnown(each)))
+          .map(({ before }) => before?.metadata.uid)
+        const seen = ownedBy(view.all(pods, pod.metadata.namespace), controllerOf(pod)?.uid).filter(
+          isPodActive,
+        )
+        const left = countUids(seen.filter(({ metadata }) => !deleted.includes(metadata.uid)))
+        return unless(
+          left >= wanted || !view.isKnown(change, termOf(change)),
+          `was deleted, which leaves ${left} of ${wanted} pods`,
+        )
+      }),
+    ],
+    findWork: (objects) =>
+      firstProblem(objects.list(kind).filter(isLive), (set) => {
+        const { namespace, generation } = set.metadata
+        const active = podsOf(objects, set).filter(isPodActive)
+        const isFull = objects
+          .list(resourceQuotas, namespace)
+          .some(({ status }) => Number(status?.used?.['pods']) >= Number(status?.hard?.['pods']))
+        const ready = active.filter(isPodReady).length
+        const {
+          replicas = 0,
+          readyReplicas = 0,
+          availableReplicas = 0,
+          observedGeneration,
+        } = set.status ?? {}
+        const orphan = objects
+          .list(pods, namespace)
+          .find((pod) => isPodActive(pod) && !controllerOf(pod) && selects(set, pod))
+        return (
+          unless(
+            active.length === replicasOf(set) || (isFull && active.length < replicasOf(set)),
+            `has ${active.length} of ${replicasOf(set)} pods`,
+          ) ??
+          unless(!orphan && active.every((pod) => selects(set, pod)), 'has a pod to adopt or release') ??
+          unless(
+            observedGeneration === generation &&
+              replicas === active.length &&
+              readyReplicas === ready &&
+              availableReplicas === ready,
+            'has an outdated status',
+          )
+        )
+      }),
+  }
+}
+
+export const replicaSetInvariant: Invariant = replicaInvariant(replicaSets)
+export const replicationControllerInvariant: Invariant = replicaInvariant(trusted(replicationControllers))

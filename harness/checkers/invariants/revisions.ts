@@ -1,0 +1,65 @@
+/** What holds for the ControllerRevisions of StatefulSets and DaemonSets. */
+import { controllerRevisions } from '../../../api/apps/controller-revision.ts'
+import { daemonSets } from '../../../api/apps/daemon-set.ts'
+import { statefulSets } from '../../../api/apps/stateful-set.ts'
+import { pods } from '../../../api/core/pod.ts'
+import type { Kind } from '../../../api/kind.ts'
+import { trusted, valueAt } from '../../../api/meta/json.ts'
+import { controllerOf } from '../../../api/meta/owner.ts'
+import type { ControllerRevision, DaemonSet, Pod, StatefulSet } from '../../../api/types.ts'
+import { type ApiObject, objectKey } from '../../../client/index.ts'
+import type { ObjectLog } from '../../../client/model/object-log.ts'
+import { countUids, onDelete, ownedBy, type Problem, type Rule, unless, type View } from './invariant.ts'
+import { podsOf, wantedImage } from './pod-owners.ts'
+
+export const hashOf = ({ metadata }: Pod): string => metadata.labels?.['controller-revision-hash'] ?? ''
+export const imageIn = ({ data }: ControllerRevision): string | undefined => wantedImage(trusted(data ?? {}))
+const uses = (pod: Pod, { metadata }: ControllerRevision): boolean =>
+  Boolean(metadata.name?.endsWith(hashOf(pod)))
+const limitOf = ({ spec }: StatefulSet | DaemonSet): number => spec?.revisionHistoryLimit ?? 10
+
+export function historyRule<T extends StatefulSet | DaemonSet>(kind: Kind<T>): Rule {
+  return onDelete(controllerRevisions, (revision, view) => {
+    const { namespace } = revision.metadata
+    const sets = view.versionsOf(controllerRevisions, revision).flatMap((each) => view.owners(kind, each))
+    const [user] = view.lasting(
+      pods,
+      namespace,
+      (pod) => uses(pod, revision) && sets.every((set) => set.metadata.uid === controllerOf(pod)?.uid),
+    )
+    const count = countUids(view.all(controllerRevisions, namespace))
+    return (
+      unless(
+        sets.some((set) => count > limitOf(trusted(set))),
+        'was deleted within the revisionHistoryLimit',
+      ) ?? unless(!user, `was deleted while ${user?.metadata.name} uses it`)
+    )
+  })
+}
+
+export function historyProblem(objects: ObjectLog, set: StatefulSet | DaemonSet): Problem {
+  const unused = ownedBy(objects.list(controllerRevisions, set.metadata.namespace), set.metadata.uid).filter(
+    (revision) =>
+      imageIn(revision) !== wantedImage(set) &&
+      revision.metadata.name !== valueAt(set, ['status', 'currentRevision']) &&
+      !podsOf(objects, set).some((pod) => uses(pod, revision)),
+  )
+  return unless(unused.length <= limitOf(set), 'keeps too many revisions')
+}
+
+/**
+ * As in Kubernetes, a revision that is created again after a collision has a new hash, and rolls out.
+ * See "a StatefulSet rolls out after a hash collision" in `transcripts/exemptions.txt`.
+ */
+export function hasLostRevision({ metadata }: Pod, set: StatefulSet | DaemonSet, view: View): boolean {
+  const hash = metadata.labels?.['controller-revision-hash'] ?? ''
+  const isLost = view.objects
+    .changesOf(controllerRevisions)
+    .some(({ key, after }) => !after && key.endsWith(hash))
+  // A successor of the same name adopts the revision, but not the count.
+  // See "a successor rolls out after a hash collision" in `transcripts/exemptions.txt`.
+  const versions = [statefulSets, daemonSets].flatMap((kind) =>
+    view.objects.history<ApiObject>(kind, objectKey(metadata.namespace, set.metadata?.name ?? '')),
+  )
+  return isLost && versions.some(({ after }) => valueAt(after, ['status', 'collisionCount']))
+}

@@ -1,0 +1,192 @@
+/** The invariants of the controllers of Services. */
+import { endpoints } from '../../../api/core/endpoints.ts'
+import { isPodReady, isPodTerminal } from '../../../api/core/pod-conditions.ts'
+import { pods } from '../../../api/core/pod.ts'
+import { services } from '../../../api/core/service.ts'
+import { endpointSlices } from '../../../api/discovery/endpoint-slice.ts'
+import { isInBlock, parseIpAddress, parseIpBlock } from '../../../api/meta/ip-address.ts'
+import { matchesLabels, selectorFromLabels } from '../../../api/meta/selector.ts'
+import { serviceCIDRs } from '../../../api/networking/service-cidr.ts'
+import type { EndpointSlice, Endpoints, Pod, Service, ServiceCIDR } from '../../../api/types.ts'
+import { type ApiObject, keyOf, splitKey } from '../../../client/index.ts'
+import type { ObjectLog } from '../../../client/model/object-log.ts'
+import {
+  firstProblem,
+  type Invariant,
+  isLive,
+  on,
+  ownedBy,
+  type Problem,
+  removesFinalizer,
+  unless,
+  type View,
+} from './invariant.ts'
+
+const serviceLabel = 'kubernetes.io/service-name'
+const [sliceManager, mirrorManager] = [
+  'endpointslice-controller.k8s.io',
+  'endpointslicemirroring-controller.k8s.io',
+]
+
+const readyIn = (object: Endpoints | undefined): string[] =>
+  (object?.subsets ?? []).flatMap(({ addresses = [] }) => addresses.map(({ ip }) => ip))
+const readyInSlice = (slice: EndpointSlice | undefined): string[] =>
+  (slice?.endpoints ?? []).flatMap(({ addresses, conditions }) =>
+    conditions?.ready === false ? [] : addresses,
+  )
+
+function backendsOf(service: Service | undefined, candidates: readonly Pod[]): string[] {
+  const selector = service?.spec?.selector
+  const selected = candidates.filter(
+    ({ metadata }) => selector && matchesLabels(selectorFromLabels(selector), metadata.labels),
+  )
+  const isServing = (pod: Pod): boolean =>
+    service?.spec?.publishNotReadyAddresses ? !isPodTerminal(pod) : isLive(pod) && isPodReady(pod)
+  return selected.flatMap((pod) => (isServing(pod) && pod.status?.podIP) || [])
+}
+
+function unknownAddressProblem(added: readonly string[], allowed: readonly string[]): Problem {
+  const unknown = added.find((address) => !allowed.includes(address))
+  return unknown && `routes to ${unknown}, which is not a ready backend`
+}
+
+function recentBackends(view: View, namespace: string | undefined, name: string): string[] {
+  return view
+    .states(services, namespace, name)
+    .flatMap((service) => backendsOf(service, view.all(pods, namespace)))
+}
+
+function differenceOf(found: readonly string[], wanted: readonly string[]): Problem {
+  const [left, right] = [found, wanted].map((addresses) => addresses.toSorted().join(' '))
+  return unless(left === right, `routes to [${left}] instead of [${right}]`)
+}
+
+function slicedAddresses(objects: ObjectLog, { metadata }: Service, manager: string): string[] {
+  const isOwn = ({ metadata: { labels } }: EndpointSlice): boolean =>
+    labels?.[serviceLabel] === metadata.name && labels?.['endpointslice.kubernetes.io/managed-by'] === manager
+  return objects.list(endpointSlices, metadata.namespace).filter(isOwn).flatMap(readyInSlice)
+}
+
+/** Judges what Endpoints and EndpointSlices take from the spec of their Service. */
+function shapeProblem({ spec }: Service, { metadata }: ApiObject, ports: EndpointSlice['ports']): Problem {
+  const textsOf = (list: typeof ports): string[] =>
+    (list ?? []).map(({ name = '', port, protocol, appProtocol }) =>
+      [name, port, protocol, appProtocol].join('/'),
+    )
+  const wanted = spec?.ports?.map((each) => ({ ...each, port: Number(each.targetPort) }))
+  const isHeadless = metadata.labels?.['service.kubernetes.io/headless'] !== undefined
+  return (
+    unless(isHeadless === (spec?.clusterIP === 'None'), `has the wrong headless label on ${metadata.name}`) ??
+    (ports?.length ? differenceOf(textsOf(ports), textsOf(wanted)) : undefined)
+  )
+}
+
+function hintProblem({ spec }: Service, slice: EndpointSlice): Problem {
+  const isHinted = spec?.trafficDistribution === 'PreferSameNode'
+  const wrong = slice.endpoints?.find(
+    ({ conditions, hints, nodeName }) =>
+      conditions?.ready && hints?.forNodes?.[0]?.name !== (isHinted ? nodeName : undefined),
+  )
+  return unless(!wrong, `has the wrong hint for ${wrong?.addresses}`)
+}
+
+const selecting = (objects: ObjectLog): Service[] =>
+  objects.list(services).filter(({ spec }) => spec?.selector)
+
+export const endpointsInvariant: Invariant = {
+  safety: [
+    on(endpoints, (change, view) => {
+      const { key, after } = change
+      const { namespace, name } = splitKey(key)
+      if (!after)
+        return unless(
+          view.statesSince(change, services, name).includes(undefined),
+          'was deleted while its Service exists',
+        )
+      return unknownAddressProblem(readyIn(after), recentBackends(view, namespace, name))
+    }),
+  ],
+  findWork: (objects) =>
+    firstProblem(selecting(objects), (service) => {
+      const found = objects.get(endpoints, keyOf(service))
+      return (
+        differenceOf(readyIn(found), backendsOf(service, objects.list(pods, service.metadata.namespace))) ??
+        (found && shapeProblem(service, found, found.subsets?.[0]?.ports))
+      )
+    }),
+}
+
+export const endpointSliceInvariant: Invariant = {
+  safety: [
+    on(endpointSlices, ({ after }, view) =>
+      unknownAddressProblem(
+        readyInSlice(after),
+        recentBackends(view, after?.metadata.namespace, after?.metadata.labels?.[serviceLabel] ?? ''),
+      ),
+    ),
+  ],
+  findWork: (objects) =>
+    firstProblem(
+      selecting(objects),
+      (service) =>
+        differenceOf(
+          slicedAddresses(objects, service, sliceManager),
+          backendsOf(service, objects.list(pods, service.metadata.namespace)),
+        ) ??
+        firstProblem(
+          ownedBy(objects.list(endpointSlices), service.metadata.uid),
+          (slice) => shapeProblem(service, slice, slice.ports) ?? hintProblem(service, slice),
+        ),
+    ),
+}
+
+export const mirroringInvariant: Invariant = {
+  safety: [
+    on(endpointSlices, ({ after }, view) =>
+      unknownAddressProblem(
+        readyInSlice(after),
+        view
+          .states(endpoints, after?.metadata.namespace, after?.metadata.labels?.[serviceLabel] ?? '')
+          .flatMap(readyIn),
+      ),
+    ),
+  ],
+  findWork: (objects) =>
+    firstProblem(
+      objects.list(services).filter(({ metadata }) => metadata.namespace !== 'default'),
+      (service) =>
+        differenceOf(
+          slicedAddresses(objects, service, mirrorManager),
+          service.spec?.selector ? [] : readyIn(objects.get(endpoints, keyOf(service))),
+        ),
+    ),
+}
+
+function isInRange({ spec }: ServiceCIDR, service: Service): boolean {
+  const [block, address] = [
+    parseIpBlock(spec?.cidrs?.[0] ?? ''),
+    parseIpAddress(service.spec?.clusterIP ?? ''),
+  ]
+  return block !== undefined && address !== undefined && isInBlock(block, address)
+}
+
+export const serviceCidrInvariant: Invariant = {
+  safety: [
+    on(serviceCIDRs, (change, view) => {
+      const range = change.before
+      if (!range || !removesFinalizer(change, 'networking.k8s.io/service-cidr-finalizer')) return undefined
+      return unless(
+        !isLive(range) &&
+          view.lasting(services, undefined, (service) => isInRange(range, service)).length === 0,
+        'was released while in use',
+      )
+    }),
+  ],
+  findWork: (objects) =>
+    firstProblem(objects.list(serviceCIDRs), (range) =>
+      unless(
+        isLive(range) || objects.list(services).some((service) => isInRange(range, service)),
+        'is terminating',
+      ),
+    ),
+}

@@ -1,0 +1,227 @@
+/** The invariant of StatefulSets. */
+import { controllerRevisions } from '../../../api/apps/controller-revision.ts'
+import { statefulSets } from '../../../api/apps/stateful-set.ts'
+import { persistentVolumeClaims } from '../../../api/core/persistent-volume-claim.ts'
+import { isPodReady, isPodTerminal } from '../../../api/core/pod-conditions.ts'
+import { pods } from '../../../api/core/pod.ts'
+import { claimNamesOf } from '../../../api/core/volume-claims.ts'
+import { deepEqual } from '../../../api/meta/json.ts'
+import { controllerOf } from '../../../api/meta/owner.ts'
+import type { Persisted } from '../../../api/persisted.ts'
+import type { ControllerRevision, Pod, StatefulSet } from '../../../api/types.ts'
+import { type ApiObject, objectKey } from '../../../client/index.ts'
+import { type ObjectChange, type ObjectLog, revisionOf } from '../../../client/model/object-log.ts'
+import {
+  firstProblem,
+  type Invariant,
+  isLive,
+  on,
+  onCreate,
+  onDelete,
+  onUpdate,
+  type Problem,
+  termOf,
+  unless,
+  type View,
+} from './invariant.ts'
+import { imageOf, ownershipRules, podsOf, replicasOf, wantedImage } from './pod-owners.ts'
+import { hashOf, hasLostRevision, historyProblem, historyRule, imageIn } from './revisions.ts'
+
+const ordinalOf = ({ metadata }: ApiObject): number => Number(metadata.name?.split('-').at(-1))
+const startOf = ({ spec }: StatefulSet): number => spec?.ordinals?.start ?? 0
+const endOf = (set: StatefulSet): number => startOf(set) + replicasOf(set)
+const wants = (set: StatefulSet, object: ApiObject): boolean =>
+  ordinalOf(object) >= startOf(set) && ordinalOf(object) < endOf(set)
+const deletesClaims = ({ spec }: StatefulSet, when: 'whenDeleted' | 'whenScaled'): boolean =>
+  spec?.persistentVolumeClaimRetentionPolicy?.[when] === 'Delete'
+const isOrdered = ({ spec }: StatefulSet): boolean => spec?.podManagementPolicy !== 'Parallel'
+
+/** The first ordinal that the rolling update replaces. */
+function partitionOf(set: StatefulSet): number {
+  const { type, rollingUpdate } = set.spec?.updateStrategy ?? {}
+  return type === 'OnDelete' ? Infinity : startOf(set) + (rollingUpdate?.partition ?? 0)
+}
+
+/** A write is right if any recent version of the set allows it. */
+function problemOfAll(sets: readonly StatefulSet[], find: (set: StatefulSet) => Problem): Problem {
+  const problems = sets.map(find)
+  return problems.includes(undefined) ? undefined : problems.at(-1)
+}
+
+function unreadyProblem(view: View, set: StatefulSet, end: number, except?: number): Problem {
+  const { namespace, name } = set.metadata
+  const unready = Array.from(
+    { length: isOrdered(set) ? end - startOf(set) : 0 },
+    (_, index) => startOf(set) + index,
+  ).find(
+    (ordinal) =>
+      ordinal !== except &&
+      !view
+        .states(pods, namespace, `${name}-${ordinal}`)
+        .some((pod) => pod && isLive(pod) && isPodReady(pod)),
+  )
+  return unless(unready === undefined, `did not wait for ${name}-${unready} to be ready`)
+}
+
+/** The recent states of the set's `currentRevision`. Undefined where the set did not have it. */
+function currentRevisions(view: View, { metadata, status }: StatefulSet): (ControllerRevision | undefined)[] {
+  return view
+    .states(controllerRevisions, metadata.namespace, status?.currentRevision ?? '')
+    .map((each) => (each && controllerOf(each)?.uid === metadata.uid ? each : undefined))
+}
+
+/**
+ * Below the partition, a pod comes back in the current revision, unless that is lost. During faults, some
+ * recent state would excuse any revision. But caches do not go back, so the leader's last status is a bound.
+ */
+function revisionProblem(pod: Pod, view: View, change: ObjectChange<Pod>): Problem {
+  const term = termOf(change)
+  const isOwn = ({ causes }: ObjectChange<ApiObject>): boolean =>
+    causes.length > 0 &&
+    causes.every(
+      ({ origin, outcome }) =>
+        origin.author === 'statefulset-controller' && origin.term === term && outcome !== 'unknown',
+    )
+  const report = view.objects
+    .changesOf(statefulSets)
+    .findLast((each) => each.after?.metadata.uid === controllerOf(pod)?.uid && isOwn(each) && isOwn(change))
+  const { currentRevision, updateRevision, collisionCount } = report?.after?.status ?? {}
+  // The report of a collision only repeats the earlier status.
+  const cached = currentRevision === updateRevision || collisionCount ? undefined : currentRevision
+  const sets = view
+    .owners(statefulSets, pod)
+    .filter((set) => revisionOf(set) >= revisionOf(report?.before ?? set))
+  return problemOfAll(sets, (set) => {
+    const isUpdated = imageOf(pod) === wantedImage(set)
+    if (set.spec?.updateStrategy?.type === 'OnDelete' || ordinalOf(pod) >= partitionOf(set))
+      return unless(isUpdated, 'was created from an outdated template')
+    const name = set.status?.currentRevision
+    const history = view.objects.history(controllerRevisions, objectKey(set.metadata.namespace, name ?? ''))
+    const isCached =
+      cached &&
+      name === cached &&
+      history.every(({ after }) => after && controllerOf(after)?.uid === set.metadata.uid)
+    return unless(
+      currentRevisions(view, set).some((each) =>
+        each ? hashOf(pod) === name && imageOf(pod) === imageIn(each) : isUpdated && !isCached,
+      ),
+      `is below the partition, but was not created from the revision ${name}`,
+    )
+  })
+}
+
+function identityProblem(view: View, { spec }: StatefulSet, pod: Persisted<Pod>): Problem {
+  const { namespace, name } = pod.metadata
+  const claims = (spec?.volumeClaimTemplates ?? []).map(({ metadata }) => `${metadata.name}-${name}`)
+  return (
+    unless(
+      pod.spec?.hostname === name && pod.spec.subdomain === spec?.serviceName,
+      'has the wrong DNS name',
+    ) ??
+    unless(deepEqual(claimNamesOf(pod), claims), 'has the wrong claims') ??
+    unless(
+      claims.every((claim) => view.states(persistentVolumeClaims, namespace, claim).some(isLive)),
+      'was created before its claims',
+    )
+  )
+}
+
+/** An owner makes the garbage collector delete the claim, so only the retention policy may add one. */
+const claimOwnerRule = on(persistentVolumeClaims, ({ before, after }, view) => {
+  if (!after) return 'was deleted by the StatefulSet controller'
+  const owner = controllerOf(after)
+  if (!owner || (before && controllerOf(before)?.uid === owner.uid)) return undefined
+  const allows = (set: StatefulSet): boolean =>
+    owner.kind === 'Pod'
+      ? deletesClaims(set, 'whenScaled') && !wants(set, after)
+      : deletesClaims(set, 'whenDeleted')
+  return unless(
+    view.all(statefulSets, after.metadata.namespace).some(allows),
+    `was given to ${owner.kind} ${owner.name} against the retention policy`,
+  )
+})
+
+function retentionProblem(objects: ObjectLog, set: StatefulSet): Problem {
+  const owner = deletesClaims(set, 'whenDeleted') ? set.metadata.uid : undefined
+  const wrong = (set.spec?.volumeClaimTemplates ?? [])
+    .flatMap(({ metadata }) => podsOf(objects, set).map((pod) => `${metadata.name}-${pod.metadata.name}`))
+    .find((name) => {
+      const claim = objects.get(persistentVolumeClaims, objectKey(set.metadata.namespace, name))
+      return !claim || controllerOf(claim)?.uid !== owner
+    })
+  return unless(!wrong, `lacks the claim ${wrong}, or has not applied its retention policy to it`)
+}
+
+export const statefulSetInvariant: Invariant = {
+  safety: [
+    ...ownershipRules(statefulSets),
+    historyRule(statefulSets),
+    claimOwnerRule,
+    onCreate(pods, revisionProblem),
+    onUpdate(statefulSets, (before, after, view) =>
+      unless(
+        before.status?.currentRevision === after.status?.currentRevision ||
+          currentRevisions(view, before).includes(undefined) ||
+          [after.status?.updatedReplicas, after.status?.readyReplicas].every(
+            (count = 0) => count === replicasOf(after),
+          ),
+        'changed its current revision before the rollout had ended',
+      ),
+    ),
+    onCreate(pods, (pod, view) =>
+      problemOfAll(
+        view.owners(statefulSets, pod),
+        (set) =>
+          unless(wants(set, pod), 'is beyond the replicas') ??
+          unreadyProblem(view, set, ordinalOf(pod)) ??
+          identityProblem(view, set, pod),
+      ),
+    ),
+    onDelete(pods, (pod, view, { after }) => {
+      const sets = view.owners(statefulSets, pod)
+      const ordinal = ordinalOf(pod)
+      if (sets.length === 0 || isPodTerminal(pod)) return undefined
+      if (pod.spec?.nodeName && !after?.metadata.deletionGracePeriodSeconds)
+        return 'was deleted without a grace period'
+      if (!sets.every((each) => wants(each, pod))) return undefined
+      const isOutdated = sets.some(
+        (each) =>
+          (wantedImage(each) !== imageOf(pod) || hasLostRevision(pod, each, view)) &&
+          ordinal >= partitionOf(each),
+      )
+      if (!isOutdated) return 'was deleted, although it is wanted and up to date'
+      return problemOfAll(sets, (set) => unreadyProblem(view, set, endOf(set), ordinal))
+    }),
+  ],
+  findWork: (objects) =>
+    firstProblem(objects.list(statefulSets).filter(isLive), (set) => {
+      const owned = podsOf(objects, set)
+      const wanted = replicasOf(set)
+      // The claims of the workloads never bind.
+      const hasClaims = set.spec?.volumeClaimTemplates !== undefined
+      const { observedGeneration, availableReplicas = 0 } = set.status ?? {}
+      return (
+        unless(
+          owned.length === wanted && owned.every((pod) => wants(set, pod) && (hasClaims || isPodReady(pod))),
+          `does not have ${wanted} ready pods`,
+        ) ??
+        unless(
+          owned.every((pod) => ordinalOf(pod) < partitionOf(set) || imageOf(pod) === wantedImage(set)),
+          'has an outdated pod',
+        ) ??
+        unless(
+          objects.get(
+            controllerRevisions,
+            objectKey(set.metadata.namespace, set.status?.updateRevision ?? ''),
+          ),
+          'lacks its revision',
+        ) ??
+        historyProblem(objects, set) ??
+        retentionProblem(objects, set) ??
+        unless(
+          observedGeneration === set.metadata.generation && availableReplicas === (hasClaims ? 0 : wanted),
+          'has an outdated status',
+        )
+      )
+    }),
+}

@@ -1,0 +1,101 @@
+/** Says what a test did not examine, and why. */
+import { writeVerbs } from '../../library/clients/fault-proxy.ts'
+import type { Baseline } from './baseline.ts'
+import { notComparedAcrossPaths } from './convergence.ts'
+import { type Perturbation, perturbationKinds } from './perturbation.ts'
+import { isWrite, plural } from './report-text.ts'
+import type { ControllerTestCoverage, ControllerTestReport, PerturbationKind } from './types.ts'
+
+export interface Progress {
+  /** Undefined until the fault-free runs are complete. */
+  readonly planned: readonly Perturbation[] | undefined
+  readonly attempted: ReadonlySet<string>
+  readonly injected: ReadonlySet<string>
+}
+
+const noWrite = 'the controller made no write'
+const noEvent = 'no step caused a watch event'
+const unplannedReasons: Readonly<Record<PerturbationKind, string>> = {
+  crash: noWrite,
+  lose: noWrite,
+  conflict: 'no write carried a resourceVersion',
+  stale: 'it needs a step with writes before the last one',
+  delay: noEvent,
+  expire: noEvent,
+  skip: 'no two steps in a row change the same watched object',
+}
+const alwaysUncompared =
+  "times, UIDs, IP addresses, generated names, managedFields, conditions' messages, conditions in which a type repeats without faults, and a pod's status apart from its phase and readiness"
+const varyingShownMax = 3
+
+export function coverageOf(baseline: Baseline, progress: Progress): ControllerTestCoverage {
+  const { config, references } = baseline
+  const { steps = [], trace = [] } = references[0] ?? {}
+  const bookkeeping = trace.flatMap((entry) => {
+    if (entry.type !== 'request' || isWrite(entry) || !writeVerbs.includes(entry.request.verb)) return []
+    const { isLock, resource, name } = entry.request
+    return isLock ? `the leader election lock ${name}` : /^(events|leases)$/.test(resource) ? resource : []
+  })
+  return {
+    stepsWithoutWrites: config.steps
+      .filter((_, at) => at > 0 && steps[at]?.writes.length === 0)
+      .map(({ name }) => name),
+    faults: perturbationKinds.map((kind) => {
+      const own = progress.planned?.filter((one) => one.kind === kind) ?? []
+      const injected = own.filter(({ id }) => progress.injected.has(id)).length
+      const counts = { kind, planned: own.length, injected }
+      return injected > 0 ? counts : { ...counts, reason: reasonOf(kind, baseline, progress) }
+    }),
+    notCompared: [
+      ...new Set(bookkeeping),
+      ...(config.ignore ?? []).map((rule) => `${rule} (ignored)`),
+      alwaysUncompared,
+      ...(config.steps.some(({ converges }) => converges) ? [notComparedAcrossPaths] : []),
+    ],
+  }
+}
+
+function reasonOf(kind: PerturbationKind, baseline: Baseline, { planned, attempted }: Progress): string {
+  const { faults, only, shard } = baseline.config
+  const own = planned?.filter((one) => one.kind === kind)
+  if (faults?.includes(kind) === false || (only && !own?.length)) return 'not selected'
+  if (own?.some(({ id }) => attempted.has(id))) return 'none took effect'
+  if (own === undefined || own.length > 0 || baseline.lastRecordedStep < baseline.lastGoodStep)
+    return 'the test ended first'
+  if (shard && baseline.perturbations().some((one) => one.kind === kind)) return 'in other shards'
+  const canBeStale = baseline.references[0]?.steps.some(({ acceptsStaleLists }) => acceptsStaleLists)
+  return kind === 'stale' && !canBeStale
+    ? "the controller's first lists are consistent reads"
+    : unplannedReasons[kind]
+}
+
+/** One line for each gap. Lists of varying fields are abridged. */
+export function gapLines({ coverage, varyingFields }: ControllerTestReport): readonly string[] {
+  const { stepsWithoutWrites, faults, notCompared } = coverage
+  const reasons = new Set(faults.flatMap(({ reason }) => reason ?? []))
+  const kindsOf = (reason: string): string =>
+    faults.flatMap((fault) => (fault.reason === reason ? fault.kind : [])).join(', ')
+  const varying = new Map<string, Set<string>>()
+  for (const field of varyingFields) {
+    const [kind = '', , ...path] = field.split(' ')
+    varying.set(kind, (varying.get(kind) ?? new Set<string>()).add(path.join(' ')))
+  }
+  const varyingTexts = Array.from(varying, ([kind, paths]) => {
+    const more =
+      paths.size > varyingShownMax ? ` and ${plural(paths.size - varyingShownMax, 'other field')}` : ''
+    return `${kind} ${[...paths].slice(0, varyingShownMax).join(', ')}${more} (varies between fault-free runs)`
+  })
+  return [
+    ...stepsWithoutWrites.map((name) => `no writes, and so no write faults, in ${name}`),
+    ...Array.from(reasons, (reason) => `no fault of kind ${kindsOf(reason)}: ${reason}`),
+    ...[...notCompared, ...varyingTexts].map((text) => `not compared: ${text}`),
+  ]
+}
+
+/** `crash 3 of 31, lose 0 of 31` */
+export function faultCounts({ coverage }: ControllerTestReport): string {
+  return coverage.faults
+    .filter(({ planned }) => planned > 0)
+    .map(({ kind, injected, planned }) => `${kind} ${injected} of ${planned}`)
+    .join(', ')
+}

@@ -1,0 +1,70 @@
+/**
+ * Runs many trials side by side, each in a namespace of its own, because starting a cluster costs more than a
+ * trial.
+ */
+import { openConnection } from '../../../library/clients/connection.ts'
+import { ManagedController } from '../../../library/clients/managed-controller.ts'
+import { StateObserver } from '../../../library/clients/state-observer.ts'
+import { openCluster } from '../../../library/start-cluster.ts'
+import type { Config } from '../config.ts'
+import type { MonitorParts } from '../monitor.ts'
+import { Normalizer } from '../snapshot.ts'
+import { Trial, type TrialPlan, type TrialResult } from '../trial.ts'
+
+export interface Tenant extends Pick<Config, 'controller' | 'steps'> {
+  readonly namespace: string
+  readonly plan: Omit<TrialPlan, 'seed'>
+}
+
+export async function runTogether(
+  config: Config,
+  tenants: readonly Tenant[],
+): Promise<readonly TrialResult[]> {
+  const namespaces = tenants.map(({ namespace }) => ({
+    apiVersion: 'v1',
+    kind: 'Namespace',
+    metadata: { name: namespace },
+  }))
+  const { cluster, backend } = await openCluster({
+    ...config.cluster,
+    manifests: [...namespaces, ...config.manifests],
+  })
+  const whole = new StateObserver(backend.store())
+  const views = new Map<unknown, MonitorParts['observer']>()
+  whole.onChange = (change) => views.get(change.object.metadata.namespace)?.onChange(change)
+  const run = async ({ namespace, plan, ...own }: Tenant): Promise<TrialResult> => {
+    const observer: MonitorParts['observer'] = {
+      get objects() {
+        return whole.objects.filter(({ metadata }) => metadata.namespace === namespace)
+      },
+      get revision() {
+        return whole.revision
+      },
+      state: whole.state,
+      failure: undefined,
+      onChange: () => {},
+    }
+    views.set(namespace, observer)
+    const connection = await openConnection(backend, {})
+    const controller = new ManagedController(backend.platform, connection, own.controller)
+    const parts: MonitorParts = {
+      proxy: connection.proxy,
+      controller,
+      observer,
+      normalizer: new Normalizer(),
+      clock: backend.platform.clock,
+      onChange: () => {},
+      onOutput: () => {},
+      isServing: async () => true,
+      sleep: (durationMs) => backend.sleep(durationMs).then(() => durationMs),
+    }
+    const trial = new Trial({ ...config, ...own }, { ...plan, seed: 1 }, parts)
+    return trial.run(cluster, async () => {}).finally(() => controller.stop())
+  }
+  try {
+    await backend.track(whole.start())
+    return await Promise.all(tenants.map(run))
+  } finally {
+    await cluster.close()
+  }
+}

@@ -1,0 +1,78 @@
+/** Describes what the controller does without faults, and what in that would weaken the test. */
+import type { ClientRequest } from '../../library/clients/types.ts'
+import type { Baseline } from './baseline.ts'
+import { tally } from './report-text.ts'
+import { variationsOf } from './verdict.ts'
+
+export interface Review {
+  /** The writes of each step. */
+  readonly lines: readonly string[]
+  readonly doubts: readonly string[]
+  readonly notes: readonly string[]
+  /** False if faults could show nothing, because the controller does no work or is blocked. */
+  readonly isTestable: boolean
+  /** Why its work stays unfinished, so that paths to a state cannot be compared. */
+  readonly obstacle: string | false
+}
+
+export function reviewOf(baseline: Baseline): Review {
+  const { steps = [], trace = [] } = baseline.references[0] ?? {}
+  const width = Math.max(...baseline.config.steps.map(({ name }) => name.length))
+  const [lines, doubts, notes]: [string[], string[], string[]] = [[], [], []]
+  const requests = trace.flatMap((entry) => (entry.type === 'request' ? [entry.request] : []))
+  const forbidden = requests.filter(({ status }) => status === 403)
+  notes.push(...forbidden.map(forbiddenText))
+  const { lacksStub } = baseline
+  // More time does not help a controller that cannot see its objects, or reach its pods.
+  const mayBeSlow = !lacksStub && !forbidden.some(({ verb }) => verb === 'list' || verb === 'watch')
+  const advice = 'if it needs more time, raise --settle or add a *.wait.yaml file'
+  for (const [index, { writes, exits, unobserved }] of steps.entries()) {
+    const { name = '', objects } = baseline.config.steps[index] ?? {}
+    const summary = tally(writes.map(({ verb, resource }) => `${verb} ${resource}`))
+    if (index > 0 || writes.length > 0) lines.push(`${name.padEnd(width)}  ${summary || 'no writes'}`)
+    for (const id of variationsOf(baseline.evidence(index).references).counts)
+      (isRevision(id) ? notes : doubts).push(
+        `after ${name}, the number of ${id} differs between fault-free runs`,
+      )
+    for (const reason of exits) notes.push(`in ${name}, the controller ${reason} without faults`)
+    if (!mayBeSlow) continue
+    if (objects && writes.length === 0) notes.push(`the controller did not react to ${name}; ${advice}`)
+    for (const id of unobserved)
+      notes.push(`after ${name}, the observedGeneration of ${id} lags behind; ${advice}`)
+  }
+  const isBlocked =
+    lacksStub &&
+    steps.some(({ writes }, index) => baseline.config.steps[index]?.objects && writes.length === 0)
+  if (isBlocked)
+    doubts.push(
+      'the controller waits for its pods instead of reacting, so no fault was injected; pass --stub',
+    )
+  else if (lacksStub)
+    notes.push('no status was compared, because it depends on when those connections time out')
+  const unplaced = [...new Set(steps.flatMap((step) => step.unplaced))]
+  if (unplaced.length > 0) notes.push(`no node has room for ${unplaced.join(', ')}; raise --nodes`)
+  const hasWrites = steps.some(({ writes }) => writes.length > 0)
+  const ignoresSamples = baseline.config.samples && steps.slice(1).every(({ writes }) => writes.length === 0)
+  if (!hasWrites) doubts.push('the controller wrote nothing during the scenario, so nothing was tested')
+  else if (ignoresSamples) doubts.push('the controller did not react to the samples, so nothing was tested')
+  if (!hasWrites && requests.some(({ resource }) => resource === 'leases'))
+    notes.push('the controller uses leader election; check that no other process holds its Lease')
+  return {
+    lines,
+    doubts,
+    notes,
+    isTestable: hasWrites && !isBlocked && !ignoresSamples,
+    obstacle: lacksStub ? 'the controller cannot reach its pods' : unplaced.length > 0 && 'a pod has no node',
+  }
+}
+
+/** Kubernetes may or may not see a pod template that the controller replaces at once. */
+function isRevision(id: string): boolean {
+  return /^(ControllerRevision|ReplicaSet) /.test(id)
+}
+
+function forbiddenText({ verb, resource, url }: ClientRequest): string {
+  const [, namespace] = /\/namespaces\/([^/?]+)\//.exec(url) ?? []
+  const scope = namespace === undefined ? 'at the cluster scope' : `in namespace ${namespace}`
+  return `the controller was forbidden to ${verb} ${resource ? `${resource} ${scope}` : url}`
+}

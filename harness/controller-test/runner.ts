@@ -1,0 +1,274 @@
+/** Gives each run a cluster with the manifests applied and a place for the controller. */
+import { availableParallelism } from 'node:os'
+import { connect } from 'node:tls'
+import { leases } from '../../api/coordination/lease.ts'
+import { defined } from '../../platform/assert.ts'
+import { type Clock, sleep } from '../../platform/clock.ts'
+import { createNodeClock } from '../../platform/node/clock.ts'
+import { Semaphore } from '../../platform/semaphore.ts'
+import { type OpenConnection, openConnection } from '../../library/clients/connection.ts'
+import { ManagedController } from '../../library/clients/managed-controller.ts'
+import { StateObserver } from '../../library/clients/state-observer.ts'
+import { openSnapshot, type Snapshot } from '../../library/snapshot.ts'
+import { openCluster } from '../../library/start-cluster.ts'
+import type { Cluster } from '../../library/types.ts'
+import type { Config } from './config.ts'
+import type { MonitorParts } from './monitor.ts'
+import { combinePodRules, defaultPodRules } from './pod-rules.ts'
+import { missingThings, unreachableText } from './project/missing-things.ts'
+import { type Mount, mountsOf } from './project/mounts.ts'
+import { placeholderPod, redirectServices, StandIn, type StandInParts } from './project/stand-in.ts'
+import { namespaceProblem, Sandbox, type SandboxOptions } from './sandbox/sandbox.ts'
+import { isLock, Normalizer } from './snapshot.ts'
+import { Trial, type TrialPlan, type TrialResult } from './trial.ts'
+import type { UnfinishedRun } from './unfinished-run.ts'
+
+interface Placement {
+  /** Undefined if the controller simply runs on the machine. */
+  readonly sandbox: (SandboxOptions & { readonly mounts: readonly Mount[] }) | undefined
+  readonly jobs: number
+  readonly notes: readonly string[]
+}
+
+const handshakeTimeoutMs = 5000
+
+export class Runner {
+  runs = 0
+  /** The trace of the first run that ended without a verdict. */
+  inconclusiveTrace: TrialResult['trace'] | undefined
+  /** Told as soon as a fault-free run shows that the controller lacks something. */
+  onAdvice: (text: string) => void = () => {}
+  /** The runs that were in progress when the test ended, as they were at that moment. */
+  readonly unfinished: UnfinishedRun[] = []
+  readonly placement: Placement
+  readonly #config: Config
+  readonly #permits: Semaphore
+  readonly #normalizer: Normalizer
+  readonly #idle: Sandbox[] = []
+  readonly #pending = new Set<Promise<unknown>>()
+  #installed: Promise<Snapshot> | undefined
+  /** After the controller's first start, in which it may have generated keys. */
+  #initialized: Snapshot | undefined
+
+  private constructor(config: Config, placement: Placement) {
+    this.#config = config
+    this.placement = placement
+    this.#normalizer = new Normalizer(config.ignore)
+    this.#permits = new Semaphore(placement.jobs)
+  }
+
+  /** @throws Error if stubs are wanted and the machine cannot provide them */
+  static async create(config: Config): Promise<Runner> {
+    return new Runner(config, await placementOf(config))
+  }
+
+  /** @throws Error if the cluster or the controller does not start */
+  run(
+    text: string,
+    { steps, settleMs, recoveryMs }: Pick<Config, 'steps' | 'settleMs' | 'recoveryMs'>,
+    plan: TrialPlan,
+  ): Promise<TrialResult> {
+    const { signal, onProgress } = this.#config
+    const run = this.#permits.run(async () => {
+      signal?.throwIfAborted()
+      this.runs += 1
+      onProgress?.({ type: 'run', text })
+      const options = this.placement.sandbox
+      const sandbox = options && (this.#idle.pop() ?? (await Sandbox.open(options)))
+      try {
+        return await this.#runIn(sandbox, { ...this.#config, steps, settleMs, recoveryMs }, plan)
+      } finally {
+        if (sandbox) this.#idle.push(sandbox)
+      }
+    }, signal)
+    this.#pending.add(run)
+    return run.finally(() => this.#pending.delete(run))
+  }
+
+  /** Waits for the runs in progress, and ends the processes that are kept between runs. */
+  async release(): Promise<void> {
+    while (this.#pending.size > 0) await Promise.allSettled(this.#pending)
+    await Promise.all(this.#idle.splice(0).map((sandbox) => sandbox.close()))
+  }
+
+  async #runIn(sandbox: Sandbox | undefined, config: Config, plan: TrialPlan): Promise<TrialResult> {
+    const { project } = config
+    const isCold = plan.isCold || plan.perturbations?.some(({ step }) => step === 0)
+    this.#installed ??= install(config)
+    const podRules = combinePodRules([
+      defaultPodRules,
+      config.steps[0]?.podRules,
+      config.cluster.defaultAnnotations,
+    ])
+    const { cluster, backend } = await openCluster({
+      ...config.cluster,
+      from: (!isCold && this.#initialized) || (await this.#installed),
+      defaultAnnotations: podRules,
+      seed: plan.seed,
+    })
+    const cleanups: (() => unknown)[] = [() => cluster.close()]
+    let trial: Trial | undefined
+    let result: TrialResult | undefined
+    try {
+      const pod = project && (await placeholderPod(cluster, project))
+      if (project && sandbox) await redirectServices(cluster, project, sandbox)
+      await shiftRevisions(cluster, plan.seed)
+      const observer = new StateObserver(backend.store())
+      await backend.track(observer.start())
+      for (const [name, invariant] of Object.entries(config.invariants ?? {}))
+        observer.addInvariant(name, invariant)
+      const connection = await openConnection(backend, config)
+      cleanups.push(connection.close)
+      const controller = new ManagedController(backend.platform, connection, config.controller)
+      cleanups.push(() => controller.stop())
+      const standIn = sandbox && this.#place(controller, connection, { sandbox, observer, pod })
+      const ports = project?.webhookPorts.map((port) => sandbox?.hostPortOf(port) ?? port) ?? []
+      const realClocks = config.cluster.isolation === 'sim' ? [] : [createNodeClock()]
+      const parts: MonitorParts = {
+        proxy: connection.proxy,
+        controller,
+        observer,
+        normalizer: this.#normalizer,
+        clock: backend.platform.clock,
+        podRules,
+        onChange: ({ object: { kind, metadata } }) => {
+          if (/^(Secret|ConfigMap)$/.test(kind) && metadata.namespace === pod?.metadata.namespace)
+            standIn?.refresh()
+        },
+        onOutput: (line) => {
+          if (!plan.perturbations) for (const text of missingThings([line])) this.onAdvice(text)
+        },
+        isServing: async () => (await Promise.all(ports.map(acceptsTls))).every(Boolean),
+        sleep: (ms) => backend.track(sleepOnAll([backend.platform.clock, ...realClocks], ms)),
+      }
+      trial = new Trial(config, plan, parts)
+      cleanups.push(this.#keepIfCutShort(trial))
+      result = await trial.run(cluster, async ({ writes }) => {
+        // A snapshot has no Leases, but it would keep an older kind of lock held.
+        const isUseful = project && plan.isCold && writes.length > 0 && !observer.objects.some(isLock)
+        if (isUseful) this.#initialized ??= await openSnapshot(await cluster.snapshot())
+      })
+      return result
+    } finally {
+      if (!result || result.doubt || result.problems[0]?.type === 'step failed')
+        this.inconclusiveTrace ??= trial?.trace
+      for (const cleanup of cleanups.reverse()) await cleanup()
+    }
+  }
+
+  #keepIfCutShort(trial: Trial): () => void {
+    const keep = (): void => void this.unfinished.push(trial.soFar())
+    this.#config.signal?.addEventListener('abort', keep)
+    return () => this.#config.signal?.removeEventListener('abort', keep)
+  }
+
+  /** Makes the controller start in the sandbox, and as the Deployment's container if there is one. */
+  #place(
+    controller: ManagedController,
+    { gateway, token = '' }: OpenConnection,
+    {
+      sandbox,
+      observer,
+      pod,
+    }: Pick<StandInParts, 'sandbox' | 'observer'> & Partial<Pick<StandInParts, 'pod'>>,
+  ): StandIn | undefined {
+    const { project } = this.#config
+    const { kubeconfig, certificateAuthority } = defined(gateway, 'the gateway')
+    const parts = {
+      sandbox,
+      observer,
+      mounts: this.placement.sandbox?.mounts ?? [],
+      credentials: { token, certificateAuthority },
+    }
+    const standIn = project && pod && new StandIn({ ...parts, project, pod })
+    sandbox.attach(kubeconfig)
+    sandbox.onUnreachable = (target) =>
+      controller.log(unreachableText(target, observer.state.list('Service')))
+    controller.launchOf = (command) => standIn?.launch(command) ?? sandbox.launch({ command })
+    return standIn
+  }
+}
+
+/** The state from which every run starts. */
+async function install({ cluster: settings, manifests, project }: Config): Promise<Snapshot> {
+  const { cluster } = await openCluster({ ...settings, manifests, defaultAnnotations: undefined })
+  try {
+    if (project) await placeholderPod(cluster, project)
+    await cluster.apply(...(project?.webhookConfigurations ?? []))
+    return await openSnapshot(await cluster.snapshot())
+  } finally {
+    await cluster.close()
+  }
+}
+
+async function placementOf({
+  controller,
+  project,
+  jobs,
+  stubs = {},
+  hostNetwork,
+}: Config): Promise<Placement> {
+  const isParallel = jobs !== undefined && jobs > 1
+  const hasStubs = Object.keys(stubs).length > 0
+  const wantsNetwork = !hostNetwork && (project !== undefined || hasStubs || isParallel)
+  if (typeof controller === 'function' || !(project || wantsNetwork))
+    return { sandbox: undefined, jobs: jobs ?? 1, notes: [] }
+  const problem = await namespaceProblem()
+  if (problem && hasStubs) throw new Error(`stubs need user namespaces, which are unavailable (${problem})`)
+  const hasNetwork = wantsNetwork && !problem
+  const { ports, livenessProbe, readinessProbe } = project?.workload.container ?? {}
+  const servedPorts = project?.routes.map(({ targetPort }) => targetPort) ?? []
+  const isExclusive =
+    !hasNetwork && (servedPorts.length > 0 || Boolean(ports ?? livenessProbe ?? readinessProbe))
+  // A run is idle most of the time. Runs that reach no server outside their cluster cannot affect each other.
+  const defaultJobs =
+    project && hasNetwork && !hasStubs ? Math.min(4, Math.max(2, availableParallelism())) : 1
+  const namespaces = problem ? 'none' : hasNetwork ? 'mounts and network' : 'mounts'
+  return {
+    sandbox: { namespaces, mounts: project ? mountsOf(project) : [], servedPorts, stubs },
+    jobs: isExclusive ? 1 : (jobs ?? defaultJobs),
+    notes: [
+      problem &&
+        `user namespaces are unavailable (${problem}), so the controller uses this machine's network and finds ` +
+          'its volumes only through its arguments, its environment and $TMPDIR',
+      isExclusive && isParallel && "runs take turns, because the controller listens on this machine's ports",
+    ].filter((note) => typeof note === 'string'),
+  }
+}
+
+/** A relay accepts any connection, so only a handshake shows that the server behind it is up. */
+function acceptsTls(port: number): Promise<boolean> {
+  return new Promise((resolve) => {
+    const socket = connect({
+      host: '127.0.0.1',
+      port,
+      rejectUnauthorized: false,
+      timeout: handshakeTimeoutMs,
+    })
+    socket.once('secureConnect', () => {
+      resolve(true)
+      socket.end()
+    })
+    socket.once('timeout', () => socket.destroy())
+    socket.on('error', () => {})
+    socket.once('close', () => resolve(false))
+    socket.resume()
+  })
+}
+
+async function sleepOnAll(clocks: readonly Clock[], durationMs: number): Promise<number> {
+  const starts = clocks.map((clock) => ({ clock, startMs: clock.monotonicMs() }))
+  await Promise.all(clocks.map((clock) => sleep(clock, durationMs)))
+  return Math.min(...starts.map(({ clock, startMs }) => clock.monotonicMs() - startMs))
+}
+
+/** Makes resourceVersions differ between runs, so that fields derived from them are seen to vary. */
+async function shiftRevisions({ client }: Cluster, seed: number): Promise<void> {
+  const lease = {
+    apiVersion: 'coordination.k8s.io/v1',
+    kind: 'Lease',
+    metadata: { generateName: 'padding-' },
+  } as const
+  const length = seed % 2 === 0 ? 17 : 0
+  await Promise.all(Array.from({ length }, () => client.resource(leases, 'kube-public').create(lease)))
+}

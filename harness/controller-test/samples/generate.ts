@@ -1,0 +1,107 @@
+/** Chooses the changes of a generated scenario, in dry runs that the controller's webhooks see. */
+import { trusted } from '../../../api/meta/json.ts'
+import type { CustomResourceDefinition, JSONSchemaProps } from '../../../api/types.ts'
+import { seededRandom } from '../../../platform/random.ts'
+import { applyObject, type NamedObject } from '../../../library/manifests.ts'
+import type { Cluster } from '../../../library/types.ts'
+import type { Workload } from '../project/workload.ts'
+import type { Snapshot } from '../snapshot.ts'
+import { isWebhookFailure } from '../webhook-errors.ts'
+import { type Change, proposeChanges, proposeMetadataChanges, proposeTextChanges } from './changes.ts'
+import { changed, type Outline, type SampleChange } from './outline.ts'
+
+/** The controller is tried with each, until enough of them have had an effect. */
+export const candidatesMax = 6
+const metadataChangesMax = 16
+const attemptsMax = 60
+
+/** Gives each sample a namespace that the controller watches, and a name of its own. */
+export function placeSamples(samples: readonly NamedObject[], workload: Workload | undefined): NamedObject[] {
+  const watched = workload?.container.env?.find(({ name }) => /WATCH_NAMESPACES?$/.test(name))
+  const watchedName = watched?.valueFrom ? workload?.namespace : watched?.value?.split(',')[0]
+  const seen = new Set<string>()
+  return samples.map((sample, index) => {
+    const { name, namespace = watchedName || undefined } = sample.metadata
+    // kubebuilder gives the samples of all versions of a kind the same name.
+    const id = `${sample.kind} ${namespace}/${name}`
+    const metadata = { ...sample.metadata, name: seen.has(id) ? `${name}-${index + 1}` : name }
+    seen.add(id)
+    return { ...sample, metadata: namespace === undefined ? metadata : { ...metadata, namespace } }
+  })
+}
+
+/** kubebuilder also scaffolds samples for configuration files, whose kinds have no CRD. */
+export function isUndefinedKind(sample: NamedObject, manifests: readonly NamedObject[]): boolean {
+  const isOfGroup = (object: NamedObject): boolean =>
+    object.kind === 'CustomResourceDefinition' &&
+    sample.apiVersion.startsWith(`${trusted<CustomResourceDefinition>(object).spec.group}/`)
+  return manifests.some(isOfGroup) && schemaOf(sample, manifests) === undefined
+}
+
+/** The samples must exist in the cluster, so that immutable fields are refused. */
+export async function chooseOutline(
+  { client }: Cluster,
+  { samples, manifests }: Readonly<Record<'samples' | 'manifests', readonly NamedObject[]>>,
+  seed: number,
+): Promise<Outline> {
+  const random = seededRandom(BigInt(seed))
+  // The samples take turns.
+  const propose = (changesOf: (sample: object, schema: JSONSchemaProps) => readonly Change[]) =>
+    samples
+      .flatMap((sample) => {
+        const schema = schemaOf(sample, manifests)
+        const changes = schema === undefined ? [] : changesOf(sample, schema)
+        return changes.map((change, turn) => ({ ...change, sample, turn }))
+      })
+      .sort((a, b) => a.turn - b.turn)
+  const choose = async (
+    candidates: readonly SampleChange[],
+    count: number,
+  ): Promise<readonly SampleChange[]> => {
+    const chosen: SampleChange[] = []
+    for (const change of candidates.slice(0, attemptsMax)) {
+      if (chosen.length === count) break
+      try {
+        // Alone too, because shrinking tries it so.
+        for (const changes of [[change], [...chosen, change]])
+          await applyObject(client, changed(change.sample, changes), { dryRun: true })
+        chosen.push(change)
+      } catch (error) {
+        if (isWebhookFailure(error)) throw error
+      }
+    }
+    return chosen
+  }
+  const proposals = propose((sample, schema) => proposeChanges(sample, schema, random))
+  const [good, bad] = [proposals.filter(({ isBad }) => !isBad), proposals.filter(({ isBad }) => isBad)]
+  const changes = await choose(good, candidatesMax)
+  return {
+    samples,
+    changes: changes.length > 0 ? changes : await choose(propose(proposeTextChanges), candidatesMax),
+    badChange: (await choose(bad, 1))[0],
+    metadataChanges: await choose(propose(proposeMetadataChanges), metadataChangesMax),
+  }
+}
+
+/** Whether a Job has completed, and a custom resource too. */
+export function endsWithItsJobs({ objects = [] }: Partial<Snapshot> = {}): boolean {
+  const ended = objects.filter(({ fields }) =>
+    ['Complete', 'Completed', 'Succeeded', 'Finished'].some(
+      (word) =>
+        fields[`status.conditions[${word}].status`] === '"True"' || fields['status.phase'] === `"${word}"`,
+    ),
+  )
+  return ended.some(({ id }) => id.startsWith('Job ')) && ended.some(({ id }) => !/^(Job|Pod) /.test(id))
+}
+
+function schemaOf(
+  { apiVersion, kind }: NamedObject,
+  manifests: readonly NamedObject[],
+): JSONSchemaProps | undefined {
+  for (const object of manifests.filter((one) => one.kind === 'CustomResourceDefinition')) {
+    const { group, names, versions } = trusted<CustomResourceDefinition>(object).spec
+    const version = versions.find(({ name }) => `${group}/${name}` === apiVersion)
+    if (names.kind === kind && version) return version.schema?.openAPIV3Schema ?? {}
+  }
+  return undefined
+}

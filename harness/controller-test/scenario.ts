@@ -1,0 +1,124 @@
+/** Reads a scenario directory: manifests to apply, delete or wait for, and scripts, in file-name order. */
+import { readdirSync, statSync } from 'node:fs'
+import { basename, resolve } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import type { DefaultAnnotations } from '../../kubelet/runtime/fake/pod-script.ts'
+import { startCommand } from '../../library/clients/program.ts'
+import type { ClusterState } from '../../library/clients/types.ts'
+import {
+  deleteObjects,
+  isFirst,
+  type NamedObject,
+  parseManifests,
+  readManifests,
+} from '../../library/manifests.ts'
+import type { Cluster } from '../../library/types.ts'
+import { unmetCondition } from './condition.ts'
+import { parsePodRules, readPodRules } from './pod-rules.ts'
+import type { ScenarioStep } from './types.ts'
+import { isWebhookFailure } from './webhook-errors.ts'
+
+export interface Step extends ScenarioStep {
+  /** What it applies, if it is a manifest. */
+  readonly objects?: readonly NamedObject[]
+  /** Set for a `*.pods.yaml` file, which is not a step but applies to the whole scenario. */
+  readonly podRules?: DefaultAnnotations
+  /** Describes the part of its condition that does not hold yet. */
+  readonly unmet?: (state: ClusterState) => string | undefined
+}
+
+const podRulesName = /\.pods\.yaml$/
+const outputLinesMax = 20
+const webhookRetry = { delayMs: 100, attemptsMax: 300 }
+
+export function readScenario(location: string | URL): readonly Step[] {
+  const path = location instanceof URL ? fileURLToPath(location) : resolve(location)
+  if (!statSync(path).isDirectory()) return withStep([], path)
+  return readdirSync(path)
+    .filter((name) => !/^\.|~$|\.(md|txt)$|^kustomization\./.test(name))
+    .sort(new Intl.Collator('en', { numeric: true }).compare)
+    .map((name) => resolve(path, name))
+    .filter((file) => statSync(file).isFile())
+    .reduce(withStep, [])
+}
+
+export function stepsOfFiles(files: Readonly<Record<string, string>>): readonly Step[] {
+  return Object.entries(files).map(([name, text]) =>
+    podRulesName.test(name)
+      ? { name, run: () => {}, podRules: parsePodRules(text) }
+      : manifestStep(name, parseManifests(text, name)),
+  )
+}
+
+/** A condition belongs to the step before it. */
+function withStep(steps: readonly Step[], path: string): readonly Step[] {
+  const name = basename(path)
+  if (!/\.(ya?ml|json)$/.test(name)) return [...steps, scriptStep(path)]
+  if (podRulesName.test(name)) return [...steps, { name, run: () => {}, podRules: readPodRules(path) }]
+  const objects = readManifests([path])
+  if (!/\.wait\.\w+$/.test(name)) return [...steps, manifestStep(name, objects)]
+  const last = steps.at(-1)
+  if (last === undefined || last.podRules)
+    throw new TypeError(`${path} must sort after the step that it waits for`)
+  const unmet: Step['unmet'] = (state) => last.unmet?.(state) ?? unmetCondition(objects, state)
+  return [...steps.slice(0, -1), { ...last, unmet }]
+}
+
+function manifestStep(name: string, objects: readonly NamedObject[]): Step {
+  if (/\.delete\.\w+$/.test(name)) {
+    const run = async (cluster: Cluster): Promise<void> => {
+      for (const object of objects)
+        await despiteRestarts(cluster, () => deleteObjects(cluster.client, [object]))
+    }
+    return { name, run }
+  }
+  return {
+    name,
+    objects,
+    converges: /\.converge\.\w+$/.test(name),
+    isBad: /\.bad\.\w+$/.test(name),
+    // No object is applied twice, which would undo what a webhook has done to it at its creation.
+    run: async (cluster) => {
+      for (const object of objects.toSorted((a, b) => Number(isFirst(b)) - Number(isFirst(a))))
+        await despiteRestarts(cluster, () => cluster.apply(object))
+    },
+  }
+}
+
+/** The controller's webhooks are unavailable while it restarts. A user would try again. */
+async function despiteRestarts(cluster: Cluster, write: () => Promise<void>): Promise<void> {
+  for (let attempt = 1; ; attempt += 1) {
+    try {
+      return await write()
+    } catch (error) {
+      if (!isWebhookFailure(error) || attempt === webhookRetry.attemptsMax) throw error
+      await cluster.sleep(webhookRetry.delayMs)
+    }
+  }
+}
+
+function scriptStep(path: string): Step {
+  const isExecutable = (statSync(path).mode & 0o111) !== 0
+  if (!isExecutable && !path.endsWith('.sh'))
+    throw new TypeError(`step ${path} is neither a manifest nor executable; run chmod +x on it, or move it`)
+  const command = isExecutable ? [path] : ['sh', '-e', path]
+  return {
+    name: basename(path),
+    run: ({ kubeconfigPath }, signal) => runScript(command, kubeconfigPath, signal),
+  }
+}
+
+async function runScript(
+  command: readonly string[],
+  kubeconfigPath: string,
+  signal: AbortSignal,
+): Promise<void> {
+  const output: string[] = []
+  const script = await startCommand({ command, kubeconfigPath }, (line) => {
+    if (output.push(line) > outputLinesMax) output.shift()
+  })
+  signal.addEventListener('abort', script.kill)
+  const failure = await script.exited
+  signal.removeEventListener('abort', script.kill)
+  if (failure !== undefined) throw new Error([`the script ${failure}`, ...output].join('\n'))
+}

@@ -1,0 +1,439 @@
+/** One run of the scenario on a fresh cluster, with or without perturbations. */
+import { messageOf } from '../../platform/assert.ts'
+import { InvariantViolation } from '../../library/clients/state-observer.ts'
+import type { ArmedFault } from '../../library/clients/types.ts'
+import type { Cluster } from '../../library/types.ts'
+import type { Config } from './config.ts'
+import { Monitor, type MonitorParts, type StepRecord } from './monitor.ts'
+import { deletionsOf, type Perturbation, type StepActivity } from './perturbation.ts'
+import { missingThings } from './project/missing-things.ts'
+import type { Step } from './scenario.ts'
+import type { Snapshot } from './snapshot.ts'
+import type { Problem, TraceEntry } from './types.ts'
+import type { UnfinishedRun } from './unfinished-run.ts'
+
+/** Exits per step that are tolerated, in addition to one for each injected fault. */
+const exitsMax = 4
+const pollMs = 50
+/** client-go waits up to this long before it lists again, if its watches keep failing. */
+const relistDelayMsMax = 60_000
+/** Changes to one object that show a loop: at any time, or once the step has timed out. */
+const churnMax = { immediate: 1000, atTimeout: 20 }
+
+/** The part of the settle time for which the expected state must last. After a fault, a retry may follow. */
+const holdShare = { perturbed: 1 / 8, faultFree: 1 / 20 }
+
+export interface TrialPlan {
+  readonly seed: number
+  readonly perturbations?: readonly Perturbation[]
+  /** The expected outcome of a step. Steps without one run until they are idle. */
+  readonly oracle?: (step: number) => Oracle | undefined
+  /** How long a wrong state must persist. Default: `Config.recoveryMs`. */
+  readonly recoveryMs?: number
+  readonly lastStep?: number
+  readonly omittedStep?: number
+  /** Runs the controller's first start, although a snapshot of its outcome may exist. */
+  readonly isCold?: boolean
+  /** For a step without an oracle: how long its present state must last, if the usual rule does not apply. */
+  readonly waitMs?: (step: number, monitor: Monitor) => number | undefined
+  /** For a step without an oracle: what to report of its state if the run is cut short. */
+  readonly races?: (step: number, snapshot: Snapshot) => readonly Problem[]
+  /** Told of each finished step. The run ends if it returns true. */
+  readonly endsAfter?: (step: number, outcome: StepOutcome, trace: readonly TraceEntry[]) => boolean
+}
+
+export interface StepOutcome extends StepRecord, StepActivity {
+  /** How long its final state had lasted when the step ended. */
+  readonly stableMs: number
+  readonly watched: ReadonlySet<string>
+  readonly unobserved: readonly string[]
+  readonly unplaced: readonly string[]
+}
+
+export interface Oracle {
+  compare(snapshot: Snapshot): readonly Problem[]
+  /** Removes what was already reported and does not keep the run from going on. */
+  withoutKnown(problems: readonly Problem[]): readonly Problem[]
+  readonly watched: ReadonlySet<string>
+}
+
+export interface TrialResult {
+  readonly steps: readonly StepOutcome[]
+  readonly injected: readonly Perturbation[]
+  /** Found in the last of `steps`. */
+  readonly problems: readonly Problem[]
+  /** Why the run ended without a verdict. */
+  readonly doubt: string | undefined
+  readonly trace: readonly TraceEntry[]
+}
+
+export class Trial {
+  readonly #config: Config
+  readonly #plan: TrialPlan
+  readonly #parts: MonitorParts
+  readonly #monitor: Monitor
+  readonly #steps: StepOutcome[] = []
+  readonly #armed = new Map<Perturbation, ArmedFault>()
+  readonly #ended = new AbortController()
+  /** The perturbations that are holding back watch events. */
+  #holds: Extract<Perturbation, { kind: 'delay' | 'expire' | 'skip' }>[] = []
+  #stepIndex = 0
+  #isActing = false
+  /** What the running step is waiting for. */
+  #unmet: string | undefined
+  #problems: readonly Problem[] = []
+  #doubt: string | undefined
+  /** Set while the controller has not replaced a watch that expired. */
+  #relistDelayMs = 0
+
+  constructor(config: Config, plan: TrialPlan, parts: MonitorParts) {
+    this.#config = config
+    this.#plan = plan
+    this.#parts = parts
+    this.#monitor = new Monitor(parts)
+  }
+
+  get trace(): readonly TraceEntry[] {
+    return [...this.#monitor.trace]
+  }
+
+  /** What the run has shown so far. A state counts only once the controller has stopped working on it. */
+  soFar(): UnfinishedRun {
+    const [monitor, index] = [this.#monitor, this.#stepIndex]
+    const isAtRest = monitor.stalledMs >= this.#config.settleMs && this.#holds.length === 0
+    const oracle = this.#plan.oracle?.(index)
+    const problemsOf = (snapshot: Snapshot) =>
+      oracle ? oracle.withoutKnown(oracle.compare(snapshot)) : (this.#plan.races?.(index, snapshot) ?? [])
+    return {
+      step: this.#config.steps[index]?.name ?? '',
+      injected: this.#injected,
+      exits: [...monitor.step.exits],
+      problems: isAtRest ? problemsOf(monitor.snapshot()) : [],
+      trace: this.trace,
+    }
+  }
+
+  get #isOver(): boolean {
+    return this.#problems.length > 0 || this.#doubt !== undefined || this.#ended.signal.aborted
+  }
+
+  get #isQuiet(): boolean {
+    return !this.#isActing && this.#monitor.quietMs >= this.#config.settleMs
+  }
+
+  /** How much longer than usual the controller may take to recover. */
+  get #graceMs(): number {
+    // A new process may put off what it sees before its election for the duration of the Lease, as Kueue
+    // does.
+    const hasRestarted = this.#injected.some(({ kind }) => kind === 'crash' || kind === 'stale')
+    const electionMs = hasRestarted ? this.#monitor.leaseDurationMs() : 0
+    return Math.max(this.#monitor.step.announcedDelayMs, this.#relistDelayMs, electionMs)
+  }
+
+  get #injected(): readonly Perturbation[] {
+    return [...this.#armed].filter(([, { hasFired }]) => hasFired).map(([perturbation]) => perturbation)
+  }
+
+  async run(cluster: Cluster, onStarted: (startup: StepRecord) => Promise<void>): Promise<TrialResult> {
+    const monitor = this.#monitor
+    try {
+      for (const [index, step] of this.#config.steps.entries()) {
+        await this.#runStep(cluster, step, index)
+        const outcome = {
+          ...monitor.step,
+          snapshot: monitor.snapshot(),
+          idsByUid: monitor.idsByUid,
+          stableMs: monitor.stableMs,
+          watched: this.#parts.proxy.watches.watchedResources,
+          unobserved: monitor.unobserved(),
+          unplaced: step.isBad ? [] : monitor.unplaced(),
+        }
+        this.#steps.push(outcome)
+        if (this.#isOver || this.#plan.endsAfter?.(index, outcome, monitor.trace)) break
+        if (index === this.#plan.lastStep) break
+        if (index === 0) await onStarted(monitor.step)
+      }
+    } finally {
+      this.#ended.abort()
+    }
+    return {
+      steps: this.#steps,
+      injected: this.#injected,
+      problems: this.#problems,
+      doubt: this.#doubt,
+      trace: this.trace,
+    }
+  }
+
+  async #runStep(cluster: Cluster, step: Step, index: number): Promise<void> {
+    const { proxy, controller, observer } = this.#parts
+    const own = (this.#plan.perturbations ?? []).filter((one) => one.step === index)
+    const isAfterSkip = this.#holds.length > 0
+    this.#stepIndex = index
+    this.#monitor.beginStep(step.name)
+    if (index === this.#plan.omittedStep) return
+    // What a controller misses in a short downtime depends on the machine, so a replay could miss less.
+    controller.downtimeMs = own.length === 1 ? this.#config.settleMs : undefined
+    for (const perturbation of own) this.#arm(perturbation)
+    if (index === 0) await controller.start()
+    void this.#act(cluster, step, isAfterSkip)
+    if (this.#holds.length > 0) {
+      await this.#hold(this.#holds)
+      // Wait for a running script or a finalizer before the next step, as a user would.
+      const isBlocked = this.#isActing || observer.objects.some(({ metadata }) => metadata.deletionTimestamp)
+      if (!isBlocked && !isAfterSkip && own.some(({ kind }) => kind === 'skip')) return
+      this.#release()
+    }
+    await this.#settle(index, isAfterSkip || own.length > 0)
+    for (const perturbation of own) if (perturbation.kind === 'stale') await this.#restartStale(perturbation)
+    proxy.faults.heal()
+  }
+
+  #arm(perturbation: Perturbation): void {
+    const { proxy } = this.#parts
+    if ('verb' in perturbation) this.#armed.set(perturbation, proxy.arm(perturbation.kind, perturbation))
+    else if (perturbation.kind !== 'stale') {
+      this.#armed.set(perturbation, proxy.faults.delayWatch(perturbation.resource))
+      this.#holds.push(perturbation)
+      this.#monitor.note('fault', `holding back watch events for ${perturbation.resource}`)
+    }
+  }
+
+  /** Runs alongside the waits, because a script may itself wait for the controller. */
+  async #act(cluster: Cluster, step: Step, isAfterSkip: boolean): Promise<void> {
+    this.#isActing = true
+    try {
+      const { isServing, observer } = this.#parts
+      await this.#poll(async () =>
+        (await isServing()) ? undefined : 'its webhook server accepts no connection',
+      )
+      if (!this.#isOver) await step.run(cluster, this.#ended.signal)
+      await this.#poll(() => step.unmet?.(observer.state))
+    } catch (error) {
+      // A step cannot be skipped if the next one depends on its result.
+      if (isAfterSkip) {
+        this.#armed.clear()
+        this.#ended.abort()
+      } else
+        this.#problems = [{ type: 'step failed', subject: step.name, details: messageOf(error).split('\n') }]
+    }
+    this.#isActing = false
+    this.#monitor.markActive()
+  }
+
+  async #poll(unmet: () => Promise<string | undefined> | string | undefined): Promise<void> {
+    for (this.#unmet = await unmet(); this.#unmet && !this.#isOver; this.#unmet = await unmet())
+      await this.#parts.sleep(pollMs)
+  }
+
+  /** Lets the controller act on its outdated view. It may loop while it does, so the wait is bounded. */
+  async #hold(perturbations: readonly Perturbation[]): Promise<void> {
+    const { settleMs } = this.#config
+    const monitor = this.#monitor
+    let heldMs = 0
+    await this.#until((tickMs) => {
+      const hasFired = perturbations.some((one) => this.#armed.get(one)?.hasFired)
+      monitor.step.churn.clear()
+      if (!hasFired) return !this.#isActing && monitor.stableMs >= settleMs
+      if (!this.#parts.controller.isBusy()) heldMs += tickMs
+      const isWaiting = this.#isActing || monitor.transitionDelayMs() !== undefined
+      return monitor.quietMs >= settleMs / (isWaiting ? 2 : 5) || heldMs >= 2 * settleMs
+    })
+  }
+
+  #release(): void {
+    const { proxy } = this.#parts
+    for (const { kind, resource } of this.#holds.splice(0)) {
+      if (kind !== 'delay') proxy.faults.expireWatch(resource)
+      this.#monitor.note(
+        'fault',
+        `the watch on ${resource} ${kind === 'delay' ? 'catches up' : 'expires with 410 Gone'}`,
+      )
+    }
+    proxy.catchUp()
+    this.#monitor.markActive()
+  }
+
+  async #restartStale(perturbation: Extract<Perturbation, { kind: 'stale' }>): Promise<void> {
+    const { proxy, controller } = this.#parts
+    const { viewStep, deletion } = perturbation
+    const record = this.#steps[viewStep] ?? this.#monitor.step
+    const revision = (deletion ? deletionsOf(record.writes, deletion.resource)[deletion.nth - 1] : record)
+      ?.viewRevision
+    if (!revision || this.#isOver) return
+    this.#monitor.note(
+      'fault',
+      `restarting against an apiserver whose cache is at resourceVersion ${revision}`,
+    )
+    const watched = proxy.watches.watchedResources
+    controller.restart()
+    this.#armed.set(perturbation, proxy.makeStale(String(revision), perturbation.isCustomOnly === true))
+    this.#monitor.markActive()
+    await this.#awaitWatches(watched)
+    await this.#hold([perturbation])
+    this.#monitor.note('fault', 'the apiserver catches up')
+    this.#release()
+    await this.#settle(perturbation.step, true)
+  }
+
+  /**
+   * A starting controller may pause before each list, as client-go's rate limit makes it do. The wait is
+   * bounded, because it may start some informers only on demand.
+   */
+  async #awaitWatches(resources: ReadonlySet<string>): Promise<void> {
+    let waitedMs = 0
+    await this.#until((tickMs) => {
+      this.#monitor.step.churn.clear()
+      if (!this.#parts.controller.isBusy()) waitedMs += tickMs
+      return (
+        this.#monitor.watchesAll(resources) ||
+        waitedMs >= Math.min(this.#config.recoveryMs, this.#config.timeoutMs / 2)
+      )
+    })
+  }
+
+  async #settle(index: number, isPerturbed: boolean): Promise<void> {
+    const oracle = this.#plan.oracle?.(index)
+    if (oracle)
+      await this.#awaitExpected(index, oracle, isPerturbed ? holdShare.perturbed : holdShare.faultFree)
+    else await this.#until(() => this.#isIdle(index))
+  }
+
+  #isIdle(index: number): boolean {
+    const { settleMs, recoveryMs } = this.#config
+    if (this.#isActing || this.#monitor.quietMs < holdShare.perturbed * settleMs) return false
+    const waitMs = this.#plan.waitMs?.(index, this.#monitor)
+    if (waitMs !== undefined) return waitMs === 0 || (this.#isQuiet && this.#hasLasted(waitMs))
+    return this.#isQuiet && (!this.#mayContinue(index) || this.#hasLasted(recoveryMs))
+  }
+
+  /** A step ends soon after it reaches the expected state. Only a wrong state is given the full time. */
+  async #awaitExpected(index: number, oracle: Oracle, share: number): Promise<void> {
+    const [monitor, { proxy }] = [this.#monitor, this.#parts]
+    const { recoveryMs = this.#config.recoveryMs } = this.#plan
+    let compared: { readonly snapshot: Snapshot; readonly problems: readonly Problem[] } | undefined
+    const wrongObjects = (): readonly Problem[] =>
+      oracle.withoutKnown(oracle.compare(monitor.snapshot())).filter(({ type }) => type !== 'different')
+    await this.#until(() => {
+      // A controller that notes each of its futile retries never comes to rest.
+      const stalledMsMax = Math.max(this.#config.timeoutMs, recoveryMs + this.#graceMs)
+      if (
+        !this.#isActing &&
+        monitor.stalledMs >= stalledMsMax &&
+        monitor.stableMs < recoveryMs + this.#graceMs
+      )
+        this.#problems = wrongObjects()
+      if (this.#isOver) return true
+      if (this.#isActing || monitor.quietMs < share * this.#config.settleMs) return false
+      const snapshot = monitor.snapshot()
+      if (compared?.snapshot !== snapshot) compared = { snapshot, problems: oracle.compare(snapshot) }
+      const isWatching = monitor.watchesAll(oracle.watched)
+      const hasExpired = this.#injected.some(({ kind }) => kind === 'expire' || kind === 'skip')
+      this.#relistDelayMs = hasExpired && !isWatching ? relistDelayMsMax : 0
+      if (!this.#isQuiet) return isWatching && compared.problems.length === 0
+
+      // Each further failure would double the controller's backoff, until no wait is long enough. A crash
+      // resets it.
+      if (this.#injected.some(({ step, kind }) => step === index && kind !== 'crash')) proxy.disarmWrites()
+      const problems = oracle.withoutKnown(compared.problems)
+      const isIrreparable = problems.some(({ type }) => type === 'wrongly deleted')
+      if (isIrreparable || this.#hasLasted(recoveryMs, this.#graceMs)) this.#problems = problems
+      return problems.length === 0
+    })
+    if (this.#problems[0]?.type === 'never settles') this.#problems = [...this.#problems, ...wrongObjects()]
+  }
+
+  #hasLasted(durationMs: number, graceMs = 0): boolean {
+    const extraMs = this.#monitor.stableMs - durationMs
+    return extraMs >= graceMs && extraMs >= (this.#monitor.transitionDelayMs() ?? 0)
+  }
+
+  /**
+   * Whether a quiet step may be unfinished. The controller may be blocked, for example in a call to a pod.
+   */
+  #mayContinue(index: number): boolean {
+    const [monitor, step] = [this.#monitor, this.#config.steps[index]]
+    if (step?.isBad) return false
+    if (monitor.transitionDelayMs() !== undefined) return true
+    return (
+      (step?.objects !== undefined && monitor.step.writes.length === 0) || monitor.unobserved().length > 0
+    )
+  }
+
+  async #until(isDone: (tickMs: number) => boolean): Promise<void> {
+    const monitor = this.#monitor
+    let waitedMs = 0
+    let injectedCount = 0
+    while (!this.#isOver) {
+      const tickMs = await monitor.tick()
+      this.#config.signal?.throwIfAborted()
+      this.#checkHealth()
+      if (this.#isOver || (this.#parts.controller.isRunning && isDone(tickMs))) return
+      waitedMs += tickMs
+      // Each fault causes work of its own, so the limits start again.
+      if (this.#injected.length > injectedCount) {
+        injectedCount = this.#injected.length
+        waitedMs = 0
+        monitor.step.churn.clear()
+      }
+      // The timeout does not cut short the wait for a recovery, or for a retry that was announced.
+      const recoveringMs = Math.max(
+        monitor.quietMs,
+        Math.min(monitor.stalledMs, this.#config.recoveryMs + this.#graceMs),
+        monitor.step.announcedDelayMs,
+      )
+      if (waitedMs - (this.#isActing ? 0 : recoveringMs) > this.#config.timeoutMs) this.#timeOut()
+    }
+  }
+
+  #checkHealth(): void {
+    const { observer, controller } = this.#parts
+    const { exits } = this.#monitor.step
+    const { length: faultCount } = this.#injected
+    if (observer.failure instanceof InvariantViolation) {
+      const [subject = '', ...details] = observer.failure.message.replace(/^invariant /, '').split('\n')
+      this.#problems = [{ type: 'invariant', subject, details }]
+    } else if (observer.failure) throw observer.failure
+    else if (exits.length > 0 && this.#steps.length === 0 && faultCount === 0)
+      throw this.#startupError(`the controller ${exits[0]} during startup`)
+    else if (exits.length > exitsMax + faultCount) {
+      const subject = `the controller repeatedly ${exits.at(-1)}`
+      this.#problems = [{ type: 'crash loop', subject, details: controller.output.slice(-6) }]
+    } else this.#checkChurn(churnMax.immediate)
+  }
+
+  #checkChurn(countMax: number): void {
+    const problems = [...this.#monitor.step.churn]
+      .filter(([, { count }]) => count >= countMax)
+      .map(
+        ([subject, { count, last }]): Problem => ({
+          type: 'never settles',
+          subject,
+          details: [`changed ${count} times, last ${last}`],
+        }),
+      )
+    if (problems.length > 0) this.#problems = problems
+  }
+
+  #timeOut(): void {
+    const within = `within ${this.#config.timeoutMs / 1000} s`
+    if (!this.#monitor.isConnected)
+      throw this.#startupError(
+        `the controller sent no request ${within}; it must use $KUBECONFIG, or take {kubeconfig} as an argument`,
+      )
+    if (!this.#isActing) this.#checkChurn(churnMax.atTimeout)
+    const name = this.#config.steps[this.#steps.length]?.name ?? ''
+    if (this.#unmet !== undefined) {
+      const message = `still waiting after ${this.#config.timeoutMs / 1000} s: ${this.#unmet}`
+      if (this.#steps.length === 0 && this.#injected.length === 0) throw this.#startupError(message)
+      this.#problems = [{ type: 'step failed', subject: name, details: [message] }]
+    }
+    if (!this.#isOver) this.#doubt = `${name} did not ${this.#isActing ? 'finish' : 'settle'} ${within}`
+  }
+
+  #startupError(message: string): Error {
+    const output = this.#parts.controller.output.filter((line) => !line.startsWith('[the controller '))
+    const lines = [message, ...output.slice(-15)].join('\n    | ')
+    return new Error([lines, ...missingThings(output.slice(-30))].join('\n    '))
+  }
+}

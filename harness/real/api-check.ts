@@ -1,0 +1,310 @@
+/**
+ * Checks a running cluster through the Kubernetes API, with the users, audit and convergence conditions of
+ * the simulation. It writes only in namespaces of its own, and deletes them at the end.
+ */
+import { eventsSince, readRecords } from '../../trace/records.ts'
+import { leases } from '../../api/coordination/lease.ts'
+import { namespaces } from '../../api/core/namespace.ts'
+import { ApiError } from '../../api/meta/status.ts'
+import type { ApiClient } from '../../client/index.ts'
+import { type ApiBackend, isRefusal } from '../../client/model/api-backend.ts'
+import type { ObjectChange } from '../../client/model/object-log.ts'
+import { ProgressProbe } from '../../faults/progress/progress-probe.ts'
+import { messageOf } from '../../platform/assert.ts'
+import { type Clock, sleep, withDeadline } from '../../platform/clock.ts'
+import type { Platform } from '../../platform/platform.ts'
+import { seededRandom, uuid } from '../../platform/random.ts'
+import { untilAborted } from '../../platform/signals.ts'
+import { TaskGroup } from '../../platform/tasks.ts'
+import { checkLinearizable } from '../checkers/linearizable.ts'
+import { mergeVerdicts, verdictOf, type Violation } from '../checkers/verdict.ts'
+import type { Operation } from '../history/history.ts'
+import type { RequestCounts, Run } from '../history/run.ts'
+import type { Injection } from '../../faults/fault.ts'
+import { findWork, monitorInvariants } from '../checkers/invariants/monitor.ts'
+import { Audit } from '../checkers/audit/audit.ts'
+import { type Action, inOwnNamespace, sampleActions } from '../workloads/actions.ts'
+import { deploymentsWorkload, replicaSetsWorkload, statefulSetsWorkload } from '../workloads/applications.ts'
+import { ownershipWorkload } from '../workloads/policies.ts'
+import { objectsWorkload } from '../workloads/requests.ts'
+import { Users } from '../workloads/users.ts'
+import { injectApiFaults } from './api-faults.ts'
+import { apiFamilies } from './plan.ts'
+import { ApiHistory } from './api-history.ts'
+import type { CheckPlan } from './run-check.ts'
+import type { ApiSubject } from './running-api.ts'
+import { StoreWitness } from './store-witness.ts'
+
+type CheckPlatform = Pick<Platform, 'files' | 'clock' | 'random' | 'log' | 'network'>
+
+const applications = [deploymentsWorkload, replicaSetsWorkload, statefulSetsWorkload, ownershipWorkload]
+const components = [...new Set(applications.flatMap(({ controllers }) => controllers))]
+/** Every response is kept in memory until the end. */
+const requestsMax = 10_000
+const violationsMax = 10
+const setUpMsMax = 60_000
+/** A controller that has missed both the creation and the deletion of a pod waits five minutes for it. */
+const convergeMsMax = 400_000
+const pollMs = 200
+
+export function runApiCheck(platform: CheckPlatform, subject: ApiSubject, plan: CheckPlan): Promise<Run> {
+  const zeroMs = platform.clock.monotonicMs()
+  const clock: Clock = { ...platform.clock, monotonicMs: () => platform.clock.monotonicMs() - zeroMs }
+  return new ApiCheck({ ...platform, clock }, subject, plan).run()
+}
+
+class ApiCheck {
+  readonly #platform: CheckPlatform
+  readonly #subject: ApiSubject
+  readonly #plan: CheckPlan
+  readonly #prefix: string
+  readonly #witness: StoreWitness
+  readonly #audit: Audit
+  readonly #users: Users
+  readonly #history: ApiHistory
+  readonly #probe: ProgressProbe
+  readonly #tasks = new TaskGroup((error) => this.#doubts.push(messageOf(error)))
+  readonly #violations: Violation[] = []
+  readonly #doubts: string[] = []
+  readonly #strikes: Injection[] = []
+  readonly #counts = { ok: 0, failed: 0, unknown: 0, watches: 0 } satisfies RequestCounts
+  /** Empty if the log has ended early, since it then lacks writes that reads have seen. */
+  #operations: readonly Operation[] = []
+
+  constructor(platform: CheckPlatform, subject: ApiSubject, plan: CheckPlan) {
+    const { clock } = platform
+    const prefix = `skedia-check-${uuid(platform.random).slice(0, 8)}-`
+    const witness = new StoreWitness(clock, subject.store)
+    const { objects } = witness
+    const violate = (checker: string, message: string): void => this.#violate(checker, message)
+    this.#platform = platform
+    this.#subject = subject
+    this.#plan = plan
+    this.#prefix = prefix
+    this.#witness = witness
+    this.#probe = new ProgressProbe(platform, subject.progressOptions)
+    this.#history = new ApiHistory(clock)
+    this.#audit = new Audit({
+      objects,
+      violate,
+      isClosed: (change) => isClosed(change, prefix),
+      laterCeiling: () => witness.ceiling(),
+    })
+    monitorInvariants({ objects, violate, components: [], wallMs: () => clock.wallMs(), horizonMs: () => 0 })
+    const audited = (client: ApiClient, index: number): ApiClient =>
+      this.#audit.client(
+        client,
+        () => ({ author: 'user', process: `client ${index + 1}` }),
+        (backend) => this.#history.recording(this.#counting(backend), `c${index + 1}`),
+      )
+    this.#users = new Users({
+      platform,
+      objects,
+      prefix,
+      signal: this.#tasks.signal,
+      clients: subject.clients.map(audited),
+      actions: actionsOf(plan),
+      check: (checker, what, find) => this.#audit.check(checker, what, find),
+    })
+  }
+
+  async run(): Promise<Run> {
+    const { signal, command } = this.#plan
+    const startRevision = await this.#witness.readRevision()
+    this.#tasks.run('witness', (ended) => this.#witness.run(this.#prefix, startRevision, ended))
+    await this.#play().catch((error: unknown) => {
+      if (!signal.aborted) this.#doubts.push(messageOf(error))
+    })
+    if (signal.aborted) this.#doubts.push('the run was interrupted')
+    await this.#tasks.close()
+    await this.#cleanUp()
+    for (const crash of await this.#subject.crashes()) this.#violate('processes', crash)
+    if (this.#users.successCount === 0) this.#doubts.push('no action succeeded')
+    const { files, clock } = this.#platform
+    const operations = this.#operations
+    return {
+      title: this.#subject.title,
+      command,
+      history: { operations, watches: [], startRevision, isShared: true, stalls: [] },
+      checkOptions: {},
+      requests: this.#counts,
+      strikes: this.#strikes,
+      samples: [],
+      record: {
+        events: eventsSince(
+          readRecords(files, this.#subject.electionsDir),
+          clock.wallMs() - clock.monotonicMs(),
+        ),
+      },
+      verdict: mergeVerdicts([verdictOf(this.#violations, this.#doubts), checkLinearizable(operations)]),
+      log: this.#subject.logLines(),
+    }
+  }
+
+  async #play(): Promise<void> {
+    const { clock } = this.#platform
+    const { timeMs, seed, signal, onProgress } = this.#plan
+    const users = this.#users
+    await this.#within(setUpMsMax, 'create the namespaces', users.setUp())
+    await this.#probe.start()
+    const leaseMs = await this.#leaderLeaseMs()
+    const startMs = clock.monotonicMs()
+    const acting: Promise<void>[] = []
+    const act = (actions?: readonly Action[]): void => {
+      const work = users.act(clock.monotonicMs(), actions)
+      work.catch(() => {})
+      acting.push(work)
+    }
+    let isStriking = true
+    act()
+    this.#tasks.run('progress', async (ended) => {
+      for (; clock.monotonicMs() < startMs + timeMs; await sleep(clock, pollMs, ended))
+        onProgress({ fraction: (clock.monotonicMs() - startMs) / timeMs, count: this.#counts.ok })
+    })
+    const onInjection = (injection: Injection): void => {
+      this.#strikes.push(injection)
+      this.#plan.onInjection(injection)
+    }
+    const families = apiFamilies.filter((family) => this.#plan.families.includes(family))
+    const { control } = this.#subject
+    const faults = { clock, signal, families, onInjection, control, endMs: startMs + timeMs }
+    const striking = injectApiFaults({
+      ...faults,
+      leaseMs,
+      hasMachines: this.#subject.hasMachines,
+      probe: this.#probe,
+      onViolation: (checker, message) => this.#violate(checker, message),
+      random: seededRandom(BigInt(seed)),
+    }).finally(() => {
+      isStriking = false
+    })
+    // On a slow machine the faults outlast the planned actions, and must not hit an idle cluster.
+    for (let extra = 0; isStriking; await sleep(clock, pollMs)) {
+      if (clock.monotonicMs() < startMs + timeMs + extra * 1000) continue
+      extra += 1
+      act(requestsOf({ ...this.#plan, timeMs: 1000, seed: seed + extra }))
+    }
+    this.#doubts.push(...(await striking))
+    await this.#probe.stop()
+    if (this.#probe.lostWrites > 0) this.#violate('API writes', 'a write of the progress probe was lost')
+    await this.#within(
+      timeMs + convergeMsMax,
+      'finish the requests',
+      Promise.all(acting).then(() => users.finish()),
+    )
+    const findProblem = () =>
+      users.findProblem() ?? findWork(this.#witness.objects, components, clock.wallMs())
+    const problem = await this.#waitFor(convergeMsMax, findProblem)
+    // Pods may also be held up by a lack of capacity or by the machine's speed.
+    if (problem)
+      this.#doubts.push(`the cluster did not converge within ${convergeMsMax / 1000} s: ${problem}`)
+    await this.#waitForLog()
+  }
+
+  async #leaderLeaseMs(): Promise<number> {
+    const { items = [] } = (await this.#subject.clients.at(-1)?.resource(leases, 'kube-system').list()) ?? {}
+    const held = items.filter(({ metadata }) => /^kube-(scheduler|controller-manager)$/.test(metadata.name))
+    return 1000 * Math.max(0, ...held.map(({ spec }) => spec?.leaseDurationSeconds ?? 0))
+  }
+
+  /** Ends the audit, for which the log must contain everything that any response has shown. */
+  async #waitForLog(): Promise<void> {
+    const finish = this.#audit.stop()
+    const isCaughtUp = this.#witness.caughtUp()
+    const lag = await this.#waitFor(setUpMsMax, () =>
+      isCaughtUp() ? undefined : 'the watch of the store is behind',
+    )
+    if (lag) return void this.#doubts.push(lag)
+    finish()
+    this.#operations = this.#history.operations(this.#witness.objects)
+  }
+
+  /**
+   * Returns the problem that remains after `timeMs`. @throws if the check is interrupted or has lost its log
+   */
+  async #waitFor(timeMs: number, find: () => string | undefined): Promise<string | undefined> {
+    const { clock } = this.#platform
+    for (const endMs = clock.monotonicMs() + timeMs; ; await sleep(clock, pollMs, this.#plan.signal)) {
+      if (this.#witness.failure !== undefined) throw new Error(this.#witness.failure)
+      const problem = find()
+      if (problem === undefined || clock.monotonicMs() > endMs) return problem
+    }
+  }
+
+  #within(timeoutMs: number, attempted: string, work: Promise<void>): Promise<void> {
+    work.catch(() => {})
+    return withDeadline(
+      { clock: this.#platform.clock, timeoutMs, attempted, parent: this.#plan.signal },
+      (signal) => untilAborted(work, signal),
+    )
+  }
+
+  async #cleanUp(): Promise<void> {
+    await this.#probe.close().catch((error: unknown) => this.#plan.onWarning(messageOf(error)))
+    const client = this.#subject.clients.at(-1)?.resource(namespaces)
+    try {
+      for (const { metadata } of (await client?.list())?.items ?? [])
+        if (metadata.name.startsWith(this.#prefix)) await client?.delete(metadata.name)
+      // After an interruption, objects may still have the users' finalizer.
+      await this.#users.release()
+    } catch (error) {
+      this.#plan.onWarning(`the namespaces ${this.#prefix}* may be left in the cluster: ${messageOf(error)}`)
+    }
+  }
+
+  #violate(checker: string, message: string): void {
+    if (this.#violations.length < violationsMax)
+      this.#violations.push({ checker, message, atMs: this.#platform.clock.monotonicMs(), operations: [] })
+  }
+
+  #counting(backend: ApiBackend): ApiBackend {
+    const counts = this.#counts
+    const count = async <T>(request: Promise<T>): Promise<T> => {
+      try {
+        const response = await request
+        counts.ok += 1
+        return response
+      } catch (error) {
+        counts[
+          error instanceof ApiError && error.code < 500 ? 'ok' : isRefusal(error) ? 'failed' : 'unknown'
+        ] += 1
+        throw error
+      }
+    }
+    return {
+      get: (...request) => count(backend.get(...request)),
+      list: (...request) => count(backend.list(...request)),
+      write: (write) => count(backend.write(write)),
+      watch: (...request) => {
+        counts.watches += 1
+        return backend.watch(...request)
+      },
+    }
+  }
+}
+
+/** They stay in their namespaces, because the log has only the check's own objects. */
+function requestsOf({ timeMs, clients, seed }: CheckPlan): readonly Action[] {
+  const bursts = Math.ceil(Math.min(timeMs / 150, requestsMax / clients))
+  const options = { startMs: 0, endMs: timeMs, workloads: [objectsWorkload], bursts, burstMax: clients }
+  return sampleActions(options, seed).map(inOwnNamespace)
+}
+
+function actionsOf(plan: CheckPlan): readonly Action[] {
+  const bursts = Math.ceil(Math.min(plan.timeMs / 3000, 100))
+  const options = { startMs: 0, endMs: plan.timeMs, workloads: applications, bursts, burstMax: 2 }
+  return [...requestsOf(plan), ...sampleActions(options, plan.seed)]
+}
+
+/** Controllers write these ConfigMaps only to publish the root certificate and to remove their finalizers. */
+function isClosed({ kind, key, before }: ObjectChange, prefix: string): boolean {
+  const isCollected = before?.metadata.finalizers?.some(
+    (name) => name === 'orphan' || name === 'foregroundDeletion',
+  )
+  return (
+    kind.kind === 'ConfigMap' &&
+    key.startsWith(`${prefix}${objectsWorkload.name}`) &&
+    !key.endsWith('/kube-root-ca.crt') &&
+    !isCollected
+  )
+}

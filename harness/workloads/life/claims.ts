@@ -1,0 +1,227 @@
+/**
+ * Checks what `status` and the fault commands say. The evidence never comes from the supervisor: it is the
+ * machine's process table, the health endpoints, the faults that were injected, and writes to the store.
+ */
+import { machinesOf } from '../../../cluster/definition/machines.ts'
+import { supervisorTarget } from '../../../cluster/faults/supervisor-target.ts'
+import { healthUrl } from '../../../cluster/health/health-client.ts'
+import type { ClusterStatus } from '../../../cluster/supervisor/cluster-status.ts'
+import { connectControl } from '../../../cluster/supervisor/control-client.ts'
+import { actions } from '../../../faults/actions.ts'
+import { type Fault, roles } from '../../../faults/fault.ts'
+import { sometimes } from '../../../platform/coverage.ts'
+import { fetchText } from '../../../platform/http-text.ts'
+import type { Outcome } from './advice.ts'
+import type { Ledger } from './ledger.ts'
+import type { Machine } from './machine.ts'
+import { LifeViolation, type Observer } from './observer.ts'
+import { checkPodCommand, isFrozenAlone, podStateOf, podTarget } from './pod-claims.ts'
+import { checkTolerance, failoverMaxMs } from './tolerance.ts'
+
+/** A cut or an impairment, which the process table does not show. */
+interface Hidden {
+  readonly names: readonly string[]
+  /** The process that it may end with. */
+  readonly holder: string
+  readonly startTicks: number | undefined
+}
+
+const oracle = 'status is true'
+const statesAfter: Readonly<Record<string, string>> = {
+  kill: 'down',
+  pause: 'paused',
+  start: 'running',
+  resume: 'running',
+}
+
+export class Claims {
+  /** False after an event whose effect on other faults is unspecified, until the cluster is healthy. */
+  knowsAllFaults = true
+  readonly #observer: Observer
+  readonly #ledger: Ledger
+  #hidden: readonly Hidden[] = []
+
+  constructor(observer: Observer, ledger: Ledger) {
+    this.#observer = observer
+    this.#ledger = ledger
+  }
+
+  /** Injects a fault of a link, a disk or a clock, as the dashboard does. Returns what it hit. */
+  async impair(fault: Fault): Promise<readonly string[]> {
+    const { machine, cluster } = this.#observer
+    const find = (pid: number) => machine.processes().find((one) => one.pid === pid)
+    const platform = { ...machine.platform, processes: { ...machine.platform.processes, find } }
+    const control = connectControl(platform, { cluster, dir: machine.root + machine.dir })
+    if (control === undefined) return []
+    let names: readonly string[] = []
+    const impair: typeof control.impair = (one) => {
+      names = 'member' in one ? [one.member] : [...new Set(('links' in one ? one.links : one.groups).flat())]
+      return control.impair({ ...one, forMs: undefined })
+    }
+    try {
+      await supervisorTarget({ ...control, impair }).inject(fault)
+    } catch (error) {
+      // The supervisor may be starting or stopping.
+      if (this.knowsAllFaults) throw error
+      return []
+    } finally {
+      control.close()
+    }
+    if (names.length > 0) this.#hide(names, 'supervisor')
+    return names
+  }
+
+  /** Runs a command. A fault command must have done what it reports, and no more. @throws LifeViolation */
+  async run(machine: Machine, args: readonly string[]): Promise<Outcome> {
+    const [action = '', target = ''] = args
+    if (action === 'recover') this.#hidden = []
+    if (!actions.some((one) => one === action)) return machine.skedia(...args)
+    if (target === 'all') return this.#healAll(machine)
+    if (target === podTarget) return this.#runOnPod(machine, args)
+    const [before, hidden] = [this.#states(), this.#active()]
+    const outcome = await machine.skedia(...args)
+    const { name = target, changed = true } = outcome.acted ?? {}
+    if (args.includes('--from')) {
+      const groups = [target, ...args.filter((word) => /^m\d/.test(word))]
+      if (outcome.isOk) this.#hide([name, ...groups], 'supervisor')
+      return outcome
+    }
+    const hit = action === 'kill' && !args.includes('--power-off') ? [name] : this.#processesOf(name)
+    const own = roles.includes(target) ? hit : this.#processesOf(target)
+    const touched = hidden.filter(
+      ({ names }) => roles.includes(name) || names.some((one) => own.includes(one)),
+    )
+    if (action === 'heal') this.#hidden = hidden.filter((one) => !touched.includes(one))
+    if (action === 'cut' && outcome.isOk) this.#hide(hit, hit.length > 1 ? 'supervisor' : name)
+    if (action === 'heal' && (!outcome.isOk || (roles.includes(target) && hit.length > 1)))
+      this.knowsAllFaults = false
+    if (!outcome.isOk || !this.knowsAllFaults || action === 'cut') return outcome
+    const after = this.#states()
+    const hasChanged = action === 'heal' ? touched.length > 0 : hit.some((one) => before(one) !== after(one))
+    const isReached = action === 'heal' || !changed || hit.some((one) => after(one) === statesAfter[action])
+    sometimes('life: a fault command changes nothing', !hasChanged)
+    // A machine can also be paused or lose its power when its processes are in that state already.
+    if (
+      (changed === hasChanged && isReached) ||
+      (changed && (hit.length > 1 || args.includes('--power-off')) && before(name) !== 'running')
+    )
+      return outcome
+    throw new LifeViolation(
+      'commands are true',
+      `skedia ${action} ${target} reports ${changed ? 'a' : 'no'} change of ${name}, which was ${before(name)} with ${touched.length} other faults, and is ${after(name)}`,
+    )
+  }
+
+  async #healAll(machine: Machine): Promise<Outcome> {
+    const before = this.#faulty()
+    const outcome = await machine.skedia('heal', 'all')
+    this.#hidden = []
+    this.knowsAllFaults &&= outcome.isOk
+    const [after, changed] = [this.#faulty(), outcome.acted?.changed]
+    if (!this.knowsAllFaults || (after.length === 0 && (changed || before.length === 0))) return outcome
+    throw new LifeViolation(
+      'commands are true',
+      `skedia heal all reports ${changed ? 'a' : 'no'} change, with faults of [${before.join()}] before and [${after.join()}] after`,
+    )
+  }
+
+  async #runOnPod(machine: Machine, args: readonly string[]): Promise<Outcome> {
+    const [action = ''] = args
+    const before = podStateOf(this.#observer)
+    const outcome = await machine.skedia(...args)
+    if (!outcome.isOk) return outcome
+    sometimes('life: a fault command hits a pod')
+    checkPodCommand(this.#observer, { action, changed: outcome.acted?.changed ?? true, before })
+    if (action === 'cut') this.#hide([podTarget], 'supervisor')
+    if (action === 'heal') this.#hidden = this.#hidden.filter(({ names }) => !names.includes(podTarget))
+    return outcome
+  }
+
+  /** Checks `status` while the faults of a round are active. @throws LifeViolation */
+  async checkStatus(): Promise<void> {
+    const observer = this.#observer
+    let status: ClusterStatus | undefined
+    const findFalsehood = async () => {
+      status = (await observer.machine.skedia('status')).status
+      return status && (this.findUnnamed(status) ?? (await this.#findUnready(status)))
+    }
+    // A process that nobody has commanded can exit or start between the two observations.
+    await observer.eventually(
+      oracle,
+      'a true status',
+      findFalsehood,
+      this.knowsAllFaults ? 5000 : failoverMaxMs,
+    )
+    if (status?.problems.every(({ severity }) => severity === 'warning') && this.knowsAllFaults)
+      await checkTolerance(observer, this.#ledger, status)
+  }
+
+  /** Describes a fault that is active, and that no problem names. */
+  findUnnamed({ problems }: ClusterStatus): string | undefined {
+    const text = problems.map(({ message }) => message).join('; ')
+    // The name of a machine or a node stands for its processes too.
+    const named = (text.match(/\b[a-z]\d+\b|(pod|partition)\/[\w/-]+/g) ?? []).flatMap((name) => [
+      ...this.#processesOf(name),
+      name.replace('n', 'p'),
+    ])
+    const unnamed = this.#faulty().find((name) => !named.includes(name))
+    return unnamed && `it does not name the fault of ${unnamed}: ${text || '✓'}`
+  }
+
+  async #findUnready({ members, processes }: ClusterStatus): Promise<string | undefined> {
+    const { machine, cluster } = this.#observer
+    const client = machine.platform.network.httpClient({ connectTimeoutMs: 5000 })
+    const claimed = new Map([
+      ...members.filter(({ healthy }) => healthy).map(({ name }) => [name, true] as const),
+      ...processes
+        .filter(({ state }) => /ready|stalled/.test(state))
+        .map(({ name, ready }) => [name, ready] as const),
+    ])
+    try {
+      for (const spec of cluster.processes.filter(({ name }) => claimed.has(name))) {
+        const request = { method: 'GET', url: `${healthUrl(spec)}/readyz`, timeoutMs: 5000 }
+        const { status } = await fetchText(machine.platform, client, request)
+        if ((status === 200) !== claimed.get(spec.name))
+          return `it disagrees with /readyz of ${spec.name}, which is ${status}`
+      }
+      return undefined
+    } finally {
+      client.close()
+    }
+  }
+
+  /** The processes, pods and partitions that have or are a fault. */
+  #faulty(): readonly string[] {
+    const stateOf = this.#states()
+    return [
+      ...this.#observer.cluster.processes.flatMap(({ name }) => (stateOf(name) === 'running' ? [] : name)),
+      ...(isFrozenAlone(this.#observer) ? [podTarget] : []),
+      ...this.#active().flatMap(({ names }) => names),
+    ]
+  }
+
+  #states(): (name: string) => string {
+    const all = this.#observer.site.machines.flatMap((machine) => machine.processes())
+    const states = new Map(all.map(({ name, isPaused }) => [name, isPaused ? 'paused' : 'running']))
+    return (name) => states.get(name) ?? 'down'
+  }
+
+  #processesOf(name: string): readonly string[] {
+    const { cluster } = this.#observer
+    const node = /^node\/n(\d+)$/.exec(name)?.[1]
+    if (node) return [`n${node}`, `p${node}`]
+    return machinesOf(cluster).find((one) => one.name === name)?.processes ?? [name]
+  }
+
+  #hide(names: readonly string[], holder: string): void {
+    this.#hidden = [...this.#active(), { names, holder, startTicks: this.#startOf(holder) }]
+  }
+
+  #active(): readonly Hidden[] {
+    return this.#hidden.filter(({ holder, startTicks }) => this.#startOf(holder) === startTicks)
+  }
+
+  #startOf(name: string): number | undefined {
+    return this.#observer.machine.processes().find((one) => one.name === name)?.startTicks
+  }
+}

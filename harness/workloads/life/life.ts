@@ -1,0 +1,245 @@
+/** The property: a cluster is as good after each event of its life as before. `README.md` describes it. */
+import { deployments } from '../../../api/apps/deployment.ts'
+import { statefulSets } from '../../../api/apps/stateful-set.ts'
+import { jobs } from '../../../api/batch/job.ts'
+import { configMaps } from '../../../api/core/config-map.ts'
+import { isPodReady } from '../../../api/core/pod-conditions.ts'
+import { pods } from '../../../api/core/pod.ts'
+import { secrets } from '../../../api/core/secret.ts'
+import { services } from '../../../api/core/service.ts'
+import type { ClusterStatus } from '../../../cluster/supervisor/cluster-status.ts'
+import { undoActions } from '../../../faults/actions.ts'
+import { describeFault, type Fault, type FaultEffect, type Injection } from '../../../faults/fault.ts'
+import type { Random } from '../../../platform/random.ts'
+import { Claims } from './claims.ts'
+import { isImpairment } from './events.ts'
+import { checkDuties, PodHistory } from './duties.ts'
+import { Ledger } from './ledger.ts'
+import { checkLeftovers } from './leftovers.ts'
+import type { Machine, Site } from './machine.ts'
+import { differs, LifeViolation, Observer } from './observer.ts'
+import { Operator } from './operator.ts'
+import { checkTolerance } from './tolerance.ts'
+import * as workload from './workload.ts'
+
+type Perform = (operation: FaultEffect<'operation'>) => Promise<void>
+
+export class Life<M extends Machine = Machine> {
+  readonly observer: Observer<M>
+  readonly ledger: Ledger
+  readonly operator: Operator
+  readonly injections: Injection[] = []
+  readonly #claims: Claims
+  readonly #random: Random
+  readonly log: (line: string) => void
+  readonly #history = new PodHistory()
+  #round = 0
+  /** The pods that show that each node takes one. The next event hits them while they terminate. */
+  #newcomers: readonly string[] = []
+
+  constructor(site: Site<M>, random: Random, log: (line: string) => void) {
+    this.observer = new Observer(site, log)
+    this.ledger = new Ledger(this.observer)
+    this.#claims = new Claims(this.observer, this.ledger)
+    this.operator = new Operator(this.observer, this.ledger, this.#claims)
+    this.#random = random
+    this.log = log
+  }
+
+  /** Creates the cluster and its workload. @throws LifeViolation */
+  async begin(machine: M, ...flags: readonly string[]): Promise<void> {
+    const { observer } = this
+    const { isOk, advice } = await machine.skedia('up', ...flags)
+    if (!isOk) throw new LifeViolation('the advice works', `skedia up failed: ${JSON.stringify(advice)}`)
+    if (observer.site.withStore) return
+    await observer.eventually('no difference', 'the workload', async () => {
+      await observer.create(configMaps, workload.settingsOf('first'))
+      await observer.create(secrets, workload.keysOf('first'))
+      await observer.create(services, workload.databaseService)
+      await observer.create(statefulSets, workload.database)
+      await observer.create(deployments, workload.bystanders)
+      await observer.shell(workload.survivor)
+    })
+  }
+
+  /** Overlapping events in the middle of new work, the recovery, and all oracles. @throws LifeViolation */
+  async suffer(round: readonly Fault[], perform?: Perform): Promise<void> {
+    const { observer, operator, ledger } = this
+    const { clock } = observer.machine.platform
+    const hasPods = !observer.site.withStore
+    this.#round += 1
+    if (hasPods) await workload.pushImage(observer.machine, this.#round)
+    const stores = hasPods ? ledger.storesOf(this.#round) : []
+    const concurrent = round[0]?.when === 'stored' ? [] : stores
+    const work = Promise.allSettled([hasPods && this.#startVisitors(), ...concurrent.map((store) => store())])
+    for (const event of round) {
+      this.log(`round ${this.#round} ${describeFault(event)}`)
+      await observer.sleep(event.atMs)
+      // What is stored between a copy and its return would rightly be lost.
+      if (event.kind === 'old-copy' || event.kind === 'move-directory') await work
+      // Any of them can be the last, because the sync of a later one could hide that it lacks its own.
+      if (event.when === 'stored') {
+        const first = this.#random.int(Math.max(1, stores.length))
+        for (const store of [...stores.slice(first), ...stores.slice(0, first)]) await store()
+      }
+      const startMs = clock.monotonicMs()
+      const targets = await this.#inject(event, perform)
+      const isStopped = observer.machine.processes().every(({ name }) => name !== 'supervisor')
+      // One refusal makes the user start the cluster. Otherwise the rest of the round would hit nothing.
+      if (isStopped && targets.length === 0 && observer.site.machines.length === 1)
+        await operator.run(observer.machine.address, ['up'])
+      await observer.sleep(event.durationMs)
+      this.injections.push({ fault: event, targets, startMs, endMs: clock.monotonicMs() })
+    }
+    // An operation stops processes on purpose, and `status` then names only the operation.
+    if (round.every(({ kind }) => !['operation', 'rotate', 'upgrade'].includes(kind)))
+      await this.#claims.checkStatus()
+    const status = await this.settle()
+    await work
+    await checkTolerance(observer, ledger, status)
+    await operator.recover()
+    this.#claims.knowsAllFaults = true
+    if (hasPods) await this.#checkStatus(status)
+    await operator.endFaults()
+    if (hasPods) await this.#checkPods()
+  }
+
+  /** Follows the advice until the cluster is healthy, and then checks its store. @throws LifeViolation */
+  async settle(): Promise<ClusterStatus> {
+    const { observer, operator, ledger } = this
+    // No advice can end these.
+    await operator.endFaults((kind) => kind === 'isolate' || kind === 'pause')
+    const status = await operator.recover()
+    this.log('status shows ✓')
+    await observer.eventually(
+      'status is true',
+      'a true ✓',
+      async () => this.#claims.findUnnamed(status),
+      5000,
+    )
+    await observer.eventually(
+      'status is true',
+      'a write',
+      async () => !(await ledger.write()) && 'it fails',
+      10_000,
+    )
+    await observer.eventually('nothing lost', 'the data', () => ledger.checkWrites())
+    await observer.site.check?.()
+    return status
+  }
+
+  /** Returns what the event has hit. */
+  async #inject(event: Fault, perform: Perform | undefined): Promise<readonly string[]> {
+    const { observer, operator, ledger } = this
+    const { machine } = observer
+    if (isImpairment(event)) return this.#claims.impair(event)
+    const command = commandOf(event)
+    if (command)
+      return operator.run(machine.address, command).then(({ isOk }) => (isOk ? [event.target] : []))
+    if (event.kind !== 'firewall') this.#claims.knowsAllFaults = false
+    if (
+      ['kill', 'stop'].includes(event.kind) &&
+      !machine.processes().some(({ name }) => name === event.target)
+    )
+      return []
+    // With another member down, this one forgets writes that no majority has without it.
+    if (event.kind === 'old-copy' && event.when) ledger.forkRevision = ledger.highestRevision
+    await (event.kind === 'operation' && perform ? perform(event) : operator.suffer(machine, event))
+    return [event.target]
+  }
+
+  async #checkPods(): Promise<void> {
+    const { observer } = this
+    await observer.eventually('no difference', 'the pods', () => this.#history.check(observer))
+    await checkDuties(observer, `round-${this.#round}`, this.#random)
+    await this.ledger.checkFiles(this.#newcomers[0] ?? '', this.#recentImages)
+    await this.#endVisitors()
+    await observer.eventually('no difference', 'the pods', () => this.#history.check(observer))
+    await checkLeftovers(observer)
+  }
+
+  get #recentImages(): readonly number[] {
+    const images = this.ledger.rounds.image
+    return [...new Set([...images.slice(0, 1), ...images.slice(-1)])]
+  }
+
+  /** The oracle "`status` is true": a new pod runs on every node, and writes survive the promised loss. */
+  async #checkStatus({ members, toleratesLosing }: ClusterStatus): Promise<void> {
+    const { observer } = this
+    const first = this.#random.int(members.length)
+    const lost = [...members, ...members].slice(first, first + toleratesLosing).map(({ name }) => name)
+    for (const name of lost) await observer.machine.skedia('kill', name, '--no-measure')
+    this.#newcomers = observer.nodes.map((node) => `newcomer-${this.#round}-${node}`)
+    for (const [at, name] of this.#newcomers.entries()) {
+      const pod = workload.newcomerOf(name, observer.nodes[at] ?? '', this.#recentImages)
+      const runs = async () => {
+        await observer.create(pods, pod)
+        const found = await observer.pod(name)
+        return !isPodReady(found) && JSON.stringify(found.status)
+      }
+      await observer.eventually(
+        'status is true',
+        `a new pod without ${lost.join(' and ') || 'a loss'}`,
+        runs,
+        60_000,
+      )
+    }
+    for (const name of lost) await observer.machine.skedia('start', name)
+    if (lost.length > 0) await this.operator.recover()
+  }
+
+  async #startVisitors(): Promise<void> {
+    const { observer } = this
+    const { pulling, initializing, job } = workload.visitorsOf(this.#round)
+    await Promise.all([
+      ...this.#newcomers.map((name) => observer.all(pods).delete(name)),
+      ...[pulling, initializing].map((pod) => observer.create(pods, pod)),
+      observer.create(jobs, job),
+    ])
+  }
+
+  /** Each pod that the event has hit gets to where it was going. Then all but the newest are deleted. */
+  async #endVisitors(): Promise<void> {
+    const { observer } = this
+    const round = this.#round
+    const { pulling, initializing, job } = workload.visitorsOf(round)
+    const arrive = async () => {
+      await observer.create(jobs, job)
+      for (const pod of [pulling, initializing]) {
+        await observer.create(pods, pod)
+        const { metadata, status } = await observer.pod(pod.metadata?.name ?? '')
+        // A node that is short of disk evicts pods, and rejects new ones.
+        if (status?.reason === 'Evicted') await observer.all(pods).delete(metadata.name)
+        await observer.shell(metadata.name)
+      }
+      const marker = await (await observer.shell(`pulling-${round}`)).read('/marker')
+      const { status } = await observer.all(jobs).get(`job-${round}`)
+      return differs(marker, workload.markerOf('pulled', round)) ?? differs(status?.succeeded, 1)
+    }
+    await observer.eventually('no difference', 'the pods that the event has hit', arrive, 360_000)
+    await observer.eventually('no difference', 'the deletion of pods', async () => {
+      await observer.all(jobs).deleteCollection({ propagationPolicy: 'Background' })
+      const stays = ({
+        metadata: { name, labels },
+        status,
+      }: {
+        metadata: { name: string; labels?: Record<string, string> }
+        status?: { phase?: string }
+      }) => this.#newcomers.includes(name) || (labels?.['app'] !== undefined && status?.phase !== 'Failed')
+      const others = (await observer.all(pods).list()).items.filter((pod) => !stays(pod))
+      for (const { metadata } of others)
+        if (!metadata.deletionTimestamp) await observer.all(pods).delete(metadata.name)
+      return others.map(({ metadata }) => `${metadata.name} is left`).join(', ')
+    })
+  }
+}
+
+/** The arguments of `skedia`, if the event is a fault command. */
+function commandOf(event: Fault): readonly string[] | undefined {
+  const { target } = event
+  if (event.kind === 'split') return ['cut', target, '--from', event.from.join(), '--no-measure']
+  if (event.kind !== 'command') return undefined
+  if (event.action === 'heal-all') return ['heal', 'all']
+  if (event.action === 'power-off') return ['kill', target, '--power-off', '--no-measure']
+  return [event.action, target, ...(event.action in undoActions ? ['--no-measure'] : [])]
+}

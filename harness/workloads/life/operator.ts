@@ -1,0 +1,152 @@
+/** The oracle "the advice works": an operator who does only what Skedia prints, until `status` shows ✓. */
+import { clusterPaths } from '../../../cluster/definition/cluster-file.ts'
+import type { ClusterStatus } from '../../../cluster/supervisor/cluster-status.ts'
+import type { FaultKind, UntimedFault } from '../../../faults/fault.ts'
+import type { Undo } from '../../../faults/target.ts'
+import { sometimes } from '../../../platform/coverage.ts'
+import type { Problem } from '../../../component/problem.ts'
+import { defined } from '../../../platform/assert.ts'
+import { type Outcome, type Site, tendOnce } from './advice.ts'
+import type { Claims } from './claims.ts'
+import type { Ledger } from './ledger.ts'
+import { type Machine, userDirectory } from './machine.ts'
+import { injectInto } from './machine-target.ts'
+import { LifeViolation, type Observer } from './observer.ts'
+
+const oracle = 'the advice works'
+
+/** For each fault that lasts, the advice that makes the operator end it. */
+const remedies: Partial<Record<FaultKind, RegExp>> = {
+  'full-disk': /^df -h /,
+  'no-inodes': /^df -i /,
+  'read-only-disk': /^dmesg/,
+  'absent-disk': /^mount /,
+  firewall: /^nft list/,
+  'full-store': /^kubectl delete …/,
+}
+
+/** A node's pressure condition outlasts its cause by five minutes. */
+const recoveryMs = { withPods: 480_000, withoutPods: 120_000 }
+const backupPath = `${userDirectory}/newest.tar`
+
+export class Operator implements Site {
+  /** The addresses of the machines that were destroyed. */
+  readonly destroyed: string[] = []
+  /** Whether so many members have lost their data that no quorum can return. */
+  isMajorityLost = false
+  /** The newest backup, and the last revision that it must have. */
+  backup: { readonly bytes: Uint8Array; readonly revision: number } | undefined
+  readonly #observer: Observer
+  readonly #ledger: Ledger
+  readonly #claims: Claims
+  readonly #lasting = new Set<{ readonly machine: Machine; readonly kind: FaultKind; readonly undo: Undo }>()
+  #status: ClusterStatus | undefined
+  #complaint = ''
+
+  constructor(observer: Observer, ledger: Ledger, claims: Claims) {
+    this.#claims = claims
+    this.#observer = observer
+    this.#ledger = ledger
+  }
+
+  /** The fault lasts until the advice names it, or until `endFaults`. */
+  async suffer(machine: Machine, fault: UntimedFault): Promise<void> {
+    const undo = await injectInto(this.#observer, machine, fault)
+    if (undo) this.#lasting.add({ machine, kind: fault.kind, undo })
+  }
+
+  async endFaults(isChosen: (kind: FaultKind, machine: Machine) => boolean = () => true): Promise<void> {
+    for (const fault of this.#lasting)
+      if (isChosen(fault.kind, fault.machine) && this.#lasting.delete(fault)) await fault.undo()
+  }
+
+  /** Follows the advice until every machine shows ✓ and has no unfinished operation. @throws LifeViolation */
+  async recover(): Promise<ClusterStatus> {
+    const observer = this.#observer
+    const isIdle = () =>
+      observer.enrolled.every(
+        ({ platform, root, dir }) => !platform.files.exists(root + clusterPaths(dir).journal),
+      )
+    const tend = async () => {
+      // A ✓ must be confirmed if an operation could end meanwhile, or if it rests on heartbeats.
+      const isFinal = observer.site.machines.length === 1 && isIdle()
+      const isHealthy = (await tendOnce(this)) && isIdle() && (isFinal || (await tendOnce(this)))
+      return !isHealthy && `${this.#complaint}.`
+    }
+    const withinMs = observer.site.withStore ? recoveryMs.withoutPods : recoveryMs.withPods
+    await observer.eventually(
+      oracle,
+      'a healthy cluster',
+      tend,
+      withinMs,
+      observer.site.isTimeVirtual ? 3000 : 1000,
+    )
+    this.isMajorityLost = false
+    return defined(this.#status, 'a status')
+  }
+
+  machines(): readonly string[] {
+    return this.#observer.site.machines.map(({ address }) => address)
+  }
+
+  async run(address: string, args: readonly string[]): Promise<Outcome> {
+    const observer = this.#observer
+    const machine = defined(
+      observer.site.machines.find((one) => one.address === address),
+      `the machine ${address}`,
+    )
+    if (args[0] === 'status' && !observer.definitionOf(machine)) return { isOk: true, advice: [] }
+    if (this.backup && args.includes('--restore')) {
+      machine.provide(backupPath, this.backup.bytes)
+      this.#ledger.waiver = {
+        keptRevision: this.backup.revision,
+        warnsOfOldStore: observer.controlPlane.length > 1,
+      }
+    }
+    const outcome = await this.#claims.run(machine, args)
+    // The machine that runs the test may itself be short of CPU.
+    const problems = outcome.status?.problems.filter(({ code }) => code !== 'cpu-shortage')
+    const advice = problems?.map((problem) => this.#choose(problem)) ?? outcome.advice
+    // Refusals that redirect a recovery to another machine are the user's own choice.
+    const advisesRecovery = advice
+      .flat()
+      .some(({ command, why }) => command.includes('skedia recover') && !why)
+    if (advisesRecovery && args[0] !== 'recover' && !this.isMajorityLost)
+      throw new LifeViolation(
+        oracle,
+        `skedia ${args[0]} on ${address} advises a recovery, although a quorum may exist`,
+      )
+    if (advice.length > 0)
+      this.#complaint = problems?.map(({ message }) => message).join('; ') ?? JSON.stringify(advice)
+    this.#status = outcome.status ?? this.#status
+    return { ...outcome, advice }
+  }
+
+  /** A fork comes with one sequence of commands for each history. @throws LifeViolation */
+  #choose({ code, message, fixes }: Problem): Problem['fixes'] {
+    if (code === 'member-link-blocked') sometimes('life: status reports a firewall')
+    if (code !== 'member-forked') return fixes
+    const { forkRevision } = this.#ledger
+    if (!Number.isFinite(forkRevision)) throw new LifeViolation('status is true', `a false alarm: ${message}`)
+    sometimes('life: status reports a fork')
+    const purposes = fixes.map(({ why }) => why?.split(',')[0])
+    return fixes.filter((_, at) => purposes[at] === purposes.at(-(forkRevision % 2)))
+  }
+
+  isPermanentlyLost(subject: string): boolean {
+    return this.destroyed.includes(subject)
+  }
+
+  valueOf(placeholder: string, address: string): string | undefined {
+    return { IP: address, FILE: this.backup && backupPath }[placeholder]
+  }
+
+  async repair(address: string, command: string): Promise<void> {
+    const [, resource, name] = /^kubectl delete (\w+(?:configuration|binding)) (\S+)$/.exec(command) ?? []
+    const path = `/apis/admissionregistration.k8s.io/v1/${resource}s/${name}`
+    if (resource) (await this.#observer.machine.api().raw({ method: 'DELETE', path })).body.cancel()
+    await this.endFaults(
+      (kind, machine) => machine.address === address && remedies[kind]?.test(command) === true,
+    )
+  }
+}
