@@ -7,7 +7,7 @@ import { commandsOf, manualPages } from '../test/e2e/manual.ts'
 import { catalog } from './catalog.ts'
 import { commandOf } from './command-line.ts'
 
-const pages = manualPages().filter((page) => page !== 'docs/cli.md')
+const pages = manualPages().filter((page) => page !== 'docs/reference/cli.md')
 
 /** From code blocks and code spans. */
 function linesOf(page: string): readonly string[] {

@@ -2,7 +2,7 @@
 import type { Fix } from './cli-error.ts'
 
 export interface Problem {
-  /** Stable and kebab-case. Listed in docs/operations.md. */
+  /** Stable and kebab-case. Listed in docs/guides/operations.md. */
   readonly code: string
   /** `error`: some requests or workloads fail now. `warning`: redundancy or a feature is reduced. */
   readonly severity: 'error' | 'warning'

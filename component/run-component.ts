@@ -60,7 +60,7 @@ export async function runComponent(given: ComponentPlatform, run: ComponentRun):
   let metrics: Listener | undefined
   try {
     metrics = metricsBindAddress && (await listenMetrics(platform, metricsBindAddress, run.pages))
-    if (run.flags.profiling) platform.log.warn('--profiling has no effect; see docs/profiling.md')
+    if (run.flags.profiling) platform.log.warn('--profiling has no effect; see docs/tutorials/profiling.md')
     const starting = run.start(platform)
     starting.catch(() => {}) // awaited below, unless a signal arrives first
     component = await Promise.race([starting, stopped])

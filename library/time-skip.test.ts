@@ -22,7 +22,7 @@ const pod = (name: string, container = {}, spec = {}) => ({
 const podOf = (cluster: Cluster, name: string) => cluster.client.resource(resources.pods, 'default').get(name)
 
 t.test("the guide's controller with a daily timer prints what the guide shows", async (t) => {
-  const section = readFileSync('docs/testing.md', 'utf8').split('## Skip time')[1] ?? ''
+  const section = readFileSync('docs/guides/testing.md', 'utf8').split('## Skip time')[1] ?? ''
   const [, code, output] = /```js\n(.*?)```\n\n```\n(.*?)\n```/s.exec(section) ?? []
   const source = `export default async (startCluster, resources, console) => {${code}}`
   const example = await import(`data:text/javascript,${encodeURIComponent(source)}`)

@@ -1,4 +1,4 @@
-/** The public types of `startCluster()`. See docs/testing.md. */
+/** The public types of `startCluster()`. See docs/guides/testing.md. */
 import type { Injection, Schedule } from '../faults/fault.ts'
 import type {
   AnyObject,

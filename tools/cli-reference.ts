@@ -1,4 +1,4 @@
-/** Renders `docs/cli.md` from the help text of every command. */
+/** Renders `docs/reference/cli.md` from the help text of every command. */
 import type { Command } from 'commander'
 import { catalog } from '../cli/catalog.ts'
 import { commandOf } from '../cli/command-line.ts'
@@ -11,7 +11,7 @@ export async function cliReference(): Promise<string> {
   const sections = await Promise.all(catalog.map(sectionOf))
   return `# CLI reference
 
-\`npm run generate:docs\` generates this page from \`skedia <command> --help\`. See [Errors](errors.md) for exit codes.
+\`npm run generate:docs\` generates this page from \`skedia <command> --help\`. See [Errors](../errors.md) for exit codes.
 
 | Command | Purpose |
 | --- | --- |

@@ -1,4 +1,4 @@
-/** Renders `docs/compatibility.md` from the API catalog, the controller catalog and test results. */
+/** Renders `docs/reference/compatibility.md` from the API catalog, the controller catalog and test results. */
 import { readdirSync, readFileSync } from 'node:fs'
 import { catalog } from '../api/catalog.ts'
 import { isOnByDefault, kubernetesVersions, latestVersion } from '../api/features.ts'
@@ -20,7 +20,7 @@ function conformanceSection(): string {
       throw new Error(`${path} must be a complete run at a commit without local changes`)
     const own = results.filter(({ test }) => test.includes('[Conformance]'))
     const counts = verdicts.map((wanted) => own.filter(({ verdict }) => verdict === wanted).length)
-    return [`[${suite}](../${path})`, `\`${commit}\``, images, ...[own.length, ...counts].map(String)]
+    return [`[${suite}](../../${path})`, `\`${commit}\``, images, ...[own.length, ...counts].map(String)]
   })
   const paragraphs = [
     '## Conformance',
@@ -28,10 +28,10 @@ function conformanceSection(): string {
     `The rows for 1.36 and 1.33 are from commits before Skedia 0.5.0. Those tests were built from OpenShift's patched copy of Kubernetes,
 and ran on two runc nodes, in a cluster that acted as the suite's release.`,
     `Only the row for 1.20 is from Skedia 0.7.0. Skedia does not claim compatibility with 1.20: that suite ran against clusters that acted as 1.33,
-to find regressions. Its failures, and the four tests that were left out, [expect behaviour that Kubernetes has since changed](../test/conformance/README.md#the-suite-of-120).`,
+to find regressions. Its failures, and the four tests that were left out, [expect behaviour that Kubernetes has since changed](../../test/conformance/README.md#the-suite-of-120).`,
     table(['suite', 'commit', 'images', 'run', ...verdicts], rows.toReversed()),
     `\`passed-alone\` counts tests that failed, and then passed with no other test running. Each row is one run, not a
-certification. See [how they were made](../test/conformance/README.md), and the results of [other e2e tests](../test/conformance/README.md#tests-outside-conformance).`,
+certification. See [how they were made](../../test/conformance/README.md), and the results of [other e2e tests](../../test/conformance/README.md#tests-outside-conformance).`,
   ]
   return paragraphs.join('\n\n')
 }
@@ -124,7 +124,7 @@ ${table(['', 'state', 'test'], access.map(featureRow))}
 
 ## Controllers
 
-Each of these runs in the simulation, where its writes are checked against its [invariants](../harness/checkers/invariants/catalog.ts):
+Each of these runs in the simulation, where its writes are checked against its [invariants](../../harness/checkers/invariants/catalog.ts):
 
 ${controllerCatalog
   .map(({ name }) => `- ${name}`)

@@ -1,4 +1,4 @@
-/** Fills in the marked parts of `docs/differences.md`. The rest of that page is edited directly. */
+/** Fills in the marked parts of `docs/reference/differences.md`. The rest of that page is edited directly. */
 import { readFileSync } from 'node:fs'
 import { gaps } from '../api/gaps.ts'
 import { ignoredGates, missingGates } from '../api/gates.ts'
@@ -25,10 +25,10 @@ export function differencesPage(): string {
   return Object.entries(parts).reduce(
     (page, [name, text]) => {
       const part = new RegExp(`(?<=<!-- generated: ${name} -->).*?(?=<!-- end -->)`, 's')
-      assert(part.test(page), `docs/differences.md has no part named "${name}"`)
+      assert(part.test(page), `docs/reference/differences.md has no part named "${name}"`)
       return page.replace(part, () => `\n\n${text}\n\n`)
     },
-    readFileSync('docs/differences.md', 'utf8'),
+    readFileSync('docs/reference/differences.md', 'utf8'),
   )
 }
 

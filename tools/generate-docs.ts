@@ -4,6 +4,6 @@ import { cliReference } from './cli-reference.ts'
 import { compatibilityPage } from './compatibility.ts'
 import { differencesPage } from './differences.ts'
 
-writeFileSync('docs/cli.md', await cliReference())
-writeFileSync('docs/compatibility.md', compatibilityPage())
-writeFileSync('docs/differences.md', differencesPage())
+writeFileSync('docs/reference/cli.md', await cliReference())
+writeFileSync('docs/reference/compatibility.md', compatibilityPage())
+writeFileSync('docs/reference/differences.md', differencesPage())

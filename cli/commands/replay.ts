@@ -1,4 +1,4 @@
-/** `skedia replay`: replays a saved run step by step. See `docs/checking.md`. */
+/** `skedia replay`: replays a saved run step by step. See `docs/guides/checking.md`. */
 
 import { CliError } from '../../component/cli-error.ts'
 import { absolute } from '../../cluster/directory/location.ts'

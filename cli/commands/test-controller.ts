@@ -1,4 +1,4 @@
-/** `skedia test-controller`: tests a user's controller under faults. See docs/test-controller.md. */
+/** `skedia test-controller`: tests a user's controller under faults. See docs/guides/test-controller.md. */
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { CliError, exitCodes } from '../../component/cli-error.ts'
 import { nodesMax } from '../../cluster/definition/cluster-plan.ts'

@@ -100,7 +100,7 @@ export async function applyConfig<Flags extends OptionValues>(
       code: 'E_USAGE',
       message: `cannot use the configuration ${path}`,
       found: cause.message.replace(/^error: /, ''),
-      fixes: [{ command: `$EDITOR ${quoted(path)}`, why: 'docs/configuration.md lists the keys' }],
+      fixes: [{ command: `$EDITOR ${quoted(path)}`, why: 'docs/guides/configuration.md lists the keys' }],
       cause,
     })
   }

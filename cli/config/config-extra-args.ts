@@ -51,7 +51,7 @@ const reserved = [
   '--service-account-signing-endpoint',
 ]
 
-const metricsAdvice = '; docs/monitoring.md shows how to scrape every component'
+const metricsAdvice = '; docs/guides/monitoring.md shows how to scrape every component'
 
 /** Reads no file. @throws ConfigError */
 export async function parseExtraArgs(value: unknown, base: PathBase): Promise<ExtraArgs> {

@@ -67,7 +67,7 @@ function documentOf(text: string): unknown {
     if (index >= 0) throw new ConfigError(`line ${index + 1} has ${problem}`)
   }
   if (/^apiVersion:.*(kind\.x-k8s|k3d)\.io/m.test(text))
-    throw new ConfigError('it is a file of kind or k3d; docs/kind-and-k3d.md maps its fields')
+    throw new ConfigError('it is a file of kind or k3d; docs/guides/kind-and-k3d.md maps its fields')
   try {
     const { value, duplicates } = parseYaml(lines.join('\n'), nestingMax)
     if (duplicates[0] !== undefined) throw new ConfigError(duplicates[0])

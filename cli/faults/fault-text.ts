@@ -75,7 +75,7 @@ export function forecastText({ forecast }: Outcome): string {
   const notReady = `   NotReady in about ${Math.round(notReadyMs / 1000)} s`
   if (pods === 0) return `${notReady} · it has no pods that would move\n`
   const move = `${pods === 1 ? '1 pod moves' : `${pods} pods move`} in about ${Math.round(evictionMs / 1000)} s`
-  return `${notReady} · ${move}; docs/failures.md shows how to shorten that\n`
+  return `${notReady} · ${move}; docs/guides/failures.md shows how to shorten that\n`
 }
 
 /** `00.382`: seconds since the fault. */

@@ -109,7 +109,7 @@ function hasOwnStore(existing: ClusterFile): CliError {
       { command: 'skedia up', why: 'keep the built-in store' },
       {
         command: 'skedia up --restore FILE --etcd-servers …',
-        why: 'move it with a backup; see docs/operations.md',
+        why: 'move it with a backup; see docs/guides/operations.md',
       },
     ],
   })

@@ -1,4 +1,4 @@
-/** Summarizes a recording for the terminal. See `docs/profiling.md`. */
+/** Summarizes a recording for the terminal. See `docs/tutorials/profiling.md`. */
 import type { DoctorProfile, Recording } from '../../platform/node/profiling/recorder.ts'
 import { cpuStacks, heapStacks, type Stack, weightOf } from '../../platform/node/profiling/stacks.ts'
 import { counted, duration } from '../../trace/wording.ts'

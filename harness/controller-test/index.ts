@@ -1,4 +1,4 @@
-/** Tests a user's controller under faults. See docs/test-controller.md. */
+/** Tests a user's controller under faults. See docs/guides/test-controller.md. */
 import { createNodeClock } from '../../platform/node/clock.ts'
 import { Baseline } from './baseline.ts'
 import { configOf } from './config.ts'

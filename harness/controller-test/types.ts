@@ -1,4 +1,4 @@
-/** Public types of `testController()`. See docs/test-controller.md. */
+/** Public types of `testController()`. See docs/guides/test-controller.md. */
 import type {
   ClientRequest,
   ClusterState,

@@ -299,7 +299,7 @@ class KubeletServer {
       return text(404, `pod "${pod.namespace}/${pod.name}" not found on this node`)
     return text(
       400,
-      `pod "${pod.name}" mirrors a host process: it has no container, and a single log for all restarts. Run tools on the host; docs/etcd.md shows how for etcdctl`,
+      `pod "${pod.name}" mirrors a host process: it has no container, and a single log for all restarts. Run tools on the host; docs/guides/etcd.md shows how for etcdctl`,
     )
   }
 

@@ -1,4 +1,4 @@
-/** Public types for per-client faults, controllers and invariants. See docs/testing.md. */
+/** Public types for per-client faults, controllers and invariants. See docs/guides/testing.md. */
 import type { Resource } from '../../api/kind.ts'
 import type {
   ApiObject,

@@ -18,7 +18,7 @@ export async function schedulerConfigurationAt(files: Files, path: string): Prom
       code: 'E_USAGE',
       message: `cannot use the scheduler configuration ${path}`,
       found: messageOf(error),
-      fixes: [{ command: `$EDITOR ${quoted(path)}`, why: 'docs/scheduling.md lists the fields' }],
+      fixes: [{ command: `$EDITOR ${quoted(path)}`, why: 'docs/guides/scheduling.md lists the fields' }],
       cause: error,
     })
   }

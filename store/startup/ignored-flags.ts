@@ -1,7 +1,7 @@
 /**
  * Flags of etcd 3.4 to 3.6 that Skedia does not implement. A flag is ignored with a warning if that is
  * harmless, and rejected with a reason if the user would rely on its effect.
- * See "Flags" in `docs/etcd.md`.
+ * See "Flags" in `docs/guides/etcd.md`.
  */
 import { type Command, InvalidArgumentError, Option } from 'commander'
 
@@ -153,7 +153,7 @@ const refused: readonly (readonly [flags: readonly string[], harmless: string, w
   [['proxy'], 'off', 'proxy mode is not supported; give clients the URLs of all members'],
   [['wal-dir'], '', 'the WAL is stored in --data-dir; put that on the faster disk'],
   [['cors', 'host-whitelist'], '*', 'HTTP requests cannot be filtered by origin or host'],
-  [['enable-pprof'], 'false', 'pprof is not available; see docs/profiling.md'],
+  [['enable-pprof'], 'false', 'pprof is not available; see docs/tutorials/profiling.md'],
   [
     ['enable-distributed-tracing', 'experimental-enable-distributed-tracing'],
     'false',

@@ -1,4 +1,4 @@
-/** Runs the example in docs/devices.md on a cluster of real processes. */
+/** Runs the example in docs/guides/devices.md on a cluster of real processes. */
 import { readFileSync, writeFileSync } from 'node:fs'
 import t from 'tap'
 import { skipFile } from '../../platform/testing/skip.ts'
@@ -21,7 +21,10 @@ async function kubectl(command: string): Promise<string> {
 void t.test('a pod is explained while no node has its device, and runs once one does', async (t) => {
   await cluster.create('--minimal', '--runtime', 'fake')
   const manifest = `${t.testdir()}/trainer.yaml`
-  writeFileSync(manifest, /```yaml\n(.*?)```/s.exec(readFileSync('docs/devices.md', 'utf8'))?.[1] ?? '')
+  writeFileSync(
+    manifest,
+    /```yaml\n(.*?)```/s.exec(readFileSync('docs/guides/devices.md', 'utf8'))?.[1] ?? '',
+  )
   await kubectl(`apply -f ${manifest}`)
   await cluster.waitFor('an explanation', 60_000, async () =>
     /DynamicResources.*cannot allocate.*gpu/.test(await cluster.mustSkedia('why', 'pod/trainer')),

@@ -115,7 +115,7 @@ t.test('the examples that search for a counterexample find it', nightly, async (
 })
 
 t.test('the first fault test fails, and passes with the fix that its page gives', async (t) => {
-  const page = readFileSync('docs/first-fault-test.md', 'utf8')
+  const page = readFileSync('docs/tutorials/first-fault-test.md', 'utf8')
   const [program, fix] = Array.from(page.matchAll(/```js\n(.*?)```/gs), ([, code]) => code ?? '')
   const test = (text = '') => {
     writeFileSync(`${directory}/keys.test.mjs`, text)

@@ -8,7 +8,7 @@
  *
  * Lanes take turns by weight, and the clients of a lane take equal turns. Exempt requests are paced too,
  * because they run on the same thread. Work is estimated (`work-estimate.ts`), so a simulation behaves like a
- * real server. See docs/overload.md.
+ * real server. See docs/guides/overload.md.
  */
 import type { Clock, Timer } from '../../../platform/clock.ts'
 

@@ -198,7 +198,7 @@ async function requireRestoredEtcd(platform: Platform, etcd: EtcdEngine): Promis
       fixes: [
         {
           command: 'tar -xf FILE store.db && etcdutl snapshot restore store.db',
-          why: 'see docs/operations.md',
+          why: 'see docs/guides/operations.md',
         },
       ],
     })

@@ -1,4 +1,4 @@
-/** Measures the detection rate in docs/test-controller.md: the whole search, with default settings. */
+/** Measures the detection rate in docs/guides/test-controller.md: the whole search, with default settings. */
 import t from 'tap'
 import { testController } from '../index.ts'
 import { findingText, problemTitle } from '../report-text.ts'

@@ -132,7 +132,7 @@ export class StoreCluster {
   }
 
   /**
-   * Members that have all moved cannot find each other after a crash, so `docs/etcd.md` asks for current
+   * Members that have all moved cannot find each other after a crash, so `docs/guides/etcd.md` asks for current
    * flags. Half of the operators ignore that for as long as only one member has moved.
    */
   #areFlagsCurrent(): boolean {

@@ -1,6 +1,6 @@
 /**
  * Decides how a pod's simulated container behaves, from its command and the pod's `simulation.skedia.dev/*`
- * annotations. See docs/simulated-pods.md.
+ * annotations. See docs/guides/simulated-pods.md.
  */
 import { isArray, isObject } from '../../../api/meta/json.ts'
 import { parseDuration } from '../../../api/meta/time.ts'

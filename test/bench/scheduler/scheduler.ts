@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- scheduler`: prints two tables, one row at a time. See docs/performance.md.
+ * `npm run bench -- scheduler`: prints two tables, one row at a time. See docs/reference/performance.md.
  */
 import { requirePrograms } from '../../../harness/real/children.ts'
 import { printHeading, printRow } from '../driver.ts'

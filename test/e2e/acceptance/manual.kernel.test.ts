@@ -20,7 +20,7 @@ async function step(name: string, body: (t: Test) => Promise<unknown>, options =
 
 await step('the quick start', async (t) => {
   await reader.open(t)
-  const follow = (heading: string) => reader.follow('docs/quick-start.md', heading)
+  const follow = (heading: string) => reader.follow('docs/tutorials/quick-start.md', heading)
   await follow('Start a cluster')
   t.match(await follow('Deploy an application'), /successfully rolled out/)
   t.match(await follow('Send it a request'), /web version 1 on pod/)
@@ -28,7 +28,8 @@ await step('the quick start', async (t) => {
 })
 
 await step('the failover tutorial', async (t) => {
-  const follow = (heading: string) => reader.follow('docs/failover.md', heading, { failing: /timeout=/ })
+  const follow = (heading: string) =>
+    reader.follow('docs/tutorials/failover.md', heading, { failing: /timeout=/ })
   t.match(
     await follow("Power off the leader's machine"),
     /lost power.* 0 lost.*NotReady in.*web version 1.*has no power/s,
@@ -42,14 +43,14 @@ await step('the failover tutorial', async (t) => {
 await step('diagnosis', async (t) => {
   t.match(await reader.follow('docs/troubleshooting.md', 'Names do not resolve'), /10\.96\.0\.1\b/)
   const running = [/ -f$/, /\S/] as const
-  t.match(await reader.follow('docs/nodes.md', 'The control plane as pods', { running }), /"msg"/)
+  t.match(await reader.follow('docs/guides/nodes.md', 'The control plane as pods', { running }), /"msg"/)
   await reader.interrupt()
   await reader.waitFor('skedia status', /✓/)
-  t.equal(await reader.follow('docs/operations.md', 'Status'), 'true')
+  t.equal(await reader.follow('docs/guides/operations.md', 'Status'), 'true')
 })
 
 await step("the dashboard's API", async (t) => {
-  await reader.follow('docs/dashboard.md', 'Terminal and scripts', { running: [/-sN/, /^/] })
+  await reader.follow('docs/guides/dashboard.md', 'Terminal and scripts', { running: [/-sN/, /^/] })
   t.match(await reader.waitFor('cat ~/output', /killed/), /m\d/)
   await reader.interrupt()
   await reader.run('skedia start leader')
@@ -59,7 +60,7 @@ await step(
   'the profiling tutorial',
   async (t) => {
     t.match(
-      await reader.follow('docs/profiling.md', 'Find why writes are slow'),
+      await reader.follow('docs/tutorials/profiling.md', 'Find why writes are slow'),
       /WAL sync +\d{3}\..*WAL sync +\d\d?\./s,
     )
   },
@@ -69,7 +70,7 @@ await step(
 await step(
   'a backup',
   async (t) => {
-    await reader.follow('docs/operations.md', 'Backup and restore')
+    await reader.follow('docs/guides/operations.md', 'Backup and restore')
     t.match(await reader.run('kubectl get deployments -o name'), /web/)
   },
   nightly,
@@ -88,7 +89,7 @@ await step('the README', async (t) => {
 await step(
   'the kubeconfig',
   async (t) => {
-    await reader.follow('docs/configuration.md', 'Add the cluster to your kubeconfig')
+    await reader.follow('docs/guides/configuration.md', 'Add the cluster to your kubeconfig')
     t.match(await reader.run('unset KUBECONFIG; kubectl get nodes'), /n1 +Ready/)
     await reader.run('skedia down --purge')
   },
@@ -97,5 +98,8 @@ await step(
 
 await step('a standalone store', async (t) => {
   const running = [/^npx/, /leader/] as const
-  t.match(await reader.follow('docs/etcd.md', 'Run one member', { running }), /world.*d29ybGQ=.*"true"/s)
+  t.match(
+    await reader.follow('docs/guides/etcd.md', 'Run one member', { running }),
+    /world.*d29ybGQ=.*"true"/s,
+  )
 })

@@ -12,7 +12,7 @@ t.test('checks, profiles and changes of members', { timeout: 3 * testTimeoutMs }
   await reader.open(t)
   // installation.nightly.test.ts runs the commands of the package managers.
   await reader.follow('docs/installation.md', 'Installation', { skipped: /^(npm|pnpm|yarn) / })
-  const checks = await reader.follow('docs/checking.md', 'Checking a cluster', {
+  const checks = await reader.follow('docs/guides/checking.md', 'Checking a cluster', {
     failing: /serializable|replay/,
   })
   t.match(
@@ -20,13 +20,16 @@ t.test('checks, profiles and changes of members', { timeout: 3 * testTimeoutMs }
     /held/,
     'the printed command works',
   )
-  t.match(await reader.follow('docs/profiling.md', 'Targets and load'), /\.html/)
-  await reader.follow('docs/operations.md', 'Members and nodes')
+  t.match(await reader.follow('docs/tutorials/profiling.md', 'Targets and load'), /\.html/)
+  await reader.follow('docs/guides/operations.md', 'Members and nodes')
   await reader.follow('docs/troubleshooting.md', 'Pods are simulated')
-  await reader.follow('docs/configuration.md', 'Shell completion')
+  await reader.follow('docs/guides/configuration.md', 'Shell completion')
   await reader.run('skedia down')
-  await reader.follow('docs/kind-and-k3d.md', 'Names')
+  await reader.follow('docs/guides/kind-and-k3d.md', 'Names')
   cpSync('examples', `${reader.terminal.directory}/examples`, { recursive: true })
   const prose = { skipped: /bin\/manager/, failing: /partial-create/ }
-  t.match(await reader.follow('docs/test-controller.md', 'Test your controller', prose), /missing: Service/)
+  t.match(
+    await reader.follow('docs/guides/test-controller.md', 'Test your controller', prose),
+    /missing: Service/,
+  )
 })

@@ -1,4 +1,4 @@
-/** The tutorial in docs/applications.md, run by an ordinary user. */
+/** The tutorial in docs/tutorials/applications.md, run by an ordinary user. */
 import { existsSync, readFileSync } from 'node:fs'
 import t from 'tap'
 import { skipFile } from '../../../platform/testing/skip.ts'
@@ -9,7 +9,7 @@ if (process.getuid?.() !== 0) skipFile(t, 'needs root')
 for (const program of ['redis-cli', 'etcd'])
   if (!existsSync(`/usr/bin/${program}`)) skipFile(t, `needs ${program}`)
 
-const page = 'docs/applications.md'
+const page = 'docs/tutorials/applications.md'
 const { home, sh } = await enterUserMachine(t)
 const timeout = 390_000
 t.setTimeout(timeout)

@@ -1,6 +1,6 @@
 /**
  * Says which pods may answer a request, and when it may fail. Pure, and independent of the proxy's code.
- * Every limit and exception here has a line in docs/traffic.md.
+ * Every limit and exception here has a line in docs/guides/traffic.md.
  */
 import type { Probe, Received, Sample, Started } from './records.ts'
 

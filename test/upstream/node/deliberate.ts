@@ -1,4 +1,4 @@
-/** Where Skedia's kubelet differs on purpose. `docs/differences.md` lists these. */
+/** Where Skedia's kubelet differs on purpose. `docs/reference/differences.md` lists these. */
 import type { Deliberate } from '../cluster/deliberate.ts'
 import { absent } from '../cluster/transcript.ts'
 
