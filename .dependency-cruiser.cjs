@@ -1,5 +1,5 @@
 /** The module dependencies in ARCHITECTURE.md, as rules. Each comment says how to fix a violation. */
-const modules = ['platform', 'trace', 'raft', 'store', 'api', 'client', 'apiserver', 'controllers', 'scheduler', 'kubelet', 'proxy', 'dns', 'cloud', 'faults', 'component', 'cluster', 'cli', 'dashboard', 'harness', 'library']
+const modules = ['platform', 'trace', 'raft', 'store', 'api', 'client', 'apiserver', 'controllers', 'scheduler', 'kubelet', 'proxy', 'dns', 'cloud', 'faults', 'component', 'cluster', 'cli', 'dashboard', 'harness', 'library', 'exports', 'test']
 
 const components = '(store|apiserver|controllers|scheduler|kubelet|proxy|dns|cloud)'
 /** The code that turns a command line into a running component. */
@@ -48,6 +48,17 @@ const clusterRules = clusterLayers.flatMap((layer, index) =>
   })),
 )
 
+/** The components that a component's process can also run. Each is drawn below its host in ARCHITECTURE.md. */
+const embeds = { apiserver: ['store', 'controllers', 'scheduler', 'kubelet'], controllers: ['cloud'], kubelet: ['dns'], proxy: ['dns'], scheduler: [], store: [], dns: [], cloud: [] }
+
+const embeddingRules = Object.entries(embeds).map(([name, embedded]) => ({
+  name: `${name}-embeds-only-down`,
+  severity: 'error',
+  comment: 'Move what both components need into component/.',
+  from: { path: `^${name}/`, pathNot: test },
+  to: { path: `^${components}/`, pathNot: `^(${[name, ...embedded].join('|')})/` },
+}))
+
 module.exports = {
   forbidden: [
     { name: 'no-cycle', severity: 'error', comment: 'Merge the files, or move what they share into a third.', from: {}, to: { circular: true } },
@@ -69,17 +80,20 @@ module.exports = {
     { name: 'startup-below-cluster', severity: 'error', comment: 'A component also runs without a supervisor. Move what both need into component/.', from: { path: startup, pathNot: test }, to: { path: '^(cluster|library|dashboard)/' } },
     { name: 'startup-embeds-whole-components', severity: 'error', comment: 'Import another component through its index.ts, main.ts or startup/.', from: { path: startup }, to: { path: `^${components}/`, pathNot: ['^$1/', '/index\\.ts$', startup] } },
     { name: 'flags-only-at-startup', severity: 'error', comment: 'Below main.ts, a component knows only its typed configuration.', from: { path: `^${components}/`, pathNot: [startup, test] }, to: { path: startup } },
+    ...embeddingRules,
     ...clusterRules,
     { name: 'cluster-directory-has-a-layer', severity: 'error', comment: 'Add the directory to clusterLayers, and to cluster/README.md.', from: { path: '^cluster/', pathNot: `^cluster/(${clusterLayers.flat().join('|')})/|${test}` }, to: { path: '^cluster/' } },
     { name: 'cluster-below-its-users', severity: 'error', comment: 'cluster/ is used by the CLI, the harness and the library. Pass in what it needs from them.', from: { path: '^cluster/', pathNot: test }, to: { path: '^(cli|harness|library)/' } },
+    { name: 'no-product-imports-test', severity: 'error', comment: 'test/ only tests or measures Skedia. Move what the product needs into harness/.', from: { pathNot: `^(test|tools)/|${test}` }, to: { path: '^test/' } },
+    { name: 'exports-at-the-top', severity: 'error', comment: 'Import the file that declares it.', from: { pathNot: `^(cli|exports|test)/|${test}` }, to: { path: '^exports/' } },
     { name: 'nothing-imports-cli', severity: 'error', comment: 'cli/ only parses and prints. Move shared code into cluster/.', from: { pathNot: `^(cli|tools)/|${test}` }, to: { path: '^cli/' } },
     { name: 'component-entry-points', severity: 'error', comment: 'Import a component through its index.ts, main.ts or startup/.', from: { path: '^(cli|cluster)/', pathNot: test }, to: { path: '^(raft|store|apiserver|controllers|scheduler|kubelet|proxy|dns|cloud)/', pathNot: [startup, '^(store/index\\.ts|store/client/index\\.ts|raft/index\\.ts|(apiserver|controllers|scheduler|kubelet|proxy|dns|cloud)/index\\.ts|kubelet/(images/index|stored-pods)\\.ts)$'] } },
     { name: 'light-start', severity: 'error', comment: "Every process loads this file. Move what one component needs into that component's main.ts.", from: { path: '^(cli/(main|catalog|component-command))\\.ts$', pathNot: test }, to: { path: '^(raft|store|apiserver|controllers|scheduler|kubelet|proxy|dns|cloud|harness)/', dependencyTypesNot: ['type-only', 'dynamic-import'] } },
-    { name: 'cli-alone-imports-harness', severity: 'error', comment: 'Only cli/ and tools/ may import the harness.', from: { pathNot: `^(cli|harness|tools)/|^(cluster|library)/.*(${test})` }, to: { path: '^harness/' } },
-    { name: 'node-apis-only-in-platform', severity: 'error', comment: 'Use platform/ for sockets, files, processes and other Node APIs.', from: { pathNot: `^(platform|library|tools|bin|store/backend/level|kubelet/runtime/oci|harness/(conformance|containerd|e2e|bench|life/real|power-cuts|processes|jepsen|planted|spec/tlc|upstream))/|${test}` }, to: { dependencyTypes: ['core'] } },
+    { name: 'harness-above-what-it-tests', severity: 'error', comment: 'Of the product, only cli/ and exports/ may import the harness.', from: { pathNot: `^(cli|exports|harness|test|tools)/|^(cluster|library)/.*(${test})` }, to: { path: '^harness/' } },
+    { name: 'node-apis-only-in-platform', severity: 'error', comment: 'Use platform/ for sockets, files, processes and other Node APIs.', from: { pathNot: `^(platform|library|tools|bin|store/backend/level|kubelet/runtime/oci|harness/(real|controller-test)|test)/|^harness/sim/patch\\.ts$|${test}` }, to: { dependencyTypes: ['core'] } },
     { name: 'libraries-behind-platform', severity: 'error', comment: 'ws and level are reached through platform/ and store/backend/level.', from: { pathNot: `^(platform|store/backend/level|test/bench)/|${test}` }, to: { path: 'node_modules/(ws|level|classic-level)/' } },
-    { name: 'no-simulation-in-production', severity: 'error', comment: 'Production code must not depend on the simulation.', from: { pathNot: `^(platform/sim|cluster/simulated|client/model|raft/model|store/model|library|harness|tools)/|${test}` }, to: { path: simulated } },
-    { name: 'real-platform-only-in-entry-points', severity: 'error', comment: 'Only entry points create the real platform. Other modules receive it as an argument.', from: { pathNot: `^(platform|component|cluster|cli|library|tools|harness|bin)/|${startup}|${test}` }, to: { path: '^platform/node/' } },
+    { name: 'no-simulation-in-production', severity: 'error', comment: 'Production code must not depend on the simulation.', from: { pathNot: `^(platform/sim|cluster/simulated|client/model|raft/model|store/model|library|harness|test|tools)/|${test}` }, to: { path: simulated } },
+    { name: 'real-platform-only-in-entry-points', severity: 'error', comment: 'Only entry points create the real platform. Other modules receive it as an argument.', from: { pathNot: `^(platform|component|cluster|cli|library|tools|harness|exports|test|bin)/|${startup}|${test}` }, to: { path: '^platform/node/' } },
   ],
   options: {
     doNotFollow: { path: 'node_modules' },

@@ -1,8 +1,8 @@
 /**
  * Features that the API accepts but Skedia does not implement. This table generates both the `Warning`
- * headers and `docs/reference/differences.md`. Remove an entry when its feature is implemented. Fields that would be
- * unsafe to ignore must cause a rejection instead of only a warning. Features whose gate is off are in
- * `gated-fields.ts`.
+ * headers and `docs/reference/differences.md`. Remove an entry when its feature is implemented. Fields that
+ * would be unsafe to ignore must cause a rejection instead of only a warning. Features whose gate is off are
+ * in `gated-fields.ts`.
  */
 import { anyContainer, inKind, inPodSpecs, type KindFields } from './core/pod-paths.ts'
 import { volumeGaps } from './core/volume-gaps.ts'

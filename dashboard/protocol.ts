@@ -1,6 +1,7 @@
 /**
  * The protocol between the supervisor and its viewers (the page, `skedia top`, scripts). `GET /events` sends
- * one `StreamEvent` per line. Every `atMs` is Unix time on the supervisor's clock. See docs/guides/dashboard.md.
+ * one `StreamEvent` per line. Every `atMs` is Unix time on the supervisor's clock. See
+ * docs/guides/dashboard.md.
  */
 import type { Failover as RecordedFailover } from '../trace/failovers.ts'
 import type { Tone } from '../trace/wording.ts'

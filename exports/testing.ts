@@ -1,5 +1,6 @@
 /**
- * `skedia/testing`: write fast-check properties against the store in virtual time. See `docs/guides/checking.md`.
+ * `skedia/testing`: write fast-check properties against the store in virtual time. See
+ * `docs/guides/checking.md`.
  *
  *     await fc.assert(fc.asyncProperty(faults(), async (schedule) => linearizable(await simulate(schedule))))
  */

@@ -1,4 +1,6 @@
-/** Renders `docs/reference/compatibility.md` from the API catalog, the controller catalog and test results. */
+/**
+ * Renders `docs/reference/compatibility.md` from the API catalog, the controller catalog and test results.
+ */
 import { readdirSync, readFileSync } from 'node:fs'
 import { catalog } from '../api/catalog.ts'
 import { isOnByDefault, kubernetesVersions, latestVersion } from '../api/features.ts'

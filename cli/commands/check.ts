@@ -1,5 +1,6 @@
 /**
- * `skedia check`: runs clients and faults on real processes, then checks the history. See `docs/guides/checking.md`.
+ * `skedia check`: runs clients and faults on real processes, then checks the history. See
+ * `docs/guides/checking.md`.
  */
 import { InvalidArgumentError, Option } from 'commander'
 import { CliError, exitCodes } from '../../component/cli-error.ts'

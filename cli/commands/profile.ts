@@ -1,4 +1,7 @@
-/** `skedia profile`: a clinic report for one process, or the latency of writes. See `docs/tutorials/profiling.md`. */
+/**
+ * `skedia profile`: a clinic report for one process, or the latency of writes. See
+ * `docs/tutorials/profiling.md`.
+ */
 import { targetsOf } from '../../cluster/supervisor/roles.ts'
 import { InvalidArgumentError, Option } from 'commander'
 import { CliError, exitCodes } from '../../component/cli-error.ts'

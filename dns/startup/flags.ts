@@ -1,18 +1,19 @@
 /** Cluster DNS flags. They are separate from `dns.ts` so that parsing them does not load the DNS server. */
 import { type Command, InvalidArgumentError } from 'commander'
 import { parseIpAddress } from '../../api/meta/ip-address.ts'
-import type { Pairs } from '../../kubelet/startup/node-settings.ts'
 import type { Address } from '../../platform/network.ts'
 import { parseAddress } from '../../component/component-flags.ts'
 
 export const dnsPort = 53
+
+type HostAliases = readonly (readonly [name: string, address: string])[]
 
 export interface DnsFlags {
   readonly clusterDomain: string
   readonly dnsUpstream?: readonly Address[]
   readonly dnsStateFile?: string
   readonly dnsRelay?: string
-  readonly hostAlias?: Pairs
+  readonly hostAlias?: HostAliases
 }
 
 export function addDnsFlags(command: Command): Command {
@@ -34,7 +35,7 @@ export function addHostAliasFlag(command: Command): Command {
   )
 }
 
-function collectAliases(text: string, before: Pairs = []): Pairs {
+function collectAliases(text: string, before: HostAliases = []): HostAliases {
   if (text === '') return []
   const [name = '', target = '', ...rest] = text.toLowerCase().split('=')
   const isName = (one: string) => /^([a-z0-9_-]{1,63}\.)*[a-z][a-z0-9-]{0,62}$/.test(one)

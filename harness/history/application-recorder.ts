@@ -1,5 +1,6 @@
 /**
- * Records the operations of a user's own clients while a cluster suffers faults. See `docs/tutorials/applications.md`.
+ * Records the operations of a user's own clients while a cluster suffers faults. See
+ * `docs/tutorials/applications.md`.
  */
 import type { Injection, Schedule } from '../../faults/fault.ts'
 import { type Miss, missesOf } from '../../faults/misses.ts'

@@ -1,5 +1,6 @@
 /**
- * Measures how often a default `skedia check` on real processes finds a planted bug. See docs/reference/evidence.md.
+ * Measures how often a default `skedia check` on real processes finds a planted bug. See
+ * docs/reference/evidence.md.
  */
 import { spawnSync } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'

@@ -132,8 +132,8 @@ export class StoreCluster {
   }
 
   /**
-   * Members that have all moved cannot find each other after a crash, so `docs/guides/etcd.md` asks for current
-   * flags. Half of the operators ignore that for as long as only one member has moved.
+   * Members that have all moved cannot find each other after a crash, so `docs/guides/etcd.md` asks for
+   * current flags. Half of the operators ignore that for as long as only one member has moved.
    */
   #areFlagsCurrent(): boolean {
     const moved = [...this.members].filter(

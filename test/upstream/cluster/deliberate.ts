@@ -1,4 +1,6 @@
-/** Where Skedia's controllers and scheduler differ on purpose. `docs/reference/differences.md` lists these. */
+/**
+ * Where Skedia's controllers and scheduler differ on purpose. `docs/reference/differences.md` lists these.
+ */
 import { absent, type Difference, differencesOf, type Transcript } from './transcript.ts'
 
 export interface Deliberate {
