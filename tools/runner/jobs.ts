@@ -62,7 +62,10 @@ const slowTests = new Set([
   'store/server/membership-faults.test.ts',
 ])
 /** These mostly wait for timers, so they reserve no core. */
-const idleTests = new Set(['harness/controller-test/waiting.test.ts'])
+const idleTests = new Set([
+  'harness/controller-test/waiting.test.ts',
+  'platform/node/network/silent-peers.kernel.test.ts',
+])
 /** One seed of these layers takes as long as a slow test. */
 const slowLayers = new Set(['progress', 'operations', 'life'])
 /** The real cluster of `npm test`. */
@@ -70,7 +73,8 @@ const failoverTest = 'test/e2e/leader-kills.e2e.test.ts'
 /** Tests of real processes share ports and addresses, so they run one at a time, beside other jobs. */
 const machineLane = { cores: 1, lane: 'machine', timeoutSeconds: 900 }
 /** These start no cluster, and use no fixed port or address. */
-const portlessTests = /^(kubelet\/(images|runtime\/oci)|test\/(containerd|power-cuts|upstream\/node))\//
+const portlessTests =
+  /^(platform\/node\/network|kubelet\/(images|runtime\/oci)|test\/(containerd|power-cuts|upstream\/node))\//
 /** These install npm packages, so they need the host's network. */
 const onlineTests = /\/(latency|package|profile)\.e2e\.|\/acceptance\/|\.nightly\./
 /** Node 20 parses these CAs at every start, which then takes three times as long. */
@@ -102,7 +106,8 @@ function realTests(): readonly Job[] {
   return [...testFiles('kernel', { ...machineLane, skipReason }), ...testFiles('e2e', machineLane)]
     .filter(({ name }) => name !== failoverTest)
     .map((job) => {
-      if (portlessTests.test(job.name)) return { ...job, lane: 'portless' }
+      if (portlessTests.test(job.name))
+        return { ...job, lane: 'portless', cores: idleTests.has(job.name) ? 0 : 1 }
       const canMove = job.step === 'e2e' && skipReason === undefined && !onlineTests.test(job.name)
       return canMove ? { ...job, ...namespaceLane } : job
     })

@@ -8,6 +8,8 @@ import {
   formatAddress,
   socketPathOf,
 } from '../../network.ts'
+import { descriptorOf } from './kernel-sockets.ts'
+import { watchPeer } from './silent-peers.ts'
 
 export function codeOf(error: unknown): string {
   return error instanceof Error && 'code' in error ? String(error.code) : 'EIO'
@@ -100,6 +102,7 @@ export function listen(server: Server, address: Address, descriptor?: number): P
       ),
     )
     const path = socketPathOf(address)
+    if (path === undefined) server.prependListener('connection', (socket) => watchPeer(socket))
     const ownAddress = path === undefined ? { host: address.host, port: address.port } : { path }
     server.listen(descriptor === undefined ? ownAddress : { fd: descriptor }, () => {
       const bound = server.address()
@@ -124,12 +127,6 @@ export function trackSockets(server: Server): ReadonlySet<Socket> {
     socket.on('close', () => sockets.delete(socket))
   })
   return sockets
-}
-
-/** Uses a Node internal. If that is unavailable, the socket just cannot be shared with another process. */
-function descriptorOf(server: Server): number | undefined {
-  const { _handle: handle } = server as { _handle?: { fd?: unknown } } // unsafe: not in Node's types
-  return typeof handle?.fd === 'number' && handle.fd >= 0 ? handle.fd : undefined
 }
 
 export async function listenBytes(options: {
@@ -177,6 +174,7 @@ export function dialBytes(options: {
     signal?.addEventListener('abort', onAbort, { once: true })
     socket.once('connect', () => {
       finish()
+      watchPeer(socket)
       resolve(wrapSocket(socket))
     })
   })

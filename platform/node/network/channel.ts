@@ -5,6 +5,7 @@ import type { GrpcChannel } from '../../grpc.ts'
 import { createGrpcChannel } from '../../http2/grpc-channel.ts'
 import { type Address, formatAddress, NetworkError, socketPathOf, type TlsIdentity } from '../../network.ts'
 import { codeOf } from './bytes.ts'
+import { watchPeer } from './silent-peers.ts'
 import { shortPathOf } from './socket-path.ts'
 import { clientContext } from './tls-rules.ts'
 import { forwardEvents, transportOver } from './transport.ts'
@@ -77,6 +78,7 @@ export function grpcChannel(options: {
       socket.on('error', onError)
       socket.once(tls === undefined ? 'connect' : 'secureConnect', () => {
         finish()
+        watchPeer(socket)
         forwardEvents(socket, onOpen(transportOver(socket)))
       })
       return {

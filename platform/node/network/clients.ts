@@ -17,8 +17,6 @@ import { serveHttp2Socket } from './serve-http2.ts'
 
 /** A client whose protocol is still unknown after this long is disconnected. */
 const sniffTimeoutMs = 30_000
-/** The TCP keepalive delay. */
-const keepAliveMs = 30_000
 /** The grace period for open calls when the listener closes. */
 const shutdownGraceMs = 500
 /** The first byte that a TLS client sends (RFC 8446, 5.1). */
@@ -52,7 +50,6 @@ export async function listenClients(options: Options): Promise<Listener> {
   const detectProtocol = (socket: Socket) => {
     if (socket.destroyed) return // rejected by the TLS rules
     socket.on('error', () => socket.destroy())
-    socket.setKeepAlive(true, keepAliveMs)
     const protocol = socket instanceof TLSSocket ? socket.alpnProtocol : false
     if (protocol === 'h2') http2(socket, undefined)
     else if (protocol === 'http/1.1') http1.emit('connection', socket)

@@ -19,6 +19,7 @@ import {
 import { closeServer, codeOf, listen, remoteOf, trackSockets } from './bytes.ts'
 import { peerOf } from './identity.ts'
 import { followIdentity, serverOptions } from './live-identity.ts'
+import { watchPeer } from './silent-peers.ts'
 import { clientContext, contextRules, isAllowed } from './tls-rules.ts'
 
 /** How long a closing connection may take to flush before it is destroyed. */
@@ -142,7 +143,7 @@ export function dialFrames(options: {
     let tcp: Socket | undefined
     socket.on('upgrade', (response) => {
       tcp = response.socket
-      tcp.setNoDelay(true)
+      watchPeer(tcp.setNoDelay(true))
     })
     const onError = (error: Error) => {
       signal?.removeEventListener('abort', onAbort)

@@ -15,9 +15,11 @@ import { type HttpClient, type HttpClientResponse, type Network, NetworkError } 
 import { stretched } from '../../slowdown.ts'
 import { createNodeClock } from '../clock.ts'
 import { codeOf, wrapSocket } from './bytes.ts'
+import { handshakePings } from './handshake-ping.ts'
 import { bodyOf, joinHeaders } from './http-server.ts'
 import { Http2Pool } from './http2-client.ts'
 import { followingContext } from './live-identity.ts'
+import { type Ping, quietMs, watchPeer } from './silent-peers.ts'
 
 /** Idle connections are closed after this time, which is shorter than the server's keep-alive timeout. */
 const idleMs = 60_000
@@ -28,6 +30,7 @@ interface Pool {
   readonly parsing: { readonly insecureHTTPParser?: boolean; readonly maxHeaderSize?: number }
   readonly plain: PlainAgent
   readonly secure: TlsAgent
+  readonly pingOf: (url: URL) => Ping
   readonly proxyFor: ((url: URL) => URL | undefined) | undefined
   /** Returns the agent that tunnels through a proxy with CONNECT. */
   readonly tunnel: (proxy: URL) => TlsAgent
@@ -42,7 +45,7 @@ interface Call {
   readonly signal?: AbortSignal | undefined
 }
 
-type Outcome =
+type Reply =
   | { readonly response: IncomingMessage }
   | { readonly upgraded: IncomingMessage; readonly socket: Socket; readonly head: Uint8Array }
 
@@ -50,12 +53,12 @@ type Outcome =
 function watchConnect(
   request: ClientRequest,
   { clock, connectTimeoutMs: timeoutMs }: Pool,
-  onConnected: () => void,
+  onConnected: (socket: Socket) => void,
 ): void {
   request.on('socket', (socket) => {
     // A socket from a tunnel is already connected.
     if (!socket.connecting && (request.reusedSocket || !('encrypted' in socket))) {
-      onConnected()
+      onConnected(socket)
       return
     }
     const timer = clock.setTimer(timeoutMs, () => {
@@ -65,7 +68,7 @@ function watchConnect(
     const event = 'encrypted' in socket ? 'secureConnect' : 'connect'
     socket.once(event, () => {
       timer.cancel()
-      onConnected()
+      onConnected(socket)
     })
     socket.once('close', () => timer.cancel())
   })
@@ -106,7 +109,7 @@ function causeOf(error: Error): string {
   return error instanceof AggregateError ? error.errors.map(messageOf).join(', ') : error.message
 }
 
-function send(pool: Pool, call: Call): Promise<Outcome> {
+function send(pool: Pool, call: Call): Promise<Reply> {
   const url = new URL(call.url)
   const proxy = pool.proxyFor?.(url)
   return new Promise((resolve, reject) => {
@@ -116,8 +119,9 @@ function send(pool: Pool, call: Call): Promise<Outcome> {
     }
     let isConnected = false
     const request = openRequest(pool, call, url, proxy)
-    watchConnect(request, pool, () => {
+    watchConnect(request, pool, (socket) => {
       isConnected = true
+      watchPeer(socket, url.protocol === 'https:' && !proxy ? pool.pingOf(url) : undefined)
     })
     const onAbort = () => request.destroy(call.signal?.reason as Error)
     call.signal?.addEventListener('abort', onAbort, { once: true })
@@ -141,7 +145,7 @@ function send(pool: Pool, call: Call): Promise<Outcome> {
 }
 
 /** Retries a GET once after a reset, because the server may just have closed the pooled connection. */
-async function sendOnce(pool: Pool, call: Call): Promise<Outcome> {
+async function sendOnce(pool: Pool, call: Call): Promise<Reply> {
   try {
     return await send(pool, call)
   } catch (error) {
@@ -163,6 +167,11 @@ function createPool(
   // Node's default abandons all but a name's last address after 250 ms, too soon for a distant host.
   const patience = { autoSelectFamilyAttemptTimeout: Math.max(250, Math.ceil(options.connectTimeoutMs / 2)) }
   const tunnels = new Map<string, TlsAgent>()
+  const reuse = { keepAlive: true, keepAliveMsecs: quietMs }
+  const direct = { ...reuse, ...patience, timeout: idleMs, noDelay: true }
+  const secure = new TlsAgent({ ...direct, ...trust })
+  // Nobody waits for the server of a pooled connection, so it needs no ping.
+  secure.on('free', (socket: Socket) => watchPeer(socket))
   return {
     tunnels,
     clock,
@@ -173,7 +182,7 @@ function createPool(
         ...trust,
         proxy,
         proxyRequestOptions: { ...trust, ...patience },
-        keepAlive: true,
+        ...reuse,
         timeout: options.connectTimeoutMs,
       }
       const agent = tunnels.get(proxy.href) ?? new HttpsProxyAgent(settings)
@@ -181,8 +190,9 @@ function createPool(
       return agent
     },
     connectTimeoutMs: options.connectTimeoutMs,
-    plain: new PlainAgent({ keepAlive: true, timeout: idleMs, noDelay: true, ...patience }),
-    secure: new TlsAgent({ keepAlive: true, timeout: idleMs, noDelay: true, ...trust, ...patience }),
+    plain: new PlainAgent(direct),
+    secure,
+    pingOf: handshakePings(secure),
   }
 }
 
@@ -211,9 +221,9 @@ export function createHttpClient(
       followTls()
       const response = http2 && (await http2.request(call))
       if (response) return response
-      const outcome = await sendOnce(pool, call)
-      if ('response' in outcome) return toResponse(outcome.response)
-      outcome.socket.destroy()
+      const reply = await sendOnce(pool, call)
+      if ('response' in reply) return toResponse(reply.response)
+      reply.socket.destroy()
       throw new NetworkError({
         code: 'EPROTO',
         message: `${call.url}: the server upgraded a plain request`,
@@ -222,12 +232,12 @@ export function createHttpClient(
     },
     upgrade: async (call) => {
       followTls()
-      const outcome = await send(pool, call)
-      if ('response' in outcome) return toResponse(outcome.response)
+      const reply = await send(pool, call)
+      if ('response' in reply) return toResponse(reply.response)
       return {
         status: 101,
-        headers: joinHeaders(outcome.upgraded.headers),
-        connection: wrapSocket(outcome.socket, outcome.head),
+        headers: joinHeaders(reply.upgraded.headers),
+        connection: wrapSocket(reply.socket, reply.head),
       }
     },
     close: () => {

@@ -16,6 +16,7 @@ import { Semaphore } from '../../semaphore.ts'
 import { untilAborted } from '../../signals.ts'
 import { stretchMs } from '../../slowdown.ts'
 import { codeOf } from './bytes.ts'
+import { pingTimeoutMs, watchPeer } from './silent-peers.ts'
 import { forwardEvents, transportOver } from './transport.ts'
 
 /**
@@ -23,8 +24,6 @@ import { forwardEvents, transportOver } from './transport.ts'
  * connection.
  */
 const streamsMax = 100
-/** client-go's value. */
-const pingTimeoutMs = 15_000
 /**
  * After one timeout, the connect timeout is this many times longer until a handshake succeeds. The first is
  * short, so that a frozen server is left soon. But a slow one, or one with a crowd of reconnecting clients,
@@ -147,6 +146,7 @@ export class Http2Pool {
       const transport = transportOver(socket)
       connection.session = new Http2Connection({ role: { kind: 'client' }, transport, onClose: () => {} })
       forwardEvents(socket, connection.session)
+      watchPeer(socket, () => connection.session?.ping())
     })
     const connection: Connection = {
       origin,

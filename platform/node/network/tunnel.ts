@@ -14,7 +14,9 @@ import { createInterface } from 'node:readline'
 import { type Address, type DatagramPort, formatAddress, type Network, NetworkError } from '../../network.ts'
 import type { Component } from '../../platform.ts'
 import { closeServer, codeOf, listen, trackSockets, wrapSocket } from './bytes.ts'
+import type { CreateConnection } from './handshake-ping.ts'
 import { createHttpClient } from './http-client.ts'
+import { watchPeer } from './silent-peers.ts'
 import { shortPathOf } from './socket-path.ts'
 
 export interface Tunnel {
@@ -75,6 +77,7 @@ function forwardStream(client: Socket, address: Address): void {
   client.on('close', () => (isConnected ? target.destroySoon() : target.destroy()))
   target.on('connect', () => {
     isConnected = true
+    watchPeer(target)
     client.write('OK\n')
     client.pipe(target).pipe(client)
   })
@@ -114,11 +117,6 @@ function open(
     })
   })
 }
-
-type CreateConnection = (
-  options: Address & { readonly socket?: Socket },
-  onCreated?: (error: unknown, socket?: Socket) => void,
-) => Socket | undefined
 
 function redirect(agent: Agent, isRouted: Route, dial: (address: Address) => Promise<Socket>): void {
   const hooks = agent as unknown as { createConnection: CreateConnection } // unsafe: Node types it loosely

@@ -1,0 +1,45 @@
+/**
+ * HTTP/1.1 has no ping, so a server is asked for a TLS handshake on a second connection. A frozen process is
+ * the one whose kernel accepts that connection, but which never answers on it.
+ */
+import type { Agent } from 'node:http'
+import type { Socket } from 'node:net'
+import { deadlinesMs } from '../../liveness.ts'
+import type { Address } from '../../network.ts'
+import { type Ping, quietMs } from './silent-peers.ts'
+
+/** An agent either returns the socket, or passes it to the callback. */
+export type CreateConnection = (
+  options: Address & { readonly socket?: Socket },
+  onCreated?: (error: unknown, socket?: Socket) => void,
+) => Socket | undefined
+
+/** Returns the ping for a URL's server. The quiet streams to one server share a handshake. */
+export function handshakePings(agent: Agent & { readonly options: object }): (url: URL) => Ping {
+  const dialer = agent as unknown as { createConnection: CreateConnection } // unsafe: Node types it loosely
+  const pending = new Map<string, Promise<boolean>>()
+  const isFrozen = ({ hostname, port }: URL): Promise<boolean> =>
+    new Promise((resolve) => {
+      const address = { host: hostname.replace(/^\[|\]$/g, ''), port: Number(port || 443) }
+      const socket = dialer.createConnection({ ...agent.options, ...address }, (_error, created) =>
+        resolve(created !== undefined && staysSilent(created)),
+      )
+      if (socket) resolve(staysSilent(socket))
+    })
+  return (url) => (onAlive) => {
+    const result = pending.get(url.host) ?? isFrozen(url).finally(() => pending.delete(url.host))
+    pending.set(url.host, result)
+    void result.then((hasStayedSilent) => hasStayedSilent || onAlive())
+  }
+}
+
+/** A connection that fails proves nothing: the server may be draining, or a policy may refuse new flows. */
+function staysSilent(socket: Socket): Promise<boolean> {
+  return new Promise<boolean>((resolve) => {
+    socket.unref().on('error', () => resolve(false))
+    socket.once('secureConnect', () => resolve(false))
+    setTimeout(() => socket.connecting && resolve(false), deadlinesMs.call).unref()
+    // Longer than any stream waits for the answer, unless this machine is very slow.
+    setTimeout(resolve, 2 * quietMs, true).unref()
+  }).finally(() => setImmediate(() => socket.destroy()))
+}

@@ -1,0 +1,43 @@
+/** What the kernel knows about a socket, and Node does not tell. */
+import { fstatSync } from 'node:fs'
+import { readFile } from 'node:fs/promises'
+import type { Server, Socket } from 'node:net'
+
+export interface SendQueue {
+  /** True if the peer has acknowledged everything. */
+  readonly isEmpty: boolean
+  /** The retransmissions and window probes since the peer's last acknowledgement. */
+  readonly retransmissions: number
+}
+
+/** Uses a Node internal, so callers must be able to do without. */
+export function descriptorOf(socket: Server | Socket): number | undefined {
+  const { _handle: handle } = socket as { _handle?: { fd?: unknown } } // unsafe: not in Node's types
+  return typeof handle?.fd === 'number' && handle.fd >= 0 ? handle.fd : undefined
+}
+
+export function inodeOf(socket: Socket): number | undefined {
+  const descriptor = descriptorOf(socket)
+  return descriptor === undefined ? undefined : fstatSync(descriptor).ino
+}
+
+/** The TCP sockets of this network namespace, by inode. */
+export async function readSendQueues(): Promise<ReadonlyMap<number, SendQueue>> {
+  const queues = new Map<number, SendQueue>()
+  for (const row of (await Promise.all(['tcp', 'tcp6'].map(rowsOf))).flat()) {
+    const [, , , , queued = '', , retransmitted = '', , probes, inode] = row.trim().split(/ +/, 10)
+    queues.set(Number(inode), {
+      isEmpty: Number.parseInt(queued, 16) === 0,
+      retransmissions: Number.parseInt(retransmitted, 16) + Number(probes),
+    })
+  }
+  return queues
+}
+
+async function rowsOf(table: string): Promise<readonly string[]> {
+  try {
+    return (await readFile(`/proc/self/net/${table}`, 'latin1')).split('\n').slice(1, -1)
+  } catch {
+    return [] // The system is not Linux, or has no IPv6.
+  }
+}

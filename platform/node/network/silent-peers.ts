@@ -1,0 +1,103 @@
+/**
+ * Ends a connection whose peer has been silent for about 45 s, as Kubernetes' clients do. Every TCP socket
+ * that Skedia accepts or dials passes through `watchPeer`. A peer can fall silent in three ways:
+ *
+ * - Its machine is lost while the connection is idle. TCP keepalive finds that.
+ * - Its machine is lost while data is in flight. The kernel then sends no keepalive, and retransmits for 15
+ *   minutes. Node cannot set TCP_USER_TIMEOUT, so on Linux the retransmissions are read from /proc.
+ * - Its process is frozen, while its kernel goes on acknowledging. Only a ping finds that. Clients ping the
+ *   servers that they wait for. Servers do not ping, because a user may suspend kubectl.
+ *
+ * A peer that had long stopped reading before it was lost is found later, because the kernel probes a full
+ * window less and less often.
+ *
+ * Time is counted in checks, so a pause of this process is not held against its peers.
+ */
+import type { Socket } from 'node:net'
+import type { Clock } from '../../clock.ts'
+import { stretchMs } from '../../slowdown.ts'
+import { createNodeClock } from '../clock.ts'
+import { inodeOf, readSendQueues } from './kernel-sockets.ts'
+
+/** The silence before a ping or the first keepalive probe. This and the timeout are client-go's values. */
+export const quietMs = 30_000
+export const pingTimeoutMs = 15_000
+const checkEveryMs = 5000
+/** Reading the kernel's table costs about 10 ms, however few sockets there are. */
+const checksPerTableRead = 3
+/** The kernel's timeout starts at 200 ms or more and doubles, so these take at least 25 s. */
+const retransmissionsMax = 7
+
+/**
+ * Makes the peer send something on the connection, or calls `onAlive` if it has shown life in another way.
+ */
+export type Ping = (onAlive: () => void) => void
+
+interface Peer {
+  ping: Ping | undefined
+  readBytes: number
+  /** The time since the peer last sent data, rounded up to a check. */
+  silentMs: number
+  /** The value of `silentMs` when the peer last answered a ping outside the connection. */
+  aliveAtMs: number
+  /** The socket's `bytesWritten` when its send queue was last found empty. */
+  acknowledgedBytes: number
+}
+
+/** The sockets of this thread share one timer, and one read of the kernel's table. */
+const peers = new Map<Socket, Peer>()
+let timer: NodeJS.Timeout | undefined
+
+/** Destroys the socket with ETIMEDOUT when its peer is silent. Another call replaces or removes the ping. */
+export function watchPeer(socket: Socket, ping?: Ping): void {
+  if (socket.destroyed) return
+  if (!peers.has(socket)) socket.setKeepAlive(true, quietMs).once('close', () => peers.delete(socket))
+  peers.set(socket, { ping, readBytes: socket.bytesRead, silentMs: 0, aliveAtMs: 0, acknowledgedBytes: 0 })
+  timer ??= startChecks()
+}
+
+function startChecks(): NodeJS.Timeout {
+  const clock = createNodeClock()
+  let checks = 0
+  return setInterval(() => {
+    for (const [socket, peer] of peers) {
+      if (socket.bytesRead !== peer.readBytes)
+        Object.assign(peer, { readBytes: socket.bytesRead, silentMs: 0, aliveAtMs: 0 })
+      peer.silentMs += checkEveryMs
+      checkProcess(socket, peer, clock)
+    }
+    checks += 1
+    if (checks % checksPerTableRead === 0) void checkMachines()
+  }, checkEveryMs).unref()
+}
+
+function checkProcess(socket: Socket, peer: Peer, clock: Clock): void {
+  const waitedMs = peer.silentMs - peer.aliveAtMs - quietMs
+  if (peer.ping === undefined || waitedMs < 0) return
+  if (waitedMs === 0)
+    peer.ping(() => {
+      peer.aliveAtMs = peer.silentMs
+    })
+  else if (waitedMs >= stretchMs(pingTimeoutMs, clock.slowdown())) abandon(socket)
+}
+
+async function checkMachines(): Promise<void> {
+  const suspects = [...peers]
+    .filter(([socket, peer]) => peer.silentMs >= quietMs && socket.remotePort !== undefined)
+    .filter(([socket, peer]) => socket.bytesWritten !== peer.acknowledgedBytes)
+    .map(([socket, peer]) => ({ socket, peer, sentBytes: socket.bytesWritten - socket.writableLength }))
+  if (suspects.length === 0) return
+  const queues = await readSendQueues()
+  for (const { socket, peer, sentBytes } of suspects) {
+    const inode = inodeOf(socket)
+    const queue = inode === undefined ? undefined : queues.get(inode)
+    if (queue?.isEmpty) peer.acknowledgedBytes = sentBytes
+    else if (queue && queue.retransmissions >= retransmissionsMax) abandon(socket)
+  }
+}
+
+function abandon(socket: Socket): void {
+  const error = Object.assign(new Error('the peer has stopped responding'), { code: 'ETIMEDOUT' })
+  // The socket beneath a TLS connection may have no listener.
+  socket.once('error', () => {}).destroy(error)
+}
