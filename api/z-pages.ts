@@ -44,7 +44,7 @@ export function createZPages({ component, features, args = [], paths, clock }: Z
 }
 
 function structured(name: string, kind: string, fields: object, accept: string): Page | undefined {
-  const parameters = accept.split(/\s*[;,]\s*/)
+  const parameters = accept.split(/[;,]/).map((parameter) => parameter.trim())
   const version = ['v1beta1', 'v1alpha1'].find((one) => parameters.includes(`v=${one}`))
   if (parameters[0] !== 'application/json' || !parameters.includes(`as=${kind}`) || !version) return undefined
   const body = JSON.stringify({ kind, apiVersion: `config.k8s.io/${version}`, metadata: { name }, ...fields })

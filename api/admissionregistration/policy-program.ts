@@ -7,7 +7,7 @@
  * pkg/admission/plugin/policy/validating/plugin.go (compilePolicy).
  */
 import { compile, type Program } from '../cel/program.ts'
-import { bool, type CelType, dyn, nullType, objectOf, string } from '../cel/types.ts'
+import { bool, type CelType, dyn, nullType, type ObjectField, string } from '../cel/types.ts'
 import type { ValidatingAdmissionPolicySpec, Validation, Variable } from '../types.ts'
 import { compileCondition, namespaceType, requestVariableTypes } from './expressions.ts'
 
@@ -58,22 +58,28 @@ export function policyVariableTypes(
   return types
 }
 
-/** Adds `variables` to the scope, with one field for each variable compiled so far. */
-function withVariables(types: VariableTypes, variables: readonly NamedProgram[]): VariableTypes {
-  const fields = Object.fromEntries(variables.map(({ name, program }) => [name, program.type]))
-  return new Map([...types, ['variables', objectOf('kubernetes.variables', fields)]])
+export interface VariableScope {
+  /** Includes `variables`, with one field for each variable that has been added so far. */
+  readonly types: VariableTypes
+  /** @throws CompileError, after which the variable has the type `dyn` */
+  add(variable: Variable): Program
 }
 
-/** Compiles variables in order. @throws CompileError for the first invalid one */
-export function compileVariables(
-  variables: readonly Variable[] | undefined,
-  types: VariableTypes,
-): { readonly programs: readonly NamedProgram[]; readonly types: VariableTypes } {
-  const programs: NamedProgram[] = []
-  for (const { name, expression } of variables ?? []) {
-    programs.push({ name, program: compile(expression, { variables: withVariables(types, programs) }) })
+export function variableScope(base: VariableTypes): VariableScope {
+  const fields = new Map<string, ObjectField>()
+  const types = new Map(base).set('variables', { kind: 'object', name: 'kubernetes.variables', fields })
+  return {
+    types,
+    add: ({ name, expression }) => {
+      let program: Program | undefined
+      try {
+        program = compile(expression, { variables: types })
+        return program
+      } finally {
+        fields.set(name, { name, type: program?.type ?? dyn })
+      }
+    },
   }
-  return { programs, types: withVariables(types, programs) }
 }
 
 /** Compiles a messageExpression, which has no access to `authorizer`. @throws CompileError */
@@ -90,12 +96,16 @@ export function compileAnnotation(expression: string, types: VariableTypes): Pro
 /** The returned `types` is the scope for the policy's remaining expressions. @throws CompileError */
 export function compilePreamble(spec: PolicySpec): PolicyPreamble & { readonly types: VariableTypes } {
   const base = policyVariableTypes(spec)
-  const { programs, types } = compileVariables(spec.variables, base)
+  const { types, add } = variableScope(base)
+  const variables = (spec.variables ?? []).map((variable) => ({
+    name: variable.name,
+    program: add(variable),
+  }))
   const conditions = (spec.matchConditions ?? []).map(({ name, expression }) => ({
     name,
     program: compileCondition(expression, base),
   }))
-  return { conditions, variables: programs, types }
+  return { conditions, variables, types }
 }
 
 /** Compiles all expressions of a validating policy. @throws CompileError */

@@ -22,7 +22,8 @@ import type { ObjectMeta, ParamRef, ValidatingAdmissionPolicyBindingSpec, Variab
 import { expressionProblems, validateMatchConditions } from './expressions.ts'
 import { failurePolicies, validateMatchResources } from './match-validation.ts'
 import {
-  compileVariables,
+  type VariableScope,
+  variableScope,
   type PolicySpec,
   policyVariableTypes,
   type VariableTypes,
@@ -59,7 +60,8 @@ export function setPolicyBindingDefaults<B extends PolicyBinding>(binding: B): B
 export function validatePolicy(spec: PolicySpec, checkOwn: (types: VariableTypes) => Problems): Problems {
   const { matchConstraints: match, paramKind } = spec
   const base = policyVariableTypes(spec)
-  const ofVariables = variableProblems(spec.variables ?? [], base)
+  const scope = variableScope(base)
+  const ofVariables = variableProblems(spec.variables ?? [], scope)
   return collect(
     checkEnum('spec.failurePolicy', spec.failurePolicy, failurePolicies),
     paramKind && requireText('spec.paramKind.apiVersion', paramKind.apiVersion, apiVersionProblems),
@@ -68,7 +70,7 @@ export function validatePolicy(spec: PolicySpec, checkOwn: (types: VariableTypes
     !match?.resourceRules?.length && required(`spec.matchConstraints${match ? '.resourceRules' : ''}`),
     validateMatchResources('spec.matchConstraints', match),
     validateMatchConditions(spec.matchConditions, 'spec.matchConditions', base),
-    ofVariables.length > 0 ? ofVariables : checkOwn(compileVariables(spec.variables, base).types),
+    ofVariables.length > 0 ? ofVariables : checkOwn(scope.types),
   )
 }
 
@@ -100,16 +102,14 @@ function apiVersionProblems(apiVersion: string): readonly string[] {
   return [...(group === '' ? [] : dns1123SubdomainProblems(group)), ...dns1035LabelProblems(version)]
 }
 
-function variableProblems(variables: readonly Variable[], types: VariableTypes): Problems {
+function variableProblems(variables: readonly Variable[], scope: VariableScope): Problems {
   return variables.flatMap(({ name, expression }, index) =>
     collect(
       requireText(`spec.variables[${index}].name`, name, (text) =>
         /^[_a-zA-Z]\w*$/.test(text) ? [] : ['name is not a valid CEL identifier'],
       ),
-      expressionProblems(
-        expression ?? '',
-        `spec.variables[${index}].expression`,
-        () => compileVariables(variables.slice(0, index + 1), types).programs.at(-1)?.program,
+      expressionProblems(expression ?? '', `spec.variables[${index}].expression`, () =>
+        scope.add({ name, expression }),
       ),
     ),
   )

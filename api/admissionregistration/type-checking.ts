@@ -8,7 +8,7 @@ import { CompileError } from '../cel/errors.ts'
 import { compile } from '../cel/program.ts'
 import type { CelType } from '../cel/types.ts'
 import type { ValidatingAdmissionPolicy, ValidatingAdmissionPolicySpec } from '../types.ts'
-import { compileVariables, policyVariableTypes } from './policy-program.ts'
+import { policyVariableTypes, variableScope } from './policy-program.ts'
 
 /** At most this many types are checked. */
 const typesMax = 10
@@ -49,16 +49,23 @@ export function namedResources({
   return [...found].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, resource]) => resource)
 }
 
-function problemOf(spec: ValidatingAdmissionPolicySpec, expression: string, object: ResourceType): string {
-  try {
-    const base = policyVariableTypes(spec, { object: object.type })
-    compile(expression, { variables: compileVariables(spec.variables, base).types })
-    return ''
-  } catch (error) {
-    if (!(error instanceof CompileError)) throw error
-    const { group, version, kind } = object
-    return `${group}/${version}, Kind=${kind}: ${error.message}\n`
+/** Returns a function that gives an expression's problem with this type, or '' if it has none. */
+function checkerOf(
+  spec: ValidatingAdmissionPolicySpec,
+  { group, version, kind, type }: ResourceType,
+): (expression: string) => string {
+  const problemOf = (check: () => unknown): string => {
+    try {
+      check()
+      return ''
+    } catch (error) {
+      if (!(error instanceof CompileError)) throw error
+      return `${group}/${version}, Kind=${kind}: ${error.message}\n`
+    }
   }
+  const { types, add } = variableScope(policyVariableTypes(spec, { object: type }))
+  const ofVariables = problemOf(() => spec.variables?.forEach(add))
+  return (expression) => ofVariables || problemOf(() => compile(expression, { variables: types }))
 }
 
 /** Type-checks a policy's validations against the given types and returns warnings by field. */
@@ -66,9 +73,10 @@ export function typeWarnings(
   { spec = {} }: ValidatingAdmissionPolicy,
   objects: readonly ResourceType[],
 ): readonly ExpressionWarning[] {
+  const checkers = objects.slice(0, typesMax).map((object) => checkerOf(spec, object))
   const warn = (fieldRef: string, expression: string | undefined): readonly ExpressionWarning[] => {
     if ((expression ?? '') === '') return []
-    const problems = objects.slice(0, typesMax).map((object) => problemOf(spec, expression ?? '', object))
+    const problems = checkers.map((check) => check(expression ?? ''))
     const warning = problems.filter((problem) => problem !== '').join('\n')
     return warning === '' ? [] : [{ fieldRef, warning }]
   }

@@ -28,13 +28,14 @@ const signerNameLengthMax = 571
 function validate({ spec }: CertificateSigningRequest): readonly FieldError[] {
   const seconds = spec?.expirationSeconds
   const given = spec?.usages ?? []
+  const firstIndexes = new Map(given.map((usage, index) => [usage, index] as const).reverse())
   return [
     ...requestProblems(spec?.request ?? ''),
     ...signerNameProblems(spec?.signerName ?? ''),
     ...(given.length === 0 ? [required('spec.usages')] : []),
     ...given.flatMap((usage, index) => [
       ...(usages.includes(usage) ? [] : [notSupported(`spec.usages[${index}]`, usage, usages)]),
-      ...(given.indexOf(usage) < index ? [duplicate(`spec.usages[${index}]`, usage)] : []),
+      ...(firstIndexes.get(usage) !== index ? [duplicate(`spec.usages[${index}]`, usage)] : []),
     ]),
     ...(seconds !== undefined && seconds < expirationSecondsMin
       ? [

@@ -11,7 +11,8 @@ export interface PemBlock {
   readonly bytes: Uint8Array
 }
 
-const blocks = /(?:^|\n)-----BEGIN ([^\n]*?)-----[ \t\r]*\n([\s\S]*?)-----END ([^\n]*?)-----/g
+const blocks =
+  /(?:^|\n)-----BEGIN ([^\n]*?)-----[ \t\r]*\n((?:(?!-----BEGIN )[\s\S])*?)-----END ([^\n]*?)-----/g
 
 /** Returns all blocks in order. @throws DerError */
 export function pemBlocks(text: string): readonly PemBlock[] {

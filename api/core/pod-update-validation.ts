@@ -71,10 +71,11 @@ function deadlineProblems(next: PodSpec, previous: PodSpec): FieldError[] {
 }
 
 function tolerationProblems(next: PodSpec, previous: PodSpec): FieldError[] {
-  const without = (toleration: object) => withFields(toleration, { tolerationSeconds: undefined })
-  const isLost = (previous.tolerations ?? []).some(
-    (old) => !(next.tolerations ?? []).some((toleration) => deepEqual(without(toleration), without(old))),
-  )
+  if (deepEqual(next.tolerations, previous.tolerations)) return []
+  const identityOf = (toleration: object) =>
+    canonicalJson(withFields(toleration, { tolerationSeconds: undefined }))
+  const kept = new Set(next.tolerations?.map(identityOf))
+  const isLost = previous.tolerations?.some((old) => !kept.has(identityOf(old)))
   return isLost
     ? [
         forbiddenField(

@@ -40,7 +40,7 @@ export function apiserversIn(slice: EndpointSlice): readonly ApiserverEndpoint[]
 
 /** Undefined if `address` is not an alias. */
 export function aliasTargetOf({ metadata }: EndpointSlice, address: string): Address | undefined {
-  const aliases = (metadata.annotations?.[annotation] ?? '').matchAll(/([\d.]+)=([\d.]+):(\d+)/g)
+  const aliases = (metadata.annotations?.[annotation] ?? '').matchAll(/(?<![\d.])([\d.]+)=([\d.]+):(\d+)/g)
   for (const [, alias, host = '', port] of aliases)
     if (alias === address && parseIpAddress(host) && Number(port) <= 65_535)
       return { host, port: Number(port) }

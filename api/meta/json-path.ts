@@ -3,7 +3,8 @@
  * `.status.conditions[?(@.type=="Ready")].status`, `.metadata.labels.app\.kubernetes\.io/name`.
  *
  * Supports fields, quoted fields, indexes, slices, wildcards, recursive descent (`..`) and filters with one
- * comparison. A missing field yields no results.
+ * comparison. A missing field yields no results. Unlike in client-go, a value is found only once, however
+ * many ways lead to it, so a step's work is bounded by the size of the object.
  *
  * Source: k8s.io/client-go util/jsonpath.
  */
@@ -21,15 +22,31 @@ export class JsonPathError extends Error {
 type Step = (value: unknown) => readonly unknown[]
 export type JsonPath = (value: unknown) => readonly unknown[]
 
+/** A plain chain of fields, as a selectable field has, is cheap at any length. */
+const lengthMax = 1024
+
 /** Parses a path. Enclosing braces are optional. @throws JsonPathError */
 export function parseJsonPath(text: string): JsonPath {
+  if (text.length > lengthMax && /\[|\.\./.test(text))
+    throw new JsonPathError(`${text.slice(0, 40)}…`, `more than ${lengthMax} characters`)
   const inner = /^\{(.*)\}$/s.exec(text.trim())?.[1] ?? text.trim()
   const steps = readSteps(inner, text)
-  return (value) => steps.reduce<readonly unknown[]>((values, step) => values.flatMap(step), [value])
+  return (value) => steps.reduce<readonly unknown[]>(applyStep, [value])
 }
 
-function readSteps(path: string, whole: string): readonly Step[] {
-  const steps: Step[] = []
+function applyStep(values: readonly unknown[], step: Step | 'descend'): readonly unknown[] {
+  const found = new Set<unknown>()
+  const add = (value: unknown): void => {
+    if (found.has(value)) return
+    found.add(value)
+    if (step === 'descend') valuesOf(value).forEach(add)
+  }
+  for (const value of step === 'descend' ? values : values.flatMap(step)) add(value)
+  return [...found]
+}
+
+function readSteps(path: string, whole: string): readonly (Step | 'descend')[] {
+  const steps: (Step | 'descend')[] = []
   let rest = path.replace(/^[$@]/, '')
   while (rest !== '') {
     const [step, length] = readStep(rest, whole)
@@ -39,8 +56,9 @@ function readSteps(path: string, whole: string): readonly Step[] {
   return steps
 }
 
-function readStep(rest: string, whole: string): readonly [step: Step, length: number] {
-  if (rest.startsWith('..')) return [descend, rest[2] === '[' || rest[2] === undefined ? 2 : 1]
+function readStep(rest: string, whole: string): readonly [step: Step | 'descend', length: number] {
+  if (rest.startsWith('....')) throw new JsonPathError(whole, 'invalid recursive descent')
+  if (rest.startsWith('..')) return ['descend', rest[2] === '[' || rest[2] === undefined ? 2 : 1]
   if (rest.startsWith('[')) {
     const end = closingBracket(rest)
     if (end < 0) throw new JsonPathError(whole, 'unterminated array')
@@ -115,13 +133,11 @@ function valuesOf(value: unknown): readonly unknown[] {
   return isObject(value) ? Object.values(value) : []
 }
 
-function descend(value: unknown): readonly unknown[] {
-  return [value, ...valuesOf(value).flatMap(descend)]
-}
-
 /** Parses a comparison (`@.type=="Ready"`) or an existence test (`@.ready`). */
 function readFilter(text: string, whole: string): Step {
-  const comparison = /^(.+?)\s*(==|!=|<=|>=|<|>)\s*(.+)$/s.exec(text)
+  // client-go ends a filter at its first closing parenthesis, so it cannot nest them either.
+  if (/\[\s*\?\(/.test(text)) throw new JsonPathError(whole, 'nested filter')
+  const comparison = /^(.+?)(==|!=|<=|>=|<|>)(.+)$/s.exec(text)
   if (comparison === null) {
     const path = parseJsonPath(text)
     return (value) => valuesOf(value).filter((item) => path(item).length > 0)

@@ -169,13 +169,13 @@ export function toNumber(quantity: Quantity): number {
 }
 
 function formatDecimal(quantity: Quantity): string {
-  let mantissa = quantity.nano
+  let mantissa = String(quantity.nano)
   let exponent = -9
-  while ((exponent < 18 || quantity.format === 'DecimalExponent') && mantissa % 1000n === 0n) {
-    mantissa /= 1000n
+  while ((exponent < 18 || quantity.format === 'DecimalExponent') && mantissa.endsWith('000')) {
+    mantissa = mantissa.slice(0, -3)
     exponent += 3
   }
-  if (quantity.format === 'DecimalExponent') return exponent === 0 ? `${mantissa}` : `${mantissa}e${exponent}`
+  if (quantity.format === 'DecimalExponent') return exponent === 0 ? mantissa : `${mantissa}e${exponent}`
   return `${mantissa}${decimalNames.get(exponent) ?? ''}`
 }
 

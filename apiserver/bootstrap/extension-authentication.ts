@@ -101,7 +101,7 @@ function entriesOf(key: string, text: unknown): readonly string[] {
   // A CA file can also hold comments or a private key. Simulated CAs are plain names.
   if (isBundle(key))
     return (
-      text.match(text.includes('-----') ? /-+BEGIN CERTIFICATE-+[^-]+-+END CERTIFICATE-----/g : /.+/g) ?? []
+      text.match(text.includes('-----') ? /-{5}BEGIN CERTIFICATE-+[^-]+-+END CERTIFICATE-----/g : /.+/g) ?? []
     )
   try {
     const list: unknown = JSON.parse(text)

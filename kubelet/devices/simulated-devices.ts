@@ -39,7 +39,7 @@ export async function publishSimulatedDevices(
 function slicesOf({ metadata: { name, uid, annotations } }: Node): readonly ResourceSlice[] {
   const entries = annotations?.[devicesAnnotation]?.split(',').filter((entry) => entry !== '') ?? []
   return entries.map((entry) => {
-    const [, driver, count] = /^\s*([^=]+)=(\d+)\s*$/.exec(entry) ?? []
+    const [, driver, count] = /^([^=]+)=(\d+)$/.exec(entry.trim()) ?? []
     if (driver === undefined || Number(count) > devicesMax)
       throw new Error(`"${entry}" must have the form DRIVER=COUNT, with a count of at most ${devicesMax}`)
     return {

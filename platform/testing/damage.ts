@@ -66,6 +66,44 @@ export function checkDamagedInput({ samples, parse, isRefusal, runs = 1_500 }: D
   return refused
 }
 
+/**
+ * Repeats each piece of each sample until the input has `sizeBytes`, which finds work that is not linear.
+ * Each input is also tried with an invalid end, because a regular expression backtracks only when it fails.
+ */
+export function slowestRepetition(
+  { samples, parse, isRefusal }: DamageTest,
+  sizeBytes: number,
+): { readonly cpuMs: number; readonly piece: string } {
+  let slowest = { cpuMs: 0, piece: '' }
+  for (const sample of samples) {
+    const text = Buffer.from(sample).toString('latin1')
+    const found = [/[^]/g, /\W+\w*/g, /\w*\W/g, /.*\n/g, /[^]+/g].flatMap((pattern) => [
+      ...text.matchAll(pattern),
+    ])
+    // One letter stands for all letters, and one digit for all but zero.
+    const distinct = new Map(
+      found.map((match) => [match[0].replace(/[a-z]+/gi, 'a').replace(/[1-9]+/g, '1'), match]),
+    )
+    for (const { 0: piece, index } of distinct.values()) {
+      for (const end of [text.slice(index), '\0']) {
+        const input = Buffer.from(
+          text.slice(0, index) + piece.repeat(sizeBytes / piece.length) + end,
+          'latin1',
+        )
+        const before = process.cpuUsage()
+        try {
+          parse(input)
+        } catch (error) {
+          if (!isRefusal(error)) throw error
+        }
+        const cpuMs = process.cpuUsage(before).user / 1000
+        if (cpuMs > slowest.cpuMs) slowest = { cpuMs, piece }
+      }
+    }
+  }
+  return slowest
+}
+
 function allocatedBytes(): number {
   const { heapUsed, arrayBuffers } = process.memoryUsage()
   return heapUsed + arrayBuffers

@@ -148,7 +148,7 @@ class Semver {
 
 /** Strips a leading `v` and leading zeros, and fills in missing minor and patch numbers. */
 function normalizedVersion(text: string): string {
-  const [, numbers = '', rest = ''] = /^v?([\d.]*)(.*)$/.exec(text) ?? []
+  const [, numbers = '', rest = ''] = /^v?([\d.]*)(.*)$/s.exec(text) ?? []
   const parts = numbers.split('.').map((part) => part.replace(/^0+(?=\d)/, ''))
   if (parts.length < 3 && rest !== '') return text
   while (parts.length < 3) parts.push('0')

@@ -52,7 +52,7 @@ function toUint(value: CelValue | undefined): Uint {
   return checkedUint(typeof value === 'string' ? BigInt(value) : toInt(value))
 }
 
-const floatShape = /^[+-]?((\d+\.?\d*|\.\d+)([eE][+-]?\d+)?|inf(inity)?|nan)$/i
+const floatShape = /^[+-]?((\d+(\.\d*)?|\.\d+)([eE][+-]?\d+)?|inf(inity)?|nan)$/i
 
 function toDouble(value: CelValue | undefined): number {
   if (typeof value === 'number') return value

@@ -211,7 +211,7 @@ const search: readonly Overload[] = [
 ]
 
 /** Unicode white space, which differs from JavaScript's `\s` by two characters. */
-const outerSpace = /^\p{White_Space}+|\p{White_Space}+$/gu
+const outerSpace = /^\p{White_Space}+|(?<!\p{White_Space})\p{White_Space}+$/gu
 
 const change: readonly Overload[] = [
   memberFunction('lowerAscii', {

@@ -7,7 +7,7 @@
  * Source: k8s.io/apimachinery pkg/util/strategicpatch/patch.go.
  */
 import type { JsonObject } from '../json.ts'
-import { canonicalJson, deepEqual, fieldOf, isArray, isObject, setField, trusted } from '../json.ts'
+import { canonicalJson, fieldOf, isArray, isObject, setField, trusted } from '../json.ts'
 import type { Definition, FieldSchema, TypeSchema } from '../schema.ts'
 import { findDefinition } from '../schema.ts'
 import { badRequest } from '../status.ts'
@@ -65,13 +65,12 @@ function withoutDirectives(patch: unknown, rules: Rules): unknown {
 }
 
 function retainKeys(original: JsonObject, patch: JsonObject): JsonObject {
-  const keys = patch[retainKeysDirective]
-  if (!isArray(keys)) throw badRequest('invalid patch: $retainKeys is not a list of field names')
+  const list = patch[retainKeysDirective]
+  if (!isArray(list)) throw badRequest('invalid patch: $retainKeys is not a list of field names')
+  const keys = new Set(list)
   const kept: Record<string, unknown> = {}
-  for (const key of Object.keys(original)) if (keys.includes(key)) kept[key] = original[key]
-  const missing = Object.keys(patch).find(
-    (key) => !isDirective(key) && patch[key] !== null && !keys.includes(key),
-  )
+  for (const key of Object.keys(original)) if (keys.has(key)) kept[key] = original[key]
+  const missing = Object.keys(patch).find((key) => !isDirective(key) && patch[key] !== null && !keys.has(key))
   if (missing !== undefined) {
     throw badRequest(
       `invalid patch: $retainKeys does not list the field ${JSON.stringify(missing)} that the patch sets`,
@@ -100,7 +99,7 @@ function applyListDirectives(
       const name = key.slice(deletePrefix.length)
       const list = result[name]
       if (!isArray(value)) throw badRequest(`invalid patch: ${key} is not a list`)
-      if (isArray(list)) result[name] = list.filter((item) => !value.some((gone) => deepEqual(gone, item)))
+      if (isArray(list)) result[name] = without(list, value, undefined)
     } else if (key.startsWith(orderPrefix)) {
       const name = key.slice(orderPrefix.length)
       const list = result[name]
@@ -136,16 +135,24 @@ function mergeObject(original: JsonObject, patch: JsonObject, type: TypeSchema |
   return result
 }
 
-function keyOf(item: unknown, mergeKey: string): unknown {
-  return isObject(item) ? item[mergeKey] : undefined
+/** What identifies a list item: the value of its merge key, or without one the whole item. */
+function identityOf(item: unknown, mergeKey: string | undefined): string {
+  return canonicalJson(mergeKey === undefined ? item : fieldOf(item, mergeKey))
 }
 
-function sameItem(a: unknown, b: unknown, mergeKey: string | undefined): boolean {
-  return mergeKey === undefined ? deepEqual(a, b) : deepEqual(keyOf(a, mergeKey), keyOf(b, mergeKey))
+/** The first index of each identity. */
+function indexesOf(list: readonly unknown[], mergeKey: string | undefined): Map<string, number> {
+  return new Map(list.map((item, index) => [identityOf(item, mergeKey), index] as const).reverse())
 }
 
-function indexIn(list: readonly unknown[], item: unknown, mergeKey: string | undefined): number {
-  return list.findIndex((other) => sameItem(other, item, mergeKey))
+function without(
+  list: readonly unknown[],
+  deleted: readonly unknown[],
+  mergeKey: string | undefined,
+): readonly unknown[] {
+  if (deleted.length === 0) return list
+  const indexes = indexesOf(deleted, mergeKey)
+  return list.filter((item) => !indexes.has(identityOf(item, mergeKey)))
 }
 
 /**
@@ -158,18 +165,20 @@ function ordered(
   liveOrder: readonly unknown[],
   mergeKey: string | undefined,
 ): readonly unknown[] {
-  const rank = (item: unknown) => indexIn(patchOrder, item, mergeKey)
-  const liveIndexOf = (item: unknown) => indexIn(liveOrder, item, mergeKey)
-  const patched = merged.filter((item) => rank(item) >= 0).sort((a, b) => rank(a) - rank(b))
-  const liveOnly = merged.filter((item) => rank(item) < 0)
+  const [ranks, liveIndexes] = [indexesOf(patchOrder, mergeKey), indexesOf(liveOrder, mergeKey)]
+  const entries = merged.map((item) => {
+    const identity = identityOf(item, mergeKey)
+    return { item, rank: ranks.get(identity) ?? -1, liveIndex: liveIndexes.get(identity) }
+  })
+  const patched = entries.filter(({ rank }) => rank >= 0).sort((a, b) => a.rank - b.rank)
+  const liveOnly = entries.filter(({ rank }) => rank < 0)
   const result: unknown[] = []
-  while (patched.length > 0 && liveOnly.length > 0) {
-    const liveIndex = liveIndexOf(liveOnly[0])
-    const patchedIndex = liveIndexOf(patched[0])
-    const liveFirst = liveIndex >= 0 && patchedIndex >= 0 && liveIndex < patchedIndex
-    result.push(liveFirst ? liveOnly.shift() : patched.shift())
+  let next = 0
+  for (const { item, liveIndex = -1 } of patched) {
+    for (; (liveOnly[next]?.liveIndex ?? Infinity) < liveIndex; next += 1) result.push(liveOnly[next]?.item)
+    result.push(item)
   }
-  return [...result, ...patched, ...liveOnly]
+  return [...result, ...liveOnly.slice(next).map(({ item }) => item)]
 }
 
 function mergePrimitives(
@@ -194,9 +203,12 @@ function mergeItems(
   itemType: TypeSchema | undefined,
 ): unknown[] {
   const merged = [...original]
+  const indexes = indexesOf(original, mergeKey)
   for (const item of patch) {
     requireKey(item, mergeKey)
-    const index = indexIn(merged, item, mergeKey)
+    const identity = identityOf(item, mergeKey)
+    const index = indexes.get(identity) ?? merged.length
+    indexes.set(identity, index)
     const known = merged[index]
     if (isObject(known)) merged[index] = mergeObject(known, item, itemType)
     else merged.push({ ...mergeObject({}, item, itemType), [mergeKey]: item[mergeKey] })
@@ -216,14 +228,10 @@ function mergeObjectList(
   if (replacement.length < patch.length) return replacement.map((item) => mergeObject({}, item, itemType))
   if (mergeKey === undefined)
     throw badRequest('invalid patch: cannot merge a list of objects whose schema has no merge key')
-  let base = original
-  for (const item of patch) {
-    if (item[patchDirective] !== 'delete') continue
-    requireKey(item, mergeKey)
-    base = base.filter((known) => !sameItem(known, item, mergeKey))
-  }
+  const deleted = patch.filter((item) => item[patchDirective] === 'delete')
+  for (const item of deleted) requireKey(item, mergeKey)
   const rest = patch.filter((item) => item[patchDirective] !== 'delete')
-  const merged = mergeItems(base, rest, mergeKey, itemType)
+  const merged = mergeItems(without(original, deleted, mergeKey), rest, mergeKey, itemType)
   return ordered(merged, isArray(order) ? order : rest, original, mergeKey)
 }
 
