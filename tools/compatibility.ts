@@ -27,10 +27,8 @@ function conformanceSection(): string {
   const paragraphs = [
     '## Conformance',
 
-    `The rows for 1.36 and 1.33 are from commits before Skedia 0.5.0. Those tests were built from OpenShift's patched copy of Kubernetes,
+    `The row for 1.36 is from Skedia 0.7.0, and that for 1.33 from a commit before 0.5.0. The tests were built from OpenShift's patched copy of Kubernetes,
 and ran on two runc nodes, in a cluster that acted as the suite's release.`,
-    `Only the row for 1.20 is from Skedia 0.7.0. Skedia does not claim compatibility with 1.20: that suite ran against clusters that acted as 1.33,
-to find regressions. Its failures, and the four tests that were left out, [expect behaviour that Kubernetes has since changed](../../test/conformance/README.md#the-suite-of-120).`,
     table(['suite', 'commit', 'images', 'run', ...verdicts], rows.toReversed()),
     `\`passed-alone\` counts tests that failed, and then passed with no other test running. Each row is one run, not a
 certification. See [how they were made](../../test/conformance/README.md), and the results of [other e2e tests](../../test/conformance/README.md#tests-outside-conformance).`,
