@@ -4,6 +4,7 @@ on:
   push:
     branches: [main]
   pull_request:
+  workflow_dispatch:
   schedule:
     - cron: '17 3 * * *'
 
@@ -38,34 +39,52 @@ jobs:
         run: brew install kubernetes-cli
       - run: CI=false npm test -- --only unit,sim,slow,e2e
 
+  # Each suite is a job of its own, so that a failure of one does not skip the other.
   test:
+    strategy:
+      fail-fast: false
+      matrix:
+        suite: ${{ fromJSON(contains('schedule workflow_dispatch', github.event_name) && '["ci", "nightly"]' || '["ci"]') }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 240
+    timeout-minutes: ${{ matrix.suite == 'ci' && 90 || 360 }}
+    # A skipped test fails this run, so it uses Debian 12, where every test is known to work.
+    container:
+      image: node:20-bookworm
+      options: --privileged --init --cgroupns=host
+      # overlayfs cannot be stacked on the container's own.
+      volumes: [/tmp, /var/tmp, /root, '/dev:/dev']
     steps:
       - uses: actions/checkout@v4
         with: { fetch-depth: 0 }
-      - uses: actions/setup-node@v4
-        with: { node-version: 20 }
-      # Ubuntu restricts the user namespaces that rootless clusters need.
-      - run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
-      # Root is needed for containers and apt. The copy keeps git and npm from seeing another user's files.
-      - run: sudo cp -r . /opt/skedia
-      - run: sudo env "PATH=$PATH" CI=true .ci/run
-        working-directory: /opt/skedia
-      - if: github.event_name == 'schedule'
+      - run: chown -R root:root .
+      # The host restricts the user namespaces that rootless clusters need.
+      - run: echo 0 > /proc/sys/kernel/apparmor_restrict_unprivileged_userns
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          environment-name: upstream
+          create-args: kubernetes-client kubernetes-server kubernetes-node kubernetes-helm
+          micromamba-root-path: /opt/micromamba
+      # The runner excuses the tests that need these programs, so their absence must fail here.
+      - run: |
+          for program in kubectl kube-apiserver kube-controller-manager kube-scheduler kubeadm helm; do
+            install "/opt/micromamba/envs/upstream/bin/$program" /usr/local/bin/
+          done
+      - if: matrix.suite == 'ci'
+        run: .ci/run
+      - if: matrix.suite == 'nightly'
         run: |
-          sudo apt-get install -y --no-install-recommends qemu-user-static libstdc++6-arm64-cross
-          sudo env "PATH=$PATH" CI=true npm run nightly
-        working-directory: /opt/skedia
+          apt-get update
+          apt-get install -y --no-install-recommends qemu-user-static libstdc++6-arm64-cross
+          npm run nightly
       - if: failure()
         uses: actions/upload-artifact@v4
         with:
-          name: logs
-          path: /opt/skedia/.tap/logs
+          name: logs-${{ matrix.suite }}
+          path: .tap/logs
           include-hidden-files: true
 
   specifications:
-    if: github.event_name == 'schedule'
+    if: contains('schedule workflow_dispatch', github.event_name)
     runs-on: ubuntu-24.04
     timeout-minutes: 240
     steps:
