@@ -4,7 +4,6 @@ import { existsSync, readFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import t from 'tap'
 import { createNodeProcesses } from '../platform/node/processes.ts'
-import { nightly } from '../platform/testing/skip.ts'
 import { clusterConformance } from './cluster.conformance.ts'
 import { resources, startCluster } from '../exports/index.ts'
 import { snapshotConformance } from './snapshot.conformance.ts'
@@ -13,9 +12,7 @@ const timeout = 300_000
 
 t.test('a cluster of real processes', { timeout }, (t) => clusterConformance(t, { isolation: 'process' }))
 
-t.test('snapshots of real processes', { timeout, ...nightly }, (t) =>
-  snapshotConformance(t, { isolation: 'process' }),
-)
+t.test('snapshots of real processes', { timeout }, (t) => snapshotConformance(t, { isolation: 'process' }))
 
 t.test('two clusters start concurrently, and a killed test leaves nothing behind', { timeout }, async (t) => {
   const program = `

@@ -1,6 +1,5 @@
 import { readFileSync } from 'node:fs'
 import t from 'tap'
-import { nightly } from '../../platform/testing/skip.ts'
 import {
   type ControllerProgram,
   type Finding,
@@ -15,7 +14,7 @@ t.setTimeout(timeout)
 
 t.test(
   'each bug of the example is found by its perturbation, and the correct operator passes',
-  { timeout, ...nightly },
+  { timeout },
   async (t) => {
     // The bugs need a fault to appear, so they can share fault-free runs. One of them changes the pod's name.
     let options = await exampleTest()

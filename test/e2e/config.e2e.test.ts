@@ -6,7 +6,7 @@ import t from 'tap'
 import { fetchText } from '../../platform/http-text.ts'
 import { parseJwt } from '../../platform/jwt.ts'
 import { createSelfSigned } from '../../platform/node/certificates.ts'
-import { nightly, skipFile } from '../../platform/testing/skip.ts'
+import { skipFile } from '../../platform/testing/skip.ts'
 import { E2eCluster, testTimeoutMs } from './cluster.ts'
 import { hasKubectl } from './user.ts'
 
@@ -160,29 +160,25 @@ await t.test(
   },
 )
 
-await t.test(
-  'an edited file is applied, unless it renames a node or changes a range',
-  { ...limits, ...nightly },
-  async (t) => {
-    await cluster.mustSkedia('down')
-    t.match(await upWith(config.replace('small', 'tiny')), {
-      code: 64,
-      stderr: /cannot rename the node small/,
-    })
-    t.match(await upWith(config.replace('172.21.', '172.22.')), {
-      code: 64,
-      stderr: /cannot change serviceCidr/,
-    })
-    const { stdout } = await upWith(config.replace('tlsSan: [api.test]', '').replace('gpu=yes', 'big=yes'))
-    t.notMatch(JSON.stringify(cluster.file), 'api.test', 'a deleted key returns to its default')
-    shell(String(/run: (.*)/.exec(stdout)?.[1]))
-    t.match(shell('kubectl get node gpu -o "jsonpath={.spec.taints[*].key}"'), /^(?!.*gpu).*big/)
-  },
-)
+await t.test('an edited file is applied, unless it renames a node or changes a range', limits, async (t) => {
+  await cluster.mustSkedia('down')
+  t.match(await upWith(config.replace('small', 'tiny')), {
+    code: 64,
+    stderr: /cannot rename the node small/,
+  })
+  t.match(await upWith(config.replace('172.21.', '172.22.')), {
+    code: 64,
+    stderr: /cannot change serviceCidr/,
+  })
+  const { stdout } = await upWith(config.replace('tlsSan: [api.test]', '').replace('gpu=yes', 'big=yes'))
+  t.notMatch(JSON.stringify(cluster.file), 'api.test', 'a deleted key returns to its default')
+  shell(String(/run: (.*)/.exec(stdout)?.[1]))
+  t.match(shell('kubectl get node gpu -o "jsonpath={.spec.taints[*].key}"'), /^(?!.*gpu).*big/)
+})
 
 await t.test(
   'a start without the file keeps its settings, and a node is removed by name',
-  { ...limits, ...nightly },
+  limits,
   async (t) => {
     await cluster.mustSkedia('down')
     await cluster.mustSkedia('up', '--detach')

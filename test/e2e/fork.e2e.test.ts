@@ -2,7 +2,7 @@
 import { cpSync, renameSync, rmSync } from 'node:fs'
 import t from 'tap'
 import type { Problem } from '../../component/problem.ts'
-import { nightly, skipFile } from '../../platform/testing/skip.ts'
+import { skipFile } from '../../platform/testing/skip.ts'
 import { E2eCluster, testTimeoutMs } from './cluster.ts'
 import { hasKubectl } from './user.ts'
 
@@ -84,15 +84,11 @@ void t.test("the advice keeps the others' history, in the store and in caches", 
   t.same(await listAndGet('first'), [['first-new'], ['first-new']])
 })
 
-void t.test(
-  'recovering from a forked member keeps its history, also after a restart',
-  { ...options, ...nightly },
-  async (t) => {
-    await fork('second')
-    await forkProblem()
-    await cluster.mustSkedia('down')
-    t.match(await cluster.skedia('up', '--detach'), { code: 1, stdout: /✗ m1 has stopped serving/ })
-    t.notMatch(await follow(await forkProblem(), 'to keep the history of m1'), /nothing is lost/)
-    t.same(await listAndGet('second'), [['second-old'], ['second-old']])
-  },
-)
+void t.test('recovering from a forked member keeps its history, also after a restart', options, async (t) => {
+  await fork('second')
+  await forkProblem()
+  await cluster.mustSkedia('down')
+  t.match(await cluster.skedia('up', '--detach'), { code: 1, stdout: /✗ m1 has stopped serving/ })
+  t.notMatch(await follow(await forkProblem(), 'to keep the history of m1'), /nothing is lost/)
+  t.same(await listAndGet('second'), [['second-old'], ['second-old']])
+})

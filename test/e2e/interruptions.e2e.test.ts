@@ -5,7 +5,6 @@ import t from 'tap'
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { configMaps } from '../../api/core/config-map.ts'
-import { nightly } from '../../platform/testing/skip.ts'
 import { E2eCluster, testTimeoutMs } from './cluster.ts'
 import { RealSite } from './real-site.ts'
 import { StepKiller } from './step-killer.ts'
@@ -81,7 +80,7 @@ void t.test(
 
 void t.test(
   'a stopped cluster is backed up, and restored twice without repeating a revision',
-  { ...options, ...nightly },
+  options,
   async (t) => {
     await write('last')
     await cluster.mustSkedia('down')

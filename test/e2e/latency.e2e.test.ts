@@ -11,7 +11,7 @@ import { openLoadApi } from '../../cluster/profiling/load-api.ts'
 import { requireControl } from '../../cluster/supervisor/control-client.ts'
 import { findChromium } from '../../dashboard/testing/chromium.ts'
 import { defined } from '../../platform/assert.ts'
-import { nightly, skip } from '../../platform/testing/skip.ts'
+import { skip } from '../../platform/testing/skip.ts'
 import { shownBy } from './clinic-page.ts'
 import { E2eCluster, testTimeoutMs } from './cluster.ts'
 
@@ -83,22 +83,18 @@ void t.test(
   },
 )
 
-void t.test(
-  "the page of a heap profile opens with Skedia's own frames",
-  { ...options, ...nightly },
-  async (t) => {
-    if (!findChromium()) return skip(t, 'needs Chromium')
-    const { stdout, stderr } = await cluster.skedia(
-      'profile',
-      'a1',
-      '--tool=heapprofiler',
-      '--time=2s',
-      `--out=${dir}/profiles`,
-    )
-    t.match(stderr, /kB allocated per request.*codecs/s)
-    t.match(await shownBy(stdout.trim()), / \.\/api(server)?\/[\w/-]+\.ts.*In Application/)
-  },
-)
+void t.test("the page of a heap profile opens with Skedia's own frames", options, async (t) => {
+  if (!findChromium()) return skip(t, 'needs Chromium')
+  const { stdout, stderr } = await cluster.skedia(
+    'profile',
+    'a1',
+    '--tool=heapprofiler',
+    '--time=2s',
+    `--out=${dir}/profiles`,
+  )
+  t.match(stderr, /kB allocated per request.*codecs/s)
+  t.match(await shownBy(stdout.trim()), / \.\/api(server)?\/[\w/-]+\.ts.*In Application/)
+})
 
 void t.test('a slow webhook appears as admission, and is named', options, async (t) => {
   const read = (name: string) => readFileSync(`${dir}/pki/${name}`)
@@ -134,43 +130,37 @@ void t.test('a slow webhook appears as admission, and is named', options, async 
   t.match(stdout, 'webhook slow.example.com')
 })
 
-void t.test(
-  'without clinic, the hottest functions and the CPU profile remain',
-  { ...options, ...nightly },
-  async (t) => {
-    const out = t.testdir()
-    const scheduler = (await cluster.status()).processes.find(
-      ({ name, leading }) => name[0] === 's' && leading,
-    )
-    const { code, stderr } = await cluster.run('env', [
-      `XDG_CACHE_HOME=${out}`,
-      `npm_config_cache=${out}/npm`,
-      'npm_config_offline=true',
-      process.execPath,
-      ...[
-        'bin/skedia.js',
-        'profile',
-        `${scheduler?.name}`,
-        '--time=3s',
-        `--out=${out}`,
-        `--name=${cluster.name}`,
-      ],
-    ])
-    // Root ignores a cache below another user's directory, and may find clinic in its own.
-    t.equal(code === 0, !stderr.includes('installing'), stderr)
-    t.match(stderr, /busy \d+ ms.*saved .*\.cpuprofile/s)
-    const saved = readdirSync(out).find((name) => name.endsWith('.cpuprofile'))
-    t.ok(readFileSync(`${out}/${saved}`, 'utf8').includes('"/skedia/scheduler/binding-cycle.ts"'))
-    t.ok(readFileSync(`${out}/${saved}`, 'utf8').includes('"functionName":"score"'))
-    const api = await openLoadApi(platform, found)
-    t.teardown(() => api.close())
-    await cluster.waitFor(
-      "the load's nodes to go",
-      60_000,
-      async () => !(await api.call('GET', '/api/v1/nodes')).includes('skedia-profile'),
-    )
-  },
-)
+void t.test('without clinic, the hottest functions and the CPU profile remain', options, async (t) => {
+  const out = t.testdir()
+  const scheduler = (await cluster.status()).processes.find(({ name, leading }) => name[0] === 's' && leading)
+  const { code, stderr } = await cluster.run('env', [
+    `XDG_CACHE_HOME=${out}`,
+    `npm_config_cache=${out}/npm`,
+    'npm_config_offline=true',
+    process.execPath,
+    ...[
+      'bin/skedia.js',
+      'profile',
+      `${scheduler?.name}`,
+      '--time=3s',
+      `--out=${out}`,
+      `--name=${cluster.name}`,
+    ],
+  ])
+  // Root ignores a cache below another user's directory, and may find clinic in its own.
+  t.equal(code === 0, !stderr.includes('installing'), stderr)
+  t.match(stderr, /busy \d+ ms.*saved .*\.cpuprofile/s)
+  const saved = readdirSync(out).find((name) => name.endsWith('.cpuprofile'))
+  t.ok(readFileSync(`${out}/${saved}`, 'utf8').includes('"/skedia/scheduler/binding-cycle.ts"'))
+  t.ok(readFileSync(`${out}/${saved}`, 'utf8').includes('"functionName":"score"'))
+  const api = await openLoadApi(platform, found)
+  t.teardown(() => api.close())
+  await cluster.waitFor(
+    "the load's nodes to go",
+    60_000,
+    async () => !(await api.call('GET', '/api/v1/nodes')).includes('skedia-profile'),
+  )
+})
 
 void t.test('a CPU profile has the time by part, and reports an election', options, async (t) => {
   const control = requireControl(platform, found)

@@ -69,7 +69,7 @@ void t.test('a reset brings back the objects and the data of a claim', options, 
   t.notOk(existsSync(`${cluster.dir}/nodes/n1/volumes.old`))
 })
 
-void t.test('a reset that is killed is undone or finished', { ...options, ...nightly }, async (t) => {
+void t.test('a reset that is killed is undone or finished', options, async (t) => {
   await change()
   t.ok(await killer.during(2, () => cluster.skedia('reset', backup)), 'after the staging')
   await site.settle()

@@ -14,6 +14,7 @@ import {
   release040,
   release050,
   release060,
+  release070,
 } from './earlier-release.ts'
 
 t.setTimeout(1_200_000)
@@ -37,7 +38,7 @@ async function put(member: number): Promise<void> {
   }
 }
 
-for (const commit of [release010, release020, release030, release040, release050, release060]) {
+for (const commit of [release010, release020, release030, release040, release050, release060, release070]) {
   void t.test(`a rolling upgrade from ${commit} raises no alarm`, { timeout: 300_000 }, async (t) => {
     const scratch = mkdtempSync(`${tmpdir()}/skedia-mixed-`)
     const running = new Map<number, ChildProcess>()

@@ -3,7 +3,7 @@
  * share a cluster, so the first failure ends the run. `manual.nightly.test.ts` has the slow ones.
  */
 import t, { type Test } from 'tap'
-import { nightly, skipFile } from '../../../platform/testing/skip.ts'
+import { skipFile } from '../../../platform/testing/skip.ts'
 import { testTimeoutMs } from '../cluster.ts'
 import { hasKubectl } from '../user.ts'
 import { Reader } from './reader.ts'
@@ -14,8 +14,8 @@ const reader = new Reader()
 t.setTimeout(3 * testTimeoutMs)
 t.teardown(() => reader.close())
 
-async function step(name: string, body: (t: Test) => Promise<unknown>, options = {}): Promise<void> {
-  if (t.passing()) await t.test(name, { timeout: testTimeoutMs, ...options }, body)
+async function step(name: string, body: (t: Test) => Promise<unknown>): Promise<void> {
+  if (t.passing()) await t.test(name, { timeout: testTimeoutMs }, body)
 }
 
 await step('the quick start', async (t) => {
@@ -56,25 +56,17 @@ await step("the dashboard's API", async (t) => {
   await reader.run('skedia start leader')
 })
 
-await step(
-  'the profiling tutorial',
-  async (t) => {
-    t.match(
-      await reader.follow('docs/tutorials/profiling.md', 'Find why writes are slow'),
-      /WAL sync +\d{3}\..*WAL sync +\d\d?\./s,
-    )
-  },
-  nightly,
-)
+await step('the profiling tutorial', async (t) => {
+  t.match(
+    await reader.follow('docs/tutorials/profiling.md', 'Find why writes are slow'),
+    /WAL sync +\d{3}\..*WAL sync +\d\d?\./s,
+  )
+})
 
-await step(
-  'a backup',
-  async (t) => {
-    await reader.follow('docs/guides/operations.md', 'Backup and restore')
-    t.match(await reader.run('kubectl get deployments -o name'), /web/)
-  },
-  nightly,
-)
+await step('a backup', async (t) => {
+  await reader.follow('docs/guides/operations.md', 'Backup and restore')
+  t.match(await reader.run('kubectl get deployments -o name'), /web/)
+})
 
 await step('the README', async (t) => {
   // The cluster is running and has no workload, as after `npm start`.
@@ -86,15 +78,11 @@ await step('the README', async (t) => {
   t.notMatch(await reader.run('skedia ls'), /running/)
 })
 
-await step(
-  'the kubeconfig',
-  async (t) => {
-    await reader.follow('docs/guides/configuration.md', 'Add the cluster to your kubeconfig')
-    t.match(await reader.run('unset KUBECONFIG; kubectl get nodes'), /n1 +Ready/)
-    await reader.run('skedia down --purge')
-  },
-  nightly,
-)
+await step('the kubeconfig', async (t) => {
+  await reader.follow('docs/guides/configuration.md', 'Add the cluster to your kubeconfig')
+  t.match(await reader.run('unset KUBECONFIG; kubectl get nodes'), /n1 +Ready/)
+  await reader.run('skedia down --purge')
+})
 
 await step('a standalone store', async (t) => {
   const running = [/^npx/, /leader/] as const

@@ -1,6 +1,5 @@
 /** The targets of the commands, on local machines with simulated pods. */
 import t from 'tap'
-import { nightly } from '../../../platform/testing/skip.ts'
 import { E2eCluster, parsed, testTimeoutMs } from '../cluster.ts'
 
 const cluster = new E2eCluster('targets', 24_300)
@@ -29,7 +28,7 @@ void t.test('commands take roles and several targets, and heal all undoes everyt
   await cluster.mustSkedia('heal', `${leader}`, '--timeout', '60')
 })
 
-void t.test('a check of the API powers off a whole machine', { ...limits, ...nightly }, async (t) => {
+void t.test('a check of the API powers off a whole machine', limits, async (t) => {
   const flags = [
     '--faults',
     'kill',

@@ -1,6 +1,5 @@
 /** Real containers for an ordinary user. cgroup delegation needs systemd, so only the VM test covers it. */
 import t from 'tap'
-import { nightly } from '../../../platform/testing/skip.ts'
 import { enterUserMachine, proxyPort, userId } from './user-machine.ts'
 import { checkHost, checkWorkload, upFlags } from './workload.ts'
 
@@ -88,14 +87,10 @@ await t.test('a privileged pod with a read-only hostPath and a hostPort starts',
   t.match(await until('kubectl exec agent -- ls /home'), /registry-ca\.pem/)
 })
 
-await t.test(
-  'pods stop gracefully, and a claim keeps its data across a restart',
-  { ...limits, ...nightly },
-  async (t) => {
-    await sh('skedia down; skedia up --detach')
-    t.equal(await until('kubectl exec client -- cat /data/stopped /data/d/f'), 'kept\n')
-  },
-)
+await t.test('pods stop gracefully, and a claim keeps its data across a restart', limits, async (t) => {
+  await sh('skedia down; skedia up --detach')
+  t.equal(await until('kubectl exec client -- cat /data/stopped /data/d/f'), 'kept\n')
+})
 
 await t.test(
   "containers survive the supervisor's death, but not their node's loss of power",

@@ -1,29 +1,31 @@
-/** Release 0.4.0 cannot fence. Its cluster is upgraded under writes, and then its leaders fence. */
-import t from 'tap'
+/** A cluster that runs an earlier release's own code is upgraded under writes. */
+import t, { type Test } from 'tap'
 import { termRecordOf } from '../../api/coordination/leader-term.ts'
 import { leases } from '../../api/coordination/lease.ts'
 import { pods } from '../../api/core/pod.ts'
-import { skip } from '../../platform/testing/skip.ts'
+import { nightly, skip } from '../../platform/testing/skip.ts'
 import { testTimeoutMs } from './cluster.ts'
-import { buildRelease, release040 } from './earlier-release.ts'
+import { buildRelease, release040, release070 } from './earlier-release.ts'
 import { Lan, serveFrom } from './machines.ts'
 import { responsesOf, runningContainers } from './user.ts'
 import { WriteLoad } from './write-load.ts'
 
-const lan = new Lan()
-const load = new WriteLoad()
-const scratch = t.testdir()
+const timeout = 2 * testTimeoutMs
+t.setTimeout(2 * timeout)
 
-t.setTimeout(2 * testTimeoutMs)
-t.teardown(async () => {
-  await load.stop()
-  await lan.close()
-})
+void t.test('a cluster of the previous release keeps its writes and pods', { timeout }, (t) =>
+  upgradeFrom(t, release070),
+)
+void t.test('so does one of 0.4.0, whose leaders could not fence', { timeout, ...nightly }, (t) =>
+  upgradeFrom(t, release040),
+)
 
-void t.test('a cluster of 0.4.0 keeps its writes and pods', { timeout: 2 * testTimeoutMs }, async (t) => {
-  if (process.getuid?.() !== 0) return skip(t, 'needs root')
-  const old = buildRelease(release040, scratch)
+async function upgradeFrom(t: Test, commit: string): Promise<void> {
+  const old = buildRelease(commit, t.testdir())
   if (old === undefined) return skip(t, 'needs the git history')
+  const lan = new Lan()
+  const load = new WriteLoad()
+  t.teardown(() => load.stop().then(() => lan.close()))
   const machine = await lan.addMachine()
   const { address, dir, name } = machine
   const up = [old, 'up', '--detach', '--advertise-address', address, '--dir', dir, '--name', name]
@@ -43,10 +45,13 @@ void t.test('a cluster of 0.4.0 keeps its writes and pods', { timeout: 2 * testT
   await load.stop()
   t.same(await load.lost(client), [])
   t.same(await runningContainers(machine), containers)
+  await machine.mustSkedia('cut', 'pod/web')
+  await machine.mustSkedia('heal')
+  await machine.waitFor('the Service again', 60_000, () => responsesOf(machine, url, 1))
   const own = client.resource(pods, 'default')
   const before = new Set((await own.list()).items.map(({ metadata }) => metadata.uid))
   await own.deleteCollection({ gracePeriodSeconds: 1 })
   await machine.waitFor('the pods of the old release to end', 60_000, async () =>
     (await own.list()).items.every(({ metadata }) => !before.has(metadata.uid)),
   )
-})
+}
