@@ -24,6 +24,7 @@ export {
   type WatchStream,
   type WriteOptions,
 } from './api-client.ts'
+export { coalesceReads } from './coalesced-reads.ts'
 export { createApiClient, type PooledApiClient } from './create-client.ts'
 export { type AccessAttributes, DelegatedAuth } from './delegated-auth.ts'
 export {
@@ -61,5 +62,6 @@ export { NextTerm, runReplica } from './leadership/replica.ts'
 export { fencedClient, type LeaderTerm } from './leadership/term.ts'
 export { listAll, pageLimit } from './pages.ts'
 export { type ReflectorTarget, runReflector } from './reflector.ts'
+export type { SharedInformer } from './shared-informer.ts'
 export { type RateLimit, TokenBucket } from './token-bucket.ts'
 export { WorkQueue, type WorkQueueOptions } from './work-queue.ts'

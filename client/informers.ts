@@ -3,14 +3,9 @@
  */
 import type { Resource } from '../api/kind.ts'
 import type { Persisted } from '../api/persisted.ts'
-import { AssertionFailed } from '../platform/assert.ts'
-import { StallRecord } from '../platform/liveness.ts'
-import { withAnySignal } from '../platform/signals.ts'
 import type { TaskGroup } from '../platform/tasks.ts'
 import type { ApiClient, ApiObject, ClientPlatform, CollectionOptions } from './api-client.ts'
-import { Cache, type Informer } from './informer.ts'
-import { compacting } from './compacting.ts'
-import { type ReflectorOptions, runReflector } from './reflector.ts'
+import { type InformerGroup, ReflectedCache, type SharedInformer } from './shared-informer.ts'
 import { trusted } from '../api/meta/json.ts'
 
 export interface InformerScope extends CollectionOptions {
@@ -24,7 +19,7 @@ export interface Informers {
    * Returns the collection's shared informer. It is created on first use, and runs once `start` has been
    * called.
    */
-  for<T extends ApiObject>(resource: Resource<T>, scope?: InformerScope): Informer<Persisted<T>>
+  for<T extends ApiObject>(resource: Resource<T>, scope?: InformerScope): SharedInformer<Persisted<T>>
   /** Starts all informers, including those created later. */
   start(): void
   /** Each started informer counts as not synced until it includes every write that preceded this call. */
@@ -35,15 +30,7 @@ export interface Informers {
   stall(only?: ReadonlySet<Syncing>): string | undefined
 }
 
-export type Syncing = Pick<Informer<unknown>, 'hasSynced'>
-
-interface Entry {
-  readonly name: string
-  /** Starts the reflector, in place of an earlier one. */
-  readonly run: () => void
-  readonly cache: Syncing
-  readonly progress: StallRecord
-}
+export type Syncing = Pick<SharedInformer<unknown>, 'hasSynced'>
 
 /** Creates informers whose reflectors run in `tasks` until it closes. */
 export function createInformers(
@@ -51,85 +38,48 @@ export function createInformers(
   client: ApiClient,
   tasks: TaskGroup,
 ): Informers {
-  const started: Entry[] = []
-  const among = (only?: ReadonlySet<Syncing>) => started.filter(({ cache }) => only?.has(cache) ?? true)
-  const byName = new Map<string, unknown>()
+  const byName = new Map<string, Pick<ReflectedCache<ApiObject>, 'hasSynced' | 'sync' | 'stall'>>()
+  const among = (only?: ReadonlySet<Syncing>) =>
+    [...byName.values()].filter((each) => only?.has(each) ?? true)
   const waiters = new Set<() => void>()
   let isStarted = false
   const onSynced = () => {
     for (const waiter of [...waiters]) waiter()
   }
-  const create = <T extends ApiObject>(resource: Resource<T>, scope: InformerScope, name: string) => {
-    const cache = new Cache<Persisted<T>>({
-      onSynced,
-      onHandlerError: (error) =>
-        error instanceof AssertionFailed
-          ? tasks.run(`handler of ${name}`, () => Promise.reject(error))
-          : platform.log.error('an informer handler failed', { resource: name, error }),
-    })
-    const { namespace, isOptional, ...selectors } = scope
-    const progress = new StallRecord(platform.clock)
-    const options = {
-      name,
-      client: compacting<Persisted<T>>(client.resource(resource, namespace), cache),
-      selectors,
-      isOptional,
-      progress,
-      target: cache,
-      resourceVersionOf: (object: Persisted<T>) => object.metadata.resourceVersion,
-    }
-    started.push({ name, cache, progress, run: restartable(platform, tasks, cache, options) })
-    if (isStarted) started.at(-1)?.run()
-    return cache
-  }
+  const group: InformerGroup = { platform, tasks, onSynced, handlerDepth: 0 }
   return {
-    for: <T extends ApiObject>(resource: Resource<T>, scope: InformerScope = {}): Informer<Persisted<T>> => {
+    for: <T extends ApiObject>(resource: Resource<T>, scope: InformerScope = {}) => {
       const name = scopeName(resource, scope)
       const known = byName.get(name)
       // The name includes the group, version and resource, which determine T.
-      if (known !== undefined) return trusted<Informer<Persisted<T>>>(known)
-      const cache = create(resource, scope, name)
-      byName.set(name, cache)
-      return cache
+      if (known !== undefined) return trusted<SharedInformer<Persisted<T>>>(known)
+      const { namespace, isOptional, ...selectors } = scope
+      const informer = new ReflectedCache<Persisted<T>>(group, {
+        name,
+        client: client.resource(resource, namespace),
+        selectors,
+        isOptional,
+        resourceVersionOf: ({ metadata }) => metadata.resourceVersion,
+      })
+      byName.set(name, informer)
+      if (isStarted) informer.sync()
+      return informer
     },
     start: () => {
       if (isStarted) return
       isStarted = true
-      for (const { run } of started) run()
+      for (const informer of among()) informer.sync()
     },
     catchUp: () => {
-      if (isStarted) for (const { run } of started) run()
+      if (isStarted) for (const informer of among()) informer.sync()
     },
-    stall: (only) => among(only).map(stallOf).find(Boolean),
+    stall: (only) =>
+      among(only)
+        .map((each) => each.stall())
+        .find(Boolean),
     waitForSync: (signal, only) =>
-      waitUntil(() => among(only).every(({ cache }) => cache.hasSynced()), waiters, signal),
+      waitUntil(() => among(only).every((each) => each.hasSynced()), waiters, signal),
   }
-}
-
-function restartable<T extends ApiObject>(
-  platform: Pick<ClientPlatform, 'clock' | 'random' | 'log'>,
-  tasks: TaskGroup,
-  cache: Cache<T>,
-  options: ReflectorOptions<T>,
-): () => void {
-  let running: AbortController | undefined
-  return () => {
-    running?.abort()
-    running = new AbortController()
-    cache.markStale()
-    options.progress?.succeeded()
-    const ending = running.signal
-    const catchUpFrom = Number(cache.resourceVersion()) === 0 ? undefined : cache.resourceVersion()
-    tasks.run(`reflector ${options.name}`, (signal) =>
-      withAnySignal([signal, ending], (either) =>
-        runReflector(platform, { ...options, catchUpFrom }, either),
-      ),
-    )
-  }
-}
-
-function stallOf({ name, progress: { reason } }: Entry): string | undefined {
-  return reason && `cannot list or watch ${name}: ${reason}`
 }
 
 /**

@@ -9,7 +9,7 @@ function start(world: TestWorld, name: string) {
   const { process, client } = world.client(name)
   const tasks = new TaskGroup((error) => process.platform.fatal(error))
   const informers = createInformers(process.platform, client, tasks)
-  const informer = informers.for(configMaps)
+  const informer = informers.for(configMaps).orEmpty
   informers.start()
   return { informer, informers, tasks, process }
 }

@@ -31,6 +31,8 @@ import { listAll } from './pages.ts'
 export interface ReflectorTarget<T> {
   replace(items: readonly T[], resourceVersion: string): void
   apply(event: WatchEvent<T>): void
+  /** A list or watch has failed, and is repeated after a pause. */
+  fail?(error: unknown): void
 }
 
 export interface ReflectorOptions<T> {
@@ -122,9 +124,9 @@ export async function runReflector<T>(
       sometimes('reflector: an expired watch causes a relist', isGone(error))
       if (isGone(error)) resourceVersion = undefined
       progress.failed(messageOf(error))
+      options.target.fail?.(error)
       // A short failure is normal: a CRD is deleted, or the roles of a new cluster do not exist yet.
-      const report = progress.reason ? level() : 'debug'
-      platform.log[report]('watch interrupted', fields)
+      platform.log[progress.reason ? level() : 'debug']('watch interrupted', fields)
       // A failure that has lasted will not end by itself.
       const clock = progress.reason ? polling : platform.clock
       await sleep(clock, retryAfterMs(error) + backoff.nextMs(), signal).catch(() => {})

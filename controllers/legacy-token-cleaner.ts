@@ -84,7 +84,8 @@ async function clean(context: ControllerContext, signal: AbortSignal): Promise<v
     const account = context
       .informer(serviceAccounts)
       .get(namespace, annotations?.[accountNameAnnotation] ?? '')
-    const pods = context.informer(podResource).list(namespace)
+    if (planToken({ secret, account, pods: [], nowMs }) === 'keep') continue
+    const pods = (await context.current(podResource)).list(namespace)
     const action = planToken({ secret, account, pods, nowMs })
     const resource = context.client.resource(secrets, namespace)
     if (action === 'mark') {

@@ -20,6 +20,7 @@ import {
   leaderElectionTimingsOf,
 } from '../component/leader-election-flags.ts'
 import { defaultLeaderIdentity } from '../component/replica-names.ts'
+import type { Problem } from '../component/problem.ts'
 import { type RunningComponent, runComponent } from '../component/run-component.ts'
 import { addSigningFlags, type SigningFlags, signingFrom } from './startup/signing-flags.ts'
 import {
@@ -159,6 +160,7 @@ async function start(
   return {
     isLeading: () => manager.isLeading(),
     stall: () => client.pool.outage ?? manager.stall(),
+    problems: () => waitProblems(manager.waits()),
     detail: () => manager.status(),
     close: async () => {
       await manager.close()
@@ -167,6 +169,13 @@ async function start(
       client.close()
     },
   }
+}
+
+function waitProblems([first, ...more]: readonly string[]): readonly Problem[] {
+  if (first === undefined) return []
+  const message = more.length > 0 ? `${first} (and ${more.length} more)` : first
+  const fixes = [{ command: 'kubectl get apiservices', why: 'repair or delete any that is not available' }]
+  return [{ code: 'deletion-waiting', severity: 'warning', message, fixes }]
 }
 
 /** @throws if pods could be given the addresses of Services */

@@ -27,6 +27,8 @@ export interface ControllerManager extends Component {
   isLeading(): boolean
   /** Why some or all controllers cannot work although the process runs, if they cannot. */
   stall(): string | undefined
+  /** The deletions that wait because a kind cannot be read. */
+  waits(): readonly string[]
   status(): ControllerManagerStatus
 }
 
@@ -77,6 +79,7 @@ export async function startControllerManager(
   return {
     isLeading: () => election.isLeading(),
     stall: () => election.stall() ?? describeStalls(running()?.stalls()),
+    waits: () => running()?.waits() ?? [],
     status: () => ({
       leading: election.isLeading(),
       leader: election.holder(),

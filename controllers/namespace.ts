@@ -164,7 +164,10 @@ async function reconcile(
   }
   sometimes('namespace: content delays the deletion', isLeft(remains))
   const waitedMs = context.nowMs() - (parseTime(namespace.metadata.deletionTimestamp) ?? 0)
-  if (isLeft(remains)) return { requeueAfterMs: Math.min(Math.max(waitedMs / 4, retryMs.min), retryMs.max) }
+  const requeueAfterMs = Math.min(Math.max(waitedMs / 4, retryMs.min), retryMs.max)
+  const [api] = remains.unknown ?? []
+  if (isLeft(remains))
+    return { requeueAfterMs, wait: api && `the deletion of namespace ${name} waits for the API ${api}` }
   await finalize(client, latest, signal)
   return undefined
 }

@@ -42,7 +42,7 @@ export class ObjectWatch {
   constructor(api: ApiClient, informers: Informers) {
     this.#api = api
     this.#informers = informers
-    this.#leases = informers.for(leases, { namespace: 'kube-system' })
+    this.#leases = informers.for(leases, { namespace: 'kube-system' }).orEmpty
     this.#follow(daemonSets, daemonSetHealth)
     this.#follow(deployments, deploymentHealth)
     this.#follow(jobs, jobHealth)
@@ -84,7 +84,7 @@ export class ObjectWatch {
   async details(row: ObjectRow, signal: AbortSignal): Promise<Details> {
     const spec =
       row.kind === 'Pod' && row.node
-        ? this.#informers.for(pods).get(row.namespace, row.name)?.spec
+        ? this.#informers.for(pods).orEmpty.get(row.namespace, row.name)?.spec
         : undefined
     const containers = [...(spec?.initContainers ?? []), ...(spec?.containers ?? [])]
     // Kubelets refer to their node by its name, not by its uid.

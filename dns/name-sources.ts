@@ -32,8 +32,8 @@ export function watchNames(informers: Informers, includesNodes: boolean): Watche
     changed.add(key)
     version += 1
   }
-  const ofServices = informers.for(services)
-  const ofSlices = informers.for(endpointSlices)
+  const ofServices = informers.for(services).stale
+  const ofSlices = informers.for(endpointSlices).stale
   const serviceOf = ({ metadata }: EndpointSlice) =>
     objectKey(metadata.namespace, metadata.labels?.[serviceNameLabel] ?? '')
   ofSlices.addIndex(byService, (slice) => [serviceOf(slice)])

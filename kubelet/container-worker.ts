@@ -21,7 +21,7 @@ import { startContainer } from './container-start.ts'
 import { containerIdText } from './container-status.ts'
 import { podGroup } from './control-groups.ts'
 import { ensureImage } from './image-puller.ts'
-import { awaitPolicies } from './network/policy-gate.ts'
+import type { PolicyGate } from './network/policy-gate.ts'
 import type { Sandbox } from './network/pod-network.ts'
 import { referenceTo } from './pod-events.ts'
 import type {
@@ -46,6 +46,7 @@ export interface PodWorkerHandle {
   readonly context: WorkerContext
   readonly tasks: TaskGroup
   readonly volumes: PodVolumes
+  readonly policyGate: PolicyGate
   /** These three return current values. */
   readonly pod: () => Pod
   readonly sandbox: () => Sandbox | undefined
@@ -222,7 +223,7 @@ export class ContainerWorker implements ContainerWork {
     if (sandbox === undefined) return
     this.#hook = new AbortController()
     const mayStart = await withAnySignal([signal, this.#hook.signal], (either) =>
-      awaitPolicies(context, { pod: this.#parent.pod, sandbox }, either),
+      this.#parent.policyGate.pass(sandbox, either),
     )
     if (!mayStart) return
     // A resize can take effect through this restart. Shrinking fails until the other containers have shrunk.

@@ -11,14 +11,13 @@ import { services } from '../api/core/service.ts'
 import { defaultFeatures } from '../api/features.ts'
 import { ApiError, failedValidation } from '../api/meta/status.ts'
 import { networkPolicies } from '../api/networking/network-policy.ts'
-import type { NetworkPolicy } from '../api/types.ts'
 import type { Node, Service } from '../api/persisted.ts'
 import {
   createEventRecorder,
   createInformers,
   type EventRecorder,
-  type Informer,
   type Informers,
+  type SharedInformer,
 } from '../client/index.ts'
 import { AssertionFailed, messageOf } from '../platform/assert.ts'
 import { pollingClock, sleep } from '../platform/clock.ts'
@@ -104,8 +103,10 @@ class RunningKubelet implements Kubelet {
   readonly #tasks: TaskGroup
   readonly #events: EventRecorder
   readonly #informers: Informers
-  readonly #pods: Informer<Pod>
-  readonly #services: Informer<Service>
+  /** Startup does not wait for these, because the apiservers of an earlier release refuse their list. */
+  readonly #policyInformers: Informers
+  readonly #pods: SharedInformer<Pod>
+  readonly #services: SharedInformer<Service>
   readonly #status: StatusManager
   readonly #mirrors: MirrorPods
   readonly #agent: NodeAgent
@@ -115,7 +116,6 @@ class RunningKubelet implements Kubelet {
   readonly #drivers: CsiRegistry | undefined
   readonly #csiVolumes: CsiVolumes | undefined
   readonly #deviceDrivers: DraPlugins
-  #policies: Informer<NetworkPolicy> | undefined
   #server: Listener | undefined
   #podResources: Listener | undefined
   #subscription: { close(): void } | undefined
@@ -135,6 +135,7 @@ class RunningKubelet implements Kubelet {
     )
     this.#events = createEventRecorder(platform, client, { component: 'kubelet', host: config.nodeName })
     this.#informers = createInformers(platform, client, this.#tasks)
+    this.#policyInformers = createInformers(platform, client, this.#tasks)
     this.#pods = this.#informers.for(pods, { fieldSelector: `spec.nodeName=${config.nodeName}` })
     this.#services = (config.sharedInformers ?? this.#informers).for(services)
     const own = this.#informers.for(nodes, { fieldSelector: `metadata.name=${config.nodeName}` })
@@ -156,7 +157,7 @@ class RunningKubelet implements Kubelet {
       diskFailure: () => this.diskFailure(),
       devices: () => this.#context.devices?.counts(),
       volumesInUse: () => this.#context.storage.volumesInUse(),
-      watched: () => own.list().find((node) => node.metadata.name === config.nodeName),
+      watched: () => own.orEmpty.list().find((node) => node.metadata.name === config.nodeName),
       onRegistered: () => {
         this.#isRegistered = true
         this.#drivers?.start()
@@ -258,12 +259,12 @@ class RunningKubelet implements Kubelet {
     this.#tasks.run('eviction', (signal) => this.#eviction.run(signal))
     this.#tasks.run('image clean-up', (signal) => runImageGc(platform, host, config.evictionHard, signal))
     this.#informers.start()
-    if (config.networkPolicyAddress) this.#watchPolicies()
+    this.#policyInformers.start()
     this.#tasks.run('first list', async (signal) => {
       await this.#informers.waitForSync(signal)
       await config.sharedInformers?.waitForSync(signal)
       this.#mayStart = true
-      this.#manager.synced(new Set(this.#pods.list().map((pod) => pod.metadata.uid)))
+      this.#manager.synced(new Set(this.#pods.stale.list().map((pod) => pod.metadata.uid)))
     })
   }
 
@@ -286,13 +287,6 @@ class RunningKubelet implements Kubelet {
         .catch((error: unknown) =>
           platform.log.warn('cannot verify the rules for hostPorts', { error: messageOf(error) }),
         )
-  }
-
-  /** Nothing waits for this list, because the apiservers of an earlier release refuse it. */
-  #watchPolicies(): void {
-    const informers = createInformers(this.#parts.platform, this.#parts.config.client, this.#tasks)
-    this.#policies = informers.for(networkPolicies)
-    informers.start()
   }
 
   #noteObstacle(node: Node | undefined): void {
@@ -363,6 +357,7 @@ class RunningKubelet implements Kubelet {
 
   #contextOf(allocatable: Readonly<Record<string, string>>): WorkerContext {
     const { platform, config, host, facts, runtime } = this.#parts
+    const proxy = config.networkPolicyAddress
     const hostIPs = [config.address, config.otherAddress].filter((ip) => ip !== undefined)
     const common = { client: config.client, crypto: platform.crypto, nodeName: config.nodeName }
     return {
@@ -408,8 +403,8 @@ class RunningKubelet implements Kubelet {
       hasAppArmor: facts.hasAppArmor,
       hasRecursiveReadOnly: hasFeature(runtime, 'recursiveReadOnlyMounts'),
       mayStart: () => this.#mayStart,
-      services: () => this.#services.list(),
-      networkPolicies: () => (this.#policies?.hasSynced() ? this.#policies.list() : undefined),
+      services: () => this.#services.orEmpty.list(),
+      networkPolicies: proxy && { proxy, informer: this.#policyInformers.for(networkPolicies) },
       facts: (sandbox) => ({
         podIPs:
           sandbox?.ip === '' ? hostIPs : [sandbox?.ip, sandbox?.otherIp].filter((ip) => ip !== undefined),

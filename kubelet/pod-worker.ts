@@ -34,6 +34,7 @@ import { ClaimError } from './devices/claimed-devices.ts'
 import { withDeviceHealth } from './devices/device-health.ts'
 import { withLostRecords } from './lost-records.ts'
 import { type Sandbox, SandboxNetworkError } from './network/pod-network.ts'
+import { PolicyGate } from './network/policy-gate.ts'
 import { newBackoffs, referenceTo, resizeEvents } from './pod-events.ts'
 import {
   allContainersOf,
@@ -141,6 +142,7 @@ export class PodWorker {
       context,
       tasks: this.#tasks,
       volumes,
+      policyGate: new PolicyGate(context, () => this.#pod, this.#tasks.signal),
       pod: () => this.#pod,
       sandbox: () => this.sandbox,
       status: () => this.#status,
@@ -170,7 +172,8 @@ export class PodWorker {
   get nodeFailure(): string | undefined {
     if (this.#hasTermination) return undefined
     const failure = 'failure' in this.#state.sandbox ? this.#state.sandbox.failure : undefined
-    return failure?.isOfNetwork ? failure.waiting.message : this.#upkeep.lostVolume
+    if (failure?.isOfNetwork) return failure.waiting.message
+    return this.#handle.policyGate.obstacle ?? this.#upkeep.lostVolume
   }
 
   get hasStaleVolumes(): boolean {
@@ -395,6 +398,7 @@ export class PodWorker {
     try {
       await this.#upkeep.ready()
       hasVolumes = true
+      this.#handle.policyGate.prepare()
       await this.#context.claims.prepare(this.#pod, this.#tasks.signal)
       this.#checkSandboxUser()
       const runtimeHandler = await runtimeHandlerOf(this.#context, this.#pod, this.#tasks.signal)

@@ -2,7 +2,8 @@
 import type { Features } from '../api/features.ts'
 import type { Service } from '../api/persisted.ts'
 import type { NetworkPolicy, PodStatus } from '../api/types.ts'
-import type { ApiClient, EventRecorder } from '../client/index.ts'
+import type { ApiClient, EventRecorder, SharedInformer } from '../client/index.ts'
+import type { Address } from '../platform/network.ts'
 import type { Cleanups } from './cleanups.ts'
 import type { ClaimedDevices } from './devices/claimed-devices.ts'
 import type { PodFacts } from './environment.ts'
@@ -16,6 +17,12 @@ import type { DeviceManager } from './devices/device-manager.ts'
 import type { HugePagePool } from './huge-pages.ts'
 import type { Sandbox } from './network/pod-network.ts'
 import type { KubeletPlatform } from './platform.ts'
+
+export interface NodePolicies {
+  readonly informer: SharedInformer<NetworkPolicy>
+  /** Where the node's proxy reports the policies that it enforces. */
+  readonly proxy: Address
+}
 
 export interface WorkerContext {
   readonly platform: KubeletPlatform
@@ -41,8 +48,8 @@ export interface WorkerContext {
   /** False until the first pod list has arrived, so that nothing is started from a stale checkpoint. */
   readonly mayStart: () => boolean
   readonly services: () => readonly Service[]
-  /** Undefined until they have been listed. */
-  readonly networkPolicies: () => readonly NetworkPolicy[] | undefined
+  /** Undefined if pods do not wait for their NetworkPolicies. */
+  readonly networkPolicies: NodePolicies | undefined
   readonly facts: (sandbox: Sandbox | undefined) => PodFacts
   /** Queues a status update. `isFinished` means that the pod has fully terminated and may be deleted. */
   readonly report: (pod: Pod, status: PodStatus, isFinished: boolean) => void

@@ -151,3 +151,31 @@ void t.test('a file that could not be updated does not bring back older policies
   await world.run(6_000)
   t.same(kernel.nftScripts.slice(before), [])
 })
+
+void t.test('rules are not current while a silent watch hides a policy', async (t) => {
+  const { world, kernel, policies } = await setup(11n)
+  const areCurrent = () => world.settle(policies.areCurrent(new AbortController().signal))
+  await world.run(1_000)
+  world.api.silenceWatches(networkPolicies)
+  world.api.set(networkPolicies, policyOf({ podSelector: {}, policyTypes: ['Egress'] }))
+  t.notOk(await areCurrent())
+  await world.run(1_000)
+  t.ok(await areCurrent())
+  t.match(kernel.nftScripts.join(), 'egress-pods { 10.244.1.5')
+})
+
+void t.test('a pod whose namespace is not in the cache matches no namespaceSelector', async (t) => {
+  const { world, kernel, recorded } = await setup(12n)
+  const stranger = podOf('stranger', '10.244.2.9')
+  world.api.set(pods, {
+    ...stranger,
+    metadata: { name: 'stranger', namespace: 'new' },
+    spec: { containers: [], nodeName: 'n2' },
+  })
+  const from = [{ namespaceSelector: { matchExpressions: [{ key: 'untrusted', operator: 'DoesNotExist' }] } }]
+  world.api.set(networkPolicies, policyOf({ podSelector: {}, ingress: [{ from }] }))
+  await recorded('ingress-pods { 10.244.1.5', 'the rules')
+  t.notMatch(kernel.nftScripts.join(), '10.244.2.9')
+  world.api.set(namespaces, { apiVersion: 'v1', kind: 'Namespace', metadata: { name: 'new' } })
+  await recorded('10.244.2.9', 'the pod of the known namespace')
+})

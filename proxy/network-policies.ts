@@ -7,11 +7,12 @@ import { pods } from '../api/core/pod.ts'
 import { apiserversIn } from '../api/discovery/apiserver-aliases.ts'
 import { endpointSlices } from '../api/discovery/endpoint-slice.ts'
 import type { IpFamily } from '../api/meta/ip-address.ts'
+import { deepEqual } from '../api/meta/json.ts'
 import { networkPolicies } from '../api/networking/network-policy.ts'
 import { selectingPolicies } from '../api/networking/selecting-policies.ts'
 import type { Namespace } from '../api/persisted.ts'
 import type { EndpointSlice, NetworkPolicy, Node, Pod } from '../api/types.ts'
-import type { Informer, Informers } from '../client/index.ts'
+import type { Informer, Informers, SharedInformer } from '../client/index.ts'
 import { messageOf } from '../platform/assert.ts'
 import { sleep } from '../platform/clock.ts'
 import { LastKnown } from '../platform/last-known.ts'
@@ -22,6 +23,7 @@ import { KernelTable } from './kernel-table.ts'
 import type { NftTableId } from './nft-script.ts'
 import { type ResolvedPolicy, resolvePolicies, type PolicyPod, policyPodOf } from './policies.ts'
 import { type PolicyNetwork, policyTable } from './policy-nftables.ts'
+import type { EnforcedPolicies } from './policy-port.ts'
 import { digestWith } from './proxy.ts'
 import { isRangeOf } from './rules.ts'
 import { SyncLoop } from './sync-loop.ts'
@@ -59,13 +61,9 @@ export const policyTables: Readonly<Record<IpFamily, NftTableId>> = {
 }
 const allFamilies: readonly IpFamily[] = ['IPv4', 'IPv6']
 
-interface NetworkPolicies extends Component {
+interface NetworkPolicies extends Component, EnforcedPolicies {
   /** Why changes to policies do not reach the kernel. Undefined if they do. */
   failure(): string | undefined
-  /**
-   * `selectingPolicies` as the kernel has them for a local pod. Undefined if it does not know the pod yet.
-   */
-  enforcedFor(address: string): string | undefined
 }
 
 /** Starts watching, and updates the rules after each change. */
@@ -93,7 +91,7 @@ class PolicyWorker implements NetworkPolicies {
   readonly #config: NetworkPoliciesConfig
   readonly #tasks: TaskGroup
   readonly #loop: SyncLoop
-  readonly #policies: Informer<NetworkPolicy>
+  readonly #policies: SharedInformer<NetworkPolicy>
   readonly #node: Informer<Node>
   readonly #digest: (text: string) => string
   #watches: Watches | undefined
@@ -110,7 +108,7 @@ class PolicyWorker implements NetworkPolicies {
     this.#config = config
     this.#tasks = new TaskGroup((error) => platform.fatal(error))
     this.#policies = config.informers.for(networkPolicies)
-    this.#node = config.informers.for(nodes, { fieldSelector: `metadata.name=${config.nodeName}` })
+    this.#node = config.informers.for(nodes, { fieldSelector: `metadata.name=${config.nodeName}` }).stale
     this.#tables = new Map(
       allFamilies.map((family) => [family, new KernelTable(config.kernel, policyTables[family])]),
     )
@@ -158,6 +156,11 @@ class PolicyWorker implements NetworkPolicies {
     return policies.length === 0 ? '' : pod && selectingPolicies(policies, pod)
   }
 
+  async areCurrent(signal: AbortSignal): Promise<boolean> {
+    const current = await this.#policies.current(signal)
+    return deepEqual(current.list(), this.#enforced?.policies)
+  }
+
   close(): Promise<void> {
     return this.#tasks.close()
   }
@@ -167,7 +170,7 @@ class PolicyWorker implements NetworkPolicies {
   }
 
   async #sync(isPeriodic: boolean): Promise<void> {
-    const policies = this.#policies.list()
+    const policies = this.#policies.stale.list()
     if (policies.length > 0) this.#watches ??= await this.#startWatches()
     const pods = (this.#watches?.pods.list() ?? []).map(policyPodOf).filter((pod) => pod !== undefined)
     const local = pods.filter(({ nodeName }) => nodeName === this.#config.nodeName)
@@ -213,8 +216,8 @@ class PolicyWorker implements NetworkPolicies {
     const api = informers.for(endpointSlices, {
       namespace: 'default',
       labelSelector: 'kubernetes.io/service-name=kubernetes',
-    })
-    const watches = { api, pods: informers.for(pods), namespaces: informers.for(namespaces) }
+    }).stale
+    const watches = { api, pods: informers.for(pods).stale, namespaces: informers.for(namespaces).stale }
     const touch = () => this.#loop.touch()
     watches.pods.onChange({
       add: touch,

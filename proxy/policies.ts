@@ -229,7 +229,11 @@ function podsOf(
   const isPod = selecting(podSelector ?? {})
   if (namespaceSelector === undefined) return (pod) => pod.namespace === namespace && isPod(pod.labels)
   const isNamespace = selecting(namespaceSelector)
-  return (pod) => isNamespace(namespaces.get(pod.namespace) ?? {}) && isPod(pod.labels)
+  return (pod) => {
+    // A namespace that the cache lacks must not count as one without labels, which `NotIn` would admit.
+    const labels = namespaces.get(pod.namespace)
+    return labels !== undefined && isNamespace(labels) && isPod(pod.labels)
+  }
 }
 
 function selecting(labelSelector: LabelSelector): (labels: Readonly<Record<string, string>>) => boolean {

@@ -139,7 +139,9 @@ async function chooseBackend(platform: ProxyPlatform, config: ProxyConfig): Prom
 }
 
 function nodeAddresses({ informers, nodeName }: ProxyConfig): readonly string[] {
-  const node = informers.for(nodes, { fieldSelector: `metadata.name=${nodeName}` }).get(undefined, nodeName)
+  const node = informers
+    .for(nodes, { fieldSelector: `metadata.name=${nodeName}` })
+    .orEmpty.get(undefined, nodeName)
   return (node?.status?.addresses ?? []).flatMap(({ type, address }) =>
     type === 'InternalIP' && !address.includes(':') ? [address] : [],
   )
@@ -214,9 +216,9 @@ class ProxyWorker implements Proxy {
   start(): void {
     const { informers } = this.#config
     const sources = {
-      services: informers.for(services),
-      slices: informers.for(endpointSlices),
-      node: informers.for(nodes, { fieldSelector: `metadata.name=${this.#config.nodeName}` }),
+      services: informers.for(services).stale,
+      slices: informers.for(endpointSlices).stale,
+      node: informers.for(nodes, { fieldSelector: `metadata.name=${this.#config.nodeName}` }).orEmpty,
     }
     this.#sources = sources
     const touch = () => this.#loop.touch()

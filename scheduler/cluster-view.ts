@@ -42,8 +42,8 @@ export function watchCluster(
   const devices = view && { view, writer: new ClaimWriter(client, view) }
   const listers = { ...createListers(informers), devices }
   const sources = {
-    nodes: informers.for(nodes),
-    pods: informers.for(pods),
+    nodes: informers.for(nodes).stale,
+    pods: informers.for(pods).stale,
     namespaces: listers.namespaces,
     storage: listers.storage.informers,
     devices: view?.informers,

@@ -20,12 +20,12 @@ export interface InformedListers extends Listers {
 
 /** Registers the informers. Call it before waiting for cache sync. */
 export function createListers(informers: Informers): InformedListers {
-  const budgets = informers.for(podDisruptionBudgets)
-  const serviceInformer = informers.for(services)
-  const namespaceInformer = informers.for(namespaces)
-  const replicaSetInformer = informers.for(replicaSets)
-  const statefulSetInformer = informers.for(statefulSets)
-  const replicationControllerInformer = informers.for(replicationControllers)
+  const budgets = informers.for(podDisruptionBudgets).stale
+  const serviceInformer = informers.for(services).stale
+  const namespaceInformer = informers.for(namespaces).stale
+  const replicaSetInformer = informers.for(replicaSets).stale
+  const statefulSetInformer = informers.for(statefulSets).stale
+  const replicationControllerInformer = informers.for(replicationControllers).stale
   const storage = new StorageView(storageInformers(informers))
 
   const ownerSelector = (pod: PodInfo): Selector => {

@@ -34,12 +34,12 @@ export interface StorageInformers {
 /** Registers the informers. Call it before waiting for cache sync. */
 export function storageInformers(informers: Informers): StorageInformers {
   return {
-    claims: informers.for(persistentVolumeClaims),
-    volumes: informers.for(persistentVolumes),
-    classes: informers.for(storageClasses),
-    csiNodes: informers.for(csiNodes),
-    csiDrivers: informers.for(csiDrivers),
-    capacities: informers.for(csiStorageCapacities),
+    claims: informers.for(persistentVolumeClaims).stale,
+    volumes: informers.for(persistentVolumes).stale,
+    classes: informers.for(storageClasses).stale,
+    csiNodes: informers.for(csiNodes).stale,
+    csiDrivers: informers.for(csiDrivers).stale,
+    capacities: informers.for(csiStorageCapacities).stale,
   }
 }
 

@@ -26,6 +26,8 @@ export const ownRules: Readonly<Record<string, readonly PolicyRule[]>> = {
   'system:controller:deployment-controller': [rule('patch', 'apps', 'deployments deployments/status')],
   'system:controller:disruption-controller': [rule(read, '', 'pods')],
   'system:controller:expand-controller': callDrivers,
+  // For its record of orphaned owners.
+  'system:controller:generic-garbage-collector': [rule('create', '', 'configmaps')],
   'system:controller:persistent-volume-binder': [
     ...callDrivers,
     rule('get', '', 'nodes'),

@@ -11,7 +11,14 @@ import { priorityClasses } from '../../api/scheduling/priority-class.ts'
 import type { Clock } from '../../platform/clock.ts'
 import { NetworkError } from '../../platform/network.ts'
 import { seededRandom } from '../../platform/random.ts'
-import type { ApiClient, ApiObject, DeleteCallOptions, WatchOptions, WatchStream } from '../api-client.ts'
+import type {
+  ApiClient,
+  ApiObject,
+  DeleteCallOptions,
+  WatchEvent,
+  WatchOptions,
+  WatchStream,
+} from '../api-client.ts'
 import { objectKey } from '../informer.ts'
 import { type ApiBackend, type Collection, clientOf, type Write } from '../model/api-backend.ts'
 import { emptyClient } from '../model/discovery.ts'
@@ -27,9 +34,12 @@ export class TestApi {
   kinds: readonly Kind[] = catalog
   /** Makes every call of `client` fail with ECONNREFUSED. */
   isDown = false
+  /** By resource, the error of its new lists and watches. */
+  readonly readErrors = new Map<string, Error>()
   readonly client: ApiClient
   readonly #model: ModelApi
   readonly #clock: Clock
+  readonly #silenced: string[] = []
 
   constructor(clock: Clock) {
     this.#clock = clock
@@ -55,10 +65,15 @@ export class TestApi {
       if (!this.isDown) return serve(this.#model)
       throw new NetworkError({ code: 'ECONNREFUSED', message: 'the API is down', maybeDelivered: false })
     }
+    const read = <T>({ kind }: Collection, serve: (model: ModelApi) => T): Promise<T> => {
+      const error = this.readErrors.get(kind.resource)
+      return error ? Promise.reject(error) : call(serve)
+    }
     return {
       get: (collection, name, options) => call((model) => model.get(collection, name, options)),
-      list: (collection, options) => call((model) => model.list(collection, options, this.version)),
-      watch: (collection, options) => call(() => this.#watch(collection, options)),
+      list: (collection, options) =>
+        read(collection, (model) => model.list(collection, options, this.version)),
+      watch: (collection, options) => read(collection, () => this.#watch(collection, options)),
       write: (write) => call((model) => (write.subresource === 'token' ? this.#token() : model.write(write))),
     }
   }
@@ -127,6 +142,11 @@ export class TestApi {
     this.#model.write(write)
   }
 
+  /** The open watches of this kind deliver nothing more, and report no error. Later ones work. */
+  silenceWatches({ storagePath }: Pick<Kind, 'storagePath'>): void {
+    this.#silenced.push(storagePath)
+  }
+
   /** Discards the history, so watches from older versions get 410. */
   compact(): void {
     this.#model.compactRevision = this.version
@@ -146,10 +166,16 @@ export class TestApi {
     const from = Number(options.resourceVersion)
     if (from < this.#model.compactRevision) throw expired(`too old resource version: ${from}`)
     const selection = new Selection(this.objects, collection, options)
-    const events = [...selection.eventsAfter(from)]
+    const events: WatchEvent<KubeObject>[] = [...selection.eventsAfter(from)]
+    if (options.resourceVersionMatch === 'CatchUp')
+      events.push({ type: 'BOOKMARK', resourceVersion: String(this.version), isInitialEventsEnd: true })
+    const silenced = (): number =>
+      this.#silenced.filter((path) => path === collection.kind.storagePath).length
+    const silencedBefore = silenced()
     let isOpen = true
     let wake = (): void => {}
     const unsubscribe = this.objects.onChangeOf(collection.kind, (change) => {
+      if (silenced() > silencedBefore) return
       const event = selection.eventOf(change)
       if (event) events.push(event)
       wake()

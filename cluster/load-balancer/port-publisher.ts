@@ -113,8 +113,8 @@ class PortPublisher implements Publisher {
     this.#addresses = config.balancerCidr
       ? new BalancerAddresses(platform, config.balancerCidr, silent)
       : undefined
-    this.#services = config.informers.for(services)
-    this.#nodes = config.informers.for(nodes)
+    this.#services = config.informers.for(services).stale
+    this.#nodes = config.informers.for(nodes).stale
   }
 
   start(): void {
@@ -169,7 +169,7 @@ class PortPublisher implements Publisher {
       .flatMap((node) => (addressOf(node) ? node.metadata.name : []))
       .filter((name) => !this.#pods.has(name) && (this.#hasIngressBlocks || name === (nodeName ?? name)))
     for (const name of names) {
-      const informer = informers.for(pods, { fieldSelector: `spec.nodeName=${name}` })
+      const informer = informers.for(pods, { fieldSelector: `spec.nodeName=${name}` }).stale
       this.#pods.set(
         name,
         this.#follow(informer, (pod) =>
@@ -178,8 +178,11 @@ class PortPublisher implements Publisher {
       )
     }
     if (this.#slices || !this.#services.list().some(isPublished)) return names.length > 0
-    this.#slices = this.#follow(informers.for(endpointSlices), (slice) => this.#isOfPublished(slice) && slice)
-    if (bridgeAddress) this.#policies = this.#follow(informers.for(networkPolicies), (policy) => policy)
+    this.#slices = this.#follow(
+      informers.for(endpointSlices).stale,
+      (slice) => this.#isOfPublished(slice) && slice,
+    )
+    if (bridgeAddress) this.#policies = this.#follow(informers.for(networkPolicies).stale, (policy) => policy)
     return true
   }
 

@@ -17,6 +17,7 @@ import {
 } from '../../client/index.ts'
 import { assert, AssertionFailed, messageOf } from '../../platform/assert.ts'
 import { formatTime, pollingClock, sleep } from '../../platform/clock.ts'
+import { StallRecord } from '../../platform/liveness.ts'
 import { NetworkError } from '../../platform/network.ts'
 import type { TaskGroup } from '../../platform/tasks.ts'
 import { accountOf } from '../accounts.ts'
@@ -45,6 +46,8 @@ export interface RunningContext {
   hasStarted(): boolean
   /** By controller, the failure of a cache that it depends on. */
   stalls(): ReadonlyMap<string, string>
+  /** Each `ReconcileResult.wait` that has lasted for some seconds. */
+  waits(): readonly string[]
 }
 
 /** What one controller has asked for during its setup. */
@@ -52,6 +55,8 @@ interface Setup extends Omit<Controller, 'start'> {
   readonly caches: Set<Syncing>
   readonly starters: (() => void)[]
   readonly queues: WorkQueue[]
+  /** By queue and key. */
+  readonly waits: Map<string, StallRecord>
   isRunning: boolean
 }
 
@@ -79,13 +84,20 @@ export function createContext(
   }
   return {
     contextOf: (controller) => {
-      const setup: Setup = { ...controller, caches: new Set(), starters: [], queues: [], isRunning: false }
+      const setup: Setup = {
+        ...controller,
+        caches: new Set(),
+        starters: [],
+        queues: [],
+        waits: new Map(),
+        isRunning: false,
+      }
       setups.push(setup)
       const account = accountOf(controller.name)
       const client = (account === undefined ? undefined : config.clientOf?.(account)) ?? config.client
       return {
         ...loopsOf(platform, tasks, setup),
-        ...cachesOf(informers, setup),
+        ...cachesOf(term, setup),
         platform,
         config,
         client: term.fenced(client, () => setup.isRunning),
@@ -113,6 +125,7 @@ export function createContext(
     },
     hasStarted: () => hasStarted,
     stalls: () => (informers.stall() ? stallsOf(informers, setups) : new Map()),
+    waits: () => setups.flatMap(({ waits }) => [...waits.values()].flatMap(({ reason }) => reason ?? [])),
   }
 }
 
@@ -143,7 +156,10 @@ function stallsOf(informers: Informers, setups: readonly Setup[]): ReadonlyMap<s
   return stalls
 }
 
-function cachesOf(informers: Informers, setup: Setup): Pick<ControllerContext, 'informer' | 'lateInformer'> {
+function cachesOf(
+  { informers, tasks }: NextTerm,
+  setup: Setup,
+): Pick<ControllerContext, 'informer' | 'current' | 'lateInformer'> {
   return {
     informer: (resource, scope) => {
       const informer = informers.for(resource, scope)
@@ -154,16 +170,17 @@ function cachesOf(informers: Informers, setup: Setup): Pick<ControllerContext, '
           informer.hasSynced(),
           () => `${setup.name} reads ${resource.resource} without having waited for them`,
         )
-      return informer
+      return informer.stale
     },
-    lateInformer: (resource) => informers.for(resource),
+    current: (resource) => informers.for(resource).current(tasks.signal),
+    lateInformer: (resource) => informers.for(resource).stale,
   }
 }
 
 function loopsOf(
   platform: ControllerPlatform,
   tasks: TaskGroup,
-  { starters, queues }: Setup,
+  { starters, queues, waits }: Setup,
 ): Pick<ControllerContext, 'reconciler' | 'every'> {
   const { clock, metrics } = platform
   return {
@@ -171,7 +188,7 @@ function loopsOf(
       const queue = new WorkQueue({ clock, name, metrics, maxDelayMs: retryDelayMsMax, isHeld: true })
       tasks.signal.addEventListener('abort', () => queue.close(), { once: true })
       queues.push(queue)
-      starters.push(() => startWorkers({ platform, tasks, name, queue, reconciler }))
+      starters.push(() => startWorkers(tasks, { platform, name, queue, reconciler, waits }))
       return queue
     },
     every: (name, periodMs, task) => {
@@ -191,14 +208,15 @@ function loopsOf(
   }
 }
 
-function startWorkers(options: {
-  platform: ControllerPlatform
-  tasks: TaskGroup
-  name: string
-  queue: WorkQueue
-  reconciler: Reconciler
-}): void {
-  const { platform, tasks, name, queue, reconciler } = options
+interface Loop extends Pick<Setup, 'waits'> {
+  readonly platform: ControllerPlatform
+  readonly name: string
+  readonly queue: WorkQueue
+  readonly reconciler: Reconciler
+}
+
+function startWorkers(tasks: TaskGroup, loop: Loop): void {
+  const { platform, name, queue, reconciler } = loop
   const workers = reconciler.workers ?? workersDefault
   const limiter = new KeyRateLimiter(platform.clock)
   for (let worker = 0; worker < workers; worker += 1) {
@@ -207,7 +225,7 @@ function startWorkers(options: {
         const key = await queue.next()
         if (key === undefined || signal.aborted) return
         const waitMs = limiter.admit(key)
-        if (waitMs === 0) await work({ platform, name, queue, reconciler, key, signal })
+        if (waitMs === 0) await work(loop, key, signal)
         else queue.addAfter(key, waitMs)
         queue.done(key)
       }
@@ -216,17 +234,12 @@ function startWorkers(options: {
 }
 
 /** Reconciles one key, then forgets it, requeues it, or retries it with backoff. */
-async function work(options: {
-  platform: ControllerPlatform
-  name: string
-  queue: WorkQueue
-  reconciler: Reconciler
-  key: string
-  signal: AbortSignal
-}): Promise<void> {
-  const { platform, name, queue, reconciler, key, signal } = options
+async function work(loop: Loop, key: string, signal: AbortSignal): Promise<void> {
+  const { platform, name, queue, reconciler } = loop
   try {
     const result = await reconciler.reconcile(key, signal)
+    noteWait(loop, key, result?.wait)
+    if (result?.wait && result.requeueAfterMs === undefined) return queue.addRateLimited(key)
     queue.forget(key)
     if (result?.requeueAfterMs !== undefined) queue.addAfter(key, result.requeueAfterMs)
   } catch (error) {
@@ -234,6 +247,14 @@ async function work(options: {
     report(platform, name, key, error)
     queue.addRateLimited(key)
   }
+}
+
+function noteWait({ platform, name, waits }: Loop, key: string, wait: string | undefined): void {
+  const id = `${name} ${key}`
+  if (wait === undefined) return void waits.delete(id)
+  const record = waits.get(id) ?? new StallRecord(platform.clock)
+  record.failed(wait)
+  waits.set(id, record)
 }
 
 /**

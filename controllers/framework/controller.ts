@@ -61,6 +61,11 @@ export interface ControllerManagerConfig {
 /** The outcome of a reconcile, which may request a delayed requeue. */
 export interface ReconcileResult {
   readonly requeueAfterMs?: number | undefined
+  /**
+   * Says what cannot go on until a kind can be read. `skedia status` shows it. Without `requeueAfterMs`, the key
+   * is retried with backoff.
+   */
+  readonly wait?: string | undefined
 }
 
 /**
@@ -91,10 +96,17 @@ export interface ControllerContext {
   /** Aborts when leadership ends. */
   readonly signal: AbortSignal
   /**
-   * Call this during setup for each cache that the controller reads, so that its workers wait for it.
+   * Returns a cache that is loaded, but may be stale. Call this during setup for each cache that the
+   * controller reads, so that its workers wait for it.
    * @throws if the workers run, and the cache has not synced
    */
   informer<T extends ApiObject>(resource: Resource<T>, scope?: InformerScope): Informer<Persisted<T>>
+  /**
+   * The same cache, once it includes every write that preceded this call. Use this, or a live read, before the
+   * absence of an object leads to something that cannot be undone.
+   * @throws ApiError
+   */
+  current<T extends ApiObject>(resource: Resource<T>): Promise<Informer<Persisted<T>>>
   /** For a kind that is not known during setup. The caller must check `hasSynced`. */
   lateInformer<T extends ApiObject>(resource: Resource<T>): Informer<Persisted<T>>
   recorder(component: string): EventRecorder

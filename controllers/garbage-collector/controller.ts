@@ -6,20 +6,22 @@
  * preconditions, so it fails if an owner reference is added concurrently.
  *
  * The graph cannot show that an owner has no further dependents. One that is not orphaned would be deleted,
- * so orphaning lists every kind, and waits for as long as one is unreadable. A foreground deletion risks only
- * the order of deletions, and is frequent, so it relies on the graph once every kind has been listed.
+ * so orphaning lists every kind, and records the owner if one is unreadable (`orphaned-owners.ts`). A
+ * foreground deletion risks only the order of deletions, and is frequent, so it relies on the graph once
+ * every kind has been listed.
  * Source: Kubernetes pkg/controller/garbagecollector.
  */
 import { customResourceDefinitions } from '../../api/apiextensions/custom-resource-definition.ts'
 import { apiServices } from '../../api/apiregistration/api-service.ts'
 import { commonKinds, findKindByGvk } from '../../api/catalog.ts'
+import { configMaps } from '../../api/core/config-map.ts'
 import type { KubeObject, Resource } from '../../api/kind.ts'
 import { parseApiVersion } from '../../api/meta/owner.ts'
-import { isConflict } from '../../api/meta/status.ts'
+import { ApiError, isConflict } from '../../api/meta/status.ts'
 import type { Persisted } from '../../api/persisted.ts'
 import type { OwnerReference } from '../../api/types.ts'
-import type { ApiObject, WorkQueue } from '../../client/index.ts'
-import { assert, messageOf, unreachable } from '../../platform/assert.ts'
+import { type ApiObject, coalesceReads, keyOf, objectKey, type WorkQueue } from '../../client/index.ts'
+import { assert, unreachable } from '../../platform/assert.ts'
 import { sometimes } from '../../platform/coverage.ts'
 import {
   afterCacheMiss,
@@ -47,13 +49,21 @@ import {
   orphanFinalizer,
   ownerIdentity,
 } from './graph.ts'
-import { collectedKinds, type Dependent, isObjectNotFound, listDependents, readLive } from './live-reads.ts'
-import { coalesceReads } from './coalesced-reads.ts'
+import {
+  collectedKinds,
+  type Dependent,
+  isCommon,
+  isObjectNotFound,
+  listDependents,
+  readLive,
+} from './live-reads.ts'
+import { OrphanedOwners, orphanedOwnersKey } from './orphaned-owners.ts'
 
 interface Collector {
   readonly context: ControllerContext
   readonly graph: OwnerGraph
   readonly absent: AbsentOwners
+  readonly orphaned: OrphanedOwners
   readonly deletions: WorkQueue
   readonly orphans: WorkQueue
   readonly found: FoundKinds
@@ -94,8 +104,9 @@ export const garbageCollectorController: Controller = {
       graph,
       absent,
       found,
+      orphaned: new OrphanedOwners(context),
       covered: new WeakSet(),
-      listDependents: coalesceReads((namespace) => listDependents(context.client, namespace, context.signal)),
+      listDependents: coalesceReads((namespace) => listDependents(context, namespace)),
       deletions: context.reconciler('garbage-collector-delete', {
         reconcile: (uid, signal) => collect(collector, uid, signal),
         workers,
@@ -112,6 +123,7 @@ export const garbageCollectorController: Controller = {
         delete: (object) => remove(object.metadata.uid),
       })
     }
+    followOrphanedOwners(collector)
     const rediscover = (): void => {
       discover()
       discovery.addAfter('again', rediscoveryMs)
@@ -169,7 +181,7 @@ async function collect(
     )
   const owners: OwnerFinding[] = []
   for (const reference of live.metadata.ownerReferences ?? []) {
-    owners.push({ reference, state: await enqueueOwner(collector, { reference, live, signal }) })
+    owners.push({ reference, state: await readOwnerState(collector, { kind, live, signal }, reference) })
   }
   // The object's own dependents decide whether a foreground deletion cascades.
   for (const { reference } of owners.filter(({ state }) => state === 'waiting')) {
@@ -188,19 +200,21 @@ async function coverKinds(
 ): Promise<ReconcileResult | undefined> {
   if (owner && covered.has(owner)) return undefined
   await found.refresh()
-  const requeueAfterMs = found.syncWaitMs(uid)
-  if (requeueAfterMs > 0) return { requeueAfterMs }
+  const awaited = found.awaitedList(uid)
+  if (awaited) {
+    const wait = `a foreground deletion waits up to 30 s for the first list of ${awaited.name}`
+    return { requeueAfterMs: awaited.leftMs, wait }
+  }
   if (owner) covered.add(owner)
   return undefined
 }
 
-interface Enqueue {
-  readonly reference: OwnerReference
-  readonly live: Persisted<KubeObject>
-  readonly signal: AbortSignal
-}
-
-async function enqueueOwner(collector: Collector, { reference, live, signal }: Enqueue): Promise<OwnerState> {
+async function readOwnerState(
+  collector: Collector,
+  dependent: Target,
+  reference: OwnerReference,
+): Promise<OwnerState> {
+  const { live, signal } = dependent
   const identity = ownerIdentity(reference, live.metadata.namespace)
   const kind = kindOf(collector, identity, live.metadata.uid)
   if (!kind) return 'unknown'
@@ -217,7 +231,8 @@ async function enqueueOwner(collector: Collector, { reference, live, signal }: E
     collector.absent.add(scoped)
     if (kind.namespaced && collector.graph.get(reference.uid)?.isVirtual === false)
       reportInvalid(collector, reference, live)
-    return 'dangling'
+    if (isCommon(dependent.kind)) return 'dangling'
+    return (await collector.orphaned.list()).includes(reference.uid) ? 'orphaning' : 'dangling'
   }
   const isTerminating = owner.metadata.deletionTimestamp !== undefined
   return isTerminating && owner.metadata.finalizers?.includes(foregroundFinalizer) ? 'waiting' : 'solid'
@@ -360,27 +375,22 @@ async function finishForeground(
 }
 
 /** Removes the owner's reference from its dependents, then removes its orphan finalizer. */
-async function orphan(collector: Collector, uid: string, signal: AbortSignal): Promise<void> {
+async function orphan(
+  collector: Collector,
+  uid: string,
+  signal: AbortSignal,
+): Promise<ReconcileResult | void> {
   const node = collector.graph.get(uid)
   const kind = node && kindOf(collector, node.identity, uid)
   if (!node || !kind) return
-  const release = async (dependent: Dependent): Promise<void> => {
-    const live = await readLive(collector.context.client, dependent.kind, dependent.identity, signal)
-    if (!live?.metadata.ownerReferences?.some((owner) => owner.uid === uid)) return
-    await patchMetadata(collector, { kind: dependent.kind, live, signal }, withoutOwners(live, [uid]))
-  }
-  const byOwner = await collector.listDependents(node.identity.namespace).catch((error: unknown) => {
-    const message = `the deletion waits until its dependents can be orphaned: ${messageOf(error)}`
-    if (!signal.aborted) warn(collector, node.identity, 'DependentsUnknown', message)
-    throw error
-  })
-  const listed = byOwner.get(uid) ?? []
-  for (const dependent of listed) await release(dependent)
-  // A controller that had not seen the deletion may have created more since the lists.
-  const released = new Set(listed.map(({ identity }) => identity.uid))
-  for (const { identity } of collector.graph.dependentsOf(uid)) {
-    const later = released.has(identity.uid) ? undefined : kindOf(collector, identity, identity.uid)
-    if (later) await release({ kind: later, identity })
+  try {
+    await releaseDependents(collector, node.identity)
+  } catch (error) {
+    if (!(error instanceof ApiError) || isConflict(error) || signal.aborted) throw error
+    const state = `waits until its dependents can be orphaned: ${error.message}`
+    const { namespace, name } = node.identity
+    warn(collector, node.identity, 'DependentsUnknown', `the deletion ${state}`)
+    return { wait: `the deletion of ${kind.kind} ${objectKey(namespace, name)} ${state}` }
   }
   const live = await readLive(collector.context.client, kind, node.identity, signal)
   if (!live?.metadata.finalizers?.includes(orphanFinalizer)) return
@@ -390,4 +400,45 @@ async function orphan(collector: Collector, uid: string, signal: AbortSignal): P
       collector.orphans.add(uid)
     },
   )
+}
+
+async function releaseDependents(collector: Collector, { uid, namespace }: Identity): Promise<void> {
+  const { byOwner, unreadable } = await collector.listDependents(namespace)
+  const listed = byOwner.get(uid) ?? []
+  for (const dependent of listed) await release(collector, dependent, uid)
+  // A controller that had not seen the deletion may have created more since the lists.
+  const released = new Set(listed.map(({ identity }) => identity.uid))
+  for (const { identity } of collector.graph.dependentsOf(uid)) {
+    const kind = released.has(identity.uid) ? undefined : kindOf(collector, identity, identity.uid)
+    if (kind && (isCommon(kind) || unreadable.length === 0)) await release(collector, { kind, identity }, uid)
+  }
+  if (unreadable.length > 0) await collector.orphaned.add(uid)
+}
+
+async function release(collector: Collector, { kind, identity }: Dependent, ownerUid: string): Promise<void> {
+  const { client, signal } = collector.context
+  const live = await readLive(client, kind, identity, signal)
+  if (!live?.metadata.ownerReferences?.some(({ uid }) => uid === ownerUid)) return
+  await patchMetadata(collector, { kind, live, signal }, withoutOwners(live, [ownerUid]))
+}
+
+/** Finishes the orphaning of the recorded owners once every kind can be listed, and then forgets them. */
+function followOrphanedOwners(collector: Collector): void {
+  const { context, orphaned } = collector
+  const reconcile = async (): Promise<ReconcileResult | void> => {
+    // An API can stay unavailable for months, in which the other kinds should not be listed again and again.
+    if (!collector.found.areAllListed) return { requeueAfterMs: discoveryMs }
+    const uids = await orphaned.list()
+    if (uids.length === 0) return
+    const { byOwner, unreadable } = await listDependents(context, undefined, [])
+    if (unreadable.length > 0) return { requeueAfterMs: discoveryMs }
+    for (const uid of uids)
+      for (const dependent of byOwner.get(uid) ?? []) await release(collector, dependent, uid)
+    await orphaned.remove(new Set(uids))
+  }
+  const queue = context.reconciler('garbage-collector-orphaned-owners', { reconcile, workers: 1 })
+  const notice = (map: ApiObject): void => {
+    if (keyOf(map) === orphanedOwnersKey) queue.addAfter(orphanedOwnersKey, rediscoveryMs)
+  }
+  context.informer(configMaps, { isMetadataOnly: true }).onChange({ add: notice, update: notice })
 }

@@ -4,8 +4,9 @@
  *   solid      the owner exists and is not waiting
  *   dangling   it does not exist, or has a different uid
  *   waiting    it is in foreground deletion, waiting for its dependents
+ *   orphaning  it was deleted with the orphan policy while this object could not be listed
  *
- * An object with any solid owner is never deleted.
+ * An object with any solid or orphaning owner is never deleted.
  * Source: Kubernetes pkg/controller/garbagecollector/garbagecollector.go (attemptToDeleteItem).
  */
 import type { OwnerReference } from '../../api/types.ts'
@@ -14,7 +15,7 @@ import { sometimes } from '../../platform/coverage.ts'
 import { foregroundFinalizer, type GraphNode, orphanFinalizer } from './graph.ts'
 
 /** The result of a live read of an owner. `unknown` means that its kind cannot be resolved. */
-export type OwnerState = 'solid' | 'dangling' | 'waiting' | 'unknown'
+export type OwnerState = 'solid' | 'dangling' | 'waiting' | 'orphaning' | 'unknown'
 
 export interface OwnerFinding {
   readonly reference: OwnerReference
@@ -44,7 +45,7 @@ export function decide({ live, owners, dependents }: ObservedItem): CollectActio
   if (owners.length === 0 || owners.some(({ state }) => state === 'unknown')) return { type: 'none' }
   const gone = owners.filter(({ state }) => state !== 'solid')
   if (gone.length === 0) return { type: 'none' }
-  if (gone.length < owners.length) {
+  if (gone.length < owners.length || gone.some(({ state }) => state === 'orphaning')) {
     sometimes('garbage collector: an object keeps one of its owners')
     return { type: 'drop-references', uids: gone.map(({ reference }) => reference.uid) }
   }

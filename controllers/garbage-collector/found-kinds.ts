@@ -11,13 +11,12 @@ import { apiServices } from '../../api/apiregistration/api-service.ts'
 import type { Resource } from '../../api/kind.ts'
 import { parseApiVersion } from '../../api/meta/owner.ts'
 import type { Persisted } from '../../api/persisted.ts'
-import { type ApiObject, type ReflectorTarget, runReflector } from '../../client/index.ts'
+import { type ApiObject, coalesceReads, type ReflectorTarget, runReflector } from '../../client/index.ts'
 import { withAnySignal } from '../../platform/signals.ts'
 import type { ControllerContext } from '../framework/controller.ts'
 import { discoverStoredResources } from '../framework/discovered-resources.ts'
 import type { Identity } from './graph.ts'
 import { isCollectable } from './live-reads.ts'
-import { coalesceReads } from './coalesced-reads.ts'
 
 /** As upstream: after this long, a kind that cannot be listed no longer delays foreground deletions. */
 const syncMsMax = 30_000
@@ -67,12 +66,20 @@ export class FoundKinds {
     return undefined
   }
 
-  /** How much longer to wait for the first lists, or 0. If they arrive sooner, `uid` is requeued. */
-  syncWaitMs(uid: string): number {
-    const nowMs = this.#context.platform.clock.monotonicMs()
-    const waitMs = Math.max(nowMs, ...this.#unsynced.values()) - nowMs
-    if (waitMs > 0) this.#waitingForSync.add(uid)
-    return waitMs
+  /**
+   * A kind or API that is not listed yet, and the time left for it. If it is listed sooner, `uid` is
+   * requeued.
+   */
+  awaitedList(uid: string): { readonly name: string; readonly leftMs: number } | undefined {
+    const [name = '', untilMs = 0] = [...this.#unsynced].at(-1) ?? []
+    const leftMs = untilMs - this.#context.platform.clock.monotonicMs()
+    if (leftMs <= 0) return undefined
+    this.#waitingForSync.add(uid)
+    return { name, leftMs }
+  }
+
+  get areAllListed(): boolean {
+    return this.#unsynced.size === 0
   }
 
   #markUnsynced(name: string): void {

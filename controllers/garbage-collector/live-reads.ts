@@ -8,6 +8,7 @@ import type { Persisted } from '../../api/persisted.ts'
 import { type ApiClient, listAll } from '../../client/index.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { sometimes } from '../../platform/coverage.ts'
+import type { ControllerContext } from '../framework/controller.ts'
 import { discoverStoredResources } from '../framework/discovered-resources.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
 import { inBatches } from '../framework/slow-start.ts'
@@ -56,30 +57,37 @@ export interface Dependent {
   readonly identity: Identity
 }
 
+export interface Dependents {
+  /** By their owner's uid. */
+  readonly byOwner: ReadonlyMap<string, readonly Dependent[]>
+  /** The discovered kinds and APIs that could not be listed, and may have further dependents. */
+  readonly unreadable: readonly string[]
+}
+
 /**
- * Lists every kind in a namespace, or else in the cluster, and returns the dependents by their owner's uid.
- * @throws ApiError or NetworkError, unless the result is complete
+ * Lists `common` and every discovered kind in a namespace, or else in the cluster.
+ * @throws ApiError or NetworkError if discovery or the list of a common kind fails
  */
 export async function listDependents(
-  client: ApiClient,
+  { client, signal }: Pick<ControllerContext, 'client' | 'signal'>,
   namespace: string | undefined,
-  signal: AbortSignal,
-): Promise<ReadonlyMap<string, readonly Dependent[]>> {
+  common: readonly Resource[] = collectedKinds(commonKinds),
+): Promise<Dependents> {
   const { resources, unknown } = await discoverStoredResources(client, signal)
-  if (unknown.length > 0) throw serviceUnavailable(`the API ${unknown.join(', ')} is unavailable`)
-  const kinds: readonly Resource[] = [
-    ...collectedKinds(commonKinds),
-    ...resources.filter(isCollectable),
-  ].filter(({ namespaced }) => namespaced || namespace === undefined)
+  const kinds: readonly Resource[] = [...common, ...resources.filter(isCollectable)].filter(
+    ({ namespaced }) => namespaced || namespace === undefined,
+  )
   const byOwner = new Map<string, Dependent[]>()
+  const unreadable = [...unknown]
   const errors = await inBatches(kinds.length, async (index) => {
     const kind = kinds[index]
     if (!kind) return
     const { items } = await listAll(client.resource(kind, namespace), { isMetadataOnly: true, signal }).catch(
       (error: unknown) => {
-        throw serviceUnavailable(
-          `cannot list ${[kind.resource, kind.group].filter(Boolean).join('.')}: ${messageOf(error)}`,
-        )
+        const name = [kind.resource, kind.group].filter(Boolean).join('.')
+        if (common.includes(kind)) throw serviceUnavailable(`cannot list ${name}: ${messageOf(error)}`)
+        unreadable.push(name)
+        return { items: [] }
       },
     )
     for (const item of items)
@@ -90,7 +98,11 @@ export async function listDependents(
       }
   })
   if (errors.length > 0) throw errors[0]
-  return byOwner
+  return { byOwner, unreadable }
+}
+
+export function isCommon({ group, resource }: Resource): boolean {
+  return commonKinds.some((kind) => kind.group === group && kind.resource === resource)
 }
 
 /** The collectable kinds, except Events and alternate versions of the same storage. */

@@ -83,7 +83,7 @@ for (const [fault, serve] of Object.entries(faults))
         await world.until(() => !api.get(maps, 'default', 'owner'), 'the deletion', 60_000)
         await world.run(35_000)
         const deleted = api.objects.changes
-          .filter(({ after }) => !after)
+          .filter(({ key, after }) => !after && key.startsWith('default/'))
           .map(({ before }) => before?.metadata.name)
         if (propagationPolicy === 'Orphan') t.same(deleted, ['owner'])
         else {
@@ -109,11 +109,13 @@ t.test('orphaning finds a dependent that a broken watch has not delivered', asyn
   )
 })
 
-t.test('a kind that stays unreadable holds up only orphaning, and an Event names it', async (t) => {
+const waitsOf = ({ managers }: ClusterWorld) => managers.flatMap(({ manager }) => manager.waits())
+
+t.test('a kind that stays unreadable holds up only foreground deletions, for 30 s', async (t) => {
   const world = await started()
   const names = () =>
-    world.api
-      .all(maps)
+    world.api.objects
+      .list(maps, 'default')
       .map(({ metadata }) => metadata.name)
       .toSorted()
   world.api.serve = failing(/\/widgets\?/)
@@ -123,14 +125,61 @@ t.test('a kind that stays unreadable holds up only orphaning, and an Event names
     put(world, maps, `${name}-child`, put(world, maps, name))
     world.api.delete(maps, 'default', name, { propagationPolicy })
   }
-  await world.run(1000)
-  t.same(names(), ['foreground', 'foreground-child', 'orphan', 'orphan-child'])
-  await world.run(31_000)
-  t.same(names(), ['orphan', 'orphan-child'])
+  await world.run(5000)
+  t.same(names(), ['foreground', 'foreground-child', 'orphan-child'])
+  t.match(waitsOf(world), [/first list of Widget.example.com/])
+  await world.run(27_000)
+  t.same(names(), ['orphan-child'])
+  t.same(waitsOf(world), [])
+})
+
+for (const isKnown of [false, true])
+  t.test(
+    `orphaning does not wait for an API, and a later leader keeps ${isKnown ? 'a known' : 'an unseen'} dependent in it`,
+    async (t) => {
+      const world = await started(2)
+      const { api } = world
+      define(world)
+      put(world, widgets, 'kept', put(world, maps, 'orphaning'))
+      put(world, widgets, 'garbage', put(world, maps, 'cascading'))
+      if (isKnown) await world.run(3000)
+      api.serve = (path) => failing(/\/widgets[/?]/)(path) ?? discovering('example.com')(path)
+      api.delete(maps, 'default', 'orphaning', { propagationPolicy: 'Orphan' })
+      api.delete(maps, 'default', 'cascading')
+      await world.run(1000)
+      t.same(api.objects.list(maps, 'default'), [])
+      for (const each of world.managers.filter(({ manager }) => manager.isLeading())) world.killManager(each)
+      await world.run(120_000)
+      api.serve = () => undefined
+      await world.run(100_000)
+      t.same(
+        api.all(widgets).map(({ metadata }) => [metadata.name, metadata.ownerReferences]),
+        [['kept', undefined]],
+      )
+      t.same(api.all(maps), [], 'the record is removed')
+    },
+  )
+
+t.test('an owner that cannot be recorded waits, and an Event and the status say why', async (t) => {
+  const world = await started()
+  const { api } = world
+  api.serve = discovering('example.com')
+  api.intercept = ({ method, target }) =>
+    method === 'POST' && target.kind.kind === 'ConfigMap'
+      ? { type: 'refuse', error: internalError('broken') }
+      : undefined
+  put(world, maps, 'owner')
+  api.delete(maps, 'default', 'owner', { propagationPolicy: 'Orphan' })
+  await world.run(5000)
+  t.match(waitsOf(world), [/the deletion of ConfigMap default\/owner waits .*broken/])
   await untilEvent(
     world,
-    'Warning DependentsUnknown: the deletion waits until its dependents can be orphaned: cannot list widgets.example.com',
+    'Warning DependentsUnknown: the deletion waits until its dependents can be orphaned',
   )
+  api.intercept = () => undefined
+  await world.run(20_000)
+  t.notOk(api.get(maps, 'default', 'owner'))
+  t.same(waitsOf(world), [])
 })
 
 t.test('an unavailable metrics API holds up nothing', async (t) => {
@@ -176,6 +225,7 @@ t.test('a namespace is not finalized while discovery omits an extension server',
   t.match(world.api.get(namespaces, undefined, 'default')?.status?.conditions, [
     { reason: 'DiscoveryFailed' },
   ])
+  t.same(waitsOf(world), ['the deletion of namespace default waits for the API example.com/v1'])
   world.api.kinds = [...catalog, widgets]
   await world.until(() => !world.api.get(namespaces, undefined, 'default'), 'the deletion')
   t.same(world.api.all(widgets), [])

@@ -78,11 +78,7 @@ async function reconcile(
   }
   const isDue =
     (parseTime(deletionTimestamp) ?? Number.POSITIVE_INFINITY) + deletionGraceMs <= context.nowMs()
-  if (
-    isDue &&
-    isHeld &&
-    !isNeeded(range, context.informer(serviceCIDRs).list(), context.informer(services).list())
-  ) {
+  if (isDue && isHeld && (await isUnused(context, range))) {
     await patchFinalizers(finalizers.filter((finalizer) => finalizer !== serviceCidrFinalizer))
     return
   }
@@ -91,4 +87,11 @@ async function reconcile(
   if (!deepEqual(conditions, range.status?.conditions))
     await ignoreNotFound(resource.updateStatus(next, { signal }))
   return { requeueAfterMs: deletionTimestamp && isHeld ? deletionGraceMs : undefined }
+}
+
+async function isUnused(context: ControllerContext, range: ServiceCIDR): Promise<boolean> {
+  const ranges = context.informer(serviceCIDRs)
+  if (isNeeded(range, ranges.list(), context.informer(services).list())) return false
+  const current = await context.current(services)
+  return !isNeeded(range, ranges.list(), current.list())
 }

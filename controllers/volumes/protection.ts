@@ -131,7 +131,7 @@ export const attributesClassProtectionController: Controller = {
       reconcile: async (name, signal) => {
         const found = classes.get(undefined, name)
         if (found === undefined) return
-        const isUsed =
+        const isUsed = (): boolean =>
           volumes.list().some(({ spec }) => spec?.volumeAttributesClassName === name) ||
           claims
             .list()
@@ -142,7 +142,9 @@ export const attributesClassProtectionController: Controller = {
                 status?.modifyVolumeStatus?.targetVolumeAttributesClassName,
               ].includes(name),
             )
-        const finalizers = planProtection(found.metadata, attributesClassFinalizer, isUsed)
+        if (found.metadata.deletionTimestamp !== undefined && !isUsed())
+          await Promise.all([context.current(persistentVolumes), context.current(persistentVolumeClaims)])
+        const finalizers = planProtection(found.metadata, attributesClassFinalizer, isUsed())
         if (finalizers === undefined) return
         const next = { ...found, metadata: { ...found.metadata, finalizers } }
         await ignoreNotFound(context.client.resource(volumeAttributesClasses).update(next, { signal }))

@@ -3,73 +3,154 @@
  * kubelet watches the policies itself, so a pod that none selects needs no proxy, and a policy that a stopped
  * proxy has never seen still counts. The other end is `proxy/policy-port.ts`.
  *
+ * Pods and policies arrive through different watches, so a pod can overtake an older policy. The cache of
+ * policies must therefore catch up once after the pod has arrived.
+ *
  * Source: "Pod lifecycle" in Kubernetes' documentation of NetworkPolicies.
  */
+import { ApiError } from '../../api/meta/status.ts'
 import { selectingPolicies } from '../../api/networking/selecting-policies.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { sleep, withDeadline } from '../../platform/clock.ts'
+import { sometimes } from '../../platform/coverage.ts'
 import { readText } from '../../platform/http-text.ts'
+import { deadlinesMs } from '../../platform/liveness.ts'
 import { type Address, formatAddress } from '../../platform/network.ts'
+import { untilAborted } from '../../platform/signals.ts'
+import { stretched } from '../../platform/slowdown.ts'
 import { referenceTo } from '../pod-events.ts'
 import type { Pod } from '../pod.ts'
-import type { WorkerContext } from '../worker-context.ts'
+import { isStaticPod } from '../static/local-pod.ts'
+import type { NodePolicies, WorkerContext } from '../worker-context.ts'
 import type { Sandbox } from './pod-network.ts'
 
 const pollMs = { min: 10, max: 1_000 }
 const warnAfterMs = 5_000
 const requestTimeoutMs = 5_000
 
-/**
- * `pod` returns the latest version, whose labels may change meanwhile. False if `signal` has ended the wait.
- */
-export async function awaitPolicies(
-  context: WorkerContext,
-  { pod, sandbox }: { readonly pod: () => Pod; readonly sandbox: Sandbox },
-  signal: AbortSignal,
-): Promise<boolean> {
-  const { config, events, host, platform } = context
-  const address = config.networkPolicyAddress
-  // Before the first list only static pods start, and they must not depend on the API.
-  if (address === undefined || sandbox.ip === '' || !context.mayStart()) return true
-  const startMs = platform.clock.monotonicMs()
-  let hasWarned = false
-  while (!signal.aborted) {
-    const policies = context.networkPolicies()
-    const wanted = policies && selectingPolicies(policies, pod().metadata)
-    if (wanted === '') return true
-    const records = await host.runtime.list(sandbox.podUid)
-    if (records.some(({ sandboxId }) => sandboxId === sandbox.id)) return true
-    const obstacle = await askProxy(context, { address, ip: sandbox.ip, wanted }, signal).catch(messageOf)
-    if (obstacle === undefined) return true
-    const waitedMs = platform.clock.monotonicMs() - startMs
-    if (waitedMs > warnAfterMs && !hasWarned) {
-      hasWarned = true
-      const message = `Waiting for the proxy of node ${config.nodeName} to enforce the pod's NetworkPolicies: ${obstacle}`
-      events.eventFor(referenceTo(pod()), 'Warning', 'NetworkNotReady', message)
-    }
-    const delayMs = Math.min(pollMs.min + Math.round(waitedMs / 4), pollMs.max)
-    await sleep(platform.clock, delayMs, signal).catch(() => {}) // the loop ends on an abort
+/** The gate of one pod. */
+export class PolicyGate {
+  readonly #context: WorkerContext
+  readonly #pod: () => Pod
+  readonly #signal: AbortSignal
+  /** The latest attempt to update the cache of policies. It resolves with its error, if any. */
+  #update: Promise<unknown> | undefined
+  #obstacle: string | undefined
+
+  /** `pod` returns the latest version, whose labels may change during a wait. */
+  constructor(context: WorkerContext, pod: () => Pod, signal: AbortSignal) {
+    this.#context = context
+    this.#pod = pod
+    this.#signal = signal
   }
-  return false
+
+  /** Why the pod waits, once it has done so for some seconds. */
+  get obstacle(): string | undefined {
+    return this.#obstacle
+  }
+
+  /** Call this before each new sandbox. The cache catches up meanwhile, and so does not delay the pod. */
+  prepare(): void {
+    const policies = this.#policies()
+    this.#update = policies && this.#updateCache(policies)
+  }
+
+  /** Returns false if `signal` has ended the wait. */
+  async pass(sandbox: Sandbox, signal: AbortSignal): Promise<boolean> {
+    const { events, platform } = this.#context
+    const policies = this.#policies()
+    if (policies === undefined) return true
+    const startMs = platform.clock.monotonicMs()
+    try {
+      while (!signal.aborted) {
+        const obstacle = await this.#findObstacle(policies, sandbox, signal)
+        if (obstacle === undefined || signal.aborted) break
+        const waitedMs = platform.clock.monotonicMs() - startMs
+        if (waitedMs > warnAfterMs) {
+          if (!this.#obstacle)
+            events.eventFor(referenceTo(this.#pod()), 'Warning', 'NetworkNotReady', obstacle)
+          this.#obstacle = obstacle
+        }
+        const delayMs = Math.min(pollMs.min + Math.round(waitedMs / 4), pollMs.max)
+        await sleep(platform.clock, delayMs, signal).catch(() => {}) // the loop ends on an abort
+      }
+      return !signal.aborted
+    } finally {
+      this.#obstacle = undefined
+    }
+  }
+
+  /** Undefined if the pod has no gate. Before the first list only static pods start, which need no API. */
+  #policies(): NodePolicies | undefined {
+    const { mayStart, networkPolicies } = this.#context
+    return mayStart() && !this.#pod().spec?.hostNetwork ? networkPolicies : undefined
+  }
+
+  async #findObstacle(
+    policies: NodePolicies,
+    sandbox: Sandbox,
+    signal: AbortSignal,
+  ): Promise<string | undefined> {
+    const { config, host } = this.#context
+    const records = await host.runtime.list(sandbox.podUid)
+    if (records.some(({ sandboxId }) => sandboxId === sandbox.id)) return undefined
+    const failure = await this.#awaitUpdate(policies, signal)
+    // The apiservers of release 0.6.0 do not let a kubelet read policies.
+    const isForbidden = failure instanceof ApiError && failure.code === 403
+    const needsApi = records.length === 0 && !isStaticPod(this.#pod())
+    if (failure !== undefined && needsApi && !isForbidden)
+      return `Waiting for the API to confirm the pod's NetworkPolicies: ${messageOf(failure)}`
+    const { informer, proxy } = policies
+    const isKnown = informer.hasSynced() && !isForbidden
+    const wanted = isKnown ? selectingPolicies(informer.stale.list(), this.#pod().metadata) : undefined
+    if (wanted === '') return undefined
+    const question = { proxy, ip: sandbox.ip, wanted, mustCatchUp: needsApi && !isKnown }
+    const cause = await askProxy(this.#context, question, signal).catch(messageOf)
+    if (cause === undefined) return undefined
+    return `Waiting for the proxy of node ${config.nodeName} to enforce the pod's NetworkPolicies: ${cause}`
+  }
+
+  /** Returns why the cache has not caught up, if it has not. A slow attempt goes on after the deadline. */
+  #awaitUpdate(policies: NodePolicies, parent: AbortSignal): Promise<unknown> {
+    const update = (this.#update ??= this.#updateCache(policies))
+    const clock = stretched(this.#context.platform.clock)
+    const limit = { clock, timeoutMs: deadlinesMs.stall, attempted: 'watching them', parent }
+    return withDeadline(limit, (signal) => untilAborted(update, signal)).catch((error: unknown) => error)
+  }
+
+  async #updateCache({ informer }: NodePolicies): Promise<unknown> {
+    const countBefore = informer.orEmpty.list().length
+    try {
+      const current = await informer.current(this.#signal)
+      sometimes('kubelet: a pod arrives before an older NetworkPolicy', current.list().length > countBefore)
+      return undefined
+    } catch (error) {
+      this.#update = undefined
+      return error
+    }
+  }
 }
 
-/**
- * Returns why the pod must wait. If the kubelet cannot list the policies, the proxy's view of them decides.
- */
+interface Question {
+  readonly proxy: Address
+  readonly ip: string
+  /** Undefined if the kubelet cannot read the policies. The proxy's view of them then decides. */
+  readonly wanted: string | undefined
+  readonly mustCatchUp: boolean
+}
+
+/** Returns why the pod must wait. */
 async function askProxy(
   { platform: { clock, network } }: WorkerContext,
-  {
-    address,
-    ip,
-    wanted,
-  }: { readonly address: Address; readonly ip: string; readonly wanted: string | undefined },
+  { proxy, ip, wanted, mustCatchUp }: Question,
   outer: AbortSignal,
 ): Promise<string | undefined> {
   const client = network.httpClient({ connectTimeoutMs: requestTimeoutMs })
   const ask = async (signal: AbortSignal): Promise<string | undefined> => {
     const { status, body } = await client.request({
       method: 'GET',
-      url: `http://${formatAddress(address)}/${ip}`,
+      url: `http://${formatAddress(proxy)}/${ip}`,
+      headers: mustCatchUp ? { 'cache-control': 'no-cache' } : {},
       signal,
     })
     const enforced = await readText(body)

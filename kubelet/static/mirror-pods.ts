@@ -6,7 +6,7 @@ import { pods } from '../../api/core/pod.ts'
 import { isMirrorPod, isPodTerminal, mirrorAnnotation } from '../../api/core/pod-conditions.ts'
 import type { Node } from '../../api/persisted.ts'
 import type { PodStatus } from '../../api/types.ts'
-import { type ApiClient, type Informer, keyOf } from '../../client/index.ts'
+import { type ApiClient, keyOf, type SharedInformer } from '../../client/index.ts'
 import { messageOf } from '../../platform/assert.ts'
 import type { Pod } from '../pod.ts'
 import type { StatusManager } from '../status-manager.ts'
@@ -20,7 +20,7 @@ interface MirrorPodsOptions {
   readonly platform: Pick<KubeletPlatform, 'clock' | 'log'>
   readonly client: ApiClient
   /** The pods that are bound to this node. */
-  readonly informer: Informer<Pod>
+  readonly informer: SharedInformer<Pod>
   readonly status: StatusManager
 }
 
@@ -46,7 +46,7 @@ export class MirrorPods {
   /** Records a local pod's status. */
   report({ metadata }: Pod, status: PodStatus): void {
     this.#statuses.set(metadata.uid, status)
-    const mirror = this.#options.informer.get(metadata.namespace, metadata.name)
+    const mirror = this.#options.informer.orEmpty.get(metadata.namespace, metadata.name)
     if (mirror !== undefined) this.onMirror(mirror)
   }
 
@@ -62,7 +62,7 @@ export class MirrorPods {
     for (const [uid, atMs] of this.#retryAtMs)
       if (atMs <= platform.clock.monotonicMs()) this.#retryAtMs.delete(uid)
     const missing = new Map(this.#local)
-    for (const mirror of informer.list().filter(isMirrorPod)) {
+    for (const mirror of informer.stale.list().filter(isMirrorPod)) {
       const { name, namespace, uid, deletionTimestamp } = mirror.metadata
       const shown = this.#local.get(mirroredUid(mirror))
       // A phase never regresses, so a pod that runs again needs a new mirror.

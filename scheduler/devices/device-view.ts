@@ -24,9 +24,9 @@ export interface DeviceInformers {
 export function deviceInformers(informers: Informers): DeviceInformers {
   const scope = { isOptional: true }
   return {
-    claims: informers.for(resourceClaims, scope),
-    slices: informers.for(resourceSlices, scope),
-    classes: informers.for(deviceClasses, scope),
+    claims: informers.for(resourceClaims, scope).stale,
+    slices: informers.for(resourceSlices, scope).stale,
+    classes: informers.for(deviceClasses, scope).stale,
   }
 }
 

@@ -96,8 +96,8 @@ export const planeBugs: readonly Patch[] = [
   {
     name: 'the-collector-orphans-only-cached-dependents',
     file: 'controllers/garbage-collector/controller.ts',
-    find: 'listDependents(context.client, namespace, context.signal)',
-    replace: 'Promise.resolve(new Map())',
+    find: 'listDependents(context, namespace)',
+    replace: 'Promise.resolve({ byOwner: new Map(), unreadable: [] })',
   },
   {
     name: 'the-collector-does-not-wait-for-discovered-kinds',

@@ -18,6 +18,8 @@ import type { OwnerReference, Pod, PodDisruptionBudget } from '../../../api/type
 import { type ApiObject, objectKey } from '../../../client/index.ts'
 import type { ObjectChange, ObjectLog, Stored } from '../../../client/model/object-log.ts'
 import { widgets } from '../../../client/model/widgets.ts'
+import { isCommon } from '../../../controllers/garbage-collector/live-reads.ts'
+import { orphanedOwnersKey } from '../../../controllers/garbage-collector/orphaned-owners.ts'
 import { usageOf, usageProblem } from './api-rules.ts'
 import {
   beginsDeletion,
@@ -75,9 +77,21 @@ function policyProblem(before: Stored, after: Stored | undefined, view: View): P
   )
 }
 
+/** An object that referred to an owner when the collector recorded it must not be deleted for that reference. */
+function orphanProblem({ kind, key, before }: ObjectChange, { objects }: View): Problem {
+  if (isCommon(kind)) return undefined
+  const records = objects.history(configMaps, orphanedOwnersKey)
+  const owner = before?.metadata.ownerReferences?.find(({ uid }) => {
+    const recorded = records.find(({ after }) => after?.data?.[uid] !== undefined)
+    const states = recorded && objects.states(kind, key, recorded.revision).slice(0, -1)
+    return states?.every((state) => state?.metadata.ownerReferences?.some((each) => each.uid === uid))
+  })
+  return owner && `was deleted although ${owner.kind} ${owner.name} had orphaned it`
+}
+
 function collectionProblem(change: ObjectChange, view: View): Problem {
   const { before, after } = change
-  if (!before) return undefined
+  if (!before || change.key === orphanedOwnersKey) return undefined
   const { uid, namespace, ownerReferences = [] } = before.metadata
   const isGoing = (reference: OwnerReference, finalizers: readonly string[]): boolean =>
     ownerStates(view.objects, before, reference, view.horizon).some(
@@ -89,7 +103,9 @@ function collectionProblem(change: ObjectChange, view: View): Problem {
       unless(
         ownerReferences.length > 0 && ownerReferences.every((each) => isGoing(each, ['foregroundDeletion'])),
         'was deleted while an owner exists',
-      ) ?? policyProblem(before, after, view)
+      ) ??
+      orphanProblem(change, view) ??
+      policyProblem(before, after, view)
     )
   const dropped = after
     ? ownerReferences.filter((each) => !after.metadata.ownerReferences?.some((kept) => kept.uid === each.uid))
@@ -105,13 +121,17 @@ function collectionProblem(change: ObjectChange, view: View): Problem {
   const known = isOrphaning
     ? new View(view.objects, view.wallMs, () => Math.max(view.horizon, deletedAt))
     : view
-  const [left] = kindsIn(view.objects).flatMap((kind) => known.lasting(kind, namespace, isDependent))
+  // The custom dependents of a recorded owner are released later, and `orphanProblem` protects them.
+  const isRecorded = isOrphaning && view.objects.get(configMaps, orphanedOwnersKey)?.data?.[uid] !== undefined
+  const kinds = kindsIn(view.objects).filter((kind) => !isRecorded || isCommon(kind))
+  const [left] = kinds.flatMap((kind) => known.lasting(kind, namespace, isDependent))
   return left && `was released before its dependent ${left.metadata.name}`
 }
 
 export const garbageCollectorInvariant: Invariant = {
   safety: [{ kind: undefined, check: collectionProblem }],
   findWork: (objects) =>
+    unless(!objects.get(configMaps, orphanedOwnersKey), 'orphaned owners are still recorded') ??
     firstProblem(everything(objects), (object) => {
       const { ownerReferences = [], finalizers = [] } = object.metadata
       if (!isLive(object))

@@ -167,7 +167,7 @@ export class Site {
     const servers = [`https://127.0.0.1:${this.cluster.basePort}`]
     this.#api = createApiClient(platform, { servers, http, userAgent: 'traffic' })
     const informers = createInformers(platform, this.#api, this.#tasks)
-    const [ofServices, ofSlices] = [informers.for(services), informers.for(endpointSlices)]
+    const [ofServices, ofSlices] = [informers.for(services).orEmpty, informers.for(endpointSlices).orEmpty]
     const note = (): void => oracle.noteSlices(ofSlices.list())
     ofSlices.onChange({ add: note, update: note, delete: note })
     informers.start()

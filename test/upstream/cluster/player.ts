@@ -28,7 +28,7 @@ export async function playAll(plane: ControlPlane, scenarios: readonly Scenario[
       update: (_, object) => scopeOf(object)?.put(object),
       delete: (object) => scopeOf(object)?.remove(object),
     })
-  const tick = afterLateEvents(plane, informers.for(events))
+  const tick = afterLateEvents(plane, informers.for(events).orEmpty)
   try {
     informers.start()
     await informers.waitForSync(tasks.signal)

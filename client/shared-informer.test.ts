@@ -1,0 +1,84 @@
+import t from 'tap'
+import { configMaps } from '../api/core/config-map.ts'
+import { TaskGroup } from '../platform/tasks.ts'
+import { createInformers } from './informers.ts'
+import { type ApiBackend, clientOf } from './model/api-backend.ts'
+import { emptyClient } from './model/discovery.ts'
+import { TestWorld } from './testing/world.ts'
+import { sleep } from '../platform/clock.ts'
+
+/** Each event and each list takes `link.delayMs` to arrive. */
+function setup() {
+  const world = new TestWorld(1n)
+  const { platform } = world.store
+  const link = { delayMs: 10, watches: 0 }
+  const late = async <T>(response: Promise<T>): Promise<T> => {
+    const value = await response
+    await sleep(platform.clock, link.delayMs)
+    return value
+  }
+  const { backend } = world.api
+  const slow: ApiBackend = {
+    ...backend,
+    list: (...request) => late(backend.list(...request)),
+    watch: async (...request) => {
+      link.watches += 1
+      const stream = await backend.watch(...request)
+      return { ...stream, read: () => late(stream.read()) }
+    },
+  }
+  const tasks = new TaskGroup((error) => platform.fatal(error))
+  const client = clientOf(slow, () => ({ author: 'user', process: 'test' }), emptyClient)
+  const informers = createInformers(platform, client, tasks)
+  const informer = informers.for(configMaps)
+  informers.start()
+  const put = (name: string) =>
+    world.api.set(configMaps, { apiVersion: 'v1', kind: 'ConfigMap', metadata: { name } })
+  const count = async () => (await informer.current(tasks.signal)).list().length
+  return { world, link, informer, put, count }
+}
+
+t.test('a cache that is not loaded is empty only for a reader that accepts that', async (t) => {
+  const { world, informer } = setup()
+  t.same(informer.orEmpty.list(), [])
+  t.throws(() => informer.stale.list(), /before it is loaded/)
+  t.throws(() => informer.stale.get('default', 'a'), /before it is loaded/)
+  await world.run(100)
+  t.same(informer.stale.list(), [])
+})
+
+t.test('readers share a request, but never one that began before their call', async (t) => {
+  const { world, link, put, count } = setup()
+  await world.run(100)
+  const first = count()
+  await world.run(5)
+  world.api.silenceWatches(configMaps)
+  put('a')
+  t.same(await world.settle(Promise.all([first, count(), count()])), [0, 1, 1])
+  t.equal(link.watches, 3)
+})
+
+t.test('a reader gets an error if the cache cannot catch up, and stale readers go on', async (t) => {
+  const { world, link, informer, put, count } = setup()
+  await world.run(100)
+  link.delayMs = 60_000
+  put('a')
+  await t.rejects(world.settle(count()), { code: 503, message: /waiting for the watch/ })
+  world.api.isDown = true
+  await t.rejects(world.settle(count()), { code: 503, message: /the API is down/ })
+  t.ok(informer.hasSynced())
+  t.same(informer.stale.list(), [])
+  world.api.isDown = false
+  link.delayMs = 10
+  t.equal(await world.settle(count()), 1)
+})
+
+t.test('a cache whose version has expired is listed again, however long that takes', async (t) => {
+  const { world, link, put, count } = setup()
+  await world.run(100)
+  world.api.silenceWatches(configMaps)
+  put('a')
+  world.api.compact()
+  link.delayMs = 15_000
+  t.equal(await world.settle(count()), 1)
+})

@@ -1,0 +1,61 @@
+/**
+ * The uids of owners that were deleted with the orphan policy while a custom or aggregated kind could not be
+ * listed. A dependent of that kind still refers to its owner, and would look like garbage when the kind
+ * returns. The uids are the keys of a ConfigMap, so that they outlast the leader.
+ *
+ * A uid is added before its owner disappears, and removed after all references to it. The collector reads a
+ * dependent, its owner and this record in that order, and deletes only the version that it has read.
+ */
+import { configMaps } from '../../api/core/config-map.ts'
+import type { ConfigMap } from '../../api/persisted.ts'
+import { coalesceReads } from '../../client/index.ts'
+import type { ControllerContext } from '../framework/controller.ts'
+import { ignoreNotFound } from '../framework/errors.ts'
+import { Semaphore } from '../../platform/semaphore.ts'
+
+const metadata = { namespace: 'kube-system', name: 'skedia-orphaned-owners' }
+export const orphanedOwnersKey: string = `${metadata.namespace}/${metadata.name}`
+
+/** Every method sends requests. @throws ApiError, NetworkError */
+export class OrphanedOwners {
+  readonly #context: ControllerContext
+  /** Concurrent writes would conflict with each other. */
+  readonly #writer = new Semaphore(1)
+  readonly #read = coalesceReads<void, ConfigMap | undefined>(() => {
+    const { client, signal } = this.#context
+    return ignoreNotFound(client.resource(configMaps, metadata.namespace).get(metadata.name, { signal }))
+  })
+
+  constructor(context: ControllerContext) {
+    this.#context = context
+  }
+
+  async list(): Promise<readonly string[]> {
+    return Object.keys((await this.#read())?.data ?? {})
+  }
+
+  add(uid: string): Promise<void> {
+    return this.#change((uids) => [...uids, uid])
+  }
+
+  remove(done: ReadonlySet<string>): Promise<void> {
+    return this.#change((uids) => uids.filter((uid) => !done.has(uid)))
+  }
+
+  #change(edit: (uids: readonly string[]) => readonly string[]): Promise<void> {
+    const { client, signal } = this.#context
+    const maps = client.resource(configMaps, metadata.namespace)
+    return this.#writer.run(async () => {
+      const stored = await this.#read()
+      const uids = edit(Object.keys(stored?.data ?? {}))
+      const data = Object.fromEntries(uids.map((uid) => [uid, '']))
+      if (uids.length > 0) {
+        if (stored) await maps.update({ ...stored, data }, { signal })
+        else await maps.create({ apiVersion: 'v1', kind: 'ConfigMap', metadata, data }, { signal })
+      } else if (stored) {
+        const { uid, resourceVersion } = stored.metadata
+        await maps.delete(metadata.name, { preconditions: { uid, resourceVersion }, signal })
+      }
+    }, signal)
+  }
+}
