@@ -5,7 +5,7 @@
 import type { Platform } from '../platform/platform.ts'
 import type { KernelRules } from './kernel-rules.ts'
 import { KernelTable } from './kernel-table.ts'
-import { nftTable } from './nftables.ts'
+import { type NftChain, nftTable } from './nftables.ts'
 import { digestWith } from './proxy.ts'
 import type { VirtualService } from './rules.ts'
 import { FlowCleaner } from './stale-flows.ts'
@@ -38,12 +38,19 @@ export function createBalancerRules(
     const { chains, ...rest } = nftTable(services, network, (text) => digest(text).slice(0, 8))
     // Replies return through the host anyway, and another program on it may use the same packet mark.
     const kept = new Map(
-      [...chains].filter(([chain]) => chain !== 'nat-postrouting' && chain !== 'filter-input'),
+      [...chains]
+        .filter(([id]) => id !== 'nat-postrouting' && id !== 'filter-input')
+        .map(([id, chain]) => [id, withoutNodePorts(chain)]),
     )
     if (isPeriodic) await table.verify()
     await (ports.length === 0 ? table.remove() : table.apply({ ...rest, chains: kept }))
     await flows.clean(services, isPeriodic)
   }
+}
+
+/** The host has no NodePorts, and their rules need `fib`, which some kernels lack. */
+function withoutNodePorts(chain: NftChain): NftChain {
+  return { ...chain, rules: chain.rules.filter((rule) => !/ @[\w-]+-nodeports$/.test(rule)) }
 }
 
 function virtualServiceOf({ address, targets, ...port }: BalancedPort): VirtualService {
