@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
 import { FakeClock } from '../cluster/testing/fakes.ts'
+import { silentLog } from '../platform/log.ts'
 import { createNodeFiles } from '../platform/node/files.ts'
 import { createNodeLog } from '../platform/node/log.ts'
 import { liveIdentity } from './live-identity.ts'
@@ -53,4 +54,25 @@ void t.test('the CRL is reloaded from its PEM or DER file', async (t) => {
 void t.test('an invalid CRL is rejected at startup', (t) => {
   t.throws(() => start('').open(), { message: /is not a certificate revocation list/ })
   t.end()
+})
+
+void t.test('a reload that is refused once causes no warning, and a lasting refusal does', async (t) => {
+  const clock = new FakeClock()
+  let [text, warnings] = ['old', 0]
+  const readText = (): string => {
+    if (text === 'refused') throw Object.assign(new Error(text), { code: 'EACCES' })
+    return text
+  }
+  const platform = {
+    clock,
+    files: { ...createNodeFiles(), readText },
+    log: { ...silentLog, warn: () => void warnings++ },
+  }
+  const identity = liveIdentity(platform, { certificate: 'crt', key: 'key', ca: undefined })
+  const seen: string[] = []
+  for (text of ['refused', 'new', 'refused', 'refused']) {
+    await clock.advance(1000)
+    seen.push(`${identity.certificate} ${warnings}`)
+  }
+  t.same(seen, ['old 0', 'new 0', 'new 0', 'new 1'])
 })

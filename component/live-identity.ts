@@ -1,5 +1,5 @@
 /** TLS identities that reload their certificate, key and CA files without a restart. */
-import { messageOf } from '../platform/assert.ts'
+import { codeOf, messageOf } from '../platform/assert.ts'
 import type { Clock } from '../platform/clock.ts'
 import type { Files } from '../platform/files.ts'
 import type { Log } from '../platform/log.ts'
@@ -37,14 +37,19 @@ export function liveIdentity(
   })
   let texts = read()
   let readAtMs = clock.monotonicMs()
+  let hasFailed = false
   const current = () => {
     const nowMs = clock.monotonicMs()
     if (nowMs - readAtMs < freshMs) return texts
     readAtMs = nowMs
     try {
       texts = read()
+      hasFailed = false
     } catch (error) {
-      log.warn('cannot reload certificate files; keeping the previous ones', { error: messageOf(error) })
+      // Under sudo, another thread can have the user's ids for a moment. Only a lasting refusal is a problem.
+      if (hasFailed || codeOf(error) !== 'EACCES')
+        log.warn('cannot reload certificate files; keeping the previous ones', { error: messageOf(error) })
+      hasFailed = true
     }
     return texts
   }

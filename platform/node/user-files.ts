@@ -10,7 +10,11 @@ export interface UserIds {
   readonly gid: number
 }
 
-/** `Files` is synchronous, so no other JavaScript runs while the effective ids are changed. */
+/**
+ * `Files` is synchronous, so nothing else runs on this thread while the effective ids are changed. Other
+ * threads share the ids, and must expect EACCES for a moment, as `liveIdentity` does for the load balancer's
+ * thread.
+ */
 export function filesOfUser(files: Files, user: UserIds): Files {
   return new Proxy(files, {
     get:
