@@ -6,7 +6,7 @@ import type { Platform } from '../../platform/platform.ts'
 import { CliError } from '../../component/cli-error.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
 import { type FoundCluster, forgetCluster, originOf } from '../directory/location.ts'
-import { endPods, leftoverError, stopPods, tryRemoveNodes } from '../network/node-cleanup.ts'
+import { endGracePeriods, endPods, leftoverError, stopPods, tryRemoveNodes } from '../network/node-cleanup.ts'
 import { runInUserNamespace } from '../host/user-namespace.ts'
 import type { Shell } from '../host/shell.ts'
 import { findClientCopy } from '../kubeconfig/client-copy.ts'
@@ -50,7 +50,7 @@ export async function stopCluster(platform: Platform, found: FoundCluster, isPur
     })
     // The supervisor removes its control file, then stops the pods and what they depend on.
     if (!isClientCopy) await waitWhile(control.isAlive, processesTimeoutMs)
-    if (isPurge) await endPods(platform, found)
+    if (isPurge) await endGracePeriods(platform, found)
     await waitWhile(
       () => startTicks !== undefined && processes.find(pid)?.startTicks === startTicks,
       podsTimeoutMs,

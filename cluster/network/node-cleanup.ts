@@ -3,6 +3,7 @@
  * cgroups under `/skedia/<id>`, mounts under its directory, namespaces `sk-<id>-…`, runc state by recorded
  * container id, and links in /var/log by their target. Each function is idempotent.
  */
+import { readStoredPods, signalPods } from '../../kubelet/stored-pods.ts'
 import { codeOf, messageOf } from '../../platform/assert.ts'
 import { canonicalPath } from '../../platform/canonical-path.ts'
 import { sleep } from '../../platform/clock.ts'
@@ -61,6 +62,16 @@ export async function givePodsGrace(platform: CleanupPlatform, target: CleanupTa
     const host = findVirtualHost(platform, target.dir) ? insideVirtualHost(platform, target.dir) : platform
     await stopContainersGracefully(host, inUse)
   }
+}
+
+/**
+ * Kills the pods that a stopping supervisor waits for. It still has processes in a rootless cluster's virtual
+ * host.
+ */
+export async function endGracePeriods(platform: CleanupPlatform, target: CleanupTarget): Promise<void> {
+  if (!target.cluster.runtime.rootless) return endPods(platform, target)
+  const pods = nodeDirectories(platform, target).flatMap((rootDir) => readStoredPods(platform, rootDir))
+  await signalPods(platform, pods, 'SIGKILL')
 }
 
 /** Every process that would restore the host rules must have stopped. */
