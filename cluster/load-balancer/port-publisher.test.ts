@@ -30,7 +30,10 @@ async function setup(seed: bigint) {
       apiVersion: 'v1',
       kind: 'Node',
       metadata: { name },
-      status: { addresses: [{ type: 'InternalIP', address: name }] },
+      status: {
+        addresses: [{ type: 'InternalIP', address: name }],
+        conditions: [{ type: 'Ready', status: 'True' }],
+      },
     })
   const recorder = createEventRecorder(platform, client, { component: 'front' })
   const config = {
@@ -155,6 +158,57 @@ void t.test('a hostPort is served for as long as its pod runs', async (t) => {
   await world.run(500)
   await t.rejects(world.settle(ask(81)), /refused/)
 })
+
+/** Its address is its name, such as `web-1` for the first revision of the Deployment `web`. */
+function revisionOf(name: string, isTerminating = false): Pod {
+  const metadata = {
+    ...podWith('').metadata,
+    name,
+    uid: `uid-${name}`,
+    labels: { 'pod-template-hash': name.slice(-1) },
+    ownerReferences: [{ apiVersion: 'apps/v1', kind: 'ReplicaSet', name, uid: `uid-set-${name}` }],
+    ...(isTerminating && { deletionTimestamp: '2030-01-01T00:00:00Z' }),
+  }
+  return {
+    ...podWith(''),
+    metadata,
+    status: { podIP: name, conditions: [{ type: 'Ready', status: 'True' }] },
+  }
+}
+
+void t.test("a hostPort passes to its pod's successor, although an older pod waits for it", async (t) => {
+  const { world, ask } = await setup(4n)
+  for (const name of ['web-1', 'other-1', 'web-2']) {
+    await greet(world, name, [9000])
+    world.api.set(pods, revisionOf(name))
+    await world.run(2_000)
+  }
+  t.equal(await world.settle(ask(81)), 'web-1:9000')
+  world.api.remove(pods, 'default', 'web-1')
+  await world.run(500)
+  t.equal(await world.settle(ask(81)), 'web-2:9000')
+  const warnings = world.api.all(events).filter(({ type }) => type === 'Warning')
+  t.same(new Set(warnings.map(({ involvedObject }) => involvedObject.name)), new Set(['other-1']))
+})
+
+void t.test(
+  'a terminating pod gives up its hostPort, and keeps its open flows during a rollout',
+  async (t) => {
+    const [old, ip] = [revisionOf('a-1', true), ({ ip }: { readonly ip: string }) => ip]
+    const beside = (...others: readonly Pod[]) => {
+      const [port] = portsOf('127.0.0.1', [], [old, ...others])
+      return [port?.targets.map(ip), port?.serving.map(ip)]
+    }
+    t.same(beside(), [['a-1'], ['a-1']])
+    t.same(beside(revisionOf('a-2')), [['a-2'], ['a-2', 'a-1']])
+    t.same(beside(revisionOf('b-1')), [['b-1'], ['b-1']])
+    t.same(
+      beside({ ...revisionOf('a-2'), status: { podIP: 'a-2' } })[0],
+      ['a-1'],
+      'until its successor is ready',
+    )
+  },
+)
 
 void t.test('SCTP and the load balancers of other classes are not published', async (t) => {
   const others = [serviceOf('b', 30001, 'UDP'), serviceOf('c', 30002, 'SCTP')]

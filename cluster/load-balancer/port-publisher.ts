@@ -212,7 +212,9 @@ class PortPublisher implements Publisher {
       pods: all.filter(({ spec }) => nodeName === undefined || spec?.nodeName === nodeName),
       ingress: bridgeAddress && this.#hasIngressBlocks ? { bridgeAddress, policies, pods: all } : undefined,
     }
-    const [claims, balancers] = [portClaims(view), balancerCidr ? balancersOf(view, balancerCidr) : []]
+    const published = Array.from(this.#open.values(), ({ port }) => port)
+    const claims = portClaims(view, published)
+    const balancers = balancerCidr ? balancersOf(view, balancerCidr) : []
     const holders = new Map(claims.toReversed().map((claim) => [nameOf(claim.port), claim]))
     const ports = Array.from(holders.values(), ({ port }) => port)
     this.#lastKnown.write({ host, ports, balancers, affinities: this.#chooser.affinities })
@@ -226,7 +228,8 @@ class PortPublisher implements Publisher {
     for (const claim of claims) {
       const holder = holders.get(nameOf(claim.port)) ?? claim
       if (holder === claim) this.#report(claim, await this.#listen(claim.port), reported)
-      else if (!areReplicas(claim, holder)) this.#report(claim, conflictWith(holder), reported)
+      else if (!claim.isLeaving && !areReplicas(claim.port, holder.port))
+        this.#report(claim, conflictWith(holder), reported)
     }
     this.#reported = reported
   }

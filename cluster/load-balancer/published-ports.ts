@@ -27,7 +27,7 @@ export interface Endpoint extends Target {
 }
 
 export interface Destination {
-  /** Ports with the same id share their clients' session affinity. */
+  /** Ports with the same id share their clients' session affinity. That of a hostPort names its workload. */
   readonly id: string
   /** For new flows. */
   readonly targets: readonly Endpoint[]
@@ -50,6 +50,8 @@ export interface PortClaim {
   readonly owner: Service | Pod
   /** How to reach it if its port cannot be opened. */
   readonly alternative: string
+  /** Its pod is terminating, or on a node that is not Ready. */
+  readonly isLeaving?: boolean
 }
 
 export type Balancer = Destination & Omit<BalancedPort, keyof Destination>
@@ -66,17 +68,25 @@ export interface ClusterView {
   readonly ingress?: IngressView | undefined
 }
 
-/** Where several want one port, the first in this list gets it: a NodePort, and then the oldest. */
-export function portClaims(view: ClusterView): readonly PortClaim[] {
+/**
+ * Where several want one port, the first in this list gets it: a NodePort, the workload that has it among the
+ * `published` hostPorts, and then the oldest. Pods that are leaving come last.
+ */
+export function portClaims(
+  view: ClusterView,
+  published: readonly PublishedPort[] = [],
+): readonly PortClaim[] {
   const destinationOf = destinationsIn(view)
   const ofServices = view.services.flatMap((service) =>
     (service.spec?.ports ?? []).flatMap((port) =>
       ofService(view.host, service, port, destinationOf(service, port)),
     ),
   )
-  const rank = ({ port, owner: { metadata } }: PortClaim): string =>
-    `${port.kind === 'NodePort' ? 0 : 1} ${metadata.creationTimestamp} ${metadata.uid}`
-  const claims = [...ofServices, ...view.pods.flatMap((pod) => ofPod(view.host, pod))]
+  const rank = ({ port, owner: { metadata }, isLeaving }: PortClaim): string => {
+    const merits = [port.kind === 'NodePort', !isLeaving, published.some((one) => areReplicas(one, port))]
+    return `${merits.map((merit) => (merit ? 0 : 1)).join('')} ${metadata.creationTimestamp} ${metadata.uid}`
+  }
+  const claims = [...ofServices, ...view.pods.flatMap((pod) => ofPod(view, pod))]
   return claims
     .sort((one, other) => (rank(one) < rank(other) ? -1 : Number(rank(one) > rank(other))))
     .map(withReplicas)
@@ -126,12 +136,9 @@ export function isReady({ status }: Node): boolean {
   return status?.conditions?.some((one) => one.type === 'Ready' && one.status === 'True') ?? false
 }
 
-/** The pods of a DaemonSet all have the same hostPort, and any of them will do. */
-export function areReplicas(one: PortClaim, other: PortClaim): boolean {
-  const [own, others] = [one, other].map(({ port, owner }) =>
-    port.kind === 'HostPort' ? owner.metadata.ownerReferences?.[0]?.uid : undefined,
-  )
-  return own !== undefined && own === others && nameOf(one.port) === nameOf(other.port)
+/** Whether both are the same hostPort of one workload, so that either pod will do. */
+export function areReplicas(one: PublishedPort, other: PublishedPort): boolean {
+  return one.kind === 'HostPort' && one.id === other.id && nameOf(one) === nameOf(other)
 }
 
 /** `isEntry` says at which nodes traffic may enter. With the `Cluster` policy, it goes on to all pods. */
@@ -202,7 +209,7 @@ function ofService(
   ]
 }
 
-function ofPod(host: string, owner: Pod): readonly PortClaim[] {
+function ofPod({ host, nodes }: ClusterView, owner: Pod): readonly PortClaim[] {
   const { metadata, spec, status } = owner
   const ip = status?.podIP
   if (!ip || isPodTerminal(owner)) return []
@@ -215,27 +222,41 @@ function ofPod(host: string, owner: Pod): readonly PortClaim[] {
     const isUnbound = ['', '0.0.0.0', '::'].includes(hostIP)
     const serving = [{ ip, port: containerPort, node: status.hostIP }]
     const port: PublishedPort = {
-      id: metadata.uid,
+      id: workloadOf(owner),
       kind: 'HostPort',
       protocol,
       listen: { host: isUnbound || isLoopback(host) ? host : '127.0.0.1', port: hostPort },
-      targets: isPodReady(owner) && metadata.deletionTimestamp === undefined ? serving : [],
+      targets: isPodReady(owner) ? serving : [],
       serving,
       affinitySeconds: undefined,
       sourceRanges: [],
     }
-    return [
-      { port, owner, alternative: portForward(`pod/${metadata.name}`, metadata.namespace, containerPort) },
-    ]
+    const node = nodes.find((one) => one.metadata.name === spec?.nodeName)
+    const isLeaving = metadata.deletionTimestamp !== undefined || (node !== undefined && !isReady(node))
+    const alternative = portForward(`pod/${metadata.name}`, metadata.namespace, containerPort)
+    return [{ port, owner, alternative, isLeaving }]
   })
 }
 
-/** A hostPort prefers the replicas that are ready, but also leads to a pod that is not. */
+/**
+ * The same for a pod and its successors. A Deployment names each ReplicaSet after itself and the template's
+ * hash.
+ */
+function workloadOf({ metadata: { namespace, name, labels, ownerReferences } }: Pod): string {
+  const owner = ownerReferences?.[0] ?? { kind: 'Pod', name }
+  const suffix = `-${labels?.['pod-template-hash']}`
+  return `${owner.kind} ${namespace}/${owner.name.endsWith(suffix) ? owner.name.slice(0, -suffix.length) : owner.name}`
+}
+
+/** New flows go to the ready replicas that stay, or else to the ready ones that leave, or else to any. */
 function withReplicas(claim: PortClaim, _index: number, all: readonly PortClaim[]): PortClaim {
   if (claim.port.kind !== 'HostPort') return claim
-  const ports = all.filter((other) => other === claim || areReplicas(claim, other)).map(({ port }) => port)
-  const [ready, serving] = [ports.flatMap(({ targets }) => targets), ports.flatMap((port) => port.serving)]
-  return { ...claim, port: { ...claim.port, targets: ready.length > 0 ? ready : serving, serving } }
+  const replicas = all.filter(({ port }) => areReplicas(claim.port, port))
+  const serving = replicas.flatMap(({ port }) => port.serving)
+  const ready = replicas.flatMap(({ port }) => port.targets)
+  const staying = replicas.flatMap(({ port, isLeaving }) => (isLeaving ? [] : port.targets))
+  const targets = [staying, ready].find((some) => some.length > 0) ?? serving
+  return { ...claim, port: { ...claim.port, targets, serving } }
 }
 
 function isBalanced({ spec }: Service): boolean {

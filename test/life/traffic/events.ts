@@ -13,7 +13,8 @@ import { policyOf, visitorOf } from './workload.ts'
 export async function cause(site: Site, event: TrafficEvent): Promise<unknown> {
   switch (event.kind) {
     case 'rollout':
-      return site.kubectl('rollout restart deployment/server; kubectl rollout status deployment/server')
+      await site.kubectl('rollout restart deployment/server deployment/ingress')
+      return site.kubectl('rollout status deployment/server; kubectl rollout status deployment/ingress')
     case 'drain':
       await site.kubectl(`drain ${event.node} --ignore-daemonsets --force`)
       return site.kubectl(`uncordon ${event.node}`)

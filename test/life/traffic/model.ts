@@ -173,6 +173,7 @@ class View {
   #isDeadEnd(pod: PodRun): boolean {
     const { startMs, endMs } = this.#sample
     if (pod.endedMs > endMs || pod.endedMs + lostPodMs < startMs) return false
+    if (this.#probe.flow === 'new' && this.#hasPassedOnItsPort(pod)) return false
     const isSilent = this.#history.exceptions.some(
       ({ kind, node, fromMs, untilMs }) =>
         kind === 'machine is off' && node === pod.node && fromMs < this.#knownMs && untilMs > endMs,
@@ -181,6 +182,12 @@ class View {
       ({ name, atMs }) => name === pod.name && atMs > pod.atMs && atMs < this.#knownMs - propagationMs,
     )
     return !(isSilent && this.#probe.client === 'host') && !isReplaced && this.mayBeChosen(pod)
+  }
+
+  /** A published hostPort leads to a pod's successor before the pod exits. */
+  #hasPassedOnItsPort(pod: PodRun): boolean {
+    const isSuccessor = ({ atMs }: PodRun) => atMs > pod.atMs && atMs + propagationMs < pod.endedMs
+    return pod.app === 'ingress' && this.#inScope().some(isSuccessor)
   }
 
   #serves({ endedMs, withdrawnMs }: PodRun): boolean {

@@ -2,7 +2,7 @@
 import type { Service } from '../../../api/persisted.ts'
 import type { PodRun } from './model.ts'
 import type { Probe } from './records.ts'
-import { hostPort, podPorts, protocols } from './workload.ts'
+import { hostPorts, podPorts, protocols } from './workload.ts'
 
 export interface Layout {
   readonly pods: readonly PodRun[]
@@ -41,10 +41,18 @@ export function probesOf(layout: Layout): readonly Probe[] {
       },
       {
         ...{ client: 'bridge', via: agent.node, scope: { app: 'agent', node: agent.node } },
-        ...{ way: 'hostPort', hosts: layout.addressesOf(agent.node), port: hostPort },
+        ...{ way: 'hostPort', hosts: layout.addressesOf(agent.node), port: hostPorts.agent },
       },
     ]),
-    { client: 'host', way: 'published port', hosts: ['127.0.0.1'], port: hostPort, scope: { app: 'agent' } },
+    ...Object.entries(hostPorts).map(
+      ([app, port]): Path => ({
+        client: 'host',
+        way: 'published port',
+        hosts: ['127.0.0.1'],
+        port,
+        scope: { app },
+      }),
+    ),
   ]
   return paths.flatMap(variantsOf)
 }

@@ -138,7 +138,7 @@ export class Site {
 
   /** Waits until exactly the wanted pods run, and every probe has had its normal result since. */
   async settle(hasPolicies = true): Promise<void> {
-    const wanted = Object.entries({ server: replicas, agent: this.network.nodes.length })
+    const wanted = Object.entries({ server: replicas, ingress: 1, agent: this.network.nodes.length })
     await this.until(() =>
       wanted.flatMap(([app, count]) => (this.oracle.running(app).length === count ? [] : `${count} ${app}s`)),
     )

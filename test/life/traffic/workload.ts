@@ -3,6 +3,7 @@
  *
  *     server   a Deployment behind every Service
  *     agent    a DaemonSet of clients, which also serve a hostPort
+ *     ingress  a Deployment of one pod with a hostPort
  *     visitor  short-lived pods, whose first act is a request to an agent
  */
 import type { ClusterNetwork } from '../../../cluster/definition/cluster-file.ts'
@@ -11,7 +12,10 @@ import type { PolicyShape, ServiceShape } from './scenario.ts'
 
 /** Every pod listens on all three. */
 export const podPorts = { open: 7000, refusedByIngress: 7001, refusedByEgress: 7002 } as const
-export const hostPort = 7100
+export const hostPorts: Readonly<Record<string, number>> & { readonly agent: number } = {
+  agent: 7100,
+  ingress: 7101,
+}
 export const replicas = 3
 export const protocols = ['TCP', 'UDP'] as const
 const image = 'skedia.local/web:1'
@@ -45,6 +49,7 @@ export function applicationOf(shapes: readonly ServiceShape[], surroundings: Sur
   const strategy = { rollingUpdate: { maxSurge: '100%', maxUnavailable: 0 } }
   return [
     workload('Deployment', 'server', { replicas, strategy }),
+    workload('Deployment', 'ingress', { strategy }),
     workload('DaemonSet', 'agent', {}),
     {
       apiVersion: 'policy/v1',
@@ -122,7 +127,7 @@ export function visitorOf(visit: Record<'name' | 'app' | 'node' | 'word' | 'to',
 function templateOf(app: string, { shared, dns }: Surroundings): object {
   const fields = { NAME: 'metadata.name', NODE: 'spec.nodeName', ADDRESSES: 'status.podIPs' }
   // A server outlasts the removal of its endpoint, as a preStop pause makes it do.
-  const drainMs = propagationMs + (app === 'server' ? 1_000 : 0)
+  const drainMs = propagationMs + (app === 'agent' ? 0 : 1_000)
   const values = { APP: app, DNS: dns, PORTS: Object.values(podPorts).join(), DRAIN_MS: `${drainMs}` }
   const container = {
     name: 'main',
@@ -137,7 +142,7 @@ function templateOf(app: string, { shared, dns }: Surroundings): object {
     ],
     ports: protocols.map((protocol) => ({
       ...{ name: protocol.toLowerCase(), protocol, containerPort: podPorts.open },
-      ...(app === 'agent' && { hostPort }),
+      hostPort: hostPorts[app],
     })),
     // A BestEffort pod would wait for seconds while other pods of its node start.
     resources: { requests: { cpu: app === 'server' ? '300m' : '100m' } },
