@@ -1,7 +1,7 @@
 /** Flags shared by all components, and parsers for common flag values. */
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { CliError } from './cli-error.ts'
-import type { Address } from '../platform/network.ts'
+import type { Address, PortRange } from '../platform/network.ts'
 import type { LogLevel } from '../platform/node/log.ts'
 import { parseDuration } from '../platform/duration.ts'
 import { integer } from './integer-flag.ts'
@@ -16,6 +16,7 @@ export interface ComponentFlags {
   readonly faultTokenFile?: string
   readonly tunnelSocket?: string
   readonly tunnelCidrs?: readonly string[]
+  readonly sourcePorts?: PortRange
   readonly logLevel: LogLevel
 }
 
@@ -54,10 +55,21 @@ export function addComponentFlags(command: Command): Command {
         .hideHelp(),
     )
     .addOption(
+      new Option('--source-ports <first-last>', 'ports to dial nodes and pods from')
+        .argParser(parsePortRange)
+        .hideHelp(),
+    )
+    .addOption(
       new Option('--log-level <level>', 'minimum level to log')
         .choices(['debug', 'info', 'warn', 'error'])
         .default('info'),
     )
+}
+
+function parsePortRange(text: string): PortRange {
+  const [from = '', to = ''] = text.split('-')
+  const first = integer(1, 65_535)(from)
+  return { first, last: integer(first, 65_535)(to) }
 }
 
 /** `127.0.0.1:2379` or `[::1]:2379`. */

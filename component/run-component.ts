@@ -84,11 +84,15 @@ export async function runComponent(given: ComponentPlatform, run: ComponentRun):
   }
 }
 
-async function networkOf({ network }: Platform, flags: ComponentFlags): Promise<Network> {
-  const { tunnelSocket: socketPath, tunnelCidrs: cidrs = [] } = flags
-  if (socketPath === undefined) return network
-  const { withTunnel } = await import('../platform/node/network/tunnel.ts')
-  return withTunnel(network, { socketPath, cidrs })
+async function networkOf(platform: Platform, flags: ComponentFlags): Promise<Network> {
+  const { tunnelSocket: socketPath, tunnelCidrs: cidrs = [], sourcePorts } = flags
+  let { network } = platform
+  if (socketPath !== undefined) {
+    const { withTunnel } = await import('../platform/node/network/tunnel.ts')
+    network = withTunnel(network, { socketPath, cidrs })
+  }
+  if (sourcePorts === undefined) return network
+  return { ...network, httpClient: (options) => network.httpClient({ ...options, sourcePorts }) }
 }
 
 function isReady(component: RunningComponent | undefined): boolean {

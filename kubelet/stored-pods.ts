@@ -16,6 +16,8 @@ export interface StoredPod {
   readonly name: string
   /** Empty if it uses the node's network, or has no network yet. */
   readonly addresses: readonly string[]
+  /** Its network namespace, if it has addresses. */
+  readonly networkPath: string
   /** Those that run. */
   readonly containers: readonly (StoredProcess & { readonly directory: string })[]
 }
@@ -36,6 +38,7 @@ export function readStoredPods({ files, processes }: Host, rootDir: string): rea
       namespace: request.podNamespace,
       name: request.podName,
       addresses: [ip, otherIp].filter((address) => address !== ''),
+      networkPath: `${rootDir}/sandboxes/${request.id}.net`,
       containers: containers
         .flatMap(({ record, process }) =>
           process && record.owner.sandboxId === request.id

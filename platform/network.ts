@@ -231,6 +231,11 @@ export interface ClientListenOptions {
   readonly observer?: GrpcObserver | undefined
 }
 
+export interface PortRange {
+  readonly first: number
+  readonly last: number
+}
+
 export interface Network {
   /** @throws NetworkError EADDRINUSE, EACCES, … with the address in the message */
   listenFrames(options: {
@@ -290,6 +295,8 @@ export interface Network {
     readonly isLenient?: boolean
     /** Chooses the HTTP proxy for a request, if any. Disables HTTP/2. Ignored in simulations. */
     readonly proxyFor?: (url: URL) => URL | undefined
+    /** The ports from which HTTP/1.1 dials IP addresses other than the loopback. Ignored in simulations. */
+    readonly sourcePorts?: PortRange
   }): HttpClient
   /** Plain TCP. `descriptor` is an inherited socket that already listens at `address`. */
   listenBytes(options: {

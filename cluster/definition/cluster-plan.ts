@@ -5,6 +5,7 @@
  * clients from B+11, the metrics relay on B+20, peers from B+21, and health endpoints from B+30.
  */
 import { type KubernetesVersion, latestVersion } from '../../api/features.ts'
+import type { PortRange } from '../../platform/network.ts'
 import { defaultServiceCidr, nodeCidrOf, podCidrOf, subnetOf } from './address-ranges.ts'
 import {
   type ClusterDraft,
@@ -15,6 +16,7 @@ import {
   isWorker,
   type NodeNetworkSpec,
   numbersOfKind,
+  portOf,
   type ProcessKind,
   type ProcessSpec,
   settingsOf,
@@ -119,6 +121,17 @@ export function apiserverAliasesOf(
   return numbers(count)
     .slice(1)
     .map((number) => ({ number, address: `10.${64 + index}.0.${number}` }))
+}
+
+/**
+ * The ports from which an apiserver dials nodes and pods, so that a partition can tell it from the host's
+ * other programs. Linux's ephemeral ports end at 60999. An address of its own would break the NetworkPolicies
+ * that admit the control plane by the bridge's address.
+ */
+export function sourcePortsOf({ basePort }: ClusterFile, apiserver: ProcessSpec): PortRange {
+  const count = 500
+  const first = 61_000 + count * (portOf(apiserver, 'secure') - basePort - 1)
+  return { first, last: first + count - 1 }
 }
 
 export function firstUnused(used: readonly number[], from = 1): number {

@@ -1,131 +1,187 @@
 /**
- * The nftables rules with which a node drops the packets that faults forbid. Pure.
+ * The nftables rules with which a node loses the packets that faults forbid. Pure.
  *
- * The filter hooks come after a Service's address has been translated, and before the source is masqueraded.
- * The rules therefore see both real ends. They ignore connection tracking, so they also stop open
- * connections.
+ * A packet is judged after a Service's address has been translated, and before its source is masqueraded, so
+ * the rules see both real ends. But it must not be dropped there. The kernel would discard the translation
+ * with the flow's first packet, and each retransmission would choose an endpoint afresh until it found a
+ * living one. A process of the node would also get EPERM. So the packet is only marked, and it is dropped as
+ * it leaves its interface, after the node has done all that it would do for a packet that is lost in a cable.
  */
-import {
-  areApart,
-  groupWith,
-  type HostFault,
-  isPod,
-  type Layout,
-  namesIn,
-  nodeOf,
-  sideOf,
-} from '../../faults/hosts/host-fault.ts'
-import {
-  type ClusterFile,
-  type ClusterNetwork,
-  portOf,
-  processesOfKind,
-  processNamed,
-} from '../definition/cluster-file.ts'
+import type { StoredPod } from '../../kubelet/stored-pods.ts'
+import { type ClusterFile, type ClusterNetwork, portOf, processesOfKind } from '../definition/cluster-file.ts'
+import { sourcePortsOf } from '../definition/cluster-plan.ts'
+
+export interface WantedNetwork {
+  readonly silentNodes: readonly string[]
+  readonly silentProcesses: readonly string[]
+  readonly isolatedPods: readonly string[]
+  readonly partitions: readonly {
+    readonly processes: Readonly<Record<string, number | undefined>>
+    readonly pods: Readonly<Record<string, number | undefined>>
+    readonly otherPods: number | undefined
+  }[]
+  readonly degraded: readonly (({ readonly node: string } | { readonly podUid: string }) & {
+    readonly dropPercent: number
+    readonly delayMs: number
+  })[]
+}
 
 export interface RulesInput {
   readonly cluster: ClusterFile
   readonly network: ClusterNetwork
-  readonly layout: Layout
-  readonly faults: readonly HostFault[]
-  readonly addressesOf: (podUid: string | undefined) => readonly string[]
+  readonly wanted: WantedNetwork
+  /** Those of all nodes. Empty unless a fault names a pod. */
+  readonly pods: readonly (StoredPod & { readonly node: string })[]
   /** Without br_netfilter, only the bridge's own hook sees the packets between the pods of one node. */
   readonly hasBridgeNetfilter: boolean
+  /** Linux has it from 5.16. */
+  readonly hasEgressHook: boolean
 }
 
-/** One end of a connection, and the group that it is in. */
+type Partition = WantedNetwork['partitions'][number]
+
+/** One end of a connection. An end without a side reaches all sides. */
 interface End {
   readonly address: string
-  readonly port?: number
+  /** A TCP port, or a range of them. */
+  readonly ports?: string
   readonly side: number | undefined
 }
 
-/** An nft script that atomically replaces the rules in the namespace of `node`. */
+export const faultTable = 'skedia_faults'
+
+/** The proxy uses the bit 0x4000, and the CNI plugin for hostPorts 0x2000. */
+const lostMark = '0x1000'
+
+/** The tables of `node`, or '' if it needs none. The caller defines `$links` as the node's veth devices. */
 export function faultRules(input: RulesInput, node: string): string {
-  const { faults, addressesOf } = input
-  const isSilent = faults.some(({ target }) => nodeOf(target) === node)
-  const cutPods = faults
-    .flatMap(({ kind, target, podUids }) => (kind === 'cut' ? addressesOf(podUids?.[target]) : []))
-    .flatMap((address) => [`${match('s', { address })} drop`, `${match('d', { address })} drop`])
-  const partitions = faults.flatMap((fault, at) => partitionOf(input, fault, node, `fault${at}`) ?? [])
-  const jumps = partitions.map(({ name }) => `jump ${name}`)
-  // A kubelet's probes of its own pods do not pass its link, and no partition stops them.
-  const onLink = (rules: readonly string[]) =>
-    rules.flatMap((rule) => [`iifname "eth0" ${rule}`, `oifname "eth0" ${rule}`])
-  const drops = [...cutPods, ...onLink(isSilent ? ['drop'] : [])]
-  const tableOf = (family: string, hooks: readonly string[]): string => {
-    const chains = [
-      ...partitions.flatMap((one) => one.chains),
-      ...hooks.map((hook) =>
-        chain(hook, [
-          `type filter hook ${hook} priority -50`,
-          // ARP passes too. A sender that found no neighbour would get an error in place of silence.
-          'icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept',
-          ...drops,
-          ...(hook === 'forward' ? jumps : onLink(jumps)),
-        ]),
+  const { wanted, hasBridgeNetfilter, hasEgressHook } = input
+  const pods = input.pods.filter((pod) => pod.node === node)
+  const podLosses = pods.flatMap(({ uid, addresses }) => {
+    const degraded = wanted.degraded.find((one) => 'podUid' in one && one.podUid === uid)
+    return lossOf(wanted.isolatedPods.includes(uid) ? 100 : degraded?.dropPercent).flatMap((rule) =>
+      addresses.flatMap((address) =>
+        [match('s', { address }), match('d', { address })].map((end) => `${end} ${rule}`),
       ),
-    ]
-    const table = `table ${family} skedia_faults`
-    const content = drops.length + jumps.length > 0 ? `${table} {\n${chains.join('')}}\n` : ''
-    return `${table}\ndelete ${table}\n${content}`
-  }
-  const bridged = input.hasBridgeNetfilter ? '' : tableOf('bridge', ['forward'])
-  return tableOf('inet', ['input', 'forward', 'output']) + bridged
+    )
+  })
+  const degraded = wanted.degraded.find((one) => 'node' in one && one.node === node)
+  const losses = [
+    ...podLosses,
+    ...onLink(lossOf(wanted.silentNodes.includes(node) ? 100 : degraded?.dropPercent)),
+  ]
+  const partitions = [...wanted.partitions, ...silenceOf(input)]
+  if (losses.length + partitions.length === 0) return ''
+
+  const jumps = partitions.map((_, at) => `jump partition${at}`)
+  const chainsAt = (...hooks: readonly string[]) => [
+    ...partitions.flatMap((partition, at) => partitionChains(endsOf(input, partition), `partition${at}`)),
+    ...hooks.map((hook) =>
+      chain(hook, [
+        `type filter hook ${hook} priority -50`,
+        // ARP passes too. A sender that found no neighbour would get an error in place of silence.
+        'icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept',
+        ...losses,
+        // A kubelet's probes of its own pods do not pass its link, and no partition stops them.
+        ...(hook === 'forward' ? jumps : onLink(jumps)),
+      ]),
+    ),
+  ]
+  const lose = hasEgressHook ? markingRules(pods) : rulesWithoutEgressHook
+  const needsBridgeTable = !hasBridgeNetfilter && pods.length > 0
+  return [
+    table('inet', [chain('lose', lose), ...chainsAt('input', 'forward', 'output')]),
+    hasEgressHook ? egressTable(pods.length > 0 ? '$links' : '{ eth0 }') : '',
+    needsBridgeTable ? table('bridge', [chain('lose', ['drop']), ...chainsAt('forward')]) : '',
+  ].join('')
+}
+
+/** Drops the marked packets as they leave these devices. */
+export function egressTable(devices: string): string {
+  const hook = `type filter hook egress devices = ${devices} priority 0`
+  return table('netdev', [chain('egress', [hook, `meta mark & ${lostMark} != 0 drop`])])
+}
+
+/** A pod that started after the rules were written has no egress chain yet, so its packets get no mark. */
+function markingRules(pods: readonly StoredPod[]): readonly string[] {
+  const toPods = pods.flatMap(({ addresses }) => addresses.map((address) => match('d', { address })))
+  return [
+    // A local socket takes a drop at the interface for congestion, and its keepalive would never give up.
+    'tcp flags & (syn | ack) != syn drop',
+    ...['oifname "eth0"', ...toPods].map((way) => `${way} meta mark set meta mark | ${lostMark} accept`),
+    'drop',
+  ]
+}
+
+/** A first SYN may pass, because its answer is lost and no application sees it. A datagram may not. */
+const rulesWithoutEgressHook = [
+  'tcp flags & (syn | ack) == syn ct status & (dnat | confirmed) == dnat accept',
+  'drop',
+]
+
+function lossOf(percent = 0): readonly string[] {
+  if (percent === 0) return []
+  return [
+    percent < 100 ? `numgen random mod 1000000 < ${Math.ceil(percent * 10_000)} goto lose` : 'goto lose',
+  ]
+}
+
+function onLink(rules: readonly string[]): readonly string[] {
+  return rules.flatMap((rule) => [`iifname "eth0" ${rule}`, `oifname "eth0" ${rule}`])
+}
+
+/** The apiserver of a silent machine is on the host's network, so every other node must keep it out. */
+function silenceOf({ cluster, network, wanted }: RulesInput): readonly Partition[] {
+  const silent = processesOfKind(cluster, 'apiserver').filter(({ name }) =>
+    wanted.silentProcesses.includes(name),
+  )
+  const sides = [...network.nodes.map(({ node }) => [node, 0]), ...silent.map(({ name }) => [name, 1])]
+  return silent.length > 0 ? [{ processes: Object.fromEntries(sides), pods: {}, otherPods: undefined }] : []
 }
 
 /** One chain finds the side of the sender, and that side's chain judges the receiver. */
-function partitionOf(input: RulesInput, fault: HostFault, node: string, name: string) {
-  const ends = endsOf(input, fault)
-  if (!ends.some((one) => ends.some((other) => areApart(one.side, other.side)))) return undefined
-  const { layout, cluster, network } = input
+function partitionChains(ends: readonly End[], name: string): readonly string[] {
   const receivers = (side: number) =>
-    ends.map((end) => `${match('d', end)} ${areApart(side, end.side) ? 'drop' : 'return'}`)
+    ends.map((end) => `${match('d', end)} ${(end.side ?? side) === side ? 'return' : 'goto lose'}`)
   const senders = ends.map(
     (end) => `${match('s', end)} ${end.side === undefined ? 'return' : `goto ${name}_${end.side}`}`,
   )
-  const kubelet = processNamed(cluster, node)
-  // The apiservers dial from the host's address, so only the port tells `kubectl exec` from a test's client.
-  const toKubelet = match('d', { address: kubelet.host, port: portOf(kubelet, 'secure') })
-  const hasNoApi = areApart(sideOf(layout, fault, node), sideOf(layout, fault, 'supervisor'))
   const sides = [...new Set(ends.flatMap(({ side }) => side ?? []))]
-  const chains = [
-    ...sides.map((side) => chain(`${name}_${side}`, receivers(side))),
-    chain(name, [...(hasNoApi ? [`ip saddr ${network.bridgeAddress} ${toKubelet} drop`] : []), ...senders]),
-  ]
-  return { name, chains }
+  return [...sides.map((side) => chain(`${name}_${side}`, receivers(side))), chain(name, senders)]
 }
 
 /** The most specific come first. */
-function endsOf({ cluster, network, layout, addressesOf }: RulesInput, fault: HostFault): readonly End[] {
-  const pods = fault.groups ? namesIn(fault).filter(isPod) : []
+function endsOf({ cluster, network, pods }: RulesInput, partition: Partition): readonly End[] {
   const on = (side: End['side'], ...addresses: readonly (string | undefined)[]) =>
     addresses.flatMap((address) => (address === undefined ? [] : { address, side }))
-  const api = [
-    { name: 'supervisor', port: cluster.basePort },
-    ...processesOfKind(cluster, 'apiserver').map((spec) => ({
-      name: spec.name,
-      port: portOf(spec, 'secure'),
-    })),
-  ]
+  const onHost = (name: string, ports: string) =>
+    on(partition.processes[name], network.bridgeAddress, network.ipv6?.bridgeAddress).map((end) => ({
+      ...end,
+      ports,
+    }))
   return [
-    ...api.map(({ name, port }) => ({
-      address: network.bridgeAddress,
-      port,
-      side: sideOf(layout, fault, name),
-    })),
-    ...pods.flatMap((pod) => on(groupWith(fault, pod), ...addressesOf(fault.podUids?.[pod]))),
+    ...onHost('supervisor', `${cluster.basePort}`),
+    ...processesOfKind(cluster, 'apiserver').flatMap((spec) => {
+      const { first, last } = sourcePortsOf(cluster, spec)
+      return [`${portOf(spec, 'secure')}`, `${first}-${last}`].flatMap((ports) => onHost(spec.name, ports))
+    }),
+    ...pods.flatMap(({ uid, addresses }) =>
+      uid in partition.pods ? on(partition.pods[uid], ...addresses) : [],
+    ),
     ...network.nodes.flatMap(({ node, address, podCidr, ipv6 }) => {
-      const side = sideOf(layout, fault, node)
-      const podSide = side ?? (pods.length > 0 ? groupWith(fault, 'rest') : undefined)
-      return [...on(side, address, ipv6?.address), ...on(podSide, podCidr, ipv6?.podCidr)]
+      const side = partition.processes[node]
+      return [...on(side, address, ipv6?.address), ...on(side ?? partition.otherPods, podCidr, ipv6?.podCidr)]
     }),
   ]
 }
 
-function match(end: 's' | 'd', { address, port }: Omit<End, 'side'>): string {
+function match(end: 's' | 'd', { address, ports }: Omit<End, 'side'>): string {
   const family = address.includes(':') ? 'ip6' : 'ip'
-  return `${family} ${end}addr ${address}${port === undefined ? '' : ` tcp ${end}port ${port}`}`
+  return `${family} ${end}addr ${address}${ports === undefined ? '' : ` tcp ${end}port ${ports}`}`
+}
+
+function table(family: string, chains: readonly string[]): string {
+  return `table ${family} ${faultTable} {\n${chains.join('')}}\n`
 }
 
 function chain(name: string, rules: readonly string[]): string {

@@ -2,7 +2,16 @@
  * What the faults of nodes and pods do in the kernel: rules in the nodes' namespaces, and signals to their
  * containers. Both outlive the supervisor, so a marker in `run/` tells the next command to undo them.
  */
-import { type HostFault, isPod, type Layout, namesIn, nodeOf } from '../../faults/hosts/host-fault.ts'
+import {
+  groupWith,
+  type HostFault,
+  isPod,
+  type Layout,
+  namesIn,
+  nodeOf,
+  processesOf,
+  sideOf,
+} from '../../faults/hosts/host-fault.ts'
 import { FaultRefused } from '../../faults/targets.ts'
 import { readStoredPods, signalPods, type StoredPod } from '../../kubelet/stored-pods.ts'
 import { mountInfoPath, unmountUnder } from '../../platform/mounts.ts'
@@ -11,10 +20,9 @@ import { clusterPaths } from '../definition/cluster-file.ts'
 import type { FoundCluster } from '../directory/location.ts'
 import { runTool } from '../host/network-tools.ts'
 import { findVirtualHost, insideVirtualHost } from '../rootless/virtual-host.ts'
-import { faultRules } from './fault-rules.ts'
-import { bridgeSysctlDirectory } from './host-rules.ts'
+import { PacketFaults } from './packet-faults.ts'
 
-type Host = Pick<Platform, 'clock' | 'files' | 'processes'>
+type Host = Pick<Platform, 'clock' | 'files' | 'log' | 'processes'>
 type LocatedPod = StoredPod & { readonly node: string }
 
 /** A pod's closed sockets keep its namespace alive, and would send their last segments after the restart. */
@@ -25,13 +33,13 @@ const eraseNetworkScript = `
 export class KernelFaults {
   readonly #host: Host
   readonly #found: FoundCluster
-  /** By node, the script that was last applied. */
-  readonly #scripts = new Map<string, string>()
+  readonly #packets: PacketFaults
 
   /** `found.cluster` is read at each use. */
   constructor(host: Host, found: FoundCluster) {
     this.#host = found.cluster.runtime.rootless ? insideVirtualHost(host, found.dir) : host
     this.#found = found
+    this.#packets = new PacketFaults(host, found)
   }
 
   /** Whether any fault may be in the kernel. */
@@ -60,23 +68,24 @@ export class KernelFaults {
 
   /** Makes these the only faults in the nodes' rules. @throws CliError */
   async setRules(layout: Layout, faults: readonly HostFault[]): Promise<void> {
-    const { cluster } = this.#found
-    const { network } = cluster
-    if (network === undefined || !this.isMarked) return
-    const pods = faults.some(({ podUids }) => podUids) ? this.#pods() : []
-    const addressesOf = (uid: string | undefined) =>
-      pods.flatMap((pod) => (pod.uid === uid ? pod.addresses : []))
-    const hasBridgeNetfilter = this.#host.files.exists(bridgeSysctlDirectory)
-    const results = await Promise.allSettled(
-      network.nodes.map(async ({ node }) => {
-        const script = faultRules({ cluster, network, layout, faults, addressesOf, hasBridgeNetfilter }, node)
-        if (this.#scripts.get(node) === script) return
-        this.#scripts.delete(node)
-        await this.#runIn(node, ['nft', '-f', '-'], script)
-        this.#scripts.set(node, script)
-      }),
-    )
-    for (const result of results) if (result.status === 'rejected') throw result.reason
+    if (!this.isMarked) return
+    const silent = faults.map(({ target }) => target).filter(nodeOf)
+    const partitionOf = (fault: HostFault) => ({
+      processes: Object.fromEntries(layout.processes.map((name) => [name, sideOf(layout, fault, name)])),
+      pods: Object.fromEntries(
+        Object.entries(fault.podUids ?? {}).map(([pod, uid]) => [uid, groupWith(fault, pod)]),
+      ),
+      otherPods: fault.podUids && groupWith(fault, 'rest'),
+    })
+    await this.#packets.apply({
+      silentNodes: silent.flatMap((name) => nodeOf(name) ?? []),
+      silentProcesses: silent.flatMap((name) => processesOf(layout, name)),
+      isolatedPods: faults.flatMap(({ kind, podUids = {} }) =>
+        kind === 'cut' ? Object.values(podUids) : [],
+      ),
+      partitions: faults.filter(({ groups }) => groups).map(partitionOf),
+      degraded: [],
+    })
     if (faults.length === 0) this.#host.files.remove(this.#marker)
   }
 

@@ -14,7 +14,7 @@ import {
   processesOfKind,
   type ProcessSpec,
 } from '../definition/cluster-file.ts'
-import { apiserverAliasesOf } from '../definition/cluster-plan.ts'
+import { apiserverAliasesOf, sourcePortsOf } from '../definition/cluster-plan.ts'
 import { etcdFlags } from '../store/etcd-engine.ts'
 import { mirrorNodeOf } from './host-processes.ts'
 import { subnetOf, podCidrOf } from '../definition/address-ranges.ts'
@@ -169,12 +169,14 @@ function storeFlags({ cluster, paths }: ArgumentsInput, spec: ProcessSpec): read
 function apiserverFlags({ cluster, paths }: ArgumentsInput, spec: ProcessSpec): readonly string[] {
   const { pki } = paths
   const bridge = cluster.network?.bridgeAddress
+  const { first, last } = sourcePortsOf(cluster, spec)
   return [
     `--name=${spec.name}`,
     `--bind-address=${[spec.host, !cluster.runtime.rootless && bridge, cluster.machine?.address].filter(Boolean).join(',')}`,
     `--secure-port=${portOf(spec, 'secure')}`,
     `--advertise-address=${bridge ?? spec.host}`,
     ...aliasFlags(cluster, spec),
+    ...(bridge && !cluster.machine ? [`--source-ports=${first}-${last}`] : []),
     ...etcdFlags(cluster.etcd ?? ownStore(cluster, pki)),
     `--client-ca-file=${pki}/ca.crt`,
     `--tls-cert-file=${pki}/apiserver.crt`,

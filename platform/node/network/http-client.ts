@@ -20,6 +20,7 @@ import { bodyOf, joinHeaders } from './http-server.ts'
 import { Http2Pool } from './http2-client.ts'
 import { followingContext } from './live-identity.ts'
 import { type Ping, quietMs, watchPeer } from './silent-peers.ts'
+import { useSourcePorts } from './source-ports.ts'
 
 /** Idle connections are closed after this time, which is shorter than the server's keep-alive timeout. */
 const idleMs = 60_000
@@ -212,7 +213,10 @@ export function createHttpClient(
       ? new Http2Pool(trust, clock, options.connectTimeoutMs)
       : undefined
   const pool = createPool(options, trust, clock)
-  for (const agent of [pool.plain, pool.secure]) configureAgent?.(agent)
+  for (const agent of [pool.plain, pool.secure]) {
+    if (options.sourcePorts) useSourcePorts(agent, options.sourcePorts)
+    configureAgent?.(agent)
+  }
   const followTls = (): void => {
     if (currentContext) trust.secureContext = pool.secure.options.secureContext = currentContext()
   }

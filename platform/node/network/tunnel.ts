@@ -4,28 +4,33 @@
  *
  * The client sends `tcp <host> <port>\n` and waits for `OK\n` or an error code; the stream follows. After
  * `udp <host> <port>\n`, each line is one datagram in base64. File permissions are the only access control.
+ * A request for TCP may end with a range of source ports, such as `61000-61499`.
  */
 import { createSocket } from 'node:dgram'
 import { rmSync } from 'node:fs'
-import type { Agent } from 'node:http'
-import { Agent as TlsAgent } from 'node:https'
 import { BlockList, createConnection, createServer, isIP, type Socket } from 'node:net'
 import { createInterface } from 'node:readline'
-import { type Address, type DatagramPort, formatAddress, type Network, NetworkError } from '../../network.ts'
+import {
+  type Address,
+  type DatagramPort,
+  formatAddress,
+  type Network,
+  NetworkError,
+  type PortRange,
+} from '../../network.ts'
 import type { Component } from '../../platform.ts'
+import { redirect, type Route } from './agent-redirect.ts'
 import { closeServer, codeOf, listen, trackSockets, wrapSocket } from './bytes.ts'
-import type { CreateConnection } from './handshake-ping.ts'
 import { createHttpClient } from './http-client.ts'
 import { watchPeer } from './silent-peers.ts'
 import { shortPathOf } from './socket-path.ts'
+import { dialFrom } from './source-ports.ts'
 
 export interface Tunnel {
   readonly socketPath: string
   /** The destinations that are reached through the tunnel. */
   readonly cidrs: readonly string[]
 }
-
-type Route = (host: string) => boolean
 
 const udpOpenTimeoutMs = 5_000
 
@@ -40,7 +45,9 @@ export function withTunnel(network: Network, { socketPath, cidrs }: Tunnel): Net
     ...network,
     httpClient: (options) =>
       createHttpClient(options, (agent) =>
-        redirect(agent, isRouted, (address) => open(socketPath, 'tcp', address, options.connectTimeoutMs)),
+        redirect(agent, isRouted, (address) =>
+          open(socketPath, 'tcp', { ...address, from: options.sourcePorts }, options.connectTimeoutMs),
+        ),
       ),
     dialBytes: async (options) =>
       isRouted(options.address.host)
@@ -56,11 +63,17 @@ export async function serveTunnel(socketPath: string): Promise<Component> {
   const server = createServer({ allowHalfOpen: true }, (client) => {
     client.on('error', () => client.destroy())
     onFirstLine(client, (line) => {
-      const [, protocol, host = '', port] = /^(tcp|udp) (\S+) (\d+)$/.exec(line) ?? []
+      const [, protocol, host = '', port, first, last] =
+        /^(tcp|udp) (\S+) (\d+)(?: (\d{1,5})-(\d{1,5}))?$/.exec(line) ?? []
       const address = { host, port: Number(port) }
+      const from = first ? { first: Number(first), last: Number(last) } : undefined
       if (isIP(host) === 0 || address.port < 1 || address.port > 65_535) client.end('EINVAL\n')
-      else if (protocol === 'tcp') forwardStream(client, address)
-      else forwardDatagrams(client, address)
+      else if (protocol === 'udp') forwardDatagrams(client, address)
+      else
+        dialFrom(from, { ...address, noDelay: true, allowHalfOpen: true }).then(
+          (target) => forwardStream(client, target),
+          (error: unknown) => client.end(`${codeOf(error)}\n`),
+        )
     })
   })
   const clients = trackSockets(server)
@@ -70,17 +83,19 @@ export async function serveTunnel(socketPath: string): Promise<Component> {
   return { close: () => closeServer(server, clients).then(release) }
 }
 
-function forwardStream(client: Socket, address: Address): void {
-  const target = createConnection({ ...address, noDelay: true, allowHalfOpen: true })
+function forwardStream(client: Socket, target: Socket): void {
   let isConnected = false
-  target.on('error', (error) => (isConnected ? client.destroy() : client.end(`${codeOf(error)}\n`)))
-  client.on('close', () => (isConnected ? target.destroySoon() : target.destroy()))
-  target.on('connect', () => {
+  const onConnect = (): void => {
     isConnected = true
     watchPeer(target)
     client.write('OK\n')
     client.pipe(target).pipe(client)
-  })
+  }
+  target.on('error', (error) => (isConnected ? client.destroy() : client.end(`${codeOf(error)}\n`)))
+  client.on('close', () => (isConnected ? target.destroySoon() : target.destroy()))
+  if (client.destroyed) target.destroy()
+  else if (target.connecting) target.on('connect', onConnect)
+  else onConnect()
 }
 
 function forwardDatagrams(client: Socket, { host, port }: Address): void {
@@ -95,7 +110,7 @@ function forwardDatagrams(client: Socket, { host, port }: Address): void {
 function open(
   socketPath: string,
   protocol: 'tcp' | 'udp',
-  address: Address,
+  { from, ...address }: Address & { readonly from?: PortRange | undefined },
   timeoutMs: number,
 ): Promise<Socket> {
   return new Promise((resolve, reject) => {
@@ -109,29 +124,13 @@ function open(
     }
     const timer = setTimeout(fail, timeoutMs, 'ETIMEDOUT')
     socket.on('error', (error) => fail(codeOf(error)))
-    socket.write(`${protocol} ${address.host} ${address.port}\n`)
+    socket.write(`${protocol} ${address.host} ${address.port}${from ? ` ${from.first}-${from.last}` : ''}\n`)
     onFirstLine(socket, (line) => {
       clearTimeout(timer)
       if (line === 'OK') resolve(socket)
       else fail(line)
     })
   })
-}
-
-function redirect(agent: Agent, isRouted: Route, dial: (address: Address) => Promise<Socket>): void {
-  const hooks = agent as unknown as { createConnection: CreateConnection } // unsafe: Node types it loosely
-  const direct = hooks.createConnection.bind(agent)
-  hooks.createConnection = (options, onCreated) => {
-    if (!isRouted(options.host)) return direct(options, onCreated)
-    dial({ host: options.host, port: Number(options.port) }).then(
-      (socket) => {
-        socket.allowHalfOpen = false
-        onCreated?.(null, agent instanceof TlsAgent ? direct({ ...options, socket }) : socket.resume())
-      },
-      (error: unknown) => onCreated?.(error),
-    )
-    return undefined
-  }
 }
 
 function redirectDatagrams(

@@ -1,0 +1,70 @@
+/** Delays the packets on the links of nodes and pods, with netem at both ends of their veth pairs. */
+import { FaultRefused } from '../../faults/targets.ts'
+import { type NetworkPlatform, runTool } from '../host/network-tools.ts'
+
+export interface DelayedLink {
+  /** The path of the network namespace in which the link is `eth0`. */
+  readonly inner: string
+  /** The path of the namespace that has its other end. */
+  readonly outer: string
+  /** In each direction. */
+  readonly delayMs: number
+}
+
+/** netem's default of 1,000 would turn a long delay of a busy link into loss. */
+const queuedPacketsMax = 100_000
+
+/** A delay of 0 removes netem. A link that has gone with its pod needs nothing. */
+const setDelay = String.raw`inner=$1 outer=$2 ms=$3
+  peer() { nsenter --net="$inner" ip -o link show eth0 | sed 's/^[^@]*@if\([0-9]*\):.*/\1/'; }
+  at() {
+    if [ "$ms" != 0 ]; then
+      nsenter --net="$1" tc qdisc replace dev "$2" root netem delay "$ms"ms limit ${queuedPacketsMax}
+    elif nsenter --net="$1" ip -o link show "$2" | grep -q netem; then
+      nsenter --net="$1" tc qdisc delete dev "$2" root
+    fi
+  }
+  at "$inner" eth0 &&
+    at "$outer" "$(nsenter --net="$outer" ip -o link | sed -n "s/^$(peer): \([^@]*\)@.*/\1/p")" ||
+    [ -z "$(peer)" ]`
+
+export class LinkDelays {
+  readonly #host: NetworkPlatform
+  readonly #recordPath: string
+  /** The links as JSON. Undefined while the kernel's state is unknown. */
+  #applied: string | undefined
+
+  /** The record lists the links that may be delayed, so that another process can restore them. */
+  constructor(host: NetworkPlatform, recordPath: string) {
+    this.#host = host
+    this.#recordPath = recordPath
+  }
+
+  /** Makes these the only delayed links. @throws FaultRefused before any change, CliError */
+  async apply(links: readonly DelayedLink[]): Promise<void> {
+    const { files } = this.#host
+    if (this.#applied === JSON.stringify(links)) return
+    const recorded: readonly DelayedLink[] = files.exists(this.#recordPath)
+      ? JSON.parse(files.readText(this.#recordPath))
+      : []
+    const restored = recorded.filter(({ inner }) => !links.some((link) => link.inner === inner))
+    const changes = [...links, ...restored.map((link) => ({ ...link, delayMs: 0 }))]
+    if (links.length > 0) {
+      await this.#requireNetem()
+      files.write(this.#recordPath, JSON.stringify(changes), { mode: 0o600, isDurable: true })
+    }
+    this.#applied = undefined
+    for (const { inner, outer, delayMs } of changes)
+      await runTool(this.#host, ['sh', '-c', setDelay, 'sh', inner, outer, `${delayMs}`])
+    if (links.length === 0 && recorded.length > 0) files.remove(this.#recordPath)
+    this.#applied = JSON.stringify(links)
+  }
+
+  async #requireNetem(): Promise<void> {
+    const trial = ['unshare', '--net', 'tc', 'qdisc', 'add', 'dev', 'lo', 'root', 'netem'] as const
+    const { code, stderr } = await runTool(this.#host, trial, { allowFailure: true })
+    if (code === 0) return
+    const found = `this needs the program tc and the kernel module sch_netem (${stderr.trim()})`
+    throw new FaultRefused('E_USAGE', 'cannot delay packets', found)
+  }
+}

@@ -1,0 +1,111 @@
+/**
+ * Makes the kernel lose and delay the packets of nodes and pods. docs/reference/fault-effects.md has the
+ * effects.
+ */
+import { readStoredPods } from '../../kubelet/stored-pods.ts'
+import type { Platform } from '../../platform/platform.ts'
+import { clusterPaths, type NodeNetworkSpec } from '../definition/cluster-file.ts'
+import type { FoundCluster } from '../directory/location.ts'
+import { type Command, runTool, tryTool } from '../host/network-tools.ts'
+import { findVirtualHost, insideVirtualHost } from '../rootless/virtual-host.ts'
+import { egressTable, faultRules, faultTable, type RulesInput, type WantedNetwork } from './fault-rules.ts'
+import { bridgeSysctlDirectory } from './host-rules.ts'
+import { type DelayedLink, LinkDelays } from './link-delays.ts'
+import { ownNamespace } from './table-keeper.ts'
+
+type Host = Pick<Platform, 'clock' | 'files' | 'log' | 'processes'>
+
+/** Replaces the tables in one transaction. It names only those that exist, as a kernel may lack a family. */
+const replaceTables = String.raw`{
+    nft list tables | sed -n 's/.* ${faultTable}$/delete &/p'
+    echo "define links = { $(sed -n 's/^ *\(veth[^:]*\):.*/\1,/p' /proc/net/dev) eth0 }"
+    cat
+  } | nft -f -`
+
+export class PacketFaults {
+  readonly #host: Host
+  readonly #found: FoundCluster
+  readonly #delays: LinkDelays
+  /** By node, the rules that were last written. */
+  readonly #rules = new Map<string, string>()
+  #hasEgressHook = true
+
+  /** `found.cluster` is read at each use. */
+  constructor(host: Host, found: FoundCluster) {
+    this.#host = found.cluster.runtime.rootless ? insideVirtualHost(host, found.dir) : host
+    this.#found = found
+    this.#delays = new LinkDelays(this.#host, `${clusterPaths(found.dir).run}/delayed-links.json`)
+  }
+
+  /**
+   * Makes these the only faults of packets, also if another process wrote the present ones. Pods come and go,
+   * so call it repeatedly while a fault lasts, but not concurrently.
+   * @throws FaultRefused if the kernel cannot delay packets, CliError
+   */
+  async apply(wanted: WantedNetwork): Promise<void> {
+    const { cluster, dir } = this.#found
+    const { network } = cluster
+    const { files } = this.#host
+    const root = `/proc/${findVirtualHost(this.#host, dir)?.pid ?? 'self'}/root`
+    // After a reboot there is no namespace, and so nothing to change.
+    const nodes = network?.nodes.filter((node) => files.exists(root + namespaceOf(node))) ?? []
+    if (network === undefined || nodes.length === 0) return
+    const pods = (namesPods(wanted) ? nodes : []).flatMap(({ node }) =>
+      readStoredPods(this.#host, `${clusterPaths(dir).nodes}/${node}`).map((pod) => ({ ...pod, node })),
+    )
+    await this.#delays.apply(nodes.flatMap((node) => delayedLinksOf(node, wanted, pods)))
+    const input = { cluster, network, wanted, pods, hasBridgeNetfilter: files.exists(bridgeSysctlDirectory) }
+    const results = await Promise.allSettled(nodes.map((node) => this.#writeRules(node, input)))
+    for (const result of results) if (result.status === 'rejected') throw result.reason
+  }
+
+  async #writeRules(spec: NodeNetworkSpec, input: Omit<RulesInput, 'hasEgressHook'>): Promise<void> {
+    const enter: Command = ['nsenter', `--net=${namespaceOf(spec)}`]
+    const write = async (): Promise<void> => {
+      const rules = faultRules({ ...input, hasEgressHook: this.#hasEgressHook }, spec.node)
+      if (this.#rules.get(spec.node) === rules) return
+      this.#rules.delete(spec.node)
+      await runTool(this.#host, [...enter, 'sh', '-c', replaceTables], { input: rules })
+      this.#rules.set(spec.node, rules)
+    }
+    try {
+      await write()
+    } catch (error) {
+      // Either the kernel has no egress hook, or a pod's link was deleted after it had been listed.
+      const check: Command = ['unshare', '--net', 'nft', egressTable('{ lo }')]
+      this.#hasEgressHook = (await tryTool(this.#host, check)) !== undefined
+      await write()
+      if (!this.#hasEgressHook)
+        this.#host.log.warn(
+          'without the egress hook of nftables, a UDP flow to a Service can evade a fault',
+          { error },
+        )
+    }
+  }
+}
+
+function namespaceOf({ namespace }: NodeNetworkSpec): string {
+  return `/run/netns/${namespace}`
+}
+
+function namesPods({ isolatedPods, degraded, partitions }: WantedNetwork): boolean {
+  const partitioned = partitions.flatMap(({ pods }) => Object.keys(pods))
+  return isolatedPods.length + partitioned.length > 0 || degraded.some((one) => 'podUid' in one)
+}
+
+function delayedLinksOf(
+  spec: NodeNetworkSpec,
+  wanted: WantedNetwork,
+  pods: RulesInput['pods'],
+): readonly DelayedLink[] {
+  return wanted.degraded.flatMap(({ delayMs, ...target }) => {
+    if (delayMs === 0) return []
+    if ('node' in target)
+      return target.node === spec.node ? [{ inner: namespaceOf(spec), outer: ownNamespace, delayMs }] : []
+    return pods
+      .filter(
+        ({ uid, node, addresses }) => uid === target.podUid && node === spec.node && addresses.length > 0,
+      )
+      .map(({ networkPath }) => ({ inner: networkPath, outer: namespaceOf(spec), delayMs }))
+  })
+}
