@@ -11,19 +11,19 @@ import { failureActionOf } from './failure-policy.ts'
 import { isFailed, isIndexed } from './job-pods.ts'
 import { metCriterion } from './success-policy.ts'
 
-export interface Outcome {
+export interface JobOutcome {
   /** The interim condition that is set while the Job's pods terminate. */
   readonly target: 'FailureTarget' | 'SuccessCriteriaMet'
   readonly reason: string
   readonly message: string
 }
 
-export function outcomeOf(observed: ObservedJob, facts: JobFacts): Outcome | undefined {
+export function outcomeOf(observed: ObservedJob, facts: JobFacts): JobOutcome | undefined {
   const { job } = observed
   return announced(job) ?? failureOf(observed, facts) ?? indexFailureOf(job, facts) ?? successOf(job, facts)
 }
 
-function announced({ status }: Job): Outcome | undefined {
+function announced({ status }: Job): JobOutcome | undefined {
   for (const target of ['SuccessCriteriaMet', 'FailureTarget'] as const) {
     const found = findCondition(status?.conditions, target)
     if (found?.status === 'True') return { target, reason: found.reason ?? '', message: found.message ?? '' }
@@ -31,11 +31,11 @@ function announced({ status }: Job): Outcome | undefined {
   return undefined
 }
 
-function failed(reason: string, message: string): Outcome {
+function failed(reason: string, message: string): JobOutcome {
   return { target: 'FailureTarget', reason, message }
 }
 
-function failureOf({ job, pods, nowMs }: ObservedJob, facts: JobFacts): Outcome | undefined {
+function failureOf({ job, pods, nowMs }: ObservedJob, facts: JobFacts): JobOutcome | undefined {
   for (const pod of job.spec?.podFailurePolicy ? pods : []) {
     const message = isFailed(pod, job) ? failureActionOf(job, pod).jobFailure : undefined
     if (message !== undefined) return failed('PodFailurePolicy', message)
@@ -67,7 +67,10 @@ export function deadlineOf({ spec, status }: Job): number | undefined {
   return startMs + seconds * 1000
 }
 
-function indexFailureOf({ spec }: Job, { failedIndexes, succeededIndexes }: JobFacts): Outcome | undefined {
+function indexFailureOf(
+  { spec }: Job,
+  { failedIndexes, succeededIndexes }: JobFacts,
+): JobOutcome | undefined {
   if (!failedIndexes) return undefined
   const { maxFailedIndexes, completions = 0 } = spec ?? {}
   if (maxFailedIndexes !== undefined && maxFailedIndexes !== null && failedIndexes.size > maxFailedIndexes) {
@@ -78,7 +81,7 @@ function indexFailureOf({ spec }: Job, { failedIndexes, succeededIndexes }: JobF
   return isOver ? failed('FailedIndexes', 'Job has failed indexes') : undefined
 }
 
-function successOf(job: Job, facts: JobFacts): Outcome | undefined {
+function successOf(job: Job, facts: JobFacts): JobOutcome | undefined {
   const target = 'SuccessCriteriaMet'
   const criterion = isIndexed(job) ? metCriterion(job, facts.succeededIndexes) : undefined
   if (criterion !== undefined) return { target, reason: 'SuccessPolicy', message: criterion }

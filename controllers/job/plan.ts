@@ -33,7 +33,7 @@ import {
   isTracked,
   replacesOnlyFailed,
 } from './job-pods.ts'
-import { deadlineOf, hasEnoughSuccesses, type Outcome, outcomeOf } from './outcome.ts'
+import { deadlineOf, hasEnoughSuccesses, type JobOutcome, outcomeOf } from './outcome.ts'
 
 /** A pod to create. Only an Indexed Job's pods have an index. */
 export interface WantedPod {
@@ -87,7 +87,7 @@ interface Counted {
 }
 
 /** Performs steps 2 and 4, and computes the status counters. */
-function countPods(observed: ObservedJob, facts: JobFacts, outcome: Outcome | undefined): Counted {
+function countPods(observed: ObservedJob, facts: JobFacts, outcome: JobOutcome | undefined): Counted {
   const { job, nowMs } = observed
   const status = job.status ?? {}
   const trackedUids = new Set(facts.tracked.map(uidOf))
@@ -136,7 +136,7 @@ function countPods(observed: ObservedJob, facts: JobFacts, outcome: Outcome | un
 }
 
 /** Whether the finalizer can be removed: the pod has finished and is not needed, or the Job has finished. */
-function isDue(job: Job, pod: Pod, { predecessors }: JobFacts, outcome: Outcome | undefined): boolean {
+function isDue(job: Job, pod: Pod, { predecessors }: JobFacts, outcome: JobOutcome | undefined): boolean {
   if (outcome || isSucceeded(pod) || job.metadata.deletionTimestamp !== undefined) return true
   return isFailed(pod, job) && predecessors.get(indexOf(pod) ?? -1) !== pod
 }
@@ -153,7 +153,7 @@ function indexTexts(job: Job, { succeededIndexes, failedIndexes }: JobFacts): Pa
 function conclude(
   observed: ObservedJob,
   { active, ending }: JobFacts,
-  { outcome, counted }: { readonly outcome: Outcome; readonly counted: Counted },
+  { outcome, counted }: { readonly outcome: JobOutcome; readonly counted: Counted },
 ): JobPlan {
   const announced = withCondition(
     counted.status,

@@ -49,7 +49,7 @@ export interface ChannelOptions {
   readonly keepAliveMs: number
 }
 
-interface Outcome {
+interface CallEnd {
   readonly status: GrpcStatus
   readonly metadata: Readonly<Record<string, string>>
   readonly maybeDelivered: boolean
@@ -75,7 +75,7 @@ const resetCodes: Readonly<Record<number, number>> = {
 class ClientCall implements GrpcClientStream, StreamHandler {
   onMessage: (message: Uint8Array) => void = () => {}
   onEnd: (status: GrpcStatus) => void = () => {}
-  onOutcome: (outcome: Outcome) => void = ({ status }) => this.onEnd(status)
+  onOutcome: (outcome: CallEnd) => void = ({ status }) => this.onEnd(status)
   readonly #channel: Channel
   readonly #fields: readonly HeaderField[]
   #stream: Http2Stream | undefined
@@ -185,7 +185,7 @@ class ClientCall implements GrpcClientStream, StreamHandler {
     stream.sendData(this.#channel.prefixOf(message.length), message)
   }
 
-  #finish(outcome: Outcome): void {
+  #finish(outcome: CallEnd): void {
     if (this.#isOver) return
     this.#isOver = true
     this.#channel.forget(this)
@@ -395,7 +395,7 @@ class Channel implements GrpcChannel {
   }
 }
 
-function errorOf(path: string, status: GrpcStatus, rest: Omit<Outcome, 'status'>): GrpcError {
+function errorOf(path: string, status: GrpcStatus, rest: Omit<CallEnd, 'status'>): GrpcError {
   const isOk = status.code === grpcCodes.ok
   const code = isOk ? grpcCodes.internal : status.code
   return new GrpcError({ code, message: isOk ? `${path}: OK without a message` : status.message, ...rest })

@@ -47,7 +47,7 @@ export interface QueueOptions {
 }
 
 /** The result of a failed scheduling attempt. */
-export interface Outcome {
+export interface FailedAttempt {
   readonly rejectedBy: ReadonlySet<string>
   readonly pendingOn: ReadonlySet<string>
 }
@@ -193,7 +193,7 @@ export class SchedulingQueue {
   }
 
   /** Requeues a pod after a failed attempt. `info` is its latest version. */
-  requeue(pod: QueuedPod, info: PodInfo, outcome: Outcome): void {
+  requeue(pod: QueuedPod, info: PodInfo, outcome: FailedAttempt): void {
     const { uid } = info
     const changes = this.#inFlight.changesFor(uid)
     const isWanted = this.#activateWhenBack.has(uid)

@@ -6,10 +6,10 @@ import { checkPlanted, checkProcesses, checkSeed, type TraceVerdict } from './tr
 export interface Check {
   /** Also a relative path. */
   readonly name: string
-  readonly run: (jar: string, directory: string) => Promise<Outcome>
+  readonly run: (jar: string, directory: string) => Promise<CheckResult>
 }
 
-export interface Outcome {
+export interface CheckResult {
   readonly isExpected: boolean
   /** States of a search, or steps of a counterexample or trace. */
   readonly size: number

@@ -24,7 +24,7 @@ export interface Command {
   readonly signal?: AbortSignal
 }
 
-export interface Outcome {
+export interface CommandExit {
   /** Why it failed; undefined when it exited with 0. */
   readonly failure: string | undefined
   readonly output: string
@@ -32,7 +32,7 @@ export interface Outcome {
 }
 
 /** @throws when the program cannot be started */
-export async function runCommand(command: Command): Promise<Outcome> {
+export async function runCommand(command: Command): Promise<CommandExit> {
   const { logPath, timeoutSeconds, signal } = command
   mkdirSync(dirname(logPath), { recursive: true })
   const log = openSync(logPath, 'w')

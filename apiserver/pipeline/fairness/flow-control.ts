@@ -57,7 +57,7 @@ interface Level {
   readonly advice: RetryAdvice
 }
 
-type Outcome = 'started' | 'waits' | RejectReason
+type QueueDecision = 'started' | 'waits' | RejectReason
 
 export interface FlowControlOptions {
   readonly clock: Clock
@@ -181,7 +181,7 @@ export class FlowControl {
         wake()
       },
     })
-    let outcome: Outcome = request.signal.aborted ? 'cancelled' : this.#seat(level, waiting)
+    let outcome: QueueDecision = request.signal.aborted ? 'cancelled' : this.#seat(level, waiting)
     if (outcome === 'waits')
       outcome = await this.#waitInQueue(request, (onTurn) => {
         wake = onTurn
@@ -211,7 +211,7 @@ export class FlowControl {
   }
 
   /** Starts, queues or rejects a request. */
-  #seat(level: Level, ticket: Ticket): Outcome {
+  #seat(level: Level, ticket: Ticket): QueueDecision {
     const { queues, config } = level
     if (queues === undefined) {
       if (!config.isExempt && !this.#hasSeats(level, ticket.seats, 'borrow')) return 'concurrency-limit'

@@ -8,7 +8,7 @@ import { type Observation, observe } from './observation.ts'
 import { edited, jsonPatchOf, patchOf, type Sequence, type Step } from './sequence.ts'
 import { type Target, targetOf } from './targets.ts'
 
-export interface Outcome {
+export interface StepResult {
   readonly observation: Observation
   /** Why a request was refused. Shown in reports, not compared. */
   readonly message: unknown
@@ -49,7 +49,7 @@ export class Player {
   }
 
   /** The outcome of each step, or only that of the definition if it was refused. */
-  async play({ subject, steps }: Sequence): Promise<readonly Outcome[]> {
+  async play({ subject, steps }: Sequence): Promise<readonly StepResult[]> {
     const target = targetOf(subject)
     const outcomeOf = (reply: Reply) => ({
       observation: observe(reply, target.type),
@@ -69,7 +69,7 @@ export class Player {
       current: { ...object, status: undefined },
       firstVersion: undefined,
     }
-    const outcomes: Outcome[] = []
+    const outcomes: StepResult[] = []
     for (const step of steps) {
       if (step.verb !== 'reviews') this.#admissions?.take()
       const reply = await this.#send(run, step)

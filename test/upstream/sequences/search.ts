@@ -6,7 +6,7 @@ import { featuresOf, type Server, startSkedia, startUpstream } from '../servers.
 import { customSubject } from './custom-subjects.ts'
 import { deliberate } from './deliberate.ts'
 import { changesOf, type Observation } from './observation.ts'
-import { type Outcome, Player } from './player.ts'
+import { type StepResult, Player } from './player.ts'
 import type { Sequence } from './sequence.ts'
 import { sequencesOf } from './sequences.ts'
 import { builtInTargets, targetOf } from './targets.ts'
@@ -89,8 +89,8 @@ async function copyDefaultClass(from: Server, to: Server): Promise<void> {
 function compare(
   { subject, steps }: Sequence,
   excuses: Set<string>,
-  upstream: readonly Outcome[],
-  skedia: readonly Outcome[],
+  upstream: readonly StepResult[],
+  skedia: readonly StepResult[],
 ): Difference | undefined {
   const { kind } = targetOf(subject).object
   for (const [index, step] of steps.entries()) {
@@ -144,7 +144,7 @@ function compare(
 }
 
 /** Whether upstream's watch is Skedia's plus events that change nothing. */
-function hasOnlyRepeats(upstream: readonly Outcome[], wanted: Observation, found: Observation): boolean {
+function hasOnlyRepeats(upstream: readonly StepResult[], wanted: Observation, found: Observation): boolean {
   const first = objectBefore(upstream, upstream.findIndex(hasObject) + 1)
   const isLonger = Object.keys(wanted).length > Object.keys(found).length
   return (
@@ -161,12 +161,12 @@ function isOnlyIn(one: Observation, other: Observation, path: string): boolean {
   )
 }
 
-function hasObject({ observation }: Outcome): boolean {
+function hasObject({ observation }: StepResult): boolean {
   return '.metadata.name' in observation
 }
 
 /** The last object that a step before `index` returned, as if a successful update had returned it. */
-function objectBefore(outcomes: readonly Outcome[], index: number): Observation {
+function objectBefore(outcomes: readonly StepResult[], index: number): Observation {
   const last = outcomes.slice(0, index).findLast(hasObject)
   return { ...last?.observation, code: '200' }
 }
@@ -177,10 +177,10 @@ function differingPaths(a: Observation, b: Observation): readonly string[] {
     : ['code']
 }
 
-function summaryOf({ observation, message }: Outcome): string {
+function summaryOf({ observation, message }: StepResult): string {
   return `${observation['code']} ${String(message)}`
 }
 
-export function valuesAt(outcome: Outcome | undefined, paths: readonly string[]): Difference['upstream'] {
+export function valuesAt(outcome: StepResult | undefined, paths: readonly string[]): Difference['upstream'] {
   return Object.fromEntries(paths.map((path) => [path, outcome?.observation[path] ?? null]))
 }
