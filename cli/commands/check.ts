@@ -41,7 +41,7 @@ export const check: Subcommand = {
     addClusterFlags(command)
       .option(
         '--faults <names>',
-        `any of ${faultFamilies.join(',')}, or none (default: all supported ones except full-disk)`,
+        `any of ${faultFamilies.join(',')}, or none (default: all supported ones except full-disk and power-cut)`,
         parseFamilies,
       )
       .addOption(

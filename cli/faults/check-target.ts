@@ -11,6 +11,7 @@ import { version } from '../../cluster/version.ts'
 import {
   apiFamilies,
   type CheckPlan,
+  diskFamilies,
   type FaultFamily,
   faultFamilies,
   openRunningCluster,
@@ -21,6 +22,7 @@ import {
 } from '../../harness/real/index.ts'
 import type { Run } from '../../harness/report/index.ts'
 import { messageOf } from '../../platform/assert.ts'
+import { loopDiskObstacle } from '../../platform/loop-disk.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { type ClusterFlags } from '../commands/cluster-flags.ts'
 
@@ -72,7 +74,7 @@ function runningCluster(shell: Shell, platform: Platform, flags: TargetFlags): C
       command: 'skedia check --target etcd',
       why: 'check a temporary etcd instead',
     })
-  const obstacles = { 'full-disk': 'it needs --target skedia, which gives each member a small disk' }
+  const obstacles = diskObstacles('--target skedia, which gives each member a small disk')
   return {
     families: chooseFamilies(flags, processesOfKind(found.cluster, 'store').length, obstacles),
     flagsText: nameFlag(found),
@@ -137,7 +139,7 @@ function ownMembers(
     delay: noFaultPort,
     clock: noFaultPort,
     'slow-disk': noFaultPort,
-    'full-disk': !(shell.uid === 0 && has('mkfs.ext4')) && 'it needs root and mkfs.ext4',
+    ...diskObstacles(loopDiskObstacle(platform.files, shell)),
   })
   const open = async (): Promise<OpenTarget> => {
     const ports = Array.from({ length: count * portsPerMember }, (_, index) => ({
@@ -171,7 +173,11 @@ function ownMembers(
   }
 }
 
-/** The requested faults. The default is all supported ones except full-disk, which mounts file systems. */
+function diskObstacles(missing: string | undefined): Obstacles {
+  return missing ? Object.fromEntries(diskFamilies.map((family) => [family, `it needs ${missing}`])) : {}
+}
+
+/** The requested faults. The default is all supported ones that mount no file system. */
 function chooseFamilies({ faults }: TargetFlags, members: number, given: Obstacles): readonly FaultFamily[] {
   const alone = 'a single member has no peers'
   const obstacles: Obstacles = members > 1 ? given : { ...given, partition: alone, delay: alone }
@@ -181,7 +187,7 @@ function chooseFamilies({ faults }: TargetFlags, members: number, given: Obstacl
     refuse(
       `the fault ${impossible} is unavailable: ${obstacles[impossible]}; available: ${possible.join(',')}`,
     )
-  return faults ?? possible.filter((family) => family !== 'full-disk')
+  return faults ?? possible.filter((family) => !diskFamilies.includes(family))
 }
 
 function refuse(found: string, fix: Fix = { command: 'skedia check --help', why: 'list the flags' }): never {

@@ -10,7 +10,11 @@ export const kindsOf = {
   clock: ['clock-jump', 'clock-drift'],
   'slow-disk': ['slow-disk'],
   'full-disk': ['full-disk'],
+  'power-cut': ['power-cut'],
 } as const satisfies Record<string, readonly FaultKind[]>
 
 export type FaultFamily = keyof typeof kindsOf
 export const faultFamilies = Object.keys(kindsOf) as readonly FaultFamily[] // unsafe: the keys of a literal
+
+/** These mount a disk for each member, so they run only if they are named. */
+export const diskFamilies: readonly FaultFamily[] = ['full-disk', 'power-cut']

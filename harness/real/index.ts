@@ -1,6 +1,6 @@
 /** The entry point for `skedia check`. */
 export { portsPerMember, startOwnMembers } from './own-members.ts'
-export { type FaultFamily, faultFamilies } from './families.ts'
+export { diskFamilies, type FaultFamily, faultFamilies } from './families.ts'
 export { apiFamilies, timeMsMin } from './plan.ts'
 export { type CheckPlan, runCheck } from './run-check.ts'
 export { openRunningCluster } from './running-cluster.ts'

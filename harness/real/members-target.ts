@@ -23,15 +23,17 @@ export function membersTarget(subject: Subject, sampler: Sampler): Target {
       if (fault.kind === 'full-disk' && subject.fillDisk) return subject.fillDisk(member)
       const impairment = impairmentOf(fault, { members, hosts: members })
       if (impairment) return subject.impair(impairment)
-      const stopping = injectByAction(subject, fault)
+      const isPowerCut = fault.kind === 'power-cut' && subject.cutDiskPower !== undefined
+      const stopping = injectByAction(subject, isPowerCut ? { kind: 'kill', target: member } : fault)
       if (!stopping) throw new UnsupportedFault(subject.title, fault)
       stopped.add(member)
       const undo = await stopping
+      if (isPowerCut) await subject.cutDiskPower?.(member)
       return async () => {
-        const evidence = sampler.isResponding(member) ? undefined : 'it stopped responding'
+        const silence = sampler.isResponding(member) ? undefined : 'it stopped responding'
         await undo()
         stopped.delete(member)
-        return evidence
+        return isPowerCut ? 'its disk dropped what was not synced' : silence
       }
     },
   }

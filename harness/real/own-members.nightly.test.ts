@@ -2,7 +2,7 @@ import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import t from 'tap'
 import { createNodeProcesses } from '../../platform/node/processes.ts'
-import { faultFamilies } from './families.ts'
+import { diskFamilies, faultFamilies } from './families.ts'
 
 const timeout = 300_000
 t.setTimeout(4 * timeout)
@@ -32,7 +32,7 @@ async function check(flags: string, interruptAt?: RegExp) {
 }
 
 t.test('five members pass under every fault that this machine supports', { timeout }, async (t) => {
-  const faults = faultFamilies.filter((family) => family !== 'full-disk' || process.getuid?.() === 0)
+  const faults = faultFamilies.filter((family) => !diskFamilies.includes(family) || process.getuid?.() === 0)
   t.match(await check(`--target skedia --members 5 --time 60s --faults ${faults.join(',')}`), {
     code: 0,
     left: 0,

@@ -1,6 +1,6 @@
 /**
  * Store members that a check starts in a temporary directory: Skedia's, or etcd's as a control. Faults are
- * real where the machine supports them (nftables, libfaketime, a full disk), and are injected through the
+ * real where the machine supports them (nftables, libfaketime, loop disks), and are injected through the
  * fault port otherwise.
  */
 
@@ -12,6 +12,7 @@ import { lastFailure } from '../../cluster/supervisor/log-files.ts'
 import type { Impairment } from '../../faults/impairments/impairment.ts'
 import { defined } from '../../platform/assert.ts'
 import { toHex } from '../../platform/hex.ts'
+import { LoopDisk } from '../../platform/loop-disk.ts'
 import { formatAddress } from '../../platform/network.ts'
 import { createFileRecorder } from '../../platform/node/recorder.ts'
 import type { Recorder } from '../../platform/recorder.ts'
@@ -20,8 +21,7 @@ import { createEtcdClient, createStoreClient, type StoreClient } from '../../sto
 import { StoreCluster } from './store-cluster.ts'
 import { FakeTime, findFakeTime } from './fake-time.ts'
 import { Namespaces } from './namespaces.ts'
-import type { FaultFamily } from './families.ts'
-import { mountSmallDisk, type SmallDisk } from './small-disk.ts'
+import { diskFamilies, type FaultFamily } from './families.ts'
 import { logLimits, type Subject } from './subject.ts'
 import type { Undo } from '../../faults/target.ts'
 
@@ -36,13 +36,17 @@ interface OwnMembersOptions {
 }
 
 interface Member {
-  readonly disk: SmallDisk | undefined
+  readonly disk: LoopDisk | undefined
+  /** The number of `full-disk` faults that are active. */
+  fillCount: number
   readonly time: FakeTime | undefined
 }
 
 /** For clients, peers and the health endpoint. */
 export const portsPerMember = 3
 const restartDelayMs = 300
+/** Enough for etcd's two preallocated 64 MB segments. */
+const diskBytes = 320 * 1024 * 1024
 const flagsOf = {
   skedia: [
     `--snapshot-count=${logLimits.snapshotEntries}`,
@@ -142,8 +146,11 @@ class OwnMembers implements Subject {
       const time =
         library === undefined ? undefined : new FakeTime(files, { library, offsetFile: `${home}.time` })
       time?.shift(0)
-      const disk = families.includes('full-disk') ? await mountSmallDisk(this.#platform, home) : undefined
-      this.#started.set(name, { disk, time })
+      const disk = families.some((family) => diskFamilies.includes(family))
+        ? new LoopDisk(this.#platform, { image: `${home}.img`, mountPoint: home })
+        : undefined
+      this.#started.set(name, { disk, fillCount: 0, time })
+      await disk?.create(diskBytes)
     }
     for (const name of this.members) this.#spawn(name)
   }
@@ -185,17 +192,27 @@ class OwnMembers implements Subject {
     const members = [...this.#started.values()]
     this.#started.clear()
     await Promise.all(this.members.map((name) => this.#store.act('kill', name)))
-    await Promise.all([this.#namespaces?.remove(), ...members.map(async ({ disk }) => disk?.unmount())])
+    await Promise.all([this.#namespaces?.remove(), ...members.map(async ({ disk }) => disk?.remove())])
     this.#platform.files.removeTree(this.#dir)
   }
 
   async fillDisk(name: string): Promise<Undo> {
     const before = this.#countDiskFullLines(name)
-    const free = await defined(this.#member(name).disk, 'small disk').fill()
+    const member = this.#member(name)
+    const disk = defined(member.disk, `the disk of ${name}`)
+    member.fillCount += 1
+    await disk.setFull(true)
     return async () => {
-      free()
+      member.fillCount -= 1
+      await disk.setFull(member.fillCount > 0)
       return this.#countDiskFullLines(name) > before ? 'it logged that no space was left' : undefined
     }
+  }
+
+  async cutDiskPower(name: string): Promise<void> {
+    const disk = defined(this.#member(name).disk, `the disk of ${name}`)
+    await disk.cutPower()
+    await disk.mount()
   }
 
   #countDiskFullLines(name: string): number {
@@ -220,7 +237,7 @@ class OwnMembers implements Subject {
   /** A member that exits by itself is restarted. */
   #spawn(name: string): void {
     const { shell } = this.#options
-    const { time } = this.#member(name)
+    const { disk, time } = this.#member(name)
     const index = this.members.indexOf(name)
     // Variables such as ETCD_NAME would configure the member.
     const variables = ['PATH', 'SKEDIA_DIST', 'SKEDIA_RAFT_TRACE'].map(
@@ -229,6 +246,7 @@ class OwnMembers implements Subject {
     const child = this.#store.spawn(index, {
       members: [...this.members.keys()],
       command: [shell.nodePath, ...v8Flags('alone'), shell.entry],
+      flags: disk ? [`--data-dir=${disk.path}/${name}`] : [],
       prefix: [
         'env',
         '-i',

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { faultFamilies as families, kindsOf } from './families.ts'
+import { diskFamilies, faultFamilies as families, kindsOf } from './families.ts'
 import { planFaults, timeMsMin } from './plan.ts'
 import { sequences } from './sequences.ts'
 
@@ -34,12 +34,15 @@ t.test(
   'a default check has every sequence and random faults, and no check has other faults than it names',
   async (t) => {
     const defaults = {
-      families: families.filter((one) => one !== 'full-disk'),
+      families: families.filter((one) => !diskFamilies.includes(one)),
       members,
       timeMs: 30_000,
       seed: 1,
     }
-    t.same(planFaults(defaults).sequences, sequences)
+    t.same(
+      planFaults(defaults).sequences,
+      sequences.filter(({ needs }) => !needs.includes('power-cut')),
+    )
     t.equal(planFaults(defaults).rest.length, 2)
     t.same(planFaults({ ...defaults, families: ['kill'] }).sequences, [])
     t.same(planFaults({ ...defaults, members: ['m1', 'm2'] }).sequences, [])

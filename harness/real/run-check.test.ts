@@ -49,7 +49,8 @@ t.test('correct members pass every sequence at its first attempt', { timeout }, 
     onSequence: (title) => titles.push(title),
   })
   t.same(verdict, { result: 'held', violations: [], doubts: [] })
-  t.same({ titles, misses }, { titles: sequences.map(({ title }) => title), misses: [] })
+  const playable = sequences.filter(({ needs }) => !needs.includes('power-cut'))
+  t.same({ titles, misses }, { titles: playable.map(({ title }) => title), misses: [] })
 })
 
 t.test(

@@ -7,6 +7,7 @@ import type { UntimedFault } from '../../faults/fault.ts'
 import type { Roles, Sequence, SequenceRun } from './sequence-run.ts'
 
 export const sequences: readonly Sequence[] = [
+  { title: 'all members lose power just after a write', needs: ['power-cut'], play: cutAllPower },
   {
     title: 'a member lags, gets reads, and campaigns when its leader is lost',
     needs: ['partition'],
@@ -39,6 +40,14 @@ export const sequences: readonly Sequence[] = [
   { title: 'a leader commits writes, and cannot tell its successor', needs: ['partition'], play: muteLeader },
   { title: 'a leader hears nothing, and later needs a snapshot', needs: ['partition'], play: deafenLeader },
 ]
+
+/** Finds a write that is acknowledged without a sync. Any member that kept its power could pass it on. */
+async function cutAllPower(run: SequenceRun, { leader }: Roles): Promise<void> {
+  await run.write(leader)
+  const restore = await run.inject(...run.members.map((target) => ({ kind: 'power-cut', target }) as const))
+  await restore()
+  await run.write(leader)
+}
 
 /** Finds a follower that serves a read before it has applied the leader's commit index (8). */
 async function readAtSlowFollower(

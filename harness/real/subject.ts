@@ -23,6 +23,8 @@ export interface Subject extends Actor {
   impair(impairment: Impairment): Promise<Undo | undefined>
   /** Only members that have a small disk of their own. */
   fillDisk?(member: string): Promise<Undo>
+  /** Drops what the disk of a killed member has not synced. */
+  cutDiskPower?(member: string): Promise<void>
   /** A message for each member that exited unexpectedly. */
   crashes(): Promise<readonly string[]>
   /** Where the members record their elections, if they do. */

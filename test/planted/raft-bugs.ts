@@ -184,6 +184,12 @@ export const raftBugs: readonly Patch[] = [
     replace: '',
   },
   {
+    name: 'the-wal-is-not-synced',
+    file: 'raft/wal/wal.ts',
+    find: 'segment.file.sync(',
+    replace: ';((done) => clock.setTimer(0, done))(',
+  },
+  {
     name: 'a-failed-sync-is-ignored',
     file: 'raft/wal/wal.ts',
     find: 'else if (error) this.#fail(error)',
