@@ -20,7 +20,10 @@ import { machineFacts } from './runtime/oci/machine.ts'
 import type { RemoteRuntime } from './runtime/oci-runtime.ts'
 
 interface CriNodeHostOptions
-  extends Pick<LinuxNodeHostOptions, 'rootDir' | 'podCidr' | 'cgroupRoot' | 'logDir' | 'dnsRelay'> {
+  extends Pick<
+    LinuxNodeHostOptions,
+    'rootDir' | 'podCidr' | 'cgroupRoot' | 'logDir' | 'dnsRelay' | 'createsDisks'
+  > {
   /** The path of the runtime's socket. */
   readonly endpoint: string
   readonly nodeName: string

@@ -53,9 +53,9 @@ t.test('a persistent volume is not deleted through a bind mount', async (t) => {
   )
   const host = new LinuxStorageHost({ files, processes, rootDir: `${dir}/real` })
   await processes.run({ command: 'mount', args: ['--bind', `${dir}/user`, path], timeoutMs: 10_000 })
-  await t.rejects(host.removeVolumeDirectory(path), /is a mount point/)
+  await t.rejects(host.removeVolume(path), /is a mount point/)
   await unmountUnder(platform, path)
-  await host.removeVolumeDirectory(path)
+  await host.removeVolume(path)
   t.same([files.exists(path), files.exists(userFile)], [false, true])
 })
 

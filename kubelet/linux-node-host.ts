@@ -46,6 +46,8 @@ export interface LinuxNodeHostOptions
   readonly dnsRelay?: string | undefined
   readonly registryMirrors?: RegistryOptions['mirrors'] | undefined
   readonly registryCa?: string | undefined
+  /** Whether new local-path volumes get a disk of their own. */
+  readonly createsDisks?: boolean | undefined
 }
 
 export type LinuxNodePlatform = Pick<
@@ -144,14 +146,14 @@ async function uplinkMtu(processes: LinuxNodePlatform['processes']): Promise<num
 /** The parts of a Linux machine that are the same with every runtime. */
 export function linuxMachineOf(
   platform: LinuxNodePlatform,
-  options: Pick<LinuxNodeHostOptions, 'rootDir' | 'logDir' | 'dnsRelay'>,
+  options: Pick<LinuxNodeHostOptions, 'rootDir' | 'logDir' | 'dnsRelay' | 'createsDisks'>,
   facts: MachineFacts,
 ): Omit<NodeHost, 'runtime' | 'images' | 'network'> {
   const { clock, files, processes } = platform
   const { rootDir, logDir = logDirDefault } = options
   return {
     volumes: new LinuxVolumeHost({ clock, files, processes, rootDir, views: logViews({ rootDir, logDir }) }),
-    storage: new LinuxStorageHost({ files, processes, rootDir }),
+    storage: new LinuxStorageHost({ files, processes, rootDir, createsDisks: options.createsDisks }),
     csi: new LinuxCsiHost({ files, processes, rootDir }),
     checkpoints: createFileCheckpoints(platform, `${rootDir}/checkpoints`),
     facts: async () => facts,

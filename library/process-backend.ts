@@ -53,6 +53,7 @@ export async function startProcessBackend(settings: Settings): Promise<Backend> 
       nodes,
       runtime,
       timeout,
+      'volume-type': settings.volumeType,
       'base-port': ports.basePort,
     }
     const flags = Object.entries(values).map(([flag, value]) => `--${flag}=${value}`)

@@ -35,6 +35,7 @@ const defaults: Settings = {
   apiservers: 1,
   nodes: 1,
   runtime: 'fake',
+  volumeType: 'directory',
   images: [],
   extraArgs: {},
   seed: 1,
@@ -68,7 +69,7 @@ export function settingsOf(
     const value = settings[name]
     check(name, Number.isInteger(value) && value >= min && value <= max, `an integer from ${min} to ${max}`)
   }
-  const { isolation, members, runtime, manifests } = settings
+  const { isolation, members, runtime, volumeType, manifests } = settings
   check('isolation', ['process', 'inproc', 'sim'].includes(isolation), 'process, inproc or sim')
   check('machines', [undefined, 3, 5].includes(machines), '3 or 5')
   for (const name of ['members', 'apiservers', 'nodes'] as const)
@@ -79,6 +80,8 @@ export function settingsOf(
     runtime === 'fake' || (runtime === 'runc' && isolation === 'process'),
     'fake, or runc with isolation process',
   )
+  const volumeTypes = runtime === 'runc' ? ['directory', 'disk'] : ['directory']
+  check('volumeType', volumeTypes.includes(volumeType), 'directory, or disk with runtime runc')
   check('seed', options.seed === undefined || isolation === 'sim', 'omitted unless isolation is sim')
   check('images', Array.isArray(settings.images), 'a list of paths')
   if (settings.images.length > 0 && runtime !== 'runc')

@@ -56,6 +56,11 @@ export interface ClusterOptions {
   readonly nodes?: number
   /** `fake` (default) simulates pods. `runc` needs Linux and `isolation: 'process'`. */
   readonly runtime?: 'fake' | 'runc'
+  /**
+   * What claims get. Default `directory`. The faults `power-cut`, `full-disk` and `bit-flip` need `disk`,
+   * which needs root and `runtime: 'runc'`.
+   */
+  readonly volumeType?: 'directory' | 'disk'
   /** OCI layouts or `docker save` archives, which are loaded before the manifests are applied. */
   readonly images?: readonly (string | URL)[]
   /** Further flags by component, as in the configuration file. Only with `isolation: 'process'`. */

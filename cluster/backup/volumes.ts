@@ -2,6 +2,7 @@
  * The data of local claims, as one tar archive for each node. The system's tar keeps owners, modes and links,
  * and for a rootless cluster runs in a user namespace, where the containers' files are readable.
  */
+import { syncVolumeDisks } from '../../kubelet/volumes/volume-disks.ts'
 import { removalCommand } from '../../platform/mounts.ts'
 import { treePath } from '../../platform/tree-path.ts'
 import type { ByteSource } from '../../store/index.ts'
@@ -38,11 +39,12 @@ export async function archiveVolumes(
       const path = `${prefix}.${node}.tar`
       platform.files.makeDirectory(directory)
       platform.files.write(path, '', { mode: 0o600 })
+      await syncVolumeDisks(platform, `${clusterPaths(found.dir).nodes}/${node}`)
       // Exit code 1 means that a file has changed meanwhile.
       const code = await runAsOwner(
         platform,
         found,
-        ['tar', '--numeric-owner', '-cf', path, '-C', directory, '.'],
+        ['tar', '--numeric-owner', '--sparse', '-cf', path, '-C', directory, '.'],
         1,
       )
       isQuiet &&= code === 0

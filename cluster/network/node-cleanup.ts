@@ -4,6 +4,7 @@
  * container id, and links in /var/log by their target. Each function is idempotent.
  */
 import { readStoredPods, signalPods } from '../../kubelet/stored-pods.ts'
+import { unmountVolumeDisks } from '../../kubelet/volumes/volume-disks.ts'
 import { codeOf, messageOf } from '../../platform/assert.ts'
 import { canonicalPath } from '../../platform/canonical-path.ts'
 import { sleep } from '../../platform/clock.ts'
@@ -78,8 +79,10 @@ export async function endGracePeriods(platform: CleanupPlatform, target: Cleanup
 export async function endPodsAndRules(platform: CleanupPlatform, target: CleanupTarget): Promise<void> {
   if (target.cluster.network === undefined) return
   await endPods(platform, target)
-  if (!target.cluster.runtime.rootless)
-    await removeHostRules(platform, target.cluster.network, clusterPaths(target.dir).run)
+  if (target.cluster.runtime.rootless) return
+  await removeHostRules(platform, target.cluster.network, clusterPaths(target.dir).run)
+  // The directory of a stopped cluster may be copied, so its disk images must be complete.
+  for (const rootDir of nodeDirectories(platform, target)) await unmountVolumeDisks(platform, rootDir)
 }
 
 /** Kills every process of every pod and waits until they are gone. Sandboxes stay, for the next start. */

@@ -51,6 +51,7 @@ const defaults: Readonly<Record<string, SettingOptions>> = {
   runtimeHandler: { runtimeHandler: [] },
   schedulerConfig: { schedulerConfig: '' },
   tlsSan: { tlsSan: [] },
+  volumeType: { volumeType: 'directory' },
 }
 
 /** etcd's rule, which the members enforce too. */

@@ -3,6 +3,7 @@
 import { messageOf } from '../../platform/assert.ts'
 import { formatTime, sleep } from '../../platform/clock.ts'
 import { toHex } from '../../platform/hex.ts'
+import { loopDiskObstacle } from '../../platform/loop-disk.ts'
 import { NetworkError } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { CliError } from '../../component/cli-error.ts'
@@ -67,6 +68,7 @@ export async function resolveCluster(
     nodeName: settings.nodeIdentities?.['n1']?.name,
   })
   if (requested.publishAddress) await requirePublishable(platform, requested.publishAddress, runtime)
+  if (settings.nodeSettings?.volumeType === 'disk') requireDisks(platform, shell, runtime)
   if (existing && isWorker(existing) && (requested.backupEvery || requested.etcd))
     throw new CliError({
       code: 'E_USAGE',
@@ -171,6 +173,22 @@ async function requirePublishable(
       cause,
     })
   }
+}
+
+/** @throws CliError */
+function requireDisks({ files }: Platform, shell: Shell, runtime: RuntimeChoice): void {
+  const obstacle =
+    loopDiskObstacle(files, shell) ??
+    (runtime.kind === 'fake' ? 'real containers, and pods are simulated' : undefined)
+  if (obstacle === undefined) return
+  throw new CliError({
+    code: 'E_USAGE',
+    message: 'cannot give claims disks of their own',
+    found: `--volume-type disk needs ${obstacle}`,
+    fixes: [
+      { command: '… --volume-type directory', why: 'power-cut, full-disk and bit-flip are then refused' },
+    ],
+  })
 }
 
 function resolveBackups(

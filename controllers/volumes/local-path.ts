@@ -2,7 +2,7 @@
 import { nodes } from '../../api/core/node.ts'
 import { requestedStorage } from '../../api/core/volume-binding.ts'
 import { toWhole } from '../../api/meta/quantity.ts'
-import { isNotFound } from '../../api/meta/status.ts'
+import { badRequest, isNotFound } from '../../api/meta/status.ts'
 import { localPathDriver, machineLabel } from '../../api/storage/csi-calls.ts'
 import type { PersistentVolumeSpec } from '../../api/types.ts'
 import type { ApiClient } from '../../client/index.ts'
@@ -13,7 +13,8 @@ const hostnameLabel = 'kubernetes.io/hostname'
 
 /**
  * Like local-path-provisioner, it creates a directory on one node, with no size limit. The other nodes of
- * that machine can use it too, if its access mode allows that.
+ * that machine can use it too, if its access mode allows that. A node may create a disk instead, and the
+ * PersistentVolume then has an `fsType`.
  */
 export function localPath(client: ApiClient): StorageDriver {
   return {
@@ -29,10 +30,12 @@ export function localPath(client: ApiClient): StorageDriver {
       return (storageClass.mountOptions ?? []).length > 0 ? 'mountOptions are not supported' : undefined
     },
     create: async ({ name, claim, node }, signal) => {
+      const isShared = claim.spec?.accessModes?.some((mode) => mode.endsWith('Many'))
+      const mode = isShared ? 'MULTI_NODE_MULTI_WRITER' : 'SINGLE_NODE_WRITER'
       const request = {
         name,
         capacityRange: { requiredBytes: toWhole(requestedStorage(claim)) },
-        volumeCapabilities: [{ mount: {}, accessMode: { mode: 'SINGLE_NODE_WRITER' } }],
+        volumeCapabilities: [{ mount: {}, accessMode: { mode } }],
         parameters: {
           'csi.storage.k8s.io/pvc/namespace': claim.metadata.namespace ?? '',
           'csi.storage.k8s.io/pvc/name': claim.metadata.name,
@@ -45,15 +48,22 @@ export function localPath(client: ApiClient): StorageDriver {
       const term = (key: string, value: string) => ({
         matchExpressions: [{ key, operator: 'In', values: [value] }],
       })
-      const machine = claim.spec?.accessModes?.some((mode) => mode.endsWith('Many')) && labels?.[machineLabel]
+      const machine = isShared && labels?.[machineLabel]
       const nodeSelectorTerms = [
         term(hostnameLabel, hostname),
         ...(machine ? [term(machineLabel, machine)] : []),
       ]
-      return { local: { path: volume.volumeId }, nodeAffinity: { required: { nodeSelectorTerms } } }
+      const fsType = volume.volumeContext?.['fsType']
+      return {
+        local: { path: volume.volumeId, ...(fsType && { fsType }) },
+        nodeAffinity: { required: { nodeSelectorTerms } },
+      }
     },
-    // Capacity is not enforced, so there is nothing to expand.
-    expand: async (_volume, sizeBytes) => ({ sizeBytes, needsNode: false }),
+    expand: async ({ spec }, sizeBytes) => {
+      if (spec?.local?.fsType) throw badRequest('a volume with a disk of its own cannot be expanded')
+      // The capacity of a directory is not enforced, so there is nothing to do.
+      return { sizeBytes, needsNode: false }
+    },
     remove: async ({ spec }, signal) => {
       const path = spec?.local?.path
       const nodeName = await hostOf(client, spec, signal)

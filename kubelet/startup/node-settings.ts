@@ -2,7 +2,7 @@
  * The kubelet flags that `skedia up` also accepts. They are stored in `cluster.json` and passed to every
  * node.
  */
-import { type Command, InvalidArgumentError } from 'commander'
+import { type Command, InvalidArgumentError, Option } from 'commander'
 import { messageOf } from '../../platform/assert.ts'
 import type { Files } from '../../platform/files.ts'
 import { CliError } from '../../component/cli-error.ts'
@@ -17,6 +17,8 @@ export interface NodeSettings {
   /** Pairs of RuntimeClass handler and program. */
   readonly runtimeHandler?: Pairs
   readonly allowedUnsafeSysctls?: readonly string[]
+  /** What a new local-path volume is. Default `directory`. */
+  readonly volumeType?: 'directory' | 'disk' | undefined
 }
 
 /** An empty value clears the setting of an earlier `skedia up`. */
@@ -37,6 +39,12 @@ export function addNodeSettingsFlags(command: Command): Command {
       '--allowed-unsafe-sysctls <name,…>',
       'unsafe sysctls that pods may set; a name may end in *',
       parseSysctls,
+    )
+    .addOption(
+      new Option(
+        '--volume-type <type>',
+        'what new claims get; a disk needs root, and loses unsynced data in a power cut',
+      ).choices(['directory', 'disk']),
     )
 }
 
@@ -76,6 +84,7 @@ export function resolveNodeSettings(
     registryCaFile: path === '' || path.startsWith('/') ? path : `${cwd}/${path}`,
     runtimeHandler: requested.runtimeHandler ?? before?.runtimeHandler ?? [],
     allowedUnsafeSysctls: requested.allowedUnsafeSysctls ?? before?.allowedUnsafeSysctls ?? [],
+    volumeType: requested.volumeType ?? before?.volumeType,
   }
   readRegistryCas(files, settings)
   return settings
@@ -108,5 +117,6 @@ export function nodeSettingsFlags(settings: NodeSettings = {}): readonly string[
       ? [`--allowed-unsafe-sysctls=${allowedUnsafeSysctls.join(',')}`]
       : []),
     ...runtimeHandler.map((pair) => `--runtime-handler=${pair.join('=')}`),
+    ...(settings.volumeType === 'disk' ? ['--volume-type=disk'] : []),
   ]
 }

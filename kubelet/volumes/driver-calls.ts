@@ -10,6 +10,7 @@ import { messageOf } from '../../platform/assert.ts'
 import type { ByteSource, HttpRequest, HttpResponse } from '../../platform/network.ts'
 import { readAllText } from '../../platform/read-all.ts'
 import { RpcError } from '../rpc/socket-rpc.ts'
+import { unfinishedSuffix } from '../../platform/loop-disk.ts'
 import type { StorageHost } from './storage-host.ts'
 
 const bodyBytesMax = 1 << 20
@@ -55,20 +56,26 @@ function parseCall(text: string): AnyCsiCall {
 }
 
 const ownerParameters = ['csi.storage.k8s.io/pvc/namespace', 'csi.storage.k8s.io/pvc/name'] as const
-const nameLengthMax = 255
+const nameLengthMax = 255 - unfinishedSuffix.length
 
-/** The local-path driver. A volume is a directory, and its id is the path. Capacity is not enforced. */
+/** The local-path driver. A volume is a directory or a disk image, and its id is the path. */
 export function localPathCall(host: StorageHost): DriverCall {
   return async (call) => {
     switch (call.method) {
       case 'CreateVolume': {
-        const { name, parameters } = call.request
+        const { name, parameters, capacityRange, volumeCapabilities } = call.request
         const owner = ownerParameters.map((key) => parameters?.[key] ?? '').filter((part) => part !== '')
-        const directory = [name, ...owner].join('_').slice(0, nameLengthMax)
-        return { volume: { volumeId: await host.createVolumeDirectory(directory) } }
+        const fileName = [name, ...owner].join('_').slice(0, nameLengthMax)
+        // A volume of several nodes stands for a file server, which does not lose power with one of them.
+        const isShared = volumeCapabilities.some(({ accessMode }) => accessMode.mode.startsWith('MULTI_NODE'))
+        const image = isShared
+          ? undefined
+          : await host.createVolumeDisk?.(fileName, capacityRange.requiredBytes)
+        if (image !== undefined) return { volume: { volumeId: image, volumeContext: { fsType: 'ext4' } } }
+        return { volume: { volumeId: await host.createVolumeDirectory(fileName) } }
       }
       case 'DeleteVolume':
-        await host.removeVolumeDirectory(call.request.volumeId)
+        await host.removeVolume(call.request.volumeId)
         return {}
       default:
         throw badRequest(`the driver ${localPathDriver} does not support ${String(call.method)}`)

@@ -5,13 +5,25 @@
  * A PersistentVolume has the path at which it was created. Only the end of that path counts, because the
  * cluster's directory may have been moved or restored elsewhere since.
  */
+import { messageOf } from '../../platform/assert.ts'
 import { canonicalPath, kindAt } from '../../platform/canonical-path.ts'
 import type { Files } from '../../platform/files.ts'
+import type { LoopDisk } from '../../platform/loop-disk.ts'
 import { isMountPoint } from '../../platform/mounts.ts'
 import type { Processes } from '../../platform/processes.ts'
 import { Semaphore } from '../../platform/semaphore.ts'
+import { isInUserNamespace } from '../../platform/user-namespace.ts'
 import { removeLargeTree } from '../large-trees.ts'
 import { type DeviceMount, LostVolumeError, type StorageHost } from './storage-host.ts'
+import { volumeDisk } from './volume-disks.ts'
+
+interface LinuxStorageOptions {
+  readonly files: Files
+  readonly processes: Processes
+  readonly rootDir: string
+  /** Whether new volumes are disks. Existing ones work either way. */
+  readonly createsDisks?: boolean | undefined
+}
 
 /** Trees may be large. */
 const treeTimeoutMs = 600_000
@@ -27,10 +39,12 @@ export class LinuxStorageHost implements StorageHost {
   readonly #rootDir: string
   /** Has a file for each volume that an earlier release made, until `locateVolume` has accepted it. */
   readonly #unchecked: string
-  /** Two pods can start on the same blank device. */
-  readonly #formatting = new Semaphore(1)
+  readonly #createsDisks: boolean
+  /** Two pods can start on the same blank device or unmounted disk. */
+  readonly #deviceTurns = new Semaphore(1)
 
-  constructor(options: { readonly files: Files; readonly processes: Processes; readonly rootDir: string }) {
+  constructor(options: LinuxStorageOptions) {
+    this.#createsDisks = options.createsDisks === true
     this.#files = options.files
     this.#processes = options.processes
     this.#volumesDir = `${options.rootDir}/volumes`
@@ -58,6 +72,16 @@ export class LinuxStorageHost implements StorageHost {
     return path
   }
 
+  async createVolumeDisk(name: string, sizeBytes: number): Promise<string | undefined> {
+    const disk = this.#diskOf(placeOf(`${this.#volumesDir}/${name}`).name)
+    const existing = this.#files.stat(disk.image)
+    if (existing ? existing.type !== 'file' : !this.#createsDisks) return undefined
+    this.#files.makeDirectory(this.#volumesDir, { mode: 0o711 })
+    await this.#deviceTurns.run(() => disk.create(sizeBytes))
+    await this.#run('sync', ['--', this.#rootDir])
+    return disk.image
+  }
+
   async locateVolume(createdAt: string): Promise<string> {
     const { node, name } = placeOf(createdAt)
     // The nodes of a machine can share a volume. Their directories are siblings.
@@ -71,6 +95,7 @@ export class LinuxStorageHost implements StorageHost {
       throw new LostVolumeError(
         `${path} does not exist${hasOtherCopy ? `; copy it from ${createdAt}, where it was created` : ''}`,
       )
+    if (this.#files.stat(path)?.type === 'file') return this.#mountDisk(this.#diskOf(name, root))
     // Releases before 0.6.0 kept using the old place after a move, so the copy here may be out of date.
     const flag = `${root}/unchecked-volumes/${name}`
     if (!this.#files.exists(flag)) return path
@@ -82,9 +107,12 @@ export class LinuxStorageHost implements StorageHost {
     return path
   }
 
-  async removeVolumeDirectory(path: string): Promise<void> {
+  async removeVolume(path: string): Promise<void> {
     const { name } = placeOf(path)
     this.#files.remove(`${this.#unchecked}/${name}`)
+    const disk = this.#diskOf(name)
+    if (this.#files.stat(disk.image)?.type === 'file' || disk.isMounted)
+      return this.#deviceTurns.run(() => disk.remove())
     await removeLargeTree({ files: this.#files, processes: this.#processes }, this.#volumesDir, name)
   }
 
@@ -97,7 +125,7 @@ export class LinuxStorageHost implements StorageHost {
     if (kindAt(this.#files, path) !== 'block device') return undefined
     if (this.#files.exists(target) && isMountPoint(this.#files, target)) return target
     if (!formattable.has(fsType)) throw new Error(`fsType must be one of ${[...formattable].join(', ')}`)
-    await this.#formatting.run(async () => {
+    await this.#deviceTurns.run(async () => {
       // Any signature, such as a partition table, means that the device holds data. So might a read error.
       const probe = await this.#run('blkid', ['--probe', path], true)
       if (probe.code === blkidNothingFound && probe.stderr === '')
@@ -136,6 +164,23 @@ export class LinuxStorageHost implements StorageHost {
     if (this.#files.stat(link)?.type === 'symlink' && this.#files.readLink(link) === path) return
     this.#files.makeDirectory(directory)
     this.#files.symlink(path, link)
+  }
+
+  #diskOf(name: string, rootDir = this.#rootDir): LoopDisk {
+    return volumeDisk({ files: this.#files, processes: this.#processes }, rootDir, name)
+  }
+
+  async #mountDisk(disk: LoopDisk): Promise<string> {
+    if (isInUserNamespace(this.#files))
+      throw new LostVolumeError(
+        `${disk.image} is a disk image, which only a cluster started by root can mount`,
+      )
+    await this.#deviceTurns
+      .run(() => disk.mount())
+      .catch((cause: unknown) => {
+        throw new LostVolumeError(`cannot mount the disk image ${disk.image}: ${messageOf(cause)}`, { cause })
+      })
+    return disk.path
   }
 
   #run(command: string, args: readonly string[], allowFailure = false) {

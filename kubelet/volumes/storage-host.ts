@@ -12,10 +12,18 @@ export class LostVolumeError extends Error {}
 export interface StorageHost {
   /** Creates a world-writable volume directory if it does not exist, and returns its host path. */
   createVolumeDirectory(name: string): Promise<string>
-  /** Where a volume directory is now, given its path when it was created. @throws LostVolumeError */
+  /**
+   * Likewise creates a disk, and returns the path of its image. Undefined if this node creates no disks,
+   * or the volume is a directory already.
+   */
+  createVolumeDisk?(name: string, sizeBytes: number): Promise<string | undefined>
+  /**
+   * Where a volume's files are now, given its path when it was created. Mounts it if it is a disk.
+   * @throws LostVolumeError
+   */
   locateVolume(createdAt: string): Promise<string>
-  /** Deletes a volume directory recursively. Idempotent. @throws Error for any other path */
-  removeVolumeDirectory(path: string): Promise<void>
+  /** Deletes a volume's directory or disk. Idempotent. @throws Error for any other path */
+  removeVolume(path: string): Promise<void>
   /**
    * Mounts the file system of a block device as a volume of the pod, and returns its host path. A blank
    * device is formatted first. Returns undefined if the path is not a block device.

@@ -6,6 +6,7 @@
  *     nodes/n1/volumes.next      the backup's volumes
  *     nodes/n1/volumes.old       the replaced ones, which terminating pods may still use
  */
+import { unmountVolumeDisks } from '../../../kubelet/volumes/volume-disks.ts'
 import { unreachable } from '../../../platform/assert.ts'
 import { completeInTurns } from '../../../platform/slices.ts'
 import { type ByteSource, readSnapshotKeys } from '../../../store/index.ts'
@@ -121,8 +122,9 @@ async function replace(managed: ManagedCluster): Promise<void> {
   try {
     if (volumes?.size)
       await rewind(platform, store, await completeInTurns(clock, withoutClaimUsers(await readObjects(store))))
-    for (const directory of volumeDirectories(managed).values()) {
+    for (const [node, directory] of volumeDirectories(managed)) {
       if (!files.exists(`${directory}.next`)) continue
+      await unmountVolumeDisks(platform, `${managed.paths.nodes}/${node}`)
       if (files.exists(directory) && !files.exists(`${directory}.old`))
         disk.rename(directory, `${directory}.old`)
       await removeVolumes(platform, managed, directory)

@@ -247,7 +247,7 @@ function createFakeVolumes(): VolumeHost {
 const fakeStorage: StorageHost = {
   createVolumeDirectory: async (name) => `/simulated/volumes/${name}`,
   locateVolume: async (path) => path,
-  removeVolumeDirectory: async () => {},
+  removeVolume: async () => {},
   applyFsGroup: async () => {},
   hasFsGroup: () => true,
   remember: () => {},
