@@ -8,6 +8,7 @@
  *     SHA256SUMS      of all entries above, in the format of sha256sum
  *
  * Files are read a megabyte at a time, because a supervisor's event loop also carries the API's traffic.
+ * Reading takes time in proportion to the size, and stops after `entriesMax` entries.
  */
 import { extract, pack } from 'tar-stream'
 import { valueAt } from '../../api/meta/json.ts'
@@ -37,6 +38,8 @@ type Hashing = Pick<Platform, 'clock' | 'crypto'>
 const format = 1
 const chunkBytes = 1024 * 1024
 const tarBlockBytes = 512
+/** A backup has about twenty, and one more for each static pod and node. */
+const entriesMax = 10_000
 /** No segment starts with a dot, so no path leaves the cluster's directory. */
 const restorablePath = /^(pki|manifests\/n\d+)\/[^./][^/]*$/
 
@@ -126,7 +129,10 @@ async function entriesOf(clock: Clock, archive: ByteSource): Promise<readonly By
   let endOffset = 0
   const list = async () => {
     for await (const entry of tar) {
-      const { name, size } = entry.header
+      const { name, size, type } = entry.header
+      // tar-stream never ends an entry whose size is unreadable, or a directory that has a size.
+      if (type !== 'file' || !Number.isSafeInteger(size) || entries.length === entriesMax)
+        throw new Error('unexpected entry')
       const offset = Number(valueAt(entry.header, ['byteOffset']))
       entries.push({
         path: name,
@@ -142,6 +148,7 @@ async function entriesOf(clock: Clock, archive: ByteSource): Promise<readonly By
     () => true,
     () => false,
   )
+  if (!isWellFormed && entries.length === entriesMax) throw new Error(`it has more than ${entriesMax} files`)
   // Two empty blocks end a tar archive.
   if (!isWellFormed || archive.sizeBytes < endOffset + 2 * tarBlockBytes)
     throw new Error('it is truncated, corrupt or not a Skedia backup')
