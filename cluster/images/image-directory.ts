@@ -8,7 +8,7 @@ import { runInUserNamespace } from '../host/user-namespace.ts'
 import { isDiskFull } from '../messages/full-disk.ts'
 import { fullDiskFixes } from '../../component/disk-fixes.ts'
 import { findVirtualHost, insideVirtualHost } from '../rootless/virtual-host.ts'
-import { CliError, type Fix } from '../../component/cli-error.ts'
+import { CliError, describeError, type Fix } from '../../component/cli-error.ts'
 import type { Shell } from '../host/shell.ts'
 
 /** The machine's architecture as OCI names it. */
@@ -64,18 +64,21 @@ export function loadImageArchive(
 ): Promise<readonly string[]> {
   return loadClusterImages(platform, shell, found, archive).catch((error: unknown) => {
     const reason = error instanceof CliError ? String(error.found) : messageOf(error)
-    // Layers are unpacked by another program, which passes on only the text of its error.
-    const isFull = isDiskFull(error) || /no space left/i.test(reason)
     throw new CliError({
       code: 'E_IMAGE',
       message: `cannot load images from ${archive.path}`,
       found: reason.replace(`cannot load ${archive.path}: `, ''),
-      fixes: isFull
+      fixes: isOutOfSpace(error)
         ? fullDiskFixes(found.dir)
         : [{ command: 'skedia image import NAME', why: 'import from docker or podman instead' }],
       cause: error,
     })
   })
+}
+
+/** Archives are written and unpacked by other programs, which pass on only the text of their errors. */
+export function isOutOfSpace(error: unknown): boolean {
+  return isDiskFull(error) || /no space left|disk quota exceeded|ENOSPC/i.test(describeError(error))
 }
 
 /** Loads an OCI layout or a docker archive, and returns the names of its images. */

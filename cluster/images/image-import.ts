@@ -2,8 +2,9 @@
 import { openImageStore } from '../../kubelet/images/index.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { CliError, describeError } from '../../component/cli-error.ts'
+import { fullDiskFixes } from '../../component/disk-fixes.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
-import { loadClusterImages, ociArchitecture } from './image-directory.ts'
+import { isOutOfSpace, loadClusterImages, ociArchitecture } from './image-directory.ts'
 import type { FoundCluster } from '../directory/location.ts'
 import type { Shell } from '../host/shell.ts'
 
@@ -36,6 +37,14 @@ export async function importImage(
       if (code !== '0') throw new Error(`${command} save failed: ${message.trim()}`)
       return await loadClusterImages(platform, shell, found, { path, name })
     } catch (error) {
+      if (isOutOfSpace(error))
+        throw new CliError({
+          code: 'E_IMAGE',
+          message: `cannot import ${name} from ${command}`,
+          found: describeError(error),
+          fixes: fullDiskFixes(found.dir),
+          cause: error,
+        })
       failures.push(describeError(error))
     } finally {
       platform.files.remove(path)

@@ -49,9 +49,15 @@ void t.test('an image that does not fit is loaded once space has been freed, as 
   const file = { type: 'file', path: 'large', content: new Uint8Array(2 * mebibyte), mode: 0o644 } as const
   const image = { name: 'large.test/app:1', architecture: 'amd64', layers: [[file]], config: {} }
   await writeLayout(cluster.platform, `${scratch}/image`, [image])
-  t.match(await skedia('image', 'load', `${scratch}/image`), { code: 1, stderr: /fix +df -h .*E_IMAGE/s })
+  writeFileSync(`${scratch}/docker`, `#!/bin/sh\nexec tar -C '${scratch}/image' -c .`, { mode: 0o755 })
+  const commands = [
+    ['import', image.name, `--from=${scratch}/docker`],
+    ['load', `${scratch}/image`],
+  ]
+  for (const args of commands)
+    t.match(await skedia('image', ...args), { code: 1, stderr: /fix +df -h .*E_IMAGE/s })
   execFileSync('mount', ['-o', 'remount,size=16m', images])
-  t.match(await skedia('image', 'load', `${scratch}/image`), { code: 0, stdout: image.name })
+  for (const args of commands) t.match(await skedia('image', ...args), { code: 0, stdout: image.name })
 })
 
 void t.test('no new cluster is created while the disk of the old one is not mounted', async (t) => {
