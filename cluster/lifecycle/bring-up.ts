@@ -21,6 +21,7 @@ import { withNodeAccess } from '../rootless/node-tunnel.ts'
 import { hasMemberData } from '../store/member-data.ts'
 import { foundedMembership } from '../store/store-members.ts'
 import { AddonRefused, ensureAddons } from '../supervisor/addons.ts'
+import { ensureNodeRoles } from '../supervisor/node-roles.ts'
 import type { ClusterStatus } from '../supervisor/cluster-status.ts'
 import { newToken } from '../directory/control-file.ts'
 import { lastFailure, rotateLogs } from '../supervisor/log-files.ts'
@@ -115,6 +116,8 @@ export async function bringUp(options: BringUpOptions): Promise<RunningCluster> 
         ),
       onStage: (name, detail) => steps.done(name, detail),
     })
+    if (!readiness.timedOut)
+      await ensureNodeRoles({ ...platform, log: managed.supervisor.log }, managed, signal)
     await finishStartup(managed)
     await images
     const news = await upgradeNotice(platform, { cluster, before: existing }, adminTls)

@@ -17,6 +17,7 @@ import { countRenewalError } from '../../kubelet/startup/renewal-errors.ts'
 import { newAsidePath } from '../store/member-data.ts'
 import { AddonRefused, ensureAddons } from '../supervisor/addons.ts'
 import { rotateLogs } from '../supervisor/log-files.ts'
+import { ensureNodeRoles } from '../supervisor/node-roles.ts'
 import { diskProblems } from './disk-problems.ts'
 
 /** Short, because the wall clock can jump, for example when a laptop wakes. */
@@ -100,12 +101,13 @@ export function startMaintenance(managed: ManagedCluster): void {
     'a built-in object is missing',
     'kubectl get services --namespace kube-system',
   )
-  managed.repeat(missing, addonCheckMs, () =>
-    ensureAddons(platform, managed, managed.signal).catch((error: unknown) => {
+  managed.repeat(missing, addonCheckMs, async () => {
+    await ensureNodeRoles({ ...platform, log: managed.supervisor.log }, managed, managed.signal)
+    await ensureAddons(platform, managed, managed.signal).catch((error: unknown) => {
       // An unavailable API has its own problem.
       if (error instanceof AddonRefused && error.isFinal) throw error
-    }),
-  )
+    })
+  })
   scheduleBackups(managed)
 }
 

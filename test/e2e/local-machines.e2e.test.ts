@@ -2,6 +2,7 @@
 import { existsSync, readFileSync } from 'node:fs'
 import t from 'tap'
 import { clusterPaths } from '../../cluster/definition/cluster-file.ts'
+import { nodes } from '../../api/core/node.ts'
 import { pods } from '../../api/core/pod.ts'
 import { E2eCluster, testTimeoutMs as timeout } from './cluster.ts'
 import { controlPlaneLayout, loseEachMachine, tolerantLayout } from './local-machines.ts'
@@ -14,6 +15,15 @@ t.before(() => cluster.create('--default-machines=3', '--timeout=200'))
 t.teardown(() => {
   user.close()
   return cluster.purge()
+})
+
+t.test('each Node has the role control-plane, and no taint for it', { timeout }, async (t) => {
+  const { items } = await user.client.resource(nodes).list()
+  t.same(
+    items.map(({ metadata }) => metadata.labels?.['node-role.kubernetes.io/control-plane']),
+    ['', '', ''],
+  )
+  t.notMatch(JSON.stringify(items.map(({ spec }) => spec?.taints)), /node-role/)
 })
 
 t.test('the first leaders share a machine', { timeout }, async (t) => {
