@@ -42,6 +42,9 @@ const testPackages = [
   { program: 'strace', package: 'strace', why: 'for the power cut tests' },
   { program: 'vde_switch', package: 'vde-switch', why: 'for the test of a slow network' },
   { program: 'wirefilter', package: 'vde-wirefilter', why: 'for the test of a slow network' },
+  { program: 'mkfs.ext4', package: 'e2fsprogs', why: 'for the power cut tests' },
+  { program: 'nats-server', package: 'nats-server', why: 'for the power cut tests' },
+  { program: 'pg_ctlcluster', package: 'postgresql', why: 'for the power cut tests' },
   { program: 'redis-check-rdb', package: 'redis-tools', why: 'for the workload tests' },
 ]
 
@@ -123,11 +126,12 @@ function installPackages(missing, consequence) {
 
 /** Runs `install` while no package may start a service, and keeps the new ones from starting at the next boot. */
 function withoutServices(install) {
-  const absent = ['etcd', 'containerd', 'docker-registry'].filter((program) => !isInstalled({ program }))
+  const services = { etcd: 'etcd', containerd: 'containerd', 'docker-registry': 'docker-registry', 'nats-server': 'nats-server', pg_ctlcluster: 'postgresql' }
+  const absent = Object.keys(services).filter((program) => !isInstalled({ program }))
   try {
     return withServicesDenied(install)
   } finally {
-    for (const program of absent) if (isInstalled({ program })) disableService(program)
+    for (const program of absent) if (isInstalled({ program })) disableService(services[program])
   }
 }
 
