@@ -22,7 +22,7 @@ import type { RemoteRuntime } from './runtime/oci-runtime.ts'
 interface CriNodeHostOptions
   extends Pick<
     LinuxNodeHostOptions,
-    'rootDir' | 'podCidr' | 'cgroupRoot' | 'logDir' | 'dnsRelay' | 'createsDisks'
+    'rootDir' | 'podCidr' | 'cgroupRoot' | 'logDir' | 'dnsRelay' | 'createsDisks' | 'localNodeId'
   > {
   /** The path of the runtime's socket. */
   readonly endpoint: string

@@ -6,12 +6,14 @@ import { cniDirectories, hasProgram, installCommand, programs, searchPath } from
 import { resolverText } from '../platform/resolver-file.ts'
 import { LinuxCsiHost } from './csi/linux-csi-host.ts'
 import { resolveCdi } from './devices/cdi.ts'
+import type { DeviceGrant } from './devices/messages.ts'
 import { isPodUid } from './ids.ts'
 import { openImageStore } from './images/index.ts'
 import { PullRecords } from './images/pull-records.ts'
 import type { RegistryOptions } from './images/registry.ts'
 import { createCniNetwork } from './network/cni-network.ts'
 import type { MachineFacts, MachineUsage, NodeHost, PodCheckpoints } from './node-host.ts'
+import { ownFacts } from './own-state.ts'
 import type { Pod } from './pod.ts'
 import { type Cgroups, openCgroups } from './runtime/oci/cgroups.ts'
 import { logViews } from './runtime/oci/container-logs.ts'
@@ -46,6 +48,8 @@ export interface LinuxNodeHostOptions
   readonly dnsRelay?: string | undefined
   readonly registryMirrors?: RegistryOptions['mirrors'] | undefined
   readonly registryCa?: string | undefined
+  /** Set if the node shares its host with others, and has state of its own. See `own-state.ts`. */
+  readonly localNodeId?: string | undefined
   /** Whether new local-path volumes get a disk of their own. */
   readonly createsDisks?: boolean | undefined
 }
@@ -112,6 +116,7 @@ export async function createLinuxNodeHost(
     loginFiles: [`${rootDir}/config.json`, `${imagesDir}/config.json`],
   })
   await images.removeLeftovers()
+  const machine = linuxMachineOf(platform, options, facts)
   return {
     runtime,
     pullRecords: new PullRecords(platform, `${imagesDir}/pulled-with`),
@@ -129,10 +134,21 @@ export async function createLinuxNodeHost(
       mtu: await uplinkMtu(processes),
       connectInside,
     }),
-    resolveCdi: (grant) => resolveCdi(files, grant),
-    ...linuxMachineOf(platform, options, facts),
+    resolveCdi: (grant) => resolveGrant(files, machine.volumes, grant),
+    ...machine,
     usage: () => kernel.usage(rootDir),
   }
+}
+
+/** A driver that runs in a pod has its files where its hostPaths lead. */
+function resolveGrant(files: Files, volumes: NodeHost['volumes'], grant: DeviceGrant): DeviceGrant {
+  const locate = (path: string) => volumes.viewOf(path).source
+  const resolved = resolveCdi(files, grant, ['/etc/cdi', locate('/var/run/cdi')])
+  const mounts = (resolved.mounts ?? []).map((mount) => ({
+    ...mount,
+    hostPath: locate(mount.hostPath ?? ''),
+  }))
+  return { ...resolved, mounts }
 }
 
 /** Pods get the MTU of the node's default route, or their first large datagram to each address is lost. */
@@ -146,13 +162,16 @@ async function uplinkMtu(processes: LinuxNodePlatform['processes']): Promise<num
 /** The parts of a Linux machine that are the same with every runtime. */
 export function linuxMachineOf(
   platform: LinuxNodePlatform,
-  options: Pick<LinuxNodeHostOptions, 'rootDir' | 'logDir' | 'dnsRelay' | 'createsDisks'>,
-  facts: MachineFacts,
+  options: Pick<LinuxNodeHostOptions, 'rootDir' | 'logDir' | 'dnsRelay' | 'createsDisks' | 'localNodeId'>,
+  hostFacts: MachineFacts,
 ): Omit<NodeHost, 'runtime' | 'images' | 'network'> {
   const { clock, files, processes } = platform
-  const { rootDir, logDir = logDirDefault } = options
+  const { rootDir, logDir = logDirDefault, localNodeId: nodeId } = options
+  const facts = nodeId ? ownFacts(platform, { nodeId, rootDir }, hostFacts) : hostFacts
+  const ownState = nodeId ? { rootDir, bootId: facts.bootId } : undefined
+  const views = logViews({ rootDir, logDir })
   return {
-    volumes: new LinuxVolumeHost({ clock, files, processes, rootDir, views: logViews({ rootDir, logDir }) }),
+    volumes: new LinuxVolumeHost({ clock, files, processes, rootDir, views, ownState }),
     storage: new LinuxStorageHost({ files, processes, rootDir, createsDisks: options.createsDisks }),
     csi: new LinuxCsiHost({ files, processes, rootDir }),
     checkpoints: createFileCheckpoints(platform, `${rootDir}/checkpoints`),

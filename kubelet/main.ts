@@ -205,7 +205,14 @@ async function hostOf(
     cgroupRoot,
     dnsRelay,
   } = flags
-  const machine = { rootDir, podCidr, cgroupRoot, dnsRelay, createsDisks: flags.volumeType === 'disk' }
+  const machine = {
+    rootDir,
+    podCidr,
+    cgroupRoot,
+    dnsRelay,
+    localNodeId: flags.localNodeId,
+    createsDisks: flags.volumeType === 'disk',
+  }
   if (endpoint !== undefined) return createCriNodeHost(platform, { ...machine, endpoint, nodeName })
   const mirrors = new Map<string, readonly string[]>()
   for (const [registry, url] of flags.registryMirror ?? [])

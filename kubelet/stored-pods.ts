@@ -82,6 +82,15 @@ export async function signalPods(
   }
 }
 
+/** The node's next kubelet then finds that it has booted. See `own-state.ts`. */
+export function recordPowerLoss(files: Host['files'], rootDir: string): void {
+  if (files.exists(rootDir)) files.write(`${rootDir}/power-losses`, '.', { append: true })
+}
+
+export function powerLossesOf(files: Host['files'], rootDir: string): number {
+  return files.stat(`${rootDir}/power-losses`)?.sizeBytes ?? 0
+}
+
 /** The runtime starts no command in a marked container. */
 function markFrozen({ files }: Host, directory: string, isFrozen: boolean): void {
   const marker = `${directory}/frozen`

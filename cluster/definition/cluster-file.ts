@@ -185,6 +185,11 @@ export interface ClusterSettings {
   /** The absolute path of the schedulers' KubeSchedulerConfiguration. */
   readonly schedulerConfig?: string | undefined
   readonly nodeSettings?: NodeSettings | undefined
+  /**
+   * Each node has its own ids, /run and /var/log. Unset for a cluster that began on several hosts, or before
+   * release 0.8.0, whose pods have their files in the host's directories.
+   */
+  readonly hasOwnNodeState?: boolean | undefined
   /** Additional names and addresses in the apiservers' certificate. */
   readonly tlsSans?: readonly string[] | undefined
   readonly heartbeatIntervalMs?: number | undefined
@@ -299,11 +304,11 @@ function required<T>(value: T | undefined, field: string): T {
 export function settingsOf(from: ClusterSettings): ClusterSettings {
   const { kubernetesVersion, isVersionNamed, featureGates, dnsUpstreams, schedulerConfig } = from
   const { nodeSettings, tlsSans, heartbeatIntervalMs, electionTimeoutMs, publishAddress, hostAliases } = from
-  const { extraArgs, ranges, nodeIdentities, configKeys } = from
+  const { extraArgs, ranges, nodeIdentities, configKeys, hasOwnNodeState } = from
   return {
     ...{ kubernetesVersion, isVersionNamed, featureGates, dnsUpstreams, schedulerConfig },
     ...{ nodeSettings, tlsSans, heartbeatIntervalMs, electionTimeoutMs, publishAddress, hostAliases },
-    ...{ extraArgs, ranges, nodeIdentities, configKeys },
+    ...{ extraArgs, ranges, nodeIdentities, configKeys, hasOwnNodeState },
   }
 }
 

@@ -91,6 +91,7 @@ export async function resolveCluster(
     shape,
     ...machine,
     ...settings,
+    hasOwnNodeState: existing ? existing.hasOwnNodeState : !requested.advertiseAddress || undefined,
     basePort,
     runtime,
     networkIndex,

@@ -250,6 +250,7 @@ function kubeletFlags(input: ArgumentsInput, spec: ProcessSpec): readonly string
           `--host-gateway=${hostSeenFrom(cluster)}`,
           `--host-loopback=${hostAddressOf(cluster)}`,
           `--cgroup-root=${cgroupOf(cluster)}/${spec.node}`,
+          ...(cluster.hasOwnNodeState ? [`--local-node-id=${cluster.id}-${spec.node}`] : []),
           policyFlag,
         ]
       : [`--pod-cidr=${subnetOf(podCidrOf(0, cluster.ranges), Number(spec.node.slice(1)) - 1)}`]),

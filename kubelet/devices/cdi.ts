@@ -30,11 +30,7 @@ interface Spec {
 const supported = new Set(['env', 'deviceNodes', 'mounts'])
 
 /** A later directory takes precedence. @throws Error if a device is unknown or needs an unsupported edit */
-export function resolveCdi(
-  files: Files,
-  grant: DeviceGrant,
-  directories = ['/etc/cdi', '/var/run/cdi'],
-): DeviceGrant {
+export function resolveCdi(files: Files, grant: DeviceGrant, directories: readonly string[]): DeviceGrant {
   if (!grant.cdiDevices?.length) return grant
   const specs = directories
     .filter((directory) => files.exists(directory))

@@ -49,6 +49,7 @@ export interface KubeletFlags extends ComponentFlags, FeatureFlags, ApiAccessFla
   readonly cgroupRoot: string
   readonly podManifestPath?: string
   readonly hostProcessesFile?: string
+  readonly localNodeId?: string
   readonly networkPolicyAddress?: Address
   readonly cniBinDir?: string
   readonly hostGateway?: string
@@ -147,6 +148,7 @@ function addPodFlags(command: Command): Command {
       parseAddress,
     )
     .option('--host-processes-file <file>', 'host processes to publish as mirror pods; written by skedia up')
+    .option('--local-node-id <id>', 'keep its ids, /run and /var/log apart from the host; set by skedia up')
     .option('--fake-nodes <n>', 'run this many simulated nodes in one process', integer(1))
 }
 

@@ -15,6 +15,7 @@ import type { Processes } from '../../platform/processes.ts'
 import { treePath } from '../../platform/tree-path.ts'
 import { isPodUid } from '../ids.ts'
 import { removeLargeTree } from '../large-trees.ts'
+import { type OwnState, resolveHostPath } from '../own-state.ts'
 import { mountOverlay } from '../runtime/oci/bundle.ts'
 import type { NodeView } from '../runtime/oci/container-logs.ts'
 import { readFilesystemStats } from '../runtime/oci/machine.ts'
@@ -28,6 +29,7 @@ export interface LinuxVolumeHostOptions {
   readonly rootDir: string
   /** Host paths that are redirected to per-node directories. */
   readonly views?: readonly NodeView[] | undefined
+  readonly ownState?: OwnState | undefined
 }
 
 const mountTimeoutMs = 30_000
@@ -42,6 +44,7 @@ export class LinuxVolumeHost implements VolumeHost {
   readonly #processes: Processes
   readonly #root: string
   readonly #views: readonly NodeView[]
+  readonly #ownState: OwnState | undefined
 
   /** Creates the `pods` directory. */
   constructor(options: LinuxVolumeHostOptions) {
@@ -50,6 +53,7 @@ export class LinuxVolumeHost implements VolumeHost {
     this.#processes = options.processes
     this.#root = `${options.rootDir}/pods`
     this.#views = options.views ?? []
+    this.#ownState = options.ownState
     this.#files.makeDirectory(this.#root, { mode: 0o711 })
   }
 
@@ -162,12 +166,17 @@ export class LinuxVolumeHost implements VolumeHost {
     )
   }
 
-  viewOf(path: string): ReturnType<VolumeHost['viewOf']> {
+  viewOf(path: string, creates = false): ReturnType<VolumeHost['viewOf']> {
     const base = path.replace(/\/+$/, '')
     const outer = this.#views.find((view) => `${base}/`.startsWith(`${view.path}/`))
     if (outer !== undefined) return { source: `${outer.source}${base.slice(outer.path.length)}`, inner: [] }
-    const below = this.#views.filter((view) => view.path.startsWith(`${base}/`))
-    return { source: path, inner: below.map((view) => ({ ...view, path: view.path.slice(base.length) })) }
+    const inner = this.#views
+      .filter((view) => view.path.startsWith(`${base}/`))
+      .map((view) => ({ ...view, path: view.path.slice(base.length) }))
+    const source = this.#ownState ? resolveHostPath(this.#files, this.#ownState, { path, creates }) : path
+    // The runtime cannot create a mount point in a volume that is read-only.
+    if (source !== path) for (const view of inner) this.#files.makeDirectory(source + view.path)
+    return { source, inner }
   }
 
   async mountSubPath(options: Parameters<VolumeHost['mountSubPath']>[0]): Promise<string> {

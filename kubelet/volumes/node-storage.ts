@@ -216,19 +216,22 @@ export class NodeStorage {
     const device = spec.volumeMode === 'Block' ? 'BlockDevice' : undefined
     if ((spec.hostPath ?? spec.local) !== undefined && (spec.mountOptions ?? []).length > 0)
       throw new VolumeError(`volume "${metadata.name}": Mount options are not supported for this volume type`)
+    // A provisioner's pod may have created the directory among the node's own.
     if (spec.hostPath !== undefined) {
-      await volumes.checkHostPath(spec.hostPath.path, device ?? spec.hostPath.type ?? '')
-      return spec.hostPath.path
+      const { source } = volumes.viewOf(spec.hostPath.path)
+      await volumes.checkHostPath(source, device ?? spec.hostPath.type ?? '')
+      return source
     }
     if (spec.local !== undefined) {
       if (metadata.annotations?.[provisionedByAnnotation] === localPathDriver)
         return await host.locateVolume(spec.local.path)
+      const { source } = volumes.viewOf(spec.local.path)
       try {
-        await volumes.checkHostPath(spec.local.path, device ?? 'Directory')
+        await volumes.checkHostPath(source, device ?? 'Directory')
       } catch (error) {
         throw new VolumeError(`local volume "${metadata.name}": ${messageOf(error)}`)
       }
-      return spec.local.path
+      return source
     }
     const [kind = 'unknown'] = Object.keys(sourcesOf(spec))
     throw new VolumeError(

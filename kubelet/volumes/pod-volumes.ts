@@ -61,6 +61,7 @@ export class PodVolumes {
   readonly #lastSecrets = new Map<string, Secret>()
   /** The host path of each volume that this process has set up. */
   readonly #paths = new Map<string, string>()
+  readonly #hostPathViews = new Map<string, ReturnType<VolumeHost['viewOf']>>()
 
   constructor(options: {
     readonly clock: Clock
@@ -177,7 +178,7 @@ export class PodVolumes {
           `volumeMount "${mount.name}" requires recursiveReadOnly, which this node does not support; use IfPossible`,
         )
       const subPath = subPathOf(mount, values)
-      const view = this.#isHostPath(mount.name) ? this.#host.viewOf(path) : { source: path, inner: [] }
+      const view = this.#hostPathViews.get(mount.name) ?? { source: path, inner: [] }
       const destination = cleanPath(mount.mountPath)
       const common = {
         type: 'bind',
@@ -241,10 +242,6 @@ export class PodVolumes {
     }
   }
 
-  #isHostPath(name: string): boolean {
-    return this.#pod.spec?.volumes?.find((one) => one.name === name)?.hostPath !== undefined
-  }
-
   #isReadOnlyVolume(name: string): boolean {
     const volume = this.#pod.spec?.volumes?.find((one) => one.name === name)
     if (volume?.persistentVolumeClaim?.readOnly === true) return true
@@ -280,9 +277,11 @@ export class PodVolumes {
       })
     }
     if (volume.hostPath !== undefined) {
-      const path = this.#storage.hostPath(volume.hostPath.path)
-      await this.#host.checkHostPath(path, volume.hostPath.type ?? '')
-      return path
+      const { path, type = '' } = volume.hostPath
+      const view = this.#host.viewOf(this.#storage.hostPath(path), type === '' || type.endsWith('OrCreate'))
+      await this.#host.checkHostPath(view.source, type)
+      this.#hostPathViews.set(volume.name, view)
+      return view.source
     }
     const objects = await this.#fetchObjects(volumeReferences(volume), signal)
     if (!this.#skipsTokens) await this.#fetchTokens(volume, signal)

@@ -46,10 +46,13 @@ export interface VolumeHost {
   /** Checks or creates a path according to its HostPathType. @throws Error with a message for an event */
   checkHostPath(path: string, type: string): Promise<void>
   /**
-   * Resolves a hostPath, usually to itself. Container log directories are per node even though nodes share
-   * the machine; `inner` lists those that are under the path.
+   * Resolves a hostPath, usually to itself. Container logs and the directories of `own-state.ts` are per node
+   * even though nodes share the machine. `inner` lists the log directories that are under the path.
    */
-  viewOf(path: string): {
+  viewOf(
+    path: string,
+    creates?: boolean,
+  ): {
     readonly source: string
     readonly inner: readonly { readonly path: string; readonly source: string }[]
   }
