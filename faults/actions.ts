@@ -6,13 +6,32 @@ import type { UntimedFault } from './fault.ts'
 import type { Undo } from './target.ts'
 
 /** Each action that begins a fault, with the action that ends it. */
-export const undoActions = { kill: 'start', pause: 'resume', cut: 'heal', 'power-off': 'start' } as const
+export const undoActions = {
+  kill: 'start',
+  pause: 'resume',
+  cut: 'heal',
+  'power-off': 'start',
+  'power-cut': 'start',
+} as const
 
 export type FaultAction = keyof typeof undoActions
 /** `reconnect` ends only a `cut`, whereas `heal` also ends the target's partitions and impairments. */
 export type Action = FaultAction | (typeof undoActions)[FaultAction] | 'reconnect'
 
 export const actions = [...new Set(Object.entries(undoActions).flat()), 'reconnect'] as readonly Action[] // unsafe: a literal
+
+/** `cut` is the released spelling of `isolate`. */
+export const effectsOfActions = {
+  kill: { kind: 'kill' },
+  pause: { kind: 'pause' },
+  cut: { kind: 'isolate', direction: 'both' },
+  'power-off': { kind: 'power-off' },
+  'power-cut': { kind: 'power-cut' },
+} as const
+
+export function isFaultAction(action: string): action is FaultAction {
+  return action in undoActions
+}
 
 export interface Actor {
   act(action: Action, process: string): Promise<unknown>
@@ -25,7 +44,7 @@ export function injectByAction(actor: Actor, fault: UntimedFault): Promise<Undo>
   return action && actor.act(action, fault.target).then(() => undo(action))
 }
 
-export function actionOf(fault: UntimedFault): FaultAction | undefined {
+function actionOf(fault: UntimedFault): FaultAction | undefined {
   if (fault.kind === 'kill' || fault.kind === 'pause' || fault.kind === 'power-off') return fault.kind
   return fault.kind === 'isolate' && fault.direction === 'both' ? 'cut' : undefined
 }

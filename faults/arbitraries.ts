@@ -4,6 +4,8 @@
  */
 import fc from 'fast-check'
 import { trusted } from '../api/meta/json.ts'
+import { isPowerLoss, isTargetedKind, takes, targetedKinds } from './active/active-fault.ts'
+import { parseTarget, widened } from './active/fault-target.ts'
 import {
   type Fault,
   type FaultEffect,
@@ -13,6 +15,7 @@ import {
   type ProcessOrRole,
   type Schedule,
   type Trigger,
+  type UntimedFault,
 } from './fault.ts'
 
 export interface ScheduleOptions {
@@ -67,6 +70,70 @@ export function schedules(options: ScheduleOptions): fc.Arbitrary<Schedule> {
     fc.array(singleFaults({ ...options, ...mix }), { minLength: countMin, maxLength: countMax, size: 'max' }),
   )
   return shrinkable(lists.map((faults) => faults.toSorted((a, b) => a.atMs - b.atMs)))
+}
+
+/** The other kinds need real containers or disks, so a user must ask for them. */
+const defaultKinds: readonly FaultKind[] = ['kill', 'power-off', 'pause', 'isolate', 'partition']
+/** The timeouts of an application are unknown, so a fault can be brief or last almost the whole time. */
+const durationShares = [0.1, 0.3, 0.6, 0.9]
+
+/** Schedules for the `targets` of a running cluster. @throws RangeError */
+export function targetedSchedules(options: {
+  readonly targets: readonly string[]
+  readonly kinds?: readonly FaultKind[] | undefined
+  readonly timeMs: number
+  readonly countMax: number
+}): fc.Arbitrary<Schedule> {
+  const { targets, timeMs, countMax } = options
+  if (!Array.isArray(targets) || targets.length === 0 || targets.some((one) => typeof one !== 'string'))
+    throw new RangeError("targets must be a list of names, such as ['pod/db-0', 'n2']")
+  for (const [name, value] of Object.entries({ timeMs, countMax }))
+    if (!Number.isInteger(value) || value < 1) throw new RangeError(`${name} must be a positive whole number`)
+  const targetsFor = (kind: string) =>
+    targets.filter((name) => takes(isTargetedKind(kind) ? kind : 'isolate', widened(parseTarget(name))))
+  const suitable = [...Object.keys(targetedKinds), 'partition'].filter((kind) => targetsFor(kind).length > 0)
+  const kinds = options.kinds ?? defaultKinds.filter((kind) => suitable.includes(kind))
+  const unfit = kinds.find((kind) => !suitable.includes(kind === 'split' ? 'partition' : kind))
+  if (unfit !== undefined || kinds.length === 0)
+    throw new RangeError(`the kinds for these targets are ${suitable.join(', ')}; found ${unfit ?? 'none'}`)
+  const untimed = fc.oneof(...kinds.map((kind) => simultaneousFaults(kind, targetsFor(kind), countMax)))
+  const timed = fc
+    .tuple(untimed, fc.constantFrom(...durationShares), fc.nat(100))
+    .map(([faults, share, percent]) => {
+      const durationMs = Math.ceil(share * timeMs)
+      const atMs = Math.floor(((timeMs - durationMs) * percent) / 100)
+      return faults.map((fault): Fault => ({ ...fault, atMs, durationMs }))
+    })
+  const lists = fc.array(timed, { minLength: 1, maxLength: countMax, size: 'max' })
+  return shrinkable(
+    lists.map((groups) =>
+      groups
+        .flat()
+        .slice(0, countMax)
+        .sort((a, b) => a.atMs - b.atMs),
+    ),
+  )
+}
+
+/** Replication hides the crash of a minority, so two crashes in three hit a majority or all of the targets. */
+function simultaneousFaults(
+  kind: FaultKind,
+  targets: readonly string[],
+  countMax: number,
+): fc.Arbitrary<readonly UntimedFault[]> {
+  const half = Math.floor(targets.length / 2)
+  const some = (minLength: number, maxLength = minLength) =>
+    fc.shuffledSubarray([...targets], { minLength, maxLength })
+  if (!isTargetedKind(kind))
+    return some(1, Math.max(1, half)).map(([target = '', ...others]) => [
+      { kind: 'split', target, with: others, from: ['rest'] },
+    ])
+  const counts = kind === 'kill' || isPowerLoss(kind) ? [1, half + 1, targets.length] : [1]
+  const effects =
+    kind === 'isolate' ? fc.constant({ kind, direction: 'both' } as const) : effectsOf(kind, { members: [] })
+  return fc
+    .tuple(effects, fc.oneof(...counts.map((count) => some(Math.min(count, countMax)))))
+    .map(([effect, names]) => names.map((target) => ({ ...effect, target })))
 }
 
 /** The same schedules, which shrink as those of `schedules` do. */
@@ -125,7 +192,7 @@ function targetsOf(
 
 function effectsOf(
   kind: FaultKind,
-  { members, apiservers = [] }: ScheduleOptions,
+  { members, apiservers = [] }: Pick<ScheduleOptions, 'members' | 'apiservers'>,
 ): fc.Arbitrary<FaultEffect> {
   const valuesOf = (name: string, { samples }: Parameter<unknown>): fc.Arbitrary<unknown> => {
     // These two depend on the cluster.

@@ -4,8 +4,8 @@
  */
 
 /**
- * A process name (`m2`, `a1`), one of `roles`, which is resolved when the fault begins, or a machine, node or
- * pod as in `hosts/host-fault.ts`.
+ * A process name (`m2`, `a1`), one of `roles`, which is resolved when the fault begins, or a machine, node,
+ * pod or volume as in `active/fault-target.ts`.
  */
 export type ProcessOrRole = string
 
@@ -67,10 +67,10 @@ export function wholeNumber(min: number, max: number, samples: readonly number[]
 
 export const processOrRole: Parameter<ProcessOrRole> = {
   samples: ['leader'],
-  expected: `a process such as m1, node/NAME, pod/NAME, or one of ${roles.join(', ')}`,
+  expected: `a process such as m1, node/NAME, pod/NAME, pvc/NAME, or one of ${roles.join(', ')}`,
   accepts: (value) =>
     typeof value === 'string' &&
-    (/^([macsnpf]\d+|supervisor|machine|(node|pod)\/.+)$/.test(value) || roles.includes(value)),
+    (/^([macsnpf]\d+|supervisor|machine|(node|pod|pvc)\/.+)$/.test(value) || roles.includes(value)),
 }
 
 function group(...samples: readonly (readonly string[])[]): Parameter<readonly string[]> {
@@ -103,7 +103,7 @@ export const faultKinds = {
   kill: {},
   /** SIGTERM. */
   stop: {},
-  /** A kill that also loses the data that was not synced. */
+  /** A kill, or the power-off of a machine or node, that also loses the data that was not synced. */
   'power-cut': {},
   /** A machine or node falls silent and loses its memory. Its files stay, synced or not. */
   'power-off': {},
@@ -145,7 +145,7 @@ export const faultKinds = {
   'full-disk': {},
   /** Syncs fail with EIO. */
   'disk-error': {},
-  /** The member restarts with a flipped bit in the middle of its WAL. */
+  /** The member restarts with a flipped bit in the middle of its WAL, or a pod with one in its volume. */
   'bit-flip': {},
 
   /** The wall clock jumps, and jumps back at the end. */
@@ -241,10 +241,23 @@ export interface Injection {
   readonly fault: Fault
   /** The processes that it hit, with roles resolved. */
   readonly targets: readonly string[]
+  /** When it was seen to have taken effect. */
   readonly startMs: number
   readonly endMs: number
   /** Evidence that it took effect, such as `41 frames lost`, if there is any. */
   readonly evidence?: string | undefined
+}
+
+/** Says what is wrong with a fault that a user has written. `more` are further fields that it needs. */
+export function flawOf(fault: UntimedFault, more?: Record<string, Parameter<unknown>>): string | undefined {
+  if (!Object.hasOwn(faultKinds, fault?.kind)) return 'there is no such kind of fault'
+  const fields = Object.entries<Parameter<unknown>>({
+    ...faultKinds[fault.kind],
+    target: processOrRole,
+    ...more,
+  })
+  const flawed = fields.find(([name, { accepts }]) => !accepts(Reflect.get(fault, name)))
+  return flawed && `${flawed[0]} must be ${flawed[1].expected}`
 }
 
 /** For example `at 1.250 s: isolate leader (direction both) for 400 ms`. */

@@ -4,7 +4,7 @@
  */
 import { type Clock, sleep } from '../platform/clock.ts'
 import type { Fault, Injection, Schedule, UntimedFault } from './fault.ts'
-import { type Target, UnsupportedFault } from './target.ts'
+import { type Target, type Undo, UnsupportedFault } from './target.ts'
 
 export interface NemesisOptions {
   readonly clock: Clock
@@ -67,6 +67,16 @@ export class Nemesis {
     if (errors.length > 0) throw errors[0]
   }
 
+  /** Begins the faults at one instant after `delayMs`. Each gets its whole duration, even if that was late. */
+  async runTogether(delayMs: number, faults: Schedule): Promise<void> {
+    await this.#wait(delayMs)
+    if (this.#options.signal?.aborted) return
+    const { end } = await this.#begin(faults)
+    const durationsMs = [...new Set(faults.map(({ durationMs }) => durationMs))]
+    const ends = durationsMs.map((ms) => this.#wait(ms).then(() => end((fault) => fault.durationMs === ms)))
+    await Promise.all(ends).finally(() => Promise.allSettled(ends))
+  }
+
   /** Holds the faults while `observe` runs. It gets the processes that they hit, if any. */
   async during<T>(
     faults: readonly UntimedFault[],
@@ -82,7 +92,7 @@ export class Nemesis {
 
   /** For faults that overlap without nesting. The caller must call `end` once. */
   begin(faults: readonly UntimedFault[]): Promise<{ readonly end: () => Promise<void> }> {
-    return this.#begin(faults)
+    return this.#begin(faults).then(({ end }) => ({ end: () => end() }))
   }
 
   async #play(fault: Fault, delayMs: number, endMs: number): Promise<void> {
@@ -101,7 +111,7 @@ export class Nemesis {
   async #begin(faults: readonly (UntimedFault & { readonly atMs?: number })[], cause?: string) {
     const { clock, target, onChange } = this.#options
     const aimed = await Promise.all(faults.map((fault) => this.#resolve(fault, cause)))
-    const startMs = clock.monotonicMs()
+    const requestedMs = clock.monotonicMs()
     const errors: unknown[] = []
     const keepError = (error: unknown): undefined => void errors.push(error)
     const begun = await Promise.all(
@@ -109,9 +119,9 @@ export class Nemesis {
         const own = aimed[index] ?? []
         const undos = await Promise.all(own.map((each) => target.inject(each).catch(keepError)))
         const injection = {
-          fault: { ...fault, atMs: fault.atMs ?? Math.round(startMs), durationMs: fault.durationMs ?? 0 },
+          fault: { ...fault, atMs: fault.atMs ?? Math.round(requestedMs), durationMs: fault.durationMs ?? 0 },
           targets: own.flatMap((each, at) => (undos[at] ? each.target : [])),
-          startMs,
+          startMs: observedIn(undos)?.startMs ?? clock.monotonicMs(),
           endMs: Number.POSITIVE_INFINITY,
         }
         this.#injections.push(injection)
@@ -119,18 +129,20 @@ export class Nemesis {
         return { fault, injection, undos }
       }),
     )
-    const end = async (): Promise<void> => {
+    const end = async (isDue = (_: UntimedFault) => true): Promise<void> => {
       await Promise.all(
-        begun.map(async ({ fault, injection, undos }) => {
-          const seen = await Promise.all(undos.map(async (undo) => undo?.().catch(keepError)))
-          const endMs = clock.monotonicMs()
-          Object.assign(injection, {
-            endMs,
-            evidence: [...new Set(seen.filter(Boolean))].join(', ') || undefined,
-          })
-          injection.fault.durationMs = fault.durationMs ?? Math.round(endMs - startMs)
-          onChange?.('ends', injection)
-        }),
+        begun
+          .filter(({ fault }) => isDue(fault))
+          .map(async ({ fault, injection, undos }) => {
+            const seen = await Promise.all(undos.map(async (undo) => undo?.().catch(keepError)))
+            const endMs = Math.min(clock.monotonicMs(), observedIn(undos)?.endMs ?? Number.POSITIVE_INFINITY)
+            Object.assign(injection, {
+              endMs,
+              evidence: [...new Set(seen.filter(Boolean))].join(', ') || undefined,
+            })
+            injection.fault.durationMs = fault.durationMs ?? Math.round(endMs - injection.startMs)
+            onChange?.('ends', injection)
+          }),
       )
       if (errors.length > 0) throw errors[0]
     }
@@ -143,6 +155,19 @@ export class Nemesis {
     const resolve = async (name: string) =>
       this.#options.target.resolve(name === 'trigger' && cause ? cause : name)
     const names = await resolve(fault.target)
+    if (fault.kind === 'split') {
+      const resolveAll = async (group: readonly string[]) => [
+        ...new Set((await Promise.all(group.map(resolve))).flat()),
+      ]
+      const [own, from] = await Promise.all([resolveAll(fault.with), resolveAll(fault.from)])
+      const split = (target: string) => ({
+        ...fault,
+        target,
+        with: own.filter((one) => one !== target),
+        from,
+      })
+      return from.length === 0 ? [] : names.map(split)
+    }
     if (!('to' in fault)) return names.map((target) => ({ ...fault, target }))
     const [to] = await resolve(fault.to)
     return to === undefined ? [] : names.map((target) => ({ ...fault, target, to }))
@@ -152,4 +177,8 @@ export class Nemesis {
   #wait(delayMs: number): Promise<void> {
     return sleep(this.#options.clock, delayMs, this.#options.signal).catch(() => {})
   }
+}
+
+function observedIn(undos: readonly (Undo | undefined)[]): Undo['observed'] {
+  return undos.find((undo) => undo?.observed)?.observed
 }

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { schedules } from './arbitraries.ts'
+import { schedules, targetedSchedules } from './arbitraries.ts'
 import { describeFault, type FaultEffect, type Schedule } from './fault.ts'
 import { linksOf } from './links.ts'
 
@@ -28,6 +28,23 @@ t.test('a failing schedule shrinks to the faults that matter', (t) => {
     !['kill', 'pause'].every((wanted) => faults.some(({ kind }) => kind === wanted))
   const { counterexample } = fc.check(fc.property(arbitrary, holds), { seed: 1 })
   t.same(counterexample?.[0].map(({ kind }) => kind).sort(), ['kill', 'pause'])
+  t.end()
+})
+
+t.test('crashes often hit one, most and all of the targets at one instant', (t) => {
+  const crashes = targetedSchedules({
+    targets: ['n1', 'n2', 'n3'],
+    kinds: ['power-off'],
+    timeMs: 30_000,
+    countMax: 4,
+  })
+  const samples = fc.sample(crashes, { seed: 1, numRuns: 200 })
+  for (const size of [1, 2, 3]) {
+    const hasSize = (faults: Schedule) =>
+      faults.some(({ atMs }) => faults.filter((one) => one.atMs === atMs).length === size)
+    t.ok(samples.filter(hasSize).length > 60, `${size} at once`)
+  }
+  t.ok(samples.every(({ length }) => length <= 4))
   t.end()
 })
 

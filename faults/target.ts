@@ -18,7 +18,11 @@ export interface Target {
  * Removes one fault, and is called once. It resolves with evidence that the fault took effect, such as
  * `41 frames lost`, if there is any.
  */
-export type Undo = () => Promise<string | void>
+export interface Undo {
+  (): Promise<string | void>
+  /** Set if the target knows the times better than its caller. `endMs` is final once the call has resolved. */
+  readonly observed?: { readonly startMs: number; readonly endMs: number }
+}
 
 export class UnsupportedFault extends RangeError {
   readonly code = 'E_UNSUPPORTED_FAULT'

@@ -1,6 +1,8 @@
 /** Resolves the targets that users name. The commands, the dashboard, the library and schedules share it. */
 import type { Action } from './actions.ts'
+import { parseTarget, processKindOf } from './active/fault-target.ts'
 import { roles } from './fault.ts'
+import { FaultRefused } from './refusal.ts'
 
 export interface Replica {
   readonly name: string
@@ -9,20 +11,6 @@ export interface Replica {
   /** It leads the store, or holds its component's Lease. */
   readonly isLeading?: boolean | undefined
   readonly isCut?: boolean | undefined
-}
-
-/** A request that names nothing, or that this cluster cannot carry out. Nothing has been changed. */
-export class FaultRefused extends Error {
-  readonly code: 'E_USAGE' | 'E_NO_PROCESS' | 'E_NO_LEADER' | 'E_NOT_RUNNING'
-  readonly attempted: string
-  readonly found: string
-
-  constructor(code: FaultRefused['code'], attempted: string, found: string) {
-    super(`${attempted}: ${found}`)
-    this.code = code
-    this.attempted = attempted
-    this.found = found
-  }
 }
 
 export function isRole(target: string): boolean {
@@ -62,7 +50,7 @@ export function resolveTargets(
 
 /** The processes that have a role at this moment, if any. Any other target stands for itself. */
 export function holdersOf(replicas: readonly Replica[], target: string): readonly string[] {
-  if (!isRole(target)) return [target.replace(/^pod\/([^/]+)$/, 'pod/default/$1')]
+  if (!isRole(target)) return [parseTarget(target).name]
   const own = replicasOf(replicas, target)
   const leading = own.filter(({ isLeading }) => isLeading)
   const others = own.filter((one) => !one.isLeading && remedyOf(one) === undefined)
@@ -85,10 +73,10 @@ function candidatesOf(replicas: readonly Replica[], verb: string, target: string
 }
 
 function replicasOf(replicas: readonly Replica[], role: string): readonly Replica[] {
-  const component = role.replace('standby-', '')
-  const prefixes = { apiserver: 'a', scheduler: 's', 'controller-manager': 'c', 'lease-holders': 'cs' }
-  const pattern = new RegExp(`^[${new Map(Object.entries(prefixes)).get(component) ?? 'm'}]\\d+$`)
-  return replicas.filter(({ name }) => pattern.test(name))
+  const component = /apiserver|scheduler|controller-manager/.exec(role)?.[0] ?? 'store'
+  const kinds: readonly unknown[] =
+    role === 'lease-holders' ? ['controller-manager', 'scheduler'] : [component]
+  return replicas.filter(({ name }) => kinds.includes(processKindOf(name)))
 }
 
 /** The action that ends a replica's fault, if it has one. */

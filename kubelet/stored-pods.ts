@@ -12,6 +12,7 @@ type Host = Pick<Platform, 'clock' | 'files' | 'processes'>
 
 export interface StoredPod {
   readonly uid: string
+  readonly createdAtMs: number
   readonly namespace: string
   readonly name: string
   /** Empty if it uses the node's network, or has no network yet. */
@@ -33,8 +34,9 @@ export function readStoredPods({ files, processes }: Host, rootDir: string): rea
   return pathsIn(`${rootDir}/sandboxes`)
     .flatMap((path) => (path.endsWith('.json') ? (readState<StoredSandbox>(files, path) ?? []) : []))
     .sort((one, other) => one.createdAtMs - other.createdAtMs)
-    .map(({ request, ip, otherIp = '' }) => ({
+    .map(({ request, createdAtMs, ip, otherIp = '' }) => ({
       uid: request.podUid,
+      createdAtMs,
       namespace: request.podNamespace,
       name: request.podName,
       addresses: [ip, otherIp].filter((address) => address !== ''),

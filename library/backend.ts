@@ -1,8 +1,7 @@
 /** What each isolation implements. `cluster.ts` builds the public API on top of it. */
 import type { ApiClient, ClientPlatform } from '../client/index.ts'
 import type { Action } from '../faults/actions.ts'
-import type { Groups } from '../faults/hosts/host-fault.ts'
-import type { HostChange } from '../faults/hosts/host-faults.ts'
+import type { GroupNames } from '../faults/active/partition.ts'
 import type { Target } from '../faults/target.ts'
 import type { Clock } from '../platform/clock.ts'
 import type { ByteConnection, HttpClient, HttpClientResponse } from '../platform/network.ts'
@@ -49,13 +48,12 @@ export interface Backend {
   kubeconfigPath(): string
   status(): Promise<readonly ProcessState[]>
   /** `name` is not a role. */
-  act(action: Action, name: string): Promise<HostChange>
-  /** @returns the name with which the action `heal` ends it */
-  partition(groups: Groups): Promise<string>
-  /** Applies a fault of single links, a disk or a clock. Only real processes have those. */
-  readonly impair?: Target['inject']
-  /** Undoes every fault that is left once all processes run. */
-  healLinks(): Promise<void>
+  act(action: Action, name: string): Promise<{ readonly name: string; readonly changed: boolean }>
+  partition(groups: GroupNames): Promise<unknown>
+  /** Begins a fault of a schedule. */
+  readonly inject: Target['inject']
+  /** Ends every fault. */
+  heal(): Promise<unknown>
   /** Only in `sim`, because a real client would keep its own clock. */
   stepClock?(offsetMs: number): void
   sleep(durationMs: number): Promise<void>

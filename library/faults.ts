@@ -1,5 +1,6 @@
 /** Implements `cluster.faults` on top of any backend. */
 import type { Action } from '../faults/actions.ts'
+import { isMember, parseTarget, processKindOf } from '../faults/active/fault-target.ts'
 import { holdersOf, isRole, type Replica, resolveTargets } from '../faults/targets.ts'
 import { warn } from '../platform/node/warnings.ts'
 import type { Backend } from './backend.ts'
@@ -29,7 +30,7 @@ export function createFaults(
         state && action !== 'cut'
           ? `the state of ${name} was "${state}"`
           : `${name} had ${isRecovery ? 'no such' : 'that'} fault`
-      warn(`faults.${action.replace('-o', 'O')} changed nothing, because ${reason}`)
+      warn(`faults.${action.replace('-o', 'O').replace('-c', 'C')} changed nothing, because ${reason}`)
     }
     return changes[0]?.name ?? target
   }
@@ -38,6 +39,7 @@ export function createFaults(
     pause: (target) => act('pause', target),
     cut: (target) => act('cut', target),
     powerOff: async (target) => void (await act('power-off', target)),
+    powerCut: async (target) => void (await act('power-cut', target)),
     start: async (name) => void (await act('start', name)),
     resume: async (name) => void (await act('resume', name)),
     partition: async (groups) => {
@@ -45,14 +47,15 @@ export function createFaults(
       const sides = await Promise.all(groups.map((group) => resolve('partition', [group].flat(), before)))
       const named = sides.flat()
       // Among real processes, the members that a partition of members omits have always formed a group.
-      const hasRest =
-        settings.isolation === 'process' && sides.length > 1 && named.every((name) => /^m\d/.test(name))
+      const hasRest = settings.isolation === 'process' && sides.length > 1 && named.every(isMember)
       await open().partition(hasRest ? [...sides, ['rest']] : sides)
     },
-    run: async (schedule) =>
+    run: async (schedule, options) =>
       runSchedule(open(), schedule, {
         resolve: async (name) => holdersOf(isRole(name) ? replicasOf(await open().status()) : [], name),
         closed,
+        settings,
+        onInjection: options?.onInjection,
       }),
     stepClock: async (offsetMs) => {
       const backend = open()
@@ -61,11 +64,7 @@ export function createFaults(
       if (!backend.stepClock) throw new Error("cannot step a real clock; use isolation: 'sim'")
       backend.stepClock(offsetMs)
     },
-    heal: async () => {
-      for (const { name, state } of await open().status())
-        if (state === 'down' || state === 'paused') await open().act('start', name)
-      await open().healLinks()
-    },
+    heal: async () => void (await open().heal()),
   }
 }
 
@@ -74,7 +73,9 @@ function createResolver(open: () => Backend, waitFor: Cluster['waitFor']) {
   return async (verb: string, targets: readonly string[], processes: readonly ProcessState[]) => {
     const known = [...processes.map(({ name }) => name), ...(verb === 'partition' ? ['rest', 'api'] : [])]
     const others = targets.filter((target) => !known.includes(target))
-    const unknown = others.find((target) => !isRole(target) && !/^(pod|node)\//.test(target))
+    const unknown = others.find(
+      (target) => !isRole(target) && !['pod', 'node'].includes(parseTarget(target).kind),
+    )
     if (unknown !== undefined)
       throw new Error(
         `cannot ${verb} ${unknown}: expected "leader" or one of ${known.join(', ')}, another role, node/NAME or pod/NAME`,
@@ -91,7 +92,8 @@ function createResolver(open: () => Backend, waitFor: Cluster['waitFor']) {
 function replicasOf(processes: readonly ProcessState[]): readonly Replica[] {
   const leader = leaderOf(processes)
   const leaders = processes.filter(({ isLeading }) => isLeading).map(({ name }) => name)
-  const isSole = (name: string) => leaders.filter((other) => other[0] === name[0]).join() === name
+  const isSole = (name: string) =>
+    leaders.filter((other) => processKindOf(other) === processKindOf(name)).join() === name
   return processes.map((one) => ({ ...one, isLeading: one.name === leader || isSole(one.name) }))
 }
 

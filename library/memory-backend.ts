@@ -3,6 +3,9 @@
  * `track`, so that it settles even if the simulation stops.
  */
 import type { ApiClient } from '../client/index.ts'
+import { actOnOne, partition } from '../faults/active/commands.ts'
+import { parseTarget } from '../faults/active/fault-target.ts'
+import { injectorOf, scheduledIn } from '../faults/active/injector.ts'
 import { sleep } from '../platform/clock.ts'
 import type { StoreClient } from '../store/client/index.ts'
 import type { Backend } from './backend.ts'
@@ -16,6 +19,9 @@ export function memoryBackend(
 ): Omit<Backend, 'kubeconfig' | 'kubeconfigPath' | 'close'> {
   const { clock } = cluster.platform
   let store: StoreClient | undefined
+  // A fault takes no virtual time, unless the API must be asked for a pod's UID.
+  const trackLookups = <T>(names: readonly string[], call: Promise<T>) =>
+    names.some((name) => parseTarget(name).kind === 'pod') ? track(call) : call
   return {
     client: trackedClient(cluster.client, track),
     clock,
@@ -25,9 +31,10 @@ export function memoryBackend(
     track,
     adopt: (client) => trackedClient(client, track),
     status: async () => cluster.status(),
-    act: async (action, name) => cluster.act(action, name),
-    partition: async (groups) => cluster.partition(groups),
-    healLinks: async () => cluster.healLinks(),
+    act: (action, name) => trackLookups([name], actOnOne(cluster.faults, action, name)),
+    partition: (groups) => trackLookups(groups.flat(), partition(cluster.faults, groups)),
+    inject: injectorOf(clock, scheduledIn(cluster.faults)),
+    heal: () => cluster.faults.end(() => true),
     sleep: (durationMs) => track(sleep(clock, durationMs)),
   }
 }

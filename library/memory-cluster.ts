@@ -9,22 +9,10 @@ import { ChangeObserver } from '../cluster/simulated/changes.ts'
 import * as components from '../cluster/simulated/components.ts'
 import { guardService } from '../platform/sim/zombie-guard.ts'
 import { createFakeNodeHost } from '../kubelet/index.ts'
-import type { Action } from '../faults/actions.ts'
-import {
-  type Groups,
-  type HostFault,
-  type Layout,
-  nodeOf,
-  processesOf,
-  severedLinks,
-} from '../faults/hosts/host-fault.ts'
-import {
-  type HostChange,
-  type HostDriver,
-  HostFaults,
-  refuseSimulatedPods,
-} from '../faults/hosts/host-faults.ts'
-import { FaultRefused } from '../faults/targets.ts'
+import { ActiveFaults, type FaultDriver } from '../faults/active/active-faults.ts'
+import { admitWithSimulatedPods, podUidOf } from '../faults/active/pods.ts'
+import type { WantedState } from '../faults/active/wanted-state.ts'
+import { FaultRefused } from '../faults/refusal.ts'
 import { localMachinesOf } from '../cluster/definition/machines.ts'
 import { defined } from '../platform/assert.ts'
 import { sleep } from '../platform/clock.ts'
@@ -53,6 +41,7 @@ export class MemoryCluster {
   /** The test's own platform, on a host that faults do not affect. */
   readonly platform: Platform
   readonly client: ApiClient
+  readonly faults: ActiveFaults
   readonly #world: SimWorld
   readonly #memberNames: readonly string[]
   readonly #apiservers: readonly string[]
@@ -60,8 +49,6 @@ export class MemoryCluster {
   readonly #processes = new Map<string, SimProcess>()
   readonly #members = new WeakMap<SimProcess, StoreMember>()
   readonly #candidates = new WeakMap<SimProcess, { isLeading(): boolean }>()
-  readonly #cut = new Set<string>()
-  readonly #hosts = new HostFaults(this.#driver())
   readonly #hasMachines: boolean
   readonly #http: { readonly admin: HttpClient; readonly anonymous: HttpClient }
   readonly #from: Settings['from']
@@ -82,6 +69,7 @@ export class MemoryCluster {
       components.adminIdentity,
       'skedia',
     )
+    this.faults = new ActiveFaults(this.platform.clock, this.#driver())
     const { network } = this.platform
     const { certificateAuthority } = components.adminIdentity
     this.#http = {
@@ -124,7 +112,7 @@ export class MemoryCluster {
    * API clients start last. Before the RBAC roles exist, they would be rejected and back off for a second.
    */
   start(): void {
-    for (const name of this.#memberNames) this.#signal('start', name)
+    for (const name of this.#memberNames) this.#spawn(name)
     this.#startAboveStore().catch(this.platform.fatal)
   }
 
@@ -137,9 +125,9 @@ export class MemoryCluster {
       )
       await store.close()
     }
-    for (const name of this.#apiservers) this.#signal('start', name)
+    for (const name of this.#apiservers) this.#spawn(name)
     while (!this.#lastApiserver?.isReady()) await sleep(this.platform.clock, 5)
-    for (const name of this.#programs.keys()) this.#signal('start', name)
+    for (const name of this.#programs.keys()) this.#spawn(name)
   }
 
   /** @throws if a component has failed, which stops the simulation */
@@ -166,10 +154,11 @@ export class MemoryCluster {
 
   status(): readonly ProcessState[] {
     this.throwIfFailed()
+    const { isolated } = this.faults.wanted()
     return [...this.#programs.keys()].map((name) => {
       const process = this.#processes.get(name)
       if (!process || process.isPaused) return { name, state: process ? 'paused' : 'down' }
-      const isCut = this.#cut.has(name) || this.#hosts.over(name).length > 0
+      const isCut = isolated.has(name)
       if (this.#candidates.get(process)?.isLeading() && !isCut)
         return { name, state: 'running', isLeading: true }
       if (!this.#memberNames.includes(name)) return { name, state: 'running', ...(isCut && { isCut }) }
@@ -184,105 +173,98 @@ export class MemoryCluster {
     })
   }
 
-  /** @throws FaultRefused */
-  async act(action: Action, name: string): Promise<HostChange> {
-    const ofHost = await this.#hosts.act(action, name)
-    if (ofHost) return ofHost
-    if (!this.#processes.has(name) && ['pause', 'resume', 'cut'].includes(action))
-      throw new FaultRefused('E_NOT_RUNNING', `cannot ${action} ${name}`, 'it is down; start it first')
-    if (!['cut', 'heal', 'reconnect'].includes(action)) return { name, changed: this.#signal(action, name) }
-    const changed = this.#cut.has(name) === (action !== 'cut')
-    if (action === 'cut') this.#cut.add(name)
-    else this.#cut.delete(name)
-    this.#setLinks(this.#hosts.list())
-    return { name, changed }
-  }
-
-  partition(groups: Groups): Promise<string> {
-    return this.#hosts.partition(groups)
-  }
-
-  async healLinks(): Promise<void> {
-    this.#cut.clear()
-    await this.#hosts.end(() => true)
-    this.#setLinks([])
-  }
-
   stepClock(offsetMs: number): void {
     const names = [...this.#programs.keys()].flatMap((name) => [name, `${name}-hardware`])
     for (const name of ['test', ...names]) this.#world.machine(name).clock.wallOffsetMs += offsetMs
     this.#world.loop.noteDisturbance()
   }
 
-  /** Returns whether anything has changed. */
-  #signal(action: Action, name: string): boolean {
-    const program = defined(this.#programs.get(name), name)
-    const process = this.#processes.get(name)
-    if (process === undefined) {
-      if (action === 'start') this.#spawn(name, program)
-      return action === 'start'
-    }
-    const { isPaused } = process
-    if (action === 'kill') {
-      this.#processes.delete(name)
-      this.#world.kill(process)
-      program.onKilled?.()
-    } else if (action === 'pause') this.#world.pause(process)
-    else this.#world.resume(process)
-    return action === 'kill' || isPaused !== (action === 'pause')
-  }
-
-  #layout(): Layout {
-    const names = [...this.#programs.keys()]
-    return { processes: [...names, 'supervisor'], machines: this.#hasMachines ? localMachinesOf(names) : [] }
-  }
-
-  #driver(): HostDriver {
-    const nodeUnder = ({ target }: HostFault) =>
-      defined(this.#programs.get(nodeOf(target) ?? '')?.node, target)
+  #driver(): FaultDriver {
     return {
-      layout: () => this.#layout(),
-      signal: async (action, name) => void this.#signal(action, name),
+      layout: () => {
+        const names = [...this.#programs.keys()]
+        return {
+          processes: [...names, 'supervisor'],
+          machines: this.#hasMachines ? localMachinesOf(names) : [],
+        }
+      },
+      identify: (pod) =>
+        podUidOf(
+          this.platform.clock,
+          pod,
+          (path, options) => this.client.read(path, options),
+          () => pod,
+        ),
       admit: async (fault) => {
-        refuseSimulatedPods(fault)
-        return fault
+        admitWithSimulatedPods(fault)
+        if (fault.isScheduled || !('target' in fault) || fault.target.kind !== 'process') return fault
+        if (this.#processes.has(fault.target.name)) return fault
+        throw new FaultRefused(
+          'E_NOT_RUNNING',
+          `cannot ${fault.kind} ${fault.target.name}`,
+          'it is down; start it first',
+        )
       },
-      setNetwork: async (faults) => this.#setLinks(faults),
-      freeze: async (fault) => this.#world.pause(nodeUnder(fault).hardware()),
-      thaw: async (fault, remaining) => {
-        const node = nodeUnder(fault)
-        if (!remaining.some((one) => one.kind === 'pause' && nodeUnder(one) === node))
-          this.#world.resume(node.hardware())
+      // No virtual time passes here, so everything happens at one instant.
+      apply: async (wanted) => {
+        this.#setLinks(wanted)
+        for (const [name, program] of this.#programs) this.#setProcess(name, program, wanted)
       },
-      erase: async (fault) => nodeUnder(fault).powerOff(),
-      killPod: async (pod) => {
-        for (const { node } of this.#programs.values()) if (await node?.killPod(pod)) return true
-        throw new FaultRefused('E_NOT_RUNNING', `cannot kill ${pod}`, 'no node runs such a pod')
+      strike: async (begun) => {
+        const misses = new Map<number, false>()
+        for (const fault of begun) {
+          const uid = fault.kind === 'kill' && fault.target.kind === 'pod' && fault.target.uid
+          const kills = uid ? Array.from(this.#programs.values(), async ({ node }) => node?.killPod(uid)) : []
+          if (uid && !(await Promise.all(kills)).includes(true)) misses.set(fault.id, false)
+        }
+        return misses
       },
     }
   }
 
-  /** The test's host takes the place of the supervisor. */
-  #setLinks(faults: readonly HostFault[]): void {
-    const layout = this.#layout()
-    const { links } = this.#world.network
-    const silent = faults.flatMap(({ kind, target }) => (kind === 'pause' ? [] : processesOf(layout, target)))
-    const severed = new Set([
-      ...severedLinks(layout, faults).map((link) => link.join()),
-      ...silent.flatMap((name) => [`${name},supervisor`, `supervisor,${name}`]),
-    ])
+  /** The test's host takes the place of the supervisor, but it also dials the members. */
+  #setLinks({ cutLinks, isolated, processes }: WantedState): void {
+    const names = this.faults.layout.processes
+    const listed = new Set(cutLinks.map((link) => link.join()))
+    const shuns = (one: string, other: string) =>
+      isolated.get(one) === 'alone' ||
+      (other === 'supervisor' && (isolated.has(one) || processes.get(one) === 'off'))
     const hostOf = (name: string) => (name === 'supervisor' ? 'test' : name)
-    for (const from of layout.processes)
-      for (const to of layout.processes.filter((name) => name !== from)) {
-        const isCut = severed.has(`${from},${to}`) || this.#cut.has(from) || this.#cut.has(to)
-        links[isCut ? 'cut' : 'heal'](hostOf(from), hostOf(to))
+    for (const from of names)
+      for (const to of names.filter((name) => name !== from)) {
+        const isCut = listed.has(`${from},${to}`) || shuns(from, to) || shuns(to, from)
+        this.#world.network.links[isCut ? 'cut' : 'heal'](hostOf(from), hostOf(to))
       }
   }
 
-  #spawn(name: string, program: Program): void {
+  #setProcess(name: string, { node, onKilled }: Program, wanted: WantedState): void {
+    const state = wanted.processes.get(name)
+    const running = this.#processes.get(name)
+    const setPaused = (process: SimProcess, isPaused: boolean): void => {
+      if (process.isPaused !== isPaused) this.#world[isPaused ? 'pause' : 'resume'](process)
+    }
+    if (state === undefined || state === 'paused') setPaused(this.#spawn(name), state === 'paused')
+    else if (running) {
+      this.#processes.delete(name)
+      this.#world.kill(running)
+      onKilled?.()
+    }
+    if (wanted.nodesOff.has(name)) node?.powerOff()
+    else if (node)
+      setPaused(
+        node.hardware(),
+        wanted.frozen.some((one) => 'node' in one && one.node === name),
+      )
+  }
+
+  /** Does nothing if it runs. */
+  #spawn(name: string): SimProcess {
+    const running = this.#processes.get(name)
+    if (running) return running
     const process = this.#newProcess(name)
     this.#processes.set(name, process)
-    program.start(process).catch(process.platform.fatal)
+    defined(this.#programs.get(name), name).start(process).catch(process.platform.fatal)
+    return process
   }
 
   #newProcess(name: string): SimProcess {

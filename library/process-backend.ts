@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url'
 import { createApiClient } from '../client/index.ts'
 import { clusterPaths } from '../cluster/definition/cluster-file.ts'
 import { endpointOf } from '../cluster/definition/configuration.ts'
-import { supervisorTarget } from '../cluster/faults/supervisor-target.ts'
+import { injectorOf } from '../faults/active/injector.ts'
 import { openStoreOf } from '../cluster/store/open-store.ts'
 import { clusterIdentity } from '../cluster/pki/identities.ts'
 import type { ClusterStatus } from '../cluster/supervisor/cluster-status.ts'
@@ -146,9 +146,9 @@ function connect(platform: Platform, { cluster, dir }: EphemeralCluster, stop: (
       const { name, changed = true } = await control.act(action, target).catch(explain)
       return { name, changed }
     },
-    partition: async (groups) => (await control.partition(groups).catch(explain)).name,
-    impair: (fault) => supervisorTarget(control).inject(fault),
-    healLinks: async () => void (await control.act('heal', 'all')),
+    partition: (groups) => control.partition(groups).catch(explain),
+    inject: injectorOf(clock, { ...control, begin: (faults) => control.begin(faults).catch(explain) }),
+    heal: () => control.act('heal', 'all'),
     sleep: (durationMs) => sleep(clock, durationMs, closed.signal),
     close: async () => {
       closed.abort(new Error('the cluster is closed'))

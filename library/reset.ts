@@ -1,11 +1,14 @@
 /** Returns a running cluster to a snapshot. */
 import { rewind } from '../cluster/backup/rewind.ts'
+import { processKindOf } from '../faults/active/fault-target.ts'
 import type { Backend } from './backend.ts'
 import type { Snapshot } from './snapshot.ts'
 
 /** The controllers and schedulers restart, so that nothing of what they remember outlives the reset. */
 export async function resetCluster(backend: Backend, { objects }: Snapshot): Promise<void> {
-  const writers = (await backend.status()).map(({ name }) => name).filter((name) => /^[cs]\d+$/.test(name))
+  const writers = (await backend.status())
+    .map(({ name }) => name)
+    .filter((name) => ['controller-manager', 'scheduler'].includes(processKindOf(name) ?? ''))
   await Promise.all(writers.map((name) => backend.act('kill', name)))
   try {
     await backend.track(rewind(backend.platform, backend.store(), objects))

@@ -117,6 +117,9 @@ export interface Faults {
   kill(target: string): Promise<string>
   /** A node, or the machine of a process, falls silent and loses its memory, until `start` or `heal`. */
   powerOff(target: string): Promise<void>
+  /** Like `powerOff`, and its volumes lose what was not synced. It needs `volumeType: 'disk'`. */
+  powerCut(target: string): Promise<void>
+  /** Ends the kills, pauses and losses of power that keep it from running, also those of its machine. */
   start(name: string): Promise<void>
   /** SIGSTOP, until `resume` or `heal`. @returns the name of what it hit */
   pause(target: string): Promise<string>
@@ -133,7 +136,13 @@ export interface Faults {
    * Begins and ends each fault on time, counted from this call. `faults({ targets })` of `skedia/testing`
    * generates such schedules. @returns the faults that hit something, with their times by `Cluster.nowMs`
    */
-  run(schedule: Schedule): Promise<readonly Injection[]>
+  run(
+    schedule: Schedule,
+    options?: {
+      /** Called when a fault has taken effect, with an infinite `endMs`, and again when it has ended. */
+      readonly onInjection?: (injection: Injection) => void
+    },
+  ): Promise<readonly Injection[]>
   /**
    * Steps the wall clock of the cluster and of your controllers, forwards or backwards. Timers are not
    * affected, and `heal` does not undo it. @throws unless the isolation is `sim`

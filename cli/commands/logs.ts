@@ -6,9 +6,10 @@ import type { FoundCluster } from '../../cluster/directory/location.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { lastLines, parseLogLine, renderLogLine } from '../../cluster/supervisor/log-files.ts'
 import { requireControl } from '../../cluster/supervisor/control-client.ts'
-import { layoutOf, targetsOf } from '../../cluster/supervisor/roles.ts'
-import { processesOf } from '../../faults/hosts/host-fault.ts'
+import { targetsOf } from '../../cluster/supervisor/roles.ts'
 import { isRole } from '../../faults/targets.ts'
+import { parseTarget, processesOf } from '../../faults/active/fault-target.ts'
+import { layoutOf } from '../../cluster/definition/machines.ts'
 import { sleep } from '../../platform/clock.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { outputForm, paint } from '../output/steps.ts'
@@ -74,14 +75,15 @@ async function namesOf(
   const control = targets.some(isRole) ? requireControl(platform, found) : undefined
   const status = await control?.status().finally(() => control.close())
   return targetsOf(cluster, status, 'show the log of', targets).flatMap((name) => {
-    const [kind, namespace, pod] = name.split('/')
-    if (kind === 'pod')
+    const target = parseTarget(name)
+    const [, namespace, pod] = name.split('/')
+    if (target.kind === 'pod')
       throw new CliError({
         code: 'E_USAGE',
         message: `${name} is not one of the cluster's own processes`,
         fixes: [{ command: `kubectl logs -n ${namespace} ${pod}` }],
       })
-    const own = kind === 'node' || kind === 'supervisor' ? processesOf(layoutOf(cluster), name) : []
+    const own = processesOf(layoutOf(cluster), target)
     return own.length > 0 ? own : processNamed(cluster, name).name
   })
 }

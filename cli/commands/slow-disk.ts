@@ -1,7 +1,9 @@
 /** `skedia slow-disk`: delays each sync of store members, until `skedia heal`. */
 import { nameFlag } from '../../cluster/messages/hints.ts'
+import { isMember } from '../../faults/active/fault-target.ts'
+import { layoutOf } from '../../cluster/definition/machines.ts'
 import { requireControl } from '../../cluster/supervisor/control-client.ts'
-import { layoutOf, targetsOf } from '../../cluster/supervisor/roles.ts'
+import { targetsOf } from '../../cluster/supervisor/roles.ts'
 import { CliError, exitCodes } from '../../component/cli-error.ts'
 import { integer } from '../../component/integer-flag.ts'
 import type { Subcommand } from '../subcommand.ts'
@@ -20,7 +22,7 @@ export const slowDisk: Subcommand = {
           try {
             const status = await control.status()
             const names = targetsOf(found.cluster, status, 'slow down', targets)
-            const members = layoutOf(found.cluster).processes.filter((name) => name.startsWith('m'))
+            const members = layoutOf(found.cluster).processes.filter(isMember)
             const other = names.find((name) => !members.includes(name))
             if (other !== undefined)
               throw new CliError({

@@ -3,19 +3,26 @@ import type { Command } from 'commander'
 import { CliError, exitCodes } from '../../component/cli-error.ts'
 import { type ClusterFile, isWorker } from '../../cluster/definition/cluster-file.ts'
 import { nodeNameOf } from '../../cluster/definition/node-identity.ts'
-import { wholeLayoutOf, rethrowRefusal, targetsOf } from '../../cluster/supervisor/roles.ts'
-import { nodeOf, processesOf } from '../../faults/hosts/host-fault.ts'
-import { hostTargetOf } from '../../faults/hosts/host-faults.ts'
+import { rethrowRefusal, targetsOf } from '../../cluster/supervisor/roles.ts'
 import { addTargets, givenTargets, type TargetFlags } from './target-arguments.ts'
 import type { WorkMeasurement } from '../../cluster/faults/measured-work.ts'
+import { isPowerLoss, targetOf } from '../../faults/active/active-fault.ts'
+import {
+  isMember,
+  parseTarget,
+  processesOf,
+  processKindOf,
+  widened,
+} from '../../faults/active/fault-target.ts'
+import { wholeLayoutOf } from '../../cluster/definition/machines.ts'
 import { type ProgressKind, progressKinds } from '../../faults/progress/progress-record.ts'
 import { nameFlag } from '../../cluster/messages/hints.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
 import { type ControlClient, requireControl } from '../../cluster/supervisor/control-client.ts'
 import type { Acted } from '../../cluster/supervisor/supervisor.ts'
-import { type FaultAction, undoActions } from '../../faults/actions.ts'
-import { defined } from '../../platform/assert.ts'
+import { effectsOfActions, type FaultAction, undoActions } from '../../faults/actions.ts'
+import { codeOf, defined } from '../../platform/assert.ts'
 import { type Clock, sleep } from '../../platform/clock.ts'
 import { addClusterFlags, openCluster } from '../commands/cluster-flags.ts'
 import type { Subcommand } from '../subcommand.ts'
@@ -27,16 +34,17 @@ interface FaultFlags extends TargetFlags {
   readonly json?: boolean
   readonly measure: boolean
   readonly powerOff?: boolean
+  readonly powerCut?: boolean
   readonly from?: readonly (readonly string[])[]
 }
 
 /** What has happened to a target, by its kind. */
 type DoneTexts = Partial<Record<Acted['kind'], string>> & { readonly other: string }
 
-const powerOff = {
-  action: 'power-off',
-  done: { machine: 'lost power, with its control plane and pods', other: 'lost power, with its containers' },
-} as const
+const powerLost = {
+  machine: 'lost power, with its control plane and pods',
+  other: 'lost power, with its containers',
+}
 
 export function faultCommand(options: Pick<FaultRun, 'action' | 'done'>): Subcommand {
   return {
@@ -46,10 +54,17 @@ export function faultCommand(options: Pick<FaultRun, 'action' | 'done'>): Subcom
         .option('--no-measure', 'inject the fault without measuring the failover')
         .action((targets: readonly string[]) => {
           const flags = command.opts<FaultFlags>()
-          choose((shell) => runFault(shell, { ...options, ...(flags.powerOff && powerOff), targets, flags }))
+          const action = flags.powerCut ? 'power-cut' : flags.powerOff ? 'power-off' : options.action
+          const done = isPowerLoss(action) ? powerLost : options.done
+          choose((shell) => runFault(shell, { action, done, targets, flags }))
         })
       if (options.action === 'kill')
-        command.option('--power-off', "end everything on the target's machine or node, and leave it silent")
+        command
+          .option('--power-off', "end everything on the target's machine or node, and leave it silent")
+          .option(
+            '--power-cut',
+            'the same, and its volumes lose what was not synced (needs up --volume-type disk)',
+          )
       if (options.action === 'cut')
         command.option(
           '--from <group>',
@@ -90,8 +105,10 @@ async function runFault(shell: Shell, run: FaultRun): Promise<number> {
     let all: readonly Acted[] = []
     const inject = async (): Promise<Outcome> => {
       // The store's leader may change while the measurement starts.
-      const targets = run.targets.join() === 'leader' && !flags.powerOff ? run.targets : names
-      all = flags.from ? [await control.partition(groups)] : await actOnAll(control, action, targets)
+      const targets = run.targets.join() === 'leader' && !isPowerLoss(action) ? run.targets : names
+      all = flags.from
+        ? [await control.partition(groups)]
+        : await actOnAll(control, found.cluster, action, targets)
       return { acted: defined(all[0], 'the first target') }
     }
     const isMeasured = flags.measure && before.quorum && !isFatal && groups.length <= 2
@@ -114,7 +131,7 @@ async function runFault(shell: Shell, run: FaultRun): Promise<number> {
         flags.json
           ? `${JSON.stringify({ v: 1, ...actedFields(acted), targets, ...fields })}\n`
           : hit.length > 0
-            ? text
+            ? text + hit.map(({ name, evidence }) => (evidence ? `   ${name}: ${evidence}\n` : '')).join('')
             : `   ${undo}`,
       )
     for (const { name, changed } of all)
@@ -140,18 +157,28 @@ async function runFault(shell: Shell, run: FaultRun): Promise<number> {
   }
 }
 
-/** If one target is refused, the faults of the others are undone. */
 async function actOnAll(
   control: ControlClient,
+  cluster: ClusterFile,
   action: FaultAction,
   targets: readonly string[],
 ): Promise<readonly Acted[]> {
+  const separately = () => actOnEach(control, action, targets)
+  const all = cluster.machine
+    ? await separately()
+    : await control
+        .actOnAll(action, targets)
+        .catch((error: unknown) => (codeOf(error) === 'E_OPERATION' ? separately() : Promise.reject(error)))
+  // Two targets can be on one machine.
+  return all.filter((one) => one.changed || !all.some(({ name, changed }) => changed && name === one.name))
+}
+
+/** For several hosts, or a supervisor up to release 0.7.0. If one target is refused, the others are undone. */
+async function actOnEach(control: ControlClient, action: FaultAction, targets: readonly string[]) {
   const results = await Promise.allSettled(targets.map((target) => control.act(action, target)))
   const all = results.flatMap((result) => (result.status === 'fulfilled' ? result.value : []))
   const refusal = results.find((result) => result.status === 'rejected')
-  // Two targets can be on one machine.
-  if (refusal === undefined)
-    return all.filter((one) => one.changed || !all.some(({ name, changed }) => changed && name === one.name))
+  if (refusal === undefined) return all
   for (const { name, changed } of all) if (changed) await control.act(undoActions[action], name)
   throw refusal.reason
 }
@@ -160,22 +187,18 @@ async function actOnAll(
 function reachOf(cluster: ClusterFile, { action, flags }: FaultRun, names: readonly string[]): Reach {
   const layout = wholeLayoutOf(cluster)
   try {
-    const hit = names.flatMap((name) => {
-      const host = hostTargetOf(layout, action, name)
-      return host ? processesOf(layout, host) : name
-    })
-    const processes = [...new Set(hit)]
+    const { kind } = effectsOfActions[action]
+    const targets = names.map((name) =>
+      flags.from ? parseTarget(name, layout) : targetOf(layout, kind, name),
+    )
+    const processes = [...new Set(targets.flatMap((target) => processesOf(layout, target)))]
     // Whether a partition stops any other work depends on where the API is.
     if (flags.from) return { processes: processes.filter(isMember), nodes: [] }
-    const isLost = (node: string) => action === 'cut' || processes.includes(node.replace('n', 'p'))
-    return { processes, nodes: processes.filter((name) => nodeOf(name) && isLost(name)) }
+    const lost = kind === 'isolate' ? targets.map(widened) : targets
+    return { processes, nodes: [...new Set(lost.flatMap((one) => ('node' in one ? one.node : [])))] }
   } catch (error) {
     return rethrowRefusal(error)
   }
-}
-
-function isMember(name: string): boolean {
-  return name.startsWith('m')
 }
 
 function headlineOf(
@@ -203,14 +226,15 @@ async function measure(
 ): Promise<Outcome> {
   const { run, reach, before } = fault
   const { measureFault } = await import('../../cluster/faults/measured-fault.ts')
-  const { powerOff: isPowerOff, from = [] } = run.flags
+  const { from = [] } = run.flags
   const words = [
-    isPowerOff ? 'kill --power-off' : run.action,
+    isPowerLoss(run.action) ? `kill --${run.action}` : run.action,
     ...run.targets,
     ...from.map((group) => `--from ${group.join()}`),
   ]
   const unmeasured = `skedia ${words.join(' ')} --no-measure${nameFlag(found)}`
-  const inject: WorkMeasurement<Outcome>['inject'] = reach.processes.some((name) => /^[maf]\d+$/.test(name))
+  const carriesWrites = (name: string) => ['store', 'apiserver', 'front'].includes(processKindOf(name) ?? '')
+  const inject: WorkMeasurement<Outcome>['inject'] = reach.processes.some(carriesWrites)
     ? (beforeReadBack) =>
         measureFault(platform, found, {
           inject: async () => (await fault.inject()).acted,
@@ -300,8 +324,8 @@ function endsQuorum({ quorum, members }: ClusterStatus, hit: readonly string[]):
 }
 
 function actedFields(acted: Acted) {
-  const { action, name, kind, pid, role, term, changed } = acted
-  return { type: action, name, kind, pid, role, term, changed }
+  const { action, name, kind, pid, role, term, changed, evidence } = acted
+  return { type: action, name, kind, pid, role, term, changed, evidence }
 }
 
 function verdict({ acted, lost = 0, duplicated = 0, recovered = true }: Outcome): number {

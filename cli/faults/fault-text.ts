@@ -1,5 +1,6 @@
 /** The timeline that `kill`, `pause` and `cut` print. Pure. */
 import type { FaultReport } from '../../cluster/faults/measured-fault.ts'
+import { isMember, processKindOf } from '../../faults/active/fault-target.ts'
 import type { Forecast, Resumed } from '../../cluster/faults/measured-work.ts'
 import { progressKinds, progressNames } from '../../faults/progress/progress-record.ts'
 import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
@@ -20,7 +21,7 @@ type Leaders = Pick<ClusterStatus, 'members' | 'processes' | 'leader'>
 function eventsOf({ acted, failoverMs, apiFailoverMs, resumedMs, processes = [acted.name] }: Outcome) {
   const times = { write: apiFailoverMs, ...resumedMs }
   return [
-    { work: 'store writes', ms: processes.some((name) => name.startsWith('m')) ? failoverMs : undefined },
+    { work: 'store writes', ms: processes.some(isMember) ? failoverMs : undefined },
     ...progressKinds.map((kind) => ({ work: progressNames[kind], ms: times[kind] })),
     { work: 'its pods', ms: times.move },
   ]
@@ -32,7 +33,7 @@ function eventsOf({ acted, failoverMs, apiFailoverMs, resumedMs, processes = [ac
 export function failoverMsOf(outcome: Outcome): number | null | undefined {
   if (outcome.recovered === false) return null
   const { acted, processes = [acted.name] } = outcome
-  return processes.every((name) => name.startsWith('m')) ? outcome.failoverMs : eventsOf(outcome).at(-1)?.ms
+  return processes.every(isMember) ? outcome.failoverMs : eventsOf(outcome).at(-1)?.ms
 }
 
 /** `headline` says what was done. */
@@ -49,7 +50,7 @@ export function timelineText(outcome: Outcome, headline: string, before: Leaders
     const [former, successor] = [before, after].map(
       (status) => status.processes.find((row) => row.kind === kind && row.leading)?.name,
     )
-    return successor && processes.some((name) => name[0] === successor[0]) ? leads(successor, former) : ''
+    return successor && processes.some((name) => processKindOf(name) === kind) ? leads(successor, former) : ''
   }
   const events = eventsOf(outcome)
   const failoverMs = failoverMsOf(outcome)

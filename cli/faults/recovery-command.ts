@@ -8,13 +8,15 @@ import { nameFlag } from '../../cluster/messages/hints.ts'
 import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { KernelFaults } from '../../cluster/network/kernel-faults.ts'
-import { layoutOf, wholeLayoutOf, replicasOf, targetsOf } from '../../cluster/supervisor/roles.ts'
-import { describeHostFault, processesOf } from '../../faults/hosts/host-fault.ts'
+import { replicasOf, targetsOf } from '../../cluster/supervisor/roles.ts'
 import { addTargets, givenTargets, type TargetFlags } from './target-arguments.ts'
 import type { Acted } from '../../cluster/supervisor/supervisor.ts'
 import { connectControl, notRunning } from '../../cluster/supervisor/control-client.ts'
 import { lastFailure } from '../../cluster/supervisor/log-files.ts'
 import type { Action } from '../../faults/actions.ts'
+import { describeRow } from '../../faults/active/commands.ts'
+import { isMember, parseTarget, processesOf } from '../../faults/active/fault-target.ts'
+import { layoutOf, wholeLayoutOf } from '../../cluster/definition/machines.ts'
 import { remedyOf } from '../../faults/targets.ts'
 import { sleep } from '../../platform/clock.ts'
 import { startDeadline } from '../../cluster/host/start-deadline.ts'
@@ -100,11 +102,13 @@ async function recover(
     const health = quorum ? `can lose ${toleratesLosing}` : 'no quorum yet'
     const lines = [
       ...(changed.length > 0 ? [` ✓ ${subject}${ready} · ${health}\n`] : []),
-      ...faults.map((fault) => `   still active: ${describeHostFault(fault)}\n`),
+      ...all.flatMap(({ ended = [] }) => (ended.length > 1 ? `   ended: ${ended.join('; ')}\n` : [])),
+      ...faults.map((fault) => `   still active: ${describeRow(fault)}\n`),
     ]
     const fields = {
       name: all[0]?.name,
       changed: changed.length > 0,
+      ended: all.flatMap(({ ended = [] }) => ended),
       readyMs: elapsedMs(),
       quorum,
       toleratesLosing,
@@ -119,7 +123,7 @@ async function recover(
 function awaitedOf(cluster: ClusterFile, { name, kind }: Acted, status: ClusterStatus): readonly string[] {
   const { faults = [], members, processes } = status
   const layout = wholeLayoutOf(cluster)
-  if (!['machine', 'node', 'pod', 'partition', 'cluster'].includes(kind)) return [name]
+  if (!['machine', 'node', 'pod', 'volume', 'partition', 'cluster'].includes(kind)) return [name]
   const running = [
     ...members.filter(({ pid, role, cut }) => pid !== null && role !== 'paused' && !cut),
     ...processes.filter(({ pid, state, cut }) => pid !== null && state !== 'paused' && !cut),
@@ -127,8 +131,10 @@ function awaitedOf(cluster: ClusterFile, { name, kind }: Acted, status: ClusterS
   if (faults.some(({ groups }) => groups)) return []
   const hasMajority = 2 * members.filter((row) => running.includes(row.name)).length > members.length
   return (
-    kind === 'partition' || kind === 'cluster' ? layoutOf(cluster).processes : processesOf(layout, name)
-  ).filter((one) => running.includes(one) && (hasMajority || status.quorum || one.startsWith('m')))
+    kind === 'partition' || kind === 'cluster'
+      ? layoutOf(cluster).processes
+      : processesOf(layout, parseTarget(name, layout))
+  ).filter((one) => running.includes(one) && (hasMajority || status.quorum || isMember(one)))
 }
 
 /** Waiting for such a process would only time out. @throws CliError */

@@ -4,6 +4,7 @@ import { type ClusterFile, processNamed } from '../../cluster/definition/cluster
 import { machineOf } from '../../cluster/definition/machine-list.ts'
 import { nodeIdOf } from '../../cluster/definition/node-identity.ts'
 import { isRole } from '../../faults/targets.ts'
+import { parseTarget } from '../../faults/active/fault-target.ts'
 import type { ClusterFlags } from '../commands/cluster-flags.ts'
 
 export interface TargetFlags extends ClusterFlags {
@@ -28,8 +29,11 @@ export function givenTargets(
 ): readonly string[] {
   for (const target of targets) {
     const name = nodeIdOf(cluster, target)
-    const isOther = isRole(target) || words.includes(target) || /^(pod|node|partition)\/./.test(target)
+    const isOther =
+      isRole(target) ||
+      words.includes(target) ||
+      !['process', 'rest', 'api'].includes(parseTarget(target).kind)
     if (!isOther && !machineOf(cluster, name)) processNamed(cluster, name)
   }
-  return targets.map((target) => target.replace(/^pod\/(?=[^/]+$)/, `pod/${namespace}/`))
+  return targets.map((target) => target.replace(/^(pod|pvc)\/(?=[^/]+$)/, `$1/${namespace}/`))
 }

@@ -5,6 +5,7 @@
  * same layout, and each of their processes has the machine's number.
  */
 import { type ClusterFile, type MachineRole, numberOf } from './cluster-file.ts'
+import type { Layout } from '../../faults/active/fault-target.ts'
 
 export interface Machine {
   /** The id of its node, such as `n2`. */
@@ -34,6 +35,23 @@ export function localMachinesOf(processes: readonly string[]): readonly Machine[
 
 export function machineWith(machines: readonly Machine[], process: string): Machine | undefined {
   return machines.find(({ processes }) => processes.includes(process))
+}
+
+/** A supervisor cannot take a joined machine down as a whole, because it runs on it. */
+export function layoutOf(cluster: ClusterFile): Layout {
+  return {
+    processes: [...cluster.processes.map(({ name }) => name), 'supervisor'],
+    machines: cluster.machine ? [] : machinesOf(cluster),
+  }
+}
+
+/** Also has the processes of joined machines, to whose supervisors a fault is forwarded. */
+export function wholeLayoutOf(cluster: ClusterFile): Layout {
+  const { processes, machines } = layoutOf(cluster)
+  return {
+    processes: [...new Set([...processes, ...machinesOf(cluster).flatMap((one) => one.processes)])],
+    machines,
+  }
 }
 
 function groupByNumber(names: readonly string[]): readonly Machine[] {

@@ -1,7 +1,6 @@
 /** The `Target` of a running cluster. Its supervisor applies the faults. */
 import { injectByAction } from '../../faults/actions.ts'
-import { impairmentOf } from '../../faults/impairments/impairment.ts'
-import { impairThrough } from '../../faults/impairments/impairment-board.ts'
+import { impairmentOf, impairThrough } from '../../faults/impairments/impairment.ts'
 import { type Target, UnsupportedFault } from '../../faults/target.ts'
 import { holdersOf, isRole } from '../../faults/targets.ts'
 import type { ControlClient } from '../supervisor/control-client.ts'

@@ -151,8 +151,9 @@ export class SupervisedProcess {
     await this.#end('down', 'SIGKILL')
   }
 
-  /** SIGTERM, then SIGKILL after `graceMs`. Resolves when the process has ended. */
+  /** SIGTERM, then SIGKILL after `graceMs`, which may be 0. Resolves when the process has ended. */
   async stop(graceMs: number): Promise<void> {
+    if (graceMs === 0) return this.#end('stopped', 'SIGKILL')
     if (this.#isPaused) this.#child?.kill('SIGCONT')
     const timer = stretched(this.#options.clock).setTimer(graceMs, () => this.#child?.kill('SIGKILL'))
     await this.#end('stopped', 'SIGTERM')

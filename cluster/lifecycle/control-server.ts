@@ -4,7 +4,10 @@
  *
  *     GET  /status                      → ClusterStatus
  *     POST /act   {action, target}      → Acted
- *     POST /partition   Groups          → Acted
+ *     POST /act-on-all   a list of them → Acted[]
+ *     POST /begin   UntimedFault[]      → FaultChange[], with the ids for /end
+ *     POST /end   {ids}                 → FaultChange[]
+ *     POST /partition   GroupNames      → Acted
  *     POST /impair   Impairment         → ActiveImpairment
  *     POST /clear {ids?}                → how many frames, syncs and timers they have hit; also /mend
  *     POST /operate  OperationRequest   → one line that says what was done
@@ -14,7 +17,8 @@
  * All other routes are the dashboard's (`dashboard/server.ts`).
  */
 import type { Dashboard } from '../../dashboard/index.ts'
-import { InvalidImpairment } from '../../faults/impairments/impairment.ts'
+import { scheduledIn } from '../../faults/active/injector.ts'
+import { rethrowRefusal } from '../supervisor/roles.ts'
 import { messageOf } from '../../platform/assert.ts'
 import type { Crypto } from '../../platform/crypto.ts'
 import type { HttpRequest, HttpResponse, Listener, Network } from '../../platform/network.ts'
@@ -23,7 +27,7 @@ import { CliError, errorObject, exitCodes } from '../../component/cli-error.ts'
 import { ManagedCluster } from '../operations/managed-cluster.ts'
 import { refusalOf } from '../supervisor/control-guard.ts'
 import type { Supervisor } from '../supervisor/supervisor.ts'
-import { json, parseAct, parseGroups, readJson } from '../supervisor/control-requests.ts'
+import { json, parseAct, parseFaults, parseGroups, readJson } from '../supervisor/control-requests.ts'
 
 interface ControlOptions {
   readonly network: Network
@@ -54,10 +58,9 @@ async function guarded(options: ControlOptions, request: HttpRequest): Promise<H
   const refusal = refusalOf(request, options)
   if (refusal !== undefined) return json(refusal.status, { message: refusal.message })
   try {
-    return await route(options, request)
+    return await route(options, request).catch(rethrowRefusal)
   } catch (error) {
     if (error instanceof CliError) return json(409, errorObject(error))
-    if (error instanceof InvalidImpairment) return json(409, errorObject(new CliError(error)))
     return json(500, {
       v: 1,
       type: 'error',
@@ -77,13 +80,30 @@ async function route(options: ControlOptions, request: HttpRequest): Promise<Htt
       const { action, target } = parseAct(await readJson(request))
       return json(200, await options.supervisor.act(action, target))
     }
+    case 'POST /act-on-all': {
+      const acts = [await readJson(request)].flat().map(parseAct)
+      return json(
+        200,
+        await options.supervisor.actOnAll(
+          parseAct(acts[0] ?? {}).action,
+          acts.map(({ target }) => target),
+        ),
+      )
+    }
+    case 'POST /begin':
+      return json(
+        200,
+        await scheduledIn(options.supervisor.faults).begin(parseFaults(await readJson(request))),
+      )
+    case 'POST /end':
+      return json(200, await options.supervisor.faults.endByIds(parseIds(await readJson(request)) ?? []))
     case 'POST /partition':
       return json(200, await options.supervisor.partition(parseGroups(await readJson(request))))
     case 'POST /impair':
-      return json(200, await options.supervisor.faults.impairments.impair(await readJson(request)))
+      return json(200, await options.supervisor.faults.impair(await readJson(request)))
     case 'POST /clear':
     case 'POST /mend':
-      return json(200, await options.supervisor.faults.impairments.clear(parseIds(await readJson(request))))
+      return json(200, await options.supervisor.faults.clear(parseIds(await readJson(request))))
     case 'POST /operate': {
       const { runRequest } = await import('../operations/operations.ts')
       return json(200, await runRequest(options.managed, await readJson(request)))

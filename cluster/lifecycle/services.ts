@@ -44,7 +44,8 @@ export async function openServices(
   }
   let control: ControlPort
   try {
-    await supervisor.faults.clearLeftovers()
+    // Undoes the faults of an earlier supervisor, unless this one has adopted them.
+    if (supervisor.faults.list().length === 0) await supervisor.faultDriver.kernel?.clear()
     opened.push(await openApiEndpoint(managed, options.balancer))
     opened.push(await openMetricsRelay(withNodeAccess(platform, managed), supervisor))
     const machines =
@@ -68,7 +69,7 @@ export async function openServices(
     stop: async () => {
       await managed.close()
       await control.closeDashboard()
-      await supervisor.faults.close()
+      await supervisor.closeFaults()
       const first = managed.cluster.processes.filter(({ kind }) => stoppedBeforePods.has(kind))
       await Promise.all(first.map(({ name }) => supervisor.stopProcess(name)))
       // This tells `down --purge` that no kubelet would restart the pods that it kills.

@@ -123,7 +123,7 @@ export class MachineAgent implements RemoteMachines {
       wallMs: clock.wallMs(),
       monotonicMs: clock.monotonicMs(),
       problems: supervisor.localProblems(),
-      impairments: supervisor.faults.impairments.list(),
+      impairments: supervisor.faults.impairments(),
       unheard: this.reports.unheard(cluster),
     }
   }

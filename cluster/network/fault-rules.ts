@@ -8,23 +8,9 @@
  * it leaves its interface, after the node has done all that it would do for a packet that is lost in a cable.
  */
 import type { StoredPod } from '../../kubelet/stored-pods.ts'
+import type { WantedNetwork } from '../../faults/active/wanted-state.ts'
 import { type ClusterFile, type ClusterNetwork, portOf, processesOfKind } from '../definition/cluster-file.ts'
 import { sourcePortsOf } from '../definition/cluster-plan.ts'
-
-export interface WantedNetwork {
-  readonly silentNodes: readonly string[]
-  readonly silentProcesses: readonly string[]
-  readonly isolatedPods: readonly string[]
-  readonly partitions: readonly {
-    readonly processes: Readonly<Record<string, number | undefined>>
-    readonly pods: Readonly<Record<string, number | undefined>>
-    readonly otherPods: number | undefined
-  }[]
-  readonly degraded: readonly (({ readonly node: string } | { readonly podUid: string }) & {
-    readonly dropPercent: number
-    readonly delayMs: number
-  })[]
-}
 
 export interface RulesInput {
   readonly cluster: ClusterFile

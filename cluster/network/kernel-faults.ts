@@ -1,18 +1,19 @@
 /**
- * What the faults of nodes and pods do in the kernel: rules in the nodes' namespaces, and signals to their
- * containers. Both outlive the supervisor, so a marker in `run/` tells the next command to undo them.
+ * What the faults of nodes and pods do in the kernel: rules in the nodes' namespaces, signals to their
+ * containers, and changes to their disks. These outlive the supervisor, so a marker in `run/` tells the next
+ * command to undo them.
  */
+import { deepEqual } from '../../api/meta/json.ts'
+import { FaultRefused } from '../../faults/refusal.ts'
+import { defined } from '../../platform/assert.ts'
+import { type ActiveFault, type AimedFault, targetsIn } from '../../faults/active/active-fault.ts'
+import type { FaultTarget } from '../../faults/active/fault-target.ts'
 import {
-  groupWith,
-  type HostFault,
-  isPod,
-  type Layout,
-  namesIn,
-  nodeOf,
-  processesOf,
-  sideOf,
-} from '../../faults/hosts/host-fault.ts'
-import { FaultRefused } from '../../faults/targets.ts'
+  placeOf,
+  type WantedNetwork,
+  type WantedState,
+  wantedState,
+} from '../../faults/active/wanted-state.ts'
 import { readStoredPods, signalPods, type StoredPod } from '../../kubelet/stored-pods.ts'
 import { mountInfoPath, unmountUnder } from '../../platform/mounts.ts'
 import type { Platform } from '../../platform/platform.ts'
@@ -21,6 +22,7 @@ import type { FoundCluster } from '../directory/location.ts'
 import { runTool } from '../host/network-tools.ts'
 import { findVirtualHost, insideVirtualHost } from '../rootless/virtual-host.ts'
 import { PacketFaults } from './packet-faults.ts'
+import { VolumeFaults, type VolumeOwner } from './volume-faults.ts'
 
 type Host = Pick<Platform, 'clock' | 'files' | 'log' | 'processes'>
 type LocatedPod = StoredPod & { readonly node: string }
@@ -30,16 +32,28 @@ const eraseNetworkScript = `
   for link in $(ip -o link show type veth | sed -n 's/^[0-9]*: \\(veth[^@:]*\\).*/\\1/p'); do ip link del $link; done
   nft list tables | grep ' kube-proxy$' | sed 's/^/delete /' | nft -f -`
 
+const noFaults = wantedState({ processes: [], machines: [] }, [])
+
 export class KernelFaults {
   readonly #host: Host
   readonly #found: FoundCluster
   readonly #packets: PacketFaults
+  readonly #volumes: VolumeFaults
+  /** The nodes whose disks a power cut has shut down. */
+  readonly #shutDown = new Set<string>()
+  #network: WantedNetwork = noFaults.network
+  /** The rules could not be written, and must be tried again. */
+  #isStale = false
+  /** Undefined until the first thaw, because a predecessor may have frozen any pod. */
+  #frozen: readonly FaultTarget[] | undefined
+  #erased: ReadonlySet<string> = new Set()
 
   /** `found.cluster` is read at each use. */
   constructor(host: Host, found: FoundCluster) {
     this.#host = found.cluster.runtime.rootless ? insideVirtualHost(host, found.dir) : host
     this.#found = found
     this.#packets = new PacketFaults(host, found)
+    this.#volumes = new VolumeFaults(host, found)
   }
 
   /** Whether any fault may be in the kernel. */
@@ -47,94 +61,130 @@ export class KernelFaults {
     return this.#host.files.exists(this.#marker)
   }
 
+  /** The nodes' best guess at the present pod `pod/NAMESPACE/NAME`. */
+  newestUidOf(target: string): string | undefined {
+    const named = this.#pods().filter(({ namespace, name }) => target === `pod/${namespace}/${name}`)
+    return named.toSorted((one, other) => one.createdAtMs - other.createdAtMs).at(-1)?.uid
+  }
+
   /** @throws FaultRefused */
-  admit(fault: HostFault): HostFault {
-    const uids = namesIn(fault)
-      .filter(isPod)
-      .map((name) => {
-        const { uid, addresses, containers } = this.#podNamed(fault.kind, name)
-        const attempted = `cannot ${fault.kind} ${name}`
-        if (fault.kind === 'pause' && containers.length === 0)
-          throw new FaultRefused('E_NOT_RUNNING', attempted, 'none of its containers is running')
-        if (fault.kind !== 'pause' && addresses.length === 0)
-          throw containers.length > 0
-            ? new FaultRefused('E_USAGE', attempted, "it uses its node's network; cut the node instead")
-            : new FaultRefused('E_NOT_RUNNING', attempted, 'it has no network')
-        return [name, uid]
-      })
-    this.#host.files.write(this.#marker, '')
-    return { ...fault, ...(uids.length > 0 && { podUids: Object.fromEntries(uids) }) }
+  admit(fault: AimedFault): void {
+    const targets = targetsIn(fault)
+    for (const target of targets) if (target.kind === 'pod') this.#admitPod(fault.kind, target)
+    if (fault.kind === 'power-cut' || fault.kind === 'full-disk' || fault.kind === 'bit-flip')
+      this.#volumes.admit(fault.kind, ownerOf(fault.target))
+    if (fault.kind !== 'kill' && targets.some(({ kind }) => !['process', 'rest', 'api'].includes(kind)))
+      this.#host.files.write(this.#marker, '')
   }
 
-  /** Makes these the only faults in the nodes' rules. @throws CliError */
-  async setRules(layout: Layout, faults: readonly HostFault[]): Promise<void> {
+  /** Containers that start after their pod was frozen stay running. @throws CliError, FaultRefused */
+  async apply({ frozen, network, fullDisks }: WantedState): Promise<void> {
     if (!this.isMarked) return
-    const silent = faults.map(({ target }) => target).filter(nodeOf)
-    const partitionOf = (fault: HostFault) => ({
-      processes: Object.fromEntries(layout.processes.map((name) => [name, sideOf(layout, fault, name)])),
-      pods: Object.fromEntries(
-        Object.entries(fault.podUids ?? {}).map(([pod, uid]) => [uid, groupWith(fault, pod)]),
-      ),
-      otherPods: fault.podUids && groupWith(fault, 'rest'),
-    })
-    await this.#packets.apply({
-      silentNodes: silent.flatMap((name) => nodeOf(name) ?? []),
-      silentProcesses: silent.flatMap((name) => processesOf(layout, name)),
-      isolatedPods: faults.flatMap(({ kind, podUids = {} }) =>
-        kind === 'cut' ? Object.values(podUids) : [],
-      ),
-      partitions: faults.filter(({ groups }) => groups).map(partitionOf),
-      degraded: [],
-    })
-    if (faults.length === 0) this.#host.files.remove(this.#marker)
+    const added = frozen.filter((target) => !this.#frozen?.includes(target))
+    this.#frozen &&= [...this.#frozen, ...added]
+    await signalPods(this.#host, this.#podsUnder(added), 'SIGSTOP')
+    try {
+      await this.#packets.apply(network)
+      this.#network = network
+      this.#isStale = false
+    } catch (error) {
+      this.#isStale = true
+      // A broken firewall must not keep a process from being killed or started.
+      if (!deepEqual(network, this.#network)) throw error
+      this.#host.log.warn('cannot write the rules of the injected faults', { error })
+    }
+    await this.#volumes.setFull(fullDisks.map(ownerOf))
   }
 
-  async freeze(fault: HostFault): Promise<void> {
-    await signalPods(this.#host, this.#podsUnder(fault), 'SIGSTOP')
+  /** See `FaultDriver.strike`. */
+  async strike(begun: readonly ActiveFault[]): Promise<ReadonlyMap<number, string | false>> {
+    const results = new Map<number, string | false>()
+    const killed: LocatedPod[] = []
+    for (const fault of begun) {
+      if (fault.kind === 'kill' && fault.target.kind === 'pod') {
+        const pods = this.#podsUnder([fault.target]).filter(({ containers }) => containers.length > 0)
+        if (pods.length === 0) results.set(fault.id, false)
+        killed.push(...pods)
+      } else if (fault.kind === 'bit-flip') {
+        const owner = ownerOf(fault.target)
+        const evidence = await this.#volumes.flipBit(owner)
+        results.set(fault.id, evidence ?? false)
+        // Most applications read their files only when they start.
+        if (evidence) killed.push(...this.#pods().filter(({ uid }) => this.#volumes.isUsedBy(owner, uid)))
+      }
+    }
+    await signalPods(this.#host, killed, 'SIGKILL')
+    const cuts = begun.flatMap((one) =>
+      one.kind === 'power-cut' && 'node' in one.target ? { ...one.target, id: one.id } : [],
+    )
+    for (const { node } of cuts) this.#shutDown.add(node)
+    const losses = cuts.length > 0 ? await this.#volumes.cutPower([...this.#shutDown]) : undefined
+    for (const { id, node } of cuts) results.set(id, defined(losses?.get(node), node))
+    return results
   }
 
-  /** Thaws the pods of `fault`, or else all pods, unless one of the `remaining` faults has frozen them. */
-  async thaw(fault: HostFault | undefined, remaining: readonly HostFault[]): Promise<void> {
+  async settle({ frozen, nodesOff, network, fullDisks }: WantedState): Promise<void> {
     if (!this.isMarked) return
-    const isFree = (pod: LocatedPod) => !remaining.some((one) => one.kind === 'pause' && covers(one, pod))
-    await signalPods(this.#host, (fault ? this.#podsUnder(fault) : this.#pods()).filter(isFree), 'SIGCONT')
+    const former = this.#frozen
+      ? this.#podsUnder(this.#frozen.filter((one) => !frozen.includes(one)))
+      : this.#pods()
+    await signalPods(
+      this.#host,
+      former.filter((pod) => !frozen.some((one) => covers(one, pod))),
+      'SIGCONT',
+    )
+    this.#frozen = frozen
+    const due = new Set([...nodesOff].filter((node) => !this.#erased.has(node)).concat(...this.#shutDown))
+    await Promise.all([...due].map((node) => this.#erase(node)))
+    this.#erased = nodesOff
+    if (frozen.length + fullDisks.length === 0 && deepEqual(network, noFaults.network) && !this.#isStale)
+      this.#host.files.remove(this.#marker)
   }
 
-  /** Undoes whatever a supervisor has left. */
+  /** Undoes whatever a supervisor has left. @throws CliError */
   async clear(): Promise<void> {
-    await this.thaw(undefined, [])
-    await this.setRules({ processes: [], machines: [] }, [])
+    if (!this.isMarked) return
+    await signalPods(this.#host, this.#pods(), 'SIGCONT')
+    await this.#volumes.setFull([])
+    await this.#packets.apply(noFaults.network)
+    this.#host.files.remove(this.#marker)
   }
 
-  /** @throws FaultRefused */
-  async killPod(name: string): Promise<boolean> {
-    const pod = this.#podNamed('kill', name)
-    await signalPods(this.#host, [pod], 'SIGKILL')
-    return pod.containers.length > 0
+  /** A fault ends with its pod. A pause also ends once the kubelet has replaced the frozen containers. */
+  isGone(target: FaultTarget, { kind }: ActiveFault): boolean {
+    const { files, processes } = this.#host
+    if (target.kind !== 'pod') return false
+    if (kind !== 'pause')
+      return !this.#nodes().some(({ node }) => files.exists(`${this.#rootOf(node)}/pods/${target.uid}`))
+    const containers = this.#podsUnder([target]).flatMap((pod) => pod.containers)
+    return !containers.some(({ pid }) => /[TtD]/.test(processes.find(pid)?.state ?? ''))
+  }
+
+  #admitPod(kind: AimedFault['kind'], target: FaultTarget): void {
+    const refusal = (found: string, code: FaultRefused['code'] = 'E_NOT_RUNNING') =>
+      new FaultRefused(code, `cannot ${kind} ${target.name}`, found)
+    const pod = this.#podsUnder([target]).at(-1)
+    if (pod === undefined) throw refusal('no node on this host runs such a pod')
+    if (kind === 'pause' && pod.containers.length === 0) throw refusal('none of its containers is running')
+    if (!['isolate', 'split', 'drop', 'delay'].includes(kind) || pod.addresses.length > 0) return
+    if (pod.containers.length === 0) throw refusal('it has no network')
+    throw refusal("it uses its node's network; name the node instead", 'E_USAGE')
   }
 
   /** Leaves a node as its kubelet would find it after a reboot. */
-  async erase(fault: HostFault): Promise<void> {
+  async #erase(node: string): Promise<void> {
     const { files, processes } = this.#host
-    const node = nodeOf(fault.target) ?? ''
-    await this.freeze(fault)
-    await signalPods(this.#host, this.#podsUnder(fault), 'SIGKILL')
+    await signalPods(
+      this.#host,
+      this.#pods().filter((pod) => pod.node === node),
+      'SIGKILL',
+    )
     await this.#runIn(node, ['sh'], eraseNetworkScript)
     const mountInfo = `${this.#processDirectory()}/mountinfo`
     const readText = (path: string) => files.readText(path === mountInfoPath ? mountInfo : path)
     for (const part of ['containers', 'pods', 'sandboxes'])
       await unmountUnder({ files: { ...files, readText }, processes }, `${this.#rootOf(node)}/${part}`)
-  }
-
-  /** A fault ends with its pod. A pause also ends once the kubelet has replaced the frozen containers. */
-  hasEnded(fault: HostFault): boolean {
-    const { files, processes } = this.#host
-    const uid = fault.podUids?.[fault.target]
-    if (uid === undefined) return false
-    if (fault.kind !== 'pause')
-      return !this.#nodes().some(({ node }) => files.exists(`${this.#rootOf(node)}/pods/${uid}`))
-    const containers = this.#podsUnder(fault).flatMap((pod) => pod.containers)
-    return !containers.some(({ pid }) => /[TtD]/.test(processes.find(pid)?.state ?? ''))
+    if (this.#shutDown.delete(node)) await this.#volumes.remount(node)
   }
 
   get #marker(): string {
@@ -155,20 +205,8 @@ export class KernelFaults {
     )
   }
 
-  #podsUnder(fault: HostFault): readonly LocatedPod[] {
-    return this.#pods().filter((pod) => covers(fault, pod))
-  }
-
-  /** A node without power may still have a record of an earlier pod of that name. @throws FaultRefused */
-  #podNamed(verb: string, target: string): LocatedPod {
-    const named = this.#pods().filter(({ namespace, name }) => target === `pod/${namespace}/${name}`)
-    const pod = named.findLast(({ containers }) => containers.length > 0) ?? named.at(-1)
-    if (pod) return pod
-    throw new FaultRefused(
-      'E_NOT_RUNNING',
-      `cannot ${verb} ${target}`,
-      'no node on this host runs such a pod',
-    )
+  #podsUnder(targets: readonly FaultTarget[]): readonly LocatedPod[] {
+    return targets.length === 0 ? [] : this.#pods().filter((pod) => targets.some((one) => covers(one, pod)))
   }
 
   /** That of a process which sees the nodes' mounts. */
@@ -184,6 +222,10 @@ export class KernelFaults {
   }
 }
 
-function covers({ target, podUids }: HostFault, { uid, node }: LocatedPod): boolean {
-  return nodeOf(target) === node || podUids?.[target] === uid
+function ownerOf(target: FaultTarget): VolumeOwner {
+  return target.kind === 'volume' ? { claim: target.claim } : placeOf(target)
+}
+
+function covers(target: FaultTarget, { uid, node }: LocatedPod): boolean {
+  return target.kind === 'pod' ? target.uid === uid : 'node' in target && target.node === node
 }

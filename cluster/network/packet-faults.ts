@@ -3,12 +3,13 @@
  * effects.
  */
 import { readStoredPods } from '../../kubelet/stored-pods.ts'
+import type { WantedNetwork } from '../../faults/active/wanted-state.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { clusterPaths, type NodeNetworkSpec } from '../definition/cluster-file.ts'
 import type { FoundCluster } from '../directory/location.ts'
 import { type Command, runTool, tryTool } from '../host/network-tools.ts'
 import { findVirtualHost, insideVirtualHost } from '../rootless/virtual-host.ts'
-import { egressTable, faultRules, faultTable, type RulesInput, type WantedNetwork } from './fault-rules.ts'
+import { egressTable, faultRules, faultTable, type RulesInput } from './fault-rules.ts'
 import { bridgeSysctlDirectory } from './host-rules.ts'
 import { type DelayedLink, LinkDelays } from './link-delays.ts'
 import { ownNamespace } from './table-keeper.ts'

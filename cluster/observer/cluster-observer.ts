@@ -15,7 +15,6 @@ import type { Platform } from '../../platform/platform.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
 import { describeFailover } from '../../trace/failovers.ts'
 import { writeEveryMs } from '../../faults/progress/write-probe.ts'
-import { layoutOf } from '../supervisor/roles.ts'
 import type { Supervisor } from '../supervisor/supervisor.ts'
 import { CacheProbe } from './cache-probe.ts'
 import type { ConsistencyCheck, StoreClients } from './consistency-check.ts'
@@ -125,11 +124,7 @@ export class ClusterObserver implements Observer {
     const { platform, supervisor, publish } = this.#options
     const startMs = platform.clock.monotonicMs()
     const observations = (await supervisor.observeAll()).map((one) => this.#status.bridge(one))
-    const seen = this.#status.read(
-      await supervisor.status(observations),
-      observations,
-      layoutOf(supervisor.cluster),
-    )
+    const seen = this.#status.read(await supervisor.status(observations), observations, supervisor.faults)
     const [leader, term] = [seen.leader, leaderTerm(seen)]
     const leadership = leader === null || term === undefined ? undefined : { leader, term }
     const isTrafficOn = this.#options.isTrafficOn()

@@ -1,7 +1,10 @@
 /** Converts the supervisor's status into dashboard frames, and caches each process's last response. */
 import type { Fault, Frame, Member, MessageKind, Messages } from '../../dashboard/index.ts'
-import { type HostFault, isPod, type Layout, partitionedLinks } from '../../faults/hosts/host-fault.ts'
 import { actorsOf, type Impairment } from '../../faults/impairments/impairment.ts'
+import type { ActiveFault } from '../../faults/active/active-fault.ts'
+import type { ActiveFaults } from '../../faults/active/active-faults.ts'
+import { isMember, type Layout } from '../../faults/active/fault-target.ts'
+import { partitionedLinks } from '../../faults/active/wanted-state.ts'
 import type { ClusterStatus, MemberRow } from '../supervisor/cluster-status.ts'
 import { type MemberDetail, memberStatusOf, type Observation } from '../supervisor/observation.ts'
 
@@ -56,7 +59,7 @@ export class StatusReader {
     return { ...observation, health: responses.last.health }
   }
 
-  read(status: ClusterStatus, observations: readonly Observation[], layout?: Layout): Seen {
+  read(status: ClusterStatus, observations: readonly Observation[], faults?: ActiveFaults): Seen {
     const details = observations.flatMap((one): MemberDetail | [] => memberStatusOf(one) ?? [])
     const messages = details.flatMap((detail) => this.#sentSinceLast(detail))
     for (const detail of details) this.#details.set(detail.name, detail)
@@ -76,8 +79,7 @@ export class StatusReader {
       processes: status.processes.map(({ name, kind, pid, state }) => ({ name, kind, pid, state })),
       faults: distinct([
         ...observations.flatMap(processFaults),
-        ...status.impairments.flatMap(impairmentFaults),
-        ...(status.faults ?? []).flatMap((fault) => hostFaults(fault, layout)),
+        ...(faults?.list().flatMap((fault) => shownAs(fault, faults.layout)) ?? []),
       ]),
     }
   }
@@ -112,13 +114,18 @@ function processFaults({ view, isCut }: Observation): readonly Fault[] {
   return kinds.flatMap((kind) => (kind ? { kind, target: view.name } : []))
 }
 
-/** The faults of a machine or node show in its processes. */
-function hostFaults(fault: HostFault, layout: Layout | undefined): readonly Fault[] {
-  const { kind, target, groups = [] } = fault
-  if (isPod(target)) return [{ kind: kind === 'pause' ? 'paused' : 'isolated', target }]
-  const links = layout ? partitionedLinks(layout, [fault]) : []
-  if (links.length > 0) return impairmentFaults({ kind: 'cut', links })
-  return (groups[0] ?? []).map((name) => ({ kind: 'isolated', target: name }))
+/** Most faults of a process, machine or node show in the state of its processes, also on other hosts. */
+function shownAs(fault: ActiveFault, layout: Layout): readonly Fault[] {
+  if (fault.kind === 'impairment') return impairmentFaults(fault.impairment)
+  if (fault.kind === 'split') {
+    const links = partitionedLinks(layout, [fault]).filter((link) => link.every(isMember))
+    if (links.length > 0) return impairmentFaults({ kind: 'cut', links })
+    return (fault.groups[0] ?? []).map(({ name }) => ({ kind: 'isolated', target: name }))
+  }
+  const { kind, target } = fault
+  if (kind === 'drop' || kind === 'delay') return [{ kind: 'slow-links', target: target.name }]
+  if (target.kind !== 'pod' || (kind !== 'pause' && kind !== 'isolate')) return []
+  return [{ kind: kind === 'pause' ? 'paused' : 'isolated', target: target.name }]
 }
 
 /** A link counts as cut when either of its directions is. */

@@ -1,5 +1,6 @@
 /** Turns a command into a change, or refuses it before anything has happened. */
 import { type MachineRole, numberOf, numbersOfKind } from '../definition/cluster-file.ts'
+import { affecting, obstaclesIn, requireNoObstacle } from './obstacles.ts'
 import { firstUnused, nodesMax } from '../definition/cluster-plan.ts'
 import { CliError } from '../../component/cli-error.ts'
 import { newAsidePath } from '../store/member-data.ts'
@@ -7,7 +8,6 @@ import { requireSafe } from './changes/member-safety.ts'
 import { type Change, isChange, titleOf } from '../directory/intent.ts'
 import { type Entry, newEntry } from '../directory/journal.ts'
 import type { ManagedCluster } from './managed-cluster.ts'
-import type { ClusterStatus } from '../supervisor/cluster-status.ts'
 import type { OperationRequest } from '../supervisor/operation-requests.ts'
 import { nodeIdOf } from '../definition/node-identity.ts'
 import { admitReset } from './reset/reset.ts'
@@ -21,6 +21,7 @@ export interface ChangeRequest {
 /** A repeated command gets the entry of its unfinished change. @throws CliError */
 export async function admit(managed: ManagedCluster, request: ChangeRequest): Promise<Entry<Change>> {
   const { operation, isForced } = withMachines(managed, request)
+  if (['reset', 'node add', 'node remove'].includes(operation)) await requireMajority(managed, operation)
   if (operation === 'reset') return newEntry(await admitReset(managed, request.target))
   const target = nodeIdOf(managed.cluster, nodeAt(managed, request.target))
   for (const { intent, ...progress } of managed.journal.entries()) {
@@ -69,16 +70,19 @@ function requireNoRivalChange({ cluster, journal }: ManagedCluster, name: string
       })
 }
 
-/** A new member cannot start on a local machine that has failed. @throws CliError */
-function requireMachineUp({ machines }: ClusterStatus, member: string): void {
-  const machine = machines?.find(({ name }) => numberOf(name) === numberOf(member))
-  if (machine === undefined || machine.state === 'up') return
-  throw new CliError({
-    code: 'E_OPERATION',
-    message: `cannot start a new member ${member}`,
-    found: `its machine ${machine.node} is ${machine.state}`,
-    fixes: [{ command: `skedia ${machine.state === 'cut off' ? 'heal' : 'start'} ${machine.name}` }],
-  })
+/** An operation waits for an election, but not for a majority that has failed. @throws CliError */
+async function requireMajority({ cluster, supervisor }: ManagedCluster, operation: string): Promise<void> {
+  const status = await supervisor.status()
+  const members = status.members.map(({ name }) => name)
+  const obstacles = affecting(obstaclesIn(cluster, status), members)
+  const lost = members.filter((name) => affecting(obstacles, [name]).length > 0)
+  if (!status.quorum && 2 * lost.length >= members.length)
+    requireNoObstacle(`cannot run skedia ${operation} without a quorum`, obstacles)
+}
+
+/** The pods of a node that is off, frozen or cut off cannot be drained. */
+async function isLost({ supervisor }: ManagedCluster, node: string): Promise<boolean> {
+  return (await supervisor.observeAll()).some(({ view, hasHostFault }) => view.name === node && hasHostFault)
 }
 
 async function memberChange(
@@ -102,7 +106,16 @@ async function memberChange(
       fixes: [{ command: 'skedia member list' }],
     })
   requireNoRivalChange(managed, name)
-  if (change !== 'remove' && cluster.shape.hasMachines) requireMachineUp(status, name)
+  // A new member would have the faults of its machine, and the partitions of its predecessor.
+  const own = affecting(
+    obstaclesIn(cluster, status),
+    change === 'add' && cluster.shape.hasMachines ? [`n${numberOf(name)}`] : [name],
+  )
+  if (change !== 'remove')
+    requireNoObstacle(
+      `cannot start a new member ${name}`,
+      own.filter(({ isShared }) => isShared),
+    )
   await requireSafe(managed.platform.clock, () => managed.supervisor.status(), { change, name })
   if (change === 'replace' && (joining ?? name) !== name)
     throw new CliError({
@@ -136,7 +149,11 @@ async function machineRemoval(managed: ManagedCluster, target: string, isForced:
     const name = `m${machine.number}`
     await requireSafe(managed.platform.clock, () => managed.supervisor.status(), { change: 'remove', name })
   }
-  return { kind: 'machine remove', machine, isForced }
+  return {
+    kind: 'machine remove',
+    machine,
+    isForced: isForced || (await isLost(managed, `n${machine.number}`)),
+  }
 }
 
 function namesOf({
@@ -181,10 +198,11 @@ async function nodeRemoval(managed: ManagedCluster, name: string, isForced: bool
       ],
     })
   requireNoRivalChange(managed, name)
-  if (!hasMember) return { kind: 'node remove', name, isForced }
+  const removal = { kind: 'node remove', name, isForced: isForced || (await isLost(managed, name)) } as const
+  if (!hasMember) return removal
   await requireSafe(managed.platform.clock, () => managed.supervisor.status(), {
     change: 'remove',
     name: member,
   })
-  return { kind: 'node remove', name, isForced, aside: newAsidePath(managed) }
+  return { ...removal, aside: newAsidePath(managed) }
 }

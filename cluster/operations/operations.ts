@@ -3,6 +3,8 @@
  * loads this on first use.
  */
 import { valueAt } from '../../api/meta/json.ts'
+import { describeActive } from '../../faults/active/commands.ts'
+import { affecting, obstaclesIn, requireNoObstacle } from './obstacles.ts'
 import { sometimes } from '../../platform/coverage.ts'
 import { numberOf } from '../definition/cluster-file.ts'
 import { removedError } from '../definition/machine-list.ts'
@@ -33,9 +35,20 @@ export async function runRequest(managed: ManagedCluster, request: unknown): Pro
   if (managed.cluster.isRemoved) throw removedError(managed.cluster)
   const target = String(field('target'))
   const owner = operation === 'member replace' ? supervisor.remoteOwnerOf(target) : undefined
-  if (owner && supervisor.remote)
+  if (owner && supervisor.remote) {
+    const obstacles = affecting(obstaclesIn(managed.cluster, await supervisor.status()), [target])
+    requireNoObstacle(
+      `cannot replace member ${target}`,
+      obstacles.filter(({ isShared }) => isShared),
+    )
     return supervisor.remote.forward(owner, '/operate', request, operationTimeoutMs)
+  }
   const timeoutMs = Number(field('timeoutMs')) || undefined
+  const faults = supervisor.faults.list()
+  const describeEnded = (): string => {
+    const ended = faults.filter((fault) => !supervisor.faults.list().includes(fault)).map(describeActive)
+    return ended.length > 0 ? ` · faults that have ended: ${ended.join('; ')}` : ''
+  }
   try {
     const outcome = await managed.exclusively(`skedia ${operation}`, async (signal) => {
       const attempt = { platform, dir, signal, timeoutMs }
@@ -50,10 +63,11 @@ export async function runRequest(managed: ManagedCluster, request: unknown): Pro
       await runChange(managed, attempt, entry)
       return outcomeOf(managed, entry.intent)
     })
-    managed.note(outcome)
-    return outcome
-  } catch (error) {
-    throw asCliError(error, dir)
+    managed.note(outcome + describeEnded())
+    return outcome + describeEnded()
+  } catch (cause) {
+    const { code, exitCode, message, found = '', fixes } = asCliError(cause, dir)
+    throw new CliError({ code, exitCode, message, found: found + describeEnded() || undefined, fixes, cause })
   }
 }
 
@@ -100,9 +114,7 @@ async function settleLocalOperations(managed: ManagedCluster, attempt: Attempt):
     } else if (intent.kind === 'upgrade') {
       // The new supervisor has died, and the processes that it took over with it.
       sometimes('operations: a supervisor takes its processes back')
-      const down = managed.supervisor.views().filter(({ phase }) => phase === 'down')
-      if (entry.completed.length > 0)
-        await managed.supervisor.start(({ name }) => down.some((view) => view.name === name))
+      if (entry.completed.length > 0) await managed.supervisor.faults.end(({ kind }) => kind === 'kill')
       await undoOperation(attempt, entry, {})
     } else if (!isCommitted)
       await undoOperation(attempt, entry, intent.kind === 'reset' ? resetOperation(managed, intent) : {})

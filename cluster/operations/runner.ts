@@ -190,7 +190,10 @@ function failureOf(
     fixes:
       isOffline && state !== undefined
         ? cause.fixes
-        : [...cause.fixes.filter(({ command }) => command !== next.command), next],
+        : [
+            ...cause.fixes.filter(({ command, why }) => command !== next.command || why?.startsWith('on ')),
+            next,
+          ],
     cause: error,
   })
 }

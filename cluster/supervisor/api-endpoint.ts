@@ -65,7 +65,7 @@ async function relayWarnings(balancer: BalancerService, note: EndpointOwner['not
 }
 
 function routingOf(supervisor: Supervisor): Routing {
-  const { cluster, faults } = supervisor
+  const { cluster, faultDriver } = supervisor
   const views = supervisor.views()
   const local = processesOfKind(cluster, 'apiserver').map((spec) => ({
     host: spec.host,
@@ -75,5 +75,5 @@ function routingOf(supervisor: Supervisor): Routing {
   const remote = controlPlaneOf(cluster)
     .filter(({ number }) => number !== cluster.machine?.number)
     .map(({ address }) => ({ host: address, port: cluster.basePort + 1 }))
-  return { backends: [...local, ...remote], links: faults.balancerLinks }
+  return { backends: [...local, ...remote], links: faultDriver.balancerLinks }
 }

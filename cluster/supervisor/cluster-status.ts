@@ -5,8 +5,11 @@
 import type { MemberStatus } from '../../store/client/index.ts'
 import type { ClusterFile } from '../definition/cluster-file.ts'
 import type { EtcdEndpointView } from '../store/etcd-engine.ts'
-import type { Link } from '../../faults/links.ts'
-import type { HostFault } from '../../faults/hosts/host-fault.ts'
+import type { ActiveFault } from '../../faults/active/active-fault.ts'
+import { type FaultRow, isOfProcess, rowOf } from '../../faults/active/commands.ts'
+import { isMember } from '../../faults/active/fault-target.ts'
+import { partitionedLinks } from '../../faults/active/wanted-state.ts'
+import { layoutOf } from '../definition/machines.ts'
 import type { ActiveImpairment, Impairment } from '../../faults/impairments/impairment.ts'
 import { machineOf } from '../definition/machine-list.ts'
 import { nameFlag, withClusterFlag } from '../messages/hints.ts'
@@ -73,7 +76,7 @@ export interface ClusterStatus extends MachineStatus {
   /** Injected link, disk and clock faults. */
   readonly impairments: readonly ActiveImpairment[]
   /** Injected faults of machines, nodes and pods, and partitions. Absent before release 0.7.0. */
-  readonly faults?: readonly HostFault[]
+  readonly faults?: readonly FaultRow[]
   /** Errors first. */
   readonly problems: readonly Problem[]
 }
@@ -87,9 +90,7 @@ interface StatusInput {
   /** Set if the store is an external etcd. */
   readonly etcd?: readonly EtcdEndpointView[] | undefined
   readonly impairments?: readonly ActiveImpairment[]
-  readonly faults?: readonly HostFault[]
-  /** The links between members that the partitions among `faults` cut. */
-  readonly partitioned?: readonly Link[]
+  readonly faults?: readonly ActiveFault[]
   /** Problems that do not come from the observations. */
   readonly problems?: readonly Problem[]
   readonly machines?: readonly JoinedMachineRow[] | undefined
@@ -100,7 +101,7 @@ interface StatusInput {
 }
 
 export function clusterStatus(input: StatusInput): ClusterStatus {
-  const { cluster, observations, etcd } = input
+  const { cluster, observations, etcd, faults = [] } = input
   const base = {
     name: cluster.name,
     dir: input.dir,
@@ -108,12 +109,12 @@ export function clusterStatus(input: StatusInput): ClusterStatus {
     kubeconfig: input.kubeconfig,
     runtime: cluster.runtime,
     impairments: input.impairments ?? [],
-    faults: input.faults ?? [],
+    faults: faults.flatMap((one) => (one.kind === 'impairment' || isOfProcess(one) ? [] : rowOf(one))),
     processes: observations
       .filter((one) => one.view.kind !== 'store')
       .map((one) => processRow(one, input.nowMs)),
   }
-  const partitioned = input.partitioned ?? []
+  const partitioned = partitionedLinks(layoutOf(cluster), faults).filter((link) => link.every(isMember))
   const known: readonly Impairment[] = [
     ...[input, ...observations.filter(({ view }) => view.kind === 'store')].flatMap(
       (one) => one.impairments ?? [],

@@ -8,8 +8,9 @@ import type { Platform } from '../../platform/platform.ts'
 import { stretched } from '../../platform/slowdown.ts'
 import { CliError, type ErrorCode, errorCodes, type Fix } from '../../component/cli-error.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
-import type { Groups } from '../../faults/hosts/host-fault.ts'
 import type { ActiveImpairment, Impairment, Partition } from '../../faults/impairments/impairment.ts'
+import type { ScheduledFaults } from '../../faults/active/injector.ts'
+import type { GroupNames } from '../../faults/active/partition.ts'
 import { fetchText, readText, type TextResponse } from '../../platform/http-text.ts'
 import { clusterFlag } from '../messages/hints.ts'
 import type { FoundCluster } from '../directory/location.ts'
@@ -24,14 +25,16 @@ type ControlPlatform = Pick<Platform, 'clock' | 'files' | 'processes' | 'network
 /** Longer than any wait of the supervisor for a process, even on a machine that is short of CPU. */
 const defaultTimeoutMs = 60_000
 
-export interface ControlClient {
+export interface ControlClient extends ScheduledFaults {
   readonly supervisorPid: number
   status(): Promise<ClusterStatus>
   operate(request: OperationRequest): Promise<string>
   planRecovery(): Promise<RecoveryPlan>
   act(action: Action, target: string): Promise<Acted>
+  /** Hits all targets at one instant. @throws CliError E_OPERATION up to release 0.7.0 */
+  actOnAll(action: Action, targets: readonly string[]): Promise<readonly Acted[]>
   /** It lasts until its name, or any name in its groups, is healed. */
-  partition(groups: Groups): Promise<Acted>
+  partition(groups: GroupNames): Promise<Acted>
   /** It survives member restarts, until it is removed or one of its members is healed. */
   impair(impairment: Impairment | Partition): Promise<ActiveImpairment>
   /** Removes these impairments (default: all). @returns how many frames, syncs and timers they affected */
@@ -81,6 +84,14 @@ export function connectControl(
     operate: (request) => call<string>('POST', 'operate', request),
     planRecovery: () => call<RecoveryPlan>('GET', 'recovery-plan'),
     act: (action, target) => call<Acted>('POST', 'act', { action, target }),
+    actOnAll: (action, targets) =>
+      call(
+        'POST',
+        'act-on-all',
+        targets.map((target) => ({ action, target })),
+      ),
+    begin: (faults) => call('POST', 'begin', faults),
+    end: (ids) => call('POST', 'end', { ids }),
     partition: (groups) => call<Acted>('POST', 'partition', groups),
     impair: (impairment) => call<ActiveImpairment>('POST', 'impair', impairment),
     clear: (ids) => call<number>('POST', 'mend', { ids }),

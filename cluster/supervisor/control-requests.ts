@@ -1,6 +1,7 @@
 /** Reads the requests of the control port and of the machine API, and writes their responses. */
 import { type Action, actions } from '../../faults/actions.ts'
-import type { Groups } from '../../faults/hosts/host-fault.ts'
+import type { GroupNames } from '../../faults/active/partition.ts'
+import { flawOf, type UntimedFault } from '../../faults/fault.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { readText } from '../../platform/http-text.ts'
 import type { HttpRequest, HttpResponse } from '../../platform/network.ts'
@@ -20,7 +21,7 @@ export function parseAct(parsed: unknown): { action: Action; target: string } {
   })
 }
 
-export function parseGroups(parsed: unknown): Groups {
+export function parseGroups(parsed: unknown): GroupNames {
   const isGroup = (group: unknown) => Array.isArray(group) && group.every((name) => typeof name === 'string')
   if (Array.isArray(parsed) && parsed.every(isGroup)) return parsed
   throw new CliError({
@@ -28,6 +29,12 @@ export function parseGroups(parsed: unknown): Groups {
     message: 'a partition needs lists of names',
     found: JSON.stringify(parsed).slice(0, 200),
   })
+}
+
+export function parseFaults(parsed: unknown): readonly UntimedFault[] {
+  const found = Array.isArray(parsed) ? parsed.map((one) => flawOf(one)).find(Boolean) : typeof parsed
+  if (Array.isArray(parsed) && found === undefined) return parsed
+  throw new CliError({ code: 'E_USAGE', message: 'POST /begin needs a list of faults', found })
 }
 
 export async function readJson(request: HttpRequest): Promise<unknown> {

@@ -1,6 +1,8 @@
 import t from 'tap'
-import type { HostFault } from '../../faults/hosts/host-fault.ts'
 import type { Link } from '../../faults/links.ts'
+import type { ActiveFault } from '../../faults/active/active-fault.ts'
+import { parsePartition } from '../../faults/active/partition.ts'
+import { layoutOf } from '../definition/machines.ts'
 import { planCluster } from '../definition/cluster-plan.ts'
 import { machineStatus } from './machine-status.ts'
 import type { Observation } from './observation.ts'
@@ -18,7 +20,7 @@ function statusWith(
     links = [],
     args,
     faults = [],
-  }: { faults?: HostFault[]; down?: RegExp; links?: Link[]; args?: string[] },
+  }: { faults?: ActiveFault[]; down?: RegExp; links?: Link[]; args?: string[] },
   members = 2,
 ) {
   const observations = cluster.processes.map(
@@ -54,11 +56,8 @@ void t.test('an apiserver counts only for the clients that know and reach it', a
 })
 
 void t.test('a node that a partition separates from the API does not count', async (t) => {
-  const groups = [['node/n1', 'node/n2', 'node/n3'], ['api']]
-  t.equal(
-    statusWith({ faults: [{ kind: 'partition', target: 'partition/1', groups }] }).toleratesLosingMachines,
-    1,
-  )
+  const groups = parsePartition(layoutOf(cluster), [['node/n1', 'node/n2', 'node/n3'], ['api']])
+  t.equal(statusWith({ faults: [{ kind: 'split', id: 1, groups }] }).toleratesLosingMachines, 1)
 })
 
 void t.test('a machine is down only if all of its processes are', async (t) => {

@@ -1,9 +1,10 @@
 /** The state of a cluster's machines, and how many of them it can lose. Pure. */
 import { type ClusterFile, portOf, processesOfKind } from '../definition/cluster-file.ts'
-import { type Machine, machinesOf } from '../definition/machines.ts'
+import { layoutOf, type Machine, machinesOf } from '../definition/machines.ts'
 import { nodeNameOf } from '../definition/node-identity.ts'
-import { type HostFault, severedLinks } from '../../faults/hosts/host-fault.ts'
 import type { Link } from '../../faults/links.ts'
+import type { ActiveFault } from '../../faults/active/active-fault.ts'
+import { partitionedLinks } from '../../faults/active/wanted-state.ts'
 import type { Impairment } from '../../faults/impairments/impairment.ts'
 import type { ProcessView } from '../host/supervised-process.ts'
 import { isWorking, type Observation } from './observation.ts'
@@ -29,7 +30,7 @@ interface Evidence {
   readonly cluster: ClusterFile
   readonly observations: readonly Observation[]
   readonly impairments?: readonly Impairment[]
-  readonly faults?: readonly HostFault[]
+  readonly faults?: readonly ActiveFault[]
   readonly machines?: readonly JoinedMachineRow[] | undefined
 }
 
@@ -39,12 +40,10 @@ export function machineStatus(evidence: Evidence, toleratesLosing: number): Mach
   const machines = machinesOf(cluster)
   if (machines.length === 0) return {}
   const controlPlane = machines.filter(({ role }) => role === 'control-plane')
-  const layout = { processes: ['supervisor', ...cluster.processes.map(({ name }) => name)], machines }
   // The other faults show in the state of their processes.
-  const partitions = faults.filter(({ kind }) => kind === 'partition')
   const cuts = [
     ...impairments.flatMap((one) => (one.kind === 'cut' ? one.links : [])),
-    ...severedLinks(layout, partitions),
+    ...partitionedLinks(layoutOf(cluster), faults),
   ]
   const canLose = (count: number) =>
     subsetsOf(controlPlane, count).every((lost) => worksWithout(evidence, cuts, lost))

@@ -1,9 +1,10 @@
 /** Applies the resolver of `faults/targets.ts` to a cluster of real processes. Pure. */
 import { CliError } from '../../component/cli-error.ts'
-import type { Layout } from '../../faults/hosts/host-fault.ts'
-import { FaultRefused, isRole, type Replica, resolveTargets } from '../../faults/targets.ts'
+import { isRole, type Replica, resolveTargets } from '../../faults/targets.ts'
+import { UnsupportedFault } from '../../faults/target.ts'
+import { parseTarget } from '../../faults/active/fault-target.ts'
+import { FaultRefused } from '../../faults/refusal.ts'
 import type { ClusterFile } from '../definition/cluster-file.ts'
-import { machinesOf } from '../definition/machines.ts'
 import { nodeIdOf } from '../definition/node-identity.ts'
 import type { ClusterStatus } from './cluster-status.ts'
 
@@ -23,7 +24,8 @@ export function targetsOf(
       fixes: [{ command: 'skedia status', why: 'show its members' }],
     })
   const idOf = (name: string): string => {
-    if (name.startsWith('node/')) return `node/${nodeIdOf(cluster, name.slice('node/'.length))}`
+    const target = parseTarget(name)
+    if (target.kind === 'node') return `node/${nodeIdOf(cluster, target.node)}`
     return cluster.processes.some((spec) => spec.name === name) ? name : nodeIdOf(cluster, name)
   }
   try {
@@ -45,27 +47,11 @@ export function replicasOf({ members, processes, leader }: ClusterStatus): reado
   ]
 }
 
-/** A supervisor cannot take a joined machine down as a whole, because it runs on it. */
-export function layoutOf(cluster: ClusterFile): Layout {
-  return {
-    processes: [...cluster.processes.map(({ name }) => name), 'supervisor'],
-    machines: cluster.machine ? [] : machinesOf(cluster),
-  }
-}
-
-/** Also has the processes of joined machines, to whose supervisors a fault is forwarded. */
-export function wholeLayoutOf(cluster: ClusterFile): Layout {
-  const { processes, machines } = layoutOf(cluster)
-  return {
-    processes: [...new Set([...processes, ...machinesOf(cluster).flatMap((one) => one.processes)])],
-    machines,
-  }
-}
-
 /** @throws CliError in place of a `FaultRefused`, and any other error as it is */
 export function rethrowRefusal(error: unknown): never {
+  if (error instanceof UnsupportedFault) throw new CliError({ code: 'E_USAGE', message: error.message })
   if (!(error instanceof FaultRefused)) throw error
-  const { code, attempted: message, found } = error
-  const command = message.includes('pod/') ? 'kubectl get pods -A -o wide' : 'skedia status'
+  const { code, attempted: message, found, remedy } = error
+  const command = remedy ?? (message.includes('pod/') ? 'kubectl get pods -A -o wide' : 'skedia status')
   throw new CliError({ code, message, found, fixes: [{ command }] })
 }

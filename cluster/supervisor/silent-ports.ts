@@ -3,6 +3,9 @@
  * processes, and refuse new ones.
  */
 import { deferred } from '../../platform/deferred.ts'
+import { withDeadline } from '../../platform/clock.ts'
+import { deadlinesMs } from '../../platform/liveness.ts'
+import { untilAborted } from '../../platform/signals.ts'
 import type { ByteConnection } from '../../platform/network.ts'
 import type { Component, Platform } from '../../platform/platform.ts'
 import type { ProcessSpec } from '../definition/cluster-file.ts'
@@ -15,7 +18,7 @@ const connectionsMax = 32
  * @param bequeath has the process call `bequeathSockets` with this port, and returns whether it did
  */
 export async function holdSockets(
-  { network, processes }: Platform,
+  { clock, log, network, processes }: Platform,
   bequeath: (port: number) => Promise<boolean>,
 ): Promise<Component | undefined> {
   if (processes.bequeathSockets === undefined) return undefined
@@ -25,10 +28,15 @@ export async function holdSockets(
   if (!(await bequeath(listener.address.port))) return listener.close().then(() => undefined)
   return {
     close: async () => {
-      const heir = await connected.promise
-      heir.end()
-      // The ports are free once the heir has exited, which ends or resets its connection.
-      await heir.read().catch(() => {})
+      const exited = connected.promise.then((heir) => {
+        heir.end()
+        // The ports are free once the heir has exited, which ends or resets its connection.
+        return heir.read().catch(() => {})
+      })
+      const deadline = { clock, timeoutMs: deadlinesMs.request, attempted: 'release the held sockets' }
+      await withDeadline(deadline, (signal) => untilAborted(exited, signal)).catch((error: unknown) =>
+        log.warn('a port may still be in use', { error }),
+      )
       await listener.close()
     },
   }

@@ -1,6 +1,8 @@
 /** Derives the problems of a cluster from the state of its processes. Pure. */
 import type { Fix } from '../../component/cli-error.ts'
-import type { ActiveImpairment } from '../../faults/impairments/impairment.ts'
+import { type ActiveImpairment, describeImpairment } from '../../faults/impairments/impairment.ts'
+import type { ActiveFault } from '../../faults/active/active-fault.ts'
+import { describeActive, nameOf, remedyFor } from '../../faults/active/commands.ts'
 import type { Link } from '../../faults/links.ts'
 import type { Problem } from '../../component/problem.ts'
 import { forkProblem } from './fork-problem.ts'
@@ -50,30 +52,18 @@ export function findProblems(evidence: Evidence): readonly Problem[] {
   ]
 }
 
+export function faultProblem(fault: ActiveFault): Problem {
+  const fixes = [{ command: `skedia ${remedyFor(fault)} ${nameOf(fault)}` }]
+  return { code: 'fault-injected', severity: 'warning', message: describeActive(fault), fixes }
+}
+
 export function impairmentProblem(one: ActiveImpairment): Problem {
   const target = 'links' in one ? one.links.flat().find((name) => name !== 'supervisor') : one.member
   const fix = { command: `skedia heal ${target}` }
   const [skew] = one.kind === 'clock-jump' ? clockSkewProblems(one.member, one.offsetMs, fix) : []
-  return skew ?? { code: 'fault-injected', severity: 'warning', message: impairmentText(one), fixes: [fix] }
-}
-
-function impairmentText(impairment: ActiveImpairment): string {
-  const whose =
-    'links' in impairment ? impairment.links.map((link) => link.join('→')).join(' ') : impairment.member
-  switch (impairment.kind) {
-    case 'cut':
-      return `links are cut: ${whose}`
-    case 'delay':
-      return `links are ${impairment.delayMs} ms slower: ${whose}`
-    case 'slow-disk':
-      return `the disk of ${whose} is ${impairment.delayMs} ms slower`
-    case 'hung-disk':
-      return `the disk of ${whose} hangs`
-    case 'clock-jump':
-      return `the clock of ${whose} is off by ${impairment.offsetMs} ms`
-    case 'clock-drift':
-      return `the clock of ${whose} runs at ${impairment.ratePercent} %`
-  }
+  return (
+    skew ?? { code: 'fault-injected', severity: 'warning', message: describeImpairment(one), fixes: [fix] }
+  )
 }
 
 function reportedProblems(one: Observation, hasQuorum: boolean): readonly Problem[] {
@@ -268,7 +258,8 @@ function processProblem(one: Observation, hasQuorum: boolean): Problem | undefin
   return {
     code: 'process-unavailable',
     severity: 'warning',
-    message: `${one.view.name} ${text}`,
+    // A kubelet has the name of its node and machine, which may be up.
+    message: `${one.view.kind === 'kubelet' ? 'the kubelet of ' : ''}${one.view.name} ${text}`,
     fixes: [fix],
   }
 }

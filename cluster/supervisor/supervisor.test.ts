@@ -148,7 +148,7 @@ void t.test('"kill leader" fails without a leader', async (t) => {
 void t.test('links are cut by the member itself, with the token', async (t) => {
   const { supervisor, posts } = await running(healthy)
   await supervisor.act('cut', 'm1')
-  t.same(posts, ['m1/cut Bearer secret'])
+  t.same(posts, ['m1/impair Bearer secret'])
   const status = await supervisor.status()
   t.match(status.members[0], { name: 'm1', cut: true, healthy: false })
   t.equal(status.toleratesLosing, 0)

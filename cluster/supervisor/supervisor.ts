@@ -2,7 +2,23 @@
  * Keeps a cluster's processes running and injects faults into them. It runs inside `skedia up`; other
  * commands reach it through `control-server.ts`.
  */
-import { type Action, undoActions } from '../../faults/actions.ts'
+import { deepEqual } from '../../api/meta/json.ts'
+import { defined } from '../../platform/assert.ts'
+import type { Action } from '../../faults/actions.ts'
+import { type ActiveFault, processesUnder } from '../../faults/active/active-fault.ts'
+import { ActiveFaults } from '../../faults/active/active-faults.ts'
+import {
+  act,
+  describeActive,
+  isOfProcess,
+  nameOf,
+  partition,
+  remedyFor,
+} from '../../faults/active/commands.ts'
+import { type FaultTarget, isMember, parseTarget, processesOf } from '../../faults/active/fault-target.ts'
+import type { GroupNames } from '../../faults/active/partition.ts'
+import { partitionedLinks } from '../../faults/active/wanted-state.ts'
+import type { Timer } from '../../platform/clock.ts'
 import type { HttpClient } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
 import type { ChildProcess } from '../../platform/processes.ts'
@@ -20,12 +36,9 @@ import {
 } from '../definition/cluster-file.ts'
 import { endpointOf } from '../definition/configuration.ts'
 import { type EtcdEndpointView, openEtcdEngine } from '../store/etcd-engine.ts'
-import { layoutOf, rethrowRefusal, targetsOf } from './roles.ts'
-import { type Groups, isPod, nodeOf, partitionedLinks, processesOf } from '../../faults/hosts/host-fault.ts'
-import { hostTargetOf } from '../../faults/hosts/host-faults.ts'
-import type { Link } from '../../faults/links.ts'
+import { rethrowRefusal, targetsOf } from './roles.ts'
 import { isRole } from '../../faults/targets.ts'
-import { type FaultsState, InjectedFaults } from './injected-faults.ts'
+import { SupervisorDriver } from './fault-driver.ts'
 import { fetchHealth, healthTimeoutMs } from '../health/health-client.ts'
 import { clusterFlag } from '../messages/hints.ts'
 import { hostProcessesOf } from './host-processes.ts'
@@ -43,14 +56,14 @@ import { memberStatusOf, type Observation } from './observation.ts'
 import { awaitProbes } from './peer-links.ts'
 import { recordChildren, type RecordedChild } from '../host/orphans.ts'
 import type { RemoteMachines } from './remote-machines.ts'
-import { cpuProblem } from './status-problems.ts'
+import { cpuProblem, faultProblem } from './status-problems.ts'
 import { type CommandLine, type ProcessView, SupervisedProcess } from '../host/supervised-process.ts'
 
 /** The result of an action. */
 export interface Acted {
   readonly action: Action
   readonly name: string
-  readonly kind: ProcessKind | 'machine' | 'node' | 'pod' | 'partition' | 'cluster'
+  readonly kind: ProcessKind | FaultTarget['kind'] | 'cluster'
   /** False if it was in that state already. Absent before release 0.7.0. */
   readonly changed?: boolean
   /** Wall time just before the action. */
@@ -59,6 +72,10 @@ export interface Acted {
   readonly pid: number | null
   readonly role: string | null
   readonly term: number | null
+  /** What a new fault was seen to do. */
+  readonly evidence?: string | undefined
+  /** Describes each fault that the action has ended. */
+  readonly ended?: readonly string[] | undefined
 }
 
 export interface SupervisorOptions {
@@ -77,7 +94,9 @@ export interface SupervisorOptions {
 }
 
 /** What a successor needs in order to continue. */
-export interface SupervisorState extends FaultsState {
+export interface SupervisorState {
+  /** Absent up to release 0.7.0. */
+  readonly faults?: readonly ActiveFault[]
   readonly views: readonly ProcessView[]
   /** The wall time at which the views' monotonic clock was zero. */
   readonly epochMs: number
@@ -97,11 +116,14 @@ const starvedSlowdown = 5
 const etcdTimeoutMs = 1_000
 /** Further consecutive exits of a process are not reported. */
 const notesInRowMax = 3
+/** While a fault is active, pods, nodes and addresses come and go. */
+const faultSyncMs = 1_000
 
 export class Supervisor {
   /** For warnings that the user must see. */
   readonly log: Platform['log']
-  readonly faults: InjectedFaults
+  readonly faults: ActiveFaults
+  readonly faultDriver: SupervisorDriver
   /** The token of the metrics relay. */
   readonly metricsToken: string
   /** True while another supervisor owns the files in `run/`, during an upgrade. */
@@ -122,6 +144,8 @@ export class Supervisor {
   #isRecording = false
   #recorded: readonly RecordedChild[] = []
   #lastStoreFaultMs: number | undefined
+  #faultSync: Timer | undefined
+  #recordedFaults: readonly ActiveFault[] = []
 
   constructor(options: SupervisorOptions) {
     this.#options = options
@@ -135,7 +159,7 @@ export class Supervisor {
     this.#etcd = etcd && openEtcdEngine(options.platform, etcd)
     for (const spec of options.cluster.processes) this.#processes.set(spec.name, this.#supervise(spec))
     const currentCluster = () => this.#cluster
-    this.faults = new InjectedFaults({
+    this.faultDriver = new SupervisorDriver({
       ...options,
       platform: { ...options.platform, log: this.log },
       get cluster() {
@@ -143,10 +167,13 @@ export class Supervisor {
       },
       health: this.#health,
       process: (name) => this.#process(name),
-      onChange: () => this.watchdog?.inform(),
+      onChange: () => this.#recordFaults(),
       reroute: async () => this.reroute?.(),
     })
-    this.addProblemSource(() => this.faults.problems())
+    this.faults = new ActiveFaults(options.platform.clock, this.faultDriver)
+    this.addProblemSource(() =>
+      this.faults.list().flatMap((one) => (isOfProcess(one) ? [] : faultProblem(one))),
+    )
   }
 
   /** The current definition of the cluster. */
@@ -168,6 +195,7 @@ export class Supervisor {
     for (const spec of cluster.processes)
       if (!this.#processes.has(spec.name)) this.#processes.set(spec.name, this.#supervise(spec))
     this.#record()
+    await this.#syncFaults()
     await this.reroute?.()
   }
 
@@ -176,7 +204,7 @@ export class Supervisor {
     return {
       views: this.views(),
       epochMs: platform.clock.wallMs() - platform.clock.monotonicMs(),
-      ...this.faults.state(),
+      faults: this.faults.list(),
       kubeletEnv,
     }
   }
@@ -188,13 +216,17 @@ export class Supervisor {
       await this.#processes
         .get(view.name)
         ?.adopt({ ...view, startedMs: view.startedMs && view.startedMs + shiftMs }, children.get(view.name))
-    await this.faults.adopt({ ...state, cut: state.cut.filter((name) => children.has(name)) })
+    await this.#syncFaults(state.faults)
   }
 
-  /** Stops one process gracefully. A leader transfers leadership first. */
+  /** Stops one process gracefully. A leader transfers leadership first. Its machine's faults stay. */
   async stopProcess(name: string): Promise<void> {
-    this.faults.noteExit(name)
-    await this.#process(name).stop(stopGraceMs)
+    const state = this.faults.wanted().processes.get(name)
+    for (const fault of this.faults.list())
+      if ((fault.pid || fault.kind === 'kill') && nameOf(fault) === name)
+        this.#options.onNote(`an operation stops ${name}, which ends this fault: ${describeActive(fault)}`)
+    await this.#process(name).stop(state && this.faultDriver.isSilenced(name) ? 0 : stopGraceMs)
+    await this.#syncFaults()
   }
 
   commandLineOf(name: string): CommandLine {
@@ -208,14 +240,24 @@ export class Supervisor {
     this.#problemSources.push(source)
   }
 
-  /** Spawns the selected processes concurrently. Each retries until its dependencies are up. */
+  /**
+   * Spawns the selected processes concurrently. Each retries until its dependencies are up. One that a fault
+   * holds down starts when that fault ends.
+   */
   async start(isSelected: (spec: ProcessSpec) => boolean): Promise<void> {
-    const selected = this.#cluster.processes.filter(isSelected)
-    // A process cannot run while its machine is frozen or has no power.
-    const obstacles = selected.flatMap(({ name }) => this.faults.hosts.over(name))
-    if (obstacles.length > 0)
-      await this.faults.hosts.end((one) => one.kind !== 'cut' && obstacles.includes(one))
-    await Promise.all(selected.map((spec) => this.#process(spec.name).start()))
+    const { processes } = this.faults.wanted()
+    const isHeld = (name: string) => processes.has(name) && processes.get(name) !== 'paused'
+    const selected = this.#cluster.processes.filter(isSelected).map(({ name }) => this.#process(name))
+    await Promise.all(selected.flatMap((one) => (isHeld(one.name) ? [] : one.start())))
+  }
+
+  /** Leaves no fault in the kernel, and starts no process. */
+  async closeFaults(): Promise<void> {
+    this.faultDriver.close()
+    await this.faults
+      .end(() => true)
+      .catch((error: unknown) => this.log.warn('cannot undo the faults', { error }))
+    this.#faultSync?.cancel()
   }
 
   /** The problems of this machine that do not follow from the state of a process. */
@@ -282,35 +324,47 @@ export class Supervisor {
       kubeconfig: clusterPaths(dir).kubeconfig,
       observations: seen,
       etcd: (await this.observeEtcd()) ?? remote?.etcd,
-      impairments: this.faults.impairments.list(),
-      faults: this.faults.hosts.list(),
-      partitioned: this.#partitioned(),
+      impairments: this.faults.impairments(),
+      faults: this.faults.list(),
       nowMs: platform.clock.monotonicMs(),
     })
   }
 
   /** `target` is as for `targetsOf`. `heal` also takes `all`. @throws CliError */
   async act(action: Action, target: string): Promise<Acted> {
-    const status =
-      isRole(target) || /^m\d/.test(target) ? await this.status(await this.observeAll()) : undefined
-    const [first = target, ...others] = targetsOf(this.#cluster, status, action, [target])
-    const actOn = (name: string) => this.#actOn(action, name, status).catch(rethrowRefusal)
-    const [acted] = await Promise.all([actOn(first), ...others.map(actOn)])
-    return acted
+    return defined((await this.actOnAll(action, [target]))[0], target)
+  }
+
+  /** The targets on this host are hit at one instant. @throws CliError */
+  async actOnAll(action: Action, targets: readonly string[]): Promise<readonly Acted[]> {
+    const needsStatus = targets.some((target) => isRole(target) || isMember(target))
+    const status = needsStatus ? await this.status(await this.observeAll()) : undefined
+    const names = targetsOf(this.#cluster, status, action, targets)
+    const forwarded = names.map((name) => {
+      const target = parseTarget(name)
+      const owner = this.remoteOwnerOf('node' in target ? target.node : name)
+      return owner && this.remote?.forward<Acted>(owner, '/act', { action, target: name })
+    })
+    const own = this.#actHere(
+      action,
+      names.filter((_, at) => !forwarded[at]),
+      status,
+    ).catch(rethrowRefusal)
+    return (await Promise.all([own, ...forwarded.filter((one) => one !== undefined)])).flat()
   }
 
   /** The groups name no roles. @throws CliError */
-  async partition(groups: Groups): Promise<Acted> {
+  async partition(groups: GroupNames): Promise<Acted> {
     const { clock, log } = this.#options.platform
     const atMs = clock.wallMs()
-    const name = await this.faults.hosts.partition(groups).catch(rethrowRefusal)
+    const name = await partition(this.faults, groups).catch(rethrowRefusal)
     log.info(`${name} begins, as requested`, { groups: JSON.stringify(groups) })
     return { action: 'cut', name, kind: 'partition', changed: true, atMs, pid: null, role: null, term: null }
   }
 
   /** SIGTERM group by group. */
   async stop(): Promise<void> {
-    await this.faults.close()
+    await this.closeFaults()
     for (const kinds of stopOrder) {
       const group = [...this.#processes.values()].filter((process) =>
         kinds.some((kind) => kind === process.view().kind),
@@ -323,7 +377,7 @@ export class Supervisor {
 
   /** SIGKILL to all at once. */
   async stopNow(): Promise<void> {
-    await this.faults.close()
+    await this.closeFaults()
     await Promise.all([...this.#processes.values()].map((process) => process.kill()))
     this.#health.close()
     await this.#etcd?.close()
@@ -334,8 +388,8 @@ export class Supervisor {
     const cluster = this.#cluster
     const observations = await this.observe()
     const impairments = [
-      ...this.faults.impairments.list(),
-      { kind: 'cut', links: this.#partitioned() } as const,
+      ...this.faults.impairments(),
+      { kind: 'cut', links: partitionedLinks(this.faults.layout, this.faults.list()) } as const,
     ]
     return awaitProbes(this.#options.platform.clock, { observations, impairments }, async (one) => ({
       ...one,
@@ -343,19 +397,17 @@ export class Supervisor {
     }))
   }
 
-  #partitioned(): readonly Link[] {
-    return partitionedLinks(layoutOf(this.#cluster), this.faults.hosts.list())
-  }
-
   async #observe(spec: ProcessSpec): Promise<Observation> {
     const { platform, dir } = this.#options
     const process = this.#process(spec.name)
-    const health = this.faults.canReach(spec) ? await fetchHealth(platform, this.#health, spec) : undefined
+    const health = this.faultDriver.canReach(spec)
+      ? await fetchHealth(platform, this.#health, spec)
+      : undefined
     const observation = {
       view: process.view(),
       health,
-      isCut: this.faults.isCut(spec.name),
-      ...(this.faults.hosts.over(spec.name).length > 0 && { hasHostFault: true }),
+      isCut: this.faultDriver.isIsolated(spec.name),
+      ...(this.faultDriver.isSilenced(spec.name) && { hasHostFault: true }),
       hasData: this.#hasData(spec),
       isJoining: spec.name === this.#cluster.membership?.joining,
     }
@@ -365,43 +417,63 @@ export class Supervisor {
     return { ...observation, ...lastFailure(platform.files, logFile, process.troubleSinceMs) }
   }
 
-  async #actOn(action: Action, target: string, status: ClusterStatus | undefined): Promise<Acted> {
+  async #actHere(
+    action: Action,
+    names: readonly string[],
+    status?: ClusterStatus,
+  ): Promise<readonly Acted[]> {
     const { clock, log } = this.#options.platform
-    const owner = this.remoteOwnerOf(nodeOf(target) ?? target)
-    if (owner && this.remote) return this.remote.forward<Acted>(owner, '/act', { action, target })
+    const { layout } = this.faults
+    const views = this.views()
     const base = { action, atMs: clock.wallMs(), pid: null, role: null, term: null }
-    if (action === 'heal' && target === 'all')
-      return { ...base, name: target, kind: 'cluster', changed: await this.#healAll() }
-    const spec = target.includes('/') ? undefined : processNamed(this.#cluster, target)
-    const layout = layoutOf(this.#cluster)
-    const host = hostTargetOf(layout, action, target)
-    const hit = processesOf(layout, host ?? '')
-      .concat(spec?.name ?? [])
-      .map((name) => processNamed(this.#cluster, name))
-    if (action === 'start') for (const one of hit) this.#requireStartable(one)
-    if (action in undoActions && hit.some(({ kind }) => kind === 'store'))
-      this.#lastStoreFaultMs = clock.monotonicMs()
-    const pid = this.#processes.get(target)?.view().pid ?? null
-    const change = await this.faults.act(action, target)
-    this.#record()
-    log.info(`${action} ${change.name}, as requested`, { pid })
-    if (action !== 'kill' && layout.machines.some(({ name }) => name === change.name))
-      return { ...base, ...change, kind: 'machine' }
-    const { role = null, term = null } = status?.members.find((row) => row.name === target) ?? {}
-    const kind = spec?.kind ?? (isPod(target) ? 'pod' : nodeOf(target) ? 'node' : 'partition')
-    return { ...base, ...change, kind, pid, role, term }
+    if (action === 'heal' && names.includes('all')) {
+      for (const name of this.faults.wanted().processes.keys()) this.#requireStartable(name)
+      const ended = (await this.faults.end(() => true)).map(describeActive)
+      return [{ ...base, name: 'all', kind: 'cluster', changed: ended.length > 0, ended }]
+    }
+    const targets = names.map((name) => parseTarget(name, layout))
+    for (const { kind, name } of targets) if (kind === 'process') processNamed(this.#cluster, name)
+    if (action === 'start')
+      for (const name of targets.flatMap((one) => processesOf(layout, one))) this.#requireStartable(name)
+    const results = await act(this.faults, action, names)
+    // A process without a fault may be waiting for its next restart.
+    if (action === 'start') await this.start(({ name }) => names.includes(name))
+    return results.map(({ target: { name, kind }, atMs = base.atMs, evidence, ...result }): Acted => {
+      const { pid = null, phase = 'running' } = views.find((view) => view.name === name) ?? {}
+      log.info(`${action} ${name}, as requested`, { pid })
+      const changed = result.changed || (action === 'start' && phase !== 'running')
+      const acted = { ...base, name, kind, changed, atMs, evidence, ended: result.ended?.map(describeActive) }
+      if (kind === 'machine' || !this.#processes.has(name)) return acted
+      const { role = null, term = null } = status?.members.find((row) => row.name === name) ?? {}
+      return { ...acted, kind: processNamed(this.#cluster, name).kind, pid, role, term }
+    })
   }
 
-  /** Undoes every fault on this host. Returns whether there was any. */
-  async #healAll(): Promise<boolean> {
-    const { hosts, impairments } = this.faults
-    const before = this.faults.state()
-    const stopped = this.views().filter(({ phase, isPaused }) => phase === 'down' || isPaused)
-    await impairments.clear()
-    await Promise.all(stopped.map(({ name }) => this.#actOn('start', name, undefined)))
-    await hosts.end(() => true)
-    await Promise.all(before.cut.map((name) => this.#actOn('heal', name, undefined)))
-    return [stopped, ...Object.values(before)].some((list) => list.length > 0)
+  async #syncFaults(adopted: readonly ActiveFault[] = []): Promise<void> {
+    if (this.faults.list().length + adopted.length === 0) return
+    await this.faults
+      .sync(adopted)
+      .catch((error: unknown) => this.log.warn('cannot maintain the injected faults', { error }))
+  }
+
+  /** Tells the watchdog and the record of elections. A process records its own kills and pauses. */
+  #recordFaults(): void {
+    const { clock, recorder } = this.#options.platform
+    const { layout } = this.faults
+    const faults = this.faults.list()
+    this.#faultSync?.cancel()
+    if (!faults.every(isOfProcess))
+      this.#faultSync = clock.setTimer(faultSyncMs, () => void this.#syncFaults())
+    if (deepEqual(faults, this.#recordedFaults)) return
+    const begun = faults.filter((one) => 'target' in one && !this.#recordedFaults.includes(one))
+    if (begun.some((one) => processesUnder(layout, one).some(isMember)))
+      this.#lastStoreFaultMs = clock.monotonicMs()
+    this.#recordedFaults = faults
+    const active = faults
+      .filter((one) => !isOfProcess(one) || remedyFor(one) === 'heal')
+      .map((one) => ({ label: describeActive(one), targets: processesUnder(layout, one) }))
+    recorder?.record({ type: 'faults', atMs: recorder.nowMs(), active })
+    this.watchdog?.inform()
   }
 
   /** Founders have no data before their first start. */
@@ -421,7 +493,8 @@ export class Supervisor {
   }
 
   /** @throws CliError */
-  #requireStartable({ name, kind }: ProcessSpec): void {
+  #requireStartable(name: string): void {
+    const { kind } = processNamed(this.#cluster, name)
     if (this.#cluster.isRemoved) throw removedError(this.#cluster)
     const isHeld = this.#journal().some((entry) => entry.intent.kind === 'rebuild' && holdsMembers(entry))
     if (isHeld && (kind === 'store' || kind === 'apiserver'))
@@ -457,6 +530,7 @@ export class Supervisor {
       processes: platform.processes,
       onChange: () => {
         this.#record()
+        void this.#syncFaults()
         if (spec.kind === 'apiserver') void this.reroute?.()
       },
       onStatus: (status) =>
@@ -472,7 +546,6 @@ export class Supervisor {
 
   /** Reports only the first few exits of a crash loop. */
   #reportExit(name: string, reason: string, restartMs: number): void {
-    this.faults.noteExit(name)
     if (this.#process(name).view().failuresInRow > notesInRowMax) return
     const flag = clusterFlag({ name: this.#cluster.name, dir: this.#options.dir })
     this.#options.onNote(

@@ -25,6 +25,8 @@ export interface FaultPortRequest {
   readonly impairments: readonly ActiveImpairment[]
   /** Its machine is cut off, so it must not serve the clients that have no fault port either. */
   readonly isIsolated?: boolean
+  /** As for `POST /cut`, until the next request. */
+  readonly isolation?: Isolation
 }
 
 /** By impairment id: the number of frames, syncs or clock readings that it affected before this request. */
@@ -53,7 +55,8 @@ export class FaultPort<P extends Pick<Platform, 'clock' | 'disk' | 'network'> = 
   readonly #gate: LinkGate
   /** Set between `POST /cut` and `POST /heal`. */
   #isolation: Isolation | undefined
-  #isMachineIsolated = false
+  /** That of the latest `POST /impair`. */
+  #listedIsolation: Isolation | undefined
   /** The syncs that wait for a hung disk. */
   readonly #hung: (() => void)[] = []
   #peers: ReadonlyMap<string, unknown> = new Map()
@@ -96,7 +99,7 @@ export class FaultPort<P extends Pick<Platform, 'clock' | 'disk' | 'network'> = 
       .map((each): Counted => ({ ...parse(each), id: Number(each.id), hits: hits[each.id] ?? 0 }))
       .filter((impairment) => !member || actorsOf(impairment).includes(member))
     this.#peers = peers
-    this.#isMachineIsolated = fields.get('isIsolated') === true
+    this.#listedIsolation = fields.get('isIsolated') ? { only: [] } : trusted(fields.get('isolation'))
     const drift = this.#impairments.findLast((each) => each.kind === 'clock-drift')
     for (const one of this.#drifts) {
       const trueMs = one.clock.monotonicMs()
@@ -129,12 +132,12 @@ export class FaultPort<P extends Pick<Platform, 'clock' | 'disk' | 'network'> = 
     )
   }
 
-  #switchLinks(isolation: Isolation | undefined): object {
+  #switchLinks(requested: Isolation | undefined): object {
     const cuts = this.#impairments.filter(({ kind }) => kind === 'cut')
-    const hasNoClients = isolation !== undefined || this.#isMachineIsolated
-    this.#isolation = isolation
+    const isolation = requested ?? this.#listedIsolation
+    this.#isolation = requested
     this.#gate.set((remote, direction) => {
-      if (remote === undefined) return hasNoClients
+      if (remote === undefined) return isolation !== undefined
       if (isolation && (isolation.only?.includes(remote) ?? true)) return true
       return cuts.some((cut) => this.#isOn(cut, remote, direction))
     })

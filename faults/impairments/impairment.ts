@@ -3,8 +3,11 @@
  * no root, and ends with the process. Its fields are part of the control port's protocol and of `status`.
  */
 import { trusted } from '../../api/meta/json.ts'
+import { processKindOf } from '../active/fault-target.ts'
 import type { FaultEffect, UntimedFault } from '../fault.ts'
 import { type Link, type LinkScope, linksOf } from '../links.ts'
+import { FaultRefused } from '../refusal.ts'
+import type { Undo } from '../target.ts'
 
 export type Impairment = (
   | (({ readonly kind: 'cut' } | FaultEffect<'delay'>) & { readonly links: readonly Link[] })
@@ -23,16 +26,7 @@ export interface Partition {
 
 export type ActiveImpairment = Impairment & { readonly id: number }
 
-export class InvalidImpairment extends Error {
-  readonly code = 'E_USAGE'
-  readonly found: string
-
-  constructor(message: string, found: string) {
-    super(message)
-    this.found = found
-  }
-}
-
+export const delayMsMax = 10_000
 const dayMs = 86_400_000
 
 type Field = readonly [name: string, min: number, max: number]
@@ -40,8 +34,8 @@ type Field = readonly [name: string, min: number, max: number]
 /** For each kind, what its hits count, and its numeric field. */
 export const impairmentKinds: Readonly<Record<Impairment['kind'], readonly [hits: string, field?: Field]>> = {
   cut: ['frames lost'],
-  delay: ['frames delayed', ['delayMs', 1, 10_000]],
-  'slow-disk': ['syncs delayed', ['delayMs', 1, 10_000]],
+  delay: ['frames delayed', ['delayMs', 1, delayMsMax]],
+  'slow-disk': ['syncs delayed', ['delayMs', 1, delayMsMax]],
   'hung-disk': ['syncs held'],
   'clock-jump': ['clock reads', ['offsetMs', -3650 * dayMs, 3650 * dayMs]],
   'clock-drift': ['clock reads', ['ratePercent', 1, 1000]],
@@ -62,7 +56,7 @@ export function impairmentOf(fault: UntimedFault, scope: LinkScope): Impairment 
   return parseImpairment({ ...fault, member, links: peerLinks, forMs }, scope.members)
 }
 
-/** Takes an `Impairment` or a `Partition` of `members`. @throws InvalidImpairment */
+/** Takes an `Impairment` or a `Partition` of `members`. @throws FaultRefused */
 export function parseImpairment(
   value: unknown,
   members: readonly string[],
@@ -95,8 +89,10 @@ export function parseImpairment(
 const dialedTiers = { member: 'member', apiserver: 'member', client: 'apiserver' } as const
 
 function tierOf(name: string): keyof typeof dialedTiers {
-  if (/^([csnpf]\d+|fake|supervisor)$/.test(name)) return 'client'
-  return /^a\d+$/.test(name) ? 'apiserver' : 'member'
+  // A member that runs without a supervisor can have any name.
+  const kind = name === 'fake' || name === 'supervisor' ? 'client' : (processKindOf(name) ?? 'store')
+  if (kind === 'store') return 'member'
+  return kind === 'apiserver' ? kind : 'client'
 }
 
 function dials(from: string, to: string): boolean {
@@ -124,10 +120,44 @@ export function actorsOf(impairment: Impairment): readonly string[] {
   return 'links' in impairment ? [...new Set(impairment.links.map(actorOf))] : [impairment.member]
 }
 
-export function touches(impairment: Impairment, member: string): boolean {
-  return 'links' in impairment
-    ? impairment.links.some((link) => link.includes(member))
-    : impairment.member === member
+export function namesIn(impairment: Impairment): readonly string[] {
+  return 'links' in impairment ? [...new Set(impairment.links.flat())] : [impairment.member]
+}
+
+/** Injects an impairment into a list of faults, which may be that of another process. */
+export async function impairThrough(
+  list: {
+    impair(impairment: Impairment): Promise<ActiveImpairment>
+    clear(ids: readonly number[]): Promise<number>
+  },
+  impairment: Impairment,
+): Promise<Undo | undefined> {
+  if (namesIn(impairment).length === 0) return undefined
+  const { id } = await list.impair(impairment)
+  return async () => describeHits(impairment, await list.clear([id]))
+}
+
+export function describeHits({ kind }: Impairment, hits: number): string | undefined {
+  return hits > 0 ? `${hits} ${impairmentKinds[kind][0]}` : undefined
+}
+
+export function describeImpairment(impairment: Impairment): string {
+  const whose =
+    'links' in impairment ? impairment.links.map((link) => link.join('→')).join(' ') : impairment.member
+  switch (impairment.kind) {
+    case 'cut':
+      return `links are cut: ${whose}`
+    case 'delay':
+      return `links are ${impairment.delayMs} ms slower: ${whose}`
+    case 'slow-disk':
+      return `the disk of ${whose} is ${impairment.delayMs} ms slower`
+    case 'hung-disk':
+      return `the disk of ${whose} hangs`
+    case 'clock-jump':
+      return `the clock of ${whose} is off by ${impairment.offsetMs} ms`
+    case 'clock-drift':
+      return `the clock of ${whose} runs at ${impairment.ratePercent} %`
+  }
 }
 
 function listOf(name: string, value: unknown): readonly unknown[] {
@@ -152,7 +182,8 @@ function linksBetween(groups: readonly (readonly string[])[], members: readonly 
 }
 
 function refuse(rule: string, found: unknown): never {
-  throw new InvalidImpairment(
+  throw new FaultRefused(
+    'E_USAGE',
     `cannot impair the store: ${rule}`,
     `got ${JSON.stringify(found)?.slice(0, 200) ?? 'nothing'}`,
   )

@@ -5,11 +5,11 @@
  */
 
 import type { Action } from '../../faults/actions.ts'
-import { ImpairmentBoard, impairThrough } from '../../faults/impairments/impairment-board.ts'
+import { type MemberFaults, memberFaults } from '../../faults/active/member-faults.ts'
 import { v8Flags } from '../../cluster/definition/memory-settings.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { lastFailure } from '../../cluster/supervisor/log-files.ts'
-import type { Impairment } from '../../faults/impairments/impairment.ts'
+import { type Impairment, impairThrough } from '../../faults/impairments/impairment.ts'
 import { defined } from '../../platform/assert.ts'
 import { toHex } from '../../platform/hex.ts'
 import { LoopDisk } from '../../platform/loop-disk.ts'
@@ -94,7 +94,7 @@ class OwnMembers implements Subject {
   readonly #crashes: string[] = []
   /** For each member, the number of disk-full log lines at its last exit. */
   readonly #diskFullCounts = new Map<string, number>()
-  #board: ImpairmentBoard | undefined
+  #faults: MemberFaults | undefined
 
   constructor(platform: Platform, options: OwnMembersOptions) {
     const { program, count, basePort, hasNamespaces, shell } = options
@@ -134,7 +134,7 @@ class OwnMembers implements Subject {
     const peers = Object.fromEntries(
       this.members.map((name, index) => [name, formatAddress(this.#store.peerAddress(index))]),
     )
-    this.#board = new ImpairmentBoard({
+    this.#faults = memberFaults({
       clock,
       peers,
       send: (name, request) => this.#askFaultPort(name, 'impair', request),
@@ -176,7 +176,7 @@ class OwnMembers implements Subject {
       return this.#namespaces.cut(impairment.links)
     if (impairment.kind === 'clock-jump' && this.#member(impairment.member).time)
       return this.#shiftTime(impairment.member, impairment.offsetMs)
-    return impairThrough(defined(this.#board, 'board'), impairment)
+    return impairThrough(defined(this.#faults, 'the faults'), impairment)
   }
 
   async crashes(): Promise<readonly string[]> {
@@ -188,7 +188,7 @@ class OwnMembers implements Subject {
   }
 
   async close(): Promise<void> {
-    this.#board?.close()
+    await this.#faults?.close()
     const members = [...this.#started.values()]
     this.#started.clear()
     await Promise.all(this.members.map((name) => this.#store.act('kill', name)))

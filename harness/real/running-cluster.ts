@@ -9,7 +9,7 @@ import { requireControl } from '../../cluster/supervisor/control-client.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { createEtcdClient, createStoreClient } from '../../store/client/index.ts'
 import type { Subject } from './subject.ts'
-import { impairThrough } from '../../faults/impairments/impairment-board.ts'
+import { impairThrough } from '../../faults/impairments/impairment.ts'
 
 /** @throws CliError if the cluster is not running, or a member is already killed, paused or isolated */
 export async function openRunningCluster(platform: Platform, found: FoundCluster): Promise<Subject> {

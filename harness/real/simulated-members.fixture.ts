@@ -1,6 +1,7 @@
 /** A `Subject` in virtual time. Its members get their faults through the fault port, as real ones do. */
 import { FaultPort } from '../../faults/impairments/fault-port.ts'
-import { ImpairmentBoard, impairThrough } from '../../faults/impairments/impairment-board.ts'
+import { memberFaults } from '../../faults/active/member-faults.ts'
+import { impairThrough } from '../../faults/impairments/impairment.ts'
 import { defined } from '../../platform/assert.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { SimWorld } from '../../platform/sim/index.ts'
@@ -58,7 +59,7 @@ function startMembers(world: SimWorld, platform: Platform, members: readonly str
     })
   })
   for (const slot of slots) slot.start()
-  const board = new ImpairmentBoard({
+  const faults = memberFaults({
     clock,
     peers: Object.fromEntries(members.map((name) => [name, `${name}:2380`])),
     send: async (name, request) =>
@@ -80,9 +81,9 @@ function startMembers(world: SimWorld, platform: Platform, members: readonly str
       undos.get(name)?.()
       if (!undos.delete(name)) undos.set(name, action === 'kill' ? slot.takeDown('kill') : slot.pause())
     },
-    impair: (impairment) => impairThrough(board, impairment),
+    impair: (impairment) => impairThrough(faults, impairment),
     crashes: async () => [],
     logFileOf: (name) => `/${name}.log`,
-    close: async () => board.close(),
+    close: async () => faults.close(),
   }
 }

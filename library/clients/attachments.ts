@@ -1,6 +1,7 @@
 /** The connections, controllers and invariants that a test has added to its cluster. */
-import type { Action } from '../../faults/actions.ts'
-import type { HostChange } from '../../faults/hosts/host-faults.ts'
+import { ActiveFaults } from '../../faults/active/active-faults.ts'
+import { actOnOne } from '../../faults/active/commands.ts'
+import { injectorOf, scheduledIn } from '../../faults/active/injector.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { warn, warnOfUnknownOptions } from '../../platform/node/warnings.ts'
 import type { Backend } from '../backend.ts'
@@ -37,13 +38,18 @@ export class Attachments {
   /** The same backend, in which controllers are processes and healing includes client faults. */
   extendedBackend(): Backend {
     const backend = this.#backend
+    const faults = this.#controllerFaults()
+    const inject = injectorOf(backend.platform.clock, scheduledIn(faults))
     return {
       ...backend,
       status: () => this.#status(),
-      act: (action, name) => this.#act(action, name),
-      healLinks: () => {
+      act: (action, name) =>
+        this.#controllers.has(name) ? actOnOne(faults, action, name) : backend.act(action, name),
+      inject: (fault) => (this.#controllers.has(fault.target) ? inject : backend.inject)(fault),
+      heal: async () => {
         for (const { proxy } of this.#connections) proxy.faults.heal()
-        return backend.healLinks()
+        await backend.heal()
+        await faults.end(() => true)
       },
       close: () => this.#close(),
     }
@@ -136,14 +142,20 @@ export class Attachments {
     return [...(await this.#backend.status()), ...controllers]
   }
 
-  async #act(action: Action, name: string): Promise<HostChange> {
-    const controller = this.#controllers.get(name)
-    if (controller === undefined) return this.#backend.act(action, name)
-    if (action !== 'kill' && action !== 'start')
-      throw new Error(`cannot ${action} ${name}: a controller can only be killed and started`)
-    const changed = controller.isRunning === (action === 'kill')
-    await (action === 'kill' ? controller.stop() : controller.start())
-    return { name, changed }
+  /** The controllers run in the test's process, so no cluster's list can have their faults. */
+  #controllerFaults(): ActiveFaults {
+    return new ActiveFaults(this.#backend.platform.clock, {
+      layout: () => ({ processes: [...this.#controllers.keys()], machines: [] }),
+      admit: async (fault) => {
+        if (fault.kind === 'kill') return fault
+        throw new Error(`cannot ${fault.kind} it: a controller can only be killed and started`)
+      },
+      apply: async ({ processes }) => {
+        await Promise.all(
+          Array.from(this.#controllers, ([name, one]) => (processes.has(name) ? one.stop() : one.start())),
+        )
+      },
+    })
   }
 
   async #close(): Promise<void> {

@@ -56,9 +56,9 @@ export const claimBugs: readonly Patch[] = [
   },
   {
     name: 'a-running-process-is-reported-as-started',
-    file: 'cluster/supervisor/injected-faults.ts',
-    find: "return isPaused || phase !== 'running'",
-    replace: 'return true',
+    file: 'cluster/supervisor/supervisor.ts',
+    find: "action === 'start' && phase !== 'running'",
+    replace: "action === 'start'",
   },
   {
     name: 'advice-lacks-the-npx-that-the-user-typed',

@@ -52,6 +52,8 @@ const slowTests = new Set([
   'harness/controller-test/waiting.test.ts',
   'library/machine-faults.test.ts',
   'library/memory.test.ts',
+  'library/overlapping-faults.test.ts',
+  'harness/sim/life/lost-machine.test.ts',
   'library/time-skip.test.ts',
   'platform/web-socket.test.ts',
   'store/backend/level/table-check.test.ts',

@@ -55,7 +55,8 @@ export function planReady(
   const { view, health, lastError } = one
   if (health?.ready && (view.kind !== 'store' || memberStatusOf(one)?.leaderId)) return undefined
   if (view.phase === 'stopped') return { kind: 'start', name: `start ${name}`, process: name }
-  const fixes = [{ command: `skedia ${view.phase === 'down' || view.isPaused ? 'start' : 'logs'} ${name}` }]
+  const remedy = view.phase === 'down' || view.isPaused ? 'start' : one.isCut ? 'heal' : 'logs'
+  const fixes = [{ command: `skedia ${remedy} ${name}` }]
   if (view.phase === 'waiting' && view.failuresInRow >= failuresMax)
     throw new CliError({
       code: 'E_COMPONENT',
@@ -69,11 +70,11 @@ export function planReady(
 /** Restarts each process once, one at a time, except those that the user has killed or paused. */
 export function planRestarts(facts: Facts, progress: Progress, names: readonly string[]): Next {
   for (const process of names) {
-    const view = processOf(facts, process)?.view
+    const { view, isCut } = processOf(facts, process) ?? {}
     if (view === undefined || view.isPaused || view.phase === 'down') continue
     const next =
       once<ChangeStep>(progress, { kind: 'restart', name: `restart ${process}`, process }) ??
-      planReady(facts, process)
+      (isCut ? undefined : planReady(facts, process))
     if (next) return next
   }
   return undefined

@@ -1,5 +1,6 @@
 /** The operation that changes a running cluster: it observes for the plans, and performs their steps. */
 import { messageOf, unreachable } from '../../../platform/assert.ts'
+import { affecting, obstaclesIn, requireNoObstacle } from '../obstacles.ts'
 import type { ClusterCalls } from '../../../store/index.ts'
 import { writeConfiguration } from '../../definition/configuration.ts'
 import { replan } from '../../definition/cluster-plan.ts'
@@ -128,7 +129,7 @@ async function perform(managed: ManagedCluster, step: ChangeStep, timeoutMs: num
     case 'send-registry':
       return managed.otherMachines().sendRegistry(timeoutMs)
     case 'drain':
-      return withApi(platform, managed, (api) => drainNode(api, nodeNameOf(managed.cluster, step.node)))
+      return drain(managed, step.node)
     case 'await-node':
       return withApi(platform, managed, (api) =>
         requireReadyNode(api, nodeNameOf(managed.cluster, step.node)),
@@ -143,6 +144,20 @@ async function perform(managed: ManagedCluster, step: ChangeStep, timeoutMs: num
       return issueCertificates(managed)
     default:
       return unreachable(step)
+  }
+}
+
+/** Evicted pods end only if their kubelet runs and reaches the API. */
+async function drain(managed: ManagedCluster, node: string): Promise<void> {
+  const { platform, supervisor, cluster } = managed
+  try {
+    await withApi(platform, managed, (api) => drainNode(api, nodeNameOf(cluster, node)))
+  } catch (error) {
+    requireNoObstacle(
+      `cannot drain ${node}`,
+      affecting(obstaclesIn(cluster, await supervisor.status()), [node]),
+    )
+    throw error
   }
 }
 

@@ -1,10 +1,11 @@
 /** Refuses membership changes that would endanger the quorum, and names the safe step. */
 import { type Clock, sleep } from '../../../platform/clock.ts'
+import { returnOf } from '../obstacles.ts'
 import { CliError, type ErrorCode, type Fix } from '../../../component/cli-error.ts'
 import { membersMax } from '../../definition/cluster-plan.ts'
 import type { ClusterStatus, MemberRow } from '../../supervisor/cluster-status.ts'
 
-type StoreState = Pick<ClusterStatus, 'store' | 'quorum' | 'members' | 'machines'>
+type StoreState = Pick<ClusterStatus, 'store' | 'quorum' | 'members' | 'machines' | 'faults'>
 
 type MemberChange = 'add' | 'remove' | 'replace'
 
@@ -61,15 +62,22 @@ export function refusalOf(status: StoreState, change: MemberChange, name: string
   return refusal(
     `${unhealthy.name} is unhealthy (${unhealthy.role}), so the change would endanger the quorum`,
     [
-      ...(unhealthy.dataLost
-        ? []
-        : [{ command: `skedia start ${unhealthy.name}`, why: 'if it is only stopped' }]),
+      ...(unhealthy.dataLost ? [] : [revivalOf(status, unhealthy)]),
       {
         command: `skedia member ${unhealthy.role === 'unreachable' ? 'remove' : 'replace'} ${unhealthy.name}`,
         why: 'if it is permanently lost',
       },
     ],
   )
+}
+
+function revivalOf({ machines, faults }: StoreState, { name, role, cut }: MemberRow): Fix {
+  const machine = machines?.find(({ processes }) => processes?.includes(name))
+  if (role === 'unreachable' && machine) return returnOf(machine.address)
+  const partition = faults?.find(({ groups }) => groups)?.target
+  if (role === 'down' || role === 'paused' || !(cut || partition))
+    return { command: `skedia start ${name}`, why: 'if it is only stopped' }
+  return { command: `skedia heal ${cut ? name : partition}` }
 }
 
 /**

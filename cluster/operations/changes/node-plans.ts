@@ -35,7 +35,8 @@ export function planNodeRemove(
   const nodeNumbers = numbersOfKind(facts.cluster, 'proxy').filter((number) => number !== numberOf(node))
   const drained = isForced ? undefined : planDrain(progress, node)
   // A restart of the cluster starts the node again.
-  if (drained || kubelet.view.phase !== 'stopped' || once(progress, clean)) return drained ?? clean
+  if (drained || !['stopped', 'down'].includes(kubelet.view.phase) || once(progress, clean))
+    return drained ?? clean
   return { kind: 'define', name: `drop ${node} from cluster.json`, changes: { nodeNumbers } }
 }
 

@@ -6,6 +6,7 @@
  *                     files/…, cluster.json   the new keys, static pods and definition
  */
 import { defined, unreachable } from '../../../platform/assert.ts'
+import { processesUnder } from '../../../faults/active/active-fault.ts'
 import { sometimes } from '../../../platform/coverage.ts'
 import { stretchMs } from '../../../platform/slowdown.ts'
 import { complete } from '../../../platform/slices.ts'
@@ -146,8 +147,6 @@ class Rebuilder {
     const supervisor = this.#parts.managed?.supervisor
     switch (step.kind) {
       case 'stop':
-        await supervisor?.faults.impairments.clear()
-        await supervisor?.faults.hosts.end(({ kind }) => kind === 'cut' || kind === 'partition')
         await Promise.all(this.facts().active.map(async (name) => supervisor?.stopProcess(name)))
         return
       case 'copy': {
@@ -175,6 +174,12 @@ class Rebuilder {
       case 'install-members':
         return this.#installMembers()
       case 'start':
+        // The new store needs all of its founders. The result of the command names these faults.
+        await supervisor?.faults.end((fault) =>
+          this.#storeUsers().some(({ name }) =>
+            processesUnder(supervisor.faults.layout, fault).includes(name),
+          ),
+        )
         return supervisor?.start(({ kind }) => kind === 'store' || kind === 'apiserver')
       case 'clean-up':
         return this.#removeStaging()

@@ -3,6 +3,7 @@
  * a new cluster id, which locks out old members, and higher revisions, which makes every watcher list again.
  */
 import { stretchMs } from '../../../platform/slowdown.ts'
+import { affecting, obstaclesIn, requireNoObstacle } from '../obstacles.ts'
 import { type ClusterFile, numberOf } from '../../definition/cluster-file.ts'
 import { replan } from '../../definition/cluster-plan.ts'
 import { machineOf, registryAfterReset, removedError } from '../../definition/machine-list.ts'
@@ -49,8 +50,14 @@ export async function planRecovery(managed: ManagedCluster): Promise<RecoveryPla
   const members = observations.filter(({ view }) => view.kind === 'store')
   const { majority, verdict, responding } = diagnoseQuorum(members)
   // On one machine the observations are current, even if a leader has not yet noticed that it is alone.
-  if (cluster.machine === undefined ? responding >= majority : verdict === 'electing')
+  if (cluster.machine === undefined ? responding >= majority : verdict === 'electing') {
+    const running = members.filter((one) => memberStatusOf(one) && !one.isCut).map(({ view }) => view.name)
+    requireNoObstacle(
+      'cannot recover the store while a majority of members is running',
+      affecting(obstaclesIn(cluster, status), running),
+    )
     throw refusal('a majority of members is running, and will elect a leader', { command: 'skedia status' })
+  }
   const { name, revision, lastIndex } = chooseSurvivor(cluster, members)
   const unreachable = status.members.filter(
     (row) => row.term === null || (row.role === 'forked' && row.name !== name),

@@ -8,7 +8,10 @@ import type { Progress } from '../../directory/journal.ts'
 import { once, type Step, type Wait } from '../step.ts'
 
 /** `processes` has only the controller-managers and schedulers. */
-export type ResetFacts = Pick<Facts, 'processes'>
+export interface ResetFacts extends Pick<Facts, 'processes'> {
+  /** The processes that an injected fault may keep from becoming ready. */
+  readonly faulty: readonly string[]
+}
 
 export type ResetStep = Step &
   (
@@ -26,7 +29,9 @@ export function planReset(facts: ResetFacts, progress: Progress): ResetStep | Wa
     const isActive = facts.processes.some(({ view }) => view.phase !== 'stopped')
     return isActive ? { kind: 'stop', name: 'stop the controllers and schedulers' } : replace
   }
-  const steps = facts.processes.flatMap(({ view }) => planReady(facts, view.name) ?? [])
+  const steps = facts.processes
+    .filter(({ view }) => view.phase === 'stopped' || !facts.faulty.includes(view.name))
+    .flatMap(({ view }) => planReady(facts, view.name) ?? [])
   return (
     steps.find(({ kind }) => kind === 'start') ??
     steps[0] ??

@@ -8,6 +8,7 @@
  */
 import { unmountVolumeDisks } from '../../../kubelet/volumes/volume-disks.ts'
 import { unreachable } from '../../../platform/assert.ts'
+import { processesUnder } from '../../../faults/active/active-fault.ts'
 import { completeInTurns } from '../../../platform/slices.ts'
 import { type ByteSource, readSnapshotKeys } from '../../../store/index.ts'
 import { chunksOf, readBackup } from '../../backup/backup-file.ts'
@@ -57,7 +58,15 @@ export async function admitReset(managed: ManagedCluster, path: string): Promise
 
 export function resetOperation(managed: ManagedCluster, intent: Reset): Operation<ResetFacts, ResetStep> {
   const { supervisor, dir } = managed
-  const observe = async () => ({ processes: await supervisor.observe(['controller-manager', 'scheduler']) })
+  const observe = async (): Promise<ResetFacts> => {
+    const all = await supervisor.observe(['controller-manager', 'scheduler'])
+    const { faults } = supervisor
+    // One that a fault holds down remembers nothing, and stays down.
+    return {
+      processes: all.filter(({ view }) => view.phase !== 'down'),
+      faulty: faults.list().flatMap((one) => processesUnder(faults.layout, one)),
+    }
+  }
   const perform = async (step: ResetStep): Promise<void> => {
     switch (step.kind) {
       case 'stage':

@@ -1,5 +1,6 @@
 /** The operation that replaces keys: it admits the command, observes for the plan, and performs its steps. */
 import { defined, unreachable } from '../../../platform/assert.ts'
+import { obstaclesIn, requireNoObstacle, returnOf } from '../obstacles.ts'
 import { sleep } from '../../../platform/clock.ts'
 import { toHex } from '../../../platform/hex.ts'
 import { isWorker, type Registry } from '../../definition/cluster-file.ts'
@@ -56,6 +57,12 @@ export async function rotateKeys(
   if (subjects.length === 0) throw new CliError({ code: 'E_USAGE', message: `unknown key "${target}"` })
   for (let count = 0; count < rotationsMax; count += 1) {
     const entry = admitRotation(managed, subjects)
+    // Every process must learn the new keys. A rotation that has begun stops processes itself.
+    if (!entry.isCommitted)
+      requireNoObstacle(
+        'cannot rotate the keys',
+        obstaclesIn(managed.cluster, await managed.supervisor.status()),
+      )
     await runOperation(attempt, entry, rotationOperation(managed, entry.intent, attempt.signal))
     const finished = defined(readRotation(managed.platform.files, managed.dir), 'the rotation')
     if (finished.subjects.join() === subjects.join()) return { kind: 'rotation', id: finished.id, subjects }
@@ -81,6 +88,7 @@ function admitRotation(managed: ManagedCluster, wanted: readonly RotationSubject
     const row = supervisor.remote?.state().machines.find(({ address }) => address === machine.address)
     if (row?.state !== 'up')
       throw refusal(`machine ${machine.address} is unreachable, and would be locked out`, [
+        returnOf(machine.address),
         removalOf(machine),
       ])
     if (row.version !== version)

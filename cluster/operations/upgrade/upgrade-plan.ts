@@ -6,6 +6,7 @@
  *     check ─ back up ─ prepare ─ (release ─ start) for each process ═ commit ═ retire the old supervisor
  */
 import type { ProcessKind, ProcessSpec } from '../../definition/cluster-file.ts'
+import { type Obstacle, requireNoObstacle } from '../obstacles.ts'
 import { CliError } from '../../../component/cli-error.ts'
 import type { ClusterStatus } from '../../supervisor/cluster-status.ts'
 import type { Observation } from '../../supervisor/observation.ts'
@@ -22,6 +23,8 @@ export interface UpgradeFacts {
   readonly processes: readonly Observation[]
   /** The members of all machines that do not follow the leader, as they report it themselves. */
   readonly unhealthyMembers: readonly string[]
+  /** Of these members and of this machine. After the first step, they include the upgrade's own kills. */
+  readonly obstacles: readonly Obstacle[]
 }
 
 export type UpgradeStep = Step &
@@ -52,6 +55,7 @@ export function inUpgradeOrder(
 
 /** @throws CliError if a process has been stopped or keeps failing */
 export function planUpgrade(facts: UpgradeFacts, progress: Progress): UpgradeStep | Wait | undefined {
+  if (progress.completed.length === 0) requireNoObstacle('not healthy', facts.obstacles)
   const next =
     (progress.completed.length === 0 ? planHealth(facts) : undefined) ??
     once<UpgradeStep>(progress, { kind: 'back-up', name: 'take a backup' }) ??

@@ -3,6 +3,10 @@
  * has.
  */
 import { messageOf, unreachable } from '../../../platform/assert.ts'
+import { describeRow } from '../../../faults/active/commands.ts'
+import { describeImpairment } from '../../../faults/impairments/impairment.ts'
+import type { ClusterStatus } from '../../supervisor/cluster-status.ts'
+import { affecting, obstaclesIn } from '../obstacles.ts'
 import { sleep } from '../../../platform/clock.ts'
 import type { Platform } from '../../../platform/platform.ts'
 import type { StoreClient } from '../../../store/client/index.ts'
@@ -55,6 +59,10 @@ export function upgradeOperation(handover: Handover): Operation<UpgradeFacts, Up
         old: status,
         processes,
         unhealthyMembers,
+        obstacles: affecting(status ? obstaclesIn(managed.cluster, status) : [], [
+          ...processes.map(({ view }) => view.name),
+          ...unhealthyMembers,
+        ]),
       }
     },
     plan: planUpgrade,
@@ -106,6 +114,7 @@ async function perform({ managed, old, onMoved }: Handover, step: UpgradeStep): 
     case 'back-up':
       return backUp(managed)
     case 'prepare':
+      await noteEndingFaults(managed, old)
       return prepare(managed)
     case 'release': {
       const { members, processes } = await old.status()
@@ -129,6 +138,14 @@ async function perform({ managed, old, onMoved }: Handover, step: UpgradeStep): 
     default:
       return unreachable(step)
   }
+}
+
+/** The new supervisor does not inherit them. */
+async function noteEndingFaults(managed: ManagedCluster, old: ControlClient): Promise<void> {
+  // The first releases report neither.
+  const { faults = [], impairments = [] }: Partial<ClusterStatus> = await old.status()
+  const ending = [...faults.map(describeRow), ...impairments.map(describeImpairment)]
+  if (ending.length > 0) managed.note(`the upgrade ends these faults: ${ending.join('; ')}`)
 }
 
 async function backUp(managed: ManagedCluster): Promise<void> {

@@ -13,7 +13,11 @@ import { issueToken } from '../../../cluster/machines/token-list.ts'
 import { CliError } from '../../../component/cli-error.ts'
 import { forSameCluster } from '../../../cluster/messages/hints.ts'
 import { fullDiskError } from '../../../cluster/messages/full-disk.ts'
-import { describeRecovery, operationNames } from '../../../cluster/supervisor/operation-requests.ts'
+import {
+  describeRecovery,
+  operationNames,
+  type OperationRequest,
+} from '../../../cluster/supervisor/operation-requests.ts'
 import { bringUp } from '../../../cluster/lifecycle/bring-up.ts'
 import { withAdmissionProblem } from '../../../cluster/supervisor/admission-check.ts'
 import { connectControl, requireControl } from '../../../cluster/supervisor/control-client.ts'
@@ -79,6 +83,8 @@ async function command(
     }
   }
   const control = requireControl(platform, found)
+  const operate = (request: OperationRequest) =>
+    control.operate(request).then((result) => ({ ...ok, result }))
   const action = actions.find((one) => one === name)
   if (args.includes('--from'))
     return control.partition([[second], [args[3] ?? '']]).then((acted) => ({ ...ok, acted }))
@@ -100,14 +106,14 @@ async function command(
       keptRevision: Number(/revision (\d+)/.exec(prompt)?.[1]),
       warnsOfOldStore: prompt.includes('may still form a majority'),
     })
-    return control.operate({ operation: 'recover', target: plan.survivor }).then(() => ok)
+    return operate({ operation: 'recover', target: plan.survivor })
   }
-  if (name === 'rotate') return control.operate({ operation: name, target: second || 'all' }).then(() => ok)
+  if (name === 'rotate' || name === 'reset') return operate({ operation: name, target: second || 'all' })
   const operation = defined(
     operationNames.find((one) => one === `${name} ${second}`),
     `the command ${args.join(' ')}`,
   )
-  return control.operate({ operation, target: third }).then(() => ok)
+  return operate({ operation, target: third })
 }
 
 async function supervise(

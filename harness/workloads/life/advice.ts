@@ -12,6 +12,8 @@ export interface Outcome {
   readonly advice: readonly (readonly Fix[])[]
   /** The command that `skedia token` printed. */
   readonly printed?: string | undefined
+  /** The line with which an operation has finished. */
+  readonly result?: string
   /** What a fault command reported. */
   readonly acted?: { readonly name: string; readonly changed?: boolean | undefined }
   /** What `skedia status` reported. */

@@ -74,7 +74,12 @@ export class Claims {
   /** Runs a command. A fault command must have done what it reports, and no more. @throws LifeViolation */
   async run(machine: Machine, args: readonly string[]): Promise<Outcome> {
     const [action = '', target = ''] = args
-    if (action === 'recover') this.#hidden = []
+    if (action === 'recover') {
+      const outcome = await machine.skedia(...args)
+      // A recovery ends the faults of the store. One that is refused ends none.
+      if (outcome.isOk) this.#hidden = []
+      return outcome
+    }
     if (!actions.some((one) => one === action)) return machine.skedia(...args)
     if (target === 'all') return this.#healAll(machine)
     if (target === podTarget) return this.#runOnPod(machine, args)

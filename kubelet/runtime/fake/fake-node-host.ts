@@ -83,7 +83,9 @@ export function createFakeNodeHost(
     resolvConf: () => '',
     hosts: () => '',
     killPod: async (target) => {
-      const own = (await runtime.list()).filter((one) => target === `pod/${one.podNamespace}/${one.podName}`)
+      const own = (await runtime.list()).filter((one) =>
+        [one.podUid, `pod/${one.podNamespace}/${one.podName}`].includes(target),
+      )
       return (await Promise.all(own.map(({ id }) => runtime.kill(id, 'SIGKILL')))).includes(true)
     },
     crash: () => {

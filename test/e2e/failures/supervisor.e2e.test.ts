@@ -38,7 +38,7 @@ void t.test(
       t.same(components(), before, `no process restarts after ${signalName}`)
     }
     const faults = (await cluster.status()).problems.filter(({ message }) =>
-      /^(p1 is down|n1 is paused|s1 is partitioned)$/.test(message),
+      /^(p1 is down|the kubelet of n1 is paused|s1 is partitioned)$/.test(message),
     )
     t.equal(faults.length, 3)
     for (const { fixes } of faults) {

@@ -1,5 +1,5 @@
 /** The faults of volumes that have a disk of their own. Directories and hostPaths are never touched. */
-import { FaultRefused } from '../../faults/targets.ts'
+import { FaultRefused } from '../../faults/refusal.ts'
 import { readStoredVolumes, type StoredVolume } from '../../kubelet/volumes/volume-disks.ts'
 import type { LoopDisk, LoopDiskHost } from '../../platform/loop-disk.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
@@ -65,6 +65,11 @@ export class VolumeFaults {
       if (flip) flips.push(`flipped a bit at offset ${flip.offset} of ${flip.file} in ${claimOf(volume)}`)
     }
     return flips.join('; ') || undefined
+  }
+
+  isUsedBy(owner: VolumeOwner, podUid: string): boolean {
+    const images = this.#disksOf(owner).map(({ image }) => image)
+    return this.#disksOf({ podUid }).some(({ image }) => images.includes(image))
   }
 
   #volumesOf({ node, podUid, claim }: VolumeOwner): readonly StoredVolume[] {

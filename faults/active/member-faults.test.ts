@@ -1,9 +1,9 @@
 import t from 'tap'
+import { memberFaults } from './member-faults.ts'
 import { defined } from '../../platform/assert.ts'
 import { ClusterFixture, putOf } from '../../store/cluster.fixture.ts'
-import { FaultPort } from './fault-port.ts'
-import { parseImpairment } from './impairment.ts'
-import { ImpairmentBoard } from './impairment-board.ts'
+import { FaultPort } from '../impairments/fault-port.ts'
+import { parseImpairment } from '../impairments/impairment.ts'
 
 const names = ['m1', 'm2', 'm3']
 
@@ -16,8 +16,8 @@ async function impairable() {
       defined(ports.set(name, new FaultPort(platform, name)).get(name), 'port').platform,
   })
   const { world } = cluster
-  const { clock } = world.startProcess({ name: 'board', machine: world.machine('board') }).platform
-  const board = new ImpairmentBoard({
+  const { clock } = world.startProcess({ name: 'faults', machine: world.machine('faults') }).platform
+  const faults = memberFaults({
     clock,
     peers: Object.fromEntries(names.map((name) => [name, `${name}:2380`])),
     send: async (member, request) => JSON.stringify(ports.get(member)?.actions.get('impair')?.(request)),
@@ -34,7 +34,7 @@ async function impairable() {
   const followers = cluster.members.filter((member) => member !== leader)
   return {
     cluster,
-    board,
+    faults,
     ports,
     leader,
     followers,
@@ -44,8 +44,8 @@ async function impairable() {
 }
 
 t.test('a partition deposes the leader in the minority, and outlasts its restart', async (t) => {
-  const { cluster, board, leader, writeMs, wait } = await impairable()
-  await board.impair({ kind: 'partition', groups: [[leader.name]] })
+  const { cluster, faults, leader, writeMs, wait } = await impairable()
+  await faults.impair({ kind: 'partition', groups: [[leader.name]] })
   await wait(1500)
   t.not(await cluster.waitForLeader(), leader)
   cluster.kill(leader)
@@ -53,49 +53,49 @@ t.test('a partition deposes the leader in the minority, and outlasts its restart
   await writeMs()
   await wait(500)
   t.equal(leader.member?.status().revision, 2)
-  t.ok((await board.clear()) > 0, 'dropped frames are counted')
+  t.ok((await faults.clear()) > 0, 'dropped frames are counted')
   await wait(2000)
   t.equal(leader.member?.status().revision, 3)
 })
 
 t.test('a cut is one-directional, and lasts until all impairments of that link have ended', async (t) => {
-  const { board, leader, followers, writeMs, wait } = await impairable()
+  const { faults, leader, followers, writeMs, wait } = await impairable()
   const follower = defined(followers[0], 'follower')
   const revisionAfterWrite = async () => {
     await writeMs()
     await wait(100)
     return follower.member?.status().revision
   }
-  await board.impair({ kind: 'cut', links: [[follower.name, leader.name]], forMs: 150 })
+  await faults.impair({ kind: 'cut', links: [[follower.name, leader.name]], forMs: 150 })
   t.equal(await revisionAfterWrite(), 3, 'it still receives from the leader')
   const cut = { kind: 'cut', links: [[leader.name, follower.name]] }
-  const [first, second] = [await board.impair(cut), await board.impair(cut)]
-  await board.clear([first.id])
+  const [first, second] = [await faults.impair(cut), await faults.impair(cut)]
+  await faults.clear([first.id])
   t.equal(await revisionAfterWrite(), 3)
-  t.same(board.list(), [second], 'the timed impairment has expired')
+  t.same(faults.impairments(), [second], 'the timed impairment has expired')
 })
 
 t.test('delayed links and slow disks increase write latency', async (t) => {
-  const { board, leader, followers, writeMs, wait } = await impairable()
-  await board.impair({ kind: 'delay', links: followers.map(({ name }) => [leader.name, name]), delayMs: 60 })
+  const { faults, leader, followers, writeMs, wait } = await impairable()
+  await faults.impair({ kind: 'delay', links: followers.map(({ name }) => [leader.name, name]), delayMs: 60 })
   t.ok((await writeMs()) >= 60)
-  await board.clear()
+  await faults.clear()
   await wait(200)
   t.ok((await writeMs()) < 60)
-  for (const member of names) await board.impair({ kind: 'slow-disk', member, delayMs: 60 })
+  for (const member of names) await faults.impair({ kind: 'slow-disk', member, delayMs: 60 })
   t.ok((await writeMs()) >= 60)
 })
 
 t.test('a clock jumps and drifts, and the monotonic one never goes back', async (t) => {
-  const { board, ports, wait } = await impairable()
+  const { faults, ports, wait } = await impairable()
   const clockOf = (name: string) => defined(ports.get(name), 'port').platform.clock
   const ahead = (read: 'wallMs' | 'monotonicMs') =>
     Math.round((clockOf('m1')[read]() - clockOf('m2')[read]()) / 100) * 100
-  await board.impair({ kind: 'clock-jump', member: 'm1', offsetMs: -5000 })
-  await board.impair({ kind: 'clock-drift', member: 'm1', ratePercent: 200 })
+  await faults.impair({ kind: 'clock-jump', member: 'm1', offsetMs: -5000 })
+  await faults.impair({ kind: 'clock-drift', member: 'm1', ratePercent: 200 })
   await wait(300)
   t.same([ahead('wallMs'), ahead('monotonicMs')], [-5000, 300])
-  await board.clear()
+  await faults.clear()
   t.same([ahead('wallMs'), ahead('monotonicMs')], [0, 300])
 })
 

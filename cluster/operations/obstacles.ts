@@ -1,0 +1,73 @@
+/** Finds the failed machines and injected faults that an operation could only wait for. Pure. */
+import { CliError, type Fix } from '../../component/cli-error.ts'
+import { describeRow, remedyFor } from '../../faults/active/commands.ts'
+import { parseTarget, processesOf, widened } from '../../faults/active/fault-target.ts'
+import { remedyOf } from '../../faults/targets.ts'
+import type { ClusterFile } from '../definition/cluster-file.ts'
+import { machineOf } from '../definition/machine-list.ts'
+import { layoutOf } from '../definition/machines.ts'
+import type { ClusterStatus } from '../supervisor/cluster-status.ts'
+import { replicasOf } from '../supervisor/roles.ts'
+
+export interface Obstacle {
+  /** The processes that it stops or cuts off. */
+  readonly processes: readonly string[]
+  /** False if it is the fault of a single process, which a new one would not have. */
+  readonly isShared: boolean
+  readonly found: string
+  readonly fix: Fix
+}
+
+/** A slow network or a full volume does not keep a process from working. */
+const blockingKinds = ['power-off', 'power-cut', 'pause', 'cut', 'partition']
+
+/** It needs only the status, which covers joined machines, and which a supervisor of any release gives. */
+export function obstaclesIn(cluster: ClusterFile, status: ClusterStatus): readonly Obstacle[] {
+  const layout = layoutOf(cluster)
+  const injected = (status.faults ?? [])
+    .filter(({ kind }) => blockingKinds.includes(kind))
+    .map((row) => ({
+      processes: (row.groups?.flat() ?? [row.target]).flatMap((name) =>
+        processesOf(layout, widened(parseTarget(name, layout))),
+      ),
+      found: describeRow(row),
+      fix: { command: `skedia ${remedyFor(row)} ${row.target}` },
+    }))
+  const unreachable = (status.machines ?? [])
+    .filter(({ state }) => state === 'unreachable')
+    .map(({ address, processes = [] }) => ({
+      processes,
+      found: `machine ${address} is unreachable`,
+      fix: returnOf(address),
+    }))
+  const shared = [...injected, ...unreachable].filter(({ processes }) => processes.length > 0)
+  const single = replicasOf(status).flatMap((replica) => {
+    const [{ name, state }, remedy] = [replica, remedyOf(replica)]
+    if (remedy === undefined || shared.some(({ processes }) => processes.includes(name))) return []
+    const place = !layout.processes.includes(name) && { why: `on ${machineOf(cluster, name)?.address}` }
+    const found = `${name} is ${remedy === 'heal' ? 'cut off' : state}`
+    return {
+      processes: [name],
+      isShared: false,
+      found,
+      fix: { command: `skedia ${remedy} ${name}`, ...place },
+    }
+  })
+  return [...shared.map((one) => ({ ...one, isShared: true })), ...single]
+}
+
+/** No command on another host can bring a joined machine back. */
+export function returnOf(address: string): Fix {
+  return { command: 'skedia status', why: `on ${address}, once it runs and is connected` }
+}
+
+export function affecting(obstacles: readonly Obstacle[], names: readonly string[]): readonly Obstacle[] {
+  return obstacles.filter(({ processes }) => processes.some((name) => names.includes(name)))
+}
+
+/** @throws CliError unless the list is empty */
+export function requireNoObstacle(message: string, obstacles: readonly Obstacle[]): void {
+  if (obstacles.length === 0) return
+  const found = obstacles.map((one) => one.found).join('; ')
+  throw new CliError({ code: 'E_OPERATION', message, found, fixes: obstacles.map(({ fix }) => fix) })
+}

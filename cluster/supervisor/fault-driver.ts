@@ -1,0 +1,241 @@
+/** Brings a supervisor's processes to the state that its list of faults wants. */
+import { type ActiveFault, type AimedFault, isInstant } from '../../faults/active/active-fault.ts'
+import type { FaultDriver } from '../../faults/active/active-faults.ts'
+import { type FaultTarget, isOnNode, type Layout } from '../../faults/active/fault-target.ts'
+import { admitWithSimulatedPods, podUidOf } from '../../faults/active/pods.ts'
+import { type WantedState, wantedState } from '../../faults/active/wanted-state.ts'
+import type { FaultPortRequest } from '../../faults/impairments/fault-port.ts'
+import { PortSender, type Share } from '../../faults/impairments/port-sender.ts'
+import { FaultRefused } from '../../faults/refusal.ts'
+import type { HttpClient } from '../../platform/network.ts'
+import type { Component, Platform } from '../../platform/platform.ts'
+import { type ClusterFile, processesOfKind, type ProcessSpec } from '../definition/cluster-file.ts'
+import { layoutOf } from '../definition/machines.ts'
+import { actOn, healthUrl } from '../health/health-client.ts'
+import type { SupervisedProcess } from '../host/supervised-process.ts'
+import { KernelFaults } from '../network/kernel-faults.ts'
+import { withApi } from '../store/admin-clients.ts'
+import { membersOf } from '../store/store-members.ts'
+import { serversOf } from './process-arguments.ts'
+import { holdPorts, holdSockets } from './silent-ports.ts'
+
+interface DriverOptions {
+  readonly platform: Platform
+  /** Read at each use. */
+  readonly cluster: ClusterFile
+  readonly dir: string
+  readonly faultToken: string
+  readonly health: HttpClient
+  readonly process: (name: string) => SupervisedProcess
+  /** Called at the first effect of each change, before the cluster can react to it. */
+  readonly onChange: () => void
+  /** Resolves when the load balancer applies `balancerLinks`. */
+  readonly reroute: () => Promise<unknown>
+}
+
+export class SupervisorDriver implements FaultDriver {
+  /** The load balancer's links to the apiservers. */
+  balancerLinks: FaultPortRequest = { peers: {}, impairments: [] }
+  /** Undefined with simulated pods. */
+  readonly kernel: KernelFaults | undefined
+  readonly #options: DriverOptions
+  readonly #ports: PortSender
+  /** By process, for those without power. */
+  readonly #heldPorts = new Map<string, Component>()
+  #applied: WantedState
+  #isClosed = false
+
+  constructor(options: DriverOptions) {
+    this.#options = options
+    this.kernel = options.cluster.network && new KernelFaults(options.platform, options)
+    this.#ports = new PortSender(options.platform.clock, (name, share) => this.#sendShare(name, share))
+    this.#applied = wantedState(this.layout(), [])
+  }
+
+  layout(): Layout {
+    return layoutOf(this.#options.cluster)
+  }
+
+  identify(pod: string): Promise<string | undefined> {
+    const { platform } = this.#options
+    return podUidOf(
+      platform.clock,
+      pod,
+      (path, options) => withApi(platform, this.#options, (api) => api.read(path, options)),
+      // A simulated kubelet also takes the name.
+      () => (this.kernel ? this.kernel.newestUidOf(pod) : pod),
+    )
+  }
+
+  async admit(fault: AimedFault): Promise<AimedFault> {
+    if (this.#isClosed)
+      throw new FaultRefused('E_NOT_RUNNING', 'cannot inject a fault', 'the cluster is stopping')
+    if (this.#options.cluster.machine && fault.kind === 'split') {
+      const found = 'this cluster spans several hosts, and a supervisor controls only its own'
+      throw new FaultRefused('E_USAGE', 'cannot partition the cluster', found)
+    }
+    if (this.kernel) this.kernel.admit(fault)
+    else admitWithSimulatedPods(fault)
+    if (fault.isScheduled || fault.kind === 'kill' || !('target' in fault) || fault.target.kind !== 'process')
+      return fault
+    const { pid } = this.#options.process(fault.target.name).view()
+    if (pid === undefined) throw notRunning(fault.kind, fault.target.name)
+    return { ...fault, pid }
+  }
+
+  async prepare(wanted: WantedState): Promise<void> {
+    const hold = async (spec: ProcessSpec): Promise<void> => {
+      const bequeath = async (port: number) =>
+        (await this.#call(spec, 'bequeath-sockets', port)) !== undefined
+      const held = await holdSockets(this.#options.platform, bequeath)
+      if (held) this.#heldPorts.set(spec.name, held)
+    }
+    await Promise.all(this.#needingSilence(wanted).map(hold))
+  }
+
+  async apply(wanted: WantedState): Promise<void> {
+    const { recorder } = this.#options.platform
+    this.#applied = wanted
+    // Processes that lose power are frozen first, so that they see neither the network go nor each other.
+    const stopping = this.#options.cluster.processes.map(async ({ name }) => {
+      const state = wanted.processes.get(name)
+      const process = this.#options.process(name)
+      const { phase, isPaused, pid } = process.view()
+      if (state === 'killed') return phase === 'down' ? undefined : process.kill()
+      if (state && !isPaused) process.pause()
+      // Its successor can be elected before `settle` kills it.
+      if (state === 'off' && pid)
+        recorder?.record({ type: 'status', atMs: recorder.nowMs(), process: name, status: 'killed' })
+    })
+    this.#options.onChange()
+    const results = await Promise.allSettled([
+      ...stopping,
+      this.kernel?.apply(wanted),
+      this.#setShares(wanted),
+    ])
+    for (const result of results) if (result.status === 'rejected') throw result.reason
+  }
+
+  async strike(begun: readonly ActiveFault[]): Promise<ReadonlyMap<number, string | false>> {
+    for (const fault of begun)
+      if (fault.kind === 'isolate' && fault.pid && !(await this.#ports.confirm(fault.target.name)))
+        throw notRunning(fault.kind, fault.target.name)
+    if (this.kernel) return this.kernel.strike(begun)
+    const kubelets = processesOfKind(this.#options.cluster, 'kubelet')
+    const kills = begun.filter(isInstant).map(async (fault) => {
+      const uid = 'target' in fault && fault.target.kind === 'pod' && fault.target.uid
+      const replies = await Promise.all(kubelets.map((spec) => this.#call(spec, 'kill-pod', uid)))
+      return replies.some((reply) => reply?.trim() === 'true') ? [] : [[fault.id, false] as const]
+    })
+    return new Map((await Promise.all(kills)).flat())
+  }
+
+  async settle(wanted: WantedState): Promise<void> {
+    const processes = this.#options.cluster.processes.map(({ name }) => this.#options.process(name))
+    const isOff = (name: string) => wanted.processes.get(name) === 'off'
+    await Promise.all(
+      processes.filter((one) => isOff(one.name) && one.view().phase !== 'down').map((one) => one.kill()),
+    )
+    for (const spec of this.#needingSilence(wanted))
+      this.#heldPorts.set(spec.name, await holdPorts(this.#options.platform, spec))
+    for (const [name, ports] of this.#heldPorts)
+      if (!isOff(name) && this.#heldPorts.delete(name)) await ports.close()
+    try {
+      await this.kernel?.settle(wanted)
+    } finally {
+      if (!this.#isClosed) await Promise.all(processes.map((one) => this.#release(one, wanted)))
+    }
+  }
+
+  isGone(target: FaultTarget, fault: ActiveFault): boolean {
+    if (target.kind !== 'process') return this.kernel?.isGone(target, fault) ?? false
+    // An operation has taken over a killed process, for example to replace it.
+    if (fault.kind === 'kill') return this.#options.process(target.name).view().phase === 'stopped'
+    return fault.pid !== undefined && this.#options.process(target.name).view().pid !== fault.pid
+  }
+
+  takeHits(id: number): number {
+    return this.#ports.takeHits(id)
+  }
+
+  /** From now on, the end of a fault starts no process. */
+  close(): void {
+    this.#isClosed = true
+    this.#ports.close()
+  }
+
+  isIsolated(name: string): boolean {
+    return this.#applied.isolated.has(name)
+  }
+
+  /** Whether its machine or node is off, frozen or cut off. */
+  isSilenced(name: string): boolean {
+    return this.#applied.network.silentProcesses.includes(name)
+  }
+
+  /** Whether a request to its health endpoint can arrive. */
+  canReach({ name, node }: ProcessSpec): boolean {
+    const { phase, isPaused } = this.#options.process(name).view()
+    return phase === 'running' && !isPaused && !(this.kernel && node && this.isSilenced(name))
+  }
+
+  /** Only faults pause a process or hold it down, so its own state shows what is left to undo. */
+  async #release(process: SupervisedProcess, wanted: WantedState): Promise<void> {
+    const state = wanted.processes.get(process.name)
+    if (state === 'killed' || state === 'off') return
+    if (process.view().phase === 'down') await process.start()
+    if (process.view().isPaused === (state === 'paused')) return
+    if (state === 'paused') process.pause()
+    else if (process.resume()) await this.#ports.confirm(process.name)
+  }
+
+  /** The control plane shares the host's network, so its processes cut their links themselves. */
+  async #setShares({ cutLinks, impairments, isolated }: WantedState): Promise<void> {
+    const { cluster } = this.#options
+    const links = cutLinks.filter((link) => !this.kernel || !link.some(isOnNode))
+    const all = [...impairments, { kind: 'cut', links, id: 0 } as const]
+    const isolationOf = (spec: ProcessSpec): Partial<Share> => {
+      if (!isolated.has(spec.name)) return {}
+      if (isolated.get(spec.name) === 'with-node') return this.kernel && spec.node ? {} : { isIsolated: true }
+      // A kubelet that is cut off still reaches its own pods.
+      return { isolation: spec.kind === 'kubelet' ? { only: Object.values(serversOf(cluster, spec)) } : {} }
+    }
+    await Promise.all([
+      this.#ports.set('supervisor', all),
+      ...cluster.processes.map((spec) => this.#ports.set(spec.name, all, isolationOf(spec))),
+    ])
+  }
+
+  async #sendShare(name: string, share: Share): Promise<string | undefined> {
+    const { cluster } = this.#options
+    const spec = cluster.processes.find((one) => one.name === name)
+    const peers =
+      spec?.kind === 'store'
+        ? Object.fromEntries(membersOf(cluster).map((one) => [one.name, new URL(one.peerUrl).host]))
+        : serversOf(cluster, spec)
+    if (name === 'supervisor') {
+      this.balancerLinks = { ...share, peers }
+      await this.#options.reroute()
+    }
+    return spec ? this.#call(spec, 'impair', { ...share, peers }) : '{}'
+  }
+
+  async #call(spec: ProcessSpec, action: string, request: unknown): Promise<string | undefined> {
+    const { platform, health, faultToken: token } = this.#options
+    if (!this.canReach(spec)) return undefined
+    return actOn(platform, health, { url: healthUrl(spec), action, token, request })
+  }
+
+  /** The processes without power whose peers would see their sockets close. The kernel hides a real node. */
+  #needingSilence({ processes }: WantedState): readonly ProcessSpec[] {
+    return this.#options.cluster.processes.filter(
+      ({ name, node }) =>
+        processes.get(name) === 'off' && !this.#heldPorts.has(name) && !(this.kernel && node),
+    )
+  }
+}
+
+function notRunning(verb: string, name: string): FaultRefused {
+  const found = `${name} is not running or not responding`
+  return new FaultRefused('E_NOT_RUNNING', `cannot ${verb} ${name}`, found, `skedia start ${name}`)
+}

@@ -1,0 +1,271 @@
+/**
+ * The one list of a cluster's active faults. After each change, a driver brings the cluster to the state that
+ * follows from the whole list. A fault ends when it is selected, when it expires, or with its target.
+ */
+import { deepEqual } from '../../api/meta/json.ts'
+import { assert, codeOf } from '../../platform/assert.ts'
+import type { Clock, Timer } from '../../platform/clock.ts'
+import { type ActiveImpairment, parseImpairment } from '../impairments/impairment.ts'
+import { FaultRefused } from '../refusal.ts'
+import { type ActiveFault, type AimedFault, isInstant, processesUnder, targetsIn } from './active-fault.ts'
+import { type FaultTarget, isMember, isUnknown, type Layout } from './fault-target.ts'
+import { type WantedState, wantedState } from './wanted-state.ts'
+
+/** A change calls `prepare`, `apply`, `strike` and `settle` in this order. Changes never overlap. */
+export interface FaultDriver {
+  layout(): Layout
+  /** The UID of the present pod of that name, if there is one. */
+  identify?(pod: string): Promise<string | undefined>
+  /** Completes a fault, and changes nothing. @throws FaultRefused, UnsupportedFault */
+  admit?(fault: AimedFault): Promise<AimedFault>
+  /** Slow work that the cluster does not notice. */
+  prepare?(wanted: WantedState): Promise<void>
+  /** Stops everything that must not run, all at once, and then sets the links and disks. Idempotent. */
+  apply(wanted: WantedState): Promise<void>
+  /** Does what new faults do only once. @returns by id, their evidence, or false if one hit nothing */
+  strike?(begun: readonly ActiveFault[]): Promise<ReadonlyMap<number, string | false>>
+  /** Ends what has no power, and lets everything run that has no fault. Idempotent. */
+  settle?(wanted: WantedState): Promise<void>
+  /** Whether the pod, the containers or the run of a process that the fault hit has ended. */
+  isGone?(target: FaultTarget, fault: ActiveFault): boolean
+  /** The number of frames, syncs and timers that an impairment affected. Called once, after its end. */
+  takeHits?(id: number): number
+}
+
+/** The beginning or the end of a fault. */
+export interface FaultChange {
+  readonly fault: ActiveFault
+  /** How long ago it was observed. Unlike a time, this means the same on the caller's clock. */
+  readonly agoMs: number
+  /** Of a beginning: the wall time just before its first effect. */
+  readonly atMs?: number
+  readonly evidence?: string | undefined
+  readonly hits?: number | undefined
+}
+
+const faultsMax = 256
+
+export class ActiveFaults {
+  readonly #clock: Clock
+  readonly #driver: FaultDriver
+  #active: readonly ActiveFault[] = []
+  /** Faults that have ended, until `end` reports them. A schedule may ask for its own much later. */
+  #ended: readonly { readonly fault: ActiveFault; readonly endMs: number; readonly hits: number }[] = []
+  readonly #expiries = new Map<number, Timer>()
+  #queue: Promise<unknown> = Promise.resolve()
+  #lastId = 0
+  #lastPartition = 0
+
+  constructor(clock: Clock, driver: FaultDriver) {
+    this.#clock = clock
+    this.#driver = driver
+  }
+
+  get layout(): Layout {
+    return this.#driver.layout()
+  }
+
+  list(): readonly ActiveFault[] {
+    return this.#active
+  }
+
+  wanted(): WantedState {
+    return wantedState(this.layout, this.#active)
+  }
+
+  /**
+   * Begins the faults at one instant. If one is refused or fails, none stays.
+   * @returns for each, undefined if it changed nothing @throws FaultRefused, UnsupportedFault
+   */
+  async begin(requests: readonly AimedFault[]): Promise<readonly (FaultChange | undefined)[]> {
+    const identified = await Promise.all(requests.map((fault) => this.#identified(fault)))
+    return this.#inTurn(async () => {
+      await this.#dropFinished()
+      const admitted: (ActiveFault | undefined)[] = []
+      for (const fault of identified) admitted.push(await this.#admit(fault, admitted))
+      const begun = admitted.filter((fault) => fault !== undefined)
+      const { atMs, observedMs, struck } = await this.#change([...this.#active, ...begun], begun)
+      await this.#dropFinished(observedMs)
+      return admitted.map((fault) => {
+        const evidence = fault && struck?.get(fault.id)
+        if (fault === undefined || evidence === false) return undefined
+        return { fault, atMs, agoMs: this.#clock.monotonicMs() - observedMs, evidence }
+      })
+    })
+  }
+
+  /** Ends the selected faults at one instant. If that fails, all of them stay. @returns them */
+  end(isSelected: (fault: ActiveFault) => boolean): Promise<readonly ActiveFault[]> {
+    return this.#inTurn(async () => {
+      await this.#dropFinished()
+      return this.#remove(this.#active.filter(isSelected))
+    })
+  }
+
+  /** Also reports those that had ended earlier, with the time at which they did. */
+  async endByIds(ids: readonly number[]): Promise<readonly FaultChange[]> {
+    await this.end(({ id }) => ids.includes(id))
+    const own = this.#ended.filter(({ fault }) => ids.includes(fault.id))
+    this.#ended = this.#ended.filter((one) => !own.includes(one))
+    return own.map(({ endMs, ...rest }) => ({ ...rest, agoMs: this.#clock.monotonicMs() - endMs }))
+  }
+
+  /** Follows changes of the cluster, such as a pod's new address. `adopted` are a predecessor's faults. */
+  sync(adopted: readonly ActiveFault[] = []): Promise<void> {
+    return this.#inTurn(async () => {
+      this.#active = [...this.#active, ...adopted]
+      this.#lastId = Math.max(this.#lastId, ...adopted.map(({ id }) => id))
+      for (const fault of adopted)
+        if (fault.kind === 'split') this.#lastPartition = Math.max(this.#lastPartition, fault.number ?? 0)
+      await this.#dropFinished()
+      await this.#reconcile([])
+    })
+  }
+
+  impairments(): readonly ActiveImpairment[] {
+    return this.#active.flatMap((one) => (one.kind === 'impairment' ? { ...one.impairment, id: one.id } : []))
+  }
+
+  /** Begins an `Impairment` or a `Partition` of the control port's protocol. @throws FaultRefused */
+  async impair(given: unknown): Promise<ActiveImpairment> {
+    const { processes } = this.layout
+    const impairment = parseImpairment(given, processes.filter(isMember), processes)
+    const [begun] = await this.begin([{ kind: 'impairment', impairment }])
+    assert(begun !== undefined, 'a valid impairment always begins')
+    return { ...impairment, id: begun.fault.id }
+  }
+
+  /** Ends these impairments, by default all. @returns the sum of their hits */
+  async clear(ids?: readonly number[]): Promise<number> {
+    const selected = this.impairments().flatMap(({ id }) => ((ids?.includes(id) ?? true) ? id : []))
+    return (await this.endByIds(selected)).reduce((sum, { hits = 0 }) => sum + hits, 0)
+  }
+
+  async #identified(fault: AimedFault): Promise<AimedFault> {
+    const identify = async (target: FaultTarget) =>
+      target.kind === 'pod' ? { ...target, uid: await this.#driver.identify?.(target.name) } : target
+    if (fault.kind === 'impairment') return fault
+    if (fault.kind !== 'split') return { ...fault, target: await identify(fault.target) }
+    return {
+      ...fault,
+      groups: await Promise.all(fault.groups.map((group) => Promise.all(group.map(identify)))),
+    }
+  }
+
+  /** Undefined if a command repeats a fault, or if a scheduled fault has nothing to act on. */
+  async #admit(
+    fault: AimedFault,
+    batch: readonly (ActiveFault | undefined)[],
+  ): Promise<ActiveFault | undefined> {
+    const others = [...this.#active, ...batch.filter((one) => one !== undefined)]
+    if (others.length >= faultsMax)
+      throw new FaultRefused('E_USAGE', 'cannot inject another fault', `${faultsMax} faults are active`)
+    if (targetsIn(fault).length === 0 || (!fault.isScheduled && this.#isRepeated(fault, others)))
+      return undefined
+    try {
+      const admitted = (await this.#driver.admit?.(fault)) ?? fault
+      return {
+        ...admitted,
+        id: ++this.#lastId,
+        ...(fault.kind === 'split' && { number: ++this.#lastPartition }),
+      }
+    } catch (error) {
+      if (fault.isScheduled && codeOf(error) === 'E_NOT_RUNNING') return undefined
+      throw error
+    }
+  }
+
+  /** @throws FaultRefused if the command needs its target to run, and another fault has taken that down */
+  #isRepeated(fault: AimedFault, others: readonly ActiveFault[]): boolean {
+    if (!('target' in fault)) return false
+    const { kind, target } = fault
+    const { processes, nodesOff } = this.wanted()
+    const state = target.kind === 'process' ? processes.get(target.name) : undefined
+    if (kind === 'pause' && 'node' in target && nodesOff.has(target.node))
+      throw new FaultRefused('E_NOT_RUNNING', `cannot pause ${target.name}`, 'it has no power')
+    if (state && kind === (state === 'paused' ? 'pause' : 'kill')) return true
+    return others.some((one) => one.kind === kind && deepEqual(targetsIn(one), [target]))
+  }
+
+  async #dropFinished(endMs?: number): Promise<void> {
+    const { layout } = this
+    const isFinished = (fault: ActiveFault): boolean => {
+      const isLeft = (target: FaultTarget) =>
+        !isUnknown(layout, target) && !this.#driver.isGone?.(target, fault)
+      if (fault.kind === 'split') return fault.groups.filter((group) => group.some(isLeft)).length < 2
+      return isInstant(fault) || !targetsIn(fault).every(isLeft)
+    }
+    await this.#remove(this.#active.filter(isFinished), endMs)
+  }
+
+  async #remove(
+    faults: readonly ActiveFault[],
+    endMs = this.#clock.monotonicMs(),
+  ): Promise<readonly ActiveFault[]> {
+    if (faults.length === 0) return []
+    await this.#change(
+      this.#active.filter((fault) => !faults.includes(fault)),
+      [],
+    )
+    const ended = faults.map((fault) => ({ fault, endMs, hits: this.#driver.takeHits?.(fault.id) ?? 0 }))
+    this.#ended = [...this.#ended, ...ended].slice(-faultsMax)
+    return faults
+  }
+
+  /** Replaces the list. If the driver fails halfway, this returns to the former list. */
+  async #change(next: readonly ActiveFault[], begun: readonly ActiveFault[]) {
+    const former = this.#active
+    this.#active = next
+    try {
+      return await this.#reconcile(begun)
+    } catch (error) {
+      this.#active = former
+      // Processes must run again even if the network cannot be set. The caller gets the first error.
+      await Promise.allSettled([this.#driver.apply(this.wanted())])
+      await Promise.allSettled([this.#driver.settle?.(this.wanted())])
+      throw error
+    }
+  }
+
+  async #reconcile(begun: readonly ActiveFault[]) {
+    const active = this.#active
+    const ids = active.map(({ id }) => id)
+    assert(
+      ids.every((id, at) => id > (ids[at - 1] ?? 0)),
+      () => `the ids of faults ascend: ${ids.join()}`,
+    )
+    const wanted = this.wanted()
+    const hit = active.flatMap((fault) => processesUnder(this.layout, fault))
+    for (const name of [...wanted.processes.keys(), ...wanted.isolated.keys()])
+      assert(hit.includes(name), `${name} is stopped or isolated only by a fault that names it`)
+    await this.#driver.prepare?.(wanted)
+    const atMs = this.#clock.wallMs()
+    await this.#driver.apply(wanted)
+    const struck = await this.#driver.strike?.(begun)
+    const observedMs = this.#clock.monotonicMs()
+    await this.#driver.settle?.(wanted)
+    assert(this.#active === active, 'the list of faults does not change while the driver works')
+    this.#setExpiries()
+    return { atMs, observedMs, struck }
+  }
+
+  #setExpiries(): void {
+    const impairments = this.impairments()
+    for (const [id, timer] of this.#expiries)
+      if (!impairments.some((one) => one.id === id) && this.#expiries.delete(id)) timer.cancel()
+    // If its end fails, the impairment stays in `status`, and `heal` shows the error.
+    const expire = (id: number) => void Promise.allSettled([this.end((one) => one.id === id)])
+    for (const { id, forMs } of impairments)
+      if (forMs && !this.#expiries.has(id))
+        this.#expiries.set(
+          id,
+          this.#clock.setTimer(forMs, () => expire(id)),
+        )
+  }
+
+  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+    const result = this.#queue.then(work)
+    this.#queue = Promise.allSettled([result])
+    return result
+  }
+}

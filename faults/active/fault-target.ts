@@ -1,0 +1,87 @@
+/** What a fault can hit, and the one parser of its name. Pure. */
+import { FaultRefused } from '../refusal.ts'
+
+/** `name` is the spelling that commands take and print. */
+export type FaultTarget = { readonly name: string } & (
+  | { readonly kind: 'process' }
+  /** A node is a kubelet, a proxy and their pods. A local machine also has its part of the control plane. */
+  | { readonly kind: 'machine' | 'node'; readonly node: string }
+  /** A later pod of the same name has another UID, and so does not inherit the fault. */
+  | { readonly kind: 'pod'; readonly uid?: string | undefined }
+  /** The volume of the claim `NAMESPACE/NAME`. */
+  | { readonly kind: 'volume'; readonly claim: string }
+  /** `rest` and `api` occur in the groups of a partition, which `heal` takes by a name of its own. */
+  | { readonly kind: 'rest' | 'api' | 'partition' }
+)
+
+export interface Layout {
+  /** These include `supervisor`, which stands for the load balancer and the clients behind it. */
+  readonly processes: readonly string[]
+  /** Empty in a cluster without local machines. */
+  readonly machines: readonly { readonly name: string; readonly processes: readonly string[] }[]
+}
+
+const processKinds = new Map([
+  ['m', 'store'],
+  ['a', 'apiserver'],
+  ['c', 'controller-manager'],
+  ['s', 'scheduler'],
+  ['n', 'kubelet'],
+  ['p', 'proxy'],
+  ['f', 'front'],
+] as const)
+
+/** Undefined for a name that Skedia did not number, such as `supervisor` or that of a user's controller. */
+export function processKindOf(name: string) {
+  return /^.\d+$/.test(name) ? [...processKinds].find(([letter]) => letter === name[0])?.[1] : undefined
+}
+
+export function isMember(process: string): boolean {
+  return processKindOf(process) === 'store'
+}
+
+export function isOnNode(process: string): boolean {
+  return processKindOf(process) === 'kubelet' || processKindOf(process) === 'proxy'
+}
+
+/** `n2` is a machine if the layout has one of that name, and otherwise the kubelet. It need not exist. */
+export function parseTarget(name: string, layout?: Layout): FaultTarget {
+  if (layout?.machines.some((one) => one.name === name)) return { kind: 'machine', name, node: name }
+  if (layout?.processes.includes(name)) return { kind: 'process', name }
+  const [, prefix, rest = ''] = /^(\w+)\/(.+)$/.exec(name) ?? []
+  const namespaced = rest.includes('/') ? rest : `default/${rest}`
+  if (prefix === 'node') return { kind: 'node', name, node: rest }
+  if (prefix === 'pod') return { kind: 'pod', name: `pod/${namespaced}` }
+  if (prefix === 'pvc') return { kind: 'volume', name: `pvc/${namespaced}`, claim: namespaced }
+  if (prefix === 'partition') return { kind: 'partition', name }
+  return { kind: name === 'rest' || name === 'api' ? name : 'process', name }
+}
+
+/** Where a fault cannot mean a single process, the name of a kubelet stands for its node. */
+export function widened(target: FaultTarget): FaultTarget {
+  const { kind, name } = target
+  return kind === 'process' && processKindOf(name) === 'kubelet' ? { kind: 'node', name, node: name } : target
+}
+
+export function processesOf({ processes, machines }: Layout, target: FaultTarget): readonly string[] {
+  if (target.kind === 'machine') return machines.find(({ name }) => name === target.name)?.processes ?? []
+  if (target.kind !== 'node') return processes.filter((name) => name === target.name)
+  return processes.filter((name) => isOnNode(name) && `n${name.slice(1)}` === target.node)
+}
+
+/** Whether it is a process, node or machine that the cluster does not have. */
+export function isUnknown(layout: Layout, target: FaultTarget): boolean {
+  return (target.kind === 'process' || 'node' in target) && processesOf(layout, target).length === 0
+}
+
+/** @throws FaultRefused */
+export function requireKnown(layout: Layout, verb: string, target: FaultTarget): void {
+  if (!isUnknown(layout, target)) return
+  const nodes = layout.processes.filter((name) => processKindOf(name) === 'kubelet')
+  const [what, names] = 'node' in target ? ['nodes', nodes] : ['processes', layout.processes]
+  throw new FaultRefused(
+    'E_NO_PROCESS',
+    `cannot ${verb} ${target.name}`,
+    `the ${what} are ${names.join(', ')}`,
+  )
+}

@@ -1,0 +1,54 @@
+/** Lets a schedule begin and end its faults in a list, which may be that of another process. */
+import type { Clock } from '../../platform/clock.ts'
+import type { UntimedFault } from '../fault.ts'
+import { describeHits } from '../impairments/impairment.ts'
+import type { Target } from '../target.ts'
+import { aim } from './active-fault.ts'
+import type { ActiveFaults, FaultChange } from './active-faults.ts'
+
+export interface ScheduledFaults {
+  /** Begins faults that name no roles, at one instant. The result is empty for one that hit nothing. */
+  begin(faults: readonly UntimedFault[]): Promise<readonly (FaultChange | undefined | null)[]>
+  end(ids: readonly number[]): Promise<readonly FaultChange[]>
+}
+
+export function scheduledIn(list: ActiveFaults): ScheduledFaults {
+  return {
+    begin: async (faults) =>
+      list.begin(faults.map((one) => ({ ...aim(list.layout, one), isScheduled: true }))),
+    end: (ids) => list.endByIds(ids),
+  }
+}
+
+export function injectorOf(clock: Clock, faults: ScheduledFaults): Target['inject'] {
+  const begin = batched((all: readonly UntimedFault[]) => faults.begin(all))
+  const end = batched(async (ids: readonly number[]) => {
+    const ended = await faults.end(ids)
+    return ids.map((id) => ended.find(({ fault }) => fault.id === id))
+  })
+  return async (request) => {
+    const begun = await begin(request)
+    if (!begun) return undefined
+    const { fault, evidence = 'applied' } = begun
+    const observed = { startMs: clock.monotonicMs() - begun.agoMs, endMs: Number.POSITIVE_INFINITY }
+    const undo = async () => {
+      const { agoMs = 0, hits = 0 } = (await end(fault.id)) ?? {}
+      observed.endMs = Math.max(observed.startMs, clock.monotonicMs() - agoMs)
+      return fault.kind === 'impairment' ? describeHits(fault.impairment, hits) : evidence
+    }
+    return Object.assign(undo, { observed })
+  }
+}
+
+/** Calls that are made without an `await` between them share one call of `send`. */
+function batched<T, R>(
+  send: (items: readonly T[]) => Promise<readonly R[]>,
+): (item: T) => Promise<R | undefined> {
+  const items: T[] = []
+  let results: Promise<readonly R[]>
+  return async (item) => {
+    const at = items.push(item) - 1
+    if (at === 0) results = Promise.resolve().then(() => send(items.splice(0)))
+    return (await results)[at]
+  }
+}
