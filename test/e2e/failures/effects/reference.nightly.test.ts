@@ -37,7 +37,7 @@ await t.test('real faults do the harm that the manual lists', { timeout }, async
   }
   const probes = new Probes({ shared, clusterDir: first.dir, apiserver: `https://${first.address}:6444` })
   t.teardown(() => probes.close())
-  const faults = realFaults(first, third)
+  const faults = realFaults(first, second, third)
   await checkTable(t, probes, 'real', async (fault) => {
     const ends = faults[fault]()
     return async () => {
@@ -48,13 +48,18 @@ await t.test('real faults do the harm that the manual lists', { timeout }, async
 
 type End = () => unknown
 
-function realFaults(first: Machine, third: Machine): Readonly<Record<FaultName, () => readonly End[]>> {
+function realFaults(
+  first: Machine,
+  second: Machine,
+  third: Machine,
+): Readonly<Record<FaultName, () => readonly End[]>> {
   const field = (object: string, path: string) => kubectl(first, 'get', object, '-o', `jsonpath=${path}`)
   const containerOf = (pod: string) =>
     field(`pod/${pod}`, '{.status.containerStatuses[0].containerID}').replace(/.*\//, '')
   const addressOf = (pod: string) => field(`pod/${pod}`, '{.status.podIP}')
   const rangesOf = (node: string) => field(`node/${node}`, '{.status.addresses[0].address},{.spec.podCIDR}')
-  const inNode = (node: string) => `/run/netns/sk-${first.file.id}-${node}`
+  const inNode = (machine: Machine) =>
+    `/run/netns/sk-${machine.file.id}-n${[first, second, third].indexOf(machine) + 1}`
   const inTarget = () => `/proc/${JSON.parse(run('runc', 'state', containerOf('target'))).pid}/ns/net`
   const unplug = (): End => {
     third.setConnected(false)
@@ -63,7 +68,7 @@ function realFaults(first: Machine, third: Machine): Readonly<Record<FaultName, 
   return {
     'cut pod/target': () => [
       dropArrivals(inTarget(), ['0.0.0.0/0']),
-      dropArrivals(inNode('n3'), [addressOf('target')]),
+      dropArrivals(inNode(third), [addressOf('target')]),
     ],
     'cut pod/target --from rest': () => [
       dropArrivals(inTarget(), ['client', 'spare', 'neighbour'].map(addressOf)),
@@ -75,8 +80,8 @@ function realFaults(first: Machine, third: Machine): Readonly<Record<FaultName, 
       return []
     },
     'cut node/n3 --from rest': () => [
-      dropArrivals(inNode('n3'), ['n1', 'n2'].map(rangesOf)),
-      ...['n1', 'n2'].map((node) => dropArrivals(inNode(node), [rangesOf('n3')])),
+      dropArrivals(inNode(third), ['n1', 'n2'].map(rangesOf)),
+      ...[first, second].map((machine) => dropArrivals(inNode(machine), [rangesOf('n3')])),
     ],
     'cut n3 --from rest': () => [unplug()],
     'cut n3': () => [unplug()],
