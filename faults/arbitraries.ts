@@ -115,7 +115,7 @@ export function targetedSchedules(options: {
   )
 }
 
-/** Replication hides the crash of a minority, so two crashes in three hit a majority or all of the targets. */
+/** Replication hides the crash of a minority, so two crashes in three hit a majority or all targets. */
 function simultaneousFaults(
   kind: FaultKind,
   targets: readonly string[],

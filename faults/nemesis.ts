@@ -67,7 +67,7 @@ export class Nemesis {
     if (errors.length > 0) throw errors[0]
   }
 
-  /** Begins the faults at one instant after `delayMs`. Each gets its whole duration, even if that was late. */
+  /** Begins the faults at one instant after `delayMs`. Each gets its whole duration, even if it is late. */
   async runTogether(delayMs: number, faults: Schedule): Promise<void> {
     await this.#wait(delayMs)
     if (this.#options.signal?.aborted) return
@@ -129,7 +129,7 @@ export class Nemesis {
         return { fault, injection, undos }
       }),
     )
-    const end = async (isDue = (_: UntimedFault) => true): Promise<void> => {
+    const end = async (isDue: (fault: UntimedFault) => boolean = () => true): Promise<void> => {
       await Promise.all(
         begun
           .filter(({ fault }) => isDue(fault))

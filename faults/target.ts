@@ -20,7 +20,7 @@ export interface Target {
  */
 export interface Undo {
   (): Promise<string | void>
-  /** Set if the target knows the times better than its caller. `endMs` is final once the call has resolved. */
+  /** Set if the target knows the times better than its caller. `endMs` is final after the call. */
   readonly observed?: { readonly startMs: number; readonly endMs: number }
 }
 

@@ -173,7 +173,7 @@ async function actOnAll(
   return all.filter((one) => one.changed || !all.some(({ name, changed }) => changed && name === one.name))
 }
 
-/** For several hosts, or a supervisor up to release 0.7.0. If one target is refused, the others are undone. */
+/** For several hosts, or a supervisor up to 0.7.0. If one target is refused, the others are undone. */
 async function actOnEach(control: ControlClient, action: FaultAction, targets: readonly string[]) {
   const results = await Promise.allSettled(targets.map((target) => control.act(action, target)))
   const all = results.flatMap((result) => (result.status === 'fulfilled' ? result.value : []))

@@ -135,10 +135,7 @@ async function handOver(
     if (earlier.some((entry) => entry.intent.kind === 'rebuild'))
       throw refusal(managed.cluster, 'a recovery has not finished', 'skedia status')
     if (earlier.some((entry) => entry.intent.kind === 'upgrade' && entry.completed.length > 0))
-      await restartReleased(
-        old,
-        managed.cluster.processes.map(({ name }) => name),
-      )
+      await restartReleased(old, managed.cluster)
     const attempt = { platform, dir, signal, timeoutMs, lock: openStoreLock(platform, managed, 'upgrade') }
     await runOperation(attempt, newEntry(intent), upgradeOperation({ managed, old, store, intent, onMoved }))
   } catch (cause) {

@@ -1,7 +1,7 @@
 /** Finds the failed machines and injected faults that an operation could only wait for. Pure. */
 import { CliError, type Fix } from '../../component/cli-error.ts'
 import { describeRow, remedyFor } from '../../faults/active/commands.ts'
-import { parseTarget, processesOf, widened } from '../../faults/active/fault-target.ts'
+import { describeProcess, parseTarget, processesOf, widened } from '../../faults/active/fault-target.ts'
 import { remedyOf } from '../../faults/targets.ts'
 import type { ClusterFile } from '../definition/cluster-file.ts'
 import { machineOf } from '../definition/machine-list.ts'
@@ -45,7 +45,7 @@ export function obstaclesIn(cluster: ClusterFile, status: ClusterStatus): readon
     const [{ name, state }, remedy] = [replica, remedyOf(replica)]
     if (remedy === undefined || shared.some(({ processes }) => processes.includes(name))) return []
     const place = !layout.processes.includes(name) && { why: `on ${machineOf(cluster, name)?.address}` }
-    const found = `${name} is ${remedy === 'heal' ? 'cut off' : state}`
+    const found = `${describeProcess(name)} is ${remedy === 'heal' ? 'cut off' : state}`
     return {
       processes: [name],
       isShared: false,

@@ -9,7 +9,12 @@ import { PortSender, type Share } from '../../faults/impairments/port-sender.ts'
 import { FaultRefused } from '../../faults/refusal.ts'
 import type { HttpClient } from '../../platform/network.ts'
 import type { Component, Platform } from '../../platform/platform.ts'
-import { type ClusterFile, processesOfKind, type ProcessSpec } from '../definition/cluster-file.ts'
+import {
+  type ClusterFile,
+  processesOfKind,
+  processNamed,
+  type ProcessSpec,
+} from '../definition/cluster-file.ts'
 import { layoutOf } from '../definition/machines.ts'
 import { actOn, healthUrl } from '../health/health-client.ts'
 import type { SupervisedProcess } from '../host/supervised-process.ts'
@@ -194,16 +199,13 @@ export class SupervisorDriver implements FaultDriver {
     const { cluster } = this.#options
     const links = cutLinks.filter((link) => !this.kernel || !link.some(isOnNode))
     const all = [...impairments, { kind: 'cut', links, id: 0 } as const]
-    const isolationOf = (spec: ProcessSpec): Partial<Share> => {
-      if (!isolated.has(spec.name)) return {}
+    await this.#ports.set(this.layout().processes, all, (name) => {
+      if (!isolated.has(name)) return {}
+      const spec = processNamed(cluster, name)
       if (isolated.get(spec.name) === 'with-node') return this.kernel && spec.node ? {} : { isIsolated: true }
       // A kubelet that is cut off still reaches its own pods.
       return { isolation: spec.kind === 'kubelet' ? { only: Object.values(serversOf(cluster, spec)) } : {} }
-    }
-    await Promise.all([
-      this.#ports.set('supervisor', all),
-      ...cluster.processes.map((spec) => this.#ports.set(spec.name, all, isolationOf(spec))),
-    ])
+    })
   }
 
   async #sendShare(name: string, share: Share): Promise<string | undefined> {

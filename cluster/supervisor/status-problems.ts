@@ -1,6 +1,7 @@
 /** Derives the problems of a cluster from the state of its processes. Pure. */
 import type { Fix } from '../../component/cli-error.ts'
 import { type ActiveImpairment, describeImpairment } from '../../faults/impairments/impairment.ts'
+import { describeProcess } from '../../faults/active/fault-target.ts'
 import type { ActiveFault } from '../../faults/active/active-fault.ts'
 import { describeActive, nameOf, remedyFor } from '../../faults/active/commands.ts'
 import type { Link } from '../../faults/links.ts'
@@ -258,8 +259,7 @@ function processProblem(one: Observation, hasQuorum: boolean): Problem | undefin
   return {
     code: 'process-unavailable',
     severity: 'warning',
-    // A kubelet has the name of its node and machine, which may be up.
-    message: `${one.view.kind === 'kubelet' ? 'the kubelet of ' : ''}${one.view.name} ${text}`,
+    message: `${describeProcess(one.view.name)} ${text}`,
     fixes: [fix],
   }
 }

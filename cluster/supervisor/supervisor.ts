@@ -216,7 +216,7 @@ export class Supervisor {
       await this.#processes
         .get(view.name)
         ?.adopt({ ...view, startedMs: view.startedMs && view.startedMs + shiftMs }, children.get(view.name))
-    await this.#syncFaults(state.faults)
+    await this.#syncFaults(state.faults ?? [])
   }
 
   /** Stops one process gracefully. A leader transfers leadership first. Its machine's faults stay. */
@@ -449,8 +449,8 @@ export class Supervisor {
     })
   }
 
-  async #syncFaults(adopted: readonly ActiveFault[] = []): Promise<void> {
-    if (this.faults.list().length + adopted.length === 0) return
+  async #syncFaults(adopted?: readonly ActiveFault[]): Promise<void> {
+    if (this.faults.list().length === 0 && adopted === undefined) return
     await this.faults
       .sync(adopted)
       .catch((error: unknown) => this.log.warn('cannot maintain the injected faults', { error }))

@@ -15,10 +15,10 @@ import {
   targetsIn,
 } from './active-fault.ts'
 import type { ActiveFaults } from './active-faults.ts'
-import { type FaultTarget, parseTarget, processesOf, requireKnown } from './fault-target.ts'
+import { describeProcess, type FaultTarget, parseTarget, processesOf, requireKnown } from './fault-target.ts'
 import { type GroupNames, parsePartition } from './partition.ts'
 
-export interface ActionResult {
+interface ActionResult {
   /** What the action was applied to, which for `start m2` can be its machine. */
   readonly target: FaultTarget
   readonly changed: boolean
@@ -138,5 +138,7 @@ export function describeRow({ kind, target, groups = [] }: FaultRow): string {
 }
 
 export function describeActive(fault: ActiveFault): string {
-  return fault.kind === 'impairment' ? describeImpairment(fault.impairment) : describeRow(rowOf(fault))
+  if (fault.kind === 'impairment') return describeImpairment(fault.impairment)
+  const row = rowOf(fault)
+  return describeRow(isOfProcess(fault) ? { ...row, target: describeProcess(row.target) } : row)
 }

@@ -44,6 +44,11 @@ export function isOnNode(process: string): boolean {
   return processKindOf(process) === 'kubelet' || processKindOf(process) === 'proxy'
 }
 
+/** A kubelet has the name of its node and machine, which a message must not seem to mean. */
+export function describeProcess(name: string): string {
+  return processKindOf(name) === 'kubelet' ? `the kubelet of ${name}` : name
+}
+
 /** `n2` is a machine if the layout has one of that name, and otherwise the kubelet. It need not exist. */
 export function parseTarget(name: string, layout?: Layout): FaultTarget {
   if (layout?.machines.some((one) => one.name === name)) return { kind: 'machine', name, node: name }

@@ -16,8 +16,7 @@ export function memberFaults(options: {
   const ports = new PortSender(clock, (member, share) => send(member, { peers, ...share }))
   const faults = new ActiveFaults(clock, {
     layout: () => ({ processes, machines: [] }),
-    apply: async ({ impairments }) =>
-      void (await Promise.all(processes.map((name) => ports.set(name, impairments)))),
+    apply: ({ impairments }) => ports.set(processes, impairments),
     takeHits: (id) => ports.takeHits(id),
   })
   return Object.assign(faults, { close: () => faults.clear().then(() => ports.close()) })

@@ -36,23 +36,34 @@ export class PortSender {
     this.#send = send
   }
 
-  /** Resolves when the process has its share of `all`, or cannot be reached. */
-  async set(process: string, all: readonly ActiveImpairment[], more?: Partial<Share>): Promise<void> {
-    const impairments = all
-      .filter((one) => actorsOf(one).includes(process))
-      .map((one) => shareOf(one, process))
-    const share = { impairments, ...more }
-    const port = this.#ports.get(process) ?? { share: empty, lastRequest: Promise.resolve(), hits: new Map() }
-    if (deepEqual(port.share, share)) return
-    this.#ports.set(process, Object.assign(port, { share }))
-    await this.#enqueue(process, port)
+  /** Resolves when each of the `processes` has its share of `all`, or cannot be reached. */
+  async set(
+    processes: readonly string[],
+    all: readonly ActiveImpairment[],
+    moreOf?: (process: string) => Partial<Share>,
+  ): Promise<void> {
+    // A later process of the same name must not get the share of one that was removed.
+    for (const [process, port] of this.#ports) if (!processes.includes(process)) port.share = empty
+    const sending = processes.map(async (process) => {
+      const own = all.filter((one) => actorsOf(one).includes(process))
+      const share = { impairments: own.map((one) => shareOf(one, process)), ...moreOf?.(process) }
+      const port = this.#ports.get(process) ?? {
+        share: empty,
+        lastRequest: Promise.resolve(),
+        hits: new Map(),
+      }
+      const isChanged = !deepEqual(port.share, share)
+      this.#ports.set(process, Object.assign(port, { share }))
+      if (isChanged) await this.#enqueue(process, port)
+    })
+    await Promise.all(sending)
   }
 
-  /** Tries again at once if necessary. @returns whether the process has its share */
+  /** Sends the share unless the process has acknowledged it. @returns whether it has now */
   async confirm(process: string): Promise<boolean> {
     const port = this.#ports.get(process)
-    if (port?.isAcknowledged === false) await this.#enqueue(process, port)
-    return port?.isAcknowledged !== false
+    if (port && !port.isAcknowledged) await this.#enqueue(process, port)
+    return port?.isAcknowledged === true
   }
 
   takeHits(id: number): number {

@@ -4,6 +4,8 @@
  */
 import { messageOf, unreachable } from '../../../platform/assert.ts'
 import { describeRow } from '../../../faults/active/commands.ts'
+import { isPowerLoss } from '../../../faults/active/active-fault.ts'
+import { replicasOf } from '../../supervisor/roles.ts'
 import { describeImpairment } from '../../../faults/impairments/impairment.ts'
 import type { ClusterStatus } from '../../supervisor/cluster-status.ts'
 import { affecting, obstaclesIn } from '../obstacles.ts'
@@ -86,13 +88,21 @@ export function storedCluster({ platform, dir }: ManagedCluster): ClusterFile {
 }
 
 /** Starts what an interrupted upgrade has left down. A supervisor of this release does that itself. */
-export async function restartReleased(old: ControlClient, names: readonly string[]): Promise<void> {
-  const { members, processes } = await old.status()
-  const down = [
-    ...members.filter(({ role }) => role === 'down'),
-    ...processes.filter(({ state }) => state === 'down'),
-  ]
-  for (const { name } of down) if (names.includes(name)) await old.act('start', name)
+export async function restartReleased(
+  old: ControlClient,
+  cluster: ClusterFile,
+  only?: string,
+): Promise<void> {
+  const status = await old.status()
+  // A machine that has lost power meanwhile stays off.
+  const off = obstaclesIn(cluster, {
+    ...status,
+    faults: status.faults?.filter(({ kind }) => isPowerLoss(kind)) ?? [],
+  }).filter(({ isShared }) => isShared)
+  const names = only ? [only] : cluster.processes.map(({ name }) => name)
+  for (const { name, state } of replicasOf(status))
+    if (state === 'down' && names.includes(name) && affecting(off, [name]).length === 0)
+      await old.act('start', name)
 }
 
 async function findUnhealthyMembers(
@@ -143,7 +153,8 @@ async function perform({ managed, old, onMoved }: Handover, step: UpgradeStep): 
 /** The new supervisor does not inherit them. */
 async function noteEndingFaults(managed: ManagedCluster, old: ControlClient): Promise<void> {
   // The first releases report neither.
-  const { faults = [], impairments = [] }: Partial<ClusterStatus> = await old.status()
+  const status: Partial<ClusterStatus> = await old.status()
+  const { faults = [], impairments = [] } = status
   const ending = [...faults.map(describeRow), ...impairments.map(describeImpairment)]
   if (ending.length > 0) managed.note(`the upgrade ends these faults: ${ending.join('; ')}`)
 }
@@ -183,7 +194,7 @@ async function handBack({ managed, old }: Handover, { completed }: Progress): Pr
     const isMoved = supervisor.views().some((view) => view.name === name && view.phase !== 'stopped')
     try {
       await supervisor.stopProcess(name)
-      await restartReleased(old, [name])
+      await restartReleased(old, managed.cluster, name)
       if (isMoved) await managed.waitFor(name, () => isServing(old, name))
     } catch (error) {
       managed.note(`cannot hand ${name} back to the old supervisor: ${messageOf(error)}`)

@@ -27,7 +27,7 @@ const operations = [
 ]
 /** Joined machines refuse these even without a fault. */
 const localOnly = /^reset|add$/
-/** A command for a local machine, and for the node of a joined one. The others hit a joined machine's host. */
+/** A command for a local machine, and for the node of a joined one. The others hit a whole host. */
 const failures = {
   local: ['kill n3 --power-off', 'pause n3', 'cut n3', 'cut n3 --from rest'],
   joined: ['off', 'frozen', 'cut off', 'cut node/n3'],
@@ -94,6 +94,8 @@ async function attempt(site: SimSite, failure: string, operation: string): Promi
     faults?.length !== 0 || result.includes('faults that have ended'),
     'the fault stays, or its end is reported',
   )
+  if (isOk && first === last && operation === 'machine remove n3')
+    assert((await run('member add')).isOk, 'a new machine of the same name has no fault')
   if (isOk) return `completed: ${result}`
   assert(elapsedMs < refusalMsMax, `it refuses at once, and not after ${elapsedMs} ms`)
   if (fixes.some(({ why }) => why?.includes(`${last.address}, once it runs`))) await site.life.settle()
