@@ -2,7 +2,7 @@
 import { componentStatuses } from '../api/core/component-status.ts'
 import { subresourcesOf } from '../api/meta/kind-definition.ts'
 import { methodNotSupported, pageNotFound } from '../api/meta/status.ts'
-import type { Kind, Verb } from '../api/kind.ts'
+import type { Verb } from '../api/kind.ts'
 import { extend } from '../platform/extend.ts'
 import type { HttpResponse } from '../platform/network.ts'
 import { serveComponentStatuses } from './component-statuses.ts'
@@ -27,7 +27,8 @@ import { watchObjects } from './verbs/watch.ts'
 /** @throws ApiError 404, 405 and whatever the verb throws */
 export async function serveResource(parts: Parts, exchange: Exchange): Promise<HttpResponse> {
   const { info } = exchange
-  const kind = await findKind(parts, exchange)
+  const kind = parts.kinds.find(info.group, info.version, info.resource)
+  if (!kind) throw pageNotFound()
   if (kind.namespaced && info.namespace === '' && !isCrossNamespace(info.verb))
     throw info.name === '' ? methodNotSupported(kind, info.verb) : pageNotFound()
   if (!kind.namespaced && info.namespace !== '' && !isNamespaceItself(info)) throw pageNotFound()
@@ -69,17 +70,6 @@ export function isInstalled(parts: Pick<Parts, 'kinds'>, info: RequestInfo): boo
     subresourcesOf(kind).some(({ name }) => name === subresource) ||
     findSubresource(kind, subresource) !== undefined
   )
-}
-
-/** Syncs CRDs on a miss, since another replica may have just established the kind. @throws ApiError 404 */
-async function findKind(parts: Parts, { info, signal }: Exchange): Promise<Kind> {
-  const { group, version, resource } = info
-  const known = parts.kinds.find(group, version, resource)
-  if (known) return known
-  await parts.customResources.catchUp(signal)
-  const found = parts.kinds.find(group, version, resource)
-  if (!found) throw pageNotFound()
-  return found
 }
 
 /** Whether the verb can span all namespaces. */

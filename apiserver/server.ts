@@ -61,6 +61,7 @@ import { ObjectStorage } from './storage/object-storage.ts'
 import { RevisionReader } from './storage/revision-reader.ts'
 import { createTransformer, type ValueTransformer } from './storage/value-transformer.ts'
 import { serveUpgrade } from './subresources/upgrade.ts'
+import { withCurrentApis } from './unknown-apis.ts'
 import { isInstalled, serveResource } from './resource-route.ts'
 import { serviceResolver } from './webhooks/service-address.ts'
 import { WebhookClient } from './webhooks/webhook-client.ts'
@@ -113,7 +114,7 @@ export function routeOf(parts: Parts): Route {
       clock: platform.clock,
     }),
   }
-  return (exchange) => {
+  return withCurrentApis(parts, (exchange) => {
     const remote = parts.aggregator.find(exchange.info.path)
     if (remote)
       return confirmTerm(parts.storage.terms, exchange.http).then(() =>
@@ -122,7 +123,7 @@ export function routeOf(parts: Parts): Route {
     return exchange.info.isResource
       ? serveResource(parts, exchange)
       : serveNonResource(parts, documents, exchange)
-  }
+  })
 }
 
 function auditorOf(platform: Platform, { policy, log, webhook }: AuditOptions): Auditor {
@@ -152,10 +153,10 @@ function handlerOf(parts: Parts, auditor: Auditor | undefined): HttpHandler {
     requestTimeoutMs: timeoutMsOf(config),
     isInstalled: (info) => isInstalled(parts, info),
     route: withIsolationCheck(parts, config.side ? withOffloading(parts, config.side, here) : here),
-    routeUpgrade: (exchange) => {
+    routeUpgrade: withCurrentApis(parts, (exchange) => {
       const remote = parts.aggregator.find(exchange.info.path)
       return remote ? parts.aggregator.serveUpgrade(exchange, remote) : serveUpgrade(parts, exchange)
-    },
+    }),
   })
 }
 
@@ -239,7 +240,7 @@ export function buildParts(platform: Platform, config: ApiserverConfig, tasks: T
     kubelets: dial(config.kubeletClientTls),
     plain: dial({ isUnverified: true }),
     webhooks,
-    aggregator: new Aggregator({ platform, cachers, registry, resolve, proxyTls: config.proxyClientTls }),
+    aggregator: new Aggregator({ ...sources, platform, registry, resolve, proxyTls: config.proxyClientTls }),
     tokens,
     authentication,
     rbac,

@@ -6,8 +6,6 @@ import type { CacherSet } from '../cacher/cacher-set.ts'
 import { objectKey, type StoredKind } from '../storage/keys.ts'
 import type { ObjectStorage } from '../storage/object-storage.ts'
 
-const loadWaitMs = 5_000
-
 export interface Lookup {
   readonly storage: ObjectStorage
   readonly cachers: CacherSet
@@ -34,7 +32,6 @@ export async function listObjectsOf<T>(
   kind: StoredKind<T>,
   namespace: string | undefined,
 ): Promise<readonly Persisted<T & KubeObject>[]> {
-  const cacher = lookup.cachers.for(kind)
-  if (!cacher.isReady) await cacher.waitFor(0, loadWaitMs)
+  await lookup.cachers.stale(kind)
   return lookup.cachers.objectsOf(kind, namespace)
 }

@@ -1,6 +1,8 @@
 /** Tests API aggregation: proxying, discovery and availability. */
 import t from 'tap'
 import type { HttpRequest } from '../../platform/network.ts'
+import { StoreError } from '../../store/client/store-client.ts'
+import { keyText } from '../storage/keys.ts'
 import { readBody } from '../pipeline/read-body.ts'
 import { ServerWorld } from '../server.fixture.ts'
 import { remoteApiOf } from './remote-api.ts'
@@ -18,8 +20,8 @@ const resources = {
   ],
 }
 
-/** A cluster with the APIService, its Service and one endpoint. */
-async function started() {
+/** A cluster with the APIService, its Service and its endpoints. */
+async function started(addresses = [podAddress], beforeRegistration?: (world: ServerWorld) => void) {
   const world = await new ServerWorld(3n).start()
   await world.call('POST', '/api/v1/namespaces/default/services', {
     apiVersion: 'v1',
@@ -33,8 +35,9 @@ async function started() {
     metadata: { name: 'meters-1', labels: { 'kubernetes.io/service-name': 'meters' } },
     addressType: 'IPv4',
     ports: [{ port: 8443 }],
-    endpoints: [{ addresses: [podAddress] }],
+    endpoints: addresses.map((address) => ({ addresses: [address] })),
   })
+  beforeRegistration?.(world)
   const made = await world.call('POST', '/apis/apiregistration.k8s.io/v1/apiservices', {
     apiVersion: 'apiregistration.k8s.io/v1',
     kind: 'APIService',
@@ -199,3 +202,41 @@ void t.test('a bearer token in a WebSocket subprotocol is not forwarded', async 
   t.equal(received.find((http) => http.url === url)?.headers['sec-websocket-protocol'], 'console')
   await world.close()
 })
+
+void t.test('one healthy replica of five keeps an API available', async (t) => {
+  const world = await started([podAddress, ...[1, 2, 3, 4].map((host) => `10.244.2.${host}`)])
+  await startExtensionServer(world, [])
+  await world.world.run(10_000)
+  const first = await condition(world)
+  t.match(first, { status: 'True' })
+  await world.world.run(600_000)
+  t.same(await condition(world), first, 'the condition has had no transition')
+  await world.close()
+})
+
+const paths = [`${path}/meters/a`, path, '/apis/metrics.example.com', `/openapi/v3${path}`]
+
+void t.test('an API is not reported as missing while the APIServices are not loaded', async (t) => {
+  const world = await started()
+  const range = world.store.range.bind(world.store)
+  world.store.range = (request) =>
+    keyText(request.key).includes('apiservices')
+      ? Promise.reject(new StoreError('no-leader', 'no leader'))
+      : range(request)
+  await world.settle(world.launch('a2'))
+  for (const each of paths)
+    t.equal((await world.call('GET', each, undefined, { server: 'a2' })).status, 503, each)
+  world.store.range = range
+  t.equal((await world.call('GET', '/apis/other.example.com/v1/a', undefined, { server: 'a2' })).status, 404)
+  await world.close()
+})
+
+for (const each of paths)
+  void t.test(`${each} is not reported as missing while the cache of APIServices is behind`, async (t) => {
+    const world = await started(undefined, ({ store }) => {
+      store.areWatchesStalled = true
+      store.supportsProgress = false
+    })
+    t.equal((await world.call('GET', each)).status, 503)
+    await world.close()
+  })

@@ -26,15 +26,17 @@ import {
 import type { Counter } from '../../platform/metrics.ts'
 import type { Platform } from '../../platform/platform.ts'
 import type { User } from '../authn/user.ts'
-import type { CacherSet } from '../cacher/cacher-set.ts'
+import { freshObjects, type ReadSources } from '../cacher/fresh-objects.ts'
 import type { Exchange } from '../pipeline/exchange.ts'
 import { readBody } from '../pipeline/read-body.ts'
 import type { RegistryParts } from '../registry/registry-parts.ts'
 import { updateObject } from '../registry/update.ts'
+import type { CurrentObjects } from '../storage/current-objects.ts'
 import { kindPrefix } from '../storage/keys.ts'
 import { type ResolveService, ServiceUnreachable } from '../webhooks/service-address.ts'
 import { proxyResponseHeaders, proxyRequestHeaders } from '../forwarded-headers.ts'
 import {
+  apiOfPath,
   availability,
   type CheckResult,
   parseOpenApi,
@@ -45,9 +47,8 @@ import {
   serverNameOf,
 } from './remote-api.ts'
 
-export interface AggregatorParts {
+export interface AggregatorParts extends ReadSources {
   readonly platform: Pick<Platform, 'clock' | 'log' | 'metrics' | 'network'>
-  readonly cachers: CacherSet
   readonly registry: RegistryParts
   readonly resolve: ResolveService
   /** The front proxy client certificate. Extension servers require it to trust the user headers. */
@@ -66,6 +67,8 @@ const self: User = { name: 'system:apiserver', uid: '', groups: ['system:masters
 const pollMs = 1_000
 const recheckMs = 30_000
 const checkTimeoutMs = 5_000
+/** As upstream, an API is available if one of this many requests succeeds. */
+const checkAttempts = 5
 const connectTimeoutMs = 5_000
 
 interface ApiState {
@@ -74,6 +77,7 @@ interface ApiState {
   /** Undefined until the server has responded. */
   resources: APIResourceList | undefined
   checkedAtMs: number
+  hasFailed?: boolean
   openApi?: { readonly requestedAtMs: number; readonly document: Promise<RemoteOpenApi | undefined> }
 }
 
@@ -82,7 +86,9 @@ export class Aggregator {
   /** Keyed by `group/version`. */
   readonly #known = new Map<string, ApiState>()
   readonly #outages: Counter
+  /** Of `#known`, which `catchUp` can take ahead of the watch cache. */
   #revision = 0
+  #cacheRevision = 0
   #version = 0
 
   constructor(parts: AggregatorParts) {
@@ -127,13 +133,23 @@ export class Aggregator {
     return (await Promise.all(documents)).flatMap((document) => document ?? [])
   }
 
-  /** Returns the extension API that serves a path, or undefined if the path is local. */
+  /** Returns the extension API that serves a path. Only after `catchUp` does undefined prove that none does. */
   find(path: string): RemoteApi | undefined {
     this.#sync()
-    if (this.#known.size === 0) return undefined
-    const segments = path.split('/')
-    const [, root, group, version] = segments[1] === 'openapi' ? segments.slice(2) : segments
-    return root === 'apis' ? this.#known.get(`${group}/${version}`)?.api : undefined
+    const named = this.#known.size > 0 ? apiOfPath(path) : undefined
+    return named && this.#known.get(`${named.group}/${named.version}`)?.api
+  }
+
+  /** Whether the group is registered, but missing from discovery because none of its servers has responded. */
+  isUnavailable(group: string): boolean {
+    const versions = [...this.#known.values()].filter(({ api }) => api.group === group)
+    return versions.length > 0 && versions.every(({ resources }) => resources === undefined)
+  }
+
+  /** Waits until every APIService that was acknowledged before this call is known. @throws StoreError */
+  async catchUp(signal: AbortSignal): Promise<void> {
+    if (await freshObjects(this.#parts, kind, undefined, signal)) this.#sync()
+    else this.#apply(await this.#parts.storage.present(prefix))
   }
 
   /** Proxies a request and streams the response. @throws ApiError 503 if the server is unreachable */
@@ -189,13 +205,13 @@ export class Aggregator {
     const { clock } = this.#parts.platform
     while (!signal.aborted) {
       if (this.#known.size > 0) await sleep(pollingClock(clock), pollMs, signal)
-      else await this.#parts.cachers.for(kind).untilChangedFrom(this.#revision, signal)
+      else await this.#parts.cachers.for(kind).untilChangedFrom(this.#cacheRevision, signal)
       this.#sync()
       const nowMs = clock.monotonicMs()
       const due = [...this.#known.values()].filter(
         ({ resources, checkedAtMs }) => resources === undefined || nowMs - checkedAtMs >= recheckMs,
       )
-      for (const known of due) await this.#tryCheck(known, signal)
+      await Promise.all(due.map((known) => this.#tryCheck(known, signal)))
     }
   }
 
@@ -207,11 +223,17 @@ export class Aggregator {
   /** Syncs the known APIServices with the watch cache. */
   #sync(): void {
     const cacher = this.#parts.cachers.for(kind)
-    if (!cacher.isReady || cacher.revision === this.#revision) return
-    this.#revision = cacher.revision
+    if (!cacher.isReady || cacher.revision === this.#cacheRevision) return
+    this.#cacheRevision = cacher.revision
+    this.#apply({ objects: cacher.list(prefix), revision: cacher.revision })
+  }
+
+  #apply({ objects, revision }: CurrentObjects): void {
+    if (revision <= this.#revision) return
+    this.#revision = revision
     const before = new Map(this.#known)
     this.#known.clear()
-    for (const stored of cacher.list(prefix)) {
+    for (const stored of objects) {
       const api = remoteApiOf(asKind('APIService', stored.object()))
       if (api === undefined) continue
       const key = `${api.group}/${api.version}`
@@ -259,6 +281,7 @@ export class Aggregator {
     known.checkedAtMs = clock.monotonicMs()
     const before = known.resources
     const checkResult = await this.#fetchDiscovery(known, signal)
+    known.hasFailed = !checkResult.isAvailable
     if (JSON.stringify(before) !== JSON.stringify(known.resources)) this.#version += 1
     if (before !== undefined && !checkResult.isAvailable)
       this.#outages.add(1, { name: known.api.name, reason: checkResult.reason })
@@ -268,22 +291,26 @@ export class Aggregator {
   /** Fetches the group version's discovery document. Rejects only if the signal aborts. */
   async #fetchDiscovery(known: ApiState, signal: AbortSignal): Promise<CheckResult> {
     const { api } = known
-    const path = `/apis/${api.group}/${api.version}`
-    let address: Address
-    try {
-      address = await this.#parts.resolve(api.service)
-    } catch (error) {
-      known.resources = undefined
-      return { isAvailable: false, reason: 'MissingEndpoints', message: messageOf(error) }
+    const urlOf = (address: Address) => `https://${formatAddress(address)}/apis/${api.group}/${api.version}`
+    const tried: Address[] = []
+    const attempt = async (count: number): Promise<APIResourceList> => {
+      for (let left = count; left > 0; left -= 1) tried.push(await this.#parts.resolve(api.service, tried))
+      const requests = tried.slice(-count).map((each) => this.#get(known, urlOf(each), signal))
+      return await Promise.any(requests.map((body) => body.then(parseResources)))
     }
-    const url = `https://${formatAddress(address)}${path}`
     try {
-      known.resources = parseResources(await this.#get(known, url, signal))
+      // A healthy API costs one request, and so does one that is down, which is checked every second.
+      known.resources = await (known.hasFailed
+        ? attempt(1)
+        : attempt(1).catch(() => attempt(checkAttempts - 1)))
       return { isAvailable: true }
     } catch (error) {
       signal.throwIfAborted()
       known.resources = undefined
-      const message = `failing or missing response from ${url}: ${messageOf(error)}`
+      const last = tried.at(-1)
+      if (!last || !(error instanceof AggregateError))
+        return { isAvailable: false, reason: 'MissingEndpoints', message: messageOf(error) }
+      const message = `failing or missing response from ${urlOf(last)}: ${messageOf(error.errors.at(-1))}`
       return { isAvailable: false, reason: 'FailedDiscoveryCheck', message }
     }
   }

@@ -116,3 +116,10 @@ export function availability(
   const condition: APIServiceCondition = { ...wanted, lastTransitionTime: since }
   return { ...status, conditions: [...others, condition] }
 }
+
+/** The group and version that a path under `/apis` or `/openapi/v3/apis` names. The version may be empty. */
+export function apiOfPath(path: string): { readonly group: string; readonly version: string } | undefined {
+  const segments = path.split('/')
+  const [, root, group, version = ''] = segments[1] === 'openapi' ? segments.slice(2) : segments
+  return root === 'apis' && group ? { group, version } : undefined
+}

@@ -66,8 +66,7 @@ export class NodeRelations {
       const cacher = this.#cachers.for(kind)
       const prefix = collectionPrefix(kind, namespace)
       if (isFresh) return await this.#cachers.freshObjects(cacher, prefix, loadWaitMs, node)
-      await cacher.waitFor(0, loadWaitMs)
-      return cacher.list(prefix, node)
+      return (await this.#cachers.stale(kind)).list(prefix, node)
     }
   }
 }

@@ -20,6 +20,7 @@ import { Cacher, CannotCatchUp } from './cacher.ts'
 
 /** The time allowed for a progress notification from the store before bookmarks are sent. */
 const progressSettleMs = 500
+const loadWaitMs = 5_000
 
 export class CacherSet {
   readonly limits: CacheLimits
@@ -73,7 +74,14 @@ export class CacherSet {
     return cacher
   }
 
-  /** The cached objects of a kind, in one namespace or in all. They may be stale, or not loaded yet. */
+  /** Returns the cache once it is loaded, for a reader that accepts stale objects. @throws DeadlineExceeded */
+  async stale(kind: { readonly storagePath: string }, timeoutMs: number = loadWaitMs): Promise<Cacher> {
+    const cacher = this.for(kind)
+    if (!cacher.isReady) await cacher.waitFor(0, timeoutMs)
+    return cacher
+  }
+
+  /** The objects of a loaded cache, in one namespace or in all. They may be stale. */
   objectsOf<T>(kind: StoredKind<T>, namespace?: string): readonly Persisted<T & KubeObject>[] {
     return this.for(kind)
       .list(collectionPrefix(kind, namespace))

@@ -9,11 +9,12 @@
  * - A watcher receives every matching change after its start once, in revision order.
  * - A reload closes all watchers, because the changes in between are unknown.
  *
- * The cache may be stale. For a fresh read, pass the store's current revision to `waitFor`.
+ * A reader gets the cache from `CacherSet.stale`, or from `freshObjects` if it must be current. A read before
+ * the first load fails an assertion, because every object would look absent.
  */
 import { tooManyRequests } from '../../api/meta/status.ts'
 import { type Clock, DeadlineExceeded, sleep } from '../../platform/clock.ts'
-import { messageOf } from '../../platform/assert.ts'
+import { assert, messageOf } from '../../platform/assert.ts'
 import { sometimes } from '../../platform/coverage.ts'
 import type { Log } from '../../platform/log.ts'
 import { Semaphore } from '../../platform/semaphore.ts'
@@ -159,11 +160,13 @@ export class Cacher {
   }
 
   get(key: string): StoredObject | undefined {
+    this.#assertLoaded()
     return this.#objects.get(key)
   }
 
   /** Objects under `prefix` in key order, at `this.revision`. With `nodeName`, only the pods on that node. */
   list(prefix: string, nodeName?: string): readonly StoredObject[] {
+    this.#assertLoaded()
     if (!nodeName) return this.#objects.withPrefix(prefix)
     const keys = [...(this.#keysByNode?.on(nodeName) ?? [])].filter((key) => key.startsWith(prefix))
     return keys.sort().flatMap((key) => this.#objects.get(key) ?? [])
@@ -291,6 +294,10 @@ export class Cacher {
   sendBookmarks(): void {
     if (!this.isReady) return
     for (const watcher of this.#watchers.all()) watcher.bookmark(this.#revision)
+  }
+
+  #assertLoaded(): void {
+    assert(this.#changes > 0, () => `the cache of ${this.#options.prefix} is read before it is loaded`)
   }
 
   #initialItems(start: WatchStart): readonly WatchItem[] {

@@ -73,12 +73,15 @@ export class CustomResources {
     this.#applySnapshot(objects, revision)
   }
 
-  /** A best-effort `catchUp` for discovery and OpenAPI, where a stale document is better than an error. */
+  /**
+   * For discovery and OpenAPI, where a stale document is better than an error.
+   * @throws like `catchUp`, if the CRDs have never been loaded
+   */
   async tryCatchUp(signal: AbortSignal): Promise<void> {
     try {
       await this.catchUp(signal)
     } catch (error) {
-      if (signal.aborted) throw error
+      if (signal.aborted || this.#revision === 0) throw error
       this.#parts.platform.log.info('failed to sync CRDs; discovery and OpenAPI may be stale', {
         error: messageOf(error),
       })

@@ -67,11 +67,12 @@ export function chooseAddress(
   )
 }
 
-export type ResolveService = (port: ServicePort) => Promise<Address>
+/** It prefers an endpoint that is not among `tried`. */
+export type ResolveService = (port: ServicePort, tried?: readonly Address[]) => Promise<Address>
 
 /** The resolver picks a random endpoint on each call. @throws ServiceUnreachable */
 export function serviceResolver(lookup: Lookup, random: Random): ResolveService {
-  return async ({ namespace, name, port }) => {
+  return async ({ namespace, name, port }, tried = []) => {
     const found = await findObject(lookup, services, namespace, name)
     if (found === undefined) throw new ServiceUnreachable(`service ${JSON.stringify(name)} not found`)
     const { metadata, spec } = found
@@ -83,7 +84,10 @@ export function serviceResolver(lookup: Lookup, random: Random): ResolveService 
     const addresses = readyAddresses(slices, name, wanted.name ?? '')
     const real: Address[] = []
     for (const address of addresses) if (!(await isSimulatedAddress(lookup, address))) real.push(address)
-    if (real.length > 0) return chooseAddress(real, name, random)
+    const untried = real.filter(
+      ({ host }) => !addressProblem(host) && tried.every((each) => each.host !== host),
+    )
+    if (real.length > 0) return chooseAddress(untried.length > 0 ? untried : real, name, random)
     const localPort = metadata.annotations?.[localPortAnnotation]
     if (localPort !== undefined && (await simulatedNodes(lookup)).length > 0)
       return localAddress(localPort, port)

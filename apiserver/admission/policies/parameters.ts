@@ -57,8 +57,7 @@ async function find(
   namespace: string,
   paramRef: ParamRef,
 ): Promise<readonly KubeObject[]> {
-  const cacher = lookup.cachers.for(kind)
-  if (!cacher.isReady) await cacher.waitFor(0, loadWaitMs)
+  const cacher = await lookup.cachers.stale(kind, loadWaitMs)
   const { name = '', selector } = paramRef
   if (name !== '') {
     const key = objectKey(kind, namespace, name)

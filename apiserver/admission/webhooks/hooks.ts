@@ -23,7 +23,6 @@ export interface Hook {
   readonly conditions: readonly CompiledCondition[]
 }
 
-const loadWaitMs = 5_000
 const kinds = {
   mutating: mutatingWebhookConfigurations,
   validating: validatingWebhookConfigurations,
@@ -61,8 +60,7 @@ export function configuredHooks(
   const kind = kinds[phase]
   let seenChanges = 0
   return async () => {
-    const cacher = lookup.cachers.for(kind)
-    if (!cacher.isReady) await cacher.waitFor(0, loadWaitMs)
+    const cacher = await lookup.cachers.stale(kind)
     const all = cacher.list(kindPrefix(kind)).flatMap((stored) => {
       const hooks = known.get(stored) ?? hooksOf(stored.objectOf(kind))
       known.set(stored, hooks)
