@@ -5,7 +5,7 @@
  */
 import type { Lease } from '../../api/types.ts'
 import type { Clock } from '../../platform/clock.ts'
-import { deadlinesMs, silencesMs } from '../../platform/liveness.ts'
+import { silencesMs } from '../../platform/liveness.ts'
 import { RoundTrip } from '../../platform/round-trip.ts'
 
 export interface LeaderElectionTimings {
@@ -28,6 +28,11 @@ export const acquireJitterFactor = 1.2
 const latenessDecay = 0.7
 /** The period of a leader that has work, whose failure would delay someone. */
 const hurriedPeriodMs = 1000
+/**
+ * The margin of a renewal grows with the square of the slowdown. It is below a second on a machine that is
+ * merely busy, and reaches the Lease's duration on a starved one, where a needless takeover costs the most.
+ */
+const marginStepMs = 150
 
 export class LeaseTiming {
   readonly configured: LeaderElectionTimings
@@ -101,7 +106,8 @@ export class LeaseTiming {
 
   /** How long the renewal after `lease` can take to appear, judging by the recent ones. */
   renewsWithinMs(lease: Lease): number {
-    const marginMs = 2 * this.#latenessMs + (this.slowdown() - 1) * deadlinesMs.stall
+    const slowdown = this.slowdown()
+    const marginMs = 2 * this.#latenessMs + slowdown * (slowdown - 1) * marginStepMs
     const durationMs = durationMsOf(this.configured, lease)
     return Math.min(
       Math.ceil(this.periodMs(retryPeriodMsOf(this.configured, durationMs)) + marginMs),

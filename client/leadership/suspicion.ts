@@ -1,17 +1,19 @@
 /**
  * Decides when a standby takes a fenced holder for failed: its connection has closed, or a renewal is
  * overdue. A slow apiserver or store has the same symptoms, so the standby first reads the Lease several
- * times. It suspects the holder only if all of these reads are fast, which shows that the holder could have
- * renewed.
+ * times. It suspects the holder only if the API serves all of these reads, which shows that the holder could
+ * have renewed.
  */
 import type { Lease } from '../../api/types.ts'
 import type { Clock } from '../../platform/clock.ts'
-import { silencesMs } from '../../platform/liveness.ts'
+import { deadlinesMs, silencesMs } from '../../platform/liveness.ts'
 import { stretchMs } from '../../platform/slowdown.ts'
 import type { LeaseView } from './lease-view.ts'
 
 /** The pause before each confirming read. */
 const roundMs = 100
+/** The limit of that pause on a slow machine. One long wait for the CPU raises the slowdown for many seconds. */
+const roundMsMax = 500
 /**
  * The number of confirming reads. A holder that still runs renews at once when its connection is reported as
  * closed, so few are needed. An overdue renewal needs more, because the holder may merely be busy.
@@ -20,7 +22,7 @@ const rounds = { disconnected: 2, overdue: 7 }
 
 /**
  * Returns the version of the Lease whose holder seems to have failed. Returns undefined if the holder does
- * not promise to fence its writes, or if a read has failed or was slow.
+ * not promise to fence its writes, or if a read has failed or has stalled.
  * Calls `onDoubt` before the first read.
  */
 export async function awaitSuspicion(
@@ -38,8 +40,8 @@ export async function awaitSuspicion(
     // A holder that is still filling its caches sets `renewsWithinMs` to the Lease's whole duration.
     const isBusy = record.renewsWithinMs >= (lease?.spec?.leaseDurationSeconds ?? 0) * 1000
     const needed = record.isDisconnected && !isBusy ? rounds.disconnected : rounds.overdue
-    for (let round = 0; round < needed; round += 1) {
-      await view.wait(stretchMs(roundMs, clock.slowdown()), signal, hasChanged)
+    for (let round = 0; round < needed; ) {
+      await view.wait(Math.min(stretchMs(roundMs, clock.slowdown()), roundMsMax), signal, hasChanged)
       if (hasChanged()) break
       if (round === 0 && !signal.aborted) onDoubt()
       const startMs = clock.monotonicMs()
@@ -47,7 +49,10 @@ export async function awaitSuspicion(
         () => true,
         () => false,
       )
-      if (!isRead || clock.monotonicMs() - startMs > silencesMs.requests) return undefined
+      const readMs = clock.monotonicMs() - startMs
+      if (!isRead || readMs > deadlinesMs.ping) return undefined
+      // On a loaded machine some reads are always slow. Starting over after each would prevent any takeover.
+      round += readMs > silencesMs.requests ? 0.5 : 1
     }
     if (!hasChanged()) return lease
   }

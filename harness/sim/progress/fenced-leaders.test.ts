@@ -188,6 +188,41 @@ t.test('a connection that is merely reset, or a slow store, moves no Lease', asy
   t.ok(await servers.settle(c1.maps().create(mapOf('after-renewals'))))
 })
 
+t.test(
+  'on a loaded machine a leader keeps its Lease, and is replaced within 7 s once it is silent',
+  async (t) => {
+    const { world, c1, c2, untilLeads } = await setUp()
+    for (const name of ['a1', 'a2', 'c1', 'c2']) world.machine(name).busyLoops = 12
+    for (const { process } of [c1, c2]) process.platform.clock.slowdown = () => 3
+    await world.run(300_000)
+    t.same([c1.terms.length, c2.terms.length], [1, 0])
+    world.pause(c1.process)
+    const takeoverMs = await untilLeads(c2)
+    t.ok(takeoverMs < 7000, `${takeoverMs} ms`)
+  },
+)
+
+t.test('a standby that has had one long wait for the CPU still takes over within 6 s', async (t) => {
+  const { world, c1, c2, untilLeads } = await setUp()
+  c2.process.platform.clock.slowdown = () => 20
+  world.pause(c1.process)
+  t.ok((await untilLeads(c2)) < 6000)
+})
+
+t.test('reads that are slow now and then do not keep a standby from taking over', async (t) => {
+  const { world, servers, c1, c2, user, untilLeads } = await setUp()
+  const range = servers.store.range.bind(servers.store)
+  let reads = 0
+  servers.store.range = async (request) => {
+    reads += 1
+    if (reads % 4 === 0) await sleep(user.process.platform.clock, 400)
+    return await range(request)
+  }
+  world.pause(c1.process)
+  const takeoverMs = await untilLeads(c2)
+  t.ok(takeoverMs < 5000, `${takeoverMs} ms`)
+})
+
 t.test('a leader with an explicit timing gets its full duration', async (t) => {
   const { world, c1, c2, untilLeads } = await setUp({ settings: { leaseDurationMs: 15_000 } })
   world.kill(c1.process)
