@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import t from 'tap'
 import { deployments } from '../../api/apps/deployment.ts'
 import { replicaSets } from '../../api/apps/replica-set.ts'
+import { pods } from '../../api/core/pod.ts'
 import { trusted } from '../../api/meta/json.ts'
 import { controllerOf } from '../../api/meta/owner.ts'
 import type { ReplicaSet } from '../../api/persisted.ts'
@@ -75,4 +76,27 @@ t.test('an adopted ReplicaSet is not scaled by a cache that lacks its sibling', 
   world.createDeployment(deploymentOf('web', { replicas: 4, image: 'web:2' }))
   await world.until(() => sets().length === 2 && total() === 5, 'the surge limit')
   t.equal(Math.max(...totals), 3 + 4)
+})
+
+t.test('a Recreate rollout waits for an old pod that the cache lacks', async (t) => {
+  const world = await ClusterWorld.start(4n, {
+    controllers: ['deployment-controller', 'replicaset-controller'],
+  })
+  const recreated = (image: string) => {
+    const deployment = deploymentOf('web', { replicas: 1, image })
+    assert(deployment.spec)
+    return { ...deployment, spec: { ...deployment.spec, strategy: { type: 'Recreate' } } }
+  }
+  await world.run(5000)
+  world.api.silenceWatches(pods)
+  world.api.set(deployments, recreated('web:1'))
+  await world.until(() => world.api.all(pods).length === 1, 'the old pod')
+  world.api.set(deployments, recreated('web:2'))
+  await world.run(20_000)
+  t.same(
+    world.api.all(replicaSets).map(({ spec }) => spec?.replicas),
+    [0],
+  )
+  for (const { metadata } of world.api.all(pods)) world.api.remove(pods, 'default', metadata.name)
+  await world.until(() => world.replicaSetCount() === 2, 'the new ReplicaSet')
 })

@@ -8,11 +8,12 @@ import { deployments } from '../../api/apps/deployment.ts'
 import { replicaSets } from '../../api/apps/replica-set.ts'
 import { isPodTerminal } from '../../api/core/pod-conditions.ts'
 import { pods as podResource } from '../../api/core/pod.ts'
-import { isEverything, labelSelectorFrom } from '../../api/meta/selector.ts'
+import { controllerOf } from '../../api/meta/owner.ts'
+import { formatSelector, isEverything, labelSelectorFrom } from '../../api/meta/selector.ts'
 import { isAlreadyExists, isNamespaceTerminating } from '../../api/meta/status.ts'
-import type { Deployment, Named } from '../../api/persisted.ts'
+import type { Deployment, Named, Pod } from '../../api/persisted.ts'
 import type { DeploymentStatus, ReplicaSet } from '../../api/types.ts'
-import { keyOf, splitKey } from '../../client/index.ts'
+import { keyOf, listAll, splitKey } from '../../client/index.ts'
 import { sometimes } from '../../platform/coverage.ts'
 import { messageOf, unreachable } from '../../platform/assert.ts'
 import {
@@ -32,7 +33,13 @@ import {
 import { ignoreNotFound } from '../framework/errors.ts'
 import { handleOwned, ownerKeyIn } from '../framework/owned.ts'
 import { isSameStatus } from '../framework/status.ts'
-import { type DeploymentAction, type DeploymentPlan, isSameTemplate, sizeOf } from './draft.ts'
+import {
+  type DeploymentAction,
+  type DeploymentPlan,
+  isRollingUpdate,
+  isSameTemplate,
+  sizeOf,
+} from './draft.ts'
 import { planDeployment } from './plan.ts'
 import { hasProgressDeadline, withCondition } from './status.ts'
 
@@ -99,16 +106,31 @@ async function reconcile(
   // A cache that shows an adoption also shows every ReplicaSet that was created before it.
   if (owned.some((set) => !candidates.includes(set))) return afterCacheMiss
   const pods = context.informer(podResource)
-  const plan = planDeployment({
-    deployment,
-    replicaSets: owned,
-    hasRunningPods: (uid) => pods.byIndex(controllerIndex, uid).some((pod) => !isPodTerminal(pod)),
-    nowMs: context.nowMs(),
-  })
+  const planWith = (podsOf: (uid: string) => readonly Pod[]): DeploymentPlan =>
+    planDeployment({
+      deployment,
+      replicaSets: owned,
+      hasRunningPods: (uid) => podsOf(uid).some((pod) => !isPodTerminal(pod)),
+      nowMs: context.nowMs(),
+    })
+  const plan = planWith((uid) => pods.byIndex(controllerIndex, uid))
+  // Recreate promises that two versions never run together, and the cache may lack a pod of the old one.
+  if (!isRollingUpdate(deployment) && owned.length > 0 && startsPods(plan)) {
+    const options = { labelSelector: formatSelector(selector), signal }
+    const { items } = await listAll(context.client.resource(podResource, namespace), options)
+    const confirmed = planWith((uid) => items.filter((pod) => controllerOf(pod)?.uid === uid))
+    if (!startsPods(confirmed)) return afterCacheMiss
+  }
   const performing = { context, deployment, signal }
   const creates = plan.actions.some(({ type }) => type === 'create-replica-set')
   if (!creates || (await isCollisionCountCurrent(performing))) await execute(performing, plan)
   return creates ? afterCreate : { requeueAfterMs: plan.requeueAfterMs }
+}
+
+function startsPods({ actions }: DeploymentPlan): boolean {
+  return actions.some(
+    (action) => action.type === 'create-replica-set' || ('scaled' in action && action.scaled?.from === 0),
+  )
 }
 
 /** The count is part of a ReplicaSet's name, so a stale one could give a template a second ReplicaSet. */

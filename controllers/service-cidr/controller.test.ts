@@ -44,3 +44,20 @@ t.test(
     await world.until(() => api.all(ipAddresses).length === 0, 'the address to go with its Service')
   },
 )
+
+t.test('a ServiceCIDR is kept for a Service that the cache lacks', async (t) => {
+  const world = await ClusterWorld.start(2n, { controllers: ['service-cidr-controller'] })
+  const { api } = world
+  api.set(serviceCIDRs, rangeOf('more', '10.97.0.0/16'))
+  await world.run(5000)
+  api.silenceWatches(services)
+  api.set(services, {
+    apiVersion: 'v1',
+    kind: 'Service',
+    metadata: { name: 'web' },
+    spec: { clusterIPs: ['10.97.0.9'] },
+  })
+  api.delete(serviceCIDRs, undefined, 'more')
+  await world.run(60_000)
+  t.ok(api.get(serviceCIDRs, undefined, 'more'))
+})
