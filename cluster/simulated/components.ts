@@ -9,7 +9,7 @@ import {
 } from '../../client/index.ts'
 import { type ControllerManagerConfig, startControllerManager } from '../../controllers/index.ts'
 import { createFakeNodeHost, type NodeHost, startKubelet } from '../../kubelet/index.ts'
-import type { TlsIdentity } from '../../platform/network.ts'
+import type { Address, TlsIdentity } from '../../platform/network.ts'
 import type { Component, Platform } from '../../platform/platform.ts'
 import { simIdentity, simTokenKey } from '../../platform/sim/index.ts'
 import { startScheduler } from '../../scheduler/index.ts'
@@ -24,6 +24,8 @@ export interface Placement {
   readonly isEager?: boolean
   /** Default: short Leases. */
   readonly leaderElection?: ControllerManagerConfig['leaderElection']
+  /** For a kubelet. Without it, no pod waits for its NetworkPolicies. */
+  readonly networkPolicyAddress?: Address | undefined
   /** Wraps or replaces each API client. `account` is set for the client of a controller. */
   readonly wrap?: (client: ApiClient, account?: string) => ApiClient
 }
@@ -148,6 +150,7 @@ export function startSimKubelet(placement: Placement, host: NodeHost, port?: num
     clusterDomain: 'cluster.local',
     serverTls: identity,
     nodeLabels: {},
+    networkPolicyAddress: placement.networkPolicyAddress,
   }
   return startKubelet(platform, config, host)
 }

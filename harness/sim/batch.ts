@@ -52,6 +52,8 @@ export interface Outcome extends Omit<SimResult, 'run'> {
   readonly layer: string
   readonly seed: string
   readonly result: Verdict['result']
+  /** The survey of a focused search ended the run early, so `result` covers only its beginning. */
+  readonly isCutShort: boolean
   readonly cpuMs: number
   /** The CPU time of the worker at the end of the seed, including its start. */
   readonly workerCpuMs: number

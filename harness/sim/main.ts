@@ -121,10 +121,11 @@ function conclude(options: Options, tally: Tally, { first, second }: Traces, cov
   const isCovered = isViolated || cover()
   const traces = different.length === 0 ? 'the same trace' : `${different.length} different traces`
   const repeats = second.size > 0 ? `; ${second.size} ran in a second process with ${traces}` : ''
-  print(`${Math.max(0, tally.results.held - different.length)} of ${tally.count} seeds held${repeats}\n`)
+  print(`${tally.summary(different.length)}${repeats}\n`)
   if (isViolated) return 1
   // A search generates thousands of scenarios, and a few of them test too little.
-  const isConclusive = 'items' in options.work ? tally.results.unknown === 0 : tally.results.held > 0
+  const { held, unknown, cutShort } = tally.results
+  const isConclusive = 'items' in options.work ? unknown === 0 : held + cutShort > 0
   return isConclusive && isCovered ? 0 : 2
 }
 

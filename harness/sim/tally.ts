@@ -10,14 +10,14 @@ interface Totals {
 }
 
 export class Tally {
-  readonly results = { held: 0, violated: 0, unknown: 0 }
+  readonly results = { held: 0, violated: 0, unknown: 0, cutShort: 0 }
   readonly probes: Set<number> = new Set()
   readonly #layers = new Map<string, Totals>()
   /** By name, whether a counter has been reached. */
   readonly #counters = new Map<string, boolean>()
 
   get count(): number {
-    return this.results.held + this.results.violated + this.results.unknown
+    return Object.values(this.results).reduce((sum, count) => sum + count, 0)
   }
 
   add(outcome: Outcome): void {
@@ -26,7 +26,7 @@ export class Tally {
     totals.seeds += 1
     for (const field of ['faults', 'virtualMs', 'cpuMs'] as const) totals[field] += outcome[field]
     for (const probe of outcome.probes) this.probes.add(probe)
-    this.results[outcome.result] += 1
+    this.results[outcome.isCutShort && outcome.result !== 'violated' ? 'cutShort' : outcome.result] += 1
     for (const [name, isReached] of Object.entries(outcome.counters))
       if (!this.#counters.get(name)) this.#counters.set(name, isReached)
   }
@@ -37,6 +37,20 @@ export class Tally {
     const names = [...new Set([...paths.keys(), ...this.#counters.keys()])]
     const unreached = names.filter((name) => !this.#counters.get(name))
     return { count: names.length, unreached: unreached.map((name) => name + (paths.get(name) ?? '')) }
+  }
+
+  /** Says what became of every seed. `differentCount` of them had another trace in a second process. */
+  summary(differentCount: number): string {
+    const { held, violated, unknown, cutShort } = this.results
+    const nondeterministic = Math.min(held, differentCount)
+    const others = [
+      [violated, 'violated an invariant'],
+      [nondeterministic, 'did not replay'],
+      [unknown, 'ended without a verdict (see "?" above)'],
+      [cutShort, 'ran only in part, for the survey of layers and workloads'],
+    ] as const
+    const parts = others.flatMap(([count, fate]) => (count > 0 ? `${count} ${fate}` : []))
+    return [`${held - nondeterministic} of ${this.count} seeds held`, ...parts].join('; ')
   }
 
   table(): string {

@@ -72,6 +72,7 @@ async function runAll(batch: Batch): Promise<void> {
       layer: scenario.scope,
       seed: scenario.seed,
       result: verdict.result,
+      isCutShort: strategy !== undefined && (early.signal.aborted || untilMs !== undefined),
       cpuMs: workerCpuMs - startMs,
       workerCpuMs,
       faults: strikes.length,

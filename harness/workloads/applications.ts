@@ -158,7 +158,7 @@ export const deploymentsWorkload: Workload = {
 }
 
 /** For simulated nodes, on which more pods and a failing pull cost nothing. */
-export function withStuckRollouts(workload: Workload): Workload {
+export function withScriptedRollouts(workload: Workload): Workload {
   return {
     ...workload,
     verbs: {
@@ -178,6 +178,15 @@ export function withStuckRollouts(workload: Workload): Workload {
           await user.delete(deployments, stuck)
         },
       ),
+      // The other verbs rarely leave a Deployment alone for a whole rollout, which its invariant needs.
+      recreate: verb({ replicas: [1, 2] }, async (user, { replicas }) => {
+        const name = `recreated-${user.serial}`
+        await user.create(deployments, name, {
+          spec: { ...replicated(name, replicas), strategy: strategies.recreate },
+        })
+        await user.sleep(1500)
+        await user.patch(deployments, name, withImage(imageOf(2)))
+      }),
     },
     finish: async (user) => {
       // Races can leave parts of a stuck rollout without an owner, and stale controllers can create more.

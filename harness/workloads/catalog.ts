@@ -4,7 +4,7 @@ import {
   cronJobsWorkload,
   daemonSetsWorkload,
   deploymentsWorkload,
-  withStuckRollouts,
+  withScriptedRollouts,
   jobsWorkload,
   replicaSetsWorkload,
   replicationWorkload,
@@ -21,6 +21,7 @@ import {
   schedulingWorkload,
   volumesWorkload,
 } from './infrastructure.ts'
+import { networkPoliciesWorkload } from './network-policies.ts'
 import { outagesWorkload } from './outages.ts'
 import {
   credentialsWorkload,
@@ -69,7 +70,7 @@ export const requestWorkloads: readonly Workload[] = [
 /** For a cluster with controllers, a scheduler and simulated kubelets. Real clusters get no variants. */
 export const clusterWorkloads: readonly Workload[] = [
   { ...replicaSetsWorkload, variants: replicaSetVariants },
-  { ...withStuckRollouts(deploymentsWorkload), variants: deploymentVariants },
+  { ...withScriptedRollouts(deploymentsWorkload), variants: deploymentVariants },
   {
     ...statefulSetsWorkload,
     verbs: { ...statefulSetsWorkload.verbs, ...rolloutVerbs },
@@ -106,6 +107,7 @@ export const modelWorkloads: readonly Workload[] = [
   preemptionWorkload,
   customOwnersWorkload,
   { ...claimTemplatesWorkload, variants: claimTemplateVariants },
+  networkPoliciesWorkload,
 ]
 
 export const workloads: readonly Workload[] = [...requestWorkloads, ...modelWorkloads]

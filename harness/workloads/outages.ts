@@ -11,6 +11,8 @@ export const silentZone = 'silent'
 export const outOfServiceTaint = 'node.kubernetes.io/out-of-service'
 
 const names = ['silent-1', 'silent-2', 'silent-3']
+/** It has a zone of its own. */
+const lateNode = 'late'
 /** Keeps the pods of other workloads away. */
 const reserved = { key: 'example.com/reserved', effect: 'NoSchedule' }
 const tolerationSeconds = { never: 0, briefly: 3, always: undefined }
@@ -43,6 +45,15 @@ export const outagesWorkload: Workload = {
         await user.of(pods).patch(metadata.name, { status }, { type: 'strategic', subresource: 'status' })
       },
     ),
+    // A controller can see the pod long before its node.
+    'join-with-pod': verb({}, async (user) => {
+      await user.ensure(nodes, lateNode, {
+        metadata: { labels: { [zoneLabel]: lateNode } },
+        spec: { taints: [reserved] },
+      })
+      const tolerations = [{ operator: 'Exists' }]
+      await user.create(pods, '', { ...templateOf('stranded', 1, { nodeName: lateNode, tolerations }) })
+    }),
     'shut-down': verb({ node: names }, async (user, { node }) => {
       const { metadata, spec } = await user.api.resource(nodes).get(node)
       const others = (spec?.taints ?? []).filter(({ key }) => key !== outOfServiceTaint)

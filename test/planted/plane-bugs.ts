@@ -106,6 +106,12 @@ export const planeBugs: readonly Patch[] = [
     replace: 'owner && covered.add(owner)',
   },
   {
+    name: 'a-recreate-rollout-does-not-wait-for-old-pods',
+    file: 'controllers/deployment/plan.ts',
+    find: ' || areOldPodsRunning(draft)',
+    replace: '',
+  },
+  {
     name: 'a-rollout-counts-pods-that-it-has-given-up',
     file: 'controllers/deployment/rolling.ts',
     find: 'Math.min(availableOf(set), sizeOf(set))',

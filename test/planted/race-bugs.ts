@@ -94,6 +94,18 @@ export const raceBugs: readonly Patch[] = [
     replace: 'return true',
   },
   {
+    name: 'the-pod-collector-trusts-its-cache-of-nodes',
+    file: 'controllers/pod-gc.ts',
+    find: 'await ignoreNotFound(context.client.resource(nodes).get(name, { signal: options.signal }))',
+    replace: 'undefined',
+  },
+  {
+    name: 'a-pod-overtakes-its-network-policy',
+    file: 'kubelet/network/policy-gate.ts',
+    find: 'await informer.current(this.#signal)',
+    replace: 'informer.orEmpty',
+  },
+  {
     name: 'a-new-leader-trusts-its-warm-caches',
     file: 'client/leadership/replica.ts',
     find: 'this.informers.catchUp()',

@@ -3,7 +3,7 @@ import { deployments } from '../../../api/apps/deployment.ts'
 import { replicaSets } from '../../../api/apps/replica-set.ts'
 import { horizontalPodAutoscalers } from '../../../api/autoscaling/horizontal-pod-autoscaler.ts'
 import { pods } from '../../../api/core/pod.ts'
-import { isPodActive } from '../../../api/core/pod-conditions.ts'
+import { isPodActive, isPodTerminal } from '../../../api/core/pod-conditions.ts'
 import { findCondition } from '../../../api/meta/conditions.ts'
 import { resolveIntOrPercent } from '../../../api/meta/int-or-string.ts'
 import { controllerOf } from '../../../api/meta/owner.ts'
@@ -74,8 +74,9 @@ function scalingProblem(view: View, set: ReplicaSet, before: number): Problem {
   if (type === 'Recreate') {
     // As upstream, a change of `replicas` first scales the active set, even an old one that was adopted.
     const rivals = before > 0 ? sets.filter((each) => wantedImage(each) !== wantedImage(set)) : old
+    // A rollout also waits for terminating pods, whose containers still run.
     const running = view
-      .lasting(pods, namespace, isPodActive)
+      .lasting(pods, namespace, (pod) => (before > 0 ? isPodActive(pod) : !isPodTerminal(pod)))
       .filter((pod) => rivals.some(({ metadata }) => metadata.uid === controllerOf(pod)?.uid))
     return unless(
       !isGrowing || sum(rivals.map(replicasOf)) + running.length === 0,

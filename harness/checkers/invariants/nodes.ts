@@ -349,9 +349,13 @@ function abandonmentProblem(pod: Pod, view: View, atMs: number): Problem {
   if (!isLive(pod) && states.some(isShutDown)) return undefined
   // The quarantine cannot begin before a pod names the node.
   const first = view.objects.changesOf(pods).find(({ after }) => after && nodeOf(after) === nodeOf(pod))
+  const quarantineEndMs = (first?.atMs ?? atMs) + quarantineMs
+  // A live read must follow the quarantine, so no stale cache excuses a Node that has existed since then.
+  const readFrom = Math.max(view.horizon, view.objects.revisionAt(quarantineEndMs))
+  const wasAbsent = view.objects.states(nodes, nodeOf(pod), readFrom).includes(undefined)
   return (
-    unless(states.includes(undefined), 'was collected, although its node exists') ??
-    unless(atMs - (first?.atMs ?? atMs) >= quarantineMs, 'was collected during the quarantine of its node')
+    unless(wasAbsent, 'was collected, although its node exists') ??
+    unless(atMs >= quarantineEndMs, 'was collected during the quarantine of its node')
   )
 }
 

@@ -22,6 +22,7 @@ import { guardService } from '../../../platform/sim/zombie-guard.ts'
 import { describeDifference, isAlike } from '../../checkers/audit/write-checks.ts'
 import { type Action, workloadsOf } from '../../workloads/actions.ts'
 import { collector } from '../../workloads/applications.ts'
+import { networkPoliciesWorkload } from '../../workloads/network-policies.ts'
 import type { RequestFaults } from '../faults/request-faults.ts'
 import { failingOnErrors, Playback } from '../playback.ts'
 import { type RaceOptions, Races } from '../races/races.ts'
@@ -30,6 +31,7 @@ import type { Simulation } from '../simulation.ts'
 import { Slot } from '../slot.ts'
 import { Containers } from './containers.ts'
 import { LeaseHolders } from './lease-holders.ts'
+import { ModelProxy } from './model-proxy.ts'
 
 /** Longer than any `minReadySeconds` of the workloads. */
 const quietMs = 1500
@@ -64,6 +66,7 @@ export class Cluster {
   readonly races: Races
   readonly #simulation: Simulation
   readonly #options: ClusterOptions
+  readonly #proxy: ModelProxy | undefined
   readonly #containers: Containers
   readonly #playback: Playback
 
@@ -82,7 +85,9 @@ export class Cluster {
       aim: options.aim,
       hasCollector: controllers.includes(collector),
     })
-    this.#containers = new Containers(simulation, objects, options.terminateMs)
+    const hasPolicies = workloadsOf(actions).includes(networkPoliciesWorkload)
+    this.#proxy = hasPolicies ? new ModelProxy(simulation, objects) : undefined
+    this.#containers = new Containers(simulation, objects, options.terminateMs, this.#proxy)
     const components = [...controllers, 'scheduler', 'kubelet']
     this.#playback = new Playback(simulation, {
       objects,
@@ -106,11 +111,15 @@ export class Cluster {
       this.#add(name, 'scheduler', 'kube-scheduler', startSimScheduler)
     for (const [name, host] of this.#containers.hosts)
       this.#add(name, 'kubelet', undefined, (placement, process) =>
-        startSimKubelet(placement, guardService(process, host)),
+        startSimKubelet(
+          { ...placement, networkPolicyAddress: this.#proxy?.address },
+          guardService(process, host),
+        ),
       )
   }
 
   start(faultsEndMs: number): void {
+    this.#proxy?.start()
     for (const name of [...candidateNames, ...planeNames.nodes]) this.#simulation.slots.get(name)?.start()
     this.#playback.start(faultsEndMs)
     let count = 0

@@ -11,6 +11,7 @@ import type { ContainerOwner, ContainerRecord } from '../../../kubelet/runtime/o
 import { unless } from '../../checkers/invariants/invariant.ts'
 import { planeNames } from '../scenario.ts'
 import type { Problem, Simulation } from '../simulation.ts'
+import type { ModelProxy } from './model-proxy.ts'
 
 export class Containers {
   readonly hosts = new Map<string, FakeNodeHost>()
@@ -22,7 +23,7 @@ export class Containers {
   readonly #outdated = new Set<string>()
 
   /** A container takes `terminateMs` to exit after SIGTERM. */
-  constructor(simulation: Simulation, objects: ObjectLog, terminateMs: number) {
+  constructor(simulation: Simulation, objects: ObjectLog, terminateMs: number, proxy?: ModelProxy) {
     const { world } = simulation
     this.#simulation = simulation
     this.#objects = objects
@@ -38,6 +39,8 @@ export class Containers {
       host.runtime.create = (spec) => {
         simulation.fire('creating-container', name)
         this.#check(sandboxProblem(host, spec.owner))
+        const unprotected = proxy?.startProblem(spec.owner)
+        if (unprotected) simulation.violate('network policies', unprotected)
         return create(spec)
       }
       host.runtime.subscribe((podUid) => this.#check(this.#checkStarts(name, host, podUid)))

@@ -24,7 +24,7 @@ import {
 import { createNemesis } from '../faults/sim-target.ts'
 import type { Layer, LayerRunOptions, SimResult } from '../layer.ts'
 import { ModelLink } from '../model-link.ts'
-import { isStuckCounter, nextAim, racesAt } from '../races/aim.ts'
+import { isStuckCounter, nextAim, racesAt, stuckBefore } from '../races/aim.ts'
 import { planeNames } from '../scenario.ts'
 import { Simulation } from '../simulation.ts'
 import { Slot } from '../slot.ts'
@@ -111,7 +111,14 @@ function scenarioOf(seed: bigint, workload?: string): ControllersScenario {
       random.int(2 ** 31),
     ),
     schedule: schedule.toSorted((a, b) => a.atMs - b.atMs),
+    ...stuckNodesOf(random, names),
   }
+}
+
+/** The pod collector reads a Node only after its cache has lacked it for 40 s, and usual stalls are shorter. */
+function stuckNodesOf(random: Random, workloads: readonly string[]): Partial<ControllersScenario> {
+  if (!workloads.includes('outages') || random.int(3) > 0) return {}
+  return { rates: onlyStalls, aim: { counter: stuckBefore('pod-garbage-collector get nodes'), attempt: 1 } }
 }
 
 function ratesOf(profile: Profile, random: Random): RequestFaultRates {

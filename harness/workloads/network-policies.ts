@@ -1,0 +1,25 @@
+/** NetworkPolicies, and pods that follow them so closely that a kubelet can see the pod first. */
+import { pods } from '../../api/core/pod.ts'
+import { networkPolicies } from '../../api/networking/network-policy.ts'
+import { deletePod, killContainer } from './applications.ts'
+import { templateOf } from './manifests.ts'
+import { verb, type Workload } from './workload.ts'
+
+const apps = ['a', 'b', 'c', 'd']
+
+export const networkPoliciesWorkload: Workload = {
+  name: 'network-policies',
+  controllers: [],
+  verbs: {
+    isolate: verb({ app: apps, direction: ['Egress', 'Ingress'] }, async (user, { app, direction }) => {
+      const spec = { podSelector: { matchLabels: { app } }, policyTypes: [direction] }
+      await user.ensure(networkPolicies, app, { spec })
+      await user.patch(networkPolicies, app, { spec })
+      await user.create(pods, '', { ...templateOf(app) })
+    }),
+    'create-pod': verb({ app: apps }, (user, { app }) => user.create(pods, '', { ...templateOf(app) })),
+    'delete-policy': verb({ app: apps }, (user, { app }) => user.delete(networkPolicies, app)),
+    'delete-pod': deletePod,
+    'kill-container': killContainer,
+  },
+}
