@@ -205,7 +205,7 @@ export const catalog: readonly SubcommandEntry[] = [
   {
     name: 'replay',
     group: 'Fault injection',
-    summary: 'replay a saved check or simulation run',
+    summary: 'replay a saved run, or check a history file',
     load: async () => (await import('./commands/replay.ts')).replay,
   },
   {

@@ -2,11 +2,20 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import fc from 'fast-check'
 import t from 'tap'
+import { trusted } from '../api/meta/json.ts'
 import { createNodeFiles } from '../platform/node/files.ts'
 import { warningsOf } from '../platform/testing/warnings.ts'
 import { layerNamed } from '../harness/sim/layers/catalog.ts'
 import { changeOfVerdict, readRun, replayRun } from '../harness/report/index.ts'
-import { faults, keep, linearizable, type RegisterOperation, simulate, type TaskContext } from './testing.ts'
+import {
+  faults,
+  keep,
+  linearizable,
+  type LinearizableOptions,
+  type RegisterOperation,
+  simulate,
+  type TaskContext,
+} from './testing.ts'
 
 t.test('a simulated run passes and replays identically from its directory', async (t) => {
   const runs = mkdtempSync(`${tmpdir()}/skedia-runs-`)
@@ -109,6 +118,72 @@ t.test('a user-supplied register history is checked', async (t) => {
   t.throws(() => linearizable([...begun, read(2, 10), read(1, 20)]), /violated.*response to #3/s)
   t.throws(() => linearizable([...begun, read(null, 10)]), /violated/)
   t.throws(() => linearizable([]), /inconclusive/)
+})
+
+t.test('the values of a register are compared by structure, or refused', async (t) => {
+  const check = (written: unknown, read: unknown) => () =>
+    linearizable([
+      { type: 'write', value: written, callMs: 0, returnMs: 1 },
+      { type: 'read', value: read, callMs: 2, returnMs: 3 },
+    ])
+  t.doesNotThrow(check({ a: 1n, b: new Set([1, 2]) }, { b: new Set([2, 1]), a: 1n, c: undefined }))
+  t.doesNotThrow(check([Buffer.of(1), new Date(0)], [Uint8Array.of(1), new Date(0)]))
+  const distinct = [
+    1,
+    '1',
+    1n,
+    NaN,
+    [1],
+    [NaN],
+    [null],
+    {},
+    new Set([1]),
+    new Set([2]),
+    new Map([[1, 2]]),
+    Buffer.of(1),
+  ]
+  for (const [at, one] of distinct.entries())
+    for (const other of distinct.slice(0, at)) t.throws(check(one, other), /^violated/)
+  const circular: unknown[] = []
+  circular.push(circular)
+  for (const opaque of [() => 1, Symbol('a'), /a/, Promise.resolve(), new (class Secret {})(), circular])
+    t.throws(check(1, opaque), { name: 'RangeError', message: /^operation 1 .*cannot be compared/ })
+})
+
+t.test("a misspelt or contradictory field is refused, and a user's own is not", async (t) => {
+  const write = { type: 'write', value: 1, callMs: 0, returnMs: 1, node: 'a', endMs: 1 } as const
+  t.ok(linearizable([write, { type: 'delete', callMs: 2, returnMs: 3 }]))
+  for (const wrong of [
+    { type: 'read', value: 2, callMs: 2 },
+    { type: 'write', value: 2, callMs: 2, returnMS: 3 },
+    { type: 'read', vaule: 2, callMs: 2, returnMs: 3 },
+    { type: 'cas', expected: 1, value: 2, succeeded: true, callMs: 2 },
+    { ...write, succeeded: false },
+    { ...write, expected: 2 },
+    null,
+  ])
+    t.throws(() => linearizable([write, trusted<RegisterOperation>(wrong)]), {
+      name: 'RangeError',
+      message: /^operation 1 /,
+    })
+})
+
+t.test('an undecided history is discarded with a warning, or fails the property', async (t) => {
+  const history = [{ type: 'write', value: 1, callMs: 0, returnMs: 1 }] as const
+  const hasFailed = (options: LinearizableOptions): boolean => {
+    const property = fc.property(fc.constant(1000), (stepsMax: number) =>
+      linearizable(history, { ...options, stepsMax }),
+    )
+    return fc.check(property, { examples: [trusted([1])], numRuns: 2 }).failed
+  }
+  t.match(await warningsOf(async () => t.notOk(hasFailed({}))), [/onInconclusive.*stepsMax/s])
+  t.ok(hasFailed({ onInconclusive: 'fail' }))
+  t.throws(() => linearizable(history, undefined, { stepsMax: 1 }), /inconclusive/)
+  t.throws(
+    () => linearizable(history, { onInconclusive: trusted<'fail'>('throw') }),
+    /must be 'discard' or 'fail'/,
+  )
+  t.ok([history].every(linearizable))
 })
 
 t.test('invalid arguments are named', async (t) => {

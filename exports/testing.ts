@@ -2,27 +2,29 @@
  * `skedia/testing`: write fast-check properties against the store in virtual time. See
  * `docs/guides/checking.md`.
  *
- *     await fc.assert(fc.asyncProperty(faults(), async (schedule) => linearizable(await simulate(schedule))))
+ *     const holds = async (schedule) => linearizable(await simulate(schedule), { onInconclusive: 'fail' })
+ *     await fc.assert(fc.asyncProperty(faults(), holds))
  */
 import fc from 'fast-check'
 import { trusted } from '../api/meta/json.ts'
 import { UnsupportedFault } from '../faults/target.ts'
 import { sleep } from '../platform/clock.ts'
-import { createNodeClock } from '../platform/node/clock.ts'
 import { createNodeFiles } from '../platform/node/files.ts'
 import { warn, warnOfUnknownOptions } from '../platform/node/warnings.ts'
 import type { Call } from '../trace/trace.ts'
-import { checkAgainstModel, type SearchLimits } from '../harness/checkers/user-model/check.ts'
-import type { Model, ModelOperation } from '../harness/checkers/user-model/model.ts'
-import type { Verdict } from '../harness/checkers/verdict.ts'
+import type { SearchLimits } from '../harness/checkers/engine/budget.ts'
+import type { Model } from '../harness/checkers/models/model.ts'
+import { readHistoryFile } from '../harness/history/history-file.ts'
+import type { ModelOperation } from '../harness/history/model-operation.ts'
 import type { ReadMode } from '../harness/history/history.ts'
-import type { RegisterOperation } from '../harness/history/register-history.ts'
+import type { RegisterHistory } from '../harness/history/register-history.ts'
 import type { Run } from '../harness/history/run.ts'
 import { type TaskStore, taskStore } from '../harness/history/task-store.ts'
-import { runOfHistory } from '../harness/history/user-run.ts'
+import { runOfHistory } from '../harness/checkers/user-run.ts'
 import { messagesOf } from '../harness/report/run-trace.ts'
 import { readRun, writeRun } from '../harness/report/run-directory.ts'
-import { findingsText } from '../harness/report/run-text.ts'
+import { limitNames } from '../harness/report/assertions.ts'
+import { countingSimulation, withTerminalProgress } from '../harness/report/terminal-progress.ts'
 import { schedules, shrinkable, targetedSchedules } from '../faults/arbitraries.ts'
 import type { Fault, FaultKind, Schedule } from '../faults/fault.ts'
 import { parseScenario, runScenario, scenarioOf } from '../harness/sim/index.ts'
@@ -32,9 +34,17 @@ import { isSimulated } from '../harness/sim/faults/sim-target.ts'
 
 export { type StoreClient, StoreError } from '../store/client/store-client.ts'
 export { type Recorder, recorder, type RecorderOptions } from '../harness/history/application-recorder.ts'
-export type { SearchLimits } from '../harness/checkers/user-model/check.ts'
-export type { Model, ModelOperation } from '../harness/checkers/user-model/model.ts'
-export type { RegisterOperation } from '../harness/history/register-history.ts'
+export {
+  type AssertionOptions,
+  linearizable,
+  type LinearizableOptions,
+  noLostWrites,
+} from '../harness/report/assertions.ts'
+export { models } from '../harness/checkers/models/catalog.ts'
+export type { SearchLimits } from '../harness/checkers/engine/budget.ts'
+export type { Decision, Model } from '../harness/checkers/models/model.ts'
+export type { ModelOperation } from '../harness/history/model-operation.ts'
+export type { RegisterHistory, RegisterOperation } from '../harness/history/register-history.ts'
 export type { TaskStore } from '../harness/history/task-store.ts'
 export type { Run } from '../harness/history/run.ts'
 export type { Fault, FaultKind, Schedule } from '../faults/fault.ts'
@@ -144,17 +154,19 @@ export async function simulate(schedule: Schedule, options: SimulateOptions = {}
   const refused = schedule.find((fault) => !isSimulated(fault))
   if (refused) throw new UnsupportedFault('the simulation', refused)
   const calls: Call[] = []
-  const { run } = await runScenario(scenario, {
-    isRecorded: true,
-    task:
-      task &&
-      (({ store, clock }) =>
-        task({
-          store: taskStore(store, clock, calls),
-          sleep: (ms) => sleep(clock, ms),
-          nowMs: () => clock.monotonicMs(),
-        })),
-  })
+  const { run } = await countingSimulation(() =>
+    runScenario(scenario, {
+      isRecorded: true,
+      task:
+        task &&
+        (({ store, clock }) =>
+          task({
+            store: taskStore(store, clock, calls),
+            sleep: (ms) => sleep(clock, ms),
+            nowMs: () => clock.monotonicMs(),
+          })),
+    }),
+  )
   const isGenerated = schedule.every((fault) => generated.has(fault))
   for (const { message, isMistake } of run.misses ?? [])
     if (isMistake || !isGenerated) warn(`simulate: ${message}`)
@@ -164,52 +176,11 @@ export async function simulate(schedule: Schedule, options: SimulateOptions = {}
 }
 
 /**
- * Asserts that a run passed, or that a history recorded from any system is linearizable: by a model of
- * registers, or by the given one.
- * @throws Error that names the conflicting operations. An inconclusive run throws the error of `fc.pre`, so
- * fast-check discards the case and generates another.
+ * Reads a history in Jepsen's EDN or in JSON lines, for `linearizable(history, model)`.
+ * @throws RangeError with the line of any damage, or an Error if the file cannot be read
  */
-export function linearizable<State, Input, Output>(
-  history: readonly ModelOperation<Input, Output>[],
-  model: Model<State, Input, Output>,
-  limits?: SearchLimits,
-): true
-export function linearizable(subject: Run | readonly RegisterOperation[]): true
-export function linearizable(
-  subject: unknown,
-  model?: Model<unknown, unknown, unknown>,
-  limits?: SearchLimits,
-): true {
-  const clock = createNodeClock()
-  // `runs.every(linearizable)` passes an index. Both checks validate their input.
-  const { result, findings } =
-    model === undefined || typeof model === 'number'
-      ? checkRun(trusted(subject))
-      : checkAgainstModel(trusted<ModelOperation<unknown, unknown>[]>(subject), model, {
-          ...warnOfUnknownOptions('linearizable', limits, ['timeoutMs', 'memoryBytes']),
-          nowMs: () => clock.monotonicMs(),
-        })
-  return requireHeld(result, findings)
-}
-
-/** Asserts that the result of a `recorder` has lost no acknowledged write. @throws as `linearizable` does */
-export function noLostWrites(run: Run): true {
-  if (run?.checkOptions?.model !== 'set')
-    throw new RangeError('noLostWrites expects the result() of a recorder')
-  return requireHeld(run.verdict.result, findingsText(run.verdict, run.history))
-}
-
-function requireHeld(result: Verdict['result'], findings: string): true {
-  if (result === 'held') return true
-  if (result === 'violated') throw new Error(`violated\n${findings}`)
-  throw Object.assign(new fc.PreconditionFailure(), { message: `inconclusive\n${findings}` })
-}
-
-function checkRun(subject: Run | readonly RegisterOperation[]): ReturnType<typeof checkAgainstModel> {
-  if ('verdict' in subject && subject.checkOptions?.model === 'set')
-    throw new RangeError('this run was not checked for linearizability; pass it to noLostWrites')
-  const { verdict, history } = 'verdict' in subject ? subject : runOfHistory(subject)
-  return { result: verdict.result, findings: findingsText(verdict, history) }
+export function readHistory<Input = never, Output = never>(path: string): ModelOperation<Input, Output>[] {
+  return trusted(readHistoryFile(createNodeFiles(), path))
 }
 
 export interface KeepOptions<State, Input, Output> extends SearchLimits {
@@ -226,16 +197,21 @@ export interface KeepOptions<State, Input, Output> extends SearchLimits {
  * @throws RangeError
  */
 export function keep<State, Input, Output>(
-  subject: Run | readonly RegisterOperation[] | readonly ModelOperation<Input, Output>[],
+  subject: Run | RegisterHistory | readonly ModelOperation<Input, Output>[],
   name: string = 'history',
   options: string | KeepOptions<State, Input, Output> = {},
 ): string {
   if (typeof name === 'object')
     throw new RangeError('keep takes a name before its options: keep(history, name, { model })')
   const given = typeof options === 'string' ? { runsDir: options } : options
-  warnOfUnknownOptions('keep', given, ['model', 'runsDir', 'timeoutMs', 'memoryBytes'])
+  warnOfUnknownOptions('keep', given, ['model', 'runsDir', ...limitNames])
   const { runsDir = 'runs', ...checking } = given
-  const run = 'verdict' in Object(subject) ? trusted<Run>(subject) : runOfHistory(trusted(subject), checking)
+  const run =
+    'verdict' in Object(subject)
+      ? trusted<Run>(subject)
+      : withTerminalProgress((onProgress) => runOfHistory(trusted(subject), { ...checking, onProgress }))
+  if (run !== subject && run.verdict.result === 'unknown')
+    warn(`keep: the history is inconclusive: ${run.verdict.doubts.join('; ')}`)
   return writeRun(createNodeFiles(), runsDir, name, run)
 }
 

@@ -28,6 +28,7 @@ import { parseDurationFlag } from '../../component/component-flags.ts'
 import { addVersionFlags } from '../../component/feature-flags.ts'
 import { integer } from '../../component/integer-flag.ts'
 import { eraseLine } from '../output/terminal.ts'
+import { fileUrl } from '../output/file-url.ts'
 import type { Subcommand } from '../subcommand.ts'
 
 interface Flags
@@ -322,8 +323,4 @@ function saveFile(shell: Shell, { files }: Platform, given: string, text: string
     shell.stderr.write(` ! ${given} was not written: ${messageOf(error)}\n`)
     return undefined
   }
-}
-
-function fileUrl(path: string): string {
-  return `file://${path.split('/').map(encodeURIComponent).join('/')}`
 }

@@ -31,6 +31,7 @@ export function concludeRun(
       operations: run.requests ?? countOutcomes(run),
       faults: strikes,
       warnings: run.misses?.map(({ message }) => message) ?? [],
+      untested: run.untested ?? [],
       command,
       folder: directory ?? null,
     }

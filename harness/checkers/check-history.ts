@@ -1,10 +1,13 @@
 /** Runs all checkers on one history. A history that exercised too little is inconclusive. */
 import { hasWritten, type History, isOk, type ReadMode } from '../history/history.ts'
+import { fromTransaction } from '../history/register-history.ts'
+import { checkAgainstModel, verdictOfModel } from './check-model.ts'
 import { checkLeases } from './leases.ts'
 import { checkLinearizable } from './linearizable.ts'
 import { checkListAppend } from './list-append.ts'
 import { checkLostWrites } from './lost-writes.ts'
-import { asLinearizableReads } from './serializable-reads.ts'
+import { register } from './models/register.ts'
+import { judgedOperations } from './serializable-reads.ts'
 import { type StoreLog, storeLogOf } from './store-log.ts'
 import { mergeVerdicts, type Verdict, type Violation, verdictOf } from './verdict.ts'
 import { checkWatches } from './watches.ts'
@@ -40,7 +43,10 @@ export function checkHistory(
   { clockRateMax = 1, isTimeVirtual = false, reads, model }: CheckOptions = {},
 ): Verdict {
   if (model === 'set') return checkLostWrites(history.operations)
-  if (model === 'registers') return checkLinearizable(history.operations)
+  if (model === 'registers') {
+    const recorded = history.operations.map(fromTransaction)
+    return verdictOfModel(checkAgainstModel(recorded, register()), recorded)
+  }
   const log = storeLogOf(history)
   const { operations, stalls } = history
   const violations = [
@@ -53,14 +59,24 @@ export function checkHistory(
   return mergeVerdicts([
     verdictOf(violations, doubtsOf(history, log)),
     // A failing search is slow, and adds little once a violation is known.
-    checkLinearizable(
-      reads === 'serializable' ? asLinearizableReads(operations, log) : operations,
-      violations.length > 0 ? { deadEndsMax: 5_000 } : {},
-    ),
+    checkLinearizable(judgedOperations(history, reads), violations.length > 0 ? briefSearch(history) : {}),
     isTimeVirtual
       ? verdictOf(stalls.map((message) => ({ checker: 'liveness', message, atMs, operations: [] })))
       : verdictOf([], stalls),
   ])
+}
+
+/** For a workload that is still running. Requests in flight count as unknown, so no later event undoes a yes. */
+export function showsViolation(history: History, reads: ReadMode | undefined): boolean {
+  const log = storeLogOf(history)
+  return (
+    [checkWitness(history, log), checkWatches(history, log)].some((violations) => !violations.next().done) ||
+    checkLinearizable(judgedOperations(history, reads), briefSearch(history)).result === 'violated'
+  )
+}
+
+function briefSearch({ operations }: History): { readonly stepsMax: number } {
+  return { stepsMax: 1_000_000 + 200 * operations.length }
 }
 
 function firstOf(violations: Iterable<Violation>): readonly Violation[] {

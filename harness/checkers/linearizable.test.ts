@@ -160,7 +160,7 @@ t.test('one stale read among 100 clients is reported with the write that it miss
   t.equal(checkLinearizable(script.history().operations).result, 'held')
   const { operations } = script.run(put('r/0', 'new')).run(get('r/0'), { isStale: true }).history()
   t.match(checkLinearizable(operations), { result: 'violated', violations: [{ operations: [3000, 3001] }] })
-  t.match(checkLinearizable(operations, { deadEndsMax: 1 }), { result: 'unknown', doubts: [/gave up/] })
+  t.match(checkLinearizable(operations, { stepsMax: 1 }), { result: 'unknown', doubts: [/gave up/] })
 })
 
 t.test(
@@ -206,7 +206,7 @@ t.test('a list of many leases neither slows the search nor hides a wrong key', a
     return script.run(list)
   }
   const resultOf = (script: Script) =>
-    checkLinearizable(script.history().operations, { deadEndsMax: 100 }).result
+    checkLinearizable(script.history().operations, { stepsMax: 20_000 }).result
   t.equal(resultOf(scriptOf()), 'held')
   t.equal(
     resultOf(
@@ -247,7 +247,7 @@ t.test('hints end the search among many concurrent blind writes, and do not chan
     const writes = Array.from({ length: values.length === 1 ? 30 : 5 }, (_, at) => write(at + 1)).reverse()
     return [...writes, ...reads].map((operation, id) => ({ id, ...operation }))
   }
-  t.equal(checkLinearizable(historyOf('30'), { deadEndsMax: 0 }).result, 'held')
+  t.equal(checkLinearizable(historyOf('30'), { stepsMax: 5_000 }).result, 'held')
   t.equal(checkLinearizable(historyOf('2', '2')).result, 'held', 'a wrong hint costs only time')
   t.equal(checkLinearizable(historyOf('5', '4')).result, 'violated')
   t.end()

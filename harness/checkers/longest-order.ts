@@ -1,31 +1,34 @@
 /** Describes how far a history of the store can be linearized before one operation, for its report. */
 import type { Linearization } from '../../trace/trace.ts'
 import { describeEntries } from '../history/describe.ts'
-import { covers, type Entry, type Operation, rankOf } from '../history/history.ts'
-import { furthestOrder } from './linearizable.ts'
-import { execute, type State } from './model.ts'
+import { type Operation, rankOf } from '../history/history.ts'
+import { Budget } from './engine/budget.ts'
+import { findOrder } from './engine/search.ts'
+import { areSameEntries, entriesOf, limitsFor } from './linearizable.ts'
+import { StoreSpace } from './store-space.ts'
+import { execute } from './transaction.ts'
 import { type Partition, partitionsOf, partsOf } from './partition.ts'
 
-/** The states show only the keys of the operation `id`. Undefined if that operation had no response. */
+/** The states show only the keys of the operation `id`. Undefined if it had no response, or the search gives up. */
 export function longestOrder(operations: readonly Operation[], id: number): Linearization | undefined {
   const isStuck = (operation: Operation): boolean => operation.id === id
   const partition = partitionsOf(operations).find(({ completed }) => completed.some(isStuck))
   const stuck = partition?.completed.find(isStuck)
   if (!partition || !stuck) return undefined
   const parts = partsOf(stuck)
-  const entries = new Map<string, Entry>()
-  const state: State = (keys) =>
-    [...entries.values()].filter(({ key }) => covers(keys, key)).sort((a, b) => (a.key < b.key ? -1 : 1))
-  const stateText = (): string => describeEntries(state({ key: '', isPrefix: true }))
+  const budget = new Budget(limitsFor(operations))
+  const space = new StoreSpace(withoutLateOperations(partition), budget)
+  const search = budget.attempt(findOrder(space, budget), Infinity)
+  if (!search?.isLongest) return undefined
+  let state = space.stateOf(0)
   const order: Linearization['order'][number][] = []
-  for (const { operation, changes } of furthestOrder(withoutLateOperations(partition))) {
+  for (const placed of search.order) {
+    const operation = space.operationAt(placed.index)
     if (operation.callMs > stuck.returnMs || isStuck(operation)) break
-    const own = changes.filter(({ key }) => parts.some((part) => covers(part, key)))
-    for (const { key, entry } of own) {
-      if (entry) entries.set(key, entry)
-      else entries.delete(key)
-    }
-    order.push(own.length > 0 ? [operation.id, stateText()] : [operation.id])
+    const before = entriesOf(parts, state)
+    state = space.stateOf(placed.state)
+    const after = entriesOf(parts, state)
+    order.push(areSameEntries(before, after) ? [operation.id] : [operation.id, describeEntries(after)])
   }
   const [expected, found] = [execute(stuck.request, state, stuck.outcome.revision), stuck.outcome].map(
     ({ succeeded, results }) =>

@@ -106,7 +106,7 @@ function putsOf({ request: { success, failure } }: Transacted): readonly Put[] {
 }
 
 /** Union-find over keys. A prefix counts as a key that is joined with all keys below it. */
-class KeyGroups {
+export class KeyGroups {
   readonly keys: readonly string[]
   readonly #parents = new Map<string, string>()
 

@@ -12,7 +12,7 @@ import {
   type Transaction,
 } from '../history/history.ts'
 import { allKeys } from '../history/traffic.ts'
-import { execute } from './model.ts'
+import { execute } from './transaction.ts'
 
 interface Twist {
   /** By default it starts after the previous request has returned. */

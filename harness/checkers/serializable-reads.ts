@@ -5,11 +5,15 @@
  * client is misled by that, so each read gets the newest revision that real time demands and at which its
  * result was still true. Only a read that has missed a change of its own keys then contradicts the rest.
  */
-import { covers, type Operation, steps } from '../history/history.ts'
+import { covers, type History, type Operation, type ReadMode, steps } from '../history/history.ts'
 import { countBefore } from './sorted.ts'
-import type { StoreLog } from './store-log.ts'
+import { storeLogOf } from './store-log.ts'
 
-export function asLinearizableReads(operations: readonly Operation[], log: StoreLog): readonly Operation[] {
+/** The operations that must be linearizable in a run with this kind of reads. */
+export function judgedOperations(history: History, reads: ReadMode | undefined): readonly Operation[] {
+  const { operations } = history
+  if (reads !== 'serializable') return operations
+  const log = storeLogOf(history)
   let newest = 0
   const returned = operations
     .toSorted((a, b) => a.returnMs - b.returnMs)

@@ -3,7 +3,7 @@
  * disagree, the first is used and `watches.ts` reports the others.
  */
 import type { Change, Entry, History, WatchRecord } from '../history/history.ts'
-import type { State } from './model.ts'
+import type { State } from './transaction.ts'
 import { addTo, countBefore, keysIn } from './sorted.ts'
 
 export interface Commit {

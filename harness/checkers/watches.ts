@@ -13,7 +13,7 @@ import {
   type Keys,
   type WatchRecord,
 } from '../history/history.ts'
-import { areSameChanges, isSameEntry } from './model.ts'
+import { areSameChanges, isSameEntry } from './transaction.ts'
 import { countBefore } from './sorted.ts'
 import { type StoreLog, splitByRevision } from './store-log.ts'
 import type { Violation } from './verdict.ts'

@@ -20,7 +20,7 @@ import {
   rankOf,
   steps,
 } from '../history/history.ts'
-import { areSameChanges, type Effect, execute, isSameEntry } from './model.ts'
+import { areSameChanges, type Effect, execute, isSameEntry } from './transaction.ts'
 import { addTo, countBefore } from './sorted.ts'
 import type { Commit, StoreLog } from './store-log.ts'
 import type { Violation } from './verdict.ts'

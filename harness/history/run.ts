@@ -46,6 +46,8 @@ export interface Run {
   readonly strikes: readonly Injection[]
   /** The faults that hit nothing, and the fields of the scenario that have no effect. */
   readonly misses?: readonly Miss[]
+  /** The sequences of faults that a check left out or could not finish, each with the reason. */
+  readonly untested?: readonly string[]
   /** In order of time. */
   readonly samples: readonly MemberSample[]
   /** From `simulate`, the Raft messages around the first violation. `record` has more. */

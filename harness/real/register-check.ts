@@ -17,7 +17,7 @@ const roundMs = 2_000
 const pauseMsMax = 200
 const requestTimeoutMs = 1_000
 /** The search runs on the supervisor's event loop. A round that needs more is undecided. */
-const deadEndsMax = 20_000
+const stepsMax = 2_000_000
 
 export class RegisterCheck implements ConsistencyCheck {
   readonly #platform: Pick<Platform, 'clock' | 'random'>
@@ -47,7 +47,7 @@ export class RegisterCheck implements ConsistencyCheck {
       this.#keys.sweep(this.#clients.store, this.#round, signal),
       ...sessions.map((session) => this.#useRegister(recorder, session, signal)),
     ])
-    const { result, violations } = checkLinearizable(recorder.operations, { deadEndsMax })
+    const { result, violations } = checkLinearizable(recorder.operations, { stepsMax })
     const succeeded = recorder.operations.filter(({ outcome }) => outcome.type === 'ok').length
     const { checked, undecided, violation } = this.#verdict
     this.#verdict = {

@@ -74,14 +74,14 @@ function observedBy({ request, outcome }: OkOperation, keys: readonly string[]):
     return guard.modRevision === 0 ? [['r', guard.key, undefined]] : []
   })
   const effects = branchOf(request, outcome.succeeded).flatMap((step, index) => [
-    ...readsOf(step, outcome.results[index] ?? [], keys),
+    ...readsOf(step, outcome.results[index], keys),
     ...writesOf(step, keys),
   ])
   return [...guards, ...effects]
 }
 
-function readsOf(step: Step, found: readonly Entry[], keys: readonly string[]): readonly Micro[] {
-  if (step.type === 'put' && step.isBlind) return []
+function readsOf(step: Step, found: readonly Entry[] | undefined, keys: readonly string[]): readonly Micro[] {
+  if (!found || (step.type === 'put' && step.isBlind)) return []
   const lastKey = step.type === 'get' && found.length === step.limit ? found.at(-1)?.key : undefined
   return [...keysIn(keys, step)]
     .filter((key) => lastKey === undefined || key <= lastKey)

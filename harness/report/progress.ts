@@ -6,6 +6,13 @@ interface Output {
   write(text: string): void
 }
 
+export interface Done {
+  readonly fraction: number
+  readonly count: number
+  /** Set once the run is late, when no estimate of its end is possible. */
+  readonly waitingFor?: string | undefined
+}
+
 export class Progress {
   readonly #clock: Clock
   readonly #output: Output
@@ -21,25 +28,29 @@ export class Progress {
     this.#shownMs = this.#startMs
   }
 
-  /** Reports that `fraction` of the run and `count` units are done. Output is rate-limited. */
-  update({
-    fraction,
-    count,
-    unit,
-  }: {
-    readonly fraction: number
-    readonly count: number
-    readonly unit: string
-  }): void {
-    const nowMs = this.#clock.monotonicMs()
-    const { isTty } = this.#output
-    if (fraction <= 0 || nowMs - this.#shownMs < (isTty ? 200 : 10_000)) return
-    this.#shownMs = nowMs
-    const seconds = (nowMs - this.#startMs) / 1000
+  get elapsedMs(): number {
+    return this.#clock.monotonicMs() - this.#startMs
+  }
+
+  /** Reports that `fraction` of the run and `count` units are done. */
+  update({ fraction, count, unit, waitingFor }: Done & { readonly unit: string }): void {
+    if (fraction <= 0) return
+    const seconds = this.elapsedMs / 1000
     const done = Math.min(1, fraction)
     const rate = Number((count / seconds).toPrecision(2))
-    const line = `   ${Math.floor(done * 100)}% · ${count} ${unit} · ${rate} a second · ${Math.ceil(seconds / done - seconds)} s left`
-    this.#output.write(isTty ? this.#eraseLine + line : `${line}\n`)
+    const outlook = waitingFor
+      ? `waiting for ${waitingFor}`
+      : `${rate} a second · ${Math.ceil(seconds / done - seconds)} s left`
+    this.show(`${Math.floor(done * 100)}% · ${count} ${unit} · ${outlook}`)
+  }
+
+  /** Output is rate-limited. */
+  show(text: string): void {
+    const nowMs = this.#clock.monotonicMs()
+    const { isTty } = this.#output
+    if (nowMs - this.#shownMs < (isTty ? 200 : 10_000)) return
+    this.#shownMs = nowMs
+    this.#output.write(isTty ? `${this.#eraseLine}   ${text}` : `   ${text}\n`)
   }
 
   /** Call this before writing other output. */

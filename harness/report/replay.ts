@@ -6,7 +6,7 @@ import { verdictOf } from '../checkers/verdict.ts'
 import type { Run } from '../history/run.ts'
 import type { LayerRunOptions } from '../sim/layer.ts'
 import { loadScenario } from '../sim/layers/catalog.ts'
-import { RunDirectoryError } from './run-directory.ts'
+import { blaming, RunDirectoryError } from './run-directory.ts'
 
 interface Replay {
   readonly run: Run
@@ -19,7 +19,7 @@ interface Replay {
  * @throws RunDirectoryError
  */
 export async function replayRun(kept: Run, options: Pick<LayerRunOptions, 'onStart'> = {}): Promise<Replay> {
-  if (kept.scenario === undefined) return recheck(kept)
+  if (kept.scenario === undefined) return blaming('its history cannot be checked', () => recheck(kept))
   const { layer, scenario } = await loadScenario(kept.scenario).catch((cause: unknown) => {
     throw new RunDirectoryError(`run.json: ${messageOf(cause)}`, { cause })
   })

@@ -11,11 +11,17 @@
 import { quoted } from '../../platform/shell-words.ts'
 import { messageOf } from '../../platform/assert.ts'
 import type { Files } from '../../platform/files.ts'
+import { judgedOperations } from '../checkers/serializable-reads.ts'
 import type { Run } from '../history/run.ts'
 import { jepsenHistory } from './jepsen-history.ts'
 import { reportPage } from './report-page.ts'
+import { operationShape, runShape, type Shape, traceShape, watchShape } from './run-shape.ts'
+import { verdictText } from './run-text.ts'
+import { stepsText } from './run-trace.ts'
 
 const format = 1
+/** Node cannot hold a much longer string, so no release has written a larger file. */
+const fileMiBMax = 512
 
 /** The directory contains no run that this release can read. */
 export class RunDirectoryError extends Error {
@@ -35,7 +41,10 @@ export function writeRun(files: Files, runsDir: string, name: string, whole: Run
   files.write(`${directory}/operations.jsonl`, lines(operations))
   files.write(`${directory}/watches.jsonl`, lines(watches))
   files.write(`${directory}/trace.json`, JSON.stringify({ record, calls, linearization }))
-  files.write(`${directory}/history.edn`, jepsenHistory(operations))
+  files.write(
+    `${directory}/history.edn`,
+    jepsenHistory(judgedOperations(run.history, run.checkOptions.reads)),
+  )
   files.write(
     `${directory}/run.json`,
     `${JSON.stringify({ format, counts, ...run, history }, undefined, 1)}\n`,
@@ -45,32 +54,64 @@ export function writeRun(files: Files, runsDir: string, name: string, whole: Run
   return directory
 }
 
-/**
- * Detects missing or truncated files and unknown formats, but does not validate fields.
- * @throws RunDirectoryError
- */
+/** @throws RunDirectoryError that names the damaged file, and its line or field where possible */
 export function readRun(files: Files, directory: string): Run {
-  const within = <T>(name: string, parse: (text: string) => T): T => {
-    try {
-      return parse(files.readText(`${directory}/${name}`))
-    } catch (cause) {
-      throw new RunDirectoryError(`${name}: ${messageOf(cause)}`, { cause })
-    }
-  }
-  const { format: found, counts, ...run } = within('run.json', (text) => ({ ...JSON.parse(text) }))
-  if (found !== format)
-    throw new RunDirectoryError(`run.json has format ${found}, and this release reads format ${format}`)
-  const list = (name: 'operations' | 'watches'): readonly unknown[] =>
-    within(`${name}.jsonl`, (text) => {
-      const lines = text.split('\n').filter((line) => line !== '')
-      if (lines.length !== counts?.[name])
-        throw new Error(`${lines.length} lines, where run.json counts ${counts?.[name]}`)
-      return lines.map((line) => JSON.parse(line))
+  const read = (name: string): string =>
+    blaming(name, () => {
+      const path = `${directory}/${name}`
+      if ((files.stat(path)?.sizeBytes ?? 0) > fileMiBMax * 2 ** 20)
+        throw new Error(`it is larger than ${fileMiBMax} MiB`)
+      return files.readText(path).replace(/^\uFEFF/, '')
     })
-  const shown = files.exists(`${directory}/trace.json`) ? within('trace.json', JSON.parse) : {}
-  return {
-    ...run,
-    ...shown,
-    history: { ...run.history, operations: list('operations'), watches: list('watches') },
+  const parse = (place: string, text: string, shape: Shape) =>
+    blaming(place, () => {
+      const value = JSON.parse(text)
+      const problem = shape(value)
+      if (problem) throw new Error(problem.startsWith('.') ? problem.slice(1) : `it${problem}`)
+      return value
+    })
+  const {
+    format: found,
+    counts,
+    ...run
+  } = {
+    ...parse('run.json', read('run.json'), (value) =>
+      Object(value).format === format ? runShape(value) : undefined,
+    ),
+  }
+  if (found !== format)
+    throw new RunDirectoryError(
+      `run.json has format ${JSON.stringify(found)}, and this release reads format ${format}`,
+    )
+  const list = (name: 'operations' | 'watches', shape: Shape) => {
+    const items = read(`${name}.jsonl`)
+      .split('\n')
+      .flatMap((line, at) =>
+        line.trim() === '' ? [] : [parse(`${name}.jsonl: line ${at + 1}`, line, shape)],
+      )
+    if (items.length === counts?.[name]) return items
+    throw new RunDirectoryError(
+      `${name}.jsonl: ${items.length} lines, where run.json counts ${JSON.stringify(counts?.[name])}`,
+    )
+  }
+  const [operations, watches] = [list('operations', operationShape), list('watches', watchShape)]
+  const misplaced = operations.findIndex(({ id }, index) => id !== index)
+  if (misplaced >= 0)
+    throw new RunDirectoryError(`operations.jsonl: line ${misplaced + 1}: id must be ${misplaced}`)
+  const shown = files.exists(`${directory}/trace.json`)
+    ? parse('trace.json', read('trace.json'), traceShape)
+    : {}
+  const whole: Run = { ...shown, ...run, history: { ...run.history, operations, watches } }
+  // The other fields are only shown, so they are intact enough if that succeeds.
+  blaming('run.json or trace.json is damaged', () => [verdictText(whole), stepsText(whole, 'conflicting')])
+  return whole
+}
+
+/** Reports any error of `work` as damage at `place`. */
+export function blaming<T>(place: string, work: () => T): T {
+  try {
+    return work()
+  } catch (cause) {
+    throw new RunDirectoryError(`${place}: ${messageOf(cause)}`, { cause })
   }
 }

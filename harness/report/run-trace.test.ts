@@ -113,7 +113,7 @@ t.test('a history is saved and replayed, with registers or with its own model', 
     files,
     keep([...registers, { type: 'read', value: 2, callMs: 4, returnMs: 5 }], 'wrong', runsDir),
   )
-  t.match(linearizationOf(wrong), { order: [[0, '[register=1]'], [1]], stuck: 2 })
+  t.match(linearizationOf(wrong), { order: [[0, '1'], [1]], stuck: 2 })
   t.throws(() => keep(history, 'none', runsDir), /needs a model/)
 })
 

@@ -7,8 +7,7 @@ import { stepsOf } from '../../trace/steps.ts'
 import type { Call, Finding, Linearization, Trace } from '../../trace/trace.ts'
 import { byName, listed } from '../../trace/wording.ts'
 import { longestOrder } from '../checkers/longest-order.ts'
-import { asLinearizableReads } from '../checkers/serializable-reads.ts'
-import { storeLogOf } from '../checkers/store-log.ts'
+import { judgedOperations } from '../checkers/serializable-reads.ts'
 import type { Violation } from '../checkers/verdict.ts'
 import { describeExchange } from '../history/describe.ts'
 import { mayWrite, type Operation } from '../history/history.ts'
@@ -60,12 +59,8 @@ export function linearizationOf({
   checkOptions,
 }: Run): Linearization | undefined {
   const stuck = verdict.violations.find(({ checker }) => checker === 'linearizable')?.operations.at(-1)
-  if (linearization || stuck === undefined) return linearization
-  const { operations } = history
-  return longestOrder(
-    checkOptions.reads === 'serializable' ? asLinearizableReads(operations, storeLogOf(history)) : operations,
-    stuck,
-  )
+  if (linearization || checkOptions.model || stuck === undefined) return linearization
+  return longestOrder(judgedOperations(history, checkOptions.reads), stuck)
 }
 
 /** The player's steps as text, with all operations or only the violating ones. */

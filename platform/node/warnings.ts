@@ -25,3 +25,8 @@ export function warnOfUnknownOptions<T extends object | undefined>(
       warn(`${caller} ignores the unknown option "${name}"; its options are ${known.join(', ')}`)
   return options
 }
+
+/** Where the package shows the progress of a long call. */
+export function standardError(): { readonly isTty: boolean; write(text: string): void } {
+  return { isTty: process.stderr.isTTY === true, write: (text) => void process.stderr.write(text) }
+}

@@ -10,6 +10,7 @@ import { type ApiserverBenchOptions, benchApiserver, benchFormats } from './apis
 import { benchCluster, type ClusterBenchOptions } from './cluster/cluster.ts'
 import { benchFailures, type FailureBenchOptions } from './failures.ts'
 import { benchLifecycle, type LifecycleBenchOptions, lifecycleParts } from './lifecycle/lifecycle.ts'
+import { benchLinearizability } from './linearizability/linearizability.ts'
 import { benchNode, type NodeBenchOptions } from './node/node.ts'
 import { profile, type ProfileOptions } from './profile.ts'
 import { benchScheduler, schedulerBenchParts } from './scheduler/scheduler.ts'
@@ -151,6 +152,15 @@ program
   .option('--operations <n>', 'the length of the history', parseNumber, 100_000)
   .option('--rounds <n>', 'measurements', parseNumber, 5)
   .action(async (flags) => (await import('./player.ts')).benchReport(flags))
+
+program
+  .command('linearizability')
+  .description('CPU time of the checker on generated and public histories')
+  .option('--histories <dir>', 'a directory with the clones porcupine and knossos')
+  .option('--porcupine <file>', 'also measure this program, which calls Porcupine')
+  .option('--only <regex>', 'the rows whose label matches', '.')
+  .option('--rounds <n>', 'measurements per cell', parseNumber, 3)
+  .action(benchLinearizability)
 
 program
   .command('scheduler')

@@ -72,9 +72,12 @@ function entryAfter({ key, value, lease }: Put, previous: Entry | undefined, rev
   return { key, value, createRevision, modRevision: revision, version: (previous?.version ?? 0) + 1, lease }
 }
 
-function withChanges(entries: readonly Entry[], changes: readonly Change[]): readonly Entry[] {
+/** Of several changes of one key, the last counts. */
+export function withChanges(entries: readonly Entry[], changes: readonly Change[]): readonly Entry[] {
   if (changes.length === 0) return entries
   const changed = entries.filter((entry) => !changes.some(({ key }) => key === entry.key))
-  for (const { entry } of changes) if (entry) changed.push(entry)
+  for (const change of changes)
+    if (change.entry && change === changes.findLast(({ key }) => key === change.key))
+      changed.push(change.entry)
   return changed.sort((a, b) => (a.key < b.key ? -1 : 1))
 }

@@ -1,0 +1,188 @@
+/**
+ * Checks a user's history against a model. Each key goes to the model's own procedure, and to the search if
+ * that does not decide it. An order is verified before it counts, and a violation is reduced to a conflict.
+ */
+import { AssertionFailed, assert, defined, messageOf } from '../../platform/assert.ts'
+import {
+  type Exchange,
+  invalidOperation,
+  isAbsent,
+  isCompleted,
+  type ModelOperation,
+  problemOfOperation,
+  type Timed,
+} from '../history/model-operation.ts'
+import { valueKey } from '../history/values.ts'
+import { Budget, type BudgetOptions, inTurns, LimitReached, type Task } from './engine/budget.ts'
+import { findOrder } from './engine/search.ts'
+import { flawOf } from './engine/verify.ts'
+import { type Explanation, explain, type Refutation } from './explanation.ts'
+import { ModelSpace } from './model-space.ts'
+import type { AnyModel, CatalogModel } from './models/model.ts'
+import { addTo } from './sorted.ts'
+import { orderShownMax, type Verdict, verdictOf } from './verdict.ts'
+
+export type ModelVerdict =
+  /** For each group of operations, their ids in a valid order. */
+  | { readonly result: 'held'; readonly orders: readonly (readonly number[])[] }
+  | ({ readonly result: 'violated' } & Explanation)
+  | { readonly result: 'unknown'; readonly doubt: string }
+
+type History = readonly ModelOperation<unknown, unknown>[]
+
+/** What a model's procedure costs for each operation. It takes O(n log n) time, and cannot be interrupted. */
+const decisionCost = { steps: 20, bytes: 200 }
+/** Smaller groups are decided in their first turn. */
+const largeGroupMin = 500
+
+/** @throws RangeError for an invalid history, model or limit, and for an error that the model throws */
+export function checkAgainstModel(
+  history: History,
+  model: AnyModel,
+  options: BudgetOptions = {},
+): ModelVerdict {
+  if (typeof model?.init !== 'function' || typeof model.step !== 'function')
+    throw new RangeError('a model needs the functions init and step, as models.register() has')
+  try {
+    return check(history, model, new Budget(options))
+  } catch (cause) {
+    if (cause instanceof RangeError || cause instanceof AssertionFailed) throw cause
+    throw new RangeError(`the model fails: ${messageOf(cause)}`, { cause })
+  }
+}
+
+function check(history: History, model: AnyModel, budget: Budget): ModelVerdict {
+  const all = Array.from(history, (operation, id) => exchangeOf(operation, id, model))
+  const groups = groupsOf(all, history, model)
+  const orders: (readonly number[])[] = []
+  let doubt = all.some(isCompleted) ? undefined : 'no operation returned'
+  for (const [operations, found] of inTurns(
+    groups,
+    (group) => checkGroup(group, all, model, budget),
+    budget,
+  )) {
+    if (found instanceof LimitReached) {
+      const { key } = history[operations[0]?.id ?? 0] ?? {}
+      const subject = groups.length > 1 && !isAbsent(key) ? `the key ${key}` : 'the history'
+      const hooks = isFromCatalog(model) ? [] : ['stateKey', 'isReadOnly'].filter((name) => !(name in model))
+      const advice = hooks.length > 0 ? `, give the model ${hooks.join(' and ')}` : ', use each value once'
+      doubt ??= `checking ${subject} needs more than ${found.message}; raise that limit${advice}, or record fewer concurrent operations for each key`
+    } else if ('ids' in found) orders.push(found.ids)
+    else return { result: 'violated', ...explain(found, { model, operations }, budget) }
+  }
+  if (doubt) return { result: 'unknown', doubt }
+  assert(orders.length === groups.length, `${groups.length} groups have ${orders.length} orders`)
+  return { result: 'held', orders }
+}
+
+export function verdictOfModel(found: ModelVerdict, history: History): Verdict {
+  if (found.result !== 'violated') return verdictOf([], found.result === 'unknown' ? [found.doubt] : [])
+  const { ids, isConflict } = found
+  const operations = ids.slice(-orderShownMax)
+  const { returnMs = 0, line } = defined(history[ids.at(-1) ?? -1], 'the last conflicting operation')
+  const notes = [
+    line !== undefined && `line ${line}`,
+    ids.length > operations.length && `${ids.length} operations conflict, and these are the last`,
+    !isConflict && 'earlier operations may be involved',
+  ].filter(Boolean)
+  const message = notes.length > 0 ? `${found.message} (${notes.join('; ')})` : found.message
+  return verdictOf([{ checker: 'linearizable', message, atMs: returnMs, operations }])
+}
+
+export function isFromCatalog(model: AnyModel): model is CatalogModel<unknown, unknown, unknown> {
+  return 'inputFields' in Object(model)
+}
+
+function exchangeOf(operation: History[number], id: number, model: AnyModel): Exchange {
+  const malformed = problemOfOperation(operation)
+  if (malformed) throw invalidOperation(operation, id, malformed)
+  const { input, callMs, returnMs } = operation
+  const output = isAbsent(returnMs) ? undefined : operation.output
+  const exchange = { id, callMs, returnMs: returnMs ?? Infinity, input, output }
+  const problem =
+    isFromCatalog(model) && (problemOfValues(exchange, model.inputFields) ?? model.problemOf?.(exchange))
+  if (problem) throw invalidOperation(operation, id, problem)
+  return exchange
+}
+
+function problemOfValues(
+  exchange: Exchange,
+  inputFields: Readonly<Record<string, readonly string[]>>,
+): string | undefined {
+  const input: Readonly<Record<string, unknown>> = Object(exchange.input)
+  const { type } = input
+  const fields = typeof type === 'string' && Object.hasOwn(inputFields, type) && inputFields[type]
+  if (!fields) return `needs an input with one of the types ${Object.keys(inputFields).join(', ')}`
+  // Jepsen gives every invocation a value.
+  for (const name in input)
+    if (name !== 'type' && name !== 'value' && !fields.includes(name) && !isAbsent(input[name]))
+      return `has the unknown field "${name}" in its input`
+  try {
+    for (const name of fields) {
+      if (!(name in input)) return `needs the field "${name}" in its input`
+      valueKey(input[name])
+    }
+    if (fields.length === 0) valueKey(exchange.output)
+    return undefined
+  } catch (error) {
+    return `is refused, because ${messageOf(error)}`
+  }
+}
+
+/** Linearizability is local (Herlihy and Wing 1990), so independent objects are checked separately. */
+function groupsOf(all: readonly Exchange[], history: History, model: AnyModel): (readonly Exchange[])[] {
+  const byKey = new Map<string, Exchange[]>()
+  for (const operation of all)
+    if (isCompleted(operation) || !model.isReadOnly?.(operation.input, undefined))
+      addTo(byKey, String(history[operation.id]?.key ?? ''), operation)
+  return [...byKey.values()].flatMap((group) =>
+    isFromCatalog(model) && model.split ? [...model.split(group)] : [group],
+  )
+}
+
+function* checkGroup(
+  operations: readonly Exchange[],
+  all: readonly Exchange[],
+  model: AnyModel,
+  budget: Budget,
+): Task<{ readonly ids: readonly number[] } | Refutation> {
+  const verified = (found: readonly Timed[]) => {
+    const order = found.map(({ id }) => defined(all[id], 'operation', id))
+    verify(order, operations, model, budget)
+    return { ids: order.map(({ id }) => id) }
+  }
+  if (operations.length >= largeGroupMin) yield operations.length * decisionCost.bytes
+  budget.spend(operations.length * decisionCost.steps)
+  const decision = model.decide?.(operations, model.init())
+  if (decision) return 'order' in decision ? verified(decision.order) : decision
+  const problem = (isFromCatalog(model) && model.simplify?.(operations, model.init())) || {
+    model,
+    operations,
+  }
+  const space = new ModelSpace(problem, budget)
+  const search = yield* findOrder(space, budget)
+  if (search.stuck) return { problem, space, search }
+  return verified(search.order.map(({ index }) => defined(problem.operations[index], 'operation', index)))
+}
+
+function verify(
+  order: readonly Exchange[],
+  operations: readonly Exchange[],
+  model: AnyModel,
+  budget: Budget,
+): void {
+  const stepInPlace = isFromCatalog(model) && model.stepInPlace
+  let state = model.init()
+  const flaw = flawOf(order, operations, ({ input, output }) => {
+    budget.spend(5)
+    if (stepInPlace) return stepInPlace(state, input, output)
+    const [isLegal, next] = model.step(state, input, output)
+    state = next
+    return isLegal
+  })
+  if (flaw === undefined) return
+  assert(!isFromCatalog(model), `the order that was found ${flaw}`)
+  throw new RangeError(
+    `the model contradicts itself: its order ${flaw}. step must depend only on the contents of its arguments, and agree with stateKey and decide`,
+  )
+}

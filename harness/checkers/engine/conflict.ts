@@ -1,0 +1,36 @@
+/**
+ * Reduces a violation to a conflict: a few operations that no valid order contains together, whichever of the
+ * others took effect. Deleting the others would prove nothing, since a read without its write always fails.
+ * They become optional instead, which can only add valid orders.
+ */
+import { isCompleted } from '../../history/model-operation.ts'
+import type { Budget } from './budget.ts'
+import { byDue } from './frontier.ts'
+import { findOrder } from './search.ts'
+import type { Candidate, Space } from './space.ts'
+
+const suspectCounts = [1, 4, 16, 64]
+
+/** @returns indexes that end with that of `stuck`, unless no conflict is found before `untilSteps` */
+export function findConflict(
+  space: Space,
+  stuck: Candidate,
+  budget: Budget,
+  untilSteps: number,
+): readonly number[] | undefined {
+  const called = space.candidates.filter(({ callMs }) => callMs <= stuck.returnMs)
+  const due = called.filter((each) => isCompleted(each) && byDue(each, stuck) <= 0).sort(byDue)
+  const isConflict = (required: readonly Candidate[]): boolean => {
+    if (budget.steps >= untilSteps) return false
+    const others = called.filter((each) => !each.isReadOnly && !required.includes(each))
+    const candidates = [...required, ...others.map((each) => ({ ...each, isOptional: true }))]
+    return budget.attempt(findOrder(space, budget, candidates), untilSteps)?.stuck !== undefined
+  }
+  let conflict = suspectCounts.map((count) => due.slice(-count)).find(isConflict)
+  if (!conflict) return undefined
+  for (const suspect of conflict.slice(0, -1)) {
+    const rest: Candidate[] = conflict.filter((each) => each !== suspect)
+    if (isConflict(rest)) conflict = rest
+  }
+  return conflict.map(({ index }) => index)
+}

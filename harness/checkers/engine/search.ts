@@ -1,0 +1,242 @@
+/**
+ * Searches for an order of operations that agrees with real time and that a model accepts. This is the
+ * backtracking of Wing and Gong (1993) with Lowe's memoization (2017), which tries the operation that returns
+ * first before the others. Three rules prune it, and none can rule out the last valid order:
+ *
+ * - A read-only operation that is legal is placed at once. Moving it forward changes nothing for the others.
+ * - Of several operations of one kind, only the first to return is tried. They could swap places.
+ * - A position is not visited again with more pending operations used. Those need never be used, so they are
+ *   tried last, and shorter sequences of them before longer ones.
+ */
+import { assert, defined } from '../../../platform/assert.ts'
+import { isCompleted, isPending } from '../../history/model-operation.ts'
+import { type Budget, type Task, turnSteps } from './budget.ts'
+import { byDue, Frontier, type Link } from './frontier.ts'
+import { PendingPool, type Use } from './pending-pool.ts'
+import { type Candidate, illegal, type Placed, type Space } from './space.ts'
+import { TupleTable } from './tuple-table.ts'
+
+export interface SearchResult {
+  /** A valid order. With `stuck`, it is the one that got furthest in time. */
+  readonly order: readonly Placed[]
+  /** Set if there is no complete order: none has this operation and all that are due before it. */
+  readonly stuck: Candidate | undefined
+  /** Whether `stuck` would have to be next after `order`. */
+  readonly isLongest: boolean
+}
+
+/**
+ * The subsets of the pending operations make a search exponential, so two approximations run beside it:
+ * - `strict` places at most one between two completed operations. An order that it finds is valid.
+ * - `lenient` may use each again after every completed operation. If it finds no order, there is none.
+ */
+type Mode = 'exact' | 'strict' | 'lenient'
+
+export function* findOrder(space: Space, budget: Budget, candidates = space.candidates): Task<SearchResult> {
+  const exact = new Search(space, candidates, budget, 'exact')
+  const running = new Set([exact])
+  // Most searches hardly backtrack, and need no help.
+  let turnsAlone = candidates.some(isPending) ? Math.ceil(candidates.length / 200) : Infinity
+  for (;;) {
+    for (const search of running) {
+      if (!search.takeTurn()) continue
+      const { mode, stuck } = search
+      if (mode === 'exact' || (mode === 'strict' && !stuck))
+        return { order: search.order(), stuck, isLongest: true }
+      if (mode === 'lenient' && stuck)
+        return { order: exact.order(), stuck, isLongest: stuck === exact.stuck }
+      running.delete(search)
+    }
+    yield [...running].reduce((sum, { bytes }) => sum + bytes, space.bytes())
+    if (--turnsAlone === 0)
+      running
+        .add(new Search(space, candidates, budget, 'strict'))
+        .add(new Search(space, candidates, budget, 'lenient'))
+  }
+}
+
+/** The end of an order. */
+interface Node {
+  readonly parent: Node | undefined
+  /** Undefined at the start, and where an optional operation was left out. */
+  readonly placed: Candidate | undefined
+  readonly state: number
+  readonly used: Use | undefined
+  /** The read-only operation that is the only move from here. */
+  forced: Link | undefined
+  /** The next node of the same frame. */
+  next: Node | undefined
+}
+
+/** The orders that end with one completed operation and any pending ones after it, as a queue of nodes. */
+interface Frame {
+  readonly parent: Frame | undefined
+  /** What restores the parent's frontier. */
+  readonly taken: Link | undefined
+  readonly called: number
+  /** The newest node, and the next move to try from it. */
+  node: Node
+  move: Link | 'omit' | undefined
+  /** The oldest node after which some pending operation is untried, and the index of that one's kind. */
+  source: Node | undefined
+  kind: number
+}
+
+interface Visit {
+  readonly used: Use | undefined
+  readonly earlier: Visit | undefined
+}
+
+const candidateBytes = 300
+const visitBytes = 120
+
+export class Search {
+  readonly mode: Mode
+  /** The operation that is due after the furthest order. Undefined once that order is complete. */
+  stuck: Candidate | undefined = undefined
+  readonly #space: Space
+  readonly #budget: Budget
+  readonly #frontier: Frontier
+  readonly #pool: PendingPool
+  readonly #hasReads: boolean
+  readonly #positions: TupleTable
+  /** By position, if there are pending operations. */
+  readonly #visits: Visit[] = []
+  #visitCount = 0
+  #frame: Frame | undefined = undefined
+  #furthest: Node | undefined = undefined
+
+  constructor(space: Space, candidates: readonly Candidate[], budget: Budget, mode: Mode) {
+    budget.spend(10 * candidates.length)
+    this.mode = mode
+    this.#space = space
+    this.#budget = budget
+    this.#frontier = new Frontier(candidates.filter(isCompleted))
+    this.#pool = new PendingPool(candidates.filter(isPending), budget)
+    this.#hasReads = candidates.some(({ isReadOnly }) => isReadOnly)
+    this.#positions = new TupleTable(this.#frontier.keyWith(0).length)
+    this.#visit(0, undefined)
+    this.#enter(nodeOf(undefined, undefined, 0, undefined), undefined, 0)
+  }
+
+  get bytes(): number {
+    const { length } = this.#space.candidates
+    return length * candidateBytes + this.#positions.bytes + this.#visitCount * visitBytes
+  }
+
+  /** @returns whether the search has ended */
+  takeTurn(): boolean {
+    const untilSteps = this.#budget.steps + turnSteps
+    for (let frame = this.#frame; frame && this.stuck; frame = this.#frame) {
+      if (this.#budget.steps > untilSteps) return false
+      this.#budget.spend(1)
+      if (frame.move) this.#tryCompleted(frame, frame.move)
+      else if (frame.source) this.#tryPending(frame, frame.source)
+      else {
+        if (frame.taken) this.#frontier.putBack(frame.taken, frame.called)
+        this.#frame = frame.parent
+      }
+    }
+    return true
+  }
+
+  order(): readonly Placed[] {
+    const order: Placed[] = []
+    for (let node = this.#furthest; node; node = node.parent)
+      if (node.placed) order.push({ index: node.placed.index, state: node.state })
+    return order.reverse()
+  }
+
+  get #due(): Link {
+    return defined(this.#frontier.first, 'the operation that returns first')
+  }
+
+  #tryCompleted(frame: Frame, move: Link | 'omit'): void {
+    const { node } = frame
+    if (typeof move === 'string') {
+      frame.move = this.#due
+      this.#advance(node, this.#due, undefined, node.state)
+      return
+    }
+    frame.move = node.forced ? undefined : move.next
+    if (move.candidate.isReadOnly && !node.forced) return
+    const state = this.#space.step(node.state, move.candidate)
+    if (state !== illegal && this.#isFirstOfKind(move)) this.#advance(node, move, move.candidate, state)
+  }
+
+  #isFirstOfKind({ candidate: { kind, isOptional }, previous }: Link): boolean {
+    for (let link = previous; link; link = link.previous) {
+      this.#budget.spend(1)
+      if (link.candidate.kind === kind && link.candidate.isOptional === isOptional) return false
+    }
+    return true
+  }
+
+  #advance(parent: Node, link: Link, placed: Candidate | undefined, state: number): void {
+    const { called } = this.#frontier
+    const used = this.mode === 'lenient' ? undefined : parent.used
+    this.#frontier.take(link)
+    if (this.#visit(state, used)) this.#enter(nodeOf(parent, placed, state, used), link, called)
+    else this.#frontier.putBack(link, called)
+  }
+
+  #enter(node: Node, taken: Link | undefined, called: number): void {
+    const source = this.#pool.kinds.length > 0 ? node : undefined
+    this.#frame = { parent: this.#frame, taken, called, node, move: this.#firstMove(node), source, kind: 0 }
+    const due = this.#frontier.first?.candidate
+    if (due && this.stuck && byDue(due, this.stuck) <= 0) return
+    this.stuck = due
+    this.#furthest = node
+  }
+
+  #firstMove(node: Node): Frame['move'] {
+    const { first } = this.#frontier
+    for (let link = this.#hasReads ? first : undefined; link && !node.forced; link = link.next) {
+      this.#budget.spend(1)
+      if (link.candidate.isReadOnly && this.#space.step(node.state, link.candidate) !== illegal)
+        node.forced = link
+    }
+    return node.forced ?? (first?.candidate.isOptional ? 'omit' : first)
+  }
+
+  #tryPending(frame: Frame, source: Node): void {
+    const dueMs = this.#due.candidate.returnMs
+    const kind = this.#pool.kinds[frame.kind++]
+    const isClosed = source.forced !== undefined || this.#space.admitsPending?.(source.state) === false
+    if (isClosed || !kind || kind.firstCallMs > dueMs) {
+      frame.source = this.mode === 'strict' ? undefined : source.next
+      frame.kind = 0
+      return
+    }
+    this.#pool.select(source.used)
+    const candidate = kind.members[kind.uses.length]
+    if (!candidate || candidate.callMs > dueMs) return
+    const state = this.#space.step(source.state, candidate)
+    if (state === illegal || state === source.state) return
+    const used = this.#pool.with(kind)
+    if (!this.#visit(state, used)) return
+    frame.node.next = nodeOf(source, candidate, state, used)
+    frame.node = frame.node.next
+    frame.move = this.#firstMove(frame.node)
+  }
+
+  /** @returns false if this position was reached before with a subset of `used` */
+  #visit(state: number, used: Use | undefined): boolean {
+    const { size } = this.#positions
+    const key = this.#frontier.keyWith(state)
+    const position = this.#positions.numberOf(key)
+    this.#budget.spend(key.length)
+    if (this.#pool.kinds.length === 0) return position === size
+    assert(size === this.#visits.length, 'every position has a visit')
+    const earlier = position === size ? undefined : this.#visits[position]
+    if (earlier) this.#pool.select(used)
+    for (let visit = earlier; visit; visit = visit.earlier) if (this.#pool.includes(visit.used)) return false
+    this.#visits[position] = { used, earlier }
+    this.#visitCount += 1
+    return true
+  }
+}
+
+function nodeOf(parent: Node['parent'], placed: Node['placed'], state: number, used: Node['used']): Node {
+  return { parent, placed, state, used, forced: undefined, next: undefined }
+}

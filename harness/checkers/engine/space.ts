@@ -1,0 +1,31 @@
+/** What the search knows about a history and its model. States are numbers, so it serves any model. */
+import type { Interval } from '../../history/model-operation.ts'
+
+export interface Candidate extends Interval {
+  /** Its index in the list from which the space was made. */
+  readonly index: number
+  /** Operations of one kind have the same effect and legality in every state. */
+  readonly kind: number
+  /** It changes no state in which it is legal. */
+  readonly isReadOnly: boolean
+  /** It takes effect before its `returnMs`, or never. */
+  readonly isOptional: boolean
+}
+
+export const illegal = -1
+
+export interface Space {
+  readonly candidates: readonly Candidate[]
+  /** The next state, or `illegal`. The initial state is 0, and equal states have the same number. */
+  step(state: number, candidate: Candidate): number
+  /** False if every pending operation is illegal in this state, which saves trying them. */
+  admitsPending?(state: number): boolean
+  /** An estimate of the memory that the states take. */
+  bytes(): number
+}
+
+/** An operation in an order, and the state after it. */
+export interface Placed {
+  readonly index: number
+  readonly state: number
+}

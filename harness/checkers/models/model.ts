@@ -1,0 +1,58 @@
+/** The interface of a sequential model. `init` and `step` define it, and the rest makes its check faster. */
+import type { Exchange, Timed } from '../../history/model-operation.ts'
+
+/** How one copy of the object behaves when it serves one operation at a time. */
+export interface Model<State, Input, Output> {
+  /** Without `stateKey`, a state consists of primitives, arrays, plain objects, Maps and Sets. */
+  init(): State
+  /**
+   * Returns whether `output` is a legal response to `input` in `state`, and the state afterwards. It depends
+   * only on the contents of its arguments, and must not change them. `output` is undefined for an operation
+   * that never returned.
+   */
+  step(state: State, input: Input, output: Output | undefined): readonly [isLegal: boolean, next: State]
+  /**
+   * States are equal if their keys have the same structure, in which the order of fields and of the entries
+   * of Sets and Maps does not count. Without this function, that order counts.
+   */
+  stateKey?(state: State): unknown
+  /** Whether the operation changes no state in which it is legal. */
+  isReadOnly?(input: Input, output: Output | undefined): boolean
+  /** Decides the operations of one key without a search, or returns undefined to leave them to the search. */
+  decide?(operations: readonly Exchange<Input, Output>[], initial: State): Decision | undefined
+}
+
+/** A valid order, which the checker verifies, or a conflict. */
+export type Decision = { readonly order: readonly Timed[] } | Conflict
+
+export interface Conflict {
+  /** No valid order has all the completed ones of these, whichever of the other operations it has. */
+  readonly conflict: readonly Timed[]
+  readonly reason: string
+}
+
+/** What the models of the catalogue have in addition. They never see a pending read-only operation. */
+export interface CatalogModel<State, Input, Output> extends Model<State, Input, Output> {
+  /** The types of input, with the other fields that each must have. */
+  readonly inputFields: Readonly<Record<string, readonly string[]>>
+  /** Completes the sentence "operation 3 …" if the operation is invalid in another way. */
+  problemOf?(operation: Exchange<Input, Output>): string | undefined
+  /** `step` on a state that it may change, so that verifying an order does not copy a large one. */
+  stepInPlace?(state: State, input: Input, output: Output | undefined): boolean
+  /** Divides the operations of one key into groups that do not affect each other. */
+  split?(operations: readonly Exchange<Input, Output>[]): Iterable<readonly Exchange<Input, Output>[]>
+  /** An easier problem that has an order exactly if this one has. Its ids must give an order of this one. */
+  simplify?(operations: readonly Exchange<Input, Output>[], initial: State): Problem
+}
+
+export type AnyModel = Model<unknown, unknown, unknown>
+
+export interface Problem<State = unknown, Input = unknown> {
+  readonly model: Model<State, Input, unknown>
+  /** An optional operation takes effect in its interval, or never. One that ends before its call is left out. */
+  readonly operations: readonly (Exchange<Input> & { readonly isOptional?: boolean })[]
+}
+
+export function conflictOf(reason: string, operations: readonly (Timed | undefined)[]): Conflict {
+  return { reason, conflict: operations.filter((operation) => operation !== undefined) }
+}

@@ -1,0 +1,48 @@
+/** A first-in, first-out queue. A dequeue returns null if it is empty. */
+import { type Exchange, isAbsent, isCompleted } from '../../history/model-operation.ts'
+import { type ValueKey, valueKey } from '../../history/values.ts'
+import { decideQueue } from '../procedures/queue-order.ts'
+import { addTo } from '../sorted.ts'
+import type { CatalogModel } from './model.ts'
+
+export type QueueInput = { readonly type: 'enqueue'; readonly value: unknown } | { readonly type: 'dequeue' }
+
+export function queue(): CatalogModel<unknown[], QueueInput, unknown> {
+  return {
+    inputFields: { enqueue: ['value'], dequeue: [] },
+    problemOf: (operation) => {
+      const { input, output } = operation
+      if (input.type === 'enqueue') return isAbsent(input.value) ? 'needs a value other than null' : undefined
+      return isCompleted(operation) && output === undefined
+        ? 'needs a value or null as its output'
+        : undefined
+    },
+    init: () => [],
+    step: (before, input, output) => {
+      const items = [...before]
+      return [stepInPlace(items, input, output), items]
+    },
+    stepInPlace,
+    stateKey: (items) => items,
+    isReadOnly: ({ type }, output) => type === 'dequeue' && output === null,
+    decide: (operations, initial) => {
+      if (initial.length > 0) return undefined
+      const [enqueues, dequeues] = [new Map<ValueKey, Exchange[]>(), new Map<ValueKey, Exchange[]>()]
+      const [empty, pending] = [new Array<Exchange>(), new Array<Exchange>()]
+      for (const operation of operations) {
+        const { input, output } = operation
+        if (input.type === 'enqueue') addTo(enqueues, valueKey(input.value), operation)
+        else if (output === undefined) pending.push(operation)
+        else if (output === null) empty.push(operation)
+        else addTo(dequeues, valueKey(output), operation)
+      }
+      return decideQueue({ enqueues, dequeues, empty, pending })
+    },
+  }
+}
+
+function stepInPlace(items: unknown[], input: QueueInput, output: unknown): boolean {
+  if (input.type === 'enqueue') return items.push(input.value) > 0
+  const first = items.shift()
+  return output === undefined || valueKey(output) === valueKey(first)
+}

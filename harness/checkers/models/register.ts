@@ -1,0 +1,49 @@
+/** A register with reads, writes, deletes and compare-and-swap. An empty one reads as null. */
+import { type Exchange, isCompleted } from '../../history/model-operation.ts'
+import type { RegisterInput } from '../../history/register-history.ts'
+import { valueKey } from '../../history/values.ts'
+import type { Access } from '../procedures/register-access.ts'
+import { decideRegister } from '../procedures/register-order.ts'
+import { registerProblem } from '../procedures/register-problem.ts'
+import type { CatalogModel } from './model.ts'
+
+export function register(initial: unknown = null): CatalogModel<unknown, RegisterInput, unknown> {
+  return {
+    inputFields: { read: [], write: ['value'], delete: [], cas: ['expected', 'value'] },
+    problemOf: (operation) =>
+      operation.input.type === 'cas' && isCompleted(operation) && typeof operation.output !== 'boolean'
+        ? 'needs true or false as its output'
+        : undefined,
+    init: () => initial,
+    step: (value, input, output) => {
+      if (input.type === 'read') return [valueKey(output) === valueKey(value), value]
+      if (input.type === 'delete') return [true, null]
+      if (input.type === 'write') return [true, input.value]
+      const isEqual = valueKey(input.expected) === valueKey(value)
+      return [output === undefined || output === isEqual, isEqual ? input.value : value]
+    },
+    stateKey: (value) => value,
+    isReadOnly: ({ type }, output) => type === 'read' || (type === 'cas' && output === false),
+    decide: (operations, value) => decideRegister(operations.map(accessOf), valueKey(value)),
+    simplify: (operations, value) => registerProblem(operations.map(accessOf), valueKey(value)),
+  }
+}
+
+function accessOf({ id, callMs, returnMs, input, output }: Exchange<RegisterInput>): Access {
+  const access = (
+    reads?: Access['reads'],
+    writes?: Access['writes'],
+    excludes?: Access['excludes'],
+  ): Access => ({
+    id,
+    callMs,
+    returnMs,
+    reads,
+    excludes,
+    writes,
+  })
+  if (input.type === 'read') return access(valueKey(output))
+  if (input.type !== 'cas') return access(undefined, valueKey(input.type === 'write' ? input.value : null))
+  const expected = valueKey(input.expected)
+  return output === false ? access(undefined, undefined, expected) : access(expected, valueKey(input.value))
+}

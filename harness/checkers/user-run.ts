@@ -1,0 +1,90 @@
+/** Checks a history that a user has recorded, and gives the result as text or as a run with a report. */
+import { trusted } from '../../api/meta/json.ts'
+import { defined } from '../../platform/assert.ts'
+import { createNodeClock } from '../../platform/node/clock.ts'
+import { callOf, type ModelOperation } from '../history/model-operation.ts'
+import { asTransaction, parseRegisterOperation, type RegisterHistory } from '../history/register-history.ts'
+import type { Run } from '../history/run.ts'
+import { checkAgainstModel, isFromCatalog, type ModelVerdict, verdictOfModel } from './check-model.ts'
+import type { BudgetOptions } from './engine/budget.ts'
+import type { AnyModel } from './models/model.ts'
+import { register } from './models/register.ts'
+import { orderShownMax, type Verdict } from './verdict.ts'
+
+export interface HistoryOptions extends BudgetOptions {
+  /** Without one, the operations are those of registers. */
+  readonly model?: AnyModel | undefined
+}
+
+type Operations = readonly ModelOperation<unknown, unknown>[]
+type UserHistory = readonly (RegisterHistory[number] | Operations[number])[]
+
+/** @throws RangeError for an invalid history or model */
+export function runOfHistory(history: UserHistory, options: HistoryOptions = {}): Run {
+  const { model } = options
+  const { operations, found } = check(history, options)
+  const transactions = model ? [] : operations.map((each, id) => asTransaction(trusted(each), id))
+  return {
+    title: 'a recorded history',
+    command: `linearizable(history${model ? ', model' : ''})`,
+    history: { operations: transactions, watches: [], startRevision: 0, isShared: false, stalls: [] },
+    checkOptions: { model: model ? 'own' : 'registers' },
+    strikes: [],
+    samples: [],
+    log: [],
+    ...(model && { calls: operations.map(callOf) }),
+    ...(found.result === 'violated' && { linearization: found.linearization() }),
+    verdict: verdictOfModel(found, operations),
+  }
+}
+
+/** Much cheaper than a run, because it describes only the operations that it names. @throws RangeError */
+export function findingsOfHistory(
+  history: UserHistory,
+  options: HistoryOptions,
+): { readonly result: Verdict['result']; readonly findings: string } {
+  const { operations, found } = check(history, options)
+  if (found.result !== 'violated')
+    return { result: found.result, findings: 'doubt' in found ? found.doubt : '' }
+  const describe = (id: number): string => {
+    const operation = defined(operations[id], 'operation', id)
+    const { text, callMs, returnMs } = callOf(operation)
+    const round = (ms: number): number => Number(ms.toFixed(3))
+    const time = returnMs === undefined ? `from ${round(callMs)}` : `${round(callMs)} to ${round(returnMs)}`
+    return `  #${id} ${`${operation.client ?? ''} ${text}`.trimStart()} (${time} ms)`
+  }
+  const [violation] = verdictOfModel(found, operations).violations
+  const lines = [violation?.message, ...(violation?.operations ?? []).map(describe)]
+  // A model's procedure gives a reason. The search can only show how far it got.
+  const longest = found.hasReason ? undefined : found.linearization()
+  if (longest) {
+    const { order, stuck, initialState } = longest
+    const state = order.findLast(([, changed]) => changed !== undefined)?.[1] ?? initialState
+    const { length } = operations.filter(({ key }) => key === operations[stuck]?.key)
+    lines.push(
+      `The longest valid order has ${order.length} of ${length} operations${order.length > 0 ? ', and ends with:' : '.'}`,
+      ...order.slice(-orderShownMax).map(([id]) => describe(id)),
+      `It cannot be extended, because the model refuses the next operation to return in the state ${state}:`,
+      describe(stuck),
+    )
+  }
+  return { result: 'violated', findings: lines.join('\n') }
+}
+
+function check(
+  history: UserHistory,
+  { model, ...limits }: HistoryOptions,
+): { readonly operations: Operations; readonly found: ModelVerdict } {
+  if (!Array.isArray(history))
+    throw new RangeError(
+      model
+        ? 'with a model, expected a list of operations'
+        : 'expected a run or a list of operations; is an await missing?',
+    )
+  const isRegister = model && isFromCatalog(model) && 'cas' in model.inputFields
+  const isShort = !model || (isRegister && !('input' in Object(history[0])))
+  const operations: Operations = isShort ? Array.from(history, parseRegisterOperation) : history
+  const clock = createNodeClock()
+  const options = { nowMs: () => clock.monotonicMs(), ...limits }
+  return { operations, found: checkAgainstModel(operations, model ?? register(), options) }
+}

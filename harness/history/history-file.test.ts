@@ -1,0 +1,107 @@
+import t from 'tap'
+import { checkDamagedInput, slowestRepetition } from '../../platform/testing/damage.ts'
+import { checkAgainstModel } from '../checkers/check-model.ts'
+import { models } from '../checkers/models/catalog.ts'
+import { parseHistory } from './history-file.ts'
+
+const rows = [
+  [0, 'invoke', 'write', 1],
+  [0, 'ok', 'write', 1],
+  [1, 'invoke', 'cas', [1, 2]],
+  [1, 'info', 'cas', null],
+  [2, 'invoke', 'write', 3],
+  [2, 'fail', 'write', 3],
+  [0, 'invoke', 'read', null],
+  [0, 'ok', 'read', 2],
+] as const
+const ednOf = (value: unknown): string => JSON.stringify(value).replace('null', 'nil')
+// The times run backwards, because only the order of the events counts.
+const events = rows.map(([process, type, f, value], at) => ({ process, type, f, value, time: 100 - at }))
+const ednWith = (wrap: (value: unknown) => unknown): string =>
+  events
+    .map(
+      ({ process, type, f, value, time }) =>
+        `{:process ${process}, :type :${type}, :f :${f}, :value ${ednOf(wrap(value))}, :time ${time}}\n`,
+    )
+    .join('')
+const linesOf = (records: readonly object[]): string => records.map((each) => JSON.stringify(each)).join('\n')
+const edn = ednWith((value) => value)
+const log = rows
+  .map(([process, type, f, value]) => `INFO  jepsen.util - ${process}\t:${type}\t:${f}\t${ednOf(value)}\n`)
+  .join('')
+const short = linesOf([
+  { type: 'write', key: 7, value: 1, callMs: 0, returnMs: 1 },
+  { key: 7, input: { type: 'cas', expected: 1, value: 2 }, output: null, callMs: 2, returnMs: null },
+  { type: 'read', key: 7, value: 2, callMs: 3, returnMs: 4 },
+])
+const nemesis =
+  '{:process :nemesis :type :info :f :start :value {"n1" #{"a\n]"}, [1/2] #object[a.B 0x1f \\a]} #_ :x}'
+const parse = (text: string | Buffer) => parseHistory(Buffer.from(text))
+
+t.test('a history is the same however it was saved', async (t) => {
+  const forms = {
+    edn,
+    log,
+    short,
+    'a vector with comments': `; a test\n[${nemesis} ; ]\n${edn}]`,
+    'a list of records': `(${edn.replaceAll('{', '#jepsen.history.Op{').replaceAll(', ', ',\n ')})`,
+    'independent keys': ednWith((value) => [5, value]),
+    'JSON lines': linesOf(events),
+    'a JSON array': JSON.stringify(events, undefined, 2),
+  }
+  const inputs = [{ type: 'write', value: 1 }, { type: 'cas', expected: 1, value: 2 }, { type: 'read' }]
+  for (const [name, text] of Object.entries(forms)) {
+    const windows = `\uFEFF\r\n${text.replaceAll('\n', '\r\n')}\r\n`
+    for (const history of [text, windows, Buffer.from(windows, 'utf16le')].map(parse)) {
+      const results = [2, 3, null].map(
+        (output) =>
+          checkAgainstModel(
+            history.map((each, id) => (id === 2 ? { ...each, output } : each)),
+            models.register(),
+          ).result,
+      )
+      t.strictSame(
+        [history.map(({ input }) => input), history[2]?.output, results],
+        [inputs, 2, ['held', 'violated', 'violated']],
+        name,
+      )
+    }
+  }
+})
+
+t.test('a 64-bit integer is not rounded', async (t) => {
+  for (const text of [
+    '{"input":[9007199254740993,1],"callMs":0}',
+    '{:input [9007199254740993 1N] :callMs 0}',
+  ])
+    t.strictSame(parse(text)[0]?.input, [9007199254740993n, 1])
+})
+
+t.test('damage is reported with its line', async (t) => {
+  const cases = [
+    [edn.slice(0, -3), /^line 8: this \{ is not closed/],
+    [`[${edn}`, /^line 9: the file ends too early/],
+    [edn.replace('[1,2]', '[1,2)'), /^line 3: this \[ is not closed/],
+    [edn.replace(':type :info', ':type'), /^line 4: a map has a key without a value/],
+    [edn.replace(':fail', ':fial'), /^line 6: .*needs the type/],
+    [edn.replace(':value 2', ':vlaue 2'), /^line 8: .*"vlaue"/],
+    [edn.replace(/.*\n/, ''), /^line 1: .*completes no invocation/],
+    [edn.replace(/\n.*/, ''), /^line 6: .*line 1 is still open/],
+    [log.replace(':info', 'info'), /^line 4: expected a process/],
+    [short.replace('"value":2,"callMs"', '"value":2 "callMs"'), /^line 3: this is not valid JSON/],
+    [short.replace('"returnMs":4', '"returnMs":0'), /in line 3 needs a callMs/],
+    [Buffer.from([10, 0xc3, 0x28]), /^line 2: this is not text/],
+  ] as const
+  for (const [text, message] of cases) t.throws(() => parse(text), { name: 'RangeError', message })
+})
+
+t.test('any input is read or refused with a line, in linear time', async (t) => {
+  const test = {
+    samples: [`[${nemesis}\n${edn}]`, log, short, linesOf(events)].map((text) => Buffer.from(text)),
+    parse,
+    isRefusal: (error: unknown) => error instanceof RangeError && /\bline \d+/.test(error.message),
+  }
+  t.ok(checkDamagedInput(test) > 500)
+  const { cpuMs, piece } = slowestRepetition(test, 50_000)
+  t.ok(cpuMs < 1000, `${cpuMs} ms for ${JSON.stringify(piece)}`)
+})

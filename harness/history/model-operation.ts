@@ -1,0 +1,96 @@
+/** An operation on any kind of object, as a user records it and as the checker reads it. */
+import { showValue } from '../../platform/show-value.ts'
+import type { Call } from '../../trace/trace.ts'
+import { misspellingIn } from './misspelling.ts'
+
+/** Omit operations that definitely had no effect. */
+export interface ModelOperation<Input, Output> {
+  /** Operations with different keys act on separate objects, and are checked separately. */
+  readonly key?: string
+  readonly client?: string
+  readonly input: Input
+  readonly output?: Output
+  readonly callMs: number
+  /** Absent if the outcome is unknown. The operation may then take effect at any later time, or never. */
+  readonly returnMs?: number | undefined
+  /** Where a file has the operation, for messages. */
+  readonly line?: number
+}
+
+export interface Interval {
+  readonly callMs: number
+  /** Infinity if the operation is pending, which means that it never returned. */
+  readonly returnMs: number
+}
+
+export interface Timed extends Interval {
+  /** The operation's index in the history. */
+  readonly id: number
+}
+
+/** An operation that has been validated. */
+export interface Exchange<Input = unknown, Output = unknown> extends Timed {
+  readonly input: Input
+  readonly output: Output | undefined
+}
+
+export const isPending = ({ returnMs }: Interval): boolean => returnMs === Infinity
+export const isCompleted = ({ returnMs }: Interval): boolean => returnMs < Infinity
+export const byCall = (a: Interval, b: Interval): number => compare(a.callMs, b.callMs)
+export const byReturn = (a: Interval, b: Interval): number => compare(a.returnMs, b.returnMs)
+
+/** Unlike a subtraction, it also orders infinite times. */
+export function compare(aMs: number, bMs: number): number {
+  return aMs < bMs ? -1 : Number(aMs > bMs)
+}
+
+export function isAbsent(value: unknown): value is null | undefined {
+  return value === undefined || value === null
+}
+
+type Recorded = ModelOperation<unknown, unknown>
+
+const misspelling = misspellingIn(['key', 'input', 'output', 'callMs', 'returnMs'])
+
+/** Completes the sentence "operation 3 …" if the operation is invalid. */
+export function problemOfOperation(operation: Recorded): string | undefined {
+  if (typeof operation !== 'object' || operation === null || !('input' in operation)) return 'needs an input'
+  const { key, callMs, returnMs, output } = operation
+  const misspelt = misspelling(operation)
+  if (misspelt) return misspelt
+  if (!isAbsent(key) && typeof key !== 'string' && typeof key !== 'number')
+    return 'needs a string or a number as its key'
+  if (!Number.isFinite(callMs)) return 'needs a number as its callMs'
+  if (isAbsent(returnMs))
+    return output === undefined || output === returnMs ? undefined : 'has an output, so it needs a returnMs'
+  return Number.isFinite(returnMs) && returnMs >= callMs
+    ? undefined
+    : 'needs a returnMs from its callMs on, or none'
+}
+
+export function invalidOperation(operation: unknown, id: number, problem: string): RangeError {
+  const { line } = Object(operation)
+  return new RangeError(
+    `operation ${id}${line ? ` in line ${line}` : ''} ${problem}: ${shortText(operation)}`,
+  )
+}
+
+export function callOf({ client, key, input, output, callMs, returnMs }: Recorded): Call {
+  const request = `${key ?? ''} ${shortText(input)}`.trimStart()
+  return {
+    client: String(client ?? '') || 'client',
+    callMs,
+    returnMs: returnMs ?? undefined,
+    outcome: isAbsent(returnMs) ? 'unknown' : 'ok',
+    text: `${request} → ${isAbsent(returnMs) ? 'unknown' : shortText(output)}`,
+  }
+}
+
+const textLengthMax = 400
+
+/** Keeps both ends of a long value. */
+export function shortText(value: unknown): string {
+  const text = showValue(value)
+  if (text.length <= textLengthMax) return text
+  return `${text.slice(0, textLengthMax / 2)} … ${text.slice(-textLengthMax / 2)}`
+}

@@ -1,0 +1,95 @@
+/** The assertions of `skedia/testing`, which turn a verdict into what a test runner and fast-check expect. */
+import fc from 'fast-check'
+import { trusted } from '../../api/meta/json.ts'
+import { warn, warnOfUnknownOptions } from '../../platform/node/warnings.ts'
+import type { SearchLimits } from '../checkers/engine/budget.ts'
+import type { AnyModel, Model } from '../checkers/models/model.ts'
+import { findingsOfHistory } from '../checkers/user-run.ts'
+import type { Verdict } from '../checkers/verdict.ts'
+import type { ModelOperation } from '../history/model-operation.ts'
+import type { RegisterHistory, RegisterInput } from '../history/register-history.ts'
+import type { Run } from '../history/run.ts'
+import { findingsText } from './run-text.ts'
+import { withTerminalProgress } from './terminal-progress.ts'
+
+export interface AssertionOptions {
+  /**
+   * With `fail`, an inconclusive result is an ordinary error. The default, `discard`, warns and throws the
+   * error of `fc.pre`, so that fast-check generates another case.
+   */
+  readonly onInconclusive?: 'discard' | 'fail'
+}
+
+export interface LinearizableOptions extends AssertionOptions, SearchLimits {}
+
+export const limitNames = ['stepsMax', 'timeoutMs', 'memoryBytes'] as const
+
+/**
+ * Asserts that a run passed, or that a history recorded from any system is linearizable: by a model of
+ * registers, or by the given one.
+ * @throws Error that names the conflicting operations, or says why the result is inconclusive
+ * @throws RangeError for an invalid history, model or option
+ */
+export function linearizable<State, Input, Output>(
+  history: readonly ModelOperation<Input, Output>[],
+  model: Model<State, Input, Output>,
+  options?: LinearizableOptions,
+): true
+export function linearizable(
+  history: RegisterHistory,
+  model: Model<unknown, RegisterInput, unknown> | undefined,
+  options?: LinearizableOptions,
+): true
+export function linearizable(subject: Run | RegisterHistory, options: LinearizableOptions): true
+export function linearizable(subject: Run | RegisterHistory): true
+export function linearizable(subject: unknown, second?: unknown, third?: LinearizableOptions): true {
+  const isModel =
+    typeof second === 'function' ||
+    typeof second === 'string' ||
+    ['init', 'step'].some((name) => name in Object(second))
+  const model = isModel ? trusted<AnyModel>(second) : undefined
+  // `runs.every(linearizable)` passes an index and the list.
+  const options =
+    typeof second === 'number'
+      ? {}
+      : trusted<LinearizableOptions>((isModel ? third : (second ?? third)) ?? {})
+  if (model || !('verdict' in Object(subject))) {
+    warnOfUnknownOptions('linearizable', options, ['onInconclusive', ...limitNames])
+    const { result, findings } = withTerminalProgress((onProgress) =>
+      findingsOfHistory(trusted(subject), { ...options, model, onProgress }),
+    )
+    return requireHeld(result, findings, options)
+  }
+  const run = trusted<Run>(subject)
+  if (run.checkOptions?.model === 'set')
+    throw new RangeError('this run was not checked for linearizability; pass it to noLostWrites')
+  warnOfUnknownOptions('linearizable(run)', options, ['onInconclusive'])
+  return requireHeld(run.verdict.result, findingsText(run.verdict, run.history), options)
+}
+
+/** Asserts that the result of a `recorder` has lost no acknowledged write. @throws as `linearizable` does */
+export function noLostWrites(run: Run, options: AssertionOptions): true
+export function noLostWrites(run: Run): true
+export function noLostWrites(run: Run, options: AssertionOptions = {}): true {
+  if (run?.checkOptions?.model !== 'set')
+    throw new RangeError('noLostWrites expects the result() of a recorder')
+  warnOfUnknownOptions('noLostWrites', options, ['onInconclusive'])
+  return requireHeld(run.verdict.result, findingsText(run.verdict, run.history), options)
+}
+
+function requireHeld(
+  result: Verdict['result'],
+  findings: string,
+  { onInconclusive = 'discard' }: AssertionOptions,
+): true {
+  if (!['discard', 'fail'].includes(onInconclusive))
+    throw new RangeError(`onInconclusive must be 'discard' or 'fail', found ${onInconclusive}`)
+  if (result === 'held') return true
+  if (result === 'violated') throw new Error(`violated\n${findings}`)
+  const message = `inconclusive\n${findings}`
+  if (onInconclusive === 'fail') throw new Error(message)
+  warn(
+    `fast-check discards this inconclusive case, which may hide a violation; pass { onInconclusive: 'fail' } to fail instead\n${findings.trimEnd()}`,
+  )
+  throw Object.assign(new fc.PreconditionFailure(), { message })
+}

@@ -1,0 +1,42 @@
+/** Keeps the long calls of `skedia/testing` from being silent. */
+import { createNodeClock } from '../../platform/node/clock.ts'
+import { standardError } from '../../platform/node/warnings.ts'
+import { Progress } from './progress.ts'
+
+const quietMs = 1_000
+
+/** Shows in a terminal how much of its budget a check has spent. */
+export function withTerminalProgress<T>(check: (onProgress?: (fraction: number) => void) => T): T {
+  const output = standardError()
+  if (!output.isTty) return check()
+  const progress = new Progress(createNodeClock(), output)
+  try {
+    return check((fraction) => {
+      if (progress.elapsedMs < quietMs) return
+      const seconds = Math.floor(progress.elapsedMs / 1000)
+      progress.show(
+        `checking the history for ${seconds} s · ${Math.floor(fraction * 100)}% of the limit on steps`,
+      )
+    })
+  } finally {
+    if (progress.elapsedMs >= quietMs) progress.clear()
+  }
+}
+
+/** Of this process. fast-check prints nothing while it searches and shrinks, which can take minutes. */
+const simulations = { count: 0, spentMs: 0, shownMs: 0 }
+
+/** Prints whole lines, because the caller may print between two simulations. */
+export async function countingSimulation<T>(simulate: () => Promise<T>): Promise<T> {
+  const [clock, output] = [createNodeClock(), standardError()]
+  const startMs = clock.monotonicMs()
+  const result = await simulate()
+  simulations.count += 1
+  simulations.spentMs += clock.monotonicMs() - startMs
+  const { count, spentMs, shownMs } = simulations
+  if (count > 1 && spentMs - shownMs >= (output.isTty ? 5_000 : 20_000)) {
+    simulations.shownMs = spentMs
+    output.write(`skedia: ${count} simulations so far, in ${Math.round(spentMs / 1000)} s\n`)
+  }
+  return result
+}
