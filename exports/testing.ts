@@ -18,7 +18,8 @@ import { readHistoryFile } from '../harness/history/history-file.ts'
 import type { ModelOperation } from '../harness/history/model-operation.ts'
 import type { ReadMode } from '../harness/history/history.ts'
 import type { RegisterHistory } from '../harness/history/register-history.ts'
-import type { Run } from '../harness/history/run.ts'
+import { recorders } from '../harness/history/application/application-run.ts'
+import { type Run, withinRun } from '../harness/history/run.ts'
 import { type TaskStore, taskStore } from '../harness/history/task-store.ts'
 import { runOfHistory } from '../harness/checkers/user-run.ts'
 import { messagesOf } from '../harness/report/run-trace.ts'
@@ -33,7 +34,19 @@ import { memberNames } from '../harness/sim/scenario.ts'
 import { isSimulated } from '../harness/sim/faults/sim-target.ts'
 
 export { type StoreClient, StoreError } from '../store/client/store-client.ts'
-export { type Recorder, recorder, type RecorderOptions } from '../harness/history/application-recorder.ts'
+export {
+  type Recorder,
+  recorder,
+  type RecorderOptions,
+} from '../harness/history/application/application-run.ts'
+export {
+  type Application,
+  type ApplicationClient,
+  deploy,
+  type DeployOptions,
+  type Replica,
+} from '../harness/history/application/application.ts'
+export { verdictText as describeRun } from '../harness/report/run-text.ts'
 export {
   type AssertionOptions,
   linearizable,
@@ -51,8 +64,8 @@ export type { Fault, FaultKind, Schedule } from '../faults/fault.ts'
 
 export interface FaultsOptions {
   /**
-   * Machines, nodes, pods or processes, for `cluster.faults.run`. The kinds are then `kill`, `power-off`,
-   * `pause`, `isolate` and `partition`, and by default there are up to 4 faults in 30,000 ms.
+   * Machines, nodes, pods or processes, for `cluster.faults.run`. By default there are then up to 4 faults
+   * in 30,000 ms, of the kinds `kill`, `power-off`, `pause`, `isolate` and `partition`.
    */
   readonly targets?: readonly string[]
   /** Default: all store faults. */
@@ -186,6 +199,8 @@ export function readHistory<Input = never, Output = never>(path: string): ModelO
 export interface KeepOptions<State, Input, Output> extends SearchLimits {
   /** As for `linearizable`. */
   readonly model?: Model<State, Input, Output>
+  /** The run in which the history was recorded, on the same clock. Its faults appear on the same page. */
+  readonly run?: Run
   /** Default `runs`. */
   readonly runsDir?: string
 }
@@ -204,15 +219,17 @@ export function keep<State, Input, Output>(
   if (typeof name === 'object')
     throw new RangeError('keep takes a name before its options: keep(history, name, { model })')
   const given = typeof options === 'string' ? { runsDir: options } : options
-  warnOfUnknownOptions('keep', given, ['model', 'runsDir', ...limitNames])
-  const { runsDir = 'runs', ...checking } = given
+  warnOfUnknownOptions('keep', given, ['model', 'run', 'runsDir', ...limitNames])
+  const { runsDir = 'runs', run: around, ...checking } = given
+  const recorded = checking.model && recorders.get(subject)?.result(checking.model, checking)
   const run =
     'verdict' in Object(subject)
       ? trusted<Run>(subject)
-      : withTerminalProgress((onProgress) => runOfHistory(trusted(subject), { ...checking, onProgress }))
+      : (recorded ??
+        withTerminalProgress((onProgress) => runOfHistory(trusted(subject), { ...checking, onProgress })))
   if (run !== subject && run.verdict.result === 'unknown')
     warn(`keep: the history is inconclusive: ${run.verdict.doubts.join('; ')}`)
-  return writeRun(createNodeFiles(), runsDir, name, run)
+  return writeRun(createNodeFiles(), runsDir, name, around ? withinRun(run, around) : run)
 }
 
 /** The simulated control plane needs this long to start. */

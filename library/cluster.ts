@@ -6,6 +6,7 @@ import type { Backend } from './backend.ts'
 import { Attachments } from './clients/attachments.ts'
 import { publicClient } from './clients/object-client.ts'
 import { createFaults, leaderOf } from './faults.ts'
+import { clusterInternals } from './internals.ts'
 import { applyObjects, readManifests } from './manifests.ts'
 import { resetCluster } from './reset.ts'
 import type { Settings } from './settings.ts'
@@ -50,7 +51,7 @@ export function createCluster(base: Backend, settings: Settings): Cluster {
   }
   const faults = createFaults(open, waitFor, settings, closed.signal)
   const client = publicClient(backend.client)
-  return {
+  const cluster: Cluster = {
     client,
     get kubeconfig() {
       return open().kubeconfig()
@@ -79,6 +80,8 @@ export function createCluster(base: Backend, settings: Settings): Cluster {
     close,
     [Symbol.asyncDispose]: close,
   }
+  clusterInternals.set(cluster, { ...backend, closed: closed.signal, runtime: settings.runtime })
+  return cluster
 }
 
 function createWait(open: () => Backend, settings: Settings): Cluster['waitFor'] {

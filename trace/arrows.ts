@@ -68,10 +68,12 @@ function lossTest(trace: Trace): (arrow: Arrow) => boolean {
   const { events, complete } = trace
   const faults = faultsOf(trace)
   const statuses = events.filter((event) => event.type === 'status')
+  const gaps = events.filter((event) => event.type === 'gap')
   // The record of another host may be missing.
   const recording = new Set(events.map(({ process }) => process))
   return ({ sender: { atMs, process }, message: { peer, type } }) => {
     if (isWithin(complete, atMs) && isWithin(complete, atMs + flightMsMax)) return true
+    if (gaps.some((gap) => gap.process === peer && gap.atMs <= atMs && atMs <= gap.endMs)) return false
     const status = statuses.findLast((event) => event.process === peer && event.atMs <= atMs)?.status
     if (status === 'killed' || status === 'exited') return true
     if (status === 'paused' || !isElectionMessage(type)) return false

@@ -19,7 +19,7 @@ export interface Belief {
 }
 
 export interface Period extends Span {
-  /** A Raft role, `holder`, `running`, `down` or `paused`. */
+  /** A Raft role, or a state such as `holder`, `down`, `ready` or `terminating`. */
   readonly role: string
   readonly term?: number | undefined
 }
@@ -48,6 +48,7 @@ export function beliefsAt(
       )
     else if (event.type === 'status' && known && event.status !== 'started')
       beliefs.set(name, { ...known, absence: absences[event.status] })
+    else if (event.type === 'gap') beliefs.delete(name)
     if (event === step.event) break
   }
   const isCurrent = ({ recordedMs, state }: Belief): boolean =>
@@ -88,6 +89,16 @@ function roleAfter(event: TraceEvent, periods: readonly Period[]): Pick<Period, 
     case 'lease':
       if (event.step === 'acquired') return { role: 'holder', term: event.term }
       return event.step === 'lost' || event.step === 'stopped' ? { role: 'running' } : undefined
+    case 'gap':
+      return { role: 'unrecorded' }
+    case 'pod':
+      return { role: event.status === 'Deleted' ? 'deleted' : event.isReady ? 'ready' : 'unready' }
+    case 'object':
+      if (event.verb === 'removes') return { role: 'deleted' }
+      if (event.fields.some(([path]) => path === 'metadata.deletionTimestamp')) return { role: 'terminating' }
+      return event.verb === 'creates' || periods.length === 0 ? { role: 'exists' } : undefined
+    case 'log':
+    case 'note':
     case 'faults':
       return undefined
   }

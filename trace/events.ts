@@ -3,11 +3,24 @@
  * the record of a faulty member is as trustworthy as that of a correct one.
  */
 
-export type TraceEvent = (RaftTurn | Sample | LeaseChange | StatusChange | ActiveFaults) & Origin
+export type TraceEvent = (
+  | RaftTurn
+  | Sample
+  | LeaseChange
+  | StatusChange
+  | ActiveFaults
+  | Gap
+  | PodState
+  | LogLine
+  | Note
+  | ObjectEvent
+) &
+  Origin
 
 export interface Origin {
   /** Unix time in a real cluster, and otherwise the time since the run began. */
   readonly atMs: number
+  /** Its lane: a process, a pod such as `pod/db-0`, or an object such as `Service default/db`. */
   readonly process: string
 }
 
@@ -104,6 +117,67 @@ export interface StatusChange {
 export interface ActiveFaults {
   readonly type: 'faults'
   readonly active: readonly { readonly label: string; readonly targets: readonly string[] }[]
+}
+
+/** The events of the process from now until `endMs` were discarded, because its record was full. */
+interface Gap {
+  readonly type: 'gap'
+  readonly endMs: number
+}
+
+/** A pod of an application, as the API reports it. */
+export interface PodState {
+  readonly type: 'pod'
+  /** As `kubectl get pods` prints it, or `Deleted`. */
+  readonly status: string
+  readonly isReady: boolean
+  readonly restarts: number
+  readonly node?: string | undefined
+  /** Why it is not ready, and how its containers last ended. */
+  readonly reason?: string | undefined
+}
+
+/** A line that a container or a controller has printed. */
+export interface LogLine {
+  readonly type: 'log'
+  readonly text: string
+}
+
+/** A fact that is already a sentence, such as a Kubernetes Event. */
+interface Note {
+  readonly type: 'note'
+  readonly text: string
+  readonly isWarning?: boolean
+  readonly isRoutine?: boolean
+}
+
+/** One change of an API object. */
+export interface ObjectEvent {
+  readonly type: 'object'
+  readonly verb: 'creates' | 'updates' | 'removes'
+  readonly revision: number
+  readonly author: string
+  readonly fields: readonly FieldChange[]
+  readonly request?: WriteRequest | undefined
+}
+
+/** The values are JSON, or null where the field is absent. */
+export type FieldChange = readonly [path: string, before: string | null, after: string | null]
+
+/** The request that made a change, and what its sender knew when it sent it. */
+export interface WriteRequest {
+  readonly sender: string
+  readonly sentMs: number
+  readonly text: string
+  readonly apiserver: string
+  /** Such as `resourceVersion 41`. Absent if the request could not be decoded. */
+  readonly preconditions?: readonly string[] | undefined
+  /** The leader's term that it carried, and the Lease's term when it was sent and when it was applied. */
+  readonly term?: Readonly<Record<'carried' | 'whenSent' | 'whenApplied', string>> | undefined
+  /** By kind, the revision up to which the sender's watch had delivered. */
+  readonly delivered: Readonly<Record<string, number>>
+  /** The author's last reads that bypassed its cache. */
+  readonly reads: readonly { readonly atMs: number; readonly text: string }[]
 }
 
 /** Whether a message of this type starts a record on both of its ends. */

@@ -2,6 +2,8 @@
  * Finds the failovers of the store and of the Leases in a trace, and divides their time.
  *
  *     fault, or last contact ── detection ── noticed ── election ── elected ── retry ── first write or work
+ *
+ * If no majority was available, the time until its return takes the place of the detection.
  */
 import type { Origin, RaftTurn, TraceEvent } from './events.ts'
 import { faultsOf, type Span, type Trace } from './trace.ts'
@@ -32,6 +34,8 @@ const injectionMsMax = 3_000
 const flightMsMax = 200
 /** Without a known client, a write that comes later than this was not waiting for the election. */
 const retryMsMax = 1_000
+/** A shorter wait for a majority counts as part of the election. */
+const quorumLossMsMin = 1_000
 
 /** By the time of their election. The first election after a start is no failover. */
 export function failoversOf(trace: Trace): readonly Failover[] {
@@ -43,7 +47,7 @@ export function failoversOf(trace: Trace): readonly Failover[] {
   ].sort((a, b) => a.startMs - b.startMs)
   return [...storeElections(trace), ...leaseElections(trace.events)]
     .sort((a, b) => a.electedMs - b.electedMs)
-    .map(({ contactMs, noticedMs, electedMs, resumed, ...names }) => {
+    .map(({ contactMs, noticedMs, electedMs, quorumMs, resumed, ...names }) => {
       const causeMs =
         causes.find(
           ({ startMs, endMs = Infinity, targets }) =>
@@ -54,8 +58,8 @@ export function failoversOf(trace: Trace): readonly Failover[] {
         )?.startMs ?? contactMs
       const startMs = Math.max(causeMs, contactMs)
       const phases = [
-        { name: 'detection', startMs, endMs: noticedMs },
-        { name: 'election', startMs: noticedMs, endMs: electedMs },
+        { name: quorumMs ? 'no quorum' : 'detection', startMs, endMs: quorumMs ?? noticedMs },
+        { name: 'election', startMs: quorumMs ?? noticedMs, endMs: electedMs },
         ...(resumed ? [{ ...resumed, startMs: electedMs }] : []),
       ]
       return {
@@ -68,19 +72,26 @@ export function failoversOf(trace: Trace): readonly Failover[] {
     })
 }
 
-/** `store: m2 took over from m1 in 412 ms (detection 380 ms, election 20 ms, first write 12 ms)` */
+/** `store: m2 took over from m1 in 400 ms (detection 380 ms, election 20 ms; first write 12 ms later)` */
 export function describeFailover(failover: Failover): string {
-  const { subject, from, to, startMs, endMs } = failover
+  const { subject, from, to } = failover
   const what = from === to ? 'was elected again' : `took over from ${from}`
-  return `${subject}: ${to} ${what} in ${duration(endMs - startMs)} (${describePhases(failover)})`
+  return `${subject}: ${to} ${what} in ${duration(takeoverMsOf(failover))} (${describePhases(failover)})`
+}
+
+/** The time until the election. The third phase is left out, because it depends on the viewer's clients. */
+export function takeoverMsOf({ startMs, endMs, phases }: Failover): number {
+  return (phases[1]?.endMs ?? endMs) - startMs
 }
 
 export function describePhases({ phases }: Failover): string {
-  return phases.map(({ name, startMs, endMs }) => `${name} ${duration(endMs - startMs)}`).join(', ')
+  const texts = phases.map(({ name, startMs, endMs }) => `${name} ${duration(endMs - startMs)}`)
+  return texts.slice(0, 2).join(', ') + (texts[2] ? `; ${texts[2]} later` : '')
 }
 
 interface Election extends Doubt, Pick<Failover, 'subject' | 'to' | 'term'> {
   readonly electedMs: number
+  readonly quorumMs?: number | undefined
   readonly resumed: { readonly name: string; readonly endMs: number } | undefined
 }
 
@@ -96,7 +107,7 @@ function* storeElections(trace: Trace): Generator<Election> {
   for (const event of trace.events) {
     const { atMs, process } = event
     const isGone = event.type === 'status' && event.status !== 'paused' && event.status !== 'resumed'
-    if (isGone || (event.type === 'raft' && event.reasons.includes('start')))
+    if (isGone || event.type === 'gap' || (event.type === 'raft' && event.reasons.includes('start')))
       for (const known of [leaders, doubts]) known.delete(process)
     if (event.type === 'sample' && event.leader) {
       leaders.set(process, event.leader)
@@ -130,9 +141,35 @@ function* storeElections(trace: Trace): Generator<Election> {
         to,
         term,
         electedMs: atMs,
+        quorumMs: quorumReturn(trace, event, noticedMs),
         resumed: firstWrite(trace, event),
       }
   }
+}
+
+/** When a majority last became available before the election, if it was missing after `noticedMs`. */
+function quorumReturn(
+  trace: Trace,
+  { atMs, state: { voters } }: RaftTurn & Origin,
+  noticedMs: number,
+): number | undefined {
+  if (atMs - noticedMs < quorumLossMsMin) return undefined
+  const faults = faultsOf(trace)
+  const statuses = trace.events.filter(({ type, process }) => type === 'status' && voters.includes(process))
+  const isAbsentUntil = (name: string, timeMs: number): boolean => {
+    const last = statuses.findLast((event) => event.process === name && event.atMs < timeMs)
+    return (
+      (last !== undefined && isStop(last)) ||
+      faults.some(
+        ({ targets, startMs, endMs = Infinity }) =>
+          targets.includes(name) && startMs < timeMs && timeMs <= endMs,
+      )
+    )
+  }
+  return [...statuses.map((event) => event.atMs), ...faults.flatMap(({ endMs }) => endMs ?? [])]
+    .filter((timeMs) => timeMs >= noticedMs + quorumLossMsMin && timeMs <= atMs)
+    .sort((a, b) => b - a)
+    .find((timeMs) => 2 * voters.filter((name) => isAbsentUntil(name, timeMs)).length >= voters.length)
 }
 
 function firstWrite(

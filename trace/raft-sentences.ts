@@ -44,12 +44,23 @@ const rules: readonly Rule[] = [
 
 export function explainTurn(turn: Situation): Sentence {
   const all = rules.flatMap((rule) => rule(turn) ?? [])
-  return (
+  const sentence =
     all.find(({ tone }) => tone === 'bad') ??
     all.find(({ isRoutine }) => !isRoutine) ??
     all[0] ??
     exchange(turn)
-  )
+  return / commits entry | is committed/.test(sentence.text)
+    ? sentence
+    : { ...sentence, text: sentence.text + commitChange(turn) }
+}
+
+function commitChange({ state, before, reasons, isContinuous, omitted }: Situation): string {
+  if (state.commitIndex === before.commitIndex || reasons.includes('start')) return ''
+  const change = `from ${before.commitIndex} to ${state.commitIndex}`
+  // A real member records every turn only while it has no leader.
+  return isContinuous || !(before.leader || omitted)
+    ? ` Its commit index moves ${change}.`
+    : ` Since its last recorded step, its commit index has moved ${change}.`
 }
 
 /** The label of an arrow. */

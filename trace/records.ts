@@ -1,6 +1,12 @@
 /** Reads the files of `platform/node/recorder.ts`, and merges the events of several processes. */
 import { type Files, FilesError } from '../platform/files.ts'
-import type { Message, TraceEvent } from './events.ts'
+import type { Message, Origin, TraceEvent } from './events.ts'
+
+/** `rotated` begins a file, and has the time of the previous file's last event. `checked` ends a check. */
+type Line = TraceEvent | (Origin & { readonly type: 'rotated' }) | (Origin & { readonly type: 'checked' })
+
+const lineTypes = ['raft', 'lease', 'status', 'faults', 'rotated', 'checked']
+const preservedLinesMax = 4_000
 
 /** Changes whenever a record in `directory` does. */
 export function recordsVersion(files: Files, directory: string): string {
@@ -9,13 +15,68 @@ export function recordsVersion(files: Files, directory: string): string {
     .join()
 }
 
-/** Leaves out torn lines, and the events of later releases. */
+/** Leaves out torn lines and the events of later releases, and adds a gap where events were discarded. */
 export function readRecords(files: Files, directory: string): readonly TraceEvent[] {
-  const lines = pathsIn(files, directory).flatMap((path) =>
+  const lines = readLines(files, directory)
+  const events = lines.filter((line) => line.type !== 'rotated' && line.type !== 'checked')
+  const gaps = lines.flatMap(({ type, process, atMs: endMs }): TraceEvent | [] => {
+    if (type !== 'rotated' || events.some(({ atMs }) => atMs === endMs)) return []
+    // The supervisor records the status of the other processes.
+    const last = events.findLast(
+      (event) => event.atMs < endMs && event.process === process && event.type !== 'status',
+    )
+    return { type: 'gap', process, atMs: Math.min((last ?? events[0])?.atMs ?? endMs, endMs), endMs }
+  })
+  return merged([...events, ...gaps])
+}
+
+/**
+ * Runs a check, whose elections may fill the records. What has been recorded since the previous check is
+ * first copied to a file that no process rotates.
+ */
+export async function preservingRecords<T>(
+  files: Files,
+  directory: string | undefined,
+  check: () => Promise<T>,
+): Promise<T> {
+  if (directory === undefined) return check()
+  const path = `${directory}/preserved.jsonl`
+  const preserve = (select: (lines: readonly Line[]) => readonly Line[]): void => {
+    try {
+      const added = select(readLines(files, directory)).map((line) => JSON.stringify(line))
+      const texts = new Set([...unlessMissing(() => files.readText(path).split('\n')), ...added])
+      files.write(path, [...texts].slice(-preservedLinesMax).join('\n'))
+    } catch (error) {
+      // A disk that cannot be written costs only the record, and the player marks the gap.
+      if (!(error instanceof FilesError)) throw error
+    }
+  }
+  preserve((lines) => {
+    const checkedMs = lines.findLast(({ type }) => type === 'checked')?.atMs ?? -Infinity
+    const earlier = lines.filter(
+      ({ atMs, type }) => atMs <= checkedMs && ['raft', 'lease', 'faults'].includes(type),
+    )
+    // Each process keeps its last state, which names the leader that the next election replaces. Before that
+    // state, the copy begins like a rotated file, so that the loss of the check's own events is noticed.
+    const ends = [...new Set(earlier.map(({ process }) => process))].flatMap((process): readonly Line[] => {
+      const [last, previous] = earlier.filter((line) => line.process === process).reverse()
+      return last && previous ? [{ process, type: 'rotated', atMs: previous.atMs }, last] : []
+    })
+    return [...ends, ...lines.filter(({ atMs }) => atMs > checkedMs)]
+  })
+  try {
+    return await check()
+  } finally {
+    preserve((lines) => [{ process: 'check', type: 'checked', atMs: lines.at(-1)?.atMs ?? 0 }])
+  }
+}
+
+function readLines(files: Files, directory: string): readonly Line[] {
+  const texts = pathsIn(files, directory).flatMap((path) =>
     unlessMissing(() => files.readText(path).split('\n')),
   )
-  // A file that is rotated meanwhile is read twice.
-  return merged([...new Set(lines)].flatMap(parseEvent))
+  // A line is read twice if it has been preserved, or if its file is rotated meanwhile.
+  return [...new Set(texts)].flatMap(parseLine).sort((a, b) => a.atMs - b.atMs)
 }
 
 /** The events since `zeroMs`, timed from then. Each process begins in the state that it last recorded. */
@@ -33,8 +94,15 @@ export function eventsSince(events: readonly TraceEvent[], zeroMs: number): read
         }
       : [],
   )
-  const later = events.filter(({ atMs, type }) => atMs >= zeroMs && type !== 'faults')
-  return [...initial, ...later.map((event) => ({ ...event, atMs: event.atMs - zeroMs }))]
+  const later = events.filter(({ atMs, type }) => atMs >= zeroMs && type !== 'faults' && type !== 'gap')
+  const gaps = events.flatMap((event) =>
+    event.type === 'gap' && event.endMs > zeroMs
+      ? { ...event, atMs: Math.max(0, event.atMs - zeroMs), endMs: event.endMs - zeroMs }
+      : [],
+  )
+  return [...initial, ...later.map((event) => ({ ...event, atMs: event.atMs - zeroMs })), ...gaps].sort(
+    (a, b) => a.atMs - b.atMs,
+  )
 }
 
 /** Sorts events by time, and replaces the ids of members with their names. */
@@ -77,10 +145,10 @@ function unlessMissing(read: () => readonly string[]): readonly string[] {
   }
 }
 
-function parseEvent(line: string): TraceEvent | [] {
+function parseLine(text: string): Line | [] {
   try {
-    const event: TraceEvent = JSON.parse(line)
-    return ['raft', 'lease', 'status', 'faults'].includes(event.type) ? event : []
+    const line: Line = JSON.parse(text)
+    return lineTypes.includes(line.type) ? line : []
   } catch {
     return []
   }

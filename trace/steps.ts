@@ -1,5 +1,8 @@
 /** Turns a trace into the steps that the player and `skedia replay` go through, each with one sentence. */
-import type { LeaseChange, MemberState, Message, Origin, RaftTurn, TraceEvent } from './events.ts'
+import type { LeaseChange, MemberState, Message, Origin, PodState, RaftTurn, TraceEvent } from './events.ts'
+import { describeLoss, lossesOf } from './losses.ts'
+import { changesIn, explainChange, suspectOf } from './objects.ts'
+import { explainLine, explainPod } from './pod-sentences.ts'
 import { explainTurn, type Sentence } from './raft-sentences.ts'
 import { type Call, faultsOf, isWithin, type Trace } from './trace.ts'
 import { counted, duration, listed } from './wording.ts'
@@ -34,9 +37,12 @@ export function stepsOf(trace: Trace): readonly Step[] {
   return [
     ...faults,
     ...statusSteps(trace.events),
-    ...raftSteps(trace),
-    ...sampleSteps(trace.events),
-    ...leaseSteps(trace.events),
+    ...electionSteps(trace),
+    ...workloadSteps(trace),
+    ...lossesOf(
+      calls,
+      findings.flatMap(({ lost = [] }) => lost),
+    ).map((loss): Step => ({ atMs: loss.startMs, tone: 'bad', text: `${describeLoss(loss)}.` })),
     ...calls.flatMap((call, id) => (call.client ? callStep(call, id, isRoutine(call, id)) : [])),
     ...findings.map(
       ({ atMs, title, message }, finding): Step => ({
@@ -64,6 +70,52 @@ export function callStep(
   }
 }
 
+/** If the violation concerns objects, only the elections for the Lease of the suspect writer matter. */
+function electionSteps(trace: Trace): readonly Step[] {
+  const { events, findings } = trace
+  const steps = [...raftSteps(trace), ...sampleSteps(events), ...leaseSteps(events)]
+  if (!findings[0]?.objects?.length) return steps
+  const sender = suspectOf(changesIn(events), findings[0])?.request?.sender
+  const leases = new Map(
+    events.flatMap((event) => (event.type === 'lease' ? [[event.process, event.lease]] : [])),
+  )
+  const matters = ({ lane = '', tone }: Step): boolean =>
+    tone === 'bad' || (leases.has(lane) && (sender === undefined || leases.get(lane) === leases.get(sender)))
+  return steps.map((step) => (matters(step) ? step : { ...step, isRoutine: true }))
+}
+
+/** Pods, logs, objects, and the gaps in the record. */
+function workloadSteps({ events, findings: [finding] }: Trace): readonly Step[] {
+  const suspect = suspectOf(changesIn(events), finding)
+  const [pods, lineCounts] = [new Map<string, PodState>(), new Map<string, number>()]
+  const explain = (event: TraceEvent): Sentence | undefined => {
+    switch (event.type) {
+      case 'pod': {
+        const before = pods.get(event.process)
+        pods.set(event.process, event)
+        return explainPod(event, before)
+      }
+      case 'log':
+        return explainLine(event, lineCounts)
+      case 'note':
+        return { text: event.text, tone: event.isWarning ? 'warn' : 'plain', isRoutine: event.isRoutine }
+      case 'object':
+        return explainChange(event, finding, suspect)
+      case 'gap':
+        return {
+          tone: 'warn',
+          text: `The next ${duration(event.endMs - event.atMs)} are missing from the record of ${event.process}, which was full.`,
+        }
+      default:
+        return undefined
+    }
+  }
+  return events.flatMap((event) => {
+    const sentence = explain(event)
+    return sentence ? { ...sentence, atMs: event.atMs, lane: event.process, event } : []
+  })
+}
+
 interface Memory {
   turn: RaftTurn & Origin
   grants: readonly Message[]
@@ -86,7 +138,9 @@ function raftSteps({ events, complete, findings, calls }: Trace): readonly Step[
   )
   const suspect = calls[finding?.calls.at(-1) ?? -1]
   const during = suspect && { startMs: suspect.callMs, endMs: suspect.returnMs ?? suspect.callMs }
-  return turns.map((turn) => {
+  return events.flatMap((turn) => {
+    if (turn.type === 'gap') members.delete(turn.process)
+    if (turn.type !== 'raft') return []
     const { atMs, process, state, received, omitted } = turn
     const memory: Memory = members.get(process) ?? { turn, grants: [], requests: new Map(), said: new Set() }
     const { state: before, atMs: beforeMs } = memory.turn
@@ -119,11 +173,11 @@ function raftSteps({ events, complete, findings, calls }: Trace): readonly Step[
   })
 }
 
-/** Whether a turn appended the entry at `index`, or committed it as the leader. */
+/** Whether a turn appended the entry at `index`, or moved the commit index past it. */
 function hasReached(before: MemberState, after: MemberState, index: number): boolean {
   const crosses = (field: 'lastIndex' | 'commitIndex'): boolean =>
     before[field] < index && index <= after[field]
-  return crosses('lastIndex') || (after.role === 'leader' && crosses('commitIndex'))
+  return crosses('lastIndex') || crosses('commitIndex')
 }
 
 function statusSteps(events: readonly TraceEvent[]): readonly Step[] {

@@ -62,6 +62,13 @@ export interface Finding {
   /** The operations and the log entries that it concerns. */
   readonly calls: readonly number[]
   readonly entries: readonly number[]
+  /** The acknowledged writes that are missing. */
+  readonly lost?: readonly number[] | undefined
+  /** The objects involved, the closest first, and the revision of the suspect write. */
+  readonly objects?: readonly string[] | undefined
+  readonly revision?: number | undefined
+  /** Lines of text. In a difference, `-` marks what was expected and `+` what was found. */
+  readonly details?: readonly string[] | undefined
 }
 
 /** The longest valid order of the operations on one object. */
@@ -86,8 +93,15 @@ export interface Report {
   readonly setting?: string | undefined
   /** How to read the texts of operations. */
   readonly notation?: string | undefined
-  readonly log: readonly string[]
+  /** Its first row has the headings. */
+  readonly table?: readonly (readonly string[])[] | undefined
+  readonly notes?: readonly string[] | undefined
+  /** Folded lines of text, by their heading. */
+  readonly appendices: Readonly<Record<string, readonly string[]>>
   readonly trace: Trace
+  /** Further runs of the same test. The reader chooses among them by their `label`. */
+  readonly others?: readonly Report[]
+  readonly label?: string
 }
 
 type CallRow = [string, number, number | null, Call['outcome'], boolean | null, string]
@@ -134,8 +148,9 @@ export function faultsOf({ faults, events }: Trace): readonly FaultSpan[] {
   const ended = [...faults]
   let open: readonly (FaultSpan & { readonly process: string })[] = []
   for (const event of events) {
-    if (event.type !== 'faults') continue
-    const { atMs, process, active } = event
+    if (event.type !== 'faults' && event.type !== 'gap') continue
+    const { atMs, process } = event
+    const active = event.type === 'faults' ? event.active : []
     const own = open.filter((fault) => fault.process === process)
     const now = active.map(
       (fault) => own.find(({ label }) => label === fault.label) ?? { ...fault, process, startMs: atMs },

@@ -5,7 +5,7 @@ import { byName } from './wording.ts'
 
 export interface Lane {
   readonly name: string
-  readonly kind: 'member' | 'candidate' | 'other' | 'client'
+  readonly kind: 'member' | 'candidate' | 'other' | 'pod' | 'object' | 'client'
   /** Set for the first lane of a group. */
   readonly group?: string | undefined
   readonly y: number
@@ -21,6 +21,7 @@ export interface Layout {
 
 const spanMsMin = 0.2
 const clientLanesMax = 12
+const objectLanesMax = 16
 const groupGap = 8
 
 export function padded({ startMs, endMs }: Span, fraction: number = 0.08): Span {
@@ -82,25 +83,23 @@ export function ticksOf(
 }
 
 export function layoutOf(trace: Trace): Layout {
-  const kinds = new Map<string, Lane['kind']>()
-  for (const { type, process } of trace.events) {
-    if (type === 'raft' || type === 'sample') kinds.set(process, 'member')
-    else if (type === 'lease') kinds.set(process, 'candidate')
-    else if (type === 'status' && !kinds.has(process)) kinds.set(process, 'other')
-  }
+  const kinds = kindsOf(trace)
   const rankOf = (name: string): number =>
-    ['member', 'candidate', 'other'].indexOf(kinds.get(name) ?? 'other')
+    ['member', 'candidate', 'other', 'pod'].indexOf(kinds.get(name) ?? 'other')
   const rest = [...kinds.keys()].filter(
-    (name) => !trace.groups.some(({ processes }) => processes.includes(name)),
+    (name) => kinds.get(name) !== 'object' && !trace.groups.some(({ processes }) => processes.includes(name)),
   )
   const groups = [
     ...trace.groups,
     { name: '', processes: rest.sort((a, b) => rankOf(a) - rankOf(b) || byName(a, b)) },
+    { name: '', processes: [...kinds.keys()].filter((name) => kinds.get(name) === 'object').sort(byName) },
   ]
   const heights = {
     member: trace.groups.length > 1 ? 26 : kinds.size > 5 ? 42 : 56,
     candidate: 17,
     other: 13,
+    pod: 32,
+    object: 20,
     client: kinds.size > 0 ? 22 : 34,
   }
   const lanes: Lane[] = []
@@ -120,6 +119,24 @@ export function layoutOf(trace: Trace): Layout {
     for (const id of ids) callLanes[id] = lane
   }
   return { lanes, callLanes, height: height + groupGap }
+}
+
+/** Of the objects, those of the first finding get a lane. Without a finding, the first ones to change do. */
+function kindsOf({ events, findings: [finding] }: Trace): ReadonlyMap<string, Lane['kind']> {
+  const kinds = new Map<string, Lane['kind']>()
+  const objects = new Set(finding?.objects)
+  for (const event of events) {
+    const { type, process } = event
+    // Among objects, a process that has only ever started would be an empty lane.
+    if (objects.size > 0 && event.type === 'status' && event.status === 'started') continue
+    if (type === 'raft' || type === 'sample') kinds.set(process, 'member')
+    else if (type === 'lease') kinds.set(process, 'candidate')
+    else if (type === 'pod' || type === 'log') kinds.set(process, 'pod')
+    else if ((type === 'status' || type === 'note') && !kinds.has(process)) kinds.set(process, 'other')
+    else if (type === 'object' && !finding && objects.size < objectLanesMax) objects.add(process)
+  }
+  for (const object of objects) kinds.set(object, 'object')
+  return kinds
 }
 
 /** Concurrent operations of one client get separate rows. The rows that do not fit share the last one. */

@@ -40,3 +40,12 @@ export function byName(one: string, other: string): number {
   const padded = (name: string): string => name.replace(/\d+/g, (digits) => digits.padStart(9, '0'))
   return one === other ? 0 : padded(one) < padded(other) ? -1 : 1
 }
+
+/** Texts that differ only in their numbers, times and ids have the same pattern. */
+export function patternOf(text: string): string {
+  return text.replace(/\w+/g, (word) => (/\d/.test(word) ? '#' : word))
+}
+
+export function clipped(text: string, lengthMax: number): string {
+  return text.length > lengthMax ? `${text.slice(0, lengthMax - 1)}…` : text
+}

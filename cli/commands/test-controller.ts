@@ -9,7 +9,7 @@ import { type Config, configOf } from '../../harness/controller-test/config.ts'
 import { perturbationKinds } from '../../harness/controller-test/perturbation.ts'
 import { faultCounts, gapLines } from '../../harness/controller-test/coverage.ts'
 import { junitReport } from '../../harness/controller-test/report-junit.ts'
-import { reportPage } from '../../harness/controller-test/report-page.ts'
+import { reportPage } from '../../harness/controller-test/report-trace.ts'
 import { findingText, summaryOf } from '../../harness/controller-test/report-text.ts'
 import { search, UntestableError } from '../../harness/controller-test/search.ts'
 import type {

@@ -24,6 +24,7 @@ import type { Run } from '../../harness/report/index.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { loopDiskObstacle } from '../../platform/loop-disk.ts'
 import type { Platform } from '../../platform/platform.ts'
+import { preservingRecords } from '../../trace/records.ts'
 import { type ClusterFlags } from '../commands/cluster-flags.ts'
 
 export interface TargetFlags extends ClusterFlags {
@@ -102,7 +103,8 @@ function runningApi(platform: Platform, found: FoundCluster, flags: TargetFlags)
       const subject = await openRunningApi(platform, found)
       return {
         title: subject.title,
-        run: (plan) => runApiCheck(platform, subject, plan),
+        run: (plan) =>
+          preservingRecords(platform.files, subject.electionsDir, () => runApiCheck(platform, subject, plan)),
         close: () => subject.close(),
       }
     },
@@ -112,7 +114,8 @@ function runningApi(platform: Platform, found: FoundCluster, flags: TargetFlags)
 function storeTarget(platform: Platform, subject: Subject): OpenTarget {
   return {
     title: subject.title,
-    run: (plan) => runCheck(platform, subject, plan),
+    run: (plan) =>
+      preservingRecords(platform.files, subject.electionsDir, () => runCheck(platform, subject, plan)),
     close: () => subject.close(),
   }
 }

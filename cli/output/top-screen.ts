@@ -14,7 +14,7 @@ import {
 } from '../../dashboard/phrases.ts'
 import type { Frame, Member, ObjectRow } from '../../dashboard/protocol.ts'
 import type { Recording } from '../../dashboard/recording.ts'
-import { describePhases } from '../../trace/failovers.ts'
+import { describePhases, takeoverMsOf } from '../../trace/failovers.ts'
 import { renderTable } from './table.ts'
 
 const problemsMax = 3
@@ -62,7 +62,7 @@ function failoverLine(frame: Frame): string {
     ? `last failover ${duration(failover.durationMs)} · ${failoverCost(failover)}`
     : 'no failover yet'
   const last = recorded
-    ? `last failover ${duration(recorded.endMs - recorded.startMs)} · ${describePhases(recorded)}`
+    ? `last failover ${duration(takeoverMsOf(recorded))} · ${describePhases(recorded)}`
     : measured
   return faults.length === 0 ? last : `${last}  ✗ ${faults.map(faultLabel).join(', ')}`
 }

@@ -2,7 +2,7 @@
 import type { VNode } from 'preact'
 import { counted, duration, timeOfDay } from '../../trace/wording.ts'
 import { failoverCost, unmeasuredFailover } from '../phrases.ts'
-import { describePhases } from '../../trace/failovers.ts'
+import { describePhases, takeoverMsOf } from '../../trace/failovers.ts'
 import type { Frame } from '../protocol.ts'
 import type { Send } from './actions.tsx'
 import { Card } from './parts.tsx'
@@ -35,13 +35,13 @@ function contentOf(frame: Frame): Record<'title' | 'hint' | 'tone' | 'figure' | 
   const title = 'Last failover'
   const recorded = unmeasuredFailover(frame)
   if (recorded) {
-    const { from, to, startMs, endMs } = recorded
+    const { from, to, startMs } = recorded
     return {
       title,
       hint: `${from} → ${to} at ${timeOfDay(startMs)}`,
       tone: '',
-      figure: duration(endMs - startMs),
-      text: describePhases(recorded),
+      figure: duration(takeoverMsOf(recorded)),
+      text: `until the election: ${describePhases(recorded)}`,
     }
   }
   if (failover === null) {
@@ -53,6 +53,6 @@ function contentOf(frame: Frame): Record<'title' | 'hint' | 'tone' | 'figure' | 
     hint: `${failover.from} → ${failover.to} at ${timeOfDay(failover.atMs)}`,
     tone: failover.lost > 0 ? 'bad' : '',
     figure: duration(failover.durationMs),
-    text: failoverCost(failover),
+    text: `until a client's writes resumed: ${failoverCost(failover)}`,
   }
 }

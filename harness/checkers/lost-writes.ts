@@ -5,8 +5,7 @@
 import { isOk, mayWrite, type OkOperation, type Operation } from '../history/history.ts'
 import { type Verdict, verdictOf } from './verdict.ts'
 
-const shownMax = 5
-
+/** The violation lists every lost write, and then the read. */
 export function checkLostWrites(operations: readonly Operation[]): Verdict {
   const completed = operations.filter(isOk)
   const writes = completed.filter(({ request }) => mayWrite(request))
@@ -23,7 +22,7 @@ export function checkLostWrites(operations: readonly Operation[]): Verdict {
     checker: 'lost-writes',
     message: `${lost.length} of ${writes.length} acknowledged writes are missing from the last read`,
     atMs: returnMs,
-    operations: [...lost.slice(0, shownMax), read].map(({ id }) => id),
+    operations: [...lost, read].map(({ id }) => id),
   }))
   return verdictOf(violations, doubts)
 }

@@ -23,6 +23,7 @@ import type { ClientRequest } from '../../library/clients/types.ts'
 import type { StepActivity } from './perturbation.ts'
 import { scriptOf } from './pod-rules.ts'
 import { idOf, isCustom, isLock, type Normalizer, type Snapshot } from './snapshot.ts'
+import { entryChanges, requestWrites } from './trace-events.ts'
 import type { TraceEntry } from './types.ts'
 
 const tickMs = 25
@@ -107,10 +108,11 @@ export class Monitor {
       this.#onChange(change)
     }
     proxy.onRequest = (request) => this.#onRequest(request)
-    proxy.onWrite = (write) => {
+    proxy.onWrite = (write, sent) => {
       if (write.resource === 'leases') this.#leaseUid = write.uid
       if (isBookkeeping(write.resource)) return
       this.step.writes.push(write)
+      requestWrites.set(sent.request, { ...write, ...sent })
       for (const uid of write.deletedUids) this.#deleteRequests.add(uid)
       this.#snapshot = undefined
     }
@@ -269,7 +271,8 @@ export class Monitor {
     }
   }
 
-  #onChange({ type, object, previous }: Change): void {
+  #onChange(change: Change): void {
+    const { type, object, previous } = change
     const { normalizer } = this.#parts
     if (!normalizer.isCompared(object)) return
     const id = idOf(object)
@@ -289,7 +292,13 @@ export class Monitor {
     this.#snapshot = undefined
     this.idsByUid.set(object.metadata.uid, id)
     this.step.churn.set(id, { count: (this.step.churn.get(id)?.count ?? 0) + 1, last })
-    this.note('change', `${object.kind} ${keyOf(object)} ${last}`)
+    const entry: TraceEntry = {
+      type: 'change',
+      text: `${object.kind} ${keyOf(object)} ${last}`,
+      atMs: this.#lastEventMs,
+    }
+    entryChanges.set(entry, change)
+    this.#append(entry)
   }
 
   #markChanged(isNote = false): void {

@@ -17,7 +17,7 @@ import { runOperator } from './known-bugs/operator.fixture.ts'
 import { divide, pack, parsePerturbation, planRuns } from './perturbation.ts'
 import { boatDefinition } from './project/project.fixture.ts'
 import { junitReport } from './report-junit.ts'
-import { reportPage } from './report-page.ts'
+import { reportPage } from './report-trace.ts'
 import { UntestableError } from './search.ts'
 
 const timeout = 600_000
@@ -293,7 +293,7 @@ t.test("a run that does not settle leaves a report with the controller's output"
   t.match(error, { message: /did not settle within 1 s\n.*still looking/ })
   t.match(
     error instanceof UntestableError && reportPage('boats', error.report, () => ''),
-    /<h1>boats.*get boats b1 → 404.*still looking/s,
+    /"title":"boats".*get boats b1 → 404.*still looking/s,
   )
 })
 

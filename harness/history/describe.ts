@@ -1,10 +1,12 @@
 /** Formats parts of a history for verdicts, replays and reports. */
 import { unreachable } from '../../platform/assert.ts'
+import type { Call } from '../../trace/trace.ts'
 import {
   type Change,
   type Entry,
   type Guard,
   type Keys,
+  mayWrite,
   type Operation,
   type Outcome,
   type Request,
@@ -16,6 +18,19 @@ const entriesShownMax = 8
 /** `#41 client2@m1 get r/3 → [r/3=v17@52] at revision 60` */
 export function describeOperation(operation: Operation): string {
   return `#${operation.id} ${operation.client} ${describeExchange(operation)}`
+}
+
+export function callOf(operation: Operation): Call {
+  const { client, callMs, returnMs, outcome, request } = operation
+  const isPending = outcome.type === 'unknown' && returnMs === callMs
+  return {
+    client,
+    callMs,
+    returnMs: isPending ? undefined : returnMs,
+    outcome: outcome.type,
+    isWrite: mayWrite(request),
+    text: describeExchange(operation),
+  }
 }
 
 export function describeExchange({ request, outcome }: Operation): string {

@@ -1,5 +1,6 @@
 /**
- * Records requests and watches. A call is timestamped before it is sent, and a return after it is decoded.
+ * Records the operations of clients, of the store or of an application. A call is timestamped before it is
+ * sent, and a return after it is decoded.
  * Timestamps are unique, so events stay ordered even when virtual time does not advance.
  */
 import type { Clock } from '../../platform/clock.ts'
@@ -13,6 +14,7 @@ import {
   type Request,
   type WatchRecord,
 } from './history.ts'
+import type { ModelOperation } from './model-operation.ts'
 import type { StoreSession } from './store-session.ts'
 
 /** For every other error the store guarantees that nothing was written, and the checkers verify that. */
@@ -27,14 +29,16 @@ export interface RecordedWatch {
   cancel(): void
 }
 
-export class Recorder {
-  readonly #clock: Clock
+export class Recorder<Input = unknown, Output = unknown> {
+  /** The operations of a user's model. One whose outcome is unknown has no return. */
+  readonly calls: ModelOperation<Input, Output>[] = []
+  readonly #clock: Pick<Clock, 'monotonicMs'>
   readonly #operations: Operation[] = []
   readonly #watches: WatchRecord[] = []
   #lastMicros = 0
   #revision = 0
 
-  constructor(clock: Clock) {
+  constructor(clock: Pick<Clock, 'monotonicMs'>) {
     this.#clock = clock
   }
 
@@ -52,12 +56,28 @@ export class Recorder {
     return this.#revision
   }
 
-  /** Sends and records a request. A store error is returned as an outcome, not thrown. */
-  async send(session: StoreSession, request: Request, timeoutMs: number): Promise<Outcome> {
+  /** Records a request as pending. @returns the function that records its outcome */
+  begin(client: string, request: Request): (outcome: Outcome) => void {
     const id = this.#operations.length
     const callMs = this.#stamp()
-    const client = session.name
     this.#operations.push({ id, client, callMs, returnMs: callMs, request, outcome: pending })
+    return (outcome) => {
+      this.#operations[id] = { id, client, callMs, returnMs: this.#stamp(), request, outcome }
+    }
+  }
+
+  /** The same for one of `calls`. */
+  beginCall(client: string, input: Input, key: string | undefined): (output: Output) => void {
+    const call = { client, input, callMs: this.#stamp(), ...(key !== undefined && { key }) }
+    const id = this.calls.push(call) - 1
+    return (output) => {
+      this.calls[id] = { ...call, output, returnMs: this.#stamp() }
+    }
+  }
+
+  /** Sends and records a request. A store error is returned as an outcome, not thrown. */
+  async send(session: StoreSession, request: Request, timeoutMs: number): Promise<Outcome> {
+    const finish = this.begin(session.name, request)
     let outcome: Outcome
     try {
       outcome = await session.send(request, { timeoutMs })
@@ -69,7 +89,7 @@ export class Recorder {
         code: error.code,
       }
     }
-    this.#operations[id] = { id, client, callMs, returnMs: this.#stamp(), request, outcome }
+    finish(outcome)
     return outcome
   }
 

@@ -1,9 +1,10 @@
 /** The record of one simulated or real run, as saved in a run directory and shown in a report. */
 import type { CheckOptions } from '../checkers/check-history.ts'
-import type { Verdict } from '../checkers/verdict.ts'
+import { mergeVerdicts, type Verdict, verdictOf } from '../checkers/verdict.ts'
 import type { Injection } from '../../faults/fault.ts'
 import type { Miss } from '../../faults/misses.ts'
 import type { Call, EventRecord, Linearization } from '../../trace/trace.ts'
+import type { Coverage } from './application/coverage.ts'
 import type { History } from './history.ts'
 
 /** A member's state from `atMs` until its next sample. */
@@ -60,7 +61,25 @@ export interface Run {
   readonly calls?: readonly Call[]
   /** For a user's own model, which cannot be saved. */
   readonly linearization?: Linearization
-  readonly verdict: Verdict
+  /** The verdict on an application also says what was tested. */
+  readonly verdict: Verdict & { readonly coverage?: Coverage }
+  /** Where a `recorder` has saved the run, because it did not hold. */
+  readonly directory?: string | undefined
   /** The last lines that the processes logged. */
   readonly log: readonly string[]
+}
+
+/**
+ * Puts a user's checked history among the faults and processes of the run in which it was recorded. Its
+ * operations take the place of the run's own, and a violation of either one counts.
+ */
+export function withinRun(checked: Run, run: Run): Run {
+  const { title, command, strikes, misses, samples, record, endMs, log, verdict } = run
+  const violations = verdict.violations.map((violation) => ({ ...violation, operations: [] }))
+  return {
+    ...checked,
+    ...{ title, command, strikes, misses, samples, record, endMs, log },
+    calls: [...(checked.calls ?? []), ...(run.calls ?? [])],
+    verdict: { ...verdict, ...mergeVerdicts([checked.verdict, verdictOf(violations, verdict.doubts)]) },
+  }
 }

@@ -6,10 +6,11 @@ import type { SearchLimits } from '../checkers/engine/budget.ts'
 import type { AnyModel, Model } from '../checkers/models/model.ts'
 import { findingsOfHistory } from '../checkers/user-run.ts'
 import type { Verdict } from '../checkers/verdict.ts'
+import { recorders } from '../history/application/application-run.ts'
 import type { ModelOperation } from '../history/model-operation.ts'
 import type { RegisterHistory, RegisterInput } from '../history/register-history.ts'
 import type { Run } from '../history/run.ts'
-import { findingsText } from './run-text.ts'
+import { detailsText } from './run-text.ts'
 import { withTerminalProgress } from './terminal-progress.ts'
 
 export interface AssertionOptions {
@@ -55,16 +56,21 @@ export function linearizable(subject: unknown, second?: unknown, third?: Lineari
       : trusted<LinearizableOptions>((isModel ? third : (second ?? third)) ?? {})
   if (model || !('verdict' in Object(subject))) {
     warnOfUnknownOptions('linearizable', options, ['onInconclusive', ...limitNames])
+    const recorded = model && recorders.get(Object(subject))?.result(model, options)
+    if (recorded && !recorded.linearization)
+      return requireHeld(recorded.verdict.result, detailsText(recorded), options)
     const { result, findings } = withTerminalProgress((onProgress) =>
       findingsOfHistory(trusted(subject), { ...options, model, onProgress }),
     )
-    return requireHeld(result, findings, options)
+    return recorded
+      ? requireHeld('violated', `${findings}\n${detailsText(recorded)}`, options)
+      : requireHeld(result, findings, options)
   }
   const run = trusted<Run>(subject)
   if (run.checkOptions?.model === 'set')
     throw new RangeError('this run was not checked for linearizability; pass it to noLostWrites')
   warnOfUnknownOptions('linearizable(run)', options, ['onInconclusive'])
-  return requireHeld(run.verdict.result, findingsText(run.verdict, run.history), options)
+  return requireHeld(run.verdict.result, detailsText(run), options)
 }
 
 /** Asserts that the result of a `recorder` has lost no acknowledged write. @throws as `linearizable` does */
@@ -74,7 +80,7 @@ export function noLostWrites(run: Run, options: AssertionOptions = {}): true {
   if (run?.checkOptions?.model !== 'set')
     throw new RangeError('noLostWrites expects the result() of a recorder')
   warnOfUnknownOptions('noLostWrites', options, ['onInconclusive'])
-  return requireHeld(run.verdict.result, findingsText(run.verdict, run.history), options)
+  return requireHeld(run.verdict.result, detailsText(run), options)
 }
 
 function requireHeld(

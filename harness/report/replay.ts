@@ -55,7 +55,7 @@ function recheck(kept: Run): Replay {
   const observed = kept.verdict.violations.filter(({ checker }) => !historyCheckers.includes(checker))
   const verdict = verdictOf([...violations, ...observed], [...new Set([...doubts, ...kept.verdict.doubts])])
   return {
-    run: { ...kept, verdict },
+    run: { ...kept, verdict: { ...kept.verdict, ...verdict } },
     note: `the recorded history was checked again; to repeat ${kept.checkOptions.model === 'registers' ? 'it' : 'the faults'}:  ${kept.command}`,
   }
 }

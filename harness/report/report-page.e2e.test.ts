@@ -7,9 +7,15 @@ import { defined } from '../../platform/assert.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
 import type { Run } from '../history/run.ts'
 import { runWith } from '../../test/planted/hunt.ts'
-import { raftBugs } from '../../test/planted/raft-bugs.ts'
 import type { Item } from '../sim/batch.ts'
 import { scenarioOf } from '../sim/index.ts'
+import { startCluster, testController } from '../../exports/index.ts'
+import { keep, recorder, simulate } from '../../exports/testing.ts'
+import { bugs } from '../../test/planted/bugs.ts'
+import { knownBugs } from '../controller-test/known-bugs/catalog.fixture.ts'
+import { searchOptionsOf } from '../controller-test/known-bugs/known-bug.fixture.ts'
+import { reportPage } from '../controller-test/report-trace.ts'
+import { controllersLayer } from '../sim/controllers/layer.ts'
 import { writeRun } from './run-directory.ts'
 import { markupValue, staleRun } from './stale-run.fixture.ts'
 
@@ -31,7 +37,7 @@ const seeds = Array.from({ length: 200 }, (_, index) => ({ layer: 'raft', seed: 
 
 async function openPlanted(name: string, items: readonly Item[] = seeds): Promise<void> {
   const patch = defined(
-    raftBugs.find((bug) => bug.name === name),
+    bugs.find((bug) => bug.name === name),
     name,
   )
   const outcomes = await runWith({ ...patch, layers: [] }, { items }, false)
@@ -103,9 +109,96 @@ for (const [name, sentence] of Object.entries(suspects))
     t.match((await texts('#findings p .anchor'))[0], sentence)
   })
 
+t.test("an application's page has every lost write, and its logs stay text", { timeout }, async (t) => {
+  const cluster = await startCluster({ isolation: 'sim', members: 1 })
+  t.teardown(() => cluster.close())
+  await cluster.apply({
+    apiVersion: 'v1',
+    kind: 'Pod',
+    metadata: { name: 'db' },
+    spec: { containers: [{ name: 'db', image: 'db' }] },
+  })
+  const [history, stored, lost] = [
+    recorder(cluster, { runsDir: runs }),
+    new Array<string>(),
+    new Array<string>(),
+  ]
+  const write = (name: string) => () =>
+    history.write(name, (value) => (name === 'a' ? stored : lost).push(value))
+  await history.run(
+    [{ kind: 'kill', target: 'pod/db', atMs: 1000, durationMs: 2000 }],
+    ['a', 'b', 'c'].map(write),
+  )
+  await history.read(async () => stored)
+  const run = history.result()
+  const line = { type: 'log', process: 'pod/db', atMs: 1, text: markupValue } as const
+  await open('application', { ...run, record: { events: [line, ...(run.record?.events ?? [])] } })
+  t.match(await texts('#losses summary'), [/^b lost (\d+) of \1 /, /^c lost/])
+  t.equal(await page.locator('.call.call-lost').count(), lost.length)
+  t.match(await page.textContent('#coverage'), /before faults.*kill pod\/db.*cannot reveal/)
+  t.match(await page.textContent('.steps'), /Event of pod\/db.*Fault: kill.*exited with code 137/)
+  await page.getByRole('searchbox').fill('<IMG')
+  t.same(await texts('.steps li span'), [`pod/db │ ${markupValue}`])
+  t.equal(await page.locator('img').count(), 0)
+})
+
+t.test("a user's model and the faults of its run are on one page", { timeout }, async (t) => {
+  const run = await simulate([{ kind: 'kill', target: 'leader', atMs: 500, durationMs: 200 }])
+  const history = [400, 800].map((callMs) => ({ input: 'next', output: 1, callMs, returnMs: callMs + 50 }))
+  const model = {
+    init: () => 0,
+    step: (last: number, _: string, found?: number) => [found === last + 1, last + 1] as const,
+  }
+  await page.goto(`file://${keep(history, 'model', { model, run, runsDir: runs })}/report.html`)
+  t.same(await texts('h1'), ['✗ violated'])
+  t.match(await texts('.fault title'), [/^kill m\d/])
+  t.match(await page.textContent('.order .stuck'), '#1')
+})
+
+t.test("a built-in controller's page shows what its watch had not delivered", { timeout }, async (t) => {
+  const items = [1n, 2n, 3n, 4n].map((seed) => ({
+    scenario: controllersLayer.scenarioOf(seed, 'deployments'),
+  }))
+  await openPlanted('a-replicaset-ignores-its-expectations', items)
+  t.match(
+    await page.textContent('#findings'),
+    /The rule\. A ReplicaSet.*suspect step\. replicaset-controller on c\d \w+ Pod/,
+  )
+  t.match(
+    await page.textContent('.objects-involved'),
+    /Apiserver.*Preconditions.*term.*Not yet:.*replicaset-controller on c\d/,
+  )
+})
+
+t.test("the page of a user's controller shows the stale view behind a deletion", { timeout }, async (t) => {
+  const bug = defined(
+    knownBugs.find(({ fault, problem }) => fault.startsWith('stale') && problem.startsWith('wrongly')),
+    'a stale deletion',
+  )
+  const only = [bug.fault]
+  const report = await testController({ ...searchOptionsOf(bug, true), only })
+  createNodeFiles().write(
+    `${runs}/report.html`,
+    reportPage('operator', report, () => 'replay'),
+  )
+  await page.goto(`file://${runs}/report.html`)
+  t.match(await page.textContent('#findings'), /^wrongly deleted.*The rule.*suspect step\. The controller/s)
+  t.match(
+    await page.textContent('.objects-involved'),
+    /Requestdelete .*Preconditions.*Databaseup to revision \d+\. Not yet/,
+  )
+  await page.getByRole('button', { name: 'Fault-free run' }).click()
+  t.equal(await page.locator('#findings').count(), 0)
+  t.match(await page.textContent('.steps'), 'The controller creates')
+  await page.getByRole('button', { name: /^Finding/ }).click()
+})
+
 t.test('the page fits a phone, and loads nothing', { timeout }, async (t) => {
   await page.setViewportSize({ width: 360, height: 740 })
-  t.equal(await page.evaluate('document.documentElement.scrollWidth'), 360)
+  for (const name of ['application', 'one-follower-confirms-a-read', '.']) {
+    await page.goto(`file://${runs}/${name}/report.html`)
+    t.equal(await page.evaluate('document.documentElement.scrollWidth'), 360, name)
+  }
   t.same(
     problems.filter((url) => !/^file:\S+\/report\.html$/.test(url)),
     [],

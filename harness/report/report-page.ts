@@ -2,9 +2,10 @@
 import { fieldOf } from '../../api/meta/json.ts'
 import { html } from '../../platform/markup.ts'
 import page from '../../trace/browser/report.html' with { type: 'text' }
-import { encodeReport, type Report } from '../../trace/trace.ts'
+import { encodeReport, type Report, type Trace } from '../../trace/trace.ts'
+import { byName, moment } from '../../trace/wording.ts'
 import type { Run } from '../history/run.ts'
-import { headlineOf, summaryOf, verdictText } from './run-text.ts'
+import { clientTable, coverageNotes, headlineOf, summaryOf, verdictText } from './run-text.ts'
 import { linearizationOf, stepsText, traceOf } from './run-trace.ts'
 
 const notation =
@@ -17,21 +18,43 @@ const textLinesMax = 300
 
 export function reportPage(run: Run, replayCommand: string): string {
   const { title, command, verdict, log, misses = [] } = run
+  const trace = { ...traceOf(run), linearization: linearizationOf(run) }
   const report: Report = {
     result: verdict.result,
     headline: headlineOf(run),
     title,
     summary: summaryOf(run),
     commands: [replayCommand, command],
-    warnings: [...verdict.doubts, ...misses.map(({ message }) => message)],
+    warnings: [
+      ...verdict.doubts,
+      ...(verdict.coverage?.warnings ?? []),
+      ...misses.map(({ message }) => message),
+    ],
     notation: run.history.operations.length > 0 && !run.checkOptions.model ? notation : undefined,
     setting: fieldOf(run.scenario, 'scope') === 'raft' ? raftSetting : undefined,
-    log,
-    trace: { ...traceOf(run), linearization: linearizationOf(run) },
+    table: clientTable(run),
+    notes: coverageNotes(run),
+    appendices: { "The last lines of the processes' logs": log, ...logsOf(trace) },
+    trace,
   }
   const steps = stepsText(run, 'conflicting').split('\n').slice(-textLinesMax).join('\n')
-  const data = encodeReport(report)
-  const text = html`${title}\n${verdictText(run)}\nThe timeline needs JavaScript. The last steps:\n${steps}`
-    .markup
-  return page.replace(/\/\* (data|text) \*\//g, (_, part) => (part === 'data' ? data : text))
+  return pageOf(
+    report,
+    `${title}\n${verdictText(run)}\nThe timeline needs JavaScript. The last steps:\n${steps}`,
+  )
+}
+
+/** `text` is for a viewer that runs no scripts. */
+export function pageOf(report: Report, text: string): string {
+  return page.replace(/\/\* (data|text) \*\//g, (_, part) =>
+    part === 'data' ? encodeReport(report) : html`${text}`.markup,
+  )
+}
+
+/** An appendix for each pod or controller that has printed something. */
+export function logsOf({ events }: Trace): Report['appendices'] {
+  const logs: Record<string, string[]> = {}
+  for (const { process, atMs, text } of events.filter((event) => event.type === 'log'))
+    (logs[`The log of ${process}`] ??= []).push(`${moment(atMs, 3)}  ${text}`)
+  return Object.fromEntries(Object.entries(logs).sort(([a], [b]) => byName(a, b)))
 }

@@ -1,10 +1,16 @@
 /** Formats a run as text, for the terminal and the report. */
+import { describeLoss, lossesOf } from '../../trace/losses.ts'
+import { duration, moment } from '../../trace/wording.ts'
+import { periods } from '../history/application/coverage.ts'
 import type { Verdict } from '../checkers/verdict.ts'
-import { describeOperation } from '../history/describe.ts'
-import type { History, Outcome } from '../history/history.ts'
+import { callOf, describeOperation } from '../history/describe.ts'
+import type { History, Operation, Outcome } from '../history/history.ts'
 import type { Run } from '../history/run.ts'
 import type { Injection } from '../../faults/fault.ts'
 import { titleOf } from './rules.ts'
+
+const lossesPerClientMax = 3
+const indent = ' '.repeat(15)
 
 const headlines: Readonly<Record<Verdict['result'], string>> = {
   held: '✓ held: linearizable, and all watch and lease guarantees were met',
@@ -12,7 +18,12 @@ const headlines: Readonly<Record<Verdict['result'], string>> = {
   unknown: '? inconclusive: no violation was found, but the run tested too little',
 }
 
-export function headlineOf({ verdict: { result }, requests, checkOptions: { model } }: Run): string {
+export function headlineOf({
+  verdict: { result, violations },
+  requests,
+  checkOptions: { model },
+}: Run): string {
+  if (violations[0]?.checker === 'recovery' && model) return '✗ did not recover'
   if (result === 'held' && model)
     return model === 'set' ? '✓ held: no acknowledged write was lost' : '✓ held: linearizable'
   const isApi = requests !== undefined && result === 'held'
@@ -38,13 +49,16 @@ export function summaryOf(run: Run): string {
     strikes.length === 0 ? 'no scheduled faults' : `${effective} of ${strikes.length} faults took effect`
   if (checkOptions.model && strikes.length === 0)
     return `${ok} operations succeeded, ${failed} failed, ${unknown} unknown`
+  if (checkOptions.model)
+    return `${ok} operations succeeded, ${failed} failed, ${unknown} unknown · ${faults}`
   // Most layers of the simulation record no history.
   if (!requests && history.isShared && history.operations.length === 0) return faults
   return `${ok} operations succeeded, ${failed} failed, ${unknown} unknown · ${requests?.watches ?? history.watches.length} watches · ${faults}`
 }
 
 /** `isolate m2 (leader, direction both) for 1200 ms: 41 frames lost` */
-export function describeInjection({ fault, targets, startMs, endMs, evidence }: Injection): string {
+export function describeInjection({ fault, targets: hit, startMs, endMs, evidence }: Injection): string {
+  const targets = hit.map((name) => name.replace(/^pod\/default\//, 'pod/'))
   const { kind, target, atMs: _atMs, durationMs: _durationMs, ...rest } = fault
   const details = [
     ...(targets.includes(target) ? [] : [target]),
@@ -52,7 +66,10 @@ export function describeInjection({ fault, targets, startMs, endMs, evidence }: 
       .filter(([, value]) => String(value) !== '')
       .map((pair) => pair.join(' ')),
   ]
-  const what = [kind, ...targets, ...(details.length > 0 ? [`(${details.join(', ')})`] : [])].join(' ')
+  const what =
+    fault.kind === 'split'
+      ? `split ${[...targets, ...fault.with].join(', ')} from ${fault.from.join(', ')}`
+      : [kind, ...targets, ...(details.length > 0 ? [`(${details.join(', ')})`] : [])].join(' ')
   return `${what} for ${Math.round(endMs - startMs)} ms: ${evidence ?? 'no effect was seen'}`
 }
 
@@ -66,22 +83,106 @@ export function findingsText(
   { operations }: Pick<History, 'operations'>,
 ): string {
   const found = violations.flatMap(({ atMs, checker, message, stack, operations: ids }) => [
-    timedLine(atMs, `${titleOf(checker)}: ${message}`),
-    ...(stack?.match(/(?<=^ +)at .*/gm) ?? []).map((frame) => `${' '.repeat(15)}${frame}\n`),
-    ...ids
-      .flatMap((id) => operations[id] ?? [])
-      .map(
-        (each) =>
-          `${' '.repeat(15)}${seconds(each.callMs)} to ${seconds(each.returnMs)}  ${describeOperation(each)}\n`,
-      ),
+    timedLine(
+      atMs,
+      `${titleOf(checker)}: ${checker === 'recovery' ? message.replaceAll('\n', `\n${indent}`) : message}`,
+    ),
+    ...(stack?.match(/(?<=^ +)at .*/gm) ?? []).map((frame) => `${indent}${frame}\n`),
+    ...(checker === 'lost-writes' ? lossLines : operationLines)(operations, ids).map(
+      (line) => `${indent}${line}\n`,
+    ),
   ])
   return [...found, ...doubts.map((doubt) => `   ? ${doubt}\n`)].join('')
+}
+
+function operationLines(operations: readonly Operation[], ids: readonly number[]): readonly string[] {
+  return ids
+    .flatMap((id) => operations[id] ?? [])
+    .map((each) => `${seconds(each.callMs)} to ${seconds(each.returnMs)}  ${describeOperation(each)}`)
+}
+
+function lossLines(operations: readonly Operation[], ids: readonly number[]): readonly string[] {
+  const losses = lossesOf(operations.map(callOf), ids)
+  return [...new Set(losses.map(({ client }) => client))].flatMap((client) => {
+    const own = losses.filter((loss) => loss.client === client)
+    const rest = own.splice(lossesPerClientMax).flatMap(({ calls }) => calls)
+    return [
+      ...own.map(describeLoss),
+      ...(rest.length > 0 ? [`${client} lost ${rest.length} more later`] : []),
+    ]
+  })
+}
+
+/** A row of headings, and one for each client of an application. */
+export function clientTable({ verdict, history }: Run): readonly (readonly string[])[] {
+  const lost = verdict.violations.find(({ checker }) => checker === 'lost-writes')?.operations ?? []
+  const rows = verdict.coverage?.clients.map(({ client, commonestError: error, ...counts }) => [
+    client,
+    ...periods.map(
+      (period) =>
+        Object.entries(counts[period])
+          .flatMap(([outcome, count]) =>
+            count > 0 ? `${count} ${outcome.replace('acknowledged', 'ok')}` : [],
+          )
+          .join(', ') || '-',
+    ),
+    ...(lost.length > 0
+      ? [`${lost.slice(0, -1).filter((id) => history.operations[id]?.client === client).length}`]
+      : []),
+    error ? `${error.message} (${error.count}×)` : '',
+  ])
+  const headings = [
+    'client',
+    'before faults',
+    'during',
+    'after',
+    ...(lost.length > 0 ? ['lost'] : []),
+    'commonest error',
+  ]
+  return rows?.length ? [headings, ...rows] : []
+}
+
+/** The faults that an application has suffered, their cost, and what they cannot reveal. */
+export function coverageNotes({ verdict: { coverage }, strikes, endMs: runEndMs }: Run): readonly string[] {
+  if (coverage === undefined) return []
+  const {
+    longestOutage: { startMs, endMs },
+    limits,
+  } = coverage
+  const describe = (one: Injection): string =>
+    one.endMs === runEndMs
+      ? describeInjection({ ...one, evidence: 'still active' })
+      : describeInjection(one).replace(/ for 0 ms|: applied$/g, '')
+  return [
+    ...strikes.map((one) => `Fault at ${moment(one.startMs, 1)}: ${describe(one)}.`),
+    `The longest time without a successful write was ${duration(endMs - startMs)}, from ${moment(startMs, 1)}.`,
+    ...(limits.length > 0 ? [`This run cannot reveal ${limits.join(', or ')}.`] : []),
+  ]
+}
+
+/** The findings, and for an application also what was tested and where its report is. */
+export function detailsText(run: Run): string {
+  const table = clientTable(run)
+  const widthOf = (column: number): number => Math.max(...table.map((row) => row[column]?.length ?? 0))
+  const lines = [
+    ...table.map((row) =>
+      row
+        .map((cell, column) => cell.padEnd(widthOf(column)))
+        .join('  ')
+        .trimEnd(),
+    ),
+    ...coverageNotes(run),
+    ...(run.verdict.coverage?.warnings ?? []).map((warning) => `! ${warning}`),
+    ...(run.directory ? [`The report is ${run.directory}/report.html`] : []),
+  ]
+  return findingsText(run.verdict, run.history) + lines.map((line) => `   ${line}\n`).join('')
 }
 
 export function missesText({ misses = [] }: Run): string {
   return misses.map(({ message }) => ` ! ${message}\n`).join('')
 }
 
+/** The verdict of a run, with what the run has tested. */
 export function verdictText(run: Run): string {
-  return ` ${headlineOf(run)}\n${findingsText(run.verdict, run.history)}   ${summaryOf(run)}\n${missesText(run)}`
+  return ` ${headlineOf(run)}\n${detailsText(run)}   ${summaryOf(run)}\n${missesText(run)}`
 }

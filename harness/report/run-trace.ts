@@ -2,6 +2,7 @@
 import type { Injection } from '../../faults/fault.ts'
 import { linksOf } from '../../faults/links.ts'
 import type { TraceEvent } from '../../trace/events.ts'
+import { changesIn } from '../../trace/objects.ts'
 import { messageLabel } from '../../trace/raft-sentences.ts'
 import { stepsOf } from '../../trace/steps.ts'
 import type { Call, Finding, Linearization, Trace } from '../../trace/trace.ts'
@@ -9,10 +10,10 @@ import { byName, listed } from '../../trace/wording.ts'
 import { longestOrder } from '../checkers/longest-order.ts'
 import { judgedOperations } from '../checkers/serializable-reads.ts'
 import type { Violation } from '../checkers/verdict.ts'
-import { describeExchange } from '../history/describe.ts'
-import { mayWrite, type Operation } from '../history/history.ts'
+import { callOf } from '../history/describe.ts'
 import type { Run } from '../history/run.ts'
-import { rules, titleOf } from './rules.ts'
+import { objectsOf } from './object-events.ts'
+import { ruleOf, titleOf } from './rules.ts'
 import { describeInjection, timedLine } from './run-text.ts'
 
 /** Without the linearization, which takes a search. */
@@ -40,7 +41,7 @@ export function traceOf(run: Run): Trace {
       label: [injection.fault.kind, ...injection.targets].join(' '),
       detail:
         describeInjection(injection).replace(
-          injection.endMs === run.endMs ? / for \d+ ms: .*/ : /: injected into .*/,
+          injection.endMs === run.endMs ? / for \d+ ms: .*/ : /: (injected into .*|applied$)/,
           '',
         ) + sidesOf(injection, events),
       targets: injection.targets,
@@ -48,7 +49,10 @@ export function traceOf(run: Run): Trace {
       endMs: injection.endMs === run.endMs ? undefined : injection.endMs,
     })),
     calls,
-    findings: run.verdict.violations.map((violation) => findingOf(violation, calls)),
+    findings: run.verdict.violations.map((violation) => ({
+      ...findingOf(violation, calls),
+      ...objectsOf(violation, changesIn(events)),
+    })),
   }
 }
 
@@ -70,7 +74,10 @@ export function stepsText(run: Run, scope: 'all' | 'conflicting'): string {
   return stepsOf(trace)
     .filter(({ isRoutine, call }) => (call === undefined ? !isRoutine : scope === 'all' || named.has(call)))
     .map(({ atMs, tone, lane, text }) =>
-      timedLine(atMs, `${tone === 'bad' ? '✗ ' : lane ? '  ' : ''}${text}`),
+      timedLine(
+        atMs,
+        `${tone === 'bad' ? '✗ ' : lane ? '  ' : ''}${text.replaceAll('\n', `\n${' '.repeat(17)}`)}`,
+      ),
     )
     .join('')
 }
@@ -113,19 +120,6 @@ function sidesOf(
   return `; it separates ${listed(members.filter((name) => !far.includes(name)))} from ${listed(far)}`
 }
 
-function callOf(operation: Operation): Call {
-  const { client, callMs, returnMs, outcome, request } = operation
-  const isPending = outcome.type === 'unknown' && returnMs === callMs
-  return {
-    client,
-    callMs,
-    returnMs: isPending ? undefined : returnMs,
-    outcome: outcome.type,
-    isWrite: mayWrite(request),
-    text: describeExchange(operation),
-  }
-}
-
 function findingOf(
   { atMs, checker, message, stack, operations }: Violation,
   calls: readonly Call[],
@@ -139,9 +133,11 @@ function findingOf(
     atMs,
     title: titleOf(checker),
     message,
-    rule: rules.get(checker),
+    rule: ruleOf(checker, message),
     stack,
-    calls: [...operations, ...suspects],
+    ...(checker === 'lost-writes'
+      ? { calls: [], lost: operations.slice(0, -1) }
+      : { calls: [...operations, ...suspects] }),
     entries: entries.map(Number),
   }
 }

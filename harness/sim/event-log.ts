@@ -17,14 +17,14 @@ export class EventLog {
     this.#elections = electionsIn([...this.#elections, ...this.#recent.splice(0, recentMax / 2)])
   }
 
-  /** The record of a run that ended at `endMs`, complete around `atMs`. */
-  around(atMs: number, endMs: number): EventRecord {
+  /** The record of a run that ended at `endMs`, complete around `atMs`, with all of `others`. */
+  around(atMs: number, endMs: number, others: readonly TraceEvent[]): EventRecord {
     const recent = this.#recent
     const from = Math.max(0, countBefore(recent, (event) => event.atMs <= atMs) - kept.before)
     const to = from + kept.before + kept.after
     const earlier = electionsIn([...this.#elections, ...recent.slice(0, from)])
     return {
-      events: merged([...earlier, ...recent.slice(from, to), ...electionsIn(recent.slice(to))]),
+      events: merged([...earlier, ...recent.slice(from, to), ...electionsIn(recent.slice(to)), ...others]),
       complete: {
         startMs: earlier.length > 0 ? (recent[from]?.atMs ?? endMs) : 0,
         endMs: recent[to]?.atMs ?? endMs,

@@ -7,13 +7,14 @@ import type { ObjectLog } from '../../client/model/object-log.ts'
 import type { Log } from '../../platform/log.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
+import { describeChange } from '../../trace/objects.ts'
 import { findWork, monitorInvariants } from '../checkers/invariants/monitor.ts'
-import { describeDifference } from '../checkers/audit/write-checks.ts'
 import { seconds } from '../report/run-text.ts'
 import type { Action } from '../workloads/actions.ts'
 import type { UserContext } from '../workloads/user.ts'
 import { Users } from '../workloads/users.ts'
 import type { Problem, Simulation } from './simulation.ts'
+import { WriteTracker } from './write-tracker.ts'
 
 /** A controller that has missed both the creation and the deletion of a pod waits five minutes for it. */
 const convergeWithinMs = 400_000
@@ -22,6 +23,7 @@ const convergeWithinMs = 400_000
 const changesPerNameMax = 5000
 
 const loggedChangesMax = 200
+const reportedChangesMax = 2_000
 
 /** The namespaces of workloads begin with it. */
 export const namespacePrefix = 'team-'
@@ -36,6 +38,7 @@ export interface PlaybackOptions extends Pick<UserContext, 'nodes' | 'guests'> {
 }
 
 export class Playback {
+  readonly writes: WriteTracker
   readonly #simulation: Simulation
   readonly #options: PlaybackOptions
   readonly #users: Users
@@ -52,7 +55,16 @@ export class Playback {
     this.#simulation = simulation
     this.#options = options
     this.#users = new Users({ ...options, platform, check, prefix: namespacePrefix, signal })
-    simulation.onViolation.push(() => logChanges(simulation, options.objects))
+    this.writes = new WriteTracker(simulation, options.objects)
+    simulation.objectChanges = () => this.writes.changes(reportedChangesMax)
+    simulation.onViolation.push(() => {
+      for (const change of this.writes.changes(loggedChangesMax))
+        simulation.world.log(
+          'objects',
+          `at ${seconds(change.atMs)}`,
+          describeChange(change).replace('\n', ' '),
+        )
+    })
     options.objects.onChange(({ kind, key }) => {
       if (options.objects.history(kind, key).length === changesPerNameMax)
         violate('liveness', `${kind.kind} ${key} has changed ${changesPerNameMax} times`)
@@ -87,17 +99,6 @@ export class Playback {
         findMore()
       )
     })
-  }
-}
-
-/** Without the renewals of Leases, which would hide everything else. */
-function logChanges({ world }: Simulation, { changes }: ObjectLog): void {
-  const recent = changes.filter(({ kind }) => kind.kind !== 'Lease').slice(-loggedChangesMax)
-  for (const { atMs, revision, kind, key, before, after, causes } of recent) {
-    const authors = new Set(causes.map(({ origin }) => `${origin.author} (${origin.process})`))
-    const what = before && after ? describeDifference(before, after) : after ? 'created' : 'removed'
-    const by = [...authors].join(' or ') || 'the apiserver'
-    world.log('objects', `revision ${revision}`, `at ${seconds(atMs)}, ${kind.kind} ${key} by ${by}: ${what}`)
   }
 }
 

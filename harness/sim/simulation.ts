@@ -6,6 +6,7 @@ import type { Platform } from '../../platform/platform.ts'
 import { pick } from '../../platform/random.ts'
 import { SimWorld } from '../../platform/sim/index.ts'
 import { overrideTunables } from '../../platform/tunable.ts'
+import type { TraceEvent } from '../../trace/events.ts'
 import { verdictOf, type Violation } from '../checkers/verdict.ts'
 import type { Run } from '../history/run.ts'
 import type { ProcessOrRole, Trigger } from '../../faults/fault.ts'
@@ -41,6 +42,8 @@ export class Simulation {
   readonly roles = new Map<ProcessOrRole, () => readonly string[]>()
   /** Called at the end of a run with a violation, to log what would be too costly to log in every run. */
   readonly onViolation: (() => void)[] = []
+  /** Gives the changes of API objects, at the end of a recorded run. */
+  objectChanges: () => readonly TraceEvent[] = () => []
   /** Receives the steps of every member's Raft. */
   trace: Platform['trace']
   readonly #waiting = new Map<Trigger, ((name: string) => void)[]>()
@@ -60,6 +63,10 @@ export class Simulation {
       machine: this.world.machine('outside'),
     }).platform
     this.world.recorder = this.#recorder
+  }
+
+  get isRecorded(): boolean {
+    return this.#recorder.isComplete
   }
 
   /** Violations that no checker reported are crashes. */
@@ -145,7 +152,11 @@ export class Simulation {
         samples: [],
         endMs: world.nowMs,
         record: this.#recorder.isComplete
-          ? this.#events.around(verdictOf(violations).violations[0]?.atMs ?? 0, world.nowMs)
+          ? this.#events.around(
+              verdictOf(violations).violations[0]?.atMs ?? 0,
+              world.nowMs,
+              this.objectChanges(),
+            )
           : undefined,
         ...seen,
         // Doubts explain why a run proves nothing, so they do not apply to one that found a violation.

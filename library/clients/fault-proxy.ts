@@ -42,6 +42,14 @@ export interface Write {
   readonly viewRevision: number
 }
 
+/** How a write was sent. */
+export interface SentWrite {
+  readonly request: ClientRequest
+  readonly body: ApiCall['body']
+  /** `WatchRelay.delivered` at that time. */
+  readonly delivered: ReadonlyMap<string, number>
+}
+
 /** With a `name`, only the writes to that object count. */
 type NamedSelector = WriteSelector & { readonly name?: string | undefined }
 
@@ -83,7 +91,7 @@ export class FaultProxy {
   readonly requests: RequestRecord[] = []
   readonly watches = new WatchRelay()
   onRequest: (request: ClientRequest) => void = () => {}
-  onWrite: (write: Write) => void = () => {}
+  onWrite: (write: Write, sent: SentWrite) => void = () => {}
   /** Must stop the client before it returns. */
   onCrash: () => void = () => {}
   readonly faults: ClientFaults = {
@@ -210,6 +218,7 @@ export class FaultProxy {
 
   async #write(call: ApiCall, info: RequestInfo, record: RequestRecord): Promise<HttpClientResponse> {
     const { verb, resource } = record
+    const sent = { request: record, body: call.body, delivered: new Map(this.watches.delivered) }
     const canConflict =
       verb === 'update' || (verb === 'patch' && Buffer.from(call.body ?? '').includes('resourceVersion'))
     const matching = [...this.#armed].filter(
@@ -243,17 +252,20 @@ export class FaultProxy {
       return withBody(response, bytes)
     }
     const deletedUids = verb.startsWith('delete') ? uidsIn(body) : []
-    this.onWrite({
-      verb,
-      resource,
-      name: record.name,
-      kind: body.kind,
-      uid: uidsIn(body)[0],
-      canConflict,
-      deletedUids,
-      viewRevision: seenRevision,
-      resourceVersion: body.metadata?.resourceVersion,
-    })
+    this.onWrite(
+      {
+        verb,
+        resource,
+        name: record.name,
+        kind: body.kind,
+        uid: uidsIn(body)[0],
+        canConflict,
+        deletedUids,
+        viewRevision: seenRevision,
+        resourceVersion: body.metadata?.resourceVersion,
+      },
+      sent,
+    )
     return this.#fire(matching, record) ? timeoutResponse() : withBody(response, bytes)
   }
 

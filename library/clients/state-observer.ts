@@ -14,6 +14,7 @@ export interface Change {
   readonly type: 'created' | 'updated' | 'deleted'
   readonly object: ApiObject
   readonly previous: ApiObject | undefined
+  readonly revision: number
 }
 
 export class InvariantViolation extends Error {
@@ -92,7 +93,7 @@ export class StateObserver {
     const previous = this.#objects.get(key)
     if (type === 'delete') {
       this.#objects.delete(key)
-      return previous && { type: 'deleted', object: previous, previous }
+      return previous && { type: 'deleted', object: previous, previous, revision: kv.modRevision }
     }
     const text = Buffer.from(kv.value).toString()
     // The apiserver also stores a few keys that are not objects.
@@ -100,7 +101,7 @@ export class StateObserver {
     const stored = trusted<ApiObject>(JSON.parse(text))
     const object = { ...stored, metadata: { ...stored.metadata, resourceVersion: String(kv.modRevision) } }
     this.#objects.set(key, object)
-    return { type: previous ? 'updated' : 'created', object, previous }
+    return { type: previous ? 'updated' : 'created', object, previous, revision: kv.modRevision }
   }
 
   #check(when: string): void {

@@ -25,6 +25,8 @@ export class WatchRelay {
   onEvent: (resource: string, object: ApiObject) => void = () => {}
   /** The newest resourceVersion that has arrived. */
   revision = 0
+  /** By resource, the resourceVersion up to which the client has been sent its changes. */
+  readonly delivered = new Map<string, number>()
   readonly #streams = new Set<Stream>()
   readonly #delays = new Map<string, { hasFired: boolean }>()
   readonly #oldestRevisions = new Map<string, number>()
@@ -40,6 +42,7 @@ export class WatchRelay {
     const sink = new PullSource({ onCancel: () => this.#close(stream) })
     const stream: Stream = { resource, isResumed, source, sink, held: [], lastRevision: 0, hasEnded: false }
     this.#streams.add(stream)
+    if (isResumed) this.delivered.set(resource, revision)
     if (isResumed && revision < (this.#oldestRevisions.get(resource) ?? 0)) this.#expire(stream)
     else this.#pump(stream).catch(() => this.#close(stream))
     return sink
@@ -76,6 +79,7 @@ export class WatchRelay {
   disconnect(): void {
     for (const stream of this.#streams) this.#close(stream)
     this.#oldestRevisions.clear()
+    this.delivered.clear()
   }
 
   async #pump(stream: Stream): Promise<void> {
@@ -107,6 +111,7 @@ export class WatchRelay {
   #flush(stream: Stream): void {
     if (this.#delays.has(stream.resource) || (this.#isStalled && stream.isResumed)) return
     for (const line of stream.held.splice(0)) stream.sink.push(Buffer.from(line))
+    if (stream.lastRevision > 0) this.delivered.set(stream.resource, stream.lastRevision)
     if (stream.hasEnded) this.#close(stream)
   }
 

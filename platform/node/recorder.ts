@@ -2,7 +2,7 @@
  * Implements `Recorder` with a file of JSON lines, which outlives the process. A full or hung disk costs only
  * the record. Without events there is no timer and no I/O.
  */
-import { appendFile, mkdir, rename, stat } from 'node:fs/promises'
+import { appendFile, mkdir, readFile, rename, stat } from 'node:fs/promises'
 import { parse } from 'node:path'
 import type { Recorder } from '../recorder.ts'
 
@@ -17,8 +17,11 @@ export function createFileRecorder(path: string): Recorder {
   let [waiting, isBusy] = ['', false]
   const append = async (text: string): Promise<void> => {
     const found = await stat(path).catch(() => mkdir(directory).catch(() => undefined))
-    if (found && found.size + text.length > recordBytesMax) await rename(path, `${path}.1`)
-    await appendFile(path, text)
+    if (!found || found.size + text.length <= recordBytesMax) return appendFile(path, text)
+    // A reader that finds no event with this time knows that the previous file has been discarded.
+    const atMs = Number((await readFile(path, 'utf8')).match(/(?<="atMs":)[\d.]+/g)?.at(-1) ?? 0)
+    await rename(path, `${path}.1`)
+    await appendFile(path, `${JSON.stringify({ process: name, type: 'rotated', atMs })}${text}`)
   }
   const flush = async (): Promise<void> => {
     while (waiting !== '') {

@@ -9,7 +9,8 @@ import { Bar, characterWidth, extentOf, type LayerProps } from './scale.tsx'
 
 /** With more in view, operations have no labels and cannot be selected. */
 const barsMax = 400
-const kinds = ['read', 'write', 'failed', 'unknown'] as const
+export const callKinds = ['read', 'write', 'failed', 'unknown', 'lost'] as const
+type CallKind = (typeof callKinds)[number]
 const decades = [
   [1, '1 ms'],
   [100, '100 ms'],
@@ -18,7 +19,7 @@ const decades = [
 export const latencyHeight = 76
 
 export function Calls({ player, scale }: LayerProps): VNode {
-  const { trace, layout, step, known } = player
+  const { trace, layout, step, known, lost } = player
   const foundMs = trace.findings[step?.finding ?? 0]?.atMs
   const named = new Set([
     ...trace.findings.flatMap(({ atMs, calls }) => (atMs === foundMs ? calls : [])),
@@ -33,9 +34,9 @@ export function Calls({ player, scale }: LayerProps): VNode {
   const spanOf = ({ callMs, returnMs = known.endMs }: Call) => ({ startMs: callMs, endMs: returnMs })
   const isDense = visible.length > barsMax
   const marked = visible.filter(({ id }) => named.has(id) || id === step?.call)
-  const strokes = pathsOf(isDense ? visible : [], ({ call, y }) => {
+  const strokes = pathsOf(isDense ? visible : [], ({ call, id, y }) => {
     const { x, width } = extentOf(scale, spanOf(call))
-    return [call, `M${Math.round(x)} ${y}h${Math.round(width)}`]
+    return [kindOf(call, lost.has(id)), `M${Math.round(x)} ${y}h${Math.round(width)}`]
   })
   return (
     <>
@@ -43,13 +44,20 @@ export function Calls({ player, scale }: LayerProps): VNode {
       {(isDense ? marked : visible).map(({ call, id, y }) => (
         <Bar
           {...{ scale, y, span: spanOf(call), height: call.returnMs === undefined ? 4 : 16 }}
-          class={`call call-${kindOf(call)} ${named.has(id) ? 'conflict' : ''}`}
+          class={`call call-${kindOf(call, lost.has(id))} ${named.has(id) ? 'conflict' : ''}`}
           labels={[
             `#${id} ${call.text}`,
             ...[40, 24, 12].map((length) => `#${id} ${call.text.slice(0, length)}…`),
             `#${id}`,
           ]}
           onClick={() => player.select(callStep(call, id), player.view)}
+        />
+      ))}
+      {player.losses.map((loss) => (
+        <Bar
+          {...{ scale, span: loss, y: layout.callLanes[loss.calls[0] ?? -1]?.y ?? 0, height: 20 }}
+          class="loss"
+          labels={[`${loss.calls.length} of ${loss.acknowledged} lost`, `${loss.calls.length}`]}
         />
       ))}
       {!isDense && <Points player={player} scale={scale} />}
@@ -90,16 +98,16 @@ function Points({ player: { points, layout, trace }, scale }: LayerProps): VNode
 }
 
 export function Latencies({ player, scale }: LayerProps): VNode {
-  const visible = player.trace.calls.filter(
-    ({ callMs, returnMs }) => returnMs !== undefined && scale.shows(callMs),
+  const visible = [...player.trace.calls.entries()].filter(
+    ([, { callMs, returnMs }]) => returnMs !== undefined && scale.shows(callMs),
   )
   return (
     <g class="latencies">
       {decades.map(([ms]) => (
         <path class="rule" d={`M0 ${yOf(ms)}H${scale.width}`} />
       ))}
-      {pathsOf(visible, (call) => [
-        call,
+      {pathsOf(visible, ([id, call]) => [
+        kindOf(call, player.lost.has(id)),
         `M${Math.round(scale.x(call.callMs))} ${yOf((call.returnMs ?? 0) - call.callMs)}h0`,
       ])}
       <text class="tick" x={4} y={16}>
@@ -127,12 +135,13 @@ function yOf(latencyMs: number): number {
 }
 
 /** One path for each kind of operation. Those that fall on the same pixels are drawn once. */
-function pathsOf<T>(items: readonly T[], draw: (item: T) => readonly [Call, string]): readonly VNode[] {
-  const segments = new Map(kinds.map((kind) => [kind, new Set<string>()]))
-  for (const [call, segment] of items.map(draw)) segments.get(kindOf(call))?.add(segment)
+function pathsOf<T>(items: readonly T[], draw: (item: T) => readonly [CallKind, string]): readonly VNode[] {
+  const segments = new Map(callKinds.map((kind) => [kind, new Set<string>()]))
+  for (const [kind, segment] of items.map(draw)) segments.get(kind)?.add(segment)
   return [...segments].map(([kind, own]) => <path class={`call-${kind}`} d={[...own].join('')} />)
 }
 
-function kindOf({ outcome, isWrite }: Call): (typeof kinds)[number] {
+function kindOf({ outcome, isWrite }: Call, isLost: boolean): CallKind {
+  if (isLost) return 'lost'
   return outcome === 'ok' ? (isWrite === false ? 'read' : 'write') : outcome
 }

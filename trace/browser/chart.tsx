@@ -1,17 +1,18 @@
 /** The chart: one time axis for faults, failovers, lanes and latencies. It pans and zooms. */
 import type { VNode } from 'preact'
-import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks'
+import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { isWithin, type Span } from '../trace.ts'
-import { padded, ticksOf } from '../view.ts'
+import { type Lane, padded, ticksOf } from '../view.ts'
 import { duration, moment } from '../wording.ts'
-import { Calls, Latencies, latencyHeight, LatencyLabels } from './calls.tsx'
+import { callKinds, Calls, Latencies, latencyHeight, LatencyLabels } from './calls.tsx'
 import { Arrows, Dots, Periods } from './lanes.tsx'
 import type { PlayerState } from './player-state.ts'
 import { Bar, characterWidth, extentOf, type LayerProps, scaleOf } from './scale.tsx'
 
 const axisHeight = 18
 const rowHeight = 18
-const nameLengthMax = 11
+/** The share of the width that the names of lanes may take. */
+const gutterShareMax = 0.25
 
 export function Chart({ player }: { readonly player: PlayerState }): VNode {
   const { layout, trace, view, step } = player
@@ -24,11 +25,12 @@ export function Chart({ player }: { readonly player: PlayerState }): VNode {
     measure()
     return () => observer.disconnect()
   }, [])
+  const nameLength = Math.max(8, ...layout.lanes.map((lane) => labelOf(lane).length))
   const gutter =
-    12 + characterWidth * Math.min(nameLengthMax, Math.max(8, ...layout.lanes.map(({ name }) => name.length)))
+    12 + characterWidth * Math.min(nameLength, Math.floor((gutterShareMax * width) / characterWidth))
   const scale = scaleOf(view, Math.max(1, width - gutter))
   const layer = { player, scale }
-  const rows = useMemo(() => rowsOf(player), [player.faults, player.failovers])
+  const rows = rowsOf(layer)
   const lanesTop = axisHeight + rowHeight * rows.length
   const plotTop = lanesTop + layout.height
   const height = plotTop + (trace.calls.length > 0 ? latencyHeight : 0)
@@ -66,9 +68,7 @@ export function Chart({ player }: { readonly player: PlayerState }): VNode {
               <Dots {...layer} />
               <Calls {...layer} />
             </g>
-            <g transform={`translate(0 ${plotTop})`}>
-              <Latencies {...layer} />
-            </g>
+            <g transform={`translate(0 ${plotTop})`}>{trace.calls.length > 0 && <Latencies {...layer} />}</g>
           </svg>
         </svg>
       )}
@@ -83,16 +83,21 @@ interface Row {
   readonly bars: { readonly span: Span; readonly class: string; readonly labels: readonly string[] }[]
 }
 
-/** The rows above the lanes: faults that do not overlap share one, and so do the failovers of a subject. */
-function rowsOf({ faults, failovers, known }: PlayerState): readonly Row[] {
-  const rows: Row[] = []
+/** Above the lanes, faults in view share a row unless they overlap, and so do a subject's failovers. */
+function rowsOf({ player: { faults, failovers, known }, scale }: LayerProps): readonly Row[] {
+  const rows: Row[] = faults.length > 0 ? [{ name: 'fault', bars: [] }] : []
   for (const { label, detail = label, startMs, endMs = known.endMs } of faults) {
+    if (!scale.shows(startMs, endMs)) continue
     const row = rows.find(({ bars }) => bars.every(({ span }) => span.endMs <= startMs)) ?? {
       name: 'fault',
       bars: [],
     }
-    if (row.bars.push({ span: { startMs, endMs }, class: 'fault', labels: [detail, label] }) === 1)
-      rows.push(row)
+    row.bars.push({
+      span: { startMs, endMs },
+      class: startMs === endMs ? 'fault instant' : 'fault',
+      labels: [detail, label],
+    })
+    if (!rows.includes(row)) rows.push(row)
   }
   const phases = failovers.flatMap(({ subject, phases }) =>
     phases.map((span, index) => {
@@ -115,6 +120,13 @@ function rowsOf({ faults, failovers, known }: PlayerState): readonly Row[] {
   ]
 }
 
+/** An object's namespace is left out. A name that is too long loses its middle. */
+function labelOf({ name, kind }: Pick<Lane, 'name' | 'kind'>, lengthMax = Infinity): string {
+  const text = kind === 'object' ? name.replace(/ .*\//, ' ') : name
+  const half = Math.floor((lengthMax - 1) / 2)
+  return text.length > lengthMax ? `${text.slice(0, half)}…${text.slice(-half)}` : text
+}
+
 function LaneLabels({ player, scale, gutter }: LayerProps & { readonly gutter: number }): VNode {
   return (
     <>
@@ -130,7 +142,7 @@ function LaneLabels({ player, scale, gutter }: LayerProps & { readonly gutter: n
             </text>
           )}
           <text class={`label of-${kind}`} x={gutter - 8} y={y}>
-            {name.length > nameLengthMax ? `…${name.slice(1 - nameLengthMax)}` : name}
+            {labelOf({ name, kind }, Math.round((gutter - 12) / characterWidth))}
           </text>
         </g>
       ))}
@@ -231,11 +243,18 @@ function Legend({ player, scale }: LayerProps): VNode {
         </li>
       )}
       {trace.calls.length > 0 &&
-        ['read', 'write', 'failed', 'unknown'].map((kind) => (
-          <li>
-            <i class={`key call-${kind}`}>■</i> {kind}
-          </li>
-        ))}
+        callKinds
+          .filter((kind) => kind !== 'lost' || player.lost.size > 0)
+          .map((kind) => (
+            <li>
+              <i class={`key call-${kind}`}>■</i> {kind}
+            </li>
+          ))}
+      {player.layout.lanes.some(({ kind }) => kind === 'pod') && (
+        <li>
+          <i class="key plain">╵</i> log line
+        </li>
+      )}
       {points.length > 0 && (
         <li>
           <i class="key good">◆</i> linearization point

@@ -10,9 +10,16 @@ import { Bar, characterWidth, type LayerProps } from './scale.tsx'
 /** With more in view, the arrows would cover each other. */
 const pixelsPerArrow = 7
 const dotsMax = 400
+const titles: Readonly<Record<string, string>> = {
+  holder: 'acts as holder',
+  unready: 'not ready',
+  unrecorded: 'gap in the record',
+}
 
 export function Periods({ player, scale }: LayerProps): VNode {
-  const dots = player.steps.filter(({ atMs, call }) => call === undefined && scale.shows(atMs))
+  const dots = player.steps.filter(
+    ({ atMs, call, event }) => call === undefined && event?.type !== 'log' && scale.shows(atMs),
+  )
   return (
     <>
       {player.layout.lanes.map(
@@ -20,7 +27,7 @@ export function Periods({ player, scale }: LayerProps): VNode {
           kind !== 'client' && (
             <g data-lane={name}>
               {player.periods.get(name)?.map(({ role, term, startMs, endMs }) => {
-                const title = role === 'holder' ? 'acts as holder' : role
+                const title = titles[role] ?? role
                 return (
                   <Bar
                     scale={scale}
@@ -31,7 +38,7 @@ export function Periods({ player, scale }: LayerProps): VNode {
                         ? dots.filter(({ lane }) => lane === name).map(({ atMs }) => scale.x(atMs))
                         : []
                     }
-                    height={role === 'running' ? 2 : Math.min(18, height - 2)}
+                    height={role === 'running' ? 2 : role === 'exists' ? 8 : Math.min(18, height - 2)}
                     class={`period ${role} ${termClass(term)}`}
                     labels={term === undefined ? [title] : [`${title}, term ${term}`, title]}
                   />
@@ -48,13 +55,23 @@ export function Dots({ player, scale }: LayerProps): VNode {
   const visible = player.steps.filter(({ atMs, call }) => call === undefined && scale.shows(atMs))
   const shown =
     visible.length > dotsMax
-      ? visible.filter((step) => step.tone !== 'plain' || step === player.step)
+      ? visible.filter((step) => step.tone !== 'plain' || step.event?.type === 'log' || step === player.step)
       : visible
   return (
     <>
       {shown.map((step) => {
         const lane = player.layout.lanes.find(({ name }) => name === step.lane)
         const isCurrent = step === player.step
+        if (lane && step.event?.type === 'log' && !isCurrent)
+          return (
+            <path
+              class={`line ${step.tone}`}
+              d={`M${scale.x(step.atMs)} ${lane.y + 10}v7`}
+              onClick={() => player.select(step)}
+            >
+              <title>{step.text}</title>
+            </path>
+          )
         return (
           lane && (
             <circle

@@ -3,6 +3,8 @@ import { useEffect, useMemo, useState } from 'preact/hooks'
 import { type Arrow, arrowsOf } from '../arrows.ts'
 import { type Period, periodsOf } from '../beliefs.ts'
 import { type Failover, failoversOf } from '../failovers.ts'
+import { type Loss, lossesOf } from '../losses.ts'
+import { type Change, changesIn } from '../objects.ts'
 import { type Point, pointsOf } from '../points.ts'
 import { type Step, stepsOf } from '../steps.ts'
 import { type FaultSpan, faultsOf, isWithin, type Span, type Trace } from '../trace.ts'
@@ -17,6 +19,9 @@ export interface Scene {
   readonly faults: readonly FaultSpan[]
   readonly failovers: readonly Failover[]
   readonly points: readonly Point[]
+  readonly losses: readonly Loss[]
+  readonly lost: ReadonlySet<number>
+  readonly changes: readonly Change[]
   readonly layout: Layout
   /** Nothing is known outside it. */
   readonly known: Span
@@ -58,7 +63,8 @@ export function usePlayer(trace: Trace, nowMs?: number): PlayerState {
   )
   const [position, setPosition] = useState((): { readonly step?: Step; readonly view?: Span } => {
     const step = steps.find(({ finding }) => finding === 0)
-    return { step, view: step && findingView(scene, step) }
+    if (step) return { step, view: findingView(scene, step) }
+    return hasPods(scene) ? { step: steps[0] } : {}
   })
   const whole = padded(scene.known, 0.01)
   const view = position.view ?? (nowMs === undefined ? whole : { startMs: nowMs - liveSpanMs, endMs: nowMs })
@@ -70,6 +76,8 @@ export function usePlayer(trace: Trace, nowMs?: number): PlayerState {
   const step = steps[index] ?? position.step
   const select: PlayerState['select'] = (next, given) => {
     if (next === undefined || given) return setPosition({ step: next, view: given })
+    // The lines of a log come in bursts, and zooming in on one would hide the faults around it.
+    if (hasPods(scene) && isWithin(view, next.atMs)) return setPosition({ step: next, view })
     const isFinding = next.finding !== undefined
     setPosition({
       step: next,
@@ -119,6 +127,7 @@ function useScene(trace: Trace, nowMs: number | undefined): Scene {
       arrows: arrowsOf(trace),
       periods: periodsOf(trace.events),
       faults: faultsOf(trace),
+      changes: changesIn(trace.events),
     }),
     [trace.events],
   )
@@ -127,8 +136,11 @@ function useScene(trace: Trace, nowMs: number | undefined): Scene {
       .map(({ atMs }) => atMs)
       .concat(nowMs ?? [], trace.complete?.endMs ?? [])
     for (const { callMs, returnMs = callMs } of trace.calls) times.push(callMs, returnMs)
+    const lost = trace.findings.flatMap((finding) => finding.lost ?? [])
     return {
       ...ofEvents,
+      lost: new Set(lost),
+      losses: lossesOf(trace.calls, lost),
       trace,
       failovers: failoversOf(trace),
       points: pointsOf(trace),
@@ -154,15 +166,22 @@ function timesOf({ arrows, trace }: Scene, { event, call = -1 }: Step): readonly
   return ends.concat(trace.calls[call]?.callMs ?? [])
 }
 
+function hasPods({ layout }: Scene): boolean {
+  return layout.lanes.some(({ kind }) => kind === 'pod')
+}
+
 /** A violation with its operations, or else with the steps that led to it. */
-function findingView({ trace, allSteps }: Scene, { atMs, finding = 0 }: Step): Span {
+function findingView(scene: Scene, { atMs, finding = 0 }: Step): Span {
+  const { trace, allSteps, changes, known } = scene
+  const { lost, objects = [], calls: own = [] } = trace.findings[finding] ?? {}
+  const involved = changes.filter(({ process }) => objects.includes(process)).slice(-30)
+  if (involved.length > 1) return padded(spanOf(involved.map((change) => change.atMs)))
+  if (lost || (hasPods(scene) && own.length === 0)) return padded(known, 0.01)
   const recent = allSteps
     .filter((step) => !step.isRoutine && step.atMs <= atMs)
     .slice(-6)
     .flatMap(({ call }) => call ?? [])
-  const calls = [...(trace.findings[finding]?.calls ?? []), ...recent].flatMap(
-    (id) => trace.calls[id]?.callMs ?? [],
-  )
+  const calls = [...own, ...recent].flatMap((id) => trace.calls[id]?.callMs ?? [])
   const leadUp = allSteps.filter((step) => !step.isRoutine && step.atMs <= atMs).slice(-14)
   return calls.length > 0
     ? padded(spanOf([atMs, ...calls]), 0.2)

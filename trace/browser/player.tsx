@@ -1,20 +1,23 @@
 /** The player: its controls, the sentence of the current step, the chart, and each member's state. */
 import type { VNode } from 'preact'
-import { useLayoutEffect, useRef } from 'preact/hooks'
-import { describeFailover } from '../failovers.ts'
+import { useLayoutEffect, useRef, useState } from 'preact/hooks'
+import { describeFailover, takeoverMsOf } from '../failovers.ts'
+import type { Step } from '../steps.ts'
 import { isWithin } from '../trace.ts'
 import { duration, moment } from '../wording.ts'
 import { Chart } from './chart.tsx'
 import { Members } from './members.tsx'
+import { Objects } from './objects.tsx'
 import { Order } from './order.tsx'
 import type { PlayerState } from './player-state.ts'
+import { Pods } from './pods.tsx'
 
 interface Props {
   readonly player: PlayerState
 }
 
 /** On each side of the current step. The list follows the step, so all can be reached. */
-const listedMax = 100
+const listedMax = 400
 
 export function Player({ player }: Props): VNode {
   const { step } = player
@@ -30,8 +33,10 @@ export function Player({ player }: Props): VNode {
       </div>
       {step && (
         <aside>
+          <Objects player={player} step={step} />
           <Members trace={player.trace} step={step} />
           <Order player={player} />
+          <Pods trace={player.trace} step={step} />
           {isTall && <Steps player={player} />}
         </aside>
       )}
@@ -61,7 +66,7 @@ function Failovers({ player }: Props): VNode | null {
             <b class="name">
               {from} → {to}
             </b>{' '}
-            in {duration(endMs - startMs)} <time>at {moment(startMs, 1)}</time>
+            in {duration(takeoverMsOf(failover))} <time>at {moment(startMs, 1)}</time>
             <span class="split">
               {phases.map((phase, index) => (
                 <i class={`phase-${index}`} style={{ flexGrow: 1000 * (phase.endMs - phase.startMs) }} />
@@ -105,7 +110,7 @@ function Controls({ player }: Props): VNode {
       </div>
       <p class={`sentence ${step?.tone ?? 'plain'}`} aria-live="polite">
         {step ? (
-          <span>{step.text}</span>
+          <Text step={step} />
         ) : (
           <span class="hint">Select a failover or a dot, and step with ← and →.</span>
         )}
@@ -129,22 +134,49 @@ function Controls({ player }: Props): VNode {
   )
 }
 
+/** The lines after the first are details. */
+export function Text({ step }: { readonly step: Step }): VNode {
+  const [sentence, ...details] = step.text.split('\n')
+  return (
+    <span>
+      {sentence}
+      {details.map((line) => (
+        <small class="detail">{` ${line}`}</small>
+      ))}
+    </span>
+  )
+}
+
 function Steps({ player }: Props): VNode {
   const { steps, allSteps, isDetailed } = player
   const list = useRef<HTMLOListElement>(null)
   const index = Math.floor(player.index)
+  const [query, setQuery] = useState('')
   const first = Math.max(0, index - listedMax)
+  const matches = query
+    ? allSteps.filter(({ text }) => text.toLowerCase().includes(query.toLowerCase()))
+    : undefined
+  const shown = matches?.slice(0, 2 * listedMax) ?? steps.slice(first, index + listedMax)
+  // The causes of a lost write follow it, and those of any other violation precede it.
+  const lead = player.lost.size > 0 ? 0.2 : 0.7
   useLayoutEffect(() => {
-    const row = list.current?.children[index - first]
-    if (row instanceof HTMLElement) list.current?.scrollTo(0, row.offsetTop - 0.7 * list.current.clientHeight)
-  }, [index, steps])
+    const row = !matches && list.current?.children[index - first]
+    if (row instanceof HTMLElement)
+      list.current?.scrollTo(0, row.offsetTop - lead * list.current.clientHeight)
+  }, [index, steps, query])
   const routine = allSteps.filter(({ isRoutine }) => isRoutine).length
   return (
     <section class="steps" aria-label="Steps">
       <header>
         <h3>
-          Step {index + 1} of {steps.length}
+          {matches ? `${shown.length} of ${matches.length} matches` : `Step ${index + 1} of ${steps.length}`}
         </h3>
+        <input
+          type="search"
+          aria-label="Search all steps"
+          placeholder="Search all steps"
+          onInput={(event) => setQuery(event.currentTarget.value)}
+        />
         {routine > 0 && (
           <label class="hint">
             <input type="checkbox" checked={isDetailed} onChange={() => player.setDetailed(!isDetailed)} />{' '}
@@ -153,13 +185,13 @@ function Steps({ player }: Props): VNode {
         )}
       </header>
       <ol ref={list}>
-        {steps.slice(first, index + listedMax).map((step, at) => (
+        {shown.map((step, at) => (
           <li
-            class={`${step.tone} ${first + at > index ? 'ahead' : ''}`}
+            class={`${step.tone} of-${step.event?.type ?? 'run'} ${!matches && first + at > index && player.arrows.length > 0 ? 'ahead' : ''}`}
             aria-current={step === player.step}
             onClick={() => player.select(step)}
           >
-            <time>{moment(step.atMs)}</time> <span>{step.text}</span>
+            <time>{moment(step.atMs)}</time> <Text step={step} />
           </li>
         ))}
       </ol>

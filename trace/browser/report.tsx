@@ -1,16 +1,19 @@
 /** The entry point of `report.html`: the verdict of a run, and the player at its first violation. */
 import { render, type VNode } from 'preact'
+import { useState } from 'preact/hooks'
+import { describeLoss } from '../losses.ts'
 import { decodeReport, type Report } from '../trace.ts'
 import { moment } from '../wording.ts'
 import { useKeys } from './keys.ts'
+import { Difference } from './objects.tsx'
 import { playerKeys, type PlayerState, usePlayer } from './player-state.ts'
-import { Player } from './player.tsx'
+import { Player, Text } from './player.tsx'
 
 const tones = { held: 'good', violated: 'bad', unknown: 'warn' } as const
 
 function Page({ report }: { readonly report: Report }): VNode {
-  const player = usePlayer(report.trace)
-  useKeys(playerKeys(player))
+  const runs = [report, ...(report.others ?? [])]
+  const [shown, setShown] = useState(report)
   return (
     <main>
       <header>
@@ -19,25 +22,99 @@ function Page({ report }: { readonly report: Report }): VNode {
           {report.title} <span class="hint">{report.summary}</span>
         </p>
       </header>
+      {runs.length > 1 && (
+        <nav aria-label="Runs">
+          {runs.map((run) => (
+            <button aria-pressed={run === shown} onClick={() => setShown(run)}>
+              {run.label}
+            </button>
+          ))}
+        </nav>
+      )}
+      <Run key={runs.indexOf(shown)} report={shown} />
+    </main>
+  )
+}
+
+function Run({ report }: { readonly report: Report }): VNode {
+  const player = usePlayer(report.trace)
+  useKeys(playerKeys(player))
+  return (
+    <>
       <Findings player={player} notation={report.notation} />
       {report.setting && <p class="hint">{report.setting}</p>}
       {report.warnings.map((warning) => (
         <p class="panel warn">{warning}</p>
       ))}
+      <Coverage report={report} />
       <section class="panel">
         <Player player={player} />
       </section>
       <footer class="panel">
         {report.notation && !report.trace.findings[0]?.calls.length && <p id="notation">{report.notation}</p>}
-        <pre id="commands">{report.commands.join('\n')}</pre>
-        {report.log.length > 0 && (
-          <details>
-            <summary>The last lines of the processes' logs</summary>
-            <pre>{report.log.join('\n')}</pre>
-          </details>
+        {report.commands.length > 0 && <pre id="commands">{report.commands.join('\n')}</pre>}
+        {Object.entries(report.appendices).map(
+          ([heading, lines]) =>
+            lines.length > 0 && (
+              <details>
+                <summary>{heading}</summary>
+                <pre>{lines.join('\n')}</pre>
+              </details>
+            ),
         )}
       </footer>
-    </main>
+    </>
+  )
+}
+
+function Coverage({ report: { table = [], notes = [] } }: { readonly report: Report }): VNode | null {
+  const [headings, ...rows] = table
+  if (rows.length + notes.length === 0) return null
+  return (
+    <section id="coverage" class="panel">
+      {rows.length > 0 && (
+        <table>
+          <thead>
+            <tr>
+              {headings?.map((text) => (
+                <th>{text}</th>
+              ))}
+            </tr>
+          </thead>
+          <tbody>
+            {rows.map((row) => (
+              <tr>
+                {row.map((text) => (
+                  <td>{text}</td>
+                ))}
+              </tr>
+            ))}
+          </tbody>
+        </table>
+      )}
+      <ul>
+        {notes.map((note) => (
+          <li>{note}</li>
+        ))}
+      </ul>
+    </section>
+  )
+}
+
+function Losses({ player: { losses, trace } }: { readonly player: PlayerState }): VNode {
+  return (
+    <div id="losses">
+      {losses.map((loss) => (
+        <details>
+          <summary>{describeLoss(loss)}</summary>
+          <pre>
+            {loss.calls
+              .map((id) => `${moment(trace.calls[id]?.callMs ?? 0, 3)}  #${id} ${trace.calls[id]?.text}\n`)
+              .join('')}
+          </pre>
+        </details>
+      ))}
+    </div>
   )
 }
 
@@ -50,48 +127,52 @@ function Findings({
   readonly notation?: string
 }): VNode | null {
   const { findings, calls } = player.trace
-  const [first, ...others] = findings.map(({ atMs, title, message, rule, stack, calls: ids }, index) => {
-    const cause = player.allSteps.findLast(
-      (step) => step.event && step.tone === 'bad' && !step.isRoutine && step.atMs <= atMs,
-    )
-    return (
-      <article>
-        <h2>
-          {title}: {message}{' '}
-          <button
-            class="anchor"
-            onClick={() => player.select(player.steps.find(({ finding }) => finding === index))}
-          >
-            (found at {moment(atMs)})
-          </button>
-        </h2>
-        {ids.map((id) => (
-          <code>
-            #{id} {calls[id]?.client} {calls[id]?.text}
-          </code>
-        ))}
-        {index === 0 && ids.length > 0 && notation && (
-          <p id="notation" class="hint">
-            {notation}
-          </p>
-        )}
-        {rule && (
-          <p>
-            <b>The rule.</b> {rule}
-          </p>
-        )}
-        {cause && (
-          <p>
-            <b>The suspect step.</b>{' '}
-            <button class="anchor" onClick={() => player.select(cause)}>
-              {cause.text}
+  const [first, ...others] = findings.map(
+    ({ atMs, title, message, rule, stack, calls: ids, lost, details = [] }, index) => {
+      const cause = player.allSteps.findLast(
+        (step) => step.event && step.tone === 'bad' && !step.isRoutine && step.atMs <= atMs,
+      )
+      return (
+        <article>
+          <h2>
+            {title}: {message}{' '}
+            <button
+              class="anchor"
+              onClick={() => player.select(player.steps.find(({ finding }) => finding === index))}
+            >
+              (found at {moment(atMs)})
             </button>
-          </p>
-        )}
-        {stack && <pre>{stack}</pre>}
-      </article>
-    )
-  })
+          </h2>
+          {lost && <Losses player={player} />}
+          <Difference lines={details} />
+          {ids.map((id) => (
+            <code>
+              #{id} {calls[id]?.client} {calls[id]?.text}
+            </code>
+          ))}
+          {index === 0 && ids.length > 0 && notation && (
+            <p id="notation" class="hint">
+              {notation}
+            </p>
+          )}
+          {rule && (
+            <p>
+              <b>The rule.</b> {rule}
+            </p>
+          )}
+          {cause && (
+            <p>
+              <b>The suspect step.</b>{' '}
+              <button class="anchor" onClick={() => player.select(cause)}>
+                <Text step={cause} />
+              </button>
+            </p>
+          )}
+          {stack && <pre>{stack}</pre>}
+        </article>
+      )
+    },
+  )
   if (first === undefined) return null
   return (
     <section id="findings" class="panel bad">

@@ -198,10 +198,11 @@ export class Cluster {
             process: name,
             term: this.leaseHolders.termOf(process),
           }),
-          (backend) => this.races.wrap(backend, { process, role, author }),
+          (backend) =>
+            this.#playback.writes.wrap(this.races.wrap(backend, { process, role, author }), process),
         )
       return {
-        platform: failingOnErrors(this.#simulation, platform, process),
+        platform: failingOnErrors(this.#simulation, this.#playback.writes.tap(platform, name), process),
         name,
         apiservers: planeNames.apiservers,
         wrap,

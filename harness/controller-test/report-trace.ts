@@ -1,0 +1,151 @@
+/** Puts a controller test into the player's page, with a run for each finding and one without faults. */
+import { changesIn, involvedObjects } from '../../trace/objects.ts'
+import { emptyTrace, type Report, type Trace } from '../../trace/trace.ts'
+import { logsOf, pageOf } from '../report/report-page.ts'
+import { faultCounts, gapLines } from './coverage.ts'
+import {
+  findingText,
+  harmfulWrites,
+  hintsOf,
+  ignoreFlags,
+  isFault,
+  isWrite,
+  requestText,
+  summaryOf,
+} from './report-text.ts'
+import { eventsOf } from './trace-events.ts'
+import type { ControllerTestReport, Finding, Problem, TraceEntry } from './types.ts'
+
+const headlines = { held: '✓ held', violated: '✗ violated', unknown: '? inconclusive' } as const
+const rules: Readonly<Record<Problem['type'], string>> = {
+  leaked: 'A step leaves no object behind that it does not leave in the reference runs.',
+  duplicated: 'A step leaves no more objects of one name than it does in the reference runs.',
+  missing: 'A step ends with every object that it ends with in the reference runs.',
+  'wrongly deleted':
+    'The controller deletes no object that it keeps in the reference runs, even to create it again.',
+  different: 'A step leaves each object as it does in the reference runs.',
+  'never settles': 'The controller stops changing an object once it has the wanted state.',
+  'crash loop': 'The controller can start from any state that a fault leaves behind.',
+  invariant: 'Each of your invariants holds after every write.',
+  'step failed': 'A step of the scenario succeeds under faults as it does without them.',
+}
+const writesShown = { beforeFault: 3, total: 12 }
+
+export function reportPage(
+  controller: string,
+  report: ControllerTestReport,
+  replayCommand: (finding: Finding) => string,
+): string {
+  const { result, findings, doubts, notes, varyingFields, referenceTrace, inconclusiveTrace } = report
+  const runOf = (label: string, entries: readonly TraceEntry[]): Report => {
+    const trace = traceOf(entries)
+    return {
+      ...{ label, result, headline: headlines[result], title: controller, summary: summaryOf(report), trace },
+      commands: [],
+      warnings: doubts,
+      setting: faultCounts(report) && `Faults injected: ${faultCounts(report)}`,
+      appendices: {
+        'Notes, and what was not tested': [...notes, ...gapLines(report)],
+        'Fields that vary between fault-free runs, and are not compared': varyingFields,
+        ...logsOf(trace),
+      },
+    }
+  }
+  const failed = findings.map((finding): Report => {
+    const run = runOf(`Finding in ${finding.step}`, finding.trace)
+    return {
+      ...run,
+      commands: [replayCommand(finding)],
+      table: writesTable(finding.trace, referenceTrace),
+      notes: [
+        `Fault: ${finding.causes.join('; ') || 'none'}.`,
+        ...hintsOf(finding),
+        ...(finding.ignore.length > 0 ? [`If it is not a bug: ${ignoreFlags(finding)}`] : []),
+      ],
+      trace: { ...run.trace, findings: findingsOf(finding, run.trace) },
+    }
+  })
+  const [first = runOf('No run', []), ...others] = [
+    ...failed,
+    ...(inconclusiveTrace ? [runOf('The run without a verdict', inconclusiveTrace)] : []),
+    ...(referenceTrace.length > 0 ? [runOf('Fault-free run', referenceTrace)] : []),
+  ]
+  return pageOf(
+    { ...first, others },
+    [`${controller}: ${summaryOf(report)}`, ...doubts, ...findings.map(findingText)].join('\n'),
+  )
+}
+
+function traceOf(entries: readonly TraceEntry[]): Trace {
+  const faults = entries.filter(isFault).map((entry) => {
+    const { atMs } = entry.type === 'request' ? entry.request : entry
+    return { label: entryText(entry), targets: [], startMs: atMs, endMs: atMs }
+  })
+  return { ...emptyTrace, events: eventsOf(entries), faults }
+}
+
+function findingsOf(finding: Finding, { events }: Trace): Trace['findings'] {
+  const changes = changesIn(events)
+  const harmful = [...harmfulWrites(finding).keys()].flatMap((entry) =>
+    entry.type === 'request' ? entry.request : [],
+  )
+  const atMs = events.at(-1)?.atMs ?? 0
+  return finding.problems.map(({ type, subject, details }) => {
+    const name = / after (.+?) was \w+/.exec(subject)?.[1] ?? subject
+    const own = changes.filter(({ process }) =>
+      name.endsWith('*') ? process.startsWith(name.slice(0, -1)) : process === name,
+    )
+    const suspect = ['invariant', 'different', 'never settles'].includes(type)
+      ? own.findLast(
+          ({ request }) => request && (type !== 'different' || request.sentMs >= lastStepMs(finding)),
+        )
+      : own.findLast(({ request }) => harmful.some((write) => write.atMs === request?.sentMs))
+    // A missing object has no changes, so the controller's other writes tell its story.
+    const written = changes.filter(({ request }) => request).slice(-3)
+    return {
+      ...{ atMs, title: type, message: subject, rule: rules[type], calls: [], entries: [] },
+      details: details.some((line) => /^[-+] /.test(line)) ? ['(- expected, + found)', ...details] : details,
+      objects: involvedObjects(
+        changes,
+        [...own, ...written].map(({ process }) => process),
+      ),
+      revision: suspect?.revision,
+    }
+  })
+}
+
+function lastStepMs({ trace }: Finding): number {
+  return trace.flatMap((entry) => (entry.type === 'step' ? entry.atMs : [])).at(-1) ?? 0
+}
+
+/** The writes of both runs side by side, in the step of the first fault, or else in the failing step. */
+function writesTable(trace: readonly TraceEntry[], reference: readonly TraceEntry[]): Report['table'] {
+  const [own = [], expected = []] = [trace, reference].map((entries) =>
+    entries.filter((entry) => isWrite(entry) || entry.type === 'step' || entry.type === 'fault'),
+  )
+  const fault = own.findIndex(isFault)
+  const start = own.findLastIndex(({ type }, index) => type === 'step' && (fault === -1 || index < fault))
+  // A shrunk scenario may number its steps differently.
+  const nameOf = (entry?: TraceEntry) => entry?.type === 'step' && entry.text.replace(/^\d+/, '')
+  const match = expected.findIndex((entry) => entry.type === 'step' && nameOf(entry) === nameOf(own[start]))
+  const skipped = Math.max(0, fault - start - 1 - writesShown.beforeFault)
+  const stepCount = own.slice(start).filter(({ type }) => type === 'step').length
+  const end = expected.flatMap(({ type }, index) => (type === 'step' && index >= match ? index : []))[
+    stepCount
+  ]
+  const columns = [own.slice(start + skipped), match === -1 ? [] : expected.slice(match + skipped, end)]
+  return [
+    ["The controller's writes in this run", 'In a fault-free run'],
+    columns.map((entries) =>
+      [
+        ...entries.slice(0, writesShown.total).map(entryText),
+        entries.length > writesShown.total ? '…' : '',
+      ].join('\n'),
+    ),
+  ]
+}
+
+function entryText(entry: TraceEntry): string {
+  if (entry.type !== 'request') return entry.type === 'step' ? `[${entry.text}]` : entry.text
+  return requestText(entry.request) + (entry.request.fault ? ` (${entry.request.fault})` : '')
+}

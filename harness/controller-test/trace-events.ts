@@ -1,0 +1,127 @@
+/** Converts the entries of one run into the player's events, and finds the author of each change. */
+import { deepEqual } from '../../api/meta/json.ts'
+import { decodeMessage, isEnvelope, openEnvelope } from '../../api/meta/protobuf.ts'
+import { definitionByGvk } from '../../api/meta/schema.ts'
+import { keyOf } from '../../client/index.ts'
+import { isBookkeeping, type SentWrite, type Write } from '../../library/clients/fault-proxy.ts'
+import type { Change } from '../../library/clients/state-observer.ts'
+import type { ClientRequest } from '../../library/clients/types.ts'
+import type { TraceEvent, WriteRequest } from '../../trace/events.ts'
+import { clipped } from '../../trace/wording.ts'
+import { differenceOf, isResourceOf, preconditionsOf } from '../report/object-events.ts'
+import { isWrite, requestText } from './report-text.ts'
+import type { TraceEntry } from './types.ts'
+
+/** The whole objects stay out of a `TraceEntry`, which users print, because they may be Secrets. */
+export const entryChanges = new WeakMap<TraceEntry, Change>()
+export const requestWrites = new WeakMap<ClientRequest, Write & SentWrite>()
+
+const controller = 'controller'
+const lineLengthMax = 1_000
+const readsMax = 3
+
+/** Faults that are entries of their own are left out. */
+export function eventsOf(entries: readonly TraceEntry[]): readonly TraceEvent[] {
+  const kinds = [...new Set(entries.flatMap((entry) => entryChanges.get(entry)?.object.kind ?? []))]
+  /** The writes whose change has not been seen yet. */
+  const pending = new Map<Write, WriteRequest>()
+  let reads: WriteRequest['reads'] = []
+  return entries.flatMap((entry): TraceEvent | [] => {
+    if (entry.type === 'request') {
+      const { atMs, verb, resource, error } = entry.request
+      const [write, text] = [requestWrites.get(entry.request), requestText(entry.request)]
+      if (write) pending.set(write, { ...requestOf(write, kinds), reads })
+      if (
+        /^(get|list)$/.test(verb) &&
+        !isBookkeeping(resource) &&
+        !/resourceVersion=0\b/.test(entry.request.url)
+      )
+        reads = [...reads, { atMs, text }].slice(-readsMax)
+      const isWarning = isWrite(entry) && error !== undefined
+      return {
+        type: 'note',
+        process: controller,
+        atMs,
+        text: `The controller sends ${text}${error ? `: ${error}` : ''}`,
+        isWarning,
+        isRoutine: !isWarning,
+      }
+    }
+    const { type, atMs, text } = entry
+    if (type === 'output')
+      return { type: 'log', process: controller, atMs, text: clipped(text, lineLengthMax) }
+    if (type === 'step') return { type: 'note', process: 'scenario', atMs, text: `The step ${text} begins.` }
+    const change = entryChanges.get(entry)
+    if (change === undefined) return []
+    const { object, previous, revision } = change
+    const [write, request] = [...pending].find(([each]) => isCauseOf(change, each)) ?? []
+    if (write && write.verb !== 'deletecollection') pending.delete(write)
+    return {
+      type: 'object',
+      process: `${object.kind} ${keyOf(object)}`,
+      atMs,
+      revision,
+      author: write ? 'The controller' : managerOf(change),
+      ...differenceOf(object.kind, previous, change.type === 'deleted' ? undefined : object),
+      request,
+    }
+  })
+}
+
+function isCauseOf({ type, object: { metadata }, previous, revision }: Change, write: Write): boolean {
+  if (write.resourceVersion === `${revision}` && write.uid === metadata.uid) return true
+  const wasTerminating = previous?.metadata.deletionTimestamp !== undefined
+  // The response to the removal of the last finalizer has the object's last stored version.
+  if (wasTerminating)
+    return (
+      type === 'deleted' &&
+      !write.verb.startsWith('delete') &&
+      write.uid === metadata.uid &&
+      write.resourceVersion === metadata.resourceVersion
+    )
+  return (
+    (type === 'deleted' || metadata.deletionTimestamp !== undefined) &&
+    write.deletedUids.includes(`${metadata.uid}`)
+  )
+}
+
+/** Other clients do not pass the proxy, so only an object's managed fields can name them. */
+function managerOf({ object, previous }: Change): string {
+  const changed = object.metadata.managedFields?.filter(
+    (entry) => !previous?.metadata.managedFields?.some((old) => deepEqual(old, entry)),
+  )
+  const manager = changed?.length === 1 ? changed[0]?.manager : undefined
+  if (manager === 'skedia') return 'The scenario'
+  return manager === undefined ? 'Another client' : `Another client (${manager})`
+}
+
+function requestOf(
+  { request, body, delivered }: SentWrite,
+  kinds: readonly string[],
+): Omit<WriteRequest, 'reads'> {
+  const revisions = [...delivered].flatMap(([resource, revision]) =>
+    kinds.filter((kind) => isResourceOf(kind, resource)).map((kind) => [kind, revision]),
+  )
+  const decoded = decodeBody(Buffer.from(body ?? ''))
+  return {
+    sender: 'the controller',
+    sentMs: request.atMs,
+    text: requestText(request),
+    apiserver: 'a1, the only one',
+    preconditions: decoded === undefined ? undefined : preconditionsOf(decoded),
+    delivered: Object.fromEntries(revisions),
+  }
+}
+
+/** Undefined for a body that is neither JSON nor protobuf. */
+function decodeBody(bytes: Buffer): unknown {
+  try {
+    if (!isEnvelope(bytes)) return JSON.parse(bytes.toString() || '{}')
+    const { apiVersion, kind, raw } = openEnvelope(bytes)
+    const [version = '', group = ''] = apiVersion.split('/').reverse()
+    const definition = definitionByGvk({ group, version, kind })
+    return definition && decodeMessage(raw, definition)
+  } catch {
+    return undefined
+  }
+}

@@ -1,0 +1,231 @@
+import { spawnSync } from 'node:child_process'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import fc from 'fast-check'
+import t from 'tap'
+import { resources, startCluster } from '../../../exports/index.ts'
+import { createNodeFiles } from '../../../platform/node/files.ts'
+import { readRun } from '../../report/run-directory.ts'
+import { warningsOf } from '../../../platform/testing/warnings.ts'
+import { jepsenHistory } from '../../report/jepsen-history.ts'
+import { replayRun } from '../../report/replay.ts'
+import {
+  deploy,
+  describeRun,
+  faults,
+  linearizable,
+  models,
+  noLostWrites,
+  recorder,
+} from '../../../exports/testing.ts'
+
+const cluster = await startCluster({ isolation: 'sim', machines: 3 })
+const runsDir = mkdtempSync(`${tmpdir()}/skedia-applications-`)
+t.teardown(() => cluster.close().then(() => rmSync(runsDir, { recursive: true })))
+t.setTimeout(300_000)
+
+const pause = { kind: 'pause', target: 'node/n2', atMs: 500, durationMs: 500 } as const
+const saved = (name: string) => readRun(createNodeFiles(), `${runsDir}/${name}`)
+
+/** The clients a and b write to a list. `decide` may throw, refuse, or acknowledge without storing. */
+async function runWith(
+  decide: (client: string, atMs: number) => boolean | 'lose',
+  kind: 'pause' | 'power-off' = 'pause',
+) {
+  const [history, stored, zeroMs] = [
+    recorder(cluster, { title: kind, runsDir }),
+    new Array<string>(),
+    cluster.nowMs(),
+  ]
+  const write = (client: string) => () =>
+    history.write(client, (value) => {
+      const decision = decide(client, cluster.nowMs() - zeroMs)
+      return decision === true ? stored.push(value) : decision
+    })
+  await history.run([{ ...pause, kind }], ['a', 'b'].map(write))
+  await history.read(async () => stored)
+  return history.result()
+}
+
+t.test('one lost write is found among thousands of timeouts', async (t) => {
+  const history = recorder(cluster, { timeoutMs: 10, runsDir })
+  const stored: string[] = []
+  const hang = (at: number) => history.write('c1', (value) => new Promise(() => at % 2 && stored.push(value)))
+  await Promise.all(Array.from({ length: 3000 }, (_, at) => hang(at)))
+  t.throws(() => noLostWrites(history.result()), /inconclusive\n.*no write was acknowledged/)
+  await history.write('c1', (value) => stored.push(value))
+  t.throws(() => noLostWrites(history.result()), /no read succeeded/)
+  await history.read(async () => stored)
+  t.ok(noLostWrites(history.result()))
+  await history.write('c2', () => 'OK')
+  t.throws(() => noLostWrites(history.result()), /1 writes were acknowledged after the last read/)
+  await history.read(async () => stored)
+  const run = history.result()
+  t.throws(
+    () => noLostWrites(run),
+    /violated\n.*1 of 2 acknowledged writes are missing.*\n.* c2 lost 1 of 1 write/,
+  )
+  t.same((await replayRun(run)).run.verdict, run.verdict)
+  t.match(jepsenHistory(run.history.operations), ':type :info')
+  t.throws(() => linearizable(run), /noLostWrites/)
+})
+
+t.test("recorded calls are judged by the user's model", async (t) => {
+  const history = recorder<'next', number>(cluster, { runsDir })
+  const counter = {
+    init: () => 0,
+    step: (last: number, _: 'next', found = last + 1) => [found === last + 1, last + 1] as const,
+  }
+  await history.call('c1', 'next', () => Promise.reject(new Error('reset')))
+  await history.call('c1', 'next', async () => 2)
+  t.ok(linearizable(history.operations, counter))
+  await history.call('c1', 'next', async () => 2)
+  t.throws(() => linearizable(history.operations, counter), /violated/)
+})
+
+t.test('calls are judged by a model of the catalog, key by key, among their faults', async (t) => {
+  const [history, model] = [recorder<{ type: 'acquire' }, boolean>(cluster, { runsDir }), models.mutex()]
+  const acquire = (key: string) => history.call('c1', { type: 'acquire' }, async () => true, key)
+  await Promise.all(['a', 'b'].map(acquire))
+  await history.run([pause], [])
+  t.ok(linearizable(history.result(model)))
+  await acquire('a')
+  t.throws(() => linearizable(history.operations, model), /violated.*#2.*pause node.*report\.html/s)
+  t.match(saved('latest'), { verdict: { result: 'violated' }, strikes: [{ fault: pause }] })
+})
+
+t.test('a fault outlasts an overlapping one, and one that hits nothing warns', async (t) => {
+  const cut = { kind: 'isolate', direction: 'both', target: 'n2', atMs: 0 } as const
+  const isCut = async () => (await cluster.status()).some((one) => one.isCut)
+  const running = cluster.faults.run([
+    { ...cut, durationMs: 50 },
+    { ...cut, durationMs: 200 },
+  ])
+  await cluster.sleep(100)
+  t.ok(await isCut())
+  await running
+  t.notOk(await isCut())
+  const miss = { kind: 'kill', target: 'pod/absent', atMs: 0, durationMs: 1 } as const
+  t.match(await warningsOf(async () => void (await cluster.faults.run([miss]))), [/hit nothing.*pod\/absent/])
+  await t.rejects(cluster.faults.run([{ ...miss, kind: 'pause' }]), /pods are simulated/)
+  await t.rejects(cluster.faults.run([{ ...miss, kind: 'bit-flip' }]), { code: 'E_UNSUPPORTED_FAULT' })
+  await t.rejects(cluster.faults.run([{ ...miss, atMs: -1 }]), /atMs must be/)
+})
+
+t.test('the API loses no write under generated faults of machines, which all end', async (t) => {
+  const maps = cluster.client.resource(resources.configMaps, 'default')
+  const schedules = faults({ targets: ['n1', 'n2', 'n3'], timeMs: 2000 })
+  for (const schedule of fc.sample(schedules, { seed: 1, numRuns: 3 })) {
+    const history = recorder(cluster, { runsDir })
+    const write = () => history.write('c1', (name) => maps.create({ metadata: { name } }))
+    await history.run(schedule, [write])
+    t.same(
+      (await cluster.status()).filter(({ state, isCut }) => isCut || /down|paused/.test(state)),
+      [],
+    )
+    await cluster.waitFor('a write', write)
+    const list = async () => (await maps.list()).items.map(({ metadata }) => `${metadata?.name}`)
+    await history.read(() => cluster.waitFor('a list', list))
+    t.ok(noLostWrites(history.result()))
+  }
+})
+
+t.test('writes that stop before the fault are inconclusive, and those that it stops are not', async (t) => {
+  t.match((await runWith((_, atMs) => atMs < 100)).verdict, {
+    result: 'unknown',
+    doubts: [/writes had stopped/],
+  })
+  const run = await runWith((_, atMs) => atMs < 500 || atMs > 1200)
+  t.match(
+    describeRun(run),
+    /✓ held.*\n +a +\d+ ok +\d+ failed +\d+ ok, \d+ failed +not ack.*pause node\/n2.*was [78]\d\d ms.*cannot reveal/s,
+  )
+  t.equal(run.directory, undefined)
+})
+
+t.test('a client that never succeeds, and a power-off, give warnings', async (t) => {
+  const warnings = await warningsOf(
+    async () => void (await runWith((client) => client === 'a' || JSON.parse('{'), 'power-off')),
+  )
+  t.match(warnings, [/the client b never succeeded: .*JSON/, /syncing was not tested/])
+})
+
+t.test('every client that has lost writes is named, and the run is saved', async (t) => {
+  const run = await runWith((client, atMs) => atMs < (client === 'a' ? 500 : 1500) || 'lose')
+  t.throws(() => noLostWrites(run), /a lost \d+ of .*\n.*b lost \d+ of [^]*report\.html/)
+  t.same(saved('latest').verdict, run.verdict)
+})
+
+t.test('an application that does not recover is a result, which says why its pod is not ready', async (t) => {
+  const own = await startCluster({ isolation: 'sim', members: 1, timeoutMs: 10_000 })
+  t.teardown(() => own.close())
+  const labels = { app: 'db' }
+  const template = {
+    metadata: { labels },
+    spec: { containers: [{ name: 'db', image: 'db', ports: [{ name: 'sql', containerPort: 5432 }] }] },
+  }
+  const set = {
+    apiVersion: 'apps/v1',
+    kind: 'StatefulSet',
+    metadata: { name: 'db' },
+    spec: { replicas: 2, selector: { matchLabels: labels }, template },
+  }
+  await t.rejects(deploy(own, { selector: 'app=typo' }), /no pod in the namespace default matches app=typo/)
+  const app = await deploy(own, { selector: 'app=db', manifests: [set] })
+  t.same(app.targets, { pods: ['pod/db-0', 'pod/db-1'], nodes: ['node/n1'] })
+  t.ok(
+    app.replicas.every(({ port, ports }) => port >= 30_000 && ports['sql'] === port && ports[5432] === port),
+  )
+  const schedule = [{ ...pause, target: 'node/n1' }]
+  const stored: string[] = []
+  const diverged = await app.test(schedule, {
+    runsDir,
+    write: (_, value) => stored.push(value),
+    read: async ({ name }) => stored.slice(name === 'db-1' ? 1 : 0),
+  })
+  t.match(describeRun(diverged), /✗ did not recover.*db-1 lacks 1 value/s)
+  let writes = 0
+  const write = async (): Promise<void> => {
+    writes += 1
+    if (writes !== 10) return
+    await own.client
+      .resource(resources.nodes)
+      .patch('n1', { spec: { unschedulable: true } }, { type: 'merge' })
+    await own.client.resource(resources.pods, 'default').delete('db-1', { gracePeriodSeconds: 0 })
+  }
+  const run = await app.test(schedule, { runsDir, write, read: async () => [] })
+  t.match(describeRun(run), /✗ did not recover\n.*pod\/db-1 is not ready \(Pending\).*unschedulable/)
+  t.match(JSON.stringify(saved('latest').record), 'Event of pod/db-1: FailedScheduling')
+
+  const history = recorder(own, { title: 'closed', runsDir })
+  const running = t.rejects(history.run(schedule, [() => history.write('a', () => true)]))
+  await own.sleep(700)
+  await own.close()
+  await running
+  t.match(saved('closed-1'), { verdict: { result: 'unknown' }, strikes: [{ fault: { kind: 'pause' } }] })
+})
+
+t.test('a program that throws or is interrupted saves its run, and each has values of its own', async (t) => {
+  const end = (title: string, statement: string) =>
+    spawnSync(
+      process.execPath,
+      [
+        '--input-type=module',
+        '--eval',
+        `
+      import { recorder } from '${new URL('application-run.js', import.meta.url)}'
+      const cluster = { nowMs: () => performance.now(), sleep: (ms) => new Promise((wake) => setTimeout(wake, ms)) }
+      await recorder(cluster, ${JSON.stringify({ title, runsDir })}).write('a', console.log)
+      ${statement}
+      await cluster.sleep(60_000)`,
+      ],
+      { encoding: 'utf8' },
+    )
+  const [thrown, interrupted] = [
+    end('thrown', 'null.x'),
+    end('interrupted', "process.kill(process.pid, 'SIGINT')"),
+  ]
+  t.match([thrown, interrupted], [{ status: 1, stderr: 'thrown-1/report.html' }, { signal: 'SIGINT' }])
+  t.match(saved('interrupted-1').verdict.doubts, ['got SIGINT'])
+  t.not(thrown.stdout, interrupted.stdout)
+})

@@ -1,0 +1,144 @@
+/** What a run of an application has tested: who succeeded when, and what its faults could not reveal. */
+import type { Injection } from '../../../faults/fault.ts'
+import type { Span } from '../../../trace/trace.ts'
+import { byName, duration, patternOf } from '../../../trace/wording.ts'
+
+/** A write, or an operation of the user's model. While it is pending, it is `unknown` and has no error. */
+export interface Attempt {
+  readonly client: string
+  readonly isWrite: boolean
+  readonly callMs: number
+  readonly returnMs: number
+  readonly outcome: 'acknowledged' | 'failed' | 'unknown'
+  readonly error?: string | undefined
+}
+
+export const periods = ['before', 'during', 'after'] as const
+type Period = (typeof periods)[number]
+
+/** `during` lasts from the start of the first fault to the end of the last. */
+export interface ClientCoverage
+  extends Readonly<Record<Period, Readonly<Record<Attempt['outcome'], number>>>> {
+  readonly client: string
+  readonly commonestError?: { readonly message: string; readonly count: number }
+}
+
+export interface Coverage {
+  readonly clients: readonly ClientCoverage[]
+  /** The longest time in which clients were writing, and no write was acknowledged. */
+  readonly longestOutage: Span
+  /** What the faults of this run cannot reveal. */
+  readonly limits: readonly string[]
+  /** Signs that the test is weaker than it looks. */
+  readonly warnings: readonly string[]
+}
+
+const crashKinds: readonly string[] = ['kill', 'power-off', 'power-cut', 'bit-flip']
+const partitionKinds: readonly string[] = ['isolate', 'partition', 'split', 'bridge', 'ring', 'cut']
+
+export function coverageOf(attempts: readonly Attempt[], faults: readonly Injection[]): Coverage {
+  const span = spanOf(faults)
+  const clients = [...new Set(attempts.map(({ client }) => client))].sort(byName).map((client) => {
+    const own = attempts.filter((attempt) => attempt.client === client)
+    const zero = { acknowledged: 0, failed: 0, unknown: 0 }
+    const counts = { before: { ...zero }, during: { ...zero }, after: { ...zero } }
+    for (const attempt of own) counts[periodOf(attempt, span)][attempt.outcome] += 1
+    const commonestError = commonestErrorOf(own)
+    return { client, ...counts, ...(commonestError && { commonestError }) }
+  })
+  const warnings = clients
+    .filter((client) => periods.every((period) => client[period].acknowledged === 0))
+    .map(
+      ({ client, commonestError }) =>
+        `the client ${client} never succeeded: ${commonestError?.message ?? 'no response'}`,
+    )
+  for (const { client, before, during, after } of faults.length > 0 ? clients : [])
+    if (before.acknowledged > 0 && during.acknowledged + after.acknowledged === 0)
+      warnings.push(`the client ${client} succeeded only before the faults`)
+  const late = attempts.filter((attempt) => attempt.isWrite && periodOf(attempt, span) === 'after')
+  if (late.length > 0 && !late.some(isAcknowledged))
+    warnings.push('no write was acknowledged after the faults; the clients may not have reconnected')
+  if (faults.some(({ evidence }) => evidence?.includes('syncing was not tested')))
+    warnings.push(
+      'syncing was not tested on volumes that are directories: they keep data that was not synced',
+    )
+  else if (hasKind(faults, ['power-off']) && !hasKind(faults, ['power-cut']))
+    warnings.push('syncing was not tested: power-off keeps data that was not synced, and power-cut drops it')
+  return { clients, longestOutage: longestOutageOf(attempts), limits: limitsOf(faults), warnings }
+}
+
+/**
+ * Says why the faults met no writes, if that is so. A fault may rightly stop all writes, so the question is
+ * whether they still succeeded just before it.
+ * @param dueMs when the injection of the first fault began, which can be well before it was seen to work
+ * @param silenceMsMax the longest time that a working client needs between two acknowledgements
+ */
+export function stoppedWrites(
+  attempts: readonly Attempt[],
+  faults: readonly Injection[],
+  { dueMs, silenceMsMax }: { readonly dueMs: number; readonly silenceMsMax: number },
+): string | undefined {
+  const writes = attempts.filter(({ isWrite }) => isWrite)
+  if (faults.length === 0 || !writes.some(isAcknowledged)) return undefined
+  const { endMs } = spanOf(faults)
+  const [last] = writes
+    .filter((write) => isAcknowledged(write) && write.callMs <= endMs)
+    .sort((a, b) => b.returnMs - a.returnMs)
+  if (last === undefined) return 'no write was acknowledged before the faults had ended'
+  const failures = writes.filter(
+    ({ client, error, callMs, returnMs }) =>
+      error && client === last.client && callMs >= last.returnMs && returnMs < dueMs,
+  )
+  const silenceMs = dueMs - last.returnMs
+  if (failures.length < 2 && silenceMs <= silenceMsMax) return undefined
+  const error = commonestErrorOf(failures)
+  return `the writes had stopped ${duration(silenceMs)} before the first fault${error ? `: ${error.message}` : ''}`
+}
+
+function spanOf(faults: readonly Injection[]): Span {
+  return {
+    startMs: Math.min(...faults.map(({ startMs }) => startMs)),
+    endMs: Math.max(...faults.map(({ endMs }) => endMs)),
+  }
+}
+
+function periodOf({ callMs, returnMs }: Attempt, { startMs, endMs }: Span): Period {
+  return returnMs < startMs ? 'before' : callMs <= endMs ? 'during' : 'after'
+}
+
+function isAcknowledged({ outcome }: Attempt): boolean {
+  return outcome === 'acknowledged'
+}
+
+function hasKind(faults: readonly Injection[], kinds: readonly string[]): boolean {
+  return faults.some(({ fault }) => kinds.includes(fault.kind))
+}
+
+/** Errors that differ only in a value or a port count as one. */
+function commonestErrorOf(attempts: readonly Attempt[]): ClientCoverage['commonestError'] {
+  const errors = new Map<string, { readonly message: string; readonly count: number }>()
+  for (const message of attempts.flatMap(({ error }) => error ?? []))
+    errors.set(patternOf(message), { message, count: (errors.get(patternOf(message))?.count ?? 0) + 1 })
+  return [...errors.values()].sort((a, b) => b.count - a.count)[0]
+}
+
+function longestOutageOf(attempts: readonly Attempt[]): Span {
+  const writes = attempts.filter(({ isWrite }) => isWrite)
+  let startMs = writes[0]?.callMs ?? 0
+  let longest = { startMs, endMs: startMs }
+  for (const write of writes.sort((a, b) => a.returnMs - b.returnMs)) {
+    if (write.returnMs - startMs > longest.endMs - longest.startMs)
+      longest = { startMs, endMs: write.returnMs }
+    if (isAcknowledged(write)) startMs = write.returnMs
+  }
+  return longest
+}
+
+function limitsOf(faults: readonly Injection[]): readonly string[] {
+  const needs = [
+    [partitionKinds, 'a split brain (no partition)'],
+    [crashKinds, 'data that is only in memory (no crash)'],
+    [['power-cut'], 'a missing fsync (no power-cut)'],
+  ] as const
+  return needs.flatMap(([kinds, limit]) => (hasKind(faults, kinds) ? [] : limit))
+}

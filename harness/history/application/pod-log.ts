@@ -1,0 +1,47 @@
+/** The bounded log of one pod, across its containers and their restarts. */
+import type { TraceEvent } from '../../../trace/events.ts'
+import { clipped, counted, patternOf } from '../../../trace/wording.ts'
+
+export const lineLengthMax = 500
+const linesMax = 2_000
+
+export class PodLog {
+  readonly #pod: string
+  #lines: { readonly atMs: number; readonly text: string }[] = []
+  #omitted = 0
+
+  constructor(pod: string) {
+    this.#pod = pod
+  }
+
+  get events(): readonly TraceEvent[] {
+    const process = this.#pod
+    const lines = this.#lines.map((line): TraceEvent => ({ type: 'log', process, ...line }))
+    const text = `The log of ${process} was too long. ${counted(this.#omitted, 'line')} are omitted, the most repetitive first.`
+    return this.#omitted > 0 ? [{ type: 'note', process, atMs: 0, text, isWarning: true }, ...lines] : lines
+  }
+
+  add(atMs: number, line: string): void {
+    // Colours and other control characters would reach the terminal of `skedia replay`.
+    const text = clipped(line, lineLengthMax).replace(/\p{Cc}\[[\d;]*m|[^\P{Cc}\t]/gu, '')
+    if (text.trim() !== '' && this.#lines.push({ atMs, text }) > linesMax) this.#thin()
+  }
+
+  /** A flood of similar lines must not displace the one line that tells of an election. */
+  #thin(): void {
+    const counts = new Map<string, number>()
+    const ranked = this.#lines.map((line) => {
+      const pattern = patternOf(line.text)
+      const repeats = counts.get(pattern) ?? 0
+      counts.set(pattern, repeats + 1)
+      return { line, repeats }
+    })
+    const best = ranked
+      .reverse()
+      .sort((a, b) => a.repeats - b.repeats)
+      .slice(0, 0.75 * linesMax)
+    const kept = new Set(best.map(({ line }) => line))
+    this.#omitted += this.#lines.length - kept.size
+    this.#lines = this.#lines.filter((line) => kept.has(line))
+  }
+}

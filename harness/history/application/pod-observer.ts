@@ -1,0 +1,243 @@
+/**
+ * Records the states, Events and logs of a cluster's pods. It collects them as they happen, because a kubelet
+ * keeps the log of only one ended container, and because a program that is exiting can fetch nothing.
+ */
+import { events } from '../../../api/core/event.ts'
+import { podStatusText } from '../../../api/core/pod-columns.ts'
+import { isPodReady, podCondition } from '../../../api/core/pod-conditions.ts'
+import { pods } from '../../../api/core/pod.ts'
+import type { ContainerStatus, Event, Pod } from '../../../api/types.ts'
+import type { ApiClient } from '../../../client/index.ts'
+import { clientOver } from '../../../library/clients/connection.ts'
+import type { ClusterInternals } from '../../../library/internals.ts'
+import { messageOf } from '../../../platform/assert.ts'
+import { sleep, withDeadline } from '../../../platform/clock.ts'
+import { withAnySignal } from '../../../platform/signals.ts'
+import type { PodState, TraceEvent } from '../../../trace/events.ts'
+import { describePod } from '../../../trace/pod-sentences.ts'
+import { lineLengthMax, PodLog } from './pod-log.ts'
+
+const pollMs = 500
+const requestTimeoutMs = 5_000
+const loggedPodsMax = 30
+const eventsMax = 10_000
+
+/** The reader of the logs of one container and of its successors in the same pod. */
+interface Tail {
+  /** The Unix time of the last line. */
+  readMs: number
+  restarts: number
+  request?: AbortController | undefined
+}
+
+export class PodObserver {
+  readonly #cluster: ClusterInternals
+  readonly #client: ApiClient
+  readonly #nowMs: () => number
+  readonly #zeroWallMs: number
+  readonly #events: TraceEvent[] = []
+  readonly #states = new Map<string, PodState>()
+  readonly #logs = new Map<string, PodLog>()
+  readonly #tails = new Map<string, Tail>()
+  /** The Kubernetes Events and the problems that have been recorded. */
+  readonly #noted = new Set<string>()
+
+  /** `nowMs` is the clock of the history. */
+  constructor(cluster: ClusterInternals, nowMs: () => number) {
+    this.#cluster = cluster
+    this.#client = clientOver(cluster.platform, cluster.send)
+    this.#nowMs = nowMs
+    this.#zeroWallMs = cluster.platform.clock.wallMs() - nowMs()
+  }
+
+  get events(): readonly TraceEvent[] {
+    return [...this.#events, ...[...this.#logs.values()].flatMap((log) => log.events)].sort(
+      (a, b) => a.atMs - b.atMs,
+    )
+  }
+
+  /** A sentence for each pod that was not ready when it was last seen. */
+  get unready(): readonly string[] {
+    return [...this.#states]
+      .filter(([, { isReady, status }]) => !isReady && status !== 'Deleted' && status !== 'Completed')
+      .map(([name, state]) => `${name} is ${describePod(state)}`)
+  }
+
+  /** Observes while `work` runs, and catches up once more at its end. */
+  async during<T>(work: () => Promise<T>): Promise<T> {
+    const {
+      platform: { clock },
+      closed,
+      track,
+    } = this.#cluster
+    const ended = new AbortController()
+    const polling = withAnySignal([closed, ended.signal], async (signal) => {
+      while (!signal.aborted) {
+        await this.#poll(signal, true)
+        await sleep(clock, pollMs, signal).catch(() => {})
+      }
+    })
+    try {
+      return await work()
+    } finally {
+      ended.abort()
+      const deadline = { clock, timeoutMs: requestTimeoutMs, attempted: 'reading the pods', parent: closed }
+      await track(polling.then(() => withDeadline(deadline, (signal) => this.#poll(signal, false)))).catch(
+        (error: unknown) =>
+          this.#noteProblem('API', `The last lines of the logs may be missing: ${messageOf(error)}`),
+      )
+    }
+  }
+
+  async #poll(signal: AbortSignal, isFollowed: boolean): Promise<void> {
+    const options = { signal, timeoutMs: requestTimeoutMs, fieldSelector: 'metadata.namespace!=kube-system' }
+    try {
+      const { items } = await this.#client.resource(pods).list(options)
+      const current = new Map(items.map((pod) => [podTarget(pod.metadata), stateOf(pod)]))
+      for (const name of new Set([...this.#states.keys(), ...current.keys()]))
+        this.#noteState(
+          name,
+          current.get(name) ?? { type: 'pod', status: 'Deleted', isReady: false, restarts: 0 },
+        )
+      const reads = items.flatMap((pod) =>
+        containersOf(pod).map((container) => this.#tail(pod, container, signal, isFollowed)),
+      )
+      for (const event of (await this.#client.resource(events).list(options)).items) this.#noteEvent(event)
+      if (!isFollowed) await Promise.all(reads)
+    } catch (error) {
+      if (!signal.aborted)
+        this.#noteProblem('API', 'The API does not respond, so the states of the pods may be old', error)
+    }
+  }
+
+  #noteState(process: string, state: PodState): void {
+    if (JSON.stringify(state) === JSON.stringify(this.#states.get(process))) return
+    this.#states.set(process, state)
+    this.#add({ ...state, process, atMs: this.#nowMs() })
+  }
+
+  #noteEvent({ metadata, involvedObject, type, reason, message, lastTimestamp, eventTime }: Event): void {
+    const key = `${metadata.uid} ${metadata.resourceVersion}`
+    if (involvedObject.kind !== 'Pod' || this.#noted.has(key)) return
+    this.#noted.add(key)
+    const process = podTarget(involvedObject)
+    // The timestamp has whole seconds, so the time at which the Event is first seen is usually closer.
+    const secondMs =
+      Date.parse(lastTimestamp ?? eventTime ?? metadata.creationTimestamp ?? '') - this.#zeroWallMs
+    const atMs = Math.min(secondMs + 999, this.#nowMs())
+    const text = `Event of ${process}: ${reason}: ${message}`
+    if (atMs >= 0) this.#add({ type: 'note', process, atMs, text, isWarning: type === 'Warning' })
+  }
+
+  #noteProblem(process: string, problem: string, error?: unknown): void {
+    if (this.#noted.has(problem)) return
+    this.#noted.add(problem)
+    const text = error ? `${problem}: ${messageOf(error)}` : problem
+    this.#add({ type: 'note', process, atMs: this.#nowMs(), text, isWarning: true })
+  }
+
+  #add(event: TraceEvent): void {
+    if (this.#events.length < eventsMax) this.#events.push(event)
+    else
+      this.#events[eventsMax] ??= {
+        type: 'note',
+        process: 'API',
+        atMs: event.atMs,
+        text: 'Later states and Events are omitted.',
+        isWarning: true,
+      }
+  }
+
+  /** Never rejects. A stream from a node that has lost power stays silent, so a restart replaces it. */
+  async #tail(pod: Pod, container: ContainerStatus, parent: AbortSignal, isFollowed: boolean): Promise<void> {
+    const { name, restartCount, containerID } = container
+    const [key, target] = [`${pod.metadata.uid} ${name}`, podTarget(pod.metadata)]
+    const tail = this.#tails.get(key) ?? { readMs: this.#zeroWallMs, restarts: 0 }
+    const hasRestarted = tail.restarts < restartCount
+    if (this.#cluster.runtime === 'fake' || !containerID || (tail.request && isFollowed && !hasRestarted))
+      return
+    if (!this.#logs.has(target) && this.#logs.size >= loggedPodsMax)
+      return this.#noteProblem('API', `Only the logs of ${loggedPodsMax} pods are recorded.`)
+    const [log, request] = [this.#logs.get(target) ?? new PodLog(target), new AbortController()]
+    tail.request?.abort()
+    this.#logs.set(target, log)
+    this.#tails.set(key, Object.assign(tail, { request, restarts: restartCount }))
+    const path = `/api/v1/namespaces/${pod.metadata.namespace}/pods/${pod.metadata.name}/log?container=${name}`
+    const prefix = containersOf(pod).length > 1 ? `${name}: ` : ''
+    const add = (wallMs: number, text: string): void => log.add(wallMs - this.#zeroWallMs, prefix + text)
+    await withAnySignal([parent, request.signal], async (signal) => {
+      for (const query of [...(hasRestarted ? ['previous=true'] : []), `follow=${isFollowed}`])
+        await this.#read(`${path}&${query}`, tail, add, signal).catch((error: unknown) => {
+          // Otherwise, the next poll continues from the last line.
+          if (query === 'follow=false')
+            this.#noteProblem(target, `The end of the log of ${target} is missing`, error)
+        })
+    })
+    if (tail.request === request) tail.request = undefined
+  }
+
+  async #read(
+    path: string,
+    tail: Tail,
+    add: (wallMs: number, text: string) => void,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const sinceMs = tail.readMs
+    const url = `${path}&timestamps=true&sinceTime=${new Date(sinceMs).toISOString().slice(0, 19)}Z`
+    const { status, body } = await this.#cluster.send({ method: 'GET', url, signal, isAdmin: true })
+    const [decoder, cancel] = [new TextDecoder(), () => body.cancel()]
+    signal.addEventListener('abort', cancel)
+    try {
+      if (status !== 200) throw new Error(`the apiserver responded with ${status}`)
+      for (let [partial, hasEnded] = ['', false]; !hasEnded && !signal.aborted; ) {
+        const chunk = await body.read()
+        signal.throwIfAborted()
+        hasEnded = chunk === undefined
+        const lines = (partial + (chunk ? decoder.decode(chunk, { stream: true }) : '\n')).split('\n')
+        partial = lines.pop()?.slice(0, 2 * lineLengthMax) ?? ''
+        for (const line of lines) {
+          const [, second, fraction = 0, zone, text = ''] = /^(\S{19})(\.\d+)?(\S+) (.*)/s.exec(line) ?? []
+          const wallMs = Date.parse(`${second}${zone}`) + 1000 * Number(fraction)
+          if (!(wallMs > sinceMs)) continue
+          tail.readMs = Math.max(tail.readMs, wallMs)
+          add(wallMs, text)
+        }
+      }
+    } finally {
+      signal.removeEventListener('abort', cancel)
+      cancel()
+    }
+  }
+}
+
+/** The name of a pod in a schedule of faults. */
+export function podTarget({ namespace, name }: Pick<Pod['metadata'], 'namespace' | 'name'>): string {
+  return namespace === 'default' ? `pod/${name}` : `pod/${namespace}/${name}`
+}
+
+export function stateOf(pod: Pod): PodState {
+  const containers = containersOf(pod)
+  const reasons = containers.flatMap(({ name, state, lastState, ready }) => {
+    const end = state?.terminated ?? lastState?.terminated
+    return [
+      end && !(ready && state?.terminated) && `${name} last exited with code ${end.exitCode} (${end.reason})`,
+      state?.waiting?.message,
+      state?.running && !ready && `${name} runs, but has not passed its probes`,
+    ]
+  })
+  const condition = ['PodScheduled', 'Ready']
+    .map((type) => podCondition(pod, type))
+    .find((one) => one?.status !== 'True')
+  return {
+    type: 'pod',
+    status: podStatusText(pod),
+    isReady: isPodReady(pod),
+    restarts: containers.reduce((sum, { restartCount }) => sum + restartCount, 0),
+    node: pod.spec?.nodeName,
+    reason: reasons.filter(Boolean).join('; ') || (condition?.message ?? condition?.reason),
+  }
+}
+
+function containersOf({ status }: Pod): readonly ContainerStatus[] {
+  return [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])]
+}

@@ -1,0 +1,104 @@
+/** Describes the changes of API objects for a trace, and finds those that a violation concerns. */
+import { fieldOf, isArray, isObject, valueAt } from '../../api/meta/json.ts'
+import type { FieldChange, ObjectEvent } from '../../trace/events.ts'
+import { type Change, involvedObjects, partsOf } from '../../trace/objects.ts'
+import type { Finding } from '../../trace/trace.ts'
+import { clipped } from '../../trace/wording.ts'
+import type { Violation } from '../checkers/verdict.ts'
+
+const fieldsMax = 200
+const valueLengthMax = 200
+/** These repeat the object's name, or change with every write. */
+const omittedPaths =
+  /^(apiVersion|kind|metadata\.(name|namespace|resourceVersion|managedFields))$|\.conditions\[[^\]]*\]\.(type|last\w+Time)$/
+/** Tools such as kubectl keep a copy of the whole Secret in an annotation. */
+const secretPaths = /^(data|stringData|metadata\.annotations)\.(?!kubernetes\.io\/service-account\.)/
+
+/** An absent object is undefined. The values of a Secret are hidden, but their changes are listed. */
+export function differenceOf(
+  kind: string,
+  before: unknown,
+  after: unknown,
+): Pick<ObjectEvent, 'verb' | 'fields'> {
+  if (after === undefined) return { verb: 'removes', fields: [] }
+  const [old, now] = [new Map(leavesOf(before, '')), new Map(leavesOf(after, ''))]
+  const paths = [...new Set([...now.keys(), ...old.keys()])].filter((path) => old.get(path) !== now.get(path))
+  const fields = paths.slice(0, fieldsMax).map((path): FieldChange => {
+    const [from, to] = [old.get(path), now.get(path)]
+    const show = (value: string | undefined): string | null => {
+      if (value === undefined) return null
+      return kind === 'Secret' && secretPaths.test(path)
+        ? '(hidden)'
+        : excerptOf(value, value === from ? to : from)
+    }
+    return [path, show(from), show(to)]
+  })
+  if (paths.length > fieldsMax) fields.push(['omitted fields', null, `${paths.length - fieldsMax}`])
+  return { verb: before === undefined ? 'creates' : 'updates', fields }
+}
+
+/** A long value is shown from just before the place where it departs from the other one. */
+function excerptOf(value: string, other = ''): string {
+  let same = 0
+  while (value.length > valueLengthMax && same < value.length && value[same] === other[same]) same += 1
+  return clipped(same > 20 ? `…${value.slice(same - 20)}` : value, valueLengthMax)
+}
+
+function leavesOf(value: unknown, path: string): readonly (readonly [path: string, json: string])[] {
+  if (value === undefined || value === null || omittedPaths.test(path)) return []
+  if (isArray(value) && value.some(isObject))
+    return value.flatMap((item, index) =>
+      leavesOf(item, `${path}[${(path.endsWith('.conditions') && fieldOf(item, 'type')) || index}]`),
+    )
+  if (!isObject(value)) return [[path, typeof value === 'bigint' ? `${value}` : JSON.stringify(value)]]
+  return Object.entries(value).flatMap(([key, item]) => leavesOf(item, path ? `${path}.${key}` : key))
+}
+
+/** `body` is an object, a patch or the options of a deletion. */
+export function preconditionsOf(body: unknown): readonly string[] {
+  if (isArray(body))
+    return body
+      .filter(
+        (step) => fieldOf(step, 'op') === 'test' || fieldOf(step, 'path') === '/metadata/resourceVersion',
+      )
+      .map((step) => `a test of ${fieldOf(step, 'path')}`)
+  return ['uid', 'resourceVersion'].flatMap((field) => {
+    const value = valueAt(body, ['metadata', field]) ?? valueAt(body, ['preconditions', field])
+    return value ? `${field} ${value}` : []
+  })
+}
+
+/** Whether `resource`, such as `ingresses`, is the usual plural of `kind`. */
+export function isResourceOf(kind: string, resource: string): boolean {
+  const singular = kind.toLowerCase()
+  return [singular, `${singular}s`, `${singular}es`, singular.replace(/y$/, 'ies')].includes(resource)
+}
+
+/**
+ * A message names its subject as `Pod default/web` or by its path, and may name others without their kind.
+ * The suspect write is the subject's change in the instant of the violation.
+ */
+export function objectsOf(
+  { message, atMs }: Pick<Violation, 'message' | 'atMs'>,
+  changes: readonly Change[],
+): Pick<Finding, 'objects' | 'revision'> {
+  const words = message.split(/[^\w.-]+/)
+  const mentioned = [...new Set(changes.map(({ process }) => process))].filter((object) => {
+    const { namespace, name } = partsOf(object)
+    return words.includes(name) && (!namespace || words.includes(namespace))
+  })
+  const subjects = mentioned.filter((object) => {
+    const { kind } = partsOf(object)
+    return words.some((word) => word === kind || (word !== 'namespaces' && isResourceOf(kind, word)))
+  })
+  const named = [...subjects, ...mentioned.filter((object) => partsOf(object).kind !== 'Namespace')]
+  // Without a name, the last objects to change are the best guess.
+  const last = changes.slice(-3).map(({ process }) => process)
+  const stated = Number(/^at revision (\d+)/.exec(message)?.[1])
+  return {
+    objects: involvedObjects(changes, named.length > 0 ? named : last),
+    revision:
+      stated ||
+      changes.findLast((change) => change.atMs === atMs && subjects.includes(change.process))?.revision,
+  }
+}

@@ -1,0 +1,46 @@
+/** Lets a library save its state when the program ends, without changing how the program ends. */
+
+const signals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
+const listeners = new Set<(cause: string) => void>()
+
+/**
+ * Calls `listener` once, when the process exits or gets a signal to do so. It must be synchronous.
+ * @returns a function that removes it
+ */
+export function beforeProcessEnds(listener: (cause: string) => void): () => void {
+  if (listeners.size === 0) {
+    process.on('exit', onExit)
+    // Other libraries also end the process only if theirs is the last handler, so this one must go first.
+    for (const signal of signals) process.prependListener(signal, onSignal)
+  }
+  listeners.add(listener)
+  return () => remove(listener)
+}
+
+function remove(listener: (cause: string) => void): void {
+  listeners.delete(listener)
+  if (listeners.size > 0) return
+  process.off('exit', onExit)
+  for (const signal of signals) process.off(signal, onSignal)
+}
+
+function notify(cause: string): void {
+  for (const listener of listeners) {
+    listener(cause)
+    remove(listener)
+  }
+}
+
+function onExit(): void {
+  notify('the program exited')
+}
+
+function onSignal(signal: NodeJS.Signals): void {
+  notify(`the program got ${signal}`)
+  if (process.listenerCount(signal) === 0) process.kill(process.pid, signal)
+}
+
+/** Unlike a process warning, this is printed even if the process ends in the same turn. */
+export function printNow(line: string): void {
+  process.stderr.write(`${line}\n`)
+}
