@@ -130,15 +130,15 @@ async function profileProcess(
     report(`saved ${stem}.cpuprofile, which Chrome's DevTools open`)
   }
   const [first, last] = [before, await statusOf(session)].map((status) => roleOf(status, spec))
-  if (first !== last)
-    report(
-      `leadership changed, so this profile may mix roles: ${spec.name} was ${first} and is now ${last}; record it again, with fewer --clients if the machine is overloaded`,
-      '!',
-    )
+  const warning =
+    first === last
+      ? undefined
+      : `leadership changed, so this profile may mix roles: ${spec.name} was ${first} and is now ${last}; record it again, with fewer --clients if the machine is overloaded`
+  if (warning) report(warning, '!')
   if (tool === 'cpu-prof') return `${stem}.cpuprofile`
   await installClinic(tool, report, signal)
   report('building the report')
-  const { path, diagnosis } = await writeClinicReport(recording, stem)
+  const { path, diagnosis } = await writeClinicReport(recording, stem, warning)
   if (diagnosis) report(diagnosis)
   return path
 }

@@ -20,6 +20,7 @@ import { homedir, userInfo } from 'node:os'
 import { basename, delimiter, dirname, resolve } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { promisify } from 'node:util'
+import { html } from '../../markup.ts'
 import type { ClinicTool, DoctorProfile, Recording } from './recorder.ts'
 import { mapHeapFrames, sourceRoot } from './source-names.ts'
 import { cpuStacks } from './stacks.ts'
@@ -114,6 +115,9 @@ const diagnoses: Readonly<Record<string, string>> = {
   none: 'no issue',
 }
 
+const bannerStyle =
+  'position:fixed;inset:auto 0 0;z-index:9999;margin:0;padding:8px 16px;background:#f2b84b;color:#000;font:14px sans-serif'
+
 export interface ClinicReport {
   readonly path: string
   /** What doctor has concluded. */
@@ -121,7 +125,11 @@ export interface ClinicReport {
 }
 
 /** Writes `<stem>.clinic-<tool>.html` and its data. The frames of the recording must have source names. */
-export async function writeClinicReport(recording: Recording, stem: string): Promise<ClinicReport> {
+export async function writeClinicReport(
+  recording: Recording,
+  stem: string,
+  warning?: string,
+): Promise<ClinicReport> {
   const load = createRequire(`${installDirectoryOf(recording.tool)}/`)
   const { name, version } = packages[recording.tool]
   const dataPath = resolve(`${stem}.clinic-${recording.tool}`)
@@ -152,7 +160,12 @@ export async function writeClinicReport(recording: Recording, stem: string): Pro
   const reportPath = `${dataPath}.html`
   await promisify(visualizer.visualize).call(visualizer, dataPath, reportPath)
   const page = readFileSync(reportPath, 'utf8')
-  writeFileSync(reportPath, page.replaceAll(webFontsUrl, 'data:text/css,').replaceAll(markedRoot, '.'))
+  // A browser moves what follows the document into its body.
+  const banner = warning ? html`<p role="alert" style="${bannerStyle}">Warning: ${warning}.</p>`.markup : ''
+  writeFileSync(
+    reportPath,
+    page.replaceAll(webFontsUrl, 'data:text/css,').replaceAll(markedRoot, '.') + banner,
+  )
   const diagnosis = diagnoses[/"issueCategory":\s*"([\w-]+)"/.exec(page)?.[1] ?? '']
   return { path: reportPath, diagnosis: diagnosis && `clinic doctor has found ${diagnosis}` }
 }
