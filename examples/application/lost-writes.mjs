@@ -1,36 +1,26 @@
-import assert from 'node:assert/strict'
-import fc from 'fast-check'
+import { execFile } from 'node:child_process'
+import { promisify } from 'node:util'
 import { startCluster } from 'skedia'
-import { faults, keep, noLostWrites, recorder } from 'skedia/testing'
-import * as etcd from './etcd.mjs'
-import * as redis from './redis.mjs'
-import { deploy, replicas } from './replicas.mjs'
+import { deploy, describeRun } from 'skedia/testing'
 
-const cluster = await startCluster({ members: 1, runtime: 'runc', images: ['databases.tar'] })
+const redis = async ({ port }, command, signal) =>
+  (await promisify(execFile)('redis-cli', ['-e', '-p', port, ...command], { signal })).stdout
 
-async function keepsWrites(database, schedule) {
-  await deploy(cluster, database)
-  const history = recorder(cluster, { title: database.name, intervalMs: 100 })
-  const client = (replica) => () =>
-    history.write(replica.name, (value, signal) => database.write(replica, value, signal))
-  await history.run(schedule, replicas.map(client))
-  await history.read(() => cluster.waitFor('the database to recover', database.read))
-  const run = history.result()
-  const durations = schedule.map(({ target, durationMs }) => `${target} for ${durationMs} ms`)
-  console.log(`${database.name}, ${durations.join(' and ') || 'no fault'}: ${run.verdict.result}`)
-  keep(run, `${database.name}-${run.verdict.result}`)
-  return noLostWrites(run)
-}
-
+const cutsPower = process.argv.includes('--power-cut')
+const cluster = await startCluster({
+  machines: 3, runtime: 'runc', images: ['databases.tar'], volumeType: cutsPower ? 'disk' : 'directory', timeoutMs: 120_000,
+})
 try {
-  const targets = replicas.map(({ name }) => `pod/${name}`)
-  const partitions = faults({ targets, kinds: ['partition'], timeMs: 10_000, countMax: 2 })
-  const property = fc.asyncProperty(partitions, (schedule) => keepsWrites(redis, schedule))
-  const found = await fc.check(property, { seed: 233, numRuns: 10, ignoreEqualValues: true })
-  assert.match(String(found.errorInstance), /acknowledged writes are missing/)
-  const [schedule] = found.counterexample
-  console.log(`shrunk ${found.numShrinks} times to ${JSON.stringify(schedule)}\n${found.errorInstance.message}`)
-  await keepsWrites(etcd, schedule)
+  const app = await deploy(cluster, { manifests: [new URL('redis.yaml', import.meta.url)], selector: 'app=redis' })
+  const schedule = cutsPower
+    ? app.targets.nodes.map((target) => ({ kind: 'power-cut', target, atMs: 3000, durationMs: 1000 }))
+    : [{ kind: 'split', target: 'pod/redis-0', with: [], from: ['rest'], atMs: 2000, durationMs: 10_000 }]
+  const run = await app.test(schedule, {
+    write: (replica, value, signal) => redis(replica, ['SADD', 'values', value], signal),
+    read: async (replica, signal) => (await redis(replica, ['SMEMBERS', 'values'], signal)).split('\n'),
+  })
+  console.log(describeRun(run))
+  process.exitCode = run.verdict.result === 'held' ? 0 : 1
 } finally {
   await cluster.close()
 }
