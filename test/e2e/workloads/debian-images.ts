@@ -10,6 +10,7 @@ export const imagePrograms = {
   // Debian's redis-server is a link to this program of redis-tools, a package that starts no service.
   redis: { 'redis-server': 'redis-check-rdb', 'redis-cli': 'redis-cli' },
   etcd: { etcd: 'etcd', etcdctl: 'etcdctl' },
+  nats: { 'nats-server': '/usr/sbin/nats-server' },
   node: { node: process.execPath },
 } as const
 
@@ -20,9 +21,21 @@ export type ImageName = keyof typeof imagePrograms
  * @throws if one is not installed
  */
 export function debianImage(name: ImageName): ImageDescription {
+  return imageWith(name, imagePrograms[name])
+}
+
+/** Likewise for any programs. `paths` are further files, which keep their place. */
+export function imageWith(
+  name: string,
+  programs: Readonly<Record<string, string>>,
+  paths: readonly string[] = [],
+): ImageDescription {
   const architecture = process.arch === 'x64' ? 'amd64' : process.arch
   const base = webImages(readFileSync('/bin/busybox'), architecture)[0]?.layers ?? []
-  const sources = new Map(Object.entries(imagePrograms[name]).flatMap(filesOf))
+  const sources = new Map([
+    ...Object.entries(programs).flatMap(filesOf),
+    ...paths.map((path) => [path, path] as const),
+  ])
   const layer = Array.from(
     sources,
     ([path, source]): RootfsEntry => ({ type: 'file', path, content: readFileSync(source), mode: 0o755 }),
