@@ -68,9 +68,7 @@ export class LoopDisk {
       await this.#run('mkfs.ext4', ...options, this.#unfinished, size)
       await this.#installImage()
     }
-    await this.#whileMounted(() =>
-      this.#guarded('run', 'sh', '-c', 'mkdir -p -m 777 data && : >>ballast && sync -f .'),
-    )
+    await this.#whileMounted(() => this.#guarded('run', 'sh', '-c', 'mkdir -p -m 777 data && sync -f .'))
   }
 
   /** Also brings back a disk that has lost power, and follows an image that has been replaced. */
@@ -148,13 +146,14 @@ export class LoopDisk {
     await this.#run('flock', this.image, 'sh', '-c', mountOnce, this.image, this.#mountPoint)
   }
 
+  /** Creates the ballast file if it is missing. The disk must be mounted. */
   #isShutDown(): boolean {
     try {
-      this.#host.files.openForReading(`${this.#mountPoint}/ballast`).close()
+      this.#host.files.write(`${this.#mountPoint}/ballast`, '', { append: true })
       return false
     } catch (error) {
-      if (codeOf(error) !== 'EIO' && codeOf(error) !== 'ENOENT') throw error
-      return codeOf(error) === 'EIO'
+      if (codeOf(error) === 'EIO' || codeOf(error) === 'EROFS') return true
+      throw error
     }
   }
 

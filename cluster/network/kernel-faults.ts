@@ -14,7 +14,7 @@ import {
   type WantedState,
   wantedState,
 } from '../../faults/active/wanted-state.ts'
-import { readStoredPods, signalPods, type StoredPod } from '../../kubelet/stored-pods.ts'
+import { readStoredPods, recordPowerLoss, signalPods, type StoredPod } from '../../kubelet/stored-pods.ts'
 import { mountInfoPath, unmountUnder } from '../../platform/mounts.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
@@ -185,6 +185,12 @@ export class KernelFaults {
     for (const part of ['containers', 'pods', 'sandboxes'])
       await unmountUnder({ files: { ...files, readText }, processes }, `${this.#rootOf(node)}/${part}`)
     if (this.#shutDown.delete(node)) await this.#volumes.remount(node)
+    try {
+      recordPowerLoss(files, this.#rootOf(node))
+    } catch (error) {
+      // A node must also be able to lose power while the host's disk is full.
+      this.#host.log.warn('a node keeps its boot id and its /run', { node, error })
+    }
   }
 
   get #marker(): string {

@@ -58,14 +58,17 @@ t.test('in a power cut NATS loses writes, and neither etcd nor another node does
   for (const one of databases) await deploy(cluster, one)
   await inPod('b', 'echo unsynced >/data/kept')
   const schedule = [{ kind: 'power-cut', target: 'node/n1', ...now }] as const
-  const tallies = await runTrial(cluster, databases, { set: 'values', schedule })
+  const tallies = await runTrial(cluster, databases, { set: 'writes', schedule })
   t.ok(tallies['nats']?.lost, JSON.stringify(tallies))
   t.equal(tallies['etcd']?.lost, 0)
   t.equal(await inPod('b', 'cat /data/kept'), 'unsynced\n')
 })
 
-t.test('a disk stays full through other faults, until its own has ended', { timeout }, async (t) => {
-  const filling = cluster.faults.run([{ kind: 'full-disk', target: 'pvc/b', atMs: 0, durationMs: timeout }])
+t.test('a disk stays full through other faults, until it is healed', { timeout }, async (t) => {
+  // This schedule outlasts the file, and rejects when the cluster closes.
+  cluster.faults
+    .run([{ kind: 'full-disk', target: 'pvc/b', atMs: 0, durationMs: 3 * timeout }])
+    .catch(() => {})
   await untilFull('b')
   t.notMatch(await tryWrite('a'), /No space/)
   const injections = await cluster.faults.run([
@@ -75,7 +78,6 @@ t.test('a disk stays full through other faults, until its own has ended', { time
   t.match(injections.find(({ fault }) => fault.kind === 'power-cut')?.evidence, /unsynced data of default\/b/)
   t.match(await tryWrite('b'), /No space/)
   await cluster.faults.heal()
-  await filling
   t.notMatch(await tryWrite('b'), /No space/)
 })
 
