@@ -156,10 +156,13 @@ class ApiCheck {
       acting.push(work)
     }
     let isStriking = true
+    let waitingFor = 'the remaining faults'
     act()
     this.#tasks.run('progress', async (ended) => {
-      for (; clock.monotonicMs() < startMs + timeMs; await sleep(clock, pollMs, ended))
-        onProgress({ fraction: (clock.monotonicMs() - startMs) / timeMs, count: this.#counts.ok })
+      for (; !ended.aborted; await sleep(clock, pollMs)) {
+        const fraction = (clock.monotonicMs() - startMs) / timeMs
+        onProgress({ fraction, count: this.#counts.ok, waitingFor: fraction > 1 ? waitingFor : undefined })
+      }
     })
     const onInjection = (injection: Injection): void => {
       this.#strikes.push(injection)
@@ -171,6 +174,7 @@ class ApiCheck {
     const striking = injectApiFaults({
       ...faults,
       leaseMs,
+      isViolated: () => this.#violations.length > 0,
       hasMachines: this.#subject.hasMachines,
       probe: this.#probe,
       onViolation: (checker, message) => this.#violate(checker, message),
@@ -187,13 +191,17 @@ class ApiCheck {
     this.#doubts.push(...(await striking))
     await this.#probe.stop()
     if (this.#probe.lostWrites > 0) this.#violate('API writes', 'a write of the progress probe was lost')
+    waitingFor = 'the last requests'
     await this.#within(
       timeMs + convergeMsMax,
       'finish the requests',
       Promise.all(acting).then(() => users.finish()),
     )
+    waitingFor = 'the controllers to converge'
     const findProblem = () =>
-      users.findProblem() ?? findWork(this.#witness.objects, components, clock.wallMs())
+      this.#violations.length > 0
+        ? undefined
+        : (users.findProblem() ?? findWork(this.#witness.objects, components, clock.wallMs()))
     const problem = await this.#waitFor(convergeMsMax, findProblem)
     // Pods may also be held up by a lack of capacity or by the machine's speed.
     if (problem)

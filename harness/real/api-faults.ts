@@ -31,6 +31,8 @@ export interface ApiFaultOptions {
   readonly endMs: number
   /** Ends the active fault and skips the rest. */
   readonly signal: AbortSignal
+  /** No further fault begins once this is true. */
+  readonly isViolated: () => boolean
   readonly onInjection: (injection: Injection) => void
   readonly onViolation: (checker: string, message: string) => void
 }
@@ -53,6 +55,7 @@ export async function injectApiFaults(options: ApiFaultOptions): Promise<readonl
   const briefMs = Math.min(durationMsMax, Math.round((endMs - clock.monotonicMs()) / (2 * round.length)))
   const doubts: string[] = []
   for (let index = 0; round.length > 0 && (index < round.length || clock.monotonicMs() < endMs); index += 1) {
+    if (options.isViolated()) break
     const { family, kind } = round[index] ?? pick(random, round)
     const holdMs = briefMs + (index < round.length ? 0 : (random.float() * (endMs - clock.monotonicMs())) / 2)
     try {

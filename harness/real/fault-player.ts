@@ -16,6 +16,8 @@ interface PlayerParts extends Omit<SequenceParts, 'onChange'> {
 
 /** How long a fault waits for a successful write and for its target to be available. */
 const recoveryMsMax = 10_000
+/** No sequence begins later than this after the planned end. */
+const overtimeMsMax = 60_000
 const pollMs = 20
 
 export class FaultPlayer {
@@ -26,17 +28,23 @@ export class FaultPlayer {
   readonly problems: string[] = []
   /** The number of scheduled faults and sequences that have ended. */
   playedCount = 0
+  /** The sequences that were left out or did not finish, each with the reason. */
+  readonly untested: string[] = []
+  waitingFor = 'the first fault'
   readonly #parts: PlayerParts
 
   constructor(parts: PlayerParts) {
     this.#parts = parts
   }
 
-  /** Only the random faults are left out if a slow machine has used up the time before `endMs`. */
-  async play({ firstRound, sequences, rest }: FaultPlan, endMs: number): Promise<void> {
+  /** The random faults are left out if a slow machine has used up the time before `endMs`. */
+  async play({ firstRound, sequences, rest, omitted }: FaultPlan, endMs: number): Promise<void> {
+    this.untested.push(...omitted.map(({ title }) => `${title} (needs a longer --time)`))
     await this.#playSchedule(firstRound)
     for (const sequence of sequences) {
-      await this.#playSequence(sequence).catch((error: unknown) => this.#noteFailure(sequence.title, error))
+      await this.#playSequence(sequence, endMs + overtimeMsMax).catch((error: unknown) =>
+        this.#noteFailure(sequence.title, error),
+      )
       this.playedCount += 1
     }
     const leftMs = endMs - this.#parts.clock.monotonicMs()
@@ -49,6 +57,7 @@ export class FaultPlayer {
     const nemesis = new Nemesis({
       ...this.#parts,
       onChange: (change, injection) => {
+        this.waitingFor = change === 'begins' ? `the end of ${injection.fault.kind}` : 'the next fault'
         if (change === 'begins') return
         this.playedCount += 1
         this.#record(injection)
@@ -60,8 +69,8 @@ export class FaultPlayer {
   }
 
   /** On a busy machine, an election that no fault has caused can disturb it, so it gets a second attempt. */
-  async #playSequence(sequence: Sequence): Promise<void> {
-    const { signal, onSequence } = this.#parts
+  async #playSequence(sequence: Sequence, lastStartMs: number): Promise<void> {
+    const { clock, signal, onSequence } = this.#parts
     const onChange: SequenceParts['onChange'] = (change, injection) => {
       const durationMs = Math.round(injection.endMs - injection.startMs)
       if (change === 'ends') this.#record({ ...injection, fault: { ...injection.fault, durationMs } })
@@ -69,18 +78,22 @@ export class FaultPlayer {
     const attempt = async (title: string): Promise<string | undefined> => {
       if (signal.aborted) return undefined
       onSequence?.(title)
-      return new SequenceRun({ ...this.#parts, onChange }).play(sequence)
+      const onWait = (wanted: string): void => void (this.waitingFor = wanted)
+      return new SequenceRun({ ...this.#parts, onChange, onWait }).play(sequence)
     }
-    const first = await attempt(sequence.title)
-    const second = first && (await attempt(`once more (${first})`))
-    if (second && !signal.aborted)
-      this.misses.push({ message: `not tested: ${sequence.title} (${second})`, isMistake: false })
+    const hasTime = (): boolean => clock.monotonicMs() < lastStartMs
+    let problem = hasTime() ? await attempt(sequence.title) : 'the check ran out of time; raise --time'
+    if (problem && hasTime()) problem = await attempt(`once more (${problem})`)
+    if (!problem || signal.aborted) return
+    this.untested.push(`${sequence.title} (${problem})`)
+    this.misses.push({ message: `not tested: ${sequence.title} (${problem})`, isMistake: false })
   }
 
   async #untilRecovered(next: Fault): Promise<void> {
     const { clock, signal, target, workload } = this.#parts
     const { operations } = workload.history()
     const [from, endMs] = [operations.length, clock.monotonicMs() + recoveryMsMax]
+    this.waitingFor = 'a write to succeed'
     const isWriting = (): boolean => operations.slice(from).filter(isOk).some(hasWritten)
     for (; !signal.aborted && clock.monotonicMs() < endMs; await sleep(clock, pollMs))
       if (isWriting() && (await target.resolve(next.target)).length > 0) return

@@ -15,6 +15,8 @@ export interface FaultPlan {
   readonly firstRound: Schedule
   readonly sequences: readonly Sequence[]
   readonly rest: Schedule
+  /** The sequences that the chosen faults allow, but the time does not. */
+  readonly omitted: readonly Sequence[]
 }
 
 /**
@@ -52,9 +54,10 @@ export function planFaults(options: {
   readonly seed: number
 }): FaultPlan {
   const { families, members, timeMs, seed } = options
-  const sequences = allSequences
-    .filter(({ needs }) => members.length >= 3 && needs.every((family) => families.includes(family)))
-    .filter((_, index) => timeMsMin(families) + (index + 1) * sequenceMs <= timeMs)
+  const possible = allSequences.filter(
+    ({ needs }) => members.length >= 3 && needs.every((family) => families.includes(family)),
+  )
+  const sequences = possible.filter((_, index) => timeMsMin(families) + (index + 1) * sequenceMs <= timeMs)
   // To leave time for random faults, each of the first round then begins as soon as the store has recovered.
   const firstSlotMs = sequences.length > 0 ? shortMs : slotMs
   const restMs = timeMs - warmUpMs - families.length * firstSlotMs - sequences.length * sequenceMs
@@ -76,5 +79,10 @@ export function planFaults(options: {
       .map(([fault, durationMs]) => ({ ...fault, durationMs: Math.min(durationMs, restMs - fault.atMs) }))
   })
   const faults = fc.sample(fc.tuple(...first, ...random), { seed, numRuns: 1, unbiased: true }).flat()
-  return { firstRound: faults.slice(0, first.length), sequences, rest: faults.slice(first.length) }
+  return {
+    firstRound: faults.slice(0, first.length),
+    sequences,
+    rest: faults.slice(first.length),
+    omitted: possible.slice(sequences.length),
+  }
 }

@@ -1,6 +1,8 @@
 import t from 'tap'
 import type { Platform } from '../../platform/platform.ts'
 import type { MemberStatus } from '../../store/client/index.ts'
+import { verdictOf } from '../checkers/verdict.ts'
+import { verdictText } from '../report/run-text.ts'
 import { type CheckPlan, runCheck } from './run-check.ts'
 import { sequences } from './sequences.ts'
 import { withSimulatedMembers } from './simulated-members.fixture.ts'
@@ -77,14 +79,31 @@ t.test(
   'faults that hit nothing are reported, and so is the sequence that needed them',
   { timeout },
   async (t) => {
-    const run = await check({ families: ['partition'], timeMs: 6_300, clients: 0 }, (subject) => ({
-      ...subject,
-      impair: async () => undefined,
-    }))
+    const waits = new Set<string | undefined>()
+    const onProgress: CheckPlan['onProgress'] = ({ waitingFor }) => waits.add(waitingFor)
+    const run = await check(
+      { families: ['partition'], timeMs: 6_300, clients: 0, onProgress },
+      (subject) => ({
+        ...subject,
+        impair: async () => undefined,
+      }),
+    )
     t.match(run.misses, [
       { message: /hit nothing.*partition leader/ },
       { message: /not tested: a member lags.*to lose its leader/ },
     ])
     t.equal(run.verdict.result, 'unknown')
+    t.match(run.untested?.at(-1), /^a member lags/)
+    t.match(
+      verdictText({ ...run, verdict: verdictOf([]) }),
+      /^ ✓ held.*; 4 sequences of faults were not tested\n/,
+    )
+    t.match([...waits].join(), /to lose its leader/)
   },
 )
+
+t.test('a check ends soon after a violation that only its history shows', { timeout }, async (t) => {
+  const { verdict, history } = await check({ families: ['partition'], timeMs: 60_000, reads: 'serializable' })
+  t.equal(verdict.result, 'violated')
+  t.ok(history.operations.every(({ callMs }) => callMs < 15_000))
+})

@@ -9,7 +9,7 @@ import type { Platform } from '../../platform/platform.ts'
 import { seededRandom, uuid } from '../../platform/random.ts'
 import { StoreError } from '../../store/client/index.ts'
 import { eventsSince, readRecords } from '../../trace/records.ts'
-import { checkHistory } from '../checkers/check-history.ts'
+import { checkHistory, showsViolation } from '../checkers/check-history.ts'
 import { checkFaultEffects } from '../checkers/fault-effects.ts'
 import { mergeVerdicts, verdictOf } from '../checkers/verdict.ts'
 import { hasWritten, type History, isOk, type ReadMode, steps } from '../history/history.ts'
@@ -17,6 +17,7 @@ import type { Run } from '../history/run.ts'
 import { StoreSession } from '../history/store-session.ts'
 import { allKeys } from '../history/traffic.ts'
 import { Workload } from '../history/workload.ts'
+import type { Done } from '../report/progress.ts'
 import { type FaultFamily, kindsOf } from './families.ts'
 import { FaultPlayer } from './fault-player.ts'
 import { membersTarget } from './members-target.ts'
@@ -37,7 +38,7 @@ export interface CheckPlan {
   readonly onInjection: (injection: Injection) => void
   /** Called when a sequence of overlapping faults begins. */
   readonly onSequence?: (title: string) => void
-  readonly onProgress: (done: { readonly fraction: number; readonly count: number }) => void
+  readonly onProgress: (done: Done) => void
   readonly onWarning: (warning: string) => void
 }
 
@@ -47,6 +48,8 @@ const waitMsMax = 60_000
 /** A member that has halted will not catch up, and the verdict is known. */
 const waitAfterViolationMsMax = 3_000
 const pollMs = 100
+const inspectEveryMsMin = 2_000
+const inspectionShareMax = 0.04
 /** The history is kept in memory, so clients are slowed down to stay below this. */
 const turnsMax = 150_000
 const logLinesMax = 40
@@ -74,7 +77,7 @@ export async function runCheck(platform: CheckPlatform, subject: Subject, plan: 
     }
     return record({ ...platform, clock }, subject, sampler, plan)
   }
-  const { history, strikes, misses, problems } = await recordWhenReady().finally(() => {
+  const { history, strikes, misses, untested, problems, isViolated } = await recordWhenReady().finally(() => {
     done.abort()
     return sampling
   })
@@ -90,7 +93,7 @@ export async function runCheck(platform: CheckPlatform, subject: Subject, plan: 
   const verdict = mergeVerdicts([
     checkHistory(history, checkOptions),
     checkFaultEffects(
-      plan.families.map((family) => kindsOf[family][0]),
+      (isViolated ? [] : plan.families).map((family) => kindsOf[family][0]),
       strikes,
     ),
     verdictOf(
@@ -99,6 +102,7 @@ export async function runCheck(platform: CheckPlatform, subject: Subject, plan: 
         ...problems,
         ...checkProgress(history, strikes),
         ...(plan.signal.aborted ? ['the run was interrupted'] : []),
+        ...(isViolated ? ['the run ended early, at the first sign of a violation'] : []),
       ],
     ),
   ])
@@ -109,6 +113,7 @@ export async function runCheck(platform: CheckPlatform, subject: Subject, plan: 
     checkOptions,
     strikes,
     misses,
+    untested,
     samples: sampler.samples,
     record: {
       events: electionsDir ? eventsSince(readRecords(platform.files, electionsDir), zeroWallMs) : [],
@@ -118,7 +123,7 @@ export async function runCheck(platform: CheckPlatform, subject: Subject, plan: 
   }
 }
 
-/** Ends early once a member has crashed or shown a violation, so that the last log lines are about that. */
+/** Ends early once a violation is certain, so that the last log lines are about that. */
 async function record({ clock, random }: CheckPlatform, subject: Subject, sampler: Sampler, plan: CheckPlan) {
   const { members, isShared } = subject
   const { clients, timeMs } = plan
@@ -155,23 +160,61 @@ async function record({ clock, random }: CheckPlatform, subject: Subject, sample
     target: membersTarget(subject, sampler),
   })
   const playing = player.play(faults, startMs + timeMs)
+  const elapsed = (): number => (clock.monotonicMs() - startMs) / timeMs
+  // The faults take longer than planned on a slow machine.
+  const fraction = (): number => Math.min(elapsed(), (player.playedCount + 1) / (plannedCount + 1))
+  const show = (waitingFor: string | undefined): void =>
+    plan.onProgress({ fraction: fraction(), count: operations.length, waitingFor })
+  const inspect = occasionally(clock, async () => {
+    // Serializable reads can be stale without any fault, and the report should show one.
+    if (showsViolation(workload.history(), player.playedCount > 0 ? plan.reads : undefined)) return true
+    // A supervisor that does not answer now is asked again at the end.
+    return isShared && (await subject.crashes().catch(() => [])).length > 0
+  })
   let isViolated = false
-  while (!plan.signal.aborted && !isViolated) {
-    const elapsed = (clock.monotonicMs() - startMs) / timeMs
-    // The faults take longer than planned on a slow machine.
-    const fraction = Math.min(elapsed, (player.playedCount + 1) / (plannedCount + 1))
-    if (fraction >= 1) break
-    plan.onProgress({ fraction, count: operations.length })
+  while (!plan.signal.aborted && !isViolated && fraction() < 1) {
+    show(elapsed() > 1 ? player.waitingFor : undefined)
     await sleep(clock, pollMs)
-    // The supervisor of a running cluster is asked for crashes only at the end.
-    isViolated = sampler.violations.length > 0 || (!isShared && (await subject.crashes()).length > 0)
+    isViolated =
+      sampler.violations.length > 0 ||
+      (!isShared && (await subject.crashes()).length > 0) ||
+      (await inspect())
   }
   if (plan.signal.aborted || isViolated) ended.abort()
-  await playing
-  const history = await workload.finish({ timeoutMs: isViolated ? waitAfterViolationMsMax : waitMsMax })
+  await ticking(clock, playing, () => show('the faults to be removed'))
+  const finishing = workload.finish({ timeoutMs: isViolated ? waitAfterViolationMsMax : waitMsMax })
+  const history = await ticking(clock, finishing, () => show('leases to expire and members to catch up'))
   if (isShared) await removeKeys(subject, prefix, plan.onWarning)
-  const { strikes, misses, problems } = player
-  return { history, strikes: strikes.sort((one, other) => one.startMs - other.startMs), misses, problems }
+  const { strikes, misses, untested, problems } = player
+  return {
+    history,
+    strikes: strikes.sort((one, other) => one.startMs - other.startMs),
+    misses,
+    untested,
+    problems,
+    isViolated,
+  }
+}
+
+/** Checking a history blocks the clients, so `find` is skipped until a multiple of its last duration has passed. */
+function occasionally(clock: Clock, find: () => Promise<boolean>): () => Promise<boolean> {
+  let dueMs = 0
+  return async () => {
+    const startMs = clock.monotonicMs()
+    if (startMs < dueMs) return false
+    const found = find()
+    dueMs = startMs + Math.max(inspectEveryMsMin, (clock.monotonicMs() - startMs) / inspectionShareMax)
+    return found
+  }
+}
+
+async function ticking<T>(clock: Clock, work: Promise<T>, onTick: () => void): Promise<T> {
+  const tick = (): void => {
+    onTick()
+    timer = clock.setTimer(pollMs, tick)
+  }
+  let timer = clock.setTimer(pollMs, tick)
+  return work.finally(() => timer.cancel())
 }
 
 async function removeKeys(

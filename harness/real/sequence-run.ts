@@ -29,6 +29,7 @@ export interface SequenceParts extends Omit<NemesisOptions, 'onError'> {
   readonly sampler: Sampler
   readonly workload: Workload
   readonly families: readonly FaultFamily[]
+  readonly onWait?: (wanted: string) => void
 }
 
 type End = () => Promise<void>
@@ -239,6 +240,7 @@ export class SequenceRun {
     for (; !signal?.aborted && clock.monotonicMs() < endMs; await sleep(clock, pollMs)) {
       const found = await find()
       if (found) return found
+      this.#parts.onWait?.(wanted)
     }
     throw new Unreached(`timed out waiting for ${wanted}`)
   }

@@ -18,11 +18,13 @@ const headlines: Readonly<Record<Verdict['result'], string>> = {
   unknown: '? inconclusive: no violation was found, but the run tested too little',
 }
 
-export function headlineOf({
-  verdict: { result, violations },
-  requests,
-  checkOptions: { model },
-}: Run): string {
+export function headlineOf(run: Run): string {
+  const count = run.verdict.result === 'violated' ? 0 : (run.untested?.length ?? 0)
+  const untested = count === 1 ? '1 sequence of faults was' : `${count} sequences of faults were`
+  return count === 0 ? resultText(run) : `${resultText(run)}; ${untested} not tested`
+}
+
+function resultText({ verdict: { result, violations }, requests, checkOptions: { model } }: Run): string {
   if (violations[0]?.checker === 'recovery' && model) return '✗ did not recover'
   if (result === 'held' && model)
     return model === 'set' ? '✓ held: no acknowledged write was lost' : '✓ held: linearizable'
@@ -175,7 +177,24 @@ export function detailsText(run: Run): string {
     ...(run.verdict.coverage?.warnings ?? []).map((warning) => `! ${warning}`),
     ...(run.directory ? [`The report is ${run.directory}/report.html`] : []),
   ]
-  return findingsText(run.verdict, run.history) + lines.map((line) => `   ${line}\n`).join('')
+  return (
+    findingsText(run.verdict, run.history) +
+    conflictingCallsText(run) +
+    lines.map((line) => `   ${line}\n`).join('')
+  )
+}
+
+/** The conflicting operations of a user's model, which are not in the history of the store. */
+function conflictingCallsText({ verdict, history, calls = [] }: Run): string {
+  const lines = verdict.violations
+    .flatMap(({ operations }) => operations)
+    .map((id) => {
+      const call = calls[id - history.operations.length]
+      if (!call) return ''
+      const end = call.returnMs === undefined ? 'onwards' : `to ${seconds(call.returnMs)}`
+      return `${indent}${seconds(call.callMs)} ${end}  #${id} ${call.client} ${call.text}\n`
+    })
+  return lines.join('')
 }
 
 export function missesText({ misses = [] }: Run): string {
