@@ -55,7 +55,8 @@ function check(history: History, model: AnyModel, budget: Budget): ModelVerdict 
   const all = Array.from(history, (operation, id) => exchangeOf(operation, id, model))
   const groups = groupsOf(all, history, model)
   const orders: (readonly number[])[] = []
-  let doubt = all.some(isCompleted) ? undefined : 'no operation returned'
+  const isTested = all.some(isCompleted) || (isFromCatalog(model) && model.holdsVacuously)
+  let doubt = isTested ? undefined : 'no operation returned'
   for (const [operations, found] of inTurns(
     groups,
     (group) => checkGroup(group, all, model, budget),
@@ -117,6 +118,13 @@ function problemOfValues(
   for (const name in input)
     if (name !== 'type' && name !== 'value' && !fields.includes(name) && !isAbsent(input[name]))
       return `has the unknown field "${name}" in its input`
+  if (
+    fields.length === 0 &&
+    !isAbsent(input['value']) &&
+    isCompleted(exchange) &&
+    exchange.output === undefined
+  )
+    return 'has a value in its input, where an output was expected'
   try {
     for (const name of fields) {
       if (!(name in input)) return `needs the field "${name}" in its input`
@@ -171,14 +179,14 @@ function verify(
   model: AnyModel,
   budget: Budget,
 ): void {
-  const stepInPlace = isFromCatalog(model) && model.stepInPlace
+  const instance = isFromCatalog(model) && model.instance?.(model.init())
   let state = model.init()
   const flaw = flawOf(order, operations, ({ input, output }) => {
     budget.spend(5)
-    if (stepInPlace) return stepInPlace(state, input, output)
-    const [isLegal, next] = model.step(state, input, output)
-    state = next
-    return isLegal
+    if (instance) return instance(input, output)
+    const result = model.step(state, input, output)
+    state = result[1]
+    return result[0]
   })
   if (flaw === undefined) return
   assert(!isFromCatalog(model), `the order that was found ${flaw}`)

@@ -29,10 +29,11 @@ export class ModelSpace implements Space {
     this.#operations = operations
     this.#budget = budget
     const kinds = new Map<string | number, number>()
-    const candidates = operations.map(({ input, output, callMs, returnMs, isOptional = false }, index) => {
+    const candidates = operations.map((operation, index) => {
+      const { input, output, callMs, returnMs, isOptional = false } = operation
       budget.spend(10)
       const isReadOnly = model.isReadOnly?.(input, output) === true
-      const text = kindText(input, output) ?? index
+      const text = operation.kind ?? kindText(input, output) ?? index
       const kind = kinds.get(text) ?? index
       if (kind === index) kinds.set(text, kind)
       return { index, kind, callMs, returnMs, isReadOnly, isOptional }

@@ -28,9 +28,13 @@ export function findConflict(
   }
   let conflict = suspectCounts.map((count) => due.slice(-count)).find(isConflict)
   if (!conflict) return undefined
-  for (const suspect of conflict.slice(0, -1)) {
-    const rest: Candidate[] = conflict.filter((each) => each !== suspect)
-    if (isConflict(rest)) conflict = rest
+  // Drops the suspects in ever smaller runs, as delta debugging does.
+  for (let length = conflict.length >> 1; length > 0; length >>= 1) {
+    for (let at = 0; at + length < conflict.length; ) {
+      const rest: Candidate[] = conflict.toSpliced(at, length)
+      if (isConflict(rest)) conflict = rest
+      else at += length
+    }
   }
   return conflict.map(({ index }) => index)
 }

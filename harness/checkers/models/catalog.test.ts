@@ -154,3 +154,22 @@ t.test("a register starts with its initial value, and only Knossos' ignores a re
   t.same(resultsOf(models.register(1)), ['violated', 'violated', 'held'])
   t.same(resultsOf(models.knossosRegister()), ['held', 'held', 'violated'])
 })
+
+t.test('an operation that a model would misread is refused', async (t) => {
+  const cases = [
+    ['register', { type: 'raed' }, 1],
+    ['register', { type: 'read', value: 1 }, undefined],
+    ['register', { type: 'write', key: 'a', value: 1 }, undefined],
+    ['register', { type: 'write', value: 1 }, false],
+    ['register', { type: 'cas', expected: 1, value: 2 }, 'ok'],
+    ['multiRegister', { type: 'txn', value: [['w', 'a', 1]] }, [['w', 'a', 2]]],
+    ['queue', { type: 'dequeue' }, undefined],
+    ['set', { type: 'read' }, 3],
+    ['counter', { type: 'add', value: 1 }, 5],
+  ] as const
+  for (const [name, input, output] of cases)
+    t.throws(
+      () => checkAgainstModel([{ input, output, callMs: 0, returnMs: 1 }], modelOf(name)),
+      /^operation 0 /,
+    )
+})

@@ -7,6 +7,7 @@ export function knossosRegister(initial: unknown = 0): ReturnType<typeof registe
   const isBlank = (type: string, output: unknown): boolean => type === 'read' && isAbsent(output)
   return {
     ...model,
+    holdsVacuously: true,
     step: (value, input, output) =>
       isBlank(input.type, output) ? [true, value] : model.step(value, input, output),
     split: (operations) => [operations.filter(({ input, output }) => !isBlank(input.type, output))],

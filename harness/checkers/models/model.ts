@@ -35,10 +35,12 @@ export interface Conflict {
 export interface CatalogModel<State, Input, Output> extends Model<State, Input, Output> {
   /** The types of input, with the other fields that each must have. */
   readonly inputFields: Readonly<Record<string, readonly string[]>>
+  /** A history in which no operation returned holds. Otherwise it is inconclusive, since it tested nothing. */
+  readonly holdsVacuously?: boolean
   /** Completes the sentence "operation 3 …" if the operation is invalid in another way. */
   problemOf?(operation: Exchange<Input, Output>): string | undefined
-  /** `step` on a state that it may change, so that verifying an order does not copy a large one. */
-  stepInPlace?(state: State, input: Input, output: Output | undefined): boolean
+  /** Like `step` on one object that starts as `initial`, so that verifying an order copies no large state. */
+  instance?(initial: State): (input: Input, output: Output | undefined) => boolean
   /** Divides the operations of one key into groups that do not affect each other. */
   split?(operations: readonly Exchange<Input, Output>[]): Iterable<readonly Exchange<Input, Output>[]>
   /** An easier problem that has an order exactly if this one has. Its ids must give an order of this one. */
@@ -49,8 +51,12 @@ export type AnyModel = Model<unknown, unknown, unknown>
 
 export interface Problem<State = unknown, Input = unknown> {
   readonly model: Model<State, Input, unknown>
-  /** An optional operation takes effect in its interval, or never. One that ends before its call is left out. */
-  readonly operations: readonly (Exchange<Input> & { readonly isOptional?: boolean })[]
+  readonly operations: readonly (Exchange<Input> & {
+    /** It takes effect in its interval, or never. An operation that ends before its call is left out. */
+    readonly isOptional?: boolean
+    /** Equal for equal inputs and outputs, which saves comparing those. */
+    readonly kind?: string
+  })[]
 }
 
 export function conflictOf(reason: string, operations: readonly (Timed | undefined)[]): Conflict {

@@ -12,17 +12,25 @@ export function queue(): CatalogModel<unknown[], QueueInput, unknown> {
     inputFields: { enqueue: ['value'], dequeue: [] },
     problemOf: (operation) => {
       const { input, output } = operation
+      if (input.type === 'enqueue' && output === false && input.value !== false)
+        return 'has failed, so it must be left out'
       if (input.type === 'enqueue') return isAbsent(input.value) ? 'needs a value other than null' : undefined
       return isCompleted(operation) && output === undefined
         ? 'needs a value or null as its output'
         : undefined
     },
     init: () => [],
-    step: (before, input, output) => {
-      const items = [...before]
-      return [stepInPlace(items, input, output), items]
+    step: (items, input, output) =>
+      input.type === 'enqueue'
+        ? [true, [...items, input.value]]
+        : [isTaken(items[0], output), items.slice(1)],
+    instance: (items) => {
+      let head = 0
+      return (input, output) =>
+        input.type === 'enqueue'
+          ? items.push(input.value) > 0
+          : isTaken(head < items.length ? items[head++] : null, output)
     },
-    stepInPlace,
     stateKey: (items) => items,
     isReadOnly: ({ type }, output) => type === 'dequeue' && output === null,
     decide: (operations, initial) => {
@@ -41,8 +49,6 @@ export function queue(): CatalogModel<unknown[], QueueInput, unknown> {
   }
 }
 
-function stepInPlace(items: unknown[], input: QueueInput, output: unknown): boolean {
-  if (input.type === 'enqueue') return items.push(input.value) > 0
-  const first = items.shift()
+function isTaken(first: unknown, output: unknown): boolean {
   return output === undefined || valueKey(output) === valueKey(first)
 }

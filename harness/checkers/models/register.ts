@@ -10,10 +10,13 @@ import type { CatalogModel } from './model.ts'
 export function register(initial: unknown = null): CatalogModel<unknown, RegisterInput, unknown> {
   return {
     inputFields: { read: [], write: ['value'], delete: [], cas: ['expected', 'value'] },
-    problemOf: (operation) =>
-      operation.input.type === 'cas' && isCompleted(operation) && typeof operation.output !== 'boolean'
-        ? 'needs true or false as its output'
-        : undefined,
+    problemOf: (operation) => {
+      const { input, output } = operation
+      if (input.type === 'write' && output === false && input.value !== false)
+        return 'has failed, so it must be left out'
+      const lacksResult = input.type === 'cas' && isCompleted(operation) && typeof output !== 'boolean'
+      return lacksResult ? 'needs true or false as its output' : undefined
+    },
     init: () => initial,
     step: (value, input, output) => {
       if (input.type === 'read') return [valueKey(output) === valueKey(value), value]

@@ -36,7 +36,7 @@ export function set(): CatalogModel<Set<ValueKey>, SetInput, unknown> {
       const elements = input.type === 'add' || input.type === 'remove' ? new Set(before) : before
       return [stepInPlace(elements, input, output), elements]
     },
-    stepInPlace,
+    instance: (elements) => (input, output) => stepInPlace(elements, input, output),
     stateKey: (elements) => elements,
     isReadOnly: ({ type }, output) => type === 'read' || type === 'contains' || output === false,
     split: (operations) => (operations.some(isRead) ? [operations] : byElement(operations).values()),

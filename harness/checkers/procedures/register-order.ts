@@ -43,10 +43,11 @@ export function decideRegister(accesses: readonly Access[], initial: ValueKey): 
   const versions = versionsOf(accesses, sources)
   if ('conflict' in versions) return versions
   const required = accesses.filter((access) => isCompleted(access) || versions.has(access.writes))
-  const decision = orderBlocks(required, versions, initial)
   const isLeftOut = ({ reads, excludes }: Access): boolean =>
     excludes !== undefined || (reads !== undefined && !versions.has(reads))
-  if ('conflict' in decision || !required.some(isLeftOut)) return decision
+  if (!required.some(isLeftOut)) return orderBlocks(required, versions, initial)
+  const partial = versions.size > 0 && orderBlocks(required, versions, initial)
+  if (partial && 'conflict' in partial) return partial
   return findStaleRead(accesses, initial) ?? findWrongFailure(accesses, versions)
 }
 

@@ -13,7 +13,13 @@ import { addTo } from '../sorted.ts'
 import { type Access, sourcesOf } from './register-access.ts'
 
 /** Values are numbered from 1, and 0 stands for all that nobody asks for. */
-type Move = readonly [reads: number, excludes: number, nextState: number, countedReads: number]
+interface Move {
+  readonly reads: number
+  readonly excludes: number
+  /** The state after a write. */
+  readonly next: number
+  readonly countedReads: number
+}
 
 const none = -1
 
@@ -43,23 +49,24 @@ export function registerProblem(accesses: readonly Access[], initial: ValueKey):
   const operations = accesses.map((access) => {
     const { id, callMs, reads, excludes, writes } = access
     const next = writes === undefined ? none : stateOf(writes)
-    const input: Move = [
-      numbers.get(reads) ?? none,
-      numbers.get(excludes) ?? none,
+    const input: Move = {
+      reads: numbers.get(reads) ?? none,
+      excludes: numbers.get(excludes) ?? none,
       next,
-      Number(isCounted(access)),
-    ]
+      countedReads: Number(isCounted(access)),
+    }
+    const kind = `${input.reads} ${input.excludes} ${next} ${input.countedReads}`
     const isOptional = !isCompleted(access) && !readCounts.has(writes)
     const returnMs = isOptional ? usefulUntilMs(access) : returnOf(access)
-    return { id, callMs, returnMs, input, output: undefined, isOptional }
+    return { id, callMs, returnMs, input, output: undefined, isOptional, kind }
   })
   return {
     operations,
     model: {
       init: () => stateOf(initial),
       // A read lowers the count, but that only ever allows more.
-      isReadOnly: ([, , next]) => next === none,
-      step: (state, [reads, excludes, next, countedReads]) => {
+      isReadOnly: ({ next }) => next === none,
+      step: (state, { reads, excludes, next, countedReads }) => {
         const value = state % base
         const isLegal = (reads === none || reads === value) && excludes !== value
         const left = state - countedReads * base

@@ -21,6 +21,7 @@ export interface LinearizabilityBenchOptions {
 interface Measurement {
   readonly results: readonly ('held' | 'violated' | 'unknown')[]
   readonly cpuMs: number
+  readonly warmMs?: number
   readonly peakMiB?: number
 }
 
@@ -52,9 +53,15 @@ function benchSet(
       if (status !== 0) throw new Error(`${program} failed on ${set.label}: ${error?.message ?? stderr}`)
       return JSON.parse(stdout)
     })
-    const { results = [], cpuMs = NaN, peakMiB } = all.sort((a, b) => a.cpuMs - b.cpuMs)[rounds >> 1] ?? {}
+    const {
+      results = [],
+      cpuMs = NaN,
+      warmMs,
+      peakMiB,
+    } = all.sort((a, b) => a.cpuMs - b.cpuMs)[rounds >> 1] ?? {}
     const missed = cases.filter(({ isValid }, at) => results[at] !== (isValid ? 'held' : 'violated')).length
-    if (missed === 0) return `${Math.round(cpuMs)} ms${peakMiB ? `, ${Math.round(peakMiB)} MiB` : ''}`
+    const detail = warmMs ? `, warm ${Math.round(warmMs)} ms` : peakMiB ? `, ${Math.round(peakMiB)} MiB` : ''
+    if (missed === 0) return `${Math.round(cpuMs)} ms${detail}`
     process.exitCode = 1
     return `${missed} wrong or undecided`
   }

@@ -1,4 +1,5 @@
 /** Checks one set of histories in a process of its own, so that the time includes compiling the checker. */
+import type { Generated } from '../../../harness/checkers/generated-history.fixture.ts'
 import { models } from '../../../harness/checkers/models/catalog.ts'
 import type { AnyModel } from '../../../harness/checkers/models/model.ts'
 import { findingsOfHistory } from '../../../harness/checkers/user-run.ts'
@@ -13,9 +14,18 @@ const set = defined(
 const whole: AnyModel = models[set.model](set.initial)
 const model = variant === 'plain' ? { init: whole.init, step: whole.step } : whole
 const cases = set.load()
-const before = process.cpuUsage()
-const results = cases.map(({ history }) => findingsOfHistory(history, { model }).result)
-const { user, system } = process.cpuUsage(before)
-console.log(
-  JSON.stringify({ results, cpuMs: (user + system) / 1000, peakMiB: process.resourceUsage().maxRSS / 1024 }),
-)
+// In four of Knossos' histories no operation returned, which only the whole model accepts.
+const modelFor = (history: readonly Generated[]) =>
+  history.some(({ returnMs }) => returnMs !== undefined) ? model : whole
+
+function measure() {
+  const before = process.cpuUsage()
+  const results = cases.map(({ history }) => findingsOfHistory(history, { model: modelFor(history) }).result)
+  const { user, system } = process.cpuUsage(before)
+  return { results, cpuMs: (user + system) / 1000, peakMiB: process.resourceUsage().maxRSS / 1024 }
+}
+
+const first = measure()
+// A property checks many histories in one process. The fifth pass shows that speed.
+const warm = Array.from({ length: set.isSearchable ? 4 : 0 }, measure).at(-1)
+console.log(JSON.stringify({ ...first, warmMs: warm?.cpuMs }))
