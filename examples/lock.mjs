@@ -54,7 +54,9 @@ const property = fc.asyncProperty(pauses, async (pausesMs) => {
   const run = await simulate([], { task })
   // A run without faults is inconclusive about the store, but an error in the task is still a violation.
   if (run.verdict.result === 'violated') linearizable(run)
-  linearizable(history, counter)
+  // If every worker outlasts its lease, fencing refuses all writes, and there is nothing to check.
+  fc.pre(history.length > 0)
+  linearizable(history, counter, { onInconclusive: 'fail' })
 })
 
 const { failed, counterexample, errorInstance } = await fc.check(property, { numRuns: 5, seed: 1 })

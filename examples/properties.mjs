@@ -23,7 +23,7 @@ async function task({ store, sleep }) {
 
 await fc.assert(
   fc.asyncProperty(faults({ kinds: ['power-cut', 'partition', 'pause'] }), async (schedule) => {
-    linearizable(await simulate(schedule, { task }))
+    linearizable(await simulate(schedule, { task }), { onInconclusive: 'fail' })
   }),
   { numRuns: 2, seed: 1 },
 )

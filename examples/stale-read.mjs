@@ -3,7 +3,8 @@ import fc from 'fast-check'
 import { faults, keep, linearizable, simulate } from 'skedia/testing'
 
 const run = (schedule) => simulate(schedule, { reads: 'serializable' })
-const property = fc.asyncProperty(faults({ kinds: ['partition'] }), async (schedule) => linearizable(await run(schedule)))
+const holds = async (schedule) => linearizable(await run(schedule), { onInconclusive: 'fail' })
+const property = fc.asyncProperty(faults({ kinds: ['partition'] }), holds)
 const { counterexample, errorInstance } = await fc.check(property, { seed: 1 })
 const [schedule] = counterexample
 

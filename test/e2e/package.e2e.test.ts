@@ -14,7 +14,6 @@ import { tmpdir } from 'node:os'
 import { resolve } from 'node:path'
 import { promisify } from 'node:util'
 import t from 'tap'
-import { nightly } from '../../platform/testing/skip.ts'
 import { E2eCluster, testTimeoutMs } from './cluster.ts'
 
 t.setTimeout(2 * testTimeoutMs)
@@ -99,7 +98,7 @@ t.test("the examples pass, and the README's test is one of them", async (t) => {
   )
 })
 
-t.test('the examples that search for a counterexample find it', nightly, async (t) => {
+t.test('the examples that search for a counterexample find it', async (t) => {
   t.match(
     await run(process.execPath, 'stale-read.mjs'),
     /^\[\{"kind":"partition"[^{]*\]\nviolated\n.*read the older/,
@@ -113,6 +112,20 @@ t.test('the examples that search for a counterexample find it', nightly, async (
     stdout: /cannot be extended/,
   })
   t.match(await run(process.execPath, 'lock.mjs', '--fenced'), /held/)
+})
+
+t.test("the tutorial's history file gives its transcript, and a user's module can judge it", async (t) => {
+  const replay = (...args: string[]) =>
+    run(process.execPath, 'node_modules/skedia/bin/skedia.js', 'replay', ...args).catch(
+      (error: unknown) => error,
+    )
+  const page = readFileSync('docs/tutorials/linearizability.md', 'utf8')
+  const shown = /^ {5}✗ violated\n(.+\n)+/m.exec(page)?.[0].replace(/^ {4}/gm, '') ?? 'a transcript'
+  t.match(await replay('history.jsonl', '--model', 'register'), { code: 1, stdout: shown })
+  t.match(await replay('history.jsonl'), { code: 64, stderr: /--model register/ })
+  t.match(await replay('history.jsonl', '--model', 'queue'), { code: 64, stderr: /in line 1 needs an input/ })
+  writeFileSync(`${directory}/lax.mjs`, 'export default { init: () => 0, step: () => [true, 0] }')
+  t.match(await replay('history.jsonl', '--model', 'lax.mjs'), /✓ held/)
 })
 
 t.test('the first fault test fails, and passes with the fix that its page gives', async (t) => {
