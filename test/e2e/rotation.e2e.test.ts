@@ -10,6 +10,7 @@ import { createApiClient } from '../../client/index.ts'
 import { caNames } from '../../cluster/pki/certificate-plan.ts'
 import { renewingIdentity } from '../../cluster/pki/identities.ts'
 import { entriesOf } from '../../cluster/pki/rotation-file.ts'
+import { defined } from '../../platform/assert.ts'
 import { createSelfSigned } from '../../platform/node/certificates.ts'
 import { skipFile } from '../../platform/testing/skip.ts'
 import { E2eCluster, testTimeoutMs } from './cluster.ts'
@@ -73,11 +74,13 @@ void t.test(
       'the search works',
     )
 
-    // A paused process holds up a rotation of another key, which the second command then finds unfinished.
-    await cluster.mustSkedia('pause', 's1', '--no-measure')
+    // A process that hangs holds up a rotation of another key, which the second command then finds
+    // unfinished. After `skedia pause`, the rotation would refuse to begin.
+    const scheduler = defined(cluster.pids().get('s1'), 'the pid of s1')
+    process.kill(scheduler, 'SIGSTOP')
     t.match(await cluster.skedia('rotate', 'peer-ca', '--timeout=1'), { stderr: /has not finished/ })
     const rotation = cluster.mustSkedia('rotate')
-    await cluster.mustSkedia('resume', 's1')
+    process.kill(scheduler, 'SIGCONT')
     t.match(await rotation, 'replaced ca, front-proxy-ca, store-ca, peer-ca')
 
     t.notOk(await isTrusted(oldProxy))
