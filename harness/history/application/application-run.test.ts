@@ -68,6 +68,8 @@ t.test('one lost write is found among thousands of timeouts', async (t) => {
   t.same((await replayRun(run)).run.verdict, run.verdict)
   t.match(jepsenHistory(run.history.operations), ':type :info')
   t.throws(() => linearizable(run), /noLostWrites/)
+  await history.call('c1', 'anything', async () => 1)
+  t.ok(linearizable(history.operations, { init: () => 0, step: () => [true, 0] }), 'calls are judged apart')
 })
 
 t.test("recorded calls are judged by the user's model", async (t) => {

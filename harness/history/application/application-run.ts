@@ -148,6 +148,8 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
 
   async write(client: string, perform: (value: string, signal: AbortSignal) => unknown): Promise<boolean> {
     requireFunction('write(client, perform)', perform)
+    // A check of `operations` must not fail for a lost write, which is not among them.
+    recorders.delete(this.#recorder.calls)
     const value = nextValue()
     const finish = this.#recorder.begin(
       `${client}`,
