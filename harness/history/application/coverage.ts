@@ -57,7 +57,7 @@ export function coverageOf(attempts: readonly Attempt[], faults: readonly Inject
       warnings.push(`the client ${client} succeeded only before the faults`)
   const late = attempts.filter((attempt) => attempt.isWrite && periodOf(attempt, span) === 'after')
   if (late.length > 0 && !late.some(isAcknowledged))
-    warnings.push('no write was acknowledged after the faults; the clients may not have reconnected')
+    warnings.push('no write succeeded after the faults; the clients may not have reconnected')
   if (faults.some(({ evidence }) => evidence?.includes('syncing was not tested')))
     warnings.push(
       'syncing was not tested on volumes that are directories: they keep data that was not synced',
