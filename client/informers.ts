@@ -5,7 +5,7 @@ import type { Resource } from '../api/kind.ts'
 import type { Persisted } from '../api/persisted.ts'
 import type { TaskGroup } from '../platform/tasks.ts'
 import type { ApiClient, ApiObject, ClientPlatform, CollectionOptions } from './api-client.ts'
-import { type InformerGroup, ReflectedCache, type SharedInformer } from './shared-informer.ts'
+import { type InformerGroup, ReflectedCache, type SharedInformer } from './reflected-cache.ts'
 import { trusted } from '../api/meta/json.ts'
 
 export interface InformerScope extends CollectionOptions {

@@ -6,7 +6,9 @@
 import type { Address, HttpRequest, Listener, Network } from '../platform/network.ts'
 
 export interface EnforcedPolicies {
-  /** `selectingPolicies` as the kernel has them for a local pod. Undefined if it does not know the pod yet. */
+  /**
+   * `selectingPolicies` as the kernel has them for a local pod. Undefined if it does not know the pod yet.
+   */
   enforcedFor(podAddress: string): string | undefined
   /** Whether the kernel has every policy that was stored before this call. @throws ApiError */
   areCurrent(signal: AbortSignal): Promise<boolean>

@@ -133,14 +133,18 @@ export class Aggregator {
     return (await Promise.all(documents)).flatMap((document) => document ?? [])
   }
 
-  /** Returns the extension API that serves a path. Only after `catchUp` does undefined prove that none does. */
+  /**
+   * Returns the extension API that serves a path. Only after `catchUp` does undefined prove that none does.
+   */
   find(path: string): RemoteApi | undefined {
     this.#sync()
     const named = this.#known.size > 0 ? apiOfPath(path) : undefined
     return named && this.#known.get(`${named.group}/${named.version}`)?.api
   }
 
-  /** Whether the group is registered, but missing from discovery because none of its servers has responded. */
+  /**
+   * Whether the group is registered, but missing from discovery because none of its servers has responded.
+   */
   isUnavailable(group: string): boolean {
     const versions = [...this.#known.values()].filter(({ api }) => api.group === group)
     return versions.length > 0 && versions.every(({ resources }) => resources === undefined)

@@ -74,7 +74,9 @@ export class CacherSet {
     return cacher
   }
 
-  /** Returns the cache once it is loaded, for a reader that accepts stale objects. @throws DeadlineExceeded */
+  /**
+   * Returns the cache once it is loaded, for a reader that accepts stale objects. @throws DeadlineExceeded
+   */
   async stale(kind: { readonly storagePath: string }, timeoutMs: number = loadWaitMs): Promise<Cacher> {
     const cacher = this.for(kind)
     if (!cacher.isReady) await cacher.waitFor(0, timeoutMs)

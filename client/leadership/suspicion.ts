@@ -12,7 +12,9 @@ import type { LeaseView } from './lease-view.ts'
 
 /** The pause before each confirming read. */
 const roundMs = 100
-/** The limit of that pause on a slow machine. One long wait for the CPU raises the slowdown for many seconds. */
+/**
+ * The limit of that pause on a slow machine. One long wait for the CPU raises the slowdown for many seconds.
+ */
 const roundMsMax = 500
 /**
  * The number of confirming reads. A holder that still runs renews at once when its connection is reported as

@@ -62,8 +62,8 @@ export interface ControllerManagerConfig {
 export interface ReconcileResult {
   readonly requeueAfterMs?: number | undefined
   /**
-   * Says what cannot go on until a kind can be read. `skedia status` shows it. Without `requeueAfterMs`, the key
-   * is retried with backoff.
+   * Says what cannot go on until a kind can be read. `skedia status` shows it. Without `requeueAfterMs`, the
+   * key is retried with backoff.
    */
   readonly wait?: string | undefined
 }
@@ -102,8 +102,8 @@ export interface ControllerContext {
    */
   informer<T extends ApiObject>(resource: Resource<T>, scope?: InformerScope): Informer<Persisted<T>>
   /**
-   * The same cache, once it includes every write that preceded this call. Use this, or a live read, before the
-   * absence of an object leads to something that cannot be undone.
+   * The same cache, once it includes every write that preceded this call. Use this, or a live read, before
+   * the absence of an object leads to something that cannot be undone.
    * @throws ApiError
    */
   current<T extends ApiObject>(resource: Resource<T>): Promise<Informer<Persisted<T>>>

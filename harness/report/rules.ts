@@ -14,6 +14,8 @@ const rules: ReadonlyMap<string, string> = new Map(
   Object.entries({
     'commit rule':
       'A leader may commit an entry only if a majority has it on disk and the entry is from its own term. An entry of an earlier term can still be overwritten by another leader even if a majority has it, so it is committed only together with a later entry (Raft paper, 5.4.2 and Figure 8).',
+    'network policies':
+      'No container starts before its node enforces every NetworkPolicy that selects its pod and is older than the pod.',
     'read index':
       'A read must include every entry that was committed before it began. A leader may therefore allow a read only after it has committed in its own term and a majority has confirmed that it still leads (Raft dissertation, 6.4).',
     'election safety':

@@ -77,7 +77,9 @@ function policyProblem(before: Stored, after: Stored | undefined, view: View): P
   )
 }
 
-/** An object that referred to an owner when the collector recorded it must not be deleted for that reference. */
+/**
+ * An object that referred to an owner when the collector recorded it must not be deleted for that reference.
+ */
 function orphanProblem({ kind, key, before }: ObjectChange, { objects }: View): Problem {
   if (isCommon(kind)) return undefined
   const records = objects.history(configMaps, orphanedOwnersKey)

@@ -115,7 +115,9 @@ function scenarioOf(seed: bigint, workload?: string): ControllersScenario {
   }
 }
 
-/** The pod collector reads a Node only after its cache has lacked it for 40 s, and usual stalls are shorter. */
+/**
+ * The pod collector reads a Node only after its cache has lacked it for 40 s, and usual stalls are shorter.
+ */
 function stuckNodesOf(random: Random, workloads: readonly string[]): Partial<ControllersScenario> {
   if (!workloads.includes('outages') || random.int(3) > 0) return {}
   return { rates: onlyStalls, aim: { counter: stuckBefore('pod-garbage-collector get nodes'), attempt: 1 } }

@@ -40,7 +40,9 @@ export class ModelProxy {
     this.#simulation.background('proxy', listening)
   }
 
-  /** No stale cache excuses a container that starts before the rules of a policy that is older than its pod. */
+  /**
+   * No stale cache excuses a container that starts before the rules of a policy that is older than its pod.
+   */
   startProblem({ podNamespace, podName, podUid }: ContainerOwner): Problem {
     const key = objectKey(podNamespace, podName)
     const creation = this.#objects.history(pods, key).find(({ after }) => after?.metadata.uid === podUid)

@@ -59,7 +59,7 @@ export const criticalFiles: readonly string[] = [
   'client/leadership/',
   'client/pages.ts',
   'client/reflector.ts',
-  'client/shared-informer.ts',
+  'client/reflected-cache.ts',
   'client/transport.ts',
   'client/work-queue.ts',
   'controllers/cronjob/controller.ts',

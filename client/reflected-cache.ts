@@ -1,5 +1,5 @@
 /**
- * An informer whose reader must say how old the data may be. README.md lists the readers.
+ * An informer whose reader must say how old the data may be (docs/decisions/caches.md).
  *
  * A watch can fall behind without any error, so a cache never knows by itself that it is current. It is
  * current only for a reader that has just made it catch up.
