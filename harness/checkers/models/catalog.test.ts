@@ -116,7 +116,8 @@ t.test(
     for (let run = 0; run < runs(300); run += 1) {
       const [name, subject] = pick(random, Object.entries(subjects))
       const shape = {
-        count: 24,
+        // The plain search, which is the reference here, tries every order of the values in a queue.
+        count: name === 'queue' ? 14 : 24,
         clients: 3,
         values: pick(random, [0, 0, 12]),
         timeouts: 0.08,
@@ -172,4 +173,21 @@ t.test('an operation that a model would misread is refused', async (t) => {
       () => checkAgainstModel([{ input, output, callMs: 0, returnMs: 1 }], modelOf(name)),
       /^operation 0 /,
     )
+})
+
+t.test('a queue with repeated values and no timeouts needs only a short search', async (t) => {
+  const random = seededRandom(3n)
+  const resultOf = (history: readonly Generated[]) =>
+    checkAgainstModel(history, models.queue(), { stepsMax: 5_000_000 }).result
+  const results = Array.from({ length: 50 }, () => {
+    const valid = generateHistory(subjects.queue, random, {
+      count: 40,
+      clients: 3,
+      values: 12,
+      timeouts: 0,
+      durationMsMax: 6,
+    })
+    return resultOf(damage(valid, valid, random))
+  })
+  t.same([...new Set(results)].sort(), ['held', 'violated'])
 })

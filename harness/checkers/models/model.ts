@@ -44,7 +44,7 @@ export interface CatalogModel<State, Input, Output> extends Model<State, Input, 
   /** Divides the operations of one key into groups that do not affect each other. */
   split?(operations: readonly Exchange<Input, Output>[]): Iterable<readonly Exchange<Input, Output>[]>
   /** An easier problem that has an order exactly if this one has. Its ids must give an order of this one. */
-  simplify?(operations: readonly Exchange<Input, Output>[], initial: State): Problem
+  simplify?(operations: readonly Exchange<Input, Output>[], initial: State): Problem | undefined
 }
 
 export type AnyModel = Model<unknown, unknown, unknown>

@@ -1,7 +1,8 @@
 /** A first-in, first-out queue. A dequeue returns null if it is empty. */
 import { type Exchange, isAbsent, isCompleted } from '../../history/model-operation.ts'
 import { type ValueKey, valueKey } from '../../history/values.ts'
-import { decideQueue } from '../procedures/queue-order.ts'
+import { decideQueue, type QueueHistory } from '../procedures/queue-order.ts'
+import { queueProblem } from '../procedures/queue-problem.ts'
 import { addTo } from '../sorted.ts'
 import type { CatalogModel } from './model.ts'
 
@@ -33,20 +34,22 @@ export function queue(): CatalogModel<unknown[], QueueInput, unknown> {
     },
     stateKey: (items) => items,
     isReadOnly: ({ type }, output) => type === 'dequeue' && output === null,
-    decide: (operations, initial) => {
-      if (initial.length > 0) return undefined
-      const [enqueues, dequeues] = [new Map<ValueKey, Exchange[]>(), new Map<ValueKey, Exchange[]>()]
-      const [empty, pending] = [new Array<Exchange>(), new Array<Exchange>()]
-      for (const operation of operations) {
-        const { input, output } = operation
-        if (input.type === 'enqueue') addTo(enqueues, valueKey(input.value), operation)
-        else if (output === undefined) pending.push(operation)
-        else if (output === null) empty.push(operation)
-        else addTo(dequeues, valueKey(output), operation)
-      }
-      return decideQueue({ enqueues, dequeues, empty, pending })
-    },
+    decide: (operations, { length }) => (length === 0 ? decideQueue(historyOf(operations)) : undefined),
+    simplify: (operations, { length }) => (length === 0 ? queueProblem(historyOf(operations)) : undefined),
   }
+}
+
+function historyOf(operations: readonly Exchange<QueueInput>[]): QueueHistory {
+  const [enqueues, dequeues] = [new Map<ValueKey, Exchange[]>(), new Map<ValueKey, Exchange[]>()]
+  const [empty, pending] = [new Array<Exchange>(), new Array<Exchange>()]
+  for (const operation of operations) {
+    const { input, output } = operation
+    if (input.type === 'enqueue') addTo(enqueues, valueKey(input.value), operation)
+    else if (output === undefined) pending.push(operation)
+    else if (output === null) empty.push(operation)
+    else addTo(dequeues, valueKey(output), operation)
+  }
+  return { enqueues, dequeues, empty, pending }
 }
 
 function isTaken(first: unknown, output: unknown): boolean {
