@@ -188,6 +188,7 @@ const entryPatterns: Readonly<Record<string, RegExp>> = {
   'cli/catalog.ts': /^export const (\w+)(?:: Subcommand\b| = \w+Command\()/gm,
   'controllers/catalog.ts': /^export const (\w+)(?:: Controller\b| = \w+Controller\b)/gm,
   'harness/checkers/invariants/catalog.ts': /^export const (\w+): Invariant\b/gm,
+  'harness/checkers/models/catalog.ts': /^export function (\w+)\([^)]*\): CatalogModel</gm,
   'harness/workloads/catalog.ts': /^export const (\w+): Workload\b/gm,
   'harness/sim/layers/catalog.ts': /^export const (\w+): Layer\b/gm,
   'scheduler/plugins/catalog.ts': /^export function (\w+)\([^)]*\): Plugin /gm,

@@ -1,4 +1,6 @@
-/** `skedia replay`: replays a saved run step by step, or checks a history file. See `docs/guides/checking.md`. */
+/**
+ * `skedia replay`: replays a saved run step by step, or checks a history file. See `docs/guides/checking.md`.
+ */
 
 import { CliError } from '../../component/cli-error.ts'
 import { absolute } from '../../cluster/directory/location.ts'

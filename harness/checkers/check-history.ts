@@ -66,7 +66,9 @@ export function checkHistory(
   ])
 }
 
-/** For a workload that is still running. Requests in flight count as unknown, so no later event undoes a yes. */
+/**
+ * For a workload that is still running. Requests in flight count as unknown, so no later event undoes a yes.
+ */
 export function showsViolation(history: History, reads: ReadMode | undefined): boolean {
   const log = storeLogOf(history)
   return (

@@ -58,7 +58,9 @@ t.test('a hard key does not hide the violation of an easy one', async (t) => {
 })
 
 t.test('keys that do not fit into memory together are checked one after another', async (t) => {
-  const history = [...'abcdefgh'].flatMap((key) => crowdOf(6, key).map((each) => ({ ...each, output: 5 })))
+  const history = 'abcdefgh'
+    .split('')
+    .flatMap((key) => crowdOf(6, key).map((each) => ({ ...each, output: 5 })))
   t.equal(check(history, queue, { memoryBytes: 1_000_000 }).result, 'held')
 })
 

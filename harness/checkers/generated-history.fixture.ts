@@ -124,7 +124,7 @@ export function generateHistory(
     fresh: () => (values ? random.int(values) : ++serial),
     recent: () => (values ? random.int(values) : serial + 1 - random.int(4)),
   })
-  const freeMs = new Array<number>(clients).fill(0)
+  const freeMs = Array.from({ length: clients }, () => 0)
   const spans = Array.from({ length: count }, () => {
     const idleMs = Math.min(...freeMs)
     const [callMs, tookMs] = [

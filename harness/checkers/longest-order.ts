@@ -9,7 +9,10 @@ import { StoreSpace } from './store-space.ts'
 import { execute } from './transaction.ts'
 import { type Partition, partitionsOf, partsOf } from './partition.ts'
 
-/** The states show only the keys of the operation `id`. Undefined if it had no response, or the search gives up. */
+/**
+ * The states show only the keys of the operation `id`. Undefined if it had no response, or the search gives
+ * up.
+ */
 export function longestOrder(operations: readonly Operation[], id: number): Linearization | undefined {
   const isStuck = (operation: Operation): boolean => operation.id === id
   const partition = partitionsOf(operations).find(({ completed }) => completed.some(isStuck))

@@ -130,7 +130,9 @@ export class StoreSpace implements Space {
     return [...completed, ...pending]
   }
 
-  /** Undefined if the operation would take the next one's revision, or skip that of an observed unknown write. */
+  /**
+   * Undefined if the operation would take the next one's revision, or skip that of an observed unknown write.
+   */
   #revisionAfter({ revision, position }: Snapshot, index: number): number | undefined {
     const nextSeen =
       this.#seenRevisions[countBefore(this.#seenRevisions, (seen) => seen <= revision)] ?? Infinity

@@ -1,11 +1,11 @@
 /**
  * Reads the records of a file of EDN (https://github.com/edn-format/edn) or JSON, each with its line.
  *
- * A checker must not guess. The `edn-data` package accepts unbalanced brackets and truncated files, and both it
- * and `JSON.parse` round 64-bit integers, which would make different values equal.
+ * A checker must not guess. The `edn-data` package accepts unbalanced brackets and truncated files, and both
+ * it and `JSON.parse` round 64-bit integers, which would make different values equal.
  *
- * Keywords, symbols and characters become strings, and lists become arrays. A map becomes an object if all its
- * keys are strings. Tags are dropped, so a record such as `#jepsen.history.Op{…}` is a map.
+ * Keywords, symbols and characters become strings, and lists become arrays. A map becomes an object if all
+ * its keys are strings. Tags are dropped, so a record such as `#jepsen.history.Op{…}` is a map.
  */
 
 export type Syntax = 'edn' | 'json'

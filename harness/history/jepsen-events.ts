@@ -83,7 +83,10 @@ export class JepsenEvents {
       .map((each) => operationOf(isWrapped ? unwrap(each) : each))
   }
 
-  /** As in Jepsen, the order of the events counts. Their times may be absent or step back, and only space them. */
+  /**
+   * As in Jepsen, the order of the events counts. Their times may be absent or step back, and only space
+   * them.
+   */
   #advance(time: unknown): number {
     const timeNs = typeof time === 'number' || typeof time === 'bigint' ? Number(time) : NaN
     if (!(Math.abs(timeNs) < 2 ** 64)) return ++this.#nowMs

@@ -27,6 +27,7 @@ t.test('the seed determines the schedule, and a long one includes every possible
     firstRound: [],
     sequences: [],
     rest: [],
+    omitted: [],
   })
 })
 

@@ -196,7 +196,10 @@ async function record({ clock, random }: CheckPlatform, subject: Subject, sample
   }
 }
 
-/** Checking a history blocks the clients, so `find` is skipped until a multiple of its last duration has passed. */
+/**
+ * Checking a history blocks the clients, so `find` is skipped until a multiple of its last duration has
+ * passed.
+ */
 function occasionally(clock: Clock, find: () => Promise<boolean>): () => Promise<boolean> {
   let dueMs = 0
   return async () => {

@@ -43,7 +43,9 @@ function problemOf(operation: Counted): string | undefined {
     : undefined
 }
 
-/** Finds a count beyond all changes in the direction `sign` that had begun, less the others that had ended. */
+/**
+ * Finds a count beyond all changes in the direction `sign` that had begun, less the others that had ended.
+ */
 function findOutOfRange(operations: readonly Counted[], initial: number, sign: 1 | -1): Conflict | undefined {
   const towards = operations.filter(({ input }) => sign * amountOf(input) > 0)
   const against = operations.filter(({ input }) => sign * amountOf(input) < 0)

@@ -35,7 +35,9 @@ export interface Conflict {
 export interface CatalogModel<State, Input, Output> extends Model<State, Input, Output> {
   /** The types of input, with the other fields that each must have. */
   readonly inputFields: Readonly<Record<string, readonly string[]>>
-  /** A history in which no operation returned holds. Otherwise it is inconclusive, since it tested nothing. */
+  /**
+   * A history in which no operation returned holds. Otherwise it is inconclusive, since it tested nothing.
+   */
   readonly holdsVacuously?: boolean
   /** Completes the sentence "operation 3 …" if the operation is invalid in another way. */
   problemOf?(operation: Exchange<Input, Output>): string | undefined

@@ -1,6 +1,6 @@
 /**
- * A set. `read` returns all elements, in any order. `add` and `remove` may return whether they changed the set.
- * Without `read`, each element is an object of its own with two states, for which the search is fast.
+ * A set. `read` returns all elements, in any order. `add` and `remove` may return whether they changed the
+ * set. Without `read`, each element is an object of its own with two states, for which the search is fast.
  */
 import { type Exchange, isCompleted } from '../../history/model-operation.ts'
 import { type ValueKey, valueKey } from '../../history/values.ts'

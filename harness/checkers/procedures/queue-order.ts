@@ -1,11 +1,12 @@
 /**
  * Decides a queue whose values are enqueued once, in O(n log n) time. Such a history is linearizable unless a
  * value is invented or dequeued twice, one value overtakes another, or the queue is found empty while it
- * certainly holds some value (Henzinger, Sezgin and Vafeiadis 2013; see also arXiv 2410.04581 and 2509.17795).
+ * certainly holds some value (Henzinger, Sezgin and Vafeiadis 2013; see also arXiv 2410.04581 and
+ * 2509.17795).
  *
- * A pending enqueue takes part only if its value was dequeued. A pending dequeue may have taken any value that
- * nobody received. The earlier such a value's enqueue returned, the sooner it must go, so the values get the
- * pending dequeues in that order.
+ * A pending enqueue takes part only if its value was dequeued. A pending dequeue may have taken any value
+ * that nobody received. The earlier such a value's enqueue returned, the sooner it must go, so the values get
+ * the pending dequeues in that order.
  */
 import { defined } from '../../../platform/assert.ts'
 import {

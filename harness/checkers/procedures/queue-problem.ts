@@ -1,7 +1,7 @@
 /**
  * Prepares the search of a queue with repeated values. The n-th value to enter is the n-th to leave, and real
- * time bounds the rank of each dequeue. A wrong order of enqueues is therefore refused at once, instead of when
- * its values reach the front. The values that no client can have received are all alike.
+ * time bounds the rank of each dequeue. A wrong order of enqueues is therefore refused at once, instead of
+ * when its values reach the front. The values that no client can have received are all alike.
  */
 import { byCall, byReturn, type Timed } from '../../history/model-operation.ts'
 import type { ValueKey } from '../../history/values.ts'

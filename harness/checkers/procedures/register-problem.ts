@@ -1,5 +1,6 @@
 /**
- * Prepares the search of a register that `register-order.ts` cannot decide, with what the whole history shows:
+ * Prepares the search of a register that `register-order.ts` cannot decide, with what the whole history
+ * shows:
  *
  * - The only write of a value takes effect before the first read of it returns, even if the write is pending.
  * - Such a value may not be overwritten while reads of it are left, so the state counts them.
@@ -92,7 +93,9 @@ function deadlinesOf(
   return (access) => deadlinesMs.get(access) ?? access.returnMs
 }
 
-/** Runs the problems of several registers side by side. No pending operation may read, and none may exclude. */
+/**
+ * Runs the problems of several registers side by side. No pending operation may read, and none may exclude.
+ */
 export function productOf(
   operations: readonly Timed[],
   registers: readonly Problem<number, Move>[],

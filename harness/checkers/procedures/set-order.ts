@@ -1,6 +1,7 @@
 /**
  * Decides a set that only grows, and to which each element is added once. Every read must include the smaller
- * ones, which fixes the order of the reads. An addition belongs just before the first read that has its element.
+ * ones, which fixes the order of the reads. An addition belongs just before the first read that has its
+ * element.
  */
 import { byCall, isCompleted, shortText, type Timed } from '../../history/model-operation.ts'
 import type { ValueKey } from '../../history/values.ts'

@@ -1,8 +1,9 @@
 /**
  * The CPU time of the linearizability checker, without reading the histories. A wrong verdict fails the run.
  *
- * The program of `--porcupine` is called with the name of a model, its initial value as JSON, and one file for
- * each history. A line of a file is an operation as `readHistory` returns it. The program prints a `Measurement`.
+ * The program of `--porcupine` is called with the name of a model, its initial value as JSON, and one file
+ * for each history. A line of a file is an operation as `readHistory` returns it. The program prints a
+ * `Measurement`.
  */
 import { spawnSync } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
