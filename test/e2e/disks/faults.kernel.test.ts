@@ -48,14 +48,18 @@ t.test(
   async (t) => {
     const [before] = await nodeInfos()
     await inPod('a', 'echo unsynced >/data/kept')
-    await cluster.faults.run([{ kind: 'power-off', target: 'node/n1', ...now }])
+    for (const one of databases) await deploy(cluster, one)
+    const schedule = [{ kind: 'power-off', target: 'node/n1', ...now }] as const
+    t.has(await runTrial(cluster, databases, { set: 'control', schedule }), {
+      nats: { lost: 0 },
+      etcd: { lost: 0 },
+    })
     t.equal(await inPod('a', 'cat /data/kept /host/var/log/position; ls /host/run'), 'unsynced\na\n')
     await cluster.waitFor('a new boot id', async () => (await nodeInfos())[0]?.bootID !== before?.bootID)
   },
 )
 
 t.test('in a power cut NATS loses writes, and neither etcd nor another node does', { timeout }, async (t) => {
-  for (const one of databases) await deploy(cluster, one)
   await inPod('b', 'echo unsynced >/data/kept')
   const schedule = [{ kind: 'power-cut', target: 'node/n1', ...now }] as const
   const tallies = await runTrial(cluster, databases, { set: 'writes', schedule })

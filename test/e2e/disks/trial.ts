@@ -23,7 +23,8 @@ export interface Tally {
 }
 
 const callTimeoutMs = 3_000
-const writeEveryMs = 20
+/** Even without synchronous commits PostgreSQL syncs every 200 ms, so a slow client often loses nothing. */
+const writeEveryMs = 2
 const reconnectMs = 500
 const warmUpWrites = 10
 
