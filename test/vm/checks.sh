@@ -2,12 +2,12 @@
 # Runs in the guest as an ordinary user. Each argument names a part; parts build on the ones before them.
 cd /opt/user/app || exit
 export KUBECONFIG=~/.local/state/skedia/skedia/kubeconfig
-parts=(prepare rootless_up rootless_pods rootless_down sudo_up sudo_pods firewalls ipvs sudo_down service)
+parts=(prepare rootless_up rootless_pods faults rootless_down sudo_up sudo_pods faults firewalls ipvs sudo_down service)
 node=$(command -v node)
 image=images.test:5000/app:1
 web=skedia.local/web:1
 limits='resources: {limits: {memory: 32Mi, cpu: 900m}, requests: {cpu: 10m}}'
-flags=(--detach --timeout 180 --nodes 2 --apiservers 1 --runtime-handler crun=/usr/bin/crun --registry-ca-file ~/ca.pem)
+flags=(--detach --timeout 300 --machines 3 --runtime-handler crun=/usr/bin/crun --registry-ca-file ~/ca.pem)
 passed=0 failed=0
 
 # check NAME SCRIPT: prints the script's output only if it fails.
@@ -68,8 +68,6 @@ create_outside() {
   # As with a VPN, only the stub knows this server: /run/systemd/resolve/resolv.conf does not list it.
   sudo resolvectl dns lan 192.0.2.1
   sudo resolvectl domain lan '~test'
-  openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=images -keyout ~/key.pem \
-    -out ~/ca.pem -addext subjectAltName=DNS:images.test
   echo "{version: 0.1, storage: {filesystem: {rootdirectory: /var/tmp/registry}},
     http: {addr: ':5000', tls: {certificate: $HOME/ca.pem, key: $HOME/key.pem}}}" > ~/registry.yml
   sudo systemd-run -q docker-registry serve ~/registry.yml
@@ -130,6 +128,40 @@ check_pods() {
   check 'status reports no limitation' 'skedia status > /tmp/status && ! matches "not enforced" < /tmp/status'
   check 'failover' 'skedia kill leader && skedia start leader'
   check 'linearizability' 'skedia check --time 5s'
+}
+
+# delay TARGET MS: only schedules have this fault, so it is sent to the control port, as the library sends it.
+delay() {
+  local control=~/.local/state/skedia/skedia/run/supervisor.json
+  curl -sS --fail-with-body -H "authorization: Bearer $(grep -Po '"token": *"\K[^"]+' $control)" \
+    --json "[{\"kind\": \"delay\", \"target\": \"$1\", \"delayMs\": $2}]" "127.0.0.1:$(grep -Po '"port": *\K\d+' $control)/begin"
+}
+
+# round_trips NEAR_MS FAR_MS: the best of four pings to each pod takes that long, or up to 100 ms more.
+round_trips() {
+  local times
+  times=($(kubectl exec pinger -- sh -c "for to in $(< /tmp/addresses); do ping -c 4 -W 9 \$to; done" | grep -Po 'max = \K\d+'))
+  echo "# round trips of ${times[*]} ms" | tee /dev/tty
+  ((${#times[@]} == 2 && times[0] / 100 == $1 / 100 && times[1] / 100 == $2 / 100))
+}
+
+create_fault_pods() {
+  { pod pinger n2 "image: '$web'"; pod near n2 "image: '$web'"; pod far n1 "image: '$web'"; } | create &&
+    ready pinger near far && kubectl get pod near far -o 'jsonpath={.items[*].status.podIP}' > /tmp/addresses
+}
+
+faults() {
+  check 'pods reach each other' 'create_fault_pods && round_trips 0 0'
+  check 'a pod is delayed' 'delay pod/default/near 200 && round_trips 400 0'
+  check 'the delays of a node and its pod add up' 'delay node/n1 100 && delay pod/default/far 200 && round_trips 400 600'
+  check 'they end, and a machine is delayed' 'skedia heal all --timeout 180 && delay n1 100 && round_trips 0 200'
+  check 'a delayed machine loses power' 'skedia kill n1 --power-off | matches " 0 lost" &&
+    kubectl exec pinger -- ping -c 2 -W 2 $(cut -d" " -f2 /tmp/addresses) | matches "100% packet loss"'
+  check 'it returns without the delay' 'skedia heal all --timeout 180 && kubectl delete pod pinger near far &&
+    create_fault_pods && round_trips 0 0'
+  check 'a pod is cut off within its node' 'skedia cut pod/near &&
+    kubectl exec pinger -- ping -c 2 -W 2 $(cut -d" " -f1 /tmp/addresses) | matches "100% packet loss" &&
+    kubectl delete pod pinger near far'
 }
 
 nothing_left() {
@@ -200,6 +232,9 @@ service() {
   check 'stop and purge leave nothing' 'sudo systemctl disable --now skedia && sudo_skedia down --purge && eventually nothing_left'
 }
 
+[ -f ~/ca.pem ] ||
+  openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=images -keyout ~/key.pem \
+    -out ~/ca.pem -addext subjectAltName=DNS:images.test 2> /dev/null
 [ $# = 0 ] || parts=("$@")
 for part in "${parts[@]}"; do "$part"; done
 echo "$passed passed, $failed failed"

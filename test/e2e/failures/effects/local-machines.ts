@@ -1,7 +1,11 @@
 /** Injects the table's faults into three local machines, with the commands that a user would type. */
-import { spawn } from 'node:child_process'
+import { spawn, spawnSync } from 'node:child_process'
 import { dirname } from 'node:path'
 import type { Test } from 'tap'
+import { readClusterFile } from '../../../../cluster/definition/cluster-file.ts'
+import { connectControl } from '../../../../cluster/supervisor/control-client.ts'
+import { defined } from '../../../../platform/assert.ts'
+import { createNodePlatform } from '../../../../platform/node/platform.ts'
 import { type UserMachine, userId } from '../../host/user-machine.ts'
 import { Probes, writeWorkload } from './probes.ts'
 import { checkTable } from './table.ts'
@@ -32,7 +36,31 @@ export async function checkInjectedFaults(
     await skedia(`${fault} --no-measure`)
     return () => skedia('heal all --timeout 120')
   })
+  await checkDegradedLinks(t, probes, clusterDir)
   if (!isRootless) return
   const purge = `exec 3<'${clusterDir}/logs/supervisor.log'; cat <&3 >/dev/null; skedia down --purge >&2; cat <&3`
   t.notMatch(await sh(purge), /exited|cannot/, 'a purge gives the supervisor nothing to complain about')
+}
+
+/** Only schedules have these faults. The VM test measures `delay`, because not every kernel has netem. */
+async function checkDegradedLinks(t: Test, probes: Probes, dir: string): Promise<void> {
+  const platform = createNodePlatform({ component: 'test', logLevel: 'silent' })
+  const cluster = defined(readClusterFile(platform.files, dir), 'the cluster')
+  const control = defined(connectControl(platform, { cluster, dir }), 'its supervisor')
+  t.teardown(() => control.close())
+  if (spawnSync('unshare', '--net tc qdisc add dev lo root netem'.split(' ')).status !== 0)
+    await t.rejects(control.begin([{ kind: 'delay', target: 'n3', delayMs: 100 }]), { found: /sch_netem/ })
+  for (const target of ['pod/default/target', 'node/n3', 'n3']) {
+    const [begun] = await control.begin([{ kind: 'drop', target, percent: 30 }])
+    const [far, near] = await Promise.all([
+      probes.lossPercent('Pod to pod'),
+      probes.lossPercent('Neighbour to pod'),
+    ])
+    // A round trip is lost with a chance of 51 %. The margin is five standard deviations.
+    const isLossy = (percent: number) => Math.abs(percent - 51) < 12.5
+    t.ok(isLossy(far), `a drop at ${target} loses ${far} % from another node`)
+    t.ok(target.startsWith('pod/') ? isLossy(near) : near === 0, `and ${near} % within the node`)
+    await control.end([defined(begun ?? undefined, 'the fault').fault.id])
+  }
+  t.equal(await probes.lossPercent('Pod to pod'), 0)
 }

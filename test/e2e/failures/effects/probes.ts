@@ -102,7 +102,7 @@ export class Probes {
    * The percentage of single datagrams that get no answer. A batch must fit into the server's socket buffer.
    */
   async lossPercent(path: string): Promise<number> {
-    const batches = [0, 1, 2, 3].map(async (at) => {
+    const batches = Array.from({ length: 8 }, async (_, at) => {
       await sleep(at * pollMs)
       return this.#exchange(path, { protocol: 'UDP', flow: 'new', count: 50, isSentOnce: true })
     })
