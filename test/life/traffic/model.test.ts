@@ -75,6 +75,23 @@ void t.test('a connection may fail like a recent one only if it has the same por
     t.match(other, 'failed')
 })
 
+void t.test(
+  "a pod's exit excuses no request to a published hostPort that its successor could serve",
+  async (t) => {
+    const withSuccessorAt = (atMs: number) => {
+      const history = historyWith()
+      const pod = { kind: 'started', app: 'ingress', node: '', addresses: [], withdrawnMs: never } as const
+      history.pods.set('first', { ...pod, id: 'first', name: 'first', atMs: 0, endedMs: 28_000 })
+      history.pods.set('next', { ...pod, id: 'next', name: 'next', atMs, endedMs: never })
+      const path = { id: '', client: 'host', host: '', port: 0, scope: { app: 'ingress' } }
+      const probe: Probe = { ...path, way: 'published port', family: 'IPv4', protocol: 'TCP', flow: 'new' }
+      return judge(history, probe, { kind: 'sample', probe: '', port: 0, startMs: 30_000, endMs: 30_000 })
+    }
+    t.match(withSuccessorAt(20_000), 'a request failed')
+    t.equal(withSuccessorAt(24_000), undefined)
+  },
+)
+
 void t.test('twenty events include all eleven kinds', async (t) => {
   t.equal(new Set(sampleScenario(1, 20, false).events.map(({ kind }) => kind)).size, 11)
 })
