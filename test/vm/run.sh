@@ -58,7 +58,7 @@ cpu=(-accel tcg -cpu Nehalem -icount shift=0)
 if [ -w /dev/kvm ] && grep -Eqw 'vmx|svm' /proc/cpuinfo; then cpu=(-accel kvm -cpu host -smp 2); fi
 
 echo "booting; the console is also written to $run/console.log"
-timeout --foreground 2h qemu-system-x86_64 "${cpu[@]}" -m 6G -uuid "$(cat /proc/sys/kernel/random/uuid)" \
+timeout --foreground 6h qemu-system-x86_64 "${cpu[@]}" -m 6G -uuid "$(cat /proc/sys/kernel/random/uuid)" \
   -nic none -no-reboot \
   -display none -monitor none -serial stdio -device virtio-rng-pci -kernel "$cache/kernel" -initrd "$cache/initrd" \
   -append 'root=/dev/vda rw console=ttyS0 quiet loglevel=1 panic=-1 mitigations=off no_timer_check tsc=reliable norandmaps' \

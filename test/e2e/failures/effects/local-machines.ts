@@ -48,8 +48,12 @@ async function checkDegradedLinks(t: Test, probes: Probes, dir: string): Promise
   const cluster = defined(readClusterFile(platform.files, dir), 'the cluster')
   const control = defined(connectControl(platform, { cluster, dir }), 'its supervisor')
   t.teardown(() => control.close())
-  if (spawnSync('unshare', '--net tc qdisc add dev lo root netem'.split(' ')).status !== 0)
-    await t.rejects(control.begin([{ kind: 'delay', target: 'n3', delayMs: 100 }]), { found: /sch_netem/ })
+  if (spawnSync('unshare', '--net tc qdisc add dev lo root netem'.split(' ')).status !== 0) {
+    const refusal = await control
+      .begin([{ kind: 'delay', target: 'n3', delayMs: 100 }])
+      .catch((error: unknown) => error)
+    t.match(refusal, { code: 'E_USAGE', found: /sch_netem/ }, 'a delay is refused without netem')
+  }
   for (const target of ['pod/default/target', 'node/n3', 'n3']) {
     const [begun] = await control.begin([{ kind: 'drop', target, percent: 30 }])
     const [far, near] = await Promise.all([
