@@ -46,7 +46,7 @@ async function upgradeFrom(t: Test, commit: string): Promise<void> {
   t.same(await load.lost(client), [])
   t.same(await runningContainers(machine), containers)
   await machine.mustSkedia('cut', 'pod/web')
-  await machine.mustSkedia('heal')
+  await machine.mustSkedia('heal', 'all')
   await machine.waitFor('the Service again', 60_000, () => responsesOf(machine, url, 1))
   const own = client.resource(pods, 'default')
   const before = new Set((await own.list()).items.map(({ metadata }) => metadata.uid))
