@@ -48,7 +48,7 @@ const clusterRules = clusterLayers.flatMap((layer, index) =>
   })),
 )
 
-/** The components that a component's process can also run. Each is drawn below its host in ARCHITECTURE.md. */
+/** The components that a component's process can also run. The table has no cycle. */
 const embeds = { apiserver: ['store', 'controllers', 'scheduler', 'kubelet'], controllers: ['cloud'], kubelet: ['dns'], proxy: ['dns'], scheduler: [], store: [], dns: [], cloud: [] }
 
 const embeddingRules = Object.entries(embeds).map(([name, embedded]) => ({

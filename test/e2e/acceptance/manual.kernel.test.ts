@@ -72,9 +72,10 @@ await step('the README', async (t) => {
   // The cluster is running and has no workload, as after `npm start`.
   await reader.run('kubectl delete deployment,service web')
   t.match(
-    await reader.follow('README.md', 'Skedia', { skipped: /^npm / }),
-    /n3 +Ready.*lost power.*0 lost.*linearizable.*\.html/s,
+    await reader.follow('README.md', 'Four things to try'),
+    /n3 +Ready.*linearizable.*\.html.*lost power.*0 lost/s,
   )
+  await reader.run('skedia start leader && skedia down --purge')
   t.notMatch(await reader.run('skedia ls'), /running/)
 })
 
