@@ -26,7 +26,7 @@ import { codeOf, defined } from '../../platform/assert.ts'
 import { type Clock, sleep } from '../../platform/clock.ts'
 import { addClusterFlags, openCluster } from '../commands/cluster-flags.ts'
 import type { Subcommand } from '../subcommand.ts'
-import { failoverMsOf, forecastText, type Outcome, timelineText } from './fault-text.ts'
+import { failoverMsOf, forecastText, type FaultResult, timelineText } from './fault-text.ts'
 
 const electionWaitMs = 3_000
 
@@ -103,7 +103,7 @@ async function runFault(shell: Shell, run: FaultRun): Promise<number> {
     const reach = reachOf(found.cluster, run, names)
     const isFatal = endsQuorum(before, reach.processes)
     let all: readonly Acted[] = []
-    const inject = async (): Promise<Outcome> => {
+    const inject = async (): Promise<FaultResult> => {
       // The store's leader may change while the measurement starts.
       const targets = run.targets.join() === 'leader' && !isPowerLoss(action) ? run.targets : names
       all = flags.from
@@ -222,8 +222,8 @@ function undoText(action: FaultAction, all: readonly Acted[], flag: string): str
 async function measure(
   shell: Shell,
   { platform, found }: ReturnType<typeof openCluster>,
-  fault: { run: FaultRun; reach: Reach; before: ClusterStatus; inject: () => Promise<Outcome> },
-): Promise<Outcome> {
+  fault: { run: FaultRun; reach: Reach; before: ClusterStatus; inject: () => Promise<FaultResult> },
+): Promise<FaultResult> {
   const { run, reach, before } = fault
   const { measureFault } = await import('../../cluster/faults/measured-fault.ts')
   const { from = [] } = run.flags
@@ -234,7 +234,7 @@ async function measure(
   ]
   const unmeasured = `skedia ${words.join(' ')} --no-measure${nameFlag(found)}`
   const carriesWrites = (name: string) => ['store', 'apiserver', 'front'].includes(processKindOf(name) ?? '')
-  const inject: WorkMeasurement<Outcome>['inject'] = reach.processes.some(carriesWrites)
+  const inject: WorkMeasurement<FaultResult>['inject'] = reach.processes.some(carriesWrites)
     ? (beforeReadBack) =>
         measureFault(platform, found, {
           inject: async () => (await fault.inject()).acted,
@@ -257,7 +257,7 @@ async function measure(
   const undos = (['SIGINT', 'SIGTERM'] as const).map((signal) =>
     shell.onSignal(signal, () => interrupt.abort(interrupted)),
   )
-  const options: WorkMeasurement<Outcome> = {
+  const options: WorkMeasurement<FaultResult> = {
     inject,
     signal: interrupt.signal,
     onWarning: (text) => shell.stderr.write(` ! ${text}\n`),
@@ -328,7 +328,7 @@ function actedFields(acted: Acted) {
   return { type: action, name, kind, pid, role, term, changed, evidence }
 }
 
-function verdict({ acted, lost = 0, duplicated = 0, recovered = true }: Outcome): number {
+function verdict({ acted, lost = 0, duplicated = 0, recovered = true }: FaultResult): number {
   if (lost > 0 || duplicated > 0) {
     throw new CliError({
       code: 'E_WRITE_LOST',

@@ -7,7 +7,7 @@ import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
 import type { Acted } from '../../cluster/supervisor/supervisor.ts'
 
 /** What was measured depends on the kind of the target. */
-export type Outcome = Partial<FaultReport> & {
+export type FaultResult = Partial<FaultReport> & {
   readonly acted: Acted
   readonly resumedMs?: Resumed
   readonly forecast?: Forecast
@@ -18,7 +18,7 @@ export type Outcome = Partial<FaultReport> & {
 type Leaders = Pick<ClusterStatus, 'members' | 'processes' | 'leader'>
 
 /** When each kind of the target's work resumed, in order of time. Null if it did not. */
-function eventsOf({ acted, failoverMs, apiFailoverMs, resumedMs, processes = [acted.name] }: Outcome) {
+function eventsOf({ acted, failoverMs, apiFailoverMs, resumedMs, processes = [acted.name] }: FaultResult) {
   const times = { write: apiFailoverMs, ...resumedMs }
   return [
     { work: 'store writes', ms: processes.some(isMember) ? failoverMs : undefined },
@@ -30,14 +30,19 @@ function eventsOf({ acted, failoverMs, apiFailoverMs, resumedMs, processes = [ac
 }
 
 /** Undefined if nothing was measured, and null if the work did not resume. */
-export function failoverMsOf(outcome: Outcome): number | null | undefined {
+export function failoverMsOf(outcome: FaultResult): number | null | undefined {
   if (outcome.recovered === false) return null
   const { acted, processes = [acted.name] } = outcome
   return processes.every(isMember) ? outcome.failoverMs : eventsOf(outcome).at(-1)?.ms
 }
 
 /** `headline` says what was done. */
-export function timelineText(outcome: Outcome, headline: string, before: Leaders, after: Leaders): string {
+export function timelineText(
+  outcome: FaultResult,
+  headline: string,
+  before: Leaders,
+  after: Leaders,
+): string {
   const { acted, delayed, lost = 0, duplicated = 0, processes = [acted.name] } = outcome
   const leader = after.members.find(({ name }) => name === after.leader)
   const leads = (name: string, former: string | null | undefined) =>
@@ -70,7 +75,7 @@ export function timelineText(outcome: Outcome, headline: string, before: Leaders
   ].join('')
 }
 
-export function forecastText({ forecast }: Outcome): string {
+export function forecastText({ forecast }: FaultResult): string {
   if (forecast === undefined) return ''
   const { notReadyMs, pods, evictionMs } = forecast
   const notReady = `   NotReady in about ${Math.round(notReadyMs / 1000)} s`

@@ -1,5 +1,5 @@
 /** Remembers the scenarios that came close to a coverage counter, so that a search can aim them at it. */
-import type { Outcome } from './batch.ts'
+import type { SeedResult } from './batch.ts'
 import type { BaseScenario, Layer } from './layer.ts'
 import { isStuckCounter } from './races/aim.ts'
 
@@ -11,7 +11,7 @@ export class Aims {
   readonly #attempts = new Map<string, number>()
 
   /** Takes the counts of one run, and returns what is new. */
-  learn(layer: Layer, scenario: BaseScenario, counts: ReadonlyMap<string, number>): Outcome['counters'] {
+  learn(layer: Layer, scenario: BaseScenario, counts: ReadonlyMap<string, number>): SeedResult['counters'] {
     const news: Record<string, boolean> = {}
     for (const [counter, count] of counts) {
       const before = this.#runs.get(counter)

@@ -31,7 +31,7 @@ export interface Strategy {
   next(): Promise<Item>
   /** Whether the current run, which has used this much time, should end early. */
   isFruitless?(cpuMs: number): boolean
-  /** Call after the run of each item. Returns `Outcome.probes`. */
+  /** Call after the run of each item. Returns `SeedResult.probes`. */
   learn(layer: Layer, scenario: BaseScenario, cpuMs: number): readonly number[]
 }
 
@@ -48,7 +48,7 @@ export interface Batch {
 }
 
 /** The statistics describe the original scenario, and `run` the shrunk one. */
-export interface Outcome extends Omit<SimResult, 'run'> {
+export interface SeedResult extends Omit<SimResult, 'run'> {
   readonly layer: string
   readonly seed: string
   readonly result: Verdict['result']
@@ -105,7 +105,7 @@ const workerFlags = [
 export async function runBatch(
   { processes, node, script, signal }: Worker,
   batch: Batch,
-  onOutcome: (outcome: Outcome) => void,
+  onOutcome: (outcome: SeedResult) => void,
 ): Promise<void> {
   if (signal?.aborted) return
   const args = [...workerFlags, script, JSON.stringify(batch)]
@@ -117,7 +117,7 @@ export async function runBatch(
   child.onLine = (line, stream) => {
     if (signal?.aborted) return
     if (stream === 'stdout')
-      onOutcome(JSON.parse(line) as Outcome) // unsafe: the worker's own line
+      onOutcome(JSON.parse(line) as SeedResult) // unsafe: the worker's own line
     else errors += `${line}\n`
   }
   const exit = await child.exited

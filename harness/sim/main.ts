@@ -9,7 +9,7 @@ import { Progress } from '../report/progress.ts'
 import { writeRun } from '../report/run-directory.ts'
 import { findingsText } from '../report/run-text.ts'
 import { describeFault } from '../../faults/fault.ts'
-import { type Batch, type Outcome, runBatch } from './batch.ts'
+import { type Batch, type SeedResult, runBatch } from './batch.ts'
 import { declaredCounters } from './counters.ts'
 import type { FocusedBuild } from './focus/focused-build.ts'
 import { readTargets, type Target } from './focus/targets.ts'
@@ -28,7 +28,7 @@ const print = (text: string): void => void process.stdout.write(text)
 process.stdout.on('error', (error: NodeJS.ErrnoException) => {
   if (error.code !== 'EPIPE') throw error
 })
-const keyOf = ({ layer, seed }: Outcome): string => `${layer} seed ${seed}`
+const keyOf = ({ layer, seed }: SeedResult): string => `${layer} seed ${seed}`
 
 /** The trace hashes of the first and the repeated run of each seed, by `keyOf`. */
 interface Traces {
@@ -36,7 +36,7 @@ interface Traces {
   readonly second: Map<string, string>
 }
 
-function show(outcome: Outcome, options: Options, isListed: boolean): void {
+function show(outcome: SeedResult, options: Options, isListed: boolean): void {
   const { layer, seed, result, traceHash, events, virtualMs, faults, operations, run } = outcome
   const column = (value: string | number, width: number): string => String(value).padStart(width)
   const indented = (lines: readonly string[]): string => lines.map((line) => `    ${line}\n`).join('')
@@ -70,7 +70,7 @@ async function runAll(options: Options, tally: Tally, traces: Traces, build?: Fo
   const progress = new Progress(clock, { isTty: process.stdout.isTTY, write: print })
   const startMs = clock.monotonicMs()
   const isListed = 'items' in work && work.items.length <= listedMax
-  const onFirst = (outcome: Outcome): void => {
+  const onFirst = (outcome: SeedResult): void => {
     if (outcome.run) progress.clear()
     show(outcome, options, isListed)
     tally.add(outcome)
@@ -81,7 +81,7 @@ async function runAll(options: Options, tally: Tally, traces: Traces, build?: Fo
       'items' in work ? count / work.items.length : (clock.monotonicMs() - startMs) / work.timeMs
     if (!isListed) progress.update({ fraction, count, unit: 'seeds' })
   }
-  const onSecond = (outcome: Outcome): void => void traces.second.set(keyOf(outcome), outcome.traceHash)
+  const onSecond = (outcome: SeedResult): void => void traces.second.set(keyOf(outcome), outcome.traceHash)
   const keepsRuns = options.keepsRuns || options.printsLog
   const firstWork: readonly Batch['work'][] =
     'items' in work

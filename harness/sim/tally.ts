@@ -1,5 +1,5 @@
 /** Sums up the outcomes of `npm run sim` by layer, and formats the summary. */
-import type { Outcome } from './batch.ts'
+import type { SeedResult } from './batch.ts'
 import type { Counter } from './counters.ts'
 
 interface Totals {
@@ -20,7 +20,7 @@ export class Tally {
     return Object.values(this.results).reduce((sum, count) => sum + count, 0)
   }
 
-  add(outcome: Outcome): void {
+  add(outcome: SeedResult): void {
     const totals = this.#layers.get(outcome.layer) ?? { seeds: 0, faults: 0, virtualMs: 0, cpuMs: 0 }
     this.#layers.set(outcome.layer, totals)
     totals.seeds += 1

@@ -1,5 +1,5 @@
 /**
- * Runs scenarios one after the other in this process, and prints one `Outcome` for each as a line of JSON.
+ * Runs scenarios one after the other in this process, and prints one `SeedResult` for each as a line of JSON.
  *
  *     node dist/harness/sim/worker.js <a Batch as JSON>
  */
@@ -7,7 +7,7 @@ import { startCounting } from '../../platform/coverage.ts'
 import { watchParent } from '../../platform/node/parent.ts'
 import { missesText } from '../report/run-text.ts'
 import { Aims } from './aims.ts'
-import type { Batch, Item, Outcome, Strategy } from './batch.ts'
+import type { Batch, Item, SeedResult, Strategy } from './batch.ts'
 import { broadSearch } from './broad-search.ts'
 import { FocusedSearch } from './focus/focused-search.ts'
 import { layerNamed } from './layers/catalog.ts'
@@ -67,7 +67,7 @@ async function runAll(batch: Batch): Promise<void> {
     const isInconclusive = verdict.result === 'unknown' && !early.signal.aborted
     const run =
       batch.keepsRuns || isViolated || isInconclusive ? { ...smallest.run, record, command } : undefined
-    const outcome: Outcome = {
+    const outcome: SeedResult = {
       ...result,
       layer: scenario.scope,
       seed: scenario.seed,

@@ -6,7 +6,7 @@ import type { Test } from 'tap'
  * whenever its file is run by name.
  */
 export const nightly: { readonly skip: string | false } = {
-  skip: process.env['SKEDIA_TEST_SKIP_NIGHTLY'] === 'true' && 'runs nightly',
+  skip: process.env['SKEDIA_TEST_SKIP_NIGHTLY'] === 'true' && 'left to npm run nightly',
 }
 
 /**

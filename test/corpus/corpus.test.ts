@@ -1,6 +1,6 @@
 import t from 'tap'
 import { createNodePlatform } from '../../platform/node/platform.ts'
-import { type Outcome, runBatch } from '../../harness/sim/batch.ts'
+import { type SeedResult, runBatch } from '../../harness/sim/batch.ts'
 import { readCorpus } from './corpus.ts'
 
 t.setTimeout(600_000)
@@ -13,7 +13,7 @@ t.test(
   { timeout: 600_000 },
   async (t) => {
     const corpus = await readCorpus(files)
-    const outcomes: Outcome[] = []
+    const outcomes: SeedResult[] = []
     const items = corpus.map(({ scenario, atMs }) => ({ scenario, untilMs: atMs + 500 }))
     await runBatch(worker, { work: { items }, shrinks: false }, (outcome) => outcomes.push(outcome))
     t.ok(corpus.length > 0)

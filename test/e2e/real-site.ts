@@ -2,7 +2,7 @@
 import type { Fix } from '../../component/cli-error.ts'
 import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
 import { actions } from '../../faults/actions.ts'
-import { type Outcome, type Site, tendOnce } from '../../harness/workloads/life/advice.ts'
+import { type CommandReply, type Site, tendOnce } from '../../harness/workloads/life/advice.ts'
 import { type CommandResult, type E2eCluster, parsed } from './cluster.ts'
 
 const extraFlags: Readonly<Record<string, readonly string[]>> = {
@@ -18,7 +18,7 @@ export function machineFlagsOf(command: string): readonly string[] {
 }
 
 /** @throws if the command reports a bug */
-export function outcomeOf(command: string, { code, stdout, stderr }: CommandResult): Outcome {
+export function outcomeOf(command: string, { code, stdout, stderr }: CommandResult): CommandReply {
   if ((stdout + stderr).includes('E_BUG')) throw new Error(`skedia ${command}: ${stdout}${stderr}`)
   const error = stdout.split('\n').find((line) => line.startsWith('{"v":1,"type":"error"'))
   if (error) return { isOk: false, advice: [parsed<{ fix: readonly Fix[] }>(error).fix] }
@@ -44,7 +44,7 @@ export class RealSite implements Site {
     return [...this.#clusters().keys()]
   }
 
-  async run(machine: string, [command = '', ...args]: readonly string[]): Promise<Outcome> {
+  async run(machine: string, [command = '', ...args]: readonly string[]): Promise<CommandReply> {
     const cluster = this.#clusters().get(machine)
     if (cluster === undefined) throw new Error(`there is no machine ${machine}`)
     // A machine is not Ready without the others, which the operator starts next.

@@ -15,7 +15,7 @@ import { createNodePlatform } from '../../platform/node/platform.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { ProcessError } from '../../platform/processes.ts'
 import { machineFlagsOf, outcomeOf } from '../e2e/real-site.ts'
-import type { Outcome } from '../../harness/workloads/life/advice.ts'
+import type { CommandReply } from '../../harness/workloads/life/advice.ts'
 import {
   type ContainerShell,
   type DiskTrouble,
@@ -68,7 +68,7 @@ export class RealLifeMachine implements Machine {
     return stdout + stderr
   }
 
-  async skedia(...args: readonly string[]): Promise<Outcome> {
+  async skedia(...args: readonly string[]): Promise<CommandReply> {
     const [command = ''] = args
     try {
       const { code = 1, stdout, stderr } = await this.#skedia([...args, ...machineFlagsOf(command)])

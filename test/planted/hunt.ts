@@ -4,7 +4,7 @@ import { resolve } from 'node:path'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import { quoted } from '../../platform/shell-words.ts'
 import { writeRun } from '../../harness/report/run-directory.ts'
-import { type Batch, type Outcome, runBatch } from '../../harness/sim/batch.ts'
+import { type Batch, type SeedResult, runBatch } from '../../harness/sim/batch.ts'
 import { type Bug, buildMutant } from '../../harness/sim/patch.ts'
 
 export interface Hunt {
@@ -12,7 +12,7 @@ export interface Hunt {
   /** CPU time of the seeds, excluding the build and shrinking. */
   readonly seconds: number
   /** Undefined when the bug survived. */
-  readonly caught: Outcome['run']
+  readonly caught: SeedResult['run']
 }
 
 /**
@@ -42,7 +42,7 @@ export async function hunt(
 }
 
 /** @throws if this outcome of unmodified code is a violation */
-export function requireHeld({ result, layer, seed, run }: Outcome): void {
+export function requireHeld({ result, layer, seed, run }: SeedResult): void {
   if (result !== 'violated') return
   const { files } = createNodePlatform({ component: 'planted', logLevel: 'error' })
   // An aimed or shrunk scenario is not the one of its seed.
@@ -56,10 +56,10 @@ export async function runWith(
   bug: Bug | undefined,
   work: Batch['work'],
   shrinks: boolean,
-): Promise<Outcome[]> {
+): Promise<SeedResult[]> {
   const { processes } = createNodePlatform({ component: 'planted', logLevel: 'error' })
   const directory = mkdtempSync(resolve('dist/mutant-'))
-  const outcomes: Outcome[] = []
+  const outcomes: SeedResult[] = []
   try {
     const worker = { processes, node: process.execPath, script: await buildMutant(bug, directory) }
     await runBatch(worker, { work, shrinks, records: true, bails: true }, (outcome) => outcomes.push(outcome))

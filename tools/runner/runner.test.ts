@@ -153,11 +153,11 @@ t.test('npm test and its remainder together run every test file and seed', async
 t.test('in a batch, an expected skip hides no later one', async (t) => {
   const lines = [
     '# Subtest: a.test.ts',
-    '    ok 1 - b # SKIP runs nightly',
+    '    ok 1 - b # SKIP left to npm run nightly',
     '    ok 2 - c # SKIP needs root',
     'ok 1 - a.test.ts',
   ]
-  t.same(readTap(lines.join('\n')).skipped, ['runs nightly', 'needs root'])
+  t.same(readTap(lines.join('\n')).skipped, ['left to npm run nightly', 'needs root'])
 })
 
 t.test('what CI leaves out of a file runs every night, and when the file is named', async (t) => {

@@ -16,7 +16,7 @@ export const noTests: Verdict = { passed: 0, failed: 0, skipped: [], failure: un
 const needsUnpackaged = /^needs (kube-(apiserver|controller-manager|scheduler)|kubeadm|helm|TLC)\b/
 
 function isExpected(reason: string): boolean {
-  return reason === 'runs nightly' || needsUnpackaged.test(reason)
+  return reason === 'left to npm run nightly' || needsUnpackaged.test(reason)
 }
 
 /** In strict mode, an unexpected skip counts as a failed test. */

@@ -25,7 +25,7 @@ import { actions } from '../../../faults/actions.ts'
 import { createBalancerService } from '../../../cluster/load-balancer/balancer-service.ts'
 import { takeOver } from '../../../cluster/lifecycle/take-over.ts'
 import { defined } from '../../../platform/assert.ts'
-import type { Outcome } from '../../workloads/life/advice.ts'
+import type { CommandReply } from '../../workloads/life/advice.ts'
 import type { Host, HostProcess } from './host.ts'
 import type { Waiver } from '../../workloads/life/ledger.ts'
 
@@ -35,22 +35,22 @@ export interface CommandHooks {
   readonly onConfirmed: (waiver: Waiver) => void
 }
 
-const ok: Outcome = { isOk: true, advice: [] }
+const ok: CommandReply = { isOk: true, advice: [] }
 /** Short, because the operator starts one machine after the other. */
 const upTimeoutMs = 15_000
 
 /** @throws only an error that the real command would report as E_BUG */
-export function runCommand(host: Host, args: readonly string[], hooks: CommandHooks): Promise<Outcome> {
+export function runCommand(host: Host, args: readonly string[], hooks: CommandHooks): Promise<CommandReply> {
   const isSupervisor = ['up', 'join', 'upgrade'].includes(args[0] ?? '')
   const process = host.start(isSupervisor ? 'supervisor' : 'cli')
-  const killed: Outcome = { isOk: false, advice: [] }
+  const killed: CommandReply = { isOk: false, advice: [] }
   const isAlive = () => host.processes().includes(process)
   const outcome = (isSupervisor ? supervise : command)(host, process, args, hooks).then(
     (result) => {
       if (!isSupervisor) process.end(0)
       return result
     },
-    (thrown: unknown): Outcome => {
+    (thrown: unknown): CommandReply => {
       const error = fullDiskError(thrown) ?? thrown
       if (!isAlive()) return killed
       process.end(1)
@@ -67,7 +67,7 @@ async function command(
   { platform }: HostProcess,
   args: readonly string[],
   hooks: CommandHooks,
-): Promise<Outcome> {
+): Promise<CommandReply> {
   const [name = '', second = '', third] = args
   const found = findCluster(host.shell, platform.files, { dir: host.directory })
   const isRunning = connectControl(platform, found) !== undefined
@@ -121,7 +121,7 @@ async function supervise(
   process: HostProcess,
   args: readonly string[],
   hooks: CommandHooks,
-): Promise<Outcome> {
+): Promise<CommandReply> {
   const { platform } = process
   const { shell, directory: dir } = host
   const flag = (name: string) => (args.includes(name) ? args[args.indexOf(name) + 1] : undefined)

@@ -8,7 +8,7 @@ import { linksOf } from '../../../faults/links.ts'
 import { messageOf } from '../../../platform/assert.ts'
 import type { Address, TlsIdentity } from '../../../platform/network.ts'
 import type { Platform } from '../../../platform/platform.ts'
-import type { Outcome } from '../../workloads/life/advice.ts'
+import type { CommandReply } from '../../workloads/life/advice.ts'
 import { runCommand } from '../host/commands.ts'
 import { runComponent, standIns } from '../host/components.ts'
 import { Host, type HostOptions } from '../host/host.ts'
@@ -87,7 +87,7 @@ export class SimLifeMachine implements Machine {
     this.host.directory = directory
   }
 
-  skedia(...args: readonly string[]): Promise<Outcome> {
+  skedia(...args: readonly string[]): Promise<CommandReply> {
     const [simulation, { address }] = [this.#simulation, this]
     const log = (text: string) => simulation.world.log(address, 'command', text)
     if (args[0] !== 'status') log(`skedia ${args.join(' ').slice(0, 80)}`)
@@ -198,7 +198,7 @@ export class SimLifeMachine implements Machine {
   }
 
   /** The user has typed `npx skedia`, and the cluster is not the default one. @throws LifeViolation */
-  #requirePasteable(outcome: Outcome): Outcome {
+  #requirePasteable(outcome: CommandReply): CommandReply {
     const program = programOf(this.host.shell, this.platform.files)
     for (const { command } of outcome.advice.flat()) {
       const printed = withProgram(`  fix    ${command}`, program)

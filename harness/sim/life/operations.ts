@@ -6,7 +6,7 @@ import type { MachineRole } from '../../../cluster/definition/cluster-file.ts'
 import { entriesOf } from '../../../cluster/pki/rotation-file.ts'
 import { defined } from '../../../platform/assert.ts'
 import { pick, type Random, seededRandom } from '../../../platform/random.ts'
-import { follow, type Outcome, tendOnce } from '../../workloads/life/advice.ts'
+import { follow, type CommandReply, tendOnce } from '../../workloads/life/advice.ts'
 import type { FaultEffect, FaultKind } from '../../../faults/fault.ts'
 import type { Observer } from '../../workloads/life/observer.ts'
 import type { Operator } from '../../workloads/life/operator.ts'
@@ -135,7 +135,7 @@ export class Operations {
   }
 
   /** Runs a command of the user's own, and follows the advice if it fails by a fault. */
-  async #run(machine: SimLifeMachine, ...args: readonly string[]): Promise<Outcome> {
+  async #run(machine: SimLifeMachine, ...args: readonly string[]): Promise<CommandReply> {
     const outcome = await this.#operator.run(machine.address, args)
     if (!outcome.isOk && this.#site.fault?.isActive)
       await follow(this.#operator, machine.address, outcome.advice[0] ?? [])

@@ -6,7 +6,7 @@
 import type { Fix } from '../../../component/cli-error.ts'
 import type { ClusterStatus } from '../../../cluster/supervisor/cluster-status.ts'
 
-export interface Outcome {
+export interface CommandReply {
   readonly isOk: boolean
   /** One list for each problem in a status, or for the error. */
   readonly advice: readonly (readonly Fix[])[]
@@ -24,7 +24,7 @@ export interface Site {
   /** The machines that the operator can log in to. */
   machines(): readonly string[]
   /** Runs `skedia` with these arguments. */
-  run(machine: string, args: readonly string[]): Promise<Outcome>
+  run(machine: string, args: readonly string[]): Promise<CommandReply>
   /** What the operator knows for certain about a machine or member. */
   isPermanentlyLost(subject: string): boolean
   /** The value for a placeholder such as FILE, if the operator has one. */

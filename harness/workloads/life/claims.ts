@@ -11,7 +11,7 @@ import { actions } from '../../../faults/actions.ts'
 import { type Fault, roles } from '../../../faults/fault.ts'
 import { sometimes } from '../../../platform/coverage.ts'
 import { fetchText } from '../../../platform/http-text.ts'
-import type { Outcome } from './advice.ts'
+import type { CommandReply } from './advice.ts'
 import type { Ledger } from './ledger.ts'
 import type { Machine } from './machine.ts'
 import { LifeViolation, type Observer } from './observer.ts'
@@ -72,7 +72,7 @@ export class Claims {
   }
 
   /** Runs a command. A fault command must have done what it reports, and no more. @throws LifeViolation */
-  async run(machine: Machine, args: readonly string[]): Promise<Outcome> {
+  async run(machine: Machine, args: readonly string[]): Promise<CommandReply> {
     const [action = '', target = ''] = args
     if (action === 'recover') {
       const outcome = await machine.skedia(...args)
@@ -117,7 +117,7 @@ export class Claims {
     )
   }
 
-  async #healAll(machine: Machine): Promise<Outcome> {
+  async #healAll(machine: Machine): Promise<CommandReply> {
     const before = this.#faulty()
     const outcome = await machine.skedia('heal', 'all')
     this.#hidden = []
@@ -130,7 +130,7 @@ export class Claims {
     )
   }
 
-  async #runOnPod(machine: Machine, args: readonly string[]): Promise<Outcome> {
+  async #runOnPod(machine: Machine, args: readonly string[]): Promise<CommandReply> {
     const [action = ''] = args
     const before = podStateOf(this.#observer)
     const outcome = await machine.skedia(...args)

@@ -3,7 +3,7 @@ import type { ApiClient } from '../../../client/index.ts'
 import type { TlsIdentity } from '../../../platform/network.ts'
 import type { Platform } from '../../../platform/platform.ts'
 import type { StoreClient } from '../../../store/client/index.ts'
-import type { Outcome } from './advice.ts'
+import type { CommandReply } from './advice.ts'
 
 export type DiskTrouble = 'full-disk' | 'no-inodes' | 'read-only-disk'
 
@@ -50,7 +50,7 @@ export interface Machine {
   readonly busybox: Uint8Array
 
   /** Runs `skedia` on the cluster. `up` detaches. */
-  skedia(...args: readonly string[]): Promise<Outcome>
+  skedia(...args: readonly string[]): Promise<CommandReply>
   /** By default with the administrator's present credentials. */
   api(identity?: TlsIdentity): ApiClient
   shell(containerId: string): ContainerShell

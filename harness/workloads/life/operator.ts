@@ -6,7 +6,7 @@ import type { Undo } from '../../../faults/target.ts'
 import { sometimes } from '../../../platform/coverage.ts'
 import type { Problem } from '../../../component/problem.ts'
 import { defined } from '../../../platform/assert.ts'
-import { type Outcome, type Site, tendOnce } from './advice.ts'
+import { type CommandReply, type Site, tendOnce } from './advice.ts'
 import type { Claims } from './claims.ts'
 import type { Ledger } from './ledger.ts'
 import { type Machine, userDirectory } from './machine.ts'
@@ -89,7 +89,7 @@ export class Operator implements Site {
     return this.#observer.site.machines.map(({ address }) => address)
   }
 
-  async run(address: string, args: readonly string[]): Promise<Outcome> {
+  async run(address: string, args: readonly string[]): Promise<CommandReply> {
     const observer = this.#observer
     const machine = defined(
       observer.site.machines.find((one) => one.address === address),

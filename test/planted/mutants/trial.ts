@@ -2,7 +2,7 @@
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import type { Processes } from '../../../platform/processes.ts'
-import { type Outcome, runBatch, WorkerError } from '../../../harness/sim/batch.ts'
+import { type SeedResult, runBatch, WorkerError } from '../../../harness/sim/batch.ts'
 import { buildFocused } from '../../../harness/sim/focus/focused-build.ts'
 import { layers } from '../../../harness/sim/layers/catalog.ts'
 import { requireHeld, runWith } from '../hunt.ts'
@@ -32,7 +32,7 @@ export async function continueTrial(
   const { path, line } = mutant.guard
   const cpuMs = cpuMsMax - before.cpuMs
   const trial = { ...before, seeds: { ...before.seeds } }
-  let last: Outcome | undefined
+  let last: SeedResult | undefined
   // A build of the project removes unknown scripts from dist/.
   mkdirSync('.build', { recursive: true })
   const directory = mkdtempSync(resolve('.build/mutant-'))
