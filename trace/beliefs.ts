@@ -66,7 +66,11 @@ export function beliefsAt(
 /** By process. The last period of each has no end. */
 export function periodsOf(events: readonly TraceEvent[]): ReadonlyMap<string, readonly Period[]> {
   const lanes = new Map<string, Period[]>()
+  const gapEndsMs = new Map<string, number>()
   for (const event of events) {
+    // The supervisor may still have recorded a restart, which must not seem to end the gap.
+    if (event.atMs < (gapEndsMs.get(event.process) ?? -Infinity)) continue
+    if (event.type === 'gap') gapEndsMs.set(event.process, event.endMs)
     const periods = lanes.get(event.process) ?? []
     const [next, last] = [roleAfter(event, periods), periods.at(-1)]
     if (next === undefined || (next.role === last?.role && next.term === last.term)) continue

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { periodsOf } from './beliefs.ts'
 import type { FieldChange, MemberState, Origin, RaftTurn, TraceEvent } from './events.ts'
 import { describeFailover, failoversOf } from './failovers.ts'
 import { describeLoss, lossesOf } from './losses.ts'
@@ -150,6 +151,8 @@ t.test('a gap is a step, and no failover is measured across it', async (t) => {
   const events = election(60_000).toSpliced(3, 0, { type: 'gap', process: 'm2', atMs: 400, endMs: 50_400 })
   t.match(told({ events })[2], 'The next 50 s are missing from the record of m2')
   t.same(failovers(events), [])
+  const restarted = events.toSpliced(4, 0, { type: 'status', process: 'm2', atMs: 900, status: 'started' })
+  t.match(periodsOf(restarted).get('m2')?.[2], { role: 'unrecorded', endMs: 59_995 })
 })
 
 t.test('lost writes are grouped by client and period', async (t) => {

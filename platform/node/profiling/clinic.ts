@@ -116,7 +116,7 @@ const diagnoses: Readonly<Record<string, string>> = {
 }
 
 const bannerStyle =
-  'position:fixed;inset:auto 0 0;z-index:9999;margin:0;padding:8px 16px;background:#f2b84b;color:#000;font:14px sans-serif'
+  'position:fixed;inset:4px 22% auto;z-index:9999;margin:0;padding:8px 16px;background:#f2b84b;color:#000;font:14px sans-serif'
 
 export interface ClinicReport {
   readonly path: string
