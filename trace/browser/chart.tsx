@@ -11,6 +11,7 @@ import { Bar, characterWidth, extentOf, type LayerProps, scaleOf } from './scale
 
 const axisHeight = 18
 const rowHeight = 18
+const changeKeys = { plain: 'change', warn: 'change that the suspect had not seen', bad: 'suspect write' }
 /** The share of the width that the names of lanes may take. */
 const gutterShareMax = 0.25
 
@@ -255,6 +256,12 @@ function Legend({ player, scale }: LayerProps): VNode {
           <i class="key plain">╵</i> log line
         </li>
       )}
+      {player.changes.length > 0 &&
+        Object.entries(changeKeys).map(([tone, text]) => (
+          <li>
+            <i class={`key ${tone}`}>○</i> {text}
+          </li>
+        ))}
       {points.length > 0 && (
         <li>
           <i class="key good">◆</i> linearization point

@@ -95,7 +95,7 @@ function Request({ request }: { readonly request: WriteRequest }): VNode {
       <dd>{apiserver}</dd>
       <dt>Preconditions</dt>
       <dd>{preconditions ? preconditions.join(', ') || 'none' : 'not recorded'}</dd>
-      <dt>Leader's term</dt>
+      <dt>Fencing term</dt>
       <dd>{describeTerm(term)}</dd>
       <dt>Its last uncached reads</dt>
       <dd>
@@ -111,7 +111,7 @@ function Request({ request }: { readonly request: WriteRequest }): VNode {
 }
 
 function describeTerm(term: WriteRequest['term']): string {
-  if (term === undefined) return 'none; the write is not fenced'
+  if (term === undefined) return 'none was sent with this request'
   const { carried, whenSent, whenApplied } = term
   if (carried === whenApplied) return `${carried}, which was current`
   return `${carried}, which ${carried === whenSent ? 'was current' : 'had ended'} when the request was sent. When it was applied, the Lease's term was ${whenApplied}.`

@@ -140,7 +140,7 @@ function Findings({
               class="anchor"
               onClick={() => player.select(player.steps.find(({ finding }) => finding === index))}
             >
-              (found at {moment(atMs)})
+              ({lost ? 'first lost write' : 'found'} at {moment(atMs)})
             </button>
           </h2>
           {lost && <Losses player={player} />}
