@@ -96,7 +96,7 @@ function scalingProblem(view: View, set: ReplicaSet, before: number): Problem {
   const isOld = wantedImage(set) !== wantedImage(deployment)
   return unless(
     !isOld || available >= needed,
-    `was scaled down to ${available} available replicas, where ${needed} are needed`,
+    `was scaled down to ${available} available replicas, where the rollout must keep ${needed}`,
   )
 }
 
@@ -123,7 +123,7 @@ function availabilityProblem(before: ReplicaSet, after: ReplicaSet, view: View):
     most.set(set.metadata.uid, Math.max(most.get(set.metadata.uid) ?? 0, availableOf(set)))
   const left = sum([...most.set(uid, availableOf(after)).values()])
   const needed = Math.min(...versions.map(minAvailableOf))
-  return unless(left >= needed, `gave up working pods, leaving ${left} where ${needed} are needed`)
+  return unless(left >= needed, `gave up working pods, leaving ${left} where the rollout must keep ${needed}`)
 }
 
 function minAvailableOf(deployment: Deployment): number {
