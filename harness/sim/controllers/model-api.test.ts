@@ -30,7 +30,16 @@ t.setTimeout(300_000)
 function isComparable({ verb, values }: Action): boolean {
   const isGenerated =
     values['name'] === '' ||
-    ['create-pod', 'create-volumes', 'provision', 'strand-pod', 'fill', 'drain'].includes(verb)
+    [
+      'create-pod',
+      'create-volumes',
+      'provision',
+      'strand-pod',
+      'join-with-pod',
+      'isolate',
+      'fill',
+      'drain',
+    ].includes(verb)
   return !isGenerated && !['get', 'list', 'watch', 'apply', 'extend-range'].includes(verb)
 }
 
