@@ -160,13 +160,13 @@ t.test('in a batch, an expected skip hides no later one', async (t) => {
   t.same(readTap(lines.join('\n')).skipped, ['left to npm run nightly', 'needs root'])
 })
 
-t.test('what CI leaves out of a file runs every night, and when the file is named', async (t) => {
-  const plans = [['--full'], ['--nightly'], ['--check', 'fork.e2e']].map((args) => readPlan(args, {}))
+t.test('what CI leaves out of a file runs in npm run nightly, and when the file is named', async (t) => {
+  const plans = [['--full'], ['--nightly'], ['--check', 'envtest.e2e']].map((args) => readPlan(args, {}))
   t.same(
     plans.map(({ skipsNightly }) => skipsNightly),
     [true, false, false],
   )
-  for (const { jobs } of plans) t.ok(jobs.some(({ name }) => name === 'test/e2e/fork.e2e.test.ts'))
+  for (const { jobs } of plans) t.ok(jobs.some(({ name }) => name === 'test/e2e/envtest.e2e.test.ts'))
 })
 
 t.test('a test is selected by what it imports, and by the data beside that', async (t) => {
