@@ -53,5 +53,5 @@ export function rethrowRefusal(error: unknown): never {
   if (!(error instanceof FaultRefused)) throw error
   const { code, attempted: message, found, remedy } = error
   const command = remedy ?? (message.includes('pod/') ? 'kubectl get pods -A -o wide' : 'skedia status')
-  throw new CliError({ code, message, found, fixes: [{ command }] })
+  throw new CliError({ code, message, found, fixes: [{ command, ...(remedy && { why: 'then try again' }) }] })
 }
