@@ -1,4 +1,5 @@
 /** Validates `--advertise-address` and what it implies for the other options of `up`. */
+import { isMember, processKindOf } from '../../faults/active/fault-target.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { CliError } from '../../component/cli-error.ts'
 import {
@@ -83,7 +84,9 @@ export async function resolveMachine(
       throw refusal(`${address} belongs to another machine of the cluster`, 'ip -4 address')
     return { machine: { ...machine, address }, registry, shape }
   }
-  const extra = existing?.processes.find(({ name }) => /^[mn]\d+$/.test(name) && numberOf(name) !== 1)
+  const extra = existing?.processes.find(
+    ({ name }) => (isMember(name) || processKindOf(name) === 'kubelet') && numberOf(name) !== 1,
+  )
   if (extra)
     throw refusal(
       'the first machine can keep only m1 and n1',

@@ -5,6 +5,7 @@
  *                     members/m1 …            the new data directories
  *                     files/…, cluster.json   the new keys, static pods and definition
  */
+import { isMember } from '../../../faults/active/fault-target.ts'
 import { defined, unreachable } from '../../../platform/assert.ts'
 import { processesUnder } from '../../../faults/active/active-fault.ts'
 import { sometimes } from '../../../platform/coverage.ts'
@@ -164,7 +165,7 @@ class Rebuilder {
       case 'stage':
         return this.#stage()
       case 'set-aside': {
-        const members = platform.disk.list(clusterPaths(dir).data).filter((name) => /^m\d+$/.test(name))
+        const members = platform.disk.list(clusterPaths(dir).data).filter(isMember)
         return setAside(this.#site, members, this.#intent.aside)
       }
       case 'install-files':

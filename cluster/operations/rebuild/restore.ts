@@ -1,4 +1,5 @@
 /** `skedia up --restore`: creates a cluster from a backup, or resets a stopped one to it. */
+import { processKindOf } from '../../../faults/active/fault-target.ts'
 import { nodes } from '../../../api/core/node.ts'
 import { defined, messageOf } from '../../../platform/assert.ts'
 import type { Platform } from '../../../platform/platform.ts'
@@ -139,8 +140,8 @@ export async function readdressNodes(managed: ManagedCluster): Promise<void> {
   await supervisor.start(({ kind }) => kind === 'store' || kind === 'apiserver')
   await withApi(platform, managed, async (api) => {
     const { items } = await managed.waitFor('the restored API', () => api.resource(nodes).list())
-    for (const { metadata, spec } of items.filter((node) =>
-      /^n\d+$/.test(nodeIdOf(cluster, node.metadata.name)),
+    for (const { metadata, spec } of items.filter(
+      (node) => processKindOf(nodeIdOf(cluster, node.metadata.name)) === 'kubelet',
     )) {
       const { name, labels, annotations } = metadata
       const { podCidr, ipv6 } = planNodeNetwork(
