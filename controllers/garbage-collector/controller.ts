@@ -389,7 +389,6 @@ async function orphan(
     if (!(error instanceof ApiError) || isConflict(error) || signal.aborted) throw error
     const state = `waits until its dependents can be orphaned: ${error.message}`
     const { namespace, name } = node.identity
-    warn(collector, node.identity, 'DependentsUnknown', `the deletion ${state}`)
     return { wait: `the deletion of ${kind.kind} ${objectKey(namespace, name)} ${state}` }
   }
   const live = await readLive(collector.context.client, kind, node.identity, signal)
@@ -402,8 +401,20 @@ async function orphan(
   )
 }
 
-async function releaseDependents(collector: Collector, { uid, namespace }: Identity): Promise<void> {
-  const { byOwner, unreadable } = await collector.listDependents(namespace)
+async function releaseDependents(collector: Collector, owner: Identity): Promise<void> {
+  const { uid, namespace } = owner
+  // As in Kubernetes, a refused write to a dependent gets no Event.
+  const reportUnknown = (error: unknown): never => {
+    if (error instanceof ApiError && !isConflict(error))
+      warn(
+        collector,
+        owner,
+        'DependentsUnknown',
+        `the deletion waits until its dependents can be orphaned: ${error.message}`,
+      )
+    throw error
+  }
+  const { byOwner, unreadable } = await collector.listDependents(namespace).catch(reportUnknown)
   const listed = byOwner.get(uid) ?? []
   for (const dependent of listed) await release(collector, dependent, uid)
   // A controller that had not seen the deletion may have created more since the lists.
@@ -412,7 +423,7 @@ async function releaseDependents(collector: Collector, { uid, namespace }: Ident
     const kind = released.has(identity.uid) ? undefined : kindOf(collector, identity, identity.uid)
     if (kind && (isCommon(kind) || unreadable.length === 0)) await release(collector, { kind, identity }, uid)
   }
-  if (unreadable.length > 0) await collector.orphaned.add(uid)
+  if (unreadable.length > 0) await collector.orphaned.add(uid).catch(reportUnknown)
 }
 
 async function release(collector: Collector, { kind, identity }: Dependent, ownerUid: string): Promise<void> {
