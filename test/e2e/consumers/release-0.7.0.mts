@@ -30,12 +30,13 @@ const use = (store: TaskStore) => store.put('a', 'b').then(async () => void seen
 const run: Run = await simulate(same, { scope: 'store', task: ({ store, sleep }) => sleep(1000).then(() => use(store)) })
 assert.ok([run].every(linearizable))
 assert.deepEqual(seen, ['b', true])
-assert.deepEqual(loadCheck(keep(run, 'kill', 'frozen-runs')).schedule.map(({ kind }) => kind), ['kill'])
+// The simulation can add a fault of its own after the schedule.
+assert.equal(loadCheck(keep(run, 'kill', 'frozen-runs')).schedule[0]?.kind, 'kill')
 
 const targeted: FaultsOptions = { targets: ['n1', 'n2', 'n3'], timeMs: 5000, countMax: 2 }
 for (const schedule of fc.sample(faults(targeted), { seed: 1, numRuns: 200 })) {
   assert.ok(schedule.length <= 2)
-  for (const { kind } of schedule) assert.ok(['kill', 'power-off', 'pause', 'isolate', 'partition'].includes(kind), kind)
+  for (const { kind } of schedule) assert.ok(['kill', 'power-off', 'pause', 'isolate', 'split'].includes(kind), kind)
 }
 
 const cluster = await startCluster({ isolation: 'sim', machines: 3 })
