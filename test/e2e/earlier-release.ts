@@ -1,6 +1,6 @@
 /** Builds an earlier release of Skedia from this repository's history. */
 import { execFileSync, spawnSync } from 'node:child_process'
-import { mkdirSync, symlinkSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 
 export const release010 = 'c2e009d'
 export const release020 = 'efd9ecd'
@@ -16,6 +16,11 @@ export function buildRelease(commit: string, directory: string): string | undefi
   if (spawnSync('git', ['archive', '-o', `${directory}/source.tar`, commit]).status !== 0) return undefined
   execFileSync('tar', ['-xf', 'source.tar'], { cwd: directory })
   symlinkSync(`${process.cwd()}/node_modules`, `${directory}/node_modules`)
+  // Old dashboards drew a chart with uplot, which is not installed. No test opens their page.
+  for (const name of ['latency-plot.tsx', 'page.css']) {
+    const path = `${directory}/dashboard/browser/${name}`
+    if (existsSync(path)) writeFileSync(path, readFileSync(path, 'utf8').replace(/^@?import .*uplot.*$/m, ''))
+  }
   const build = "import { bundle } from './tools/bundle.mjs'; await bundle(process.cwd())"
   // 0.1.0 has no bundle.
   const compile = ['node_modules/typescript7/bin/tsc', '--noCheck']
