@@ -12,7 +12,7 @@ import { formatTime } from '../platform/clock.ts'
 import { createNodePlatform } from '../platform/node/platform.ts'
 import { version } from '../platform/version.ts'
 import { complete } from '../platform/slices.ts'
-import { type KeyValues, readSnapshotKeys, snapshotOfKeys } from '../store/index.ts'
+import { type KeyValues, readSnapshotKeys, snapshotOfKeys } from '../store/snapshot-file/snapshot-keys.ts'
 
 /** The options that the objects depend on. */
 export interface Origin {

@@ -2,7 +2,7 @@
 import { resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { latestVersion } from '../api/features.ts'
-import type { KeyValues } from '../store/index.ts'
+import type { KeyValues } from '../store/snapshot-file/snapshot-keys.ts'
 import type { Origin } from './snapshot-file.ts'
 import type { ClusterSnapshot, SnapshotSource } from './types.ts'
 
