@@ -48,6 +48,17 @@ const clusterRules = clusterLayers.flatMap((layer, index) =>
   })),
 )
 
+/** The directories of harness/ that every kind of run uses, and the others that each may import. */
+const harnessImports = { history: [], checkers: ['history', 'workloads'], report: ['history', 'checkers'] }
+
+const harnessRules = Object.entries(harnessImports).map(([name, allowed]) => ({
+  name: `harness-${name}-reaches-only-down`,
+  severity: 'error',
+  comment: 'A history knows no checker, a checker knows no report, and none of them knows how a run is made.',
+  from: { path: `^harness/${name}/`, pathNot: test },
+  to: { path: '^harness/', pathNot: `^harness/(${[name, ...allowed].join('|')})/` },
+}))
+
 /** The components that a component's process can also run. The table has no cycle. */
 const embeds = { apiserver: ['store', 'controllers', 'scheduler', 'kubelet'], controllers: ['cloud'], kubelet: ['dns'], proxy: ['dns'], scheduler: [], store: [], dns: [], cloud: [] }
 
@@ -82,6 +93,7 @@ module.exports = {
     { name: 'flags-only-at-startup', severity: 'error', comment: 'Below main.ts, a component knows only its typed configuration.', from: { path: `^${components}/`, pathNot: [startup, test] }, to: { path: startup } },
     ...embeddingRules,
     ...clusterRules,
+    ...harnessRules,
     { name: 'cluster-directory-has-a-layer', severity: 'error', comment: 'Add the directory to clusterLayers, and to cluster/README.md.', from: { path: '^cluster/', pathNot: `^cluster/(${clusterLayers.flat().join('|')})/|${test}` }, to: { path: '^cluster/' } },
     { name: 'cluster-below-its-users', severity: 'error', comment: 'cluster/ is used by the CLI, the harness and the library. Pass in what it needs from them.', from: { path: '^cluster/', pathNot: test }, to: { path: '^(cli|harness|library)/' } },
     { name: 'no-product-imports-test', severity: 'error', comment: 'test/ only tests or measures Skedia. Move what the product needs into harness/.', from: { pathNot: `^(test|tools)/|${test}` }, to: { path: '^test/' } },

@@ -6,7 +6,8 @@ import { trusted } from '../api/meta/json.ts'
 import { createNodeFiles } from '../platform/node/files.ts'
 import { warningsOf } from '../platform/testing/warnings.ts'
 import { layerNamed } from '../harness/sim/layers/catalog.ts'
-import { changeOfVerdict, readRun, replayRun } from '../harness/report/index.ts'
+import { readRun } from '../harness/report/index.ts'
+import { changeOfVerdict, replayRun } from '../harness/sim/replay.ts'
 import {
   faults,
   keep,

@@ -5,13 +5,8 @@
 import { CliError } from '../../component/cli-error.ts'
 import { absolute } from '../../cluster/directory/location.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
-import {
-  changeOfVerdict,
-  RunDirectoryError,
-  readRun,
-  replayRun,
-  stepsText,
-} from '../../harness/report/index.ts'
+import { RunDirectoryError, readRun, stepsText } from '../../harness/report/index.ts'
+import { changeOfVerdict, replayRun } from '../../harness/sim/replay.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
 import { installFatalHandlers } from '../../platform/node/platform.ts'
 import { codeOf } from '../../platform/assert.ts'

@@ -6,7 +6,7 @@ import { defined } from '../../platform/assert.ts'
 import { type Clock, sleep } from '../../platform/clock.ts'
 import type { MemberStatus, StoreClient } from '../../store/client/index.ts'
 import type { Violation } from '../checkers/verdict.ts'
-import type { MemberSample } from '../history/run.ts'
+import type { MemberSample } from '../checkers/run.ts'
 import type { Subject } from './subject.ts'
 
 const everyMs = 100

@@ -4,7 +4,7 @@ import { html } from '../../platform/markup.ts'
 import page from '../../trace/browser/report.html' with { type: 'text' }
 import { encodeReport, type Report, type Trace } from '../../trace/trace.ts'
 import { byName, moment } from '../../trace/wording.ts'
-import type { Run } from '../history/run.ts'
+import type { Run } from '../checkers/run.ts'
 import { clientTable, coverageNotes, headlineOf, summaryOf, verdictText } from './run-text.ts'
 import { linearizationOf, stepsText, traceOf } from './run-trace.ts'
 

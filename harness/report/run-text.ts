@@ -1,11 +1,11 @@
 /** Formats a run as text, for the terminal and the report. */
 import { describeLoss, lossesOf } from '../../trace/losses.ts'
 import { duration, moment } from '../../trace/wording.ts'
-import { periods } from '../history/application/coverage.ts'
+import { periods } from '../checkers/coverage.ts'
 import type { Verdict } from '../checkers/verdict.ts'
 import { callOf, describeOperation } from '../history/describe.ts'
 import type { History, Operation, Outcome } from '../history/history.ts'
-import type { Run } from '../history/run.ts'
+import type { Run } from '../checkers/run.ts'
 import type { Injection } from '../../faults/fault.ts'
 import { titleOf } from './rules.ts'
 

@@ -1,7 +1,7 @@
 /** A run in which a deposed leader serves one stale read. */
 import { checkHistory } from '../checkers/check-history.ts'
 import { get, put, Script } from '../checkers/scripted-history.fixture.ts'
-import type { Run } from '../history/run.ts'
+import type { Run } from '../checkers/run.ts'
 
 /** The value that the read misses, and a line of the log. */
 export const markupValue = '</script></title><img src=x>$&'

@@ -2,7 +2,7 @@
  * A layer is one part of the system under simulation, with its workload, faults and oracles. The driver knows
  * layers only through this interface and `layers/catalog.ts`.
  */
-import type { Run } from '../history/run.ts'
+import type { Run } from '../checkers/run.ts'
 import type { Schedule } from '../../faults/fault.ts'
 
 /** What the scenarios of all layers have in common. A scenario is plain JSON and determines a run. */

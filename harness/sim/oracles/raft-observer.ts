@@ -1,5 +1,5 @@
 /** Passes each step of a Raft member to the oracles, fires its triggers and samples it for the report. */
-import type { MemberSample } from '../../history/run.ts'
+import type { MemberSample } from '../../checkers/run.ts'
 import type { Simulation } from '../simulation.ts'
 import { type MemberState, RaftSafety, type Step } from '../../../raft/model/safety.ts'
 import { Refinement } from './refinement.ts'

@@ -1,11 +1,11 @@
 /** The record of one simulated or real run, as saved in a run directory and shown in a report. */
-import type { CheckOptions } from '../checkers/check-history.ts'
-import { mergeVerdicts, type Verdict, verdictOf } from '../checkers/verdict.ts'
+import type { CheckOptions } from './check-history.ts'
+import { mergeVerdicts, type Verdict, verdictOf } from './verdict.ts'
 import type { Injection } from '../../faults/fault.ts'
 import type { Miss } from '../../faults/misses.ts'
 import type { Call, EventRecord, Linearization } from '../../trace/trace.ts'
-import type { Coverage } from './application/coverage.ts'
-import type { History } from './history.ts'
+import type { Coverage } from './coverage.ts'
+import type { History } from '../history/history.ts'
 
 /** A member's state from `atMs` until its next sample. */
 export interface MemberSample {

@@ -6,12 +6,12 @@ import type { SearchLimits } from '../checkers/engine/budget.ts'
 import type { AnyModel, Model } from '../checkers/models/model.ts'
 import { findingsOfHistory } from '../checkers/user-run.ts'
 import type { Verdict } from '../checkers/verdict.ts'
-import { recorders } from '../history/application/application-run.ts'
+import { recorders } from './application-run.ts'
 import type { ModelOperation } from '../history/model-operation.ts'
 import type { RegisterHistory, RegisterInput } from '../history/register-history.ts'
-import type { Run } from '../history/run.ts'
-import { detailsText } from './run-text.ts'
-import { withTerminalProgress } from './terminal-progress.ts'
+import type { Run } from '../checkers/run.ts'
+import { detailsText } from '../report/run-text.ts'
+import { withTerminalProgress } from '../report/terminal-progress.ts'
 
 export interface AssertionOptions {
   /**

@@ -3,10 +3,10 @@ import { messageOf } from '../../platform/assert.ts'
 import { checkHistory, historyCheckers } from '../checkers/check-history.ts'
 import { checkLinearizable } from '../checkers/linearizable.ts'
 import { verdictOf } from '../checkers/verdict.ts'
-import type { Run } from '../history/run.ts'
-import type { LayerRunOptions } from '../sim/layer.ts'
-import { loadScenario } from '../sim/layers/catalog.ts'
-import { blaming, RunDirectoryError } from './run-directory.ts'
+import type { Run } from '../checkers/run.ts'
+import type { LayerRunOptions } from './layer.ts'
+import { loadScenario } from './layers/catalog.ts'
+import { blaming, RunDirectoryError } from '../report/run-directory.ts'
 
 interface Replay {
   readonly run: Run

@@ -1,7 +1,7 @@
 /** What a run of an application has tested: who succeeded when, and what its faults could not reveal. */
-import type { Injection } from '../../../faults/fault.ts'
-import type { Span } from '../../../trace/trace.ts'
-import { byName, duration, patternOf } from '../../../trace/wording.ts'
+import type { Injection } from '../../faults/fault.ts'
+import type { Span } from '../../trace/trace.ts'
+import { byName, duration, patternOf } from '../../trace/wording.ts'
 
 /** A write, or an operation of the user's model. While it is pending, it is `unknown` and has no error. */
 export interface Attempt {
