@@ -3,6 +3,7 @@
  * bridge is in a namespace too, and the test reaches it through one veth pair.
  */
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process'
+import { createHash } from 'node:crypto'
 import { existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { pods } from '../../api/core/pod.ts'
@@ -12,7 +13,13 @@ import type { Trace } from '../../trace/trace.ts'
 import { type CommandResult, E2eCluster } from './cluster.ts'
 import { User } from './user.ts'
 
-const prefix = 'ske2e'
+/**
+ * Test files that run side by side have separate networks, but share `/run/netns` and the state directory.
+ * A file's names are the same in each run, so that it finds the leftovers of an aborted one.
+ */
+const prefix = `ske${createHash('sha256').update(String(process.argv[1])).digest('hex').slice(0, 6)}`
+/** The test's end of the veth pair. */
+const uplink = 'ske2e'
 /** From the benchmarking range of RFC 2544. */
 const subnet = '198.18.77'
 
@@ -28,7 +35,7 @@ export class Machine extends E2eCluster {
   readonly user: User = new User(this)
 
   constructor(number: number) {
-    super(`machine-${number}`, 6443)
+    super(`${prefix}-${number}`, 6443)
     this.address = `${subnet}.${number}`
     this.namespace = `${prefix}${number}`
   }
@@ -157,14 +164,15 @@ export class Lan {
     this.#removeBridge()
     ip([
       `netns add ${prefix}`,
-      `link add ${prefix} up type veth peer name test netns ${prefix}`,
-      `addr add ${this.address}/24 dev ${prefix}`,
+      `link add ${uplink} up type veth peer name test netns ${prefix}`,
+      `addr add ${this.address}/24 dev ${uplink}`,
     ])
     ip(['link add lan up type bridge', 'link set test master lan up'], prefix)
   }
 
   #removeBridge(): void {
-    for (const kind of ['link', 'netns']) spawnSync('ip', [kind, 'del', prefix])
+    spawnSync('ip', ['link', 'del', uplink])
+    spawnSync('ip', ['netns', 'del', prefix])
   }
 }
 
