@@ -36,32 +36,33 @@ certification. See [how they were made](../../test/conformance/README.md), and t
   return paragraphs.join('\n\n')
 }
 
-function resourceRow(kind: Kind): readonly string[] {
+/** Turns pairs of a group and a name into one row for each group. */
+function groupedRows(pairs: readonly (readonly [string, string])[]): string[][] {
+  return [...new Set(pairs.map(([group]) => group))].map((group) => [
+    group,
+    pairs.flatMap(([other, name]) => (other === group ? name : [])).join(', '),
+  ])
+}
+
+function resourceEntry(kind: Kind): readonly [string, string] {
   const subresources = subresourcesOf(kind).map(({ name }) => name)
-  return [
-    `${kind.group === '' ? 'core' : kind.group}/${kind.version}`,
-    kind.resource,
-    kind.namespaced ? 'yes' : 'no',
-    kind.verbs.length === 8 ? 'all' : [...kind.verbs].sort().join(', '),
-    subresources.join(', '),
-  ]
+  const suffix = subresources.length === 0 ? '' : ` (${subresources.join(', ')})`
+  return [`${kind.group === '' ? 'core' : kind.group}/${kind.version}`, kind.resource + suffix]
 }
 
-function gateRow(gate: string): readonly string[] {
-  return [gate, ...kubernetesVersions.map((version) => (isOnByDefault(gate, version) ? 'on' : ''))]
+function gateEntry(gate: string): readonly [string, string] {
+  return [kubernetesVersions.filter((version) => isOnByDefault(gate, version)).join(', ') || 'None', gate]
 }
 
-/** A feature counts as working if `npm test` has a test for it. */
-function featureRow({ name, test, missing }: Feature): readonly string[] {
-  if (test === undefined) return [name, 'absent', '']
+/** A feature counts as working if it has a test. */
+function featureEntry({ name, test, missing }: Feature): readonly [string, string] {
+  if (test === undefined) return ['Absent', name]
   const [file, claim] = test
-  const works = missing === undefined ? 'works' : `partly: ${missing}`
   if (!readFileSync(file, 'utf8').includes(claim))
     throw new Error(`tools/features.ts cites "${claim}" for ${name}, but ${file} has no such test`)
-  return [name, works, `\`${file}\``]
+  return missing === undefined ? ['Works', name] : ['Works in part', `${name} (${missing})`]
 }
 
-/** A controller counts as working only if its test runs it in a simulated cluster. */
 export function compatibilityPage(): string {
   return `# Compatibility with Kubernetes
 
@@ -95,32 +96,29 @@ The built-in roles, the OpenAPI schemas and CEL's functions are those of 1.36 in
 
 ## Resources
 
-In this table, "all" means create, delete, deletecollection, get, list, patch, update and watch. Custom resources have all verbs, with
-\`status\` and \`scale\` if their definition enables them. An APIService adds the resources of another server.
+Subresources are in parentheses, and \`kubectl api-resources -o wide\` adds each resource's scope and verbs. CRDs and APIServices add
+further resources.
 
-${table(['group and version', 'resource', 'namespaced', 'verbs', 'subresources'], catalog.map(resourceRow))}
+${table(['Group and version', 'Resources'], groupedRows(catalog.map(resourceEntry)))}
 
 ## Feature gates
 
-Gates have Kubernetes' names and defaults. You can switch the gates in this table, which shows the releases in which each is on by default.
+Gates have Kubernetes' names and defaults. You can switch these:
 
-${table(['gate', ...kubernetesVersions], switchableGates.map(gateRow))}
+${table(['On by default in', 'Gates'], groupedRows(switchableGates.map(gateEntry)).sort())}
 
 These features are implemented, and cannot be turned off: ${implementedGates.join(', ')}.
 
 Of the other gates, [some are accepted without effect](differences.md#feature-gates). A setting that Skedia cannot honour
-stops the command:
-
-    $ skedia envtest --feature-gates GangScheduling=true
-    cannot set the feature gate GangScheduling to true: Skedia does not implement it
+stops the command.
 
 ## Admission
 
-${table(['plugin', 'state', 'test'], admissionPlugins.map(featureRow))}
+${table(['State', 'Plugins'], groupedRows(admissionPlugins.map(featureEntry)))}
 
 ## Authentication, authorization and audit
 
-${table(['', 'state', 'test'], access.map(featureRow))}
+${table(['State', 'Features'], groupedRows(access.map(featureEntry)))}
 
 ## Controllers
 

@@ -66,7 +66,7 @@ export const access: readonly Feature[] = [
   { name: 'Node authorizer', test: ['apiserver/authz/node.test.ts', 'requests that a kubelet'] },
   { name: 'RBAC', test: ['apiserver/authz/authz.test.ts', 'rules match by verb'] },
   { name: 'ABAC', test: ['apiserver/authz/abac.test.ts', 'a policy allows matching'] },
-  { name: 'audit: policy, file, webhook', test: ['apiserver/audit/audit.test.ts', 'events record the user'] },
+  { name: 'audit to a file or webhook', test: ['apiserver/audit/audit.test.ts', 'events record the user'] },
   {
     name: 'encryption at rest: aesgcm, aescbc, secretbox, KMS v2',
     test: ['apiserver/encryption-at-rest.test.ts', 'KMS'],
