@@ -8,7 +8,7 @@ import { decode, encode } from '@jridgewell/sourcemap-codec'
 import { build } from 'esbuild'
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
-import { objectSpreadPlugin } from './object-spread.mjs'
+import { readRewritten } from './object-spread.mjs'
 import { reportPagePlugin } from './report-page.mjs'
 
 /** Not bundled, because they load native code. They are the `dependencies` in package.json. */
@@ -22,6 +22,18 @@ const entries = [...entryPoints, 'cli/main.ts', 'apiserver/startup/side-worker.t
 
 /** Bundled CommonJS packages load Node's built-in modules with `require`. */
 const banner = "import { createRequire as createRequireOfBundle } from 'node:module'\nconst require = createRequireOfBundle(import.meta.url)"
+
+/** An indented doc comment. A test checks that it matches inside no string of the sources. */
+export const memberComment = /\n +\/\*\*[^]*?\*\//g
+
+/** esbuild keeps the doc comments of members, which add 80 kB to the package. Their line breaks stay, for the source maps. */
+const sourcePlugin = {
+  name: 'sources',
+  setup({ onLoad }) {
+    const lineBreaksOf = (comment) => comment.replace(/.+/g, '')
+    onLoad({ filter: /\.ts$/ }, ({ path }) => ({ contents: readRewritten(path).replace(memberComment, lineBreaksOf), loader: 'ts' }))
+  },
+}
 
 /** @throws the errors that esbuild reports */
 export async function bundle(root) {
@@ -42,7 +54,7 @@ export async function bundle(root) {
     platform: 'node',
     target: 'node20',
     external,
-    plugins: [objectSpreadPlugin, reportPagePlugin(root)],
+    plugins: [sourcePlugin, reportPagePlugin(root)],
     banner: { js: banner },
     legalComments: 'none',
     logLevel: 'warning',

@@ -16,10 +16,3 @@ export const notRewritten = /\.(test\.ts|tsx)$|(^|\/)test\/planted\//
 export function readRewritten(path, text = readFileSync(path, 'utf8')) {
   return notRewritten.test(path) ? text : text.replace(leadingSpread, '{ ...null,')
 }
-
-export const objectSpreadPlugin = {
-  name: 'object-spread',
-  setup(build) {
-    build.onLoad({ filter: /\.ts$/ }, ({ path }) => ({ contents: readRewritten(path), loader: 'ts' }))
-  },
-}
