@@ -1,7 +1,7 @@
 /** Starts a cluster and waits until it is usable. Only the code of the chosen isolation is loaded. */
 import { nodes } from '../api/core/node.ts'
 import { serviceAccounts } from '../api/core/service-account.ts'
-import type { Node } from '../api/types.ts'
+import { isConditionTrue } from '../api/meta/conditions.ts'
 import type { Backend } from './backend.ts'
 import { createCluster } from './cluster.ts'
 import { readManifests } from './manifests.ts'
@@ -30,7 +30,8 @@ export async function openCluster(settings: Settings): Promise<{ cluster: Cluste
     )
     await cluster.waitFor(`${settings.nodes} Ready nodes`, async () => {
       const { items } = await client.resource(nodes).list()
-      return items.filter(isReady).length >= settings.nodes
+      const ready = items.filter(({ status }) => isConditionTrue(status?.conditions, 'Ready'))
+      return ready.length >= settings.nodes
     })
     await cluster.apply(...objects)
     return { cluster, backend }
@@ -49,8 +50,4 @@ async function startBackend(settings: Settings): Promise<Backend> {
     case 'sim':
       return (await import('./sim-backend.ts')).startSimBackend(settings)
   }
-}
-
-function isReady(node: Node): boolean {
-  return node.status?.conditions?.some(({ type, status }) => type === 'Ready' && status === 'True') ?? false
 }

@@ -32,6 +32,11 @@ export function defined<T>(value: T | undefined | null, what: string, which?: nu
   throw new AssertionFailed(`${which === undefined ? what : `${what} ${which}`} is missing`)
 }
 
+/** Whatever was thrown, as an Error. */
+export function asError(error: unknown): Error {
+  return error instanceof Error ? error : new Error(String(error))
+}
+
 /** The message of whatever was thrown. */
 export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error)

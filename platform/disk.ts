@@ -5,7 +5,7 @@
  * Bytes written before a successful `sync` are durable. A create, rename or remove is durable after a
  * successful `syncDirectory` of the parent. Any other write may be lost, in whole or in any part.
  */
-import type { FilesError, FileTree } from './files.ts'
+import { FilesError, type FileTree } from './files.ts'
 
 export interface DiskFile {
   readonly path: string
@@ -51,4 +51,14 @@ export interface Disk extends FileTree {
    * @throws FilesError ELOCKED, naming the holder, if a running process has the lock
    */
   lock(directory: string): { release(): void }
+}
+
+/** Undefined only if the file does not exist. @throws FilesError if it cannot be read */
+export function readIfPresent(disk: Disk, path: string): Uint8Array | undefined {
+  try {
+    return disk.readFile(path)
+  } catch (error) {
+    if (error instanceof FilesError && error.code === 'ENOENT') return undefined
+    throw error
+  }
 }

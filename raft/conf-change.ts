@@ -127,9 +127,7 @@ function fromHex(text: unknown): Uint8Array {
   if (typeof text !== 'string' || !/^(?:[0-9a-f]{2})*$/.test(text)) {
     throw new Error(`membership change: context is not a hex string: ${JSON.stringify(text)}`)
   }
-  return Uint8Array.from({ length: text.length / 2 }, (_, i) =>
-    Number.parseInt(text.slice(2 * i, 2 * i + 2), 16),
-  )
+  return new Uint8Array(Buffer.from(text, 'hex'))
 }
 
 const transitions = ['auto', 'implicit', 'explicit'] as const

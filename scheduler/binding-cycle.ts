@@ -18,7 +18,7 @@
  * fails with a Conflict, so a pod is never bound twice.
  */
 import { isNotFound } from '../api/meta/status.ts'
-import { messageOf } from '../platform/assert.ts'
+import { asError } from '../platform/assert.ts'
 import { type Clock, sleep } from '../platform/clock.ts'
 import { sometimes } from '../platform/coverage.ts'
 import { Backoff, backoffs } from '../platform/liveness.ts'
@@ -102,8 +102,4 @@ async function findOut(binding: Binding, bindError: Error, signal: AbortSignal):
       await sleep(clock, backoff.nextMs(), signal)
     }
   }
-}
-
-function asError(error: unknown): Error {
-  return error instanceof Error ? error : new Error(messageOf(error))
 }

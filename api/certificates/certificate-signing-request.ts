@@ -3,6 +3,7 @@
  *
  * Source: kubernetes pkg/apis/certificates/validation/validation.go, printers.go.
  */
+import { messageOf } from '../../platform/assert.ts'
 import type { Column } from '../kind.ts'
 import { ageColumn, column, nameColumn, none } from '../meta/columns.ts'
 import { isConditionTrue } from '../meta/conditions.ts'
@@ -54,7 +55,7 @@ function requestProblems(request: string): readonly FieldError[] {
     parseCertificateRequest(request)
     return []
   } catch (error) {
-    return [invalidValue('spec.request', request, error instanceof Error ? error.message : String(error))]
+    return [invalidValue('spec.request', request, messageOf(error))]
   }
 }
 

@@ -5,6 +5,7 @@
  *
  * Source: kubernetes pkg/apis/certificates/validation/validation.go.
  */
+import { messageOf } from '../../platform/assert.ts'
 import {
   duplicate,
   type FieldError,
@@ -118,6 +119,6 @@ function chainProblem(base64: string): string | undefined {
     }
     return undefined
   } catch (error) {
-    return error instanceof Error ? error.message : String(error)
+    return messageOf(error)
   }
 }

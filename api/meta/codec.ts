@@ -6,6 +6,7 @@
  *
  * Source: k8s.io/apimachinery pkg/runtime/serializer; apiserver pkg/endpoints/handlers.
  */
+import { messageOf } from '../../platform/assert.ts'
 import { decodeText } from '../../platform/text-encoding.ts'
 import type { Schema } from '../apiextensions/json-schema.ts'
 import { normalizeResource } from '../apiextensions/prune-and-default.ts'
@@ -129,8 +130,7 @@ function parseText(
     return parseJsonInYaml(bytes, wantsDuplicates) ?? parseYaml(decodeText(bytes), nestingMax)
   } catch (error) {
     if (error instanceof YamlError) throw unrecognized(expected, error.message)
-    const cause = error instanceof Error ? error.message : String(error)
-    throw unrecognized(expected, `couldn't get version/kind; json parse error: ${cause}`)
+    throw unrecognized(expected, `couldn't get version/kind; json parse error: ${messageOf(error)}`)
   }
 }
 

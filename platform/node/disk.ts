@@ -4,6 +4,7 @@
  */
 import fs from 'node:fs'
 import { dirname } from 'node:path'
+import { asError } from '../assert.ts'
 import type { Disk, DiskFile } from '../disk.ts'
 import { FilesError } from '../files.ts'
 import { failureOf, fileTree, guarded, readAt, replace, syncDirectory } from './file-calls.ts'
@@ -58,7 +59,7 @@ function syncInline(fd: number, report: (error: Error | null) => void): void {
   try {
     fs.fdatasyncSync(fd)
   } catch (error) {
-    failure = error instanceof Error ? error : new Error(String(error))
+    failure = asError(error)
   }
   setImmediate(report, failure)
 }

@@ -10,7 +10,7 @@
  *
  * A bug or a disk failure is reported to `fatal` and stops the member.
  */
-import { defined, messageOf } from '../../platform/assert.ts'
+import { asError, defined, messageOf } from '../../platform/assert.ts'
 import type { Timer } from '../../platform/clock.ts'
 import { sometimes } from '../../platform/coverage.ts'
 import type { Platform } from '../../platform/platform.ts'
@@ -588,6 +588,6 @@ export class Driver implements RaftNode {
     this.#closing = this.#end().catch((problem: unknown) => {
       log.warn('raft did not shut down cleanly', { error: messageOf(problem) })
     })
-    fatal(error instanceof Error ? error : new Error(String(error)))
+    fatal(asError(error))
   }
 }

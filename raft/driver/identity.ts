@@ -3,8 +3,7 @@
  * UUID. The UUID is generated once per directory. A member that returns with a different UUID has lost its
  * votes and acknowledged entries (see `transport/handshake.ts`).
  */
-import type { Disk } from '../../platform/disk.ts'
-import { FilesError } from '../../platform/files.ts'
+import { type Disk, readIfPresent } from '../../platform/disk.ts'
 import type { Random } from '../../platform/random.ts'
 import { uuid } from '../../platform/random.ts'
 import { openSealedJson, sealJson } from '../../platform/sealed-json.ts'
@@ -119,13 +118,8 @@ export class Identity {
 }
 
 function read(disk: Disk, path: string): IdentityFile | undefined {
-  let bytes: Uint8Array
-  try {
-    bytes = disk.readFile(path)
-  } catch (error) {
-    if (error instanceof FilesError && error.code === 'ENOENT') return undefined
-    throw error
-  }
+  const bytes = readIfPresent(disk, path)
+  if (bytes === undefined) return undefined
   const file = parse(bytes)
   if (!file) {
     throw new WalError(

@@ -6,6 +6,7 @@
  *
  * `useRecords: false` keeps each frame decodable even if earlier frames were lost.
  */
+import { messageOf } from '../../platform/assert.ts'
 import { createPackr, showValue } from '../../platform/msgpack.ts'
 import type { Epoch } from '../lineage.ts'
 import type { Envelope, Forwarded, HeartbeatTiming, VoteRequest, WireMessage } from '../message.ts'
@@ -37,7 +38,7 @@ export function unpack(frame: Uint8Array): unknown {
   try {
     return packr.unpack(view)
   } catch (error) {
-    throw new FrameError(error instanceof Error ? error.message : String(error))
+    throw new FrameError(messageOf(error))
   }
 }
 

@@ -53,9 +53,5 @@ function reasonHistogram(diagnosis: Diagnosis): readonly string[] {
   for (const rejection of diagnosis.rejections.values()) count(rejection, 1)
   const absent = diagnosis.nodesTotal - diagnosis.rejections.size
   if (absent > 0 && diagnosis.absentRejection) count(diagnosis.absentRejection, absent)
-  return Array.from(counts, ([reason, times]) => `${times} ${reason}`).sort(byBytes)
-}
-
-function byBytes(a: string, b: string): number {
-  return a < b ? -1 : a > b ? 1 : 0
+  return Array.from(counts, ([reason, times]) => `${times} ${reason}`).sort()
 }

@@ -3,7 +3,7 @@
  * has been sent is retried only if a member confirms that nothing was written. Otherwise its outcome is
  * unknown and the caller must read to find out.
  */
-import { assert } from '../../platform/assert.ts'
+import { asError, assert } from '../../platform/assert.ts'
 import type { Clock, Timer } from '../../platform/clock.ts'
 import { sometimes } from '../../platform/coverage.ts'
 import { RecentMap } from '../../platform/recent-map.ts'
@@ -265,7 +265,7 @@ export class Calls {
 
   #fail(call: Call, error: unknown): void {
     if (!this.#remove(call)) return
-    call.reject(error instanceof Error ? error : new Error(String(error)))
+    call.reject(asError(error))
   }
 
   close(): void {

@@ -7,7 +7,7 @@
  * would make every table overlap all others, forcing LevelDB to merge tables instead of moving them.
  */
 import { messageOf } from '../../platform/assert.ts'
-import type { Disk } from '../../platform/disk.ts'
+import { type Disk, readIfPresent } from '../../platform/disk.ts'
 import { FilesError } from '../../platform/files.ts'
 import { openSealedJson, sealJson } from '../../platform/sealed-json.ts'
 import { BackendError } from '../errors.ts'
@@ -31,13 +31,8 @@ export function checkpointPath(directory: string): string {
 /** Undefined when there is none. @throws BackendError `corrupt`; FilesError */
 export function readCheckpointFile(disk: Disk, directory: string): FoundCheckpoint | undefined {
   const path = checkpointPath(directory)
-  let bytes: Uint8Array
-  try {
-    bytes = disk.readFile(path)
-  } catch (error) {
-    if (error instanceof FilesError && error.code === 'ENOENT') return undefined
-    throw error
-  }
+  const bytes = readIfPresent(disk, path)
+  if (bytes === undefined) return undefined
   try {
     return parse(openSealedJson(bytes))
   } catch (error) {

@@ -3,7 +3,7 @@
  * checkpoint file points to the new one. Nothing is modified in place, so a crash at any point leaves either
  * the old state or the new one.
  */
-import { assert, defined, messageOf } from '../../platform/assert.ts'
+import { asError, assert, defined } from '../../platform/assert.ts'
 import { sometimes } from '../../platform/coverage.ts'
 import type { SnapshotMeta, SnapshotWriter } from '../../raft/state-machine.ts'
 import type { Backend } from '../backend/backend.ts'
@@ -85,7 +85,7 @@ export class SnapshotInstall implements SnapshotWriter {
   }
 
   #fail(error: unknown): void {
-    this.#failure ??= error instanceof Error ? error : new Error(messageOf(error))
+    this.#failure ??= asError(error)
     if (this.#finish) this.#complete()
   }
 

@@ -10,7 +10,7 @@
  *
  *   checkpoint: backend.checkpoint (flush) → checkpoint file, with the metadata → durableIndex
  */
-import { assert } from '../../platform/assert.ts'
+import { asError, assert, messageOf } from '../../platform/assert.ts'
 import { sometimes } from '../../platform/coverage.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { Slice, type Sliced } from '../../platform/slices.ts'
@@ -325,7 +325,7 @@ export class StoreMachine implements StateMachine {
         .close()
         .then(() => host.remove(name))
         .catch((error: unknown) =>
-          this.#platform.log.warn('cannot remove old state', { path, error: toError(error).message }),
+          this.#platform.log.warn('cannot remove old state', { path, error: messageOf(error) }),
         )
     }
     return new SnapshotInstall(meta, {
@@ -369,7 +369,7 @@ export class StoreMachine implements StateMachine {
       return true
     } catch (error) {
       if (readCheckpointFile(disk, directory)?.database !== file.database) throw error
-      fatal(toError(error))
+      fatal(asError(error))
       return false
     }
   }
@@ -388,8 +388,4 @@ export class StoreMachine implements StateMachine {
     this.#isClosed = true
     await this.backend.close()
   }
-}
-
-function toError(error: unknown): Error {
-  return error instanceof Error ? error : new Error(String(error))
 }

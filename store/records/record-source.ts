@@ -1,4 +1,5 @@
 /** Reads recent records from the change log, and older ones from the backend with verification. */
+import { asError } from '../../platform/assert.ts'
 import { BackendError } from '../errors.ts'
 import type { RecordSource } from '../mvcc/mvcc.ts'
 import { checkRecord, type RecordId } from '../mvcc/record.ts'
@@ -36,7 +37,7 @@ export function recordSource(options: RecordSourceOptions): RecordSource {
     try {
       return readRecord(options.records, recordId, options.path)
     } catch (error) {
-      options.fatal(error instanceof Error ? error : new Error(String(error)))
+      options.fatal(asError(error))
       throw error
     }
   }

@@ -1,4 +1,5 @@
 /** The compact and defragment operations, and the timer that runs the garbage collector. */
+import { asError } from '../../platform/assert.ts'
 import type { Timer } from '../../platform/clock.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { StoreError } from '../client/store-client.ts'
@@ -141,7 +142,7 @@ export class CompactionOperations {
     try {
       state = this.#collector.step(stepMs)
     } catch (error) {
-      this.#platform.fatal(error instanceof Error ? error : new Error(String(error)))
+      this.#platform.fatal(asError(error))
       return
     }
     const { collectedRevision } = this.#collector

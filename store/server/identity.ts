@@ -5,7 +5,7 @@
  */
 import { messageOf } from '../../platform/assert.ts'
 import type { Crypto } from '../../platform/crypto.ts'
-import type { Disk } from '../../platform/disk.ts'
+import { type Disk, readIfPresent } from '../../platform/disk.ts'
 import { FilesError } from '../../platform/files.ts'
 import { toHex } from '../../platform/hex.ts'
 import { openSealedJson, sealJson } from '../../platform/sealed-json.ts'
@@ -146,13 +146,8 @@ export function writeIdentity(disk: Disk, directory: string, identity: Identity)
 
 function readIdentity(disk: Disk, directory: string): Identity | undefined {
   const path = `${directory}/identity`
-  let bytes: Uint8Array
-  try {
-    bytes = disk.readFile(path)
-  } catch (error) {
-    if (error instanceof FilesError && error.code === 'ENOENT') return undefined
-    throw error
-  }
+  const bytes = readIfPresent(disk, path)
+  if (bytes === undefined) return undefined
   try {
     return parseIdentity(openSealedJson(bytes))
   } catch (error) {

@@ -3,7 +3,7 @@
  * through the log from any member, and `read` runs once the local state is fresh enough. Results are
  * delivered by callback. Requests beyond the proposal and read limits are rejected, not queued.
  */
-import { messageOf } from '../../platform/assert.ts'
+import { asError } from '../../platform/assert.ts'
 import { exactClock } from '../../platform/clock.ts'
 import { sometimes } from '../../platform/coverage.ts'
 import type { Platform } from '../../platform/platform.ts'
@@ -204,7 +204,7 @@ export class Replica {
     } catch (error) {
       if (error instanceof StoreError) return error
       if (error instanceof BackendError) return new StoreError('corrupt', error.message, { cause: error })
-      const bug = error instanceof Error ? error : new Error(messageOf(error))
+      const bug = asError(error)
       this.#platform.fatal(bug)
       return new StoreError('closed', `the member failed: ${bug.message}`)
     }

@@ -1,4 +1,5 @@
 /** Fetches a snapshot from a running Skedia or etcd member with Maintenance.Snapshot. */
+import { asError } from '../../platform/assert.ts'
 import { type GrpcChannel, grpcCodes } from '../../platform/grpc.ts'
 import { AuthenticateRequest, AuthenticateResponse } from '../etcd-protocol/auth.ts'
 import { Empty } from '../etcd-protocol/header.ts'
@@ -46,7 +47,7 @@ export async function fetchSnapshot(
         remainingBytes = response.remainingBytes
       } catch (error) {
         stream.cancel()
-        reject(error instanceof Error ? error : new Error(String(error)))
+        reject(asError(error))
       }
     }
     stream.onEnd = ({ code, message }) => {

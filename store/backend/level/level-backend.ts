@@ -16,7 +16,7 @@ import { fsync, readdirSync, readFileSync, rmSync, statfsSync } from 'node:fs'
 import { mkdir, open, readdir } from 'node:fs/promises'
 import { promisify } from 'node:util'
 import { Level } from 'level'
-import { messageOf } from '../../../platform/assert.ts'
+import { codeOf, messageOf } from '../../../platform/assert.ts'
 import type { Clock, Timer } from '../../../platform/clock.ts'
 import { treePath } from '../../../platform/tree-path.ts'
 import { BackendError } from '../../errors.ts'
@@ -182,10 +182,6 @@ async function checkTables(path: string): Promise<void> {
       `cannot open ${path}: ${name} is damaged at byte ${corruption.offset}: ${corruption.what}. ${corruptRemedy}`,
     )
   }
-}
-
-function codeOf(error: unknown): string {
-  return error instanceof Error && 'code' in error ? String(error.code) : ''
 }
 
 function openError(path: string, error: unknown): BackendError {

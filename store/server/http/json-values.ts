@@ -1,4 +1,5 @@
 /** Splits a stream of concatenated JSON values, like Go's `json.Decoder`. */
+import { messageOf } from '../../../platform/assert.ts'
 
 /** A malformed body. The error texts match Go's decoder. */
 export class JsonBodyError extends Error {
@@ -105,6 +106,6 @@ function parse(text: string): unknown {
   try {
     return JSON.parse(quoteLongIntegers(text))
   } catch (error) {
-    throw new JsonBodyError(error instanceof Error ? error.message : String(error))
+    throw new JsonBodyError(messageOf(error))
   }
 }
