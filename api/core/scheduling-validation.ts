@@ -6,7 +6,7 @@
 import type { Features } from '../features.ts'
 import { checkEach, checkEnum, checkText, collect, type Problems, requireEnum } from '../meta/field-checks.ts'
 import { type FieldError, forbiddenField, invalidValue, notSupported, required } from '../meta/field-error.ts'
-import { validateLabelSelector } from '../meta/label-selector-validation.ts'
+import { validateLabelSelector, valueCountProblems } from '../meta/label-selector-validation.ts'
 import {
   dns1123LabelProblems,
   dns1123SubdomainProblems,
@@ -78,19 +78,9 @@ function validateRequirement(requirement: NodeSelectorRequirement, at: string): 
   switch (requirement.operator) {
     case 'In':
     case 'NotIn':
-      if (values.length === 0)
-        problems.push(required(`${at}.values`, "must be specified when `operator` is 'In' or 'NotIn'"))
-      return problems
     case 'Exists':
     case 'DoesNotExist':
-      if (values.length > 0)
-        problems.push(
-          forbiddenField(
-            `${at}.values`,
-            "may not be specified when `operator` is 'Exists' or 'DoesNotExist'",
-          ),
-        )
-      return problems
+      return [...problems, ...valueCountProblems(`${at}.values`, requirement.operator, values)]
     case 'Gt':
     case 'Lt':
       if (values.length !== 1)

@@ -160,7 +160,8 @@ function isReachable({ type, externalIPs }: ServiceSpec): boolean {
   )
 }
 
-function needsHealthPort({ type, externalTrafficPolicy }: ServiceSpec): boolean {
+/** Load balancers probe this port to find the nodes that have local endpoints. */
+export function needsHealthPort({ type, externalTrafficPolicy }: ServiceSpec): boolean {
   return type === 'LoadBalancer' && externalTrafficPolicy === 'Local'
 }
 

@@ -20,18 +20,9 @@ export function validateLabelSelector(selector: LabelSelector | undefined, field
     switch (expression.operator) {
       case 'In':
       case 'NotIn':
-        if (values.length === 0)
-          problems.push(required(`${at}.values`, "must be specified when `operator` is 'In' or 'NotIn'"))
-        break
       case 'Exists':
       case 'DoesNotExist':
-        if (values.length > 0)
-          problems.push(
-            forbiddenField(
-              `${at}.values`,
-              "may not be specified when `operator` is 'Exists' or 'DoesNotExist'",
-            ),
-          )
+        problems.push(...valueCountProblems(`${at}.values`, expression.operator, values))
         break
       default:
         problems.push(invalidValue(`${at}.operator`, expression.operator, 'not a valid selector operator'))
@@ -42,4 +33,16 @@ export function validateLabelSelector(selector: LabelSelector | undefined, field
     })
   })
   return problems
+}
+
+/** Label selectors and node selectors have these four operators in common. */
+export function valueCountProblems(
+  field: string,
+  operator: 'In' | 'NotIn' | 'Exists' | 'DoesNotExist',
+  values: readonly string[],
+): FieldError[] {
+  if (operator === 'In' || operator === 'NotIn')
+    return values.length > 0 ? [] : [required(field, "must be specified when `operator` is 'In' or 'NotIn'")]
+  if (values.length === 0) return []
+  return [forbiddenField(field, "may not be specified when `operator` is 'Exists' or 'DoesNotExist'")]
 }

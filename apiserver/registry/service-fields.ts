@@ -3,6 +3,7 @@
  * also changed them. This makes `kubectl patch svc x -p '{"spec":{"type":"ClusterIP"}}'` work.
  * Source: k8s.io/kubernetes pkg/registry/core/service/strategy.go, dropTypeDependentFields.
  */
+import { needsHealthPort } from '../../api/core/service-validation.ts'
 import { asKind } from '../../api/meta/as-kind.ts'
 import { deepEqual } from '../../api/meta/json.ts'
 import type { KubeObject } from '../../api/kind.ts'
@@ -14,8 +15,6 @@ const needsTrafficPolicy = (spec: ServiceSpec) =>
   spec.type === 'NodePort' ||
   spec.type === 'LoadBalancer' ||
   (spec.type === 'ClusterIP' && (spec.externalIPs ?? []).length > 0)
-const needsHealthPort = (spec: ServiceSpec) =>
-  spec.type === 'LoadBalancer' && spec.externalTrafficPolicy === 'Local'
 const isBalanced = (spec: ServiceSpec) => spec.type === 'LoadBalancer'
 
 interface Rule {

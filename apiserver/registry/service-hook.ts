@@ -8,6 +8,7 @@
  * A dry run allocates nothing.
  * Source: k8s.io/kubernetes pkg/registry/core/service/storage/alloc.go.
  */
+import { needsHealthPort } from '../../api/core/service-validation.ts'
 import { services } from '../../api/core/service.ts'
 import { asKind } from '../../api/meta/as-kind.ts'
 import { formatIpAddress, type IpFamily, parseIpAddress } from '../../api/meta/ip-address.ts'
@@ -235,11 +236,6 @@ function portItems(spec: ServiceSpec | undefined): readonly string[] {
 
 function healthItem(nodePort: number): string {
   return `${nodePort}-TCP`
-}
-
-/** Load balancers probe this port to find the nodes that have local endpoints. */
-function needsHealthPort({ type, externalTrafficPolicy }: ServiceSpec): boolean {
-  return type === 'LoadBalancer' && externalTrafficPolicy === 'Local'
 }
 
 async function withHealthPort(
