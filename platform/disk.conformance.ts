@@ -43,14 +43,6 @@ export function diskConformance(name: string, create: () => DiskUnderTest): void
     file.close()
   })
 
-  t.test(`${name}: a preallocated file is filled with zeros`, async (t) => {
-    const { disk, directory } = create()
-    const file = disk.open(`${directory}/a`, { create: true, preallocateBytes: 5000 })
-    t.equal(file.sizeBytes(), 5000)
-    t.ok(file.read(0, 5000).every((byte) => byte === 0))
-    file.close()
-  })
-
   t.test(`${name}: error codes distinguish missing and existing files`, async (t) => {
     const { disk, directory } = create()
     t.throws(() => disk.open(`${directory}/none`), { name: 'FilesError', code: 'ENOENT' })

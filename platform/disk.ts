@@ -30,9 +30,9 @@ export interface DiskFile {
 export interface Disk extends FileTree {
   /**
    * Opens a file for reading and writing. With `create`, it fails with EEXIST if the file exists.
-   * `preallocateBytes` fills it with zeros, so that later syncs need no metadata update. @throws FilesError
+   * @throws FilesError
    */
-  open(path: string, options?: { create?: boolean; preallocateBytes?: number }): DiskFile
+  open(path: string, options?: { create?: boolean }): DiskFile
   /** Reads the whole file. @throws FilesError, with ENOENT if it does not exist */
   readFile(path: string): Uint8Array
   /** Atomically replaces a small file: temporary file, fsync, rename, directory fsync. */

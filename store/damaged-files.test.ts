@@ -23,7 +23,7 @@ import { type Command, encodeFrame } from './machine/command.ts'
 import type { StoreMachine } from './machine/state-machine.ts'
 import { showKeyValue } from './mvcc/real.fixture.ts'
 import { toKeyValue } from './mvcc/record.ts'
-import { openIdentity } from './server/identity.ts'
+import { createIdentity, findIdentity } from './server/identity.ts'
 import { encodeTxn } from './txn/txn-codec.ts'
 
 // Opening hundreds of databases can be slow on a busy machine.
@@ -43,9 +43,9 @@ const raftIdentity = ({ disk, random }: Platform) =>
 const smallFiles: readonly SmallFile[] = [
   {
     path: '/data/identity',
-    write: (platform) => openIdentity(platform, { directory: '/data', name: 'm1', clusterToken: 'token' }),
+    write: (platform) => createIdentity(platform, { directory: '/data', name: 'm1', clusterToken: 'token' }),
     read: (platform) =>
-      JSON.stringify(openIdentity(platform, { directory: '/data', name: 'm1', clusterToken: 'token' })),
+      JSON.stringify(findIdentity(platform, { directory: '/data', name: 'm1', clusterToken: 'token' })),
   },
   {
     path: '/data/wal/raft.json',

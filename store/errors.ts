@@ -9,7 +9,6 @@ import { StoreError, type StoreErrorCode } from './client/store-client.ts'
 
 /** A deterministic rejection of a command. */
 export class Refusal extends StoreError {
-  readonly isDeterministic = true
   constructor(code: StoreErrorCode, message: string, options?: { revision?: number }) {
     super(code, message, options)
     this.name = 'Refusal'
@@ -18,7 +17,6 @@ export class Refusal extends StoreError {
 
 /** A local storage failure, such as corrupt data or an I/O error. */
 export class BackendError extends Error {
-  readonly isDeterministic = false
   readonly code: 'corrupt' | 'io' | 'no-space' | 'locked' | 'unavailable'
   constructor(code: BackendError['code'], message: string, options?: { cause?: unknown }) {
     super(message, options)

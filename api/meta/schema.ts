@@ -77,7 +77,6 @@ export interface Definition {
   readonly embedded: readonly Embedded[]
   readonly isAtomic: boolean
   readonly gvks: readonly GroupVersionKind[]
-  readonly unions: unknown
 }
 
 type FieldRow = readonly [type: string, number: number, flags: string, extras?: FieldExtras]
@@ -96,7 +95,6 @@ interface DefinitionRow {
   readonly i?: readonly EmbeddedRow[]
   readonly g?: 'many' | readonly (readonly [group: string, version: string, kind: string])[]
   readonly a?: 1
-  readonly u?: unknown
 }
 interface Table {
   readonly names: readonly string[]
@@ -205,7 +203,6 @@ function expand(name: string, row: DefinitionRow, names: readonly string[]): Def
     embedded: (row.i ?? []).map(embeddedOfRow),
     isAtomic: row.a === 1,
     gvks: gvks.map(([group, version, kind]) => ({ group, version, kind })),
-    unions: row.u,
   }
 }
 

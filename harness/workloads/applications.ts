@@ -264,9 +264,9 @@ export const daemonSetsWorkload: Workload = {
   },
 }
 
-function taskOf(script: string, restartPolicy: string = 'Never'): object {
+function taskOf(script: string): object {
   const containers = [{ name: 'c', image: imageOf(1), command: ['sh', '-c', script] }]
-  return { spec: { containers, restartPolicy, terminationGracePeriodSeconds: 2 } }
+  return { spec: { containers, restartPolicy: 'Never', terminationGracePeriodSeconds: 2 } }
 }
 
 export const jobsWorkload: Workload = {

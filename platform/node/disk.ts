@@ -18,14 +18,6 @@ function writeAll(fd: number, bytes: Uint8Array, position: number): void {
   }
 }
 
-function preallocate(fd: number, sizeBytes: number): void {
-  const zeros = new Uint8Array(Math.min(sizeBytes, 1 << 20))
-  for (let position = 0; position < sizeBytes; position += zeros.length) {
-    writeAll(fd, zeros.subarray(0, Math.min(zeros.length, sizeBytes - position)), position)
-  }
-  fs.fsyncSync(fd)
-}
-
 type Done = (error: FilesError | undefined) => void
 
 /** Wraps a `node:fs` callback's error in a `FilesError`. */
@@ -64,14 +56,10 @@ function syncInline(fd: number, report: (error: Error | null) => void): void {
   setImmediate(report, failure)
 }
 
-function openFile(path: string, options: { create?: boolean; preallocateBytes?: number }): DiskFile {
+function openFile(path: string, options: { create?: boolean }): DiskFile {
   const fd = guarded(options.create ? 'create' : 'open', path, () =>
     fs.openSync(path, options.create ? 'wx+' : 'r+'),
   )
-  if (options.preallocateBytes !== undefined) {
-    const sizeBytes = options.preallocateBytes
-    guarded('preallocate', path, () => preallocate(fd, sizeBytes))
-  }
   return {
     path,
     write: (bytes, position) => guarded('write', path, () => writeAll(fd, bytes, position)),

@@ -328,16 +328,12 @@ export class SimDisk {
     this.faults.freeBytes = freeBytes - sizeBytes
   }
 
-  #open(owner: EventOwner, path: string, options: { create?: boolean; preallocateBytes?: number }): DiskFile {
+  #open(owner: EventOwner, path: string, options: { create?: boolean }): DiskFile {
     if (options.create) {
       if (this.#names.has(path)) throw new FilesError({ code: 'EEXIST', path, attempted: 'create' })
       this.link(path, this.#newInode(path))
     }
     const inode = this.#inode(path, 'open')
-    if (options.preallocateBytes !== undefined && inode.sizeBytes < options.preallocateBytes) {
-      this.#charge(path, options.preallocateBytes)
-      inode.truncate(options.preallocateBytes)
-    }
     return {
       path,
       write: (bytes, position) => {

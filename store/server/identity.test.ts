@@ -1,7 +1,7 @@
 import t from 'tap'
 import { defined } from '../../platform/assert.ts'
 import { SimWorld } from '../../platform/sim/index.ts'
-import { clusterIdOf, lockDirectory, memberIdOf, openIdentity } from './identity.ts'
+import { clusterIdOf, createIdentity, findIdentity, lockDirectory, memberIdOf } from './identity.ts'
 
 function platform() {
   const world = new SimWorld(1n)
@@ -13,8 +13,8 @@ const options = { directory: '/data', name: 'm1', clusterToken: 'token' }
 void t.test('an empty directory gets an identity that persists', (t) => {
   const { disk, crypto } = platform()
   lockDirectory(disk, '/data').release()
-  const identity = openIdentity({ disk, crypto }, options)
-  t.same(openIdentity({ disk, crypto }, options), identity)
+  const identity = createIdentity({ disk, crypto }, options)
+  t.same(findIdentity({ disk, crypto }, options), identity)
   t.match(identity.memberId, /^[0-9a-f]{16}$/)
   t.equal(identity.memberId, memberIdOf(crypto, options))
   t.equal(identity.clusterId, clusterIdOf(crypto, 'token'))
@@ -26,25 +26,25 @@ void t.test('a directory that contains only lost+found counts as empty', (t) => 
   // On the simulated disk, a directory exists only if it contains a file.
   disk.replaceFile('/data/lost+found/#12', Uint8Array.of(1))
   lockDirectory(disk, '/data').release()
-  t.match(openIdentity({ disk, crypto }, options), { name: 'm1' })
+  t.match(createIdentity({ disk, crypto }, options), { name: 'm1' })
   t.end()
 })
 
 void t.test('a directory from another member or cluster, or with unrelated files, is rejected', (t) => {
   const { disk, crypto } = platform()
   lockDirectory(disk, '/data').release()
-  openIdentity({ disk, crypto }, options)
-  t.throws(() => openIdentity({ disk, crypto }, { ...options, name: 'm2' }), {
+  createIdentity({ disk, crypto }, options)
+  t.throws(() => findIdentity({ disk, crypto }, { ...options, name: 'm2' }), {
     code: 'foreign',
     message: /belongs to member m1, not to m2/,
   })
-  t.throws(() => openIdentity({ disk, crypto }, { ...options, clusterToken: 'other' }), {
+  t.throws(() => findIdentity({ disk, crypto }, { ...options, clusterToken: 'other' }), {
     code: 'foreign',
     message: /--initial-cluster-token/,
   })
   disk.makeDirectory('/home')
   disk.replaceFile('/home/photo', Uint8Array.of(1))
-  t.throws(() => openIdentity({ disk, crypto }, { ...options, directory: '/home' }), {
+  t.throws(() => createIdentity({ disk, crypto }, { ...options, directory: '/home' }), {
     code: 'damaged',
     message: /holds photo/,
   })
@@ -56,7 +56,7 @@ void t.test('an unparsable identity file is rejected, not replaced', (t) => {
   lockDirectory(disk, '/data').release()
   for (const text of ['', 'null', '{}', '{"format":2}', '{"format":1,"name":"m1"}']) {
     disk.replaceFile('/data/identity', new TextEncoder().encode(text))
-    t.throws(() => openIdentity({ disk, crypto }, options), { code: 'damaged' })
+    t.throws(() => findIdentity({ disk, crypto }, options), { code: 'damaged' })
   }
   t.end()
 })

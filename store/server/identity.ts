@@ -81,14 +81,6 @@ export function lockDirectory(disk: Disk, directory: string): { release(): void 
   }
 }
 
-/**
- * Reads the identity, or creates an initial member's identity in an empty directory.
- * @throws DataDirectoryError
- */
-export function openIdentity(platform: IdentityPlatform, options: IdentityOptions): Identity {
-  return findIdentity(platform, options) ?? createIdentity(platform, options)
-}
-
 /** Returns undefined if there is no identity. @throws DataDirectoryError if it is another member's */
 export function findIdentity(platform: IdentityPlatform, options: IdentityOptions): Identity | undefined {
   const { directory, name, clusterToken } = options

@@ -107,7 +107,7 @@ void t.test('a put with a lease that does not exist changes nothing at all', (t)
     value: bytes('v'),
     lease: '00000000000000ff',
   })
-  t.match(real.txn(request), { ok: false, refusal: { code: 'lease-not-found', isDeterministic: true } })
+  t.match(real.txn(request), { ok: false, refusal: { code: 'lease-not-found', name: 'Refusal' } })
   t.equal(real.state.mvcc.revision, 1)
   t.equal(real.state.mvcc.get('a'), undefined)
   t.end()
