@@ -1,7 +1,7 @@
 import t from 'tap'
 import { createNodePlatform } from '../platform/node/platform.ts'
 import { createBalancerRules } from './balancer-rules.ts'
-import { createFakeKernelRules } from './kernel-rules.ts'
+import { createFakeKernelRules } from './kernel-rules.fixture.ts'
 
 void t.test("a load balancer's rules need no fib, which the kernel of WSL2 may lack", async (t) => {
   const kernel = createFakeKernelRules()

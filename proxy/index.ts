@@ -1,5 +1,5 @@
 /** The proxy's entry point. */
-export { createFakeKernelRules, type FakeKernelRules, type KernelRules } from './kernel-rules.ts'
+export type { KernelRules } from './kernel-rules.ts'
 export { createKernelRules } from './node-kernel-rules.ts'
 export { type NetworkPoliciesConfig, startNetworkPolicies } from './network-policies.ts'
 export {

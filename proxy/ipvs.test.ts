@@ -2,7 +2,7 @@ import t from 'tap'
 import type { EndpointSlice, Service } from '../api/types.ts'
 import { ipvsBackend } from './backends.ts'
 import { ipvsFirewall, ipvsScripts, ipvsTable } from './ipvs.ts'
-import { createFakeKernelRules } from './kernel-rules.ts'
+import { createFakeKernelRules } from './kernel-rules.fixture.ts'
 import { virtualServices } from './rules.ts'
 import { serviceOf, sliceOf } from './testing/objects.ts'
 

@@ -1,9 +1,5 @@
-/**
- * The commands with which the proxy programs the kernel. `node-kernel-rules.ts` runs them; the fake records
- * them.
- */
+/** The commands with which the proxy programs the kernel. `node-kernel-rules.ts` runs them. */
 import type { IpFamily } from '../api/meta/ip-address.ts'
-import { deepEqual } from '../api/meta/json.ts'
 import type { Target } from './rules.ts'
 
 /** The conntrack entries with one destination before and one after translation. */
@@ -41,55 +37,4 @@ export interface KernelRules {
   extendTimeouts?(): Promise<void>
   /** Enables IP forwarding. False if it cannot be enabled. */
   forwardPackets(family?: IpFamily): Promise<boolean>
-}
-
-/** Records the calls in order. */
-export interface FakeKernelRules extends KernelRules {
-  readonly nftScripts: readonly string[]
-  readonly iptablesInputs: readonly string[]
-  readonly ipvsLines: readonly string[]
-  readonly flows: Set<UdpFlow>
-  /** When set, `nft` (and then `iptablesRestore`) fail with it. */
-  failure: Error | undefined
-  /** If false, every `nft` call fails. */
-  hasNft: boolean
-}
-
-/** Accepts everything. For simulated nodes and tests. */
-export function createFakeKernelRules(): FakeKernelRules {
-  const nftScripts: string[] = []
-  const iptablesInputs: string[] = []
-  const ipvsLines: string[] = []
-  const fake: FakeKernelRules = {
-    nftScripts,
-    iptablesInputs,
-    ipvsLines,
-    flows: new Set(),
-    failure: undefined,
-    hasNft: true,
-    async nft(script) {
-      if (!fake.hasNft) throw new Error('Could not process rule: Operation not supported')
-      if (fake.failure) throw fake.failure
-      nftScripts.push(script)
-    },
-    async iptablesRestore(input) {
-      if (fake.failure) throw fake.failure
-      iptablesInputs.push(input)
-    },
-    listTable: async () => '',
-    listIpvs: async () => '',
-    listFlows: async () => [...fake.flows],
-    iptablesSave: async () => '',
-    async ipvs({ ip, ipvsadm }) {
-      if (fake.failure) throw fake.failure
-      ipvsLines.push(...ip, ...ipvsadm)
-    },
-    deleteFlow: async ({ original, actual }) => {
-      for (const flow of fake.flows)
-        if (deepEqual(flow, { original: original ?? flow.original, actual })) fake.flows.delete(flow)
-    },
-    filterBridges: async () => true,
-    forwardPackets: async () => true,
-  }
-  return fake
 }

@@ -7,7 +7,7 @@ import type { NetworkPolicy, Pod } from '../api/types.ts'
 import { createInformers } from '../client/index.ts'
 import { TestWorld } from '../client/testing/world.ts'
 import { TaskGroup } from '../platform/tasks.ts'
-import { createFakeKernelRules } from './kernel-rules.ts'
+import { createFakeKernelRules } from './kernel-rules.fixture.ts'
 import { startNetworkPolicies } from './network-policies.ts'
 
 const podOf = (name: string, podIP: string): Pod => ({
