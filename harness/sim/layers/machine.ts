@@ -3,7 +3,7 @@
  * checkpoints, crashes, snapshots and compactions. Every response and watch event is compared with a model.
  */
 import { pick, type Random } from '../../../platform/random.ts'
-import { type ActionScenario, actionLayer, type Player } from '../actions.ts'
+import { type PlayerScenario, playerLayer, type Player } from '../player-layer.ts'
 import type { Layer } from '../layer.ts'
 import { CommandLog, commandKinds } from '../machine/log.ts'
 import { Replica } from '../machine/replica.ts'
@@ -33,7 +33,7 @@ const kinds = {
 
 type ActionKind = keyof typeof kinds
 
-export const machineLayer: Layer<ActionScenario> = actionLayer({
+export const machineLayer: Layer<PlayerScenario> = playerLayer({
   scope: 'machine',
   subject: "two replicas of the store's state machine",
   length: 150,

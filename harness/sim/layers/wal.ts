@@ -9,7 +9,7 @@ import { reconcile } from '../../../raft/driver/boot.ts'
 import { type LogPosition, toLogIndex, toMemberId, toTerm } from '../../../raft/types.ts'
 import { WalError } from '../../../raft/wal/recovery.ts'
 import { Wal } from '../../../raft/wal/wal.ts'
-import { type ActionScenario, actionLayer, type Player } from '../actions.ts'
+import { type PlayerScenario, playerLayer, type Player } from '../player-layer.ts'
 import type { Layer } from '../layer.ts'
 import type { Simulation } from '../simulation.ts'
 import { areSameEntries, describeLog, LogModel } from '../wal/log-model.ts'
@@ -26,7 +26,7 @@ const kinds = {
   'power-cut': [2, 75],
 } as const
 
-export const walLayer: Layer<ActionScenario> = actionLayer({
+export const walLayer: Layer<PlayerScenario> = playerLayer({
   scope: 'wal',
   subject: 'a write-ahead log',
   length: 60,

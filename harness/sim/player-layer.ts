@@ -6,7 +6,7 @@ import type { BaseScenario, Layer } from './layer.ts'
 import { between, checkScenario, listOf, oneOf, record } from './scenario-rules.ts'
 import { Simulation } from './simulation.ts'
 
-export interface ActionScenario extends BaseScenario {
+export interface PlayerScenario extends BaseScenario {
   /**
    * `seed` and the state at that point determine the details, so an action stays valid if others are removed.
    */
@@ -22,7 +22,7 @@ export interface Player<K> {
   onViolation?(): void
 }
 
-interface ActionLayerOptions<K extends string> {
+interface PlayerLayerOptions<K extends string> {
   readonly scope: string
   readonly subject: string
   readonly length: number
@@ -31,13 +31,13 @@ interface ActionLayerOptions<K extends string> {
   readonly playerOf: (simulation: Simulation) => Player<K>
 }
 
-export function actionLayer<K extends string>(options: ActionLayerOptions<K>): Layer<ActionScenario> {
+export function playerLayer<K extends string>(options: PlayerLayerOptions<K>): Layer<PlayerScenario> {
   const { scope, subject, length } = options
   const kinds = Object.keys(options.kinds) as K[] // unsafe: the keys of a literal
   const play = async (
     simulation: Simulation,
     player: Player<K>,
-    { actions }: ActionScenario,
+    { actions }: PlayerScenario,
   ): Promise<void> => {
     await player.start()
     for (const { kind, seed } of actions) {
@@ -59,7 +59,7 @@ export function actionLayer<K extends string>(options: ActionLayerOptions<K>): L
       checkScenario(value, [scope], {
         actions: listOf(record({ kind: oneOf(kinds), seed: between(0, 2 ** 31) })),
       })
-      return value as ActionScenario // unsafe: every field was checked above
+      return value as PlayerScenario // unsafe: every field was checked above
     },
     run: async (scenario, runOptions) => {
       const simulation = new Simulation(BigInt(scenario.seed))
