@@ -7,7 +7,15 @@ import { type Action, actionsRule, describeAction, simplerActions } from '../wor
 import { describeRates, type RequestFaultRates, ratesRule, simplerRates } from './faults/request-faults.ts'
 import type { BaseScenario, Layer } from './layer.ts'
 import type { Aim } from './races/aim.ts'
-import { between, checkScenario, matching, oneOf, optional, record, time } from './scenario-rules.ts'
+import {
+  between,
+  checkScenario,
+  matching,
+  oneOf,
+  optional,
+  record,
+  time,
+} from '../workloads/scenario-rules.ts'
 
 /** The values of each setting. The first is the default of production, or the simplest. */
 export type Choices = Readonly<Record<string, readonly (number | boolean)[]>>

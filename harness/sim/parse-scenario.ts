@@ -13,7 +13,7 @@ import {
   type Rule,
   record,
   time,
-} from './scenario-rules.ts'
+} from '../workloads/scenario-rules.ts'
 
 const settings: Readonly<Record<keyof Settings, Rule>> = {
   members: between(1, 7),

@@ -3,7 +3,7 @@ import { messageOf } from '../../platform/assert.ts'
 import { pick, type Random, seededRandom } from '../../platform/random.ts'
 import { shorterLists } from '../../faults/arbitraries.ts'
 import type { BaseScenario, Layer } from './layer.ts'
-import { between, checkScenario, listOf, oneOf, record } from './scenario-rules.ts'
+import { between, checkScenario, listOf, oneOf, record } from '../workloads/scenario-rules.ts'
 import { Simulation } from './simulation.ts'
 
 export interface PlayerScenario extends BaseScenario {

@@ -4,7 +4,7 @@
  */
 import { pick, type Random } from '../../../platform/random.ts'
 import type { Injection } from '../../../faults/fault.ts'
-import { between, optional, type Rule, record } from '../scenario-rules.ts'
+import { between, optional, type Rule, record } from '../../workloads/scenario-rules.ts'
 import type { Simulation } from '../simulation.ts'
 
 /** The percentage of requests or events that each fault affects. */

@@ -4,7 +4,15 @@ import { type Fault, operationNames } from '../../../faults/fault.ts'
 import { messageOf } from '../../../platform/assert.ts'
 import { pick, seededRandom } from '../../../platform/random.ts'
 import type { BaseScenario, Layer } from '../layer.ts'
-import { between, checkScenario, hourMs, listOf, oneOf, optional, record } from '../scenario-rules.ts'
+import {
+  between,
+  checkScenario,
+  hourMs,
+  listOf,
+  oneOf,
+  optional,
+  record,
+} from '../../workloads/scenario-rules.ts'
 import { Simulation } from '../simulation.ts'
 import { type Mix, roundsOf, sampleEvents } from '../../workloads/life/events.ts'
 import { LifeViolation } from '../../workloads/life/observer.ts'

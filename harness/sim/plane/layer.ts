@@ -4,7 +4,7 @@ import type { Layer } from '../layer.ts'
 import { stackLayer } from '../layers/stack.ts'
 import { parseScenario } from '../parse-scenario.ts'
 import type { Scenario } from '../scenario.ts'
-import { optional } from '../scenario-rules.ts'
+import { optional } from '../../workloads/scenario-rules.ts'
 import { actionsOf } from './plane.ts'
 
 const stack = stackLayer('plane', 16)
