@@ -20,12 +20,12 @@ const nodeLeasePrefix = '/registry/leases/kube-node-lease/'
 const ignored = /^\/registry\/(create_fence\/|csinodes\/|leases\/(kube-node-lease\/|kube-system\/apiserver-))/
 /** Worthless once they are old, so they are deleted but never brought back. */
 const volatile = /^\/registry\/(events|leases)\//
-/** They hold this cluster's CA or addresses, and the backup may be another cluster's. */
+/** Objects with this cluster's CA or addresses. A backup, perhaps of another, must not overwrite them. */
 const published =
   /^\/registry\/(configmaps\/([^/]+\/kube-root-ca\.crt|kube-system\/extension-apiserver-authentication)|(services\/endpoints|endpointslices)\/default\/kubernetes)$/
 /** Other objects need these to exist. */
 const foundation = /^\/registry\/(namespaces|apiextensions\.k8s\.io\/customresourcedefinitions)\//
-/** Their holders are stopped, and the next ones should not have to wait. */
+/** The Leases of the stopped leaders. Their successors should not have to wait for these to expire. */
 const elections = /^\/registry\/leases\/kube-system\/(kube|cloud)-(controller-manager|scheduler)$/
 
 /** The keys that a reset or a new cluster takes from a backup. */

@@ -12,7 +12,7 @@ import { listenControl } from './control-server.ts'
 export interface ControlPortOptions {
   readonly platform: Platform
   readonly shell: Shell
-  /** That of a predecessor, so that its clients and dashboard links keep working. */
+  /** The previous supervisor's control file, so that its clients and dashboard links keep working. */
   readonly formerControl?: ControlFile | undefined
   /** A client of the control port requested a stop. */
   readonly onStop: () => void

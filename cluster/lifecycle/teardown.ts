@@ -44,7 +44,7 @@ export async function stopCluster(platform: Platform, found: FoundCluster, isPur
     }
     // A frozen supervisor could not stop the cluster, and its watchdog would replace it.
     if (processes.find(pid)?.state === 'T') processes.kill(pid, 'SIGCONT')
-    // Its port is out of reach from another network namespace, for example.
+    // A signal also works where the control port is unreachable, as from another network namespace.
     await control.stop().catch((error: unknown) => {
       if (!processes.kill(pid, 'SIGTERM') && control.isAlive()) throw error
     })

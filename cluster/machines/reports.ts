@@ -22,7 +22,7 @@ export interface MachineReport {
   readonly version: string
   /** When its supervisor started, by its wall clock. Since release 0.4.0. */
   readonly startedMs?: number | undefined
-  /** It is replacing its store. Since release 0.4.0. */
+  /** Whether the machine is replacing its store. Since release 0.4.0. */
   readonly isRebuilding?: boolean | undefined
   /** Since release 0.6.0. */
   readonly rotation?: RotationProgress | undefined

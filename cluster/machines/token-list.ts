@@ -42,7 +42,7 @@ export async function issueToken(
   return { command: joinCommand(cluster, token), isListed }
 }
 
-/** Those that have not expired. @throws CliError */
+/** The join tokens that have not expired. @throws CliError */
 export async function listTokens(platform: Platform, found: FoundCluster): Promise<readonly TokenRecord[]> {
   const { tokens = [] } = await change(platform, requireMachines(found), (registry) => registry)
   return tokens.filter(({ expiresMs }) => expiresMs > platform.clock.wallMs())

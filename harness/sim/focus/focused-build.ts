@@ -43,7 +43,7 @@ export async function buildFocused(given: readonly Target[], directory: string):
   return { ...(await buildWorker(sources, directory)), focus: { changed, counters }, targets }
 }
 
-/** Those that begin on a changed line, and the innermost around each such line. */
+/** The probes that begin on a changed line, and the innermost around each such line. */
 function changedProbes(probes: readonly Probe[], lines: Target['lines']): ReadonlySet<Probe> {
   const probesOn = (changed: number): readonly Probe[] => {
     const around = probes.filter(({ line, lastLine }) => line <= changed && changed <= lastLine)

@@ -5,7 +5,7 @@
 import ts from 'typescript'
 
 export interface Probe {
-  /** It is hit when its code is executed, or when that code is a condition with this value. */
+  /** A probe is hit when its code is executed, or when that code is a condition with this value. */
   readonly kind: 'executed' | 'true' | 'false'
   readonly line: number
   readonly lastLine: number

@@ -23,7 +23,7 @@ const stepCounts: Partial<Record<Kind, number>> = {
   'recover needlessly': 13,
   restore: 10,
   'restore twice': 10,
-  // Those before its commit.
+  // Only the steps before the recovery commits.
   'kill recovery': 7,
   upgrade: 40,
   'kill upgrade': 20,

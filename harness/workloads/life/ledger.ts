@@ -28,7 +28,7 @@ const oracle = 'nothing lost'
 const prefix = '/writes/'
 
 export class Ledger {
-  /** It counts only if a new store replaces the old one before the next check. */
+  /** The loss that the user has accepted. It applies only if the store is replaced before the next check. */
   waiver: Waiver | undefined
   /** The writes above this revision may be on either side of a fork, until the next check. */
   forkRevision = Number.POSITIVE_INFINITY
@@ -82,7 +82,8 @@ export class Ledger {
     for (const write of writes)
       if (waiver && write.revision > waiver.keptRevision && write.revision < firstRevision)
         this.#waived.add(write)
-    // Those that the store has kept must stay, but two histories have given out their revisions.
+    // A write after a fork may be lost with its history. One that survived must stay, but its revision need
+    // not be unique, because both histories assigned revisions.
     for (const write of writes.filter(({ revision }) => revision > this.forkRevision)) {
       this.#forked.add(write)
       if (!stored.has(write.name)) this.#waived.add(write)

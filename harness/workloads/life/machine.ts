@@ -27,7 +27,7 @@ export interface ProcessEntry {
 }
 
 export interface Site<M extends Machine = Machine> {
-  /** Those that have not been destroyed. */
+  /** The machines that have not been destroyed. */
   readonly machines: readonly M[]
   /** Whether waiting for a minute costs next to nothing. */
   readonly isTimeVirtual: boolean
