@@ -6,8 +6,9 @@ import type { Server, Socket } from 'node:net'
 export interface SendQueue {
   /** True if the peer has acknowledged everything. */
   readonly isEmpty: boolean
-  /** The retransmissions and window probes since the peer's last acknowledgement. */
+  /** Both count from the peer's last acknowledgement. Probes are sent while its window is full. */
   readonly retransmissions: number
+  readonly probes: number
 }
 
 /** Uses a Node internal, so callers must be able to do without. */
@@ -28,7 +29,8 @@ export async function readSendQueues(): Promise<ReadonlyMap<number, SendQueue>> 
     const [, , , , queued = '', , retransmitted = '', , probes, inode] = row.trim().split(/ +/, 10)
     queues.set(Number(inode), {
       isEmpty: Number.parseInt(queued, 16) === 0,
-      retransmissions: Number.parseInt(retransmitted, 16) + Number(probes),
+      retransmissions: Number.parseInt(retransmitted, 16),
+      probes: Number(probes),
     })
   }
   return queues

@@ -13,6 +13,8 @@ import { serveTunnel, withTunnel } from './tunnel.ts'
 
 const hosts = { living: '127.0.0.2', lost: '127.0.0.3', frozen: '127.0.0.4' }
 const observedMs = 58_000
+/** The kernel has slowed down its window probes by then. */
+const fullWindowMs = 2000
 const network = createNodeNetwork(() => {})
 const leaf = await createSelfSigned({ commonName: 'test', dnsNames: [], ipAddresses: [], days: 1 })
 const tls = { ...leaf, certificateAuthority: leaf.certificate, isUnverified: true }
@@ -78,8 +80,6 @@ async function openRaw(peer: string, host: string, tunnelled: Network): Promise<
   observe(peer, 'idle TCP', drain(await network.dialBytes(dial)))
   observe(peer, 'busy TCP', drain(sending(await network.dialBytes(dial))))
   observe(peer, 'tunnelled TCP', drain(await tunnelled.dialBytes(dial)))
-  if (peer === 'living')
-    observe(peer, 'TCP with a full window', (await network.dialBytes(dial)).write(Buffer.alloc(64 << 20)))
   const frames = await network.dialFrames({
     ...dial,
     address: { host, port: 2 },
@@ -103,6 +103,12 @@ if (process.send) {
       await openHttp(peer, host, name, through)
     if (peer !== 'frozen') await openRaw(peer, host, tunnelled)
   }
+  for (const peer of ['living', 'lost'] as const) {
+    const connection = await network.dialBytes({ address: { host: hosts[peer], port: 1 }, timeoutMs: 30_000 })
+    connection.write(Buffer.alloc(16 << 20)).catch(() => {})
+    observe(peer, 'TCP with a full window', drain(connection))
+  }
+  await delay(fullWindowMs)
   const rules = `type filter hook input priority 0; ip daddr ${hosts.lost} drop; ip saddr ${hosts.lost} drop;`
   execFileSync('nft', [`table ip cable { chain input { ${rules} }; }`])
   child.kill('SIGSTOP')

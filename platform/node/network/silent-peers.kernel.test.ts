@@ -14,6 +14,6 @@ void t.test(
     t.same(Object.keys(ended), ['living', 'lost', 'frozen'])
     for (const [peer, connections] of Object.entries(ended))
       for (const [name, seconds] of Object.entries(connections))
-        t.ok(peer === 'living' ? seconds === 'open' : seconds >= 20, `${peer}, ${name}: ${seconds}`)
+        t.ok(peer === 'living' ? seconds === 'open' : seconds >= 25, `${peer}, ${name}: ${seconds}`)
   },
 )

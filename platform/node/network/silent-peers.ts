@@ -8,8 +8,9 @@
  * - Its process is frozen, while its kernel goes on acknowledging. Only a ping finds that. Clients ping the
  *   servers that they wait for. Servers do not ping, because a user may suspend kubectl.
  *
- * A peer that had long stopped reading before it was lost is found later, because the kernel probes a full
- * window less and less often.
+ * If the peer's window is full, the kernel sends only window probes, at intervals that double up to 2
+ * minutes. No call makes it probe sooner. A peer that had stopped reading more than about 6 s before it was
+ * lost is therefore found later, after at most 6 minutes. The kernel alone would wait for 15 probes.
  *
  * Time is counted in checks, so a pause of this process is not held against its peers.
  */
@@ -27,6 +28,8 @@ const checkEveryMs = 5000
 const checksPerTableRead = 3
 /** The kernel's timeout starts at 200 ms or more and doubles, so these take at least 25 s. */
 const retransmissionsMax = 7
+/** A living peer answers every window probe, but a link may lose one or two. */
+const probesMax = 3
 
 /**
  * Makes the peer send something on the connection, or calls `onAlive` if it has shown life in another way.
@@ -42,6 +45,8 @@ interface Peer {
   aliveAtMs: number
   /** The socket's `bytesWritten` when its send queue was last found empty. */
   acknowledgedBytes: number
+  /** A window probe was unanswered at the last read of the table. The first probes take only a second. */
+  hasMissedProbe?: boolean
 }
 
 /** The sockets of this thread share one timer, and one read of the kernel's table. */
@@ -62,7 +67,7 @@ function startChecks(): NodeJS.Timeout {
   return setInterval(() => {
     for (const [socket, peer] of peers) {
       if (socket.bytesRead !== peer.readBytes)
-        Object.assign(peer, { readBytes: socket.bytesRead, silentMs: 0, aliveAtMs: 0 })
+        Object.assign(peer, { readBytes: socket.bytesRead, silentMs: 0, aliveAtMs: 0, hasMissedProbe: false })
       peer.silentMs += checkEveryMs
       checkProcess(socket, peer, clock)
     }
@@ -91,8 +96,12 @@ async function checkMachines(): Promise<void> {
   for (const { socket, peer, sentBytes } of suspects) {
     const inode = inodeOf(socket)
     const queue = inode === undefined ? undefined : queues.get(inode)
-    if (queue?.isEmpty) peer.acknowledgedBytes = sentBytes
-    else if (queue && queue.retransmissions >= retransmissionsMax) abandon(socket)
+    if (queue === undefined) continue
+    const { isEmpty, retransmissions, probes } = queue
+    if (isEmpty) peer.acknowledgedBytes = sentBytes
+    else if (retransmissions + probes >= retransmissionsMax || (peer.hasMissedProbe && probes >= probesMax))
+      abandon(socket)
+    peer.hasMissedProbe = !isEmpty && probes > 0
   }
 }
 
