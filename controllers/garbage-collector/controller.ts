@@ -417,13 +417,13 @@ async function releaseDependents(collector: Collector, owner: Identity): Promise
   const { byOwner, unreadable } = await collector.listDependents(namespace).catch(reportUnknown)
   const listed = byOwner.get(uid) ?? []
   for (const dependent of listed) await release(collector, dependent, uid)
-  // A controller that had not seen the deletion may have created more since the lists.
+  // The graph also has those created since the lists, and some of unreadable kinds, for which Kubernetes waits too.
   const released = new Set(listed.map(({ identity }) => identity.uid))
   for (const { identity } of collector.graph.dependentsOf(uid)) {
     const kind = released.has(identity.uid) ? undefined : kindOf(collector, identity, identity.uid)
-    if (kind && (isCommon(kind) || unreadable.length === 0)) await release(collector, { kind, identity }, uid)
+    if (kind) await release(collector, { kind, identity }, uid)
   }
-  if (unreadable.length > 0) await collector.orphaned.add(uid).catch(reportUnknown)
+  if (unreadable.length > 0) await collector.orphaned.add(uid, unreadable).catch(reportUnknown)
 }
 
 async function release(collector: Collector, { kind, identity }: Dependent, ownerUid: string): Promise<void> {

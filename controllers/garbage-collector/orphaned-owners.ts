@@ -7,11 +7,14 @@
  * dependent, its owner and this record in that order, and deletes only the version that it has read.
  */
 import { configMaps } from '../../api/core/config-map.ts'
-import type { ConfigMap } from '../../api/persisted.ts'
+import { pods } from '../../api/core/pod.ts'
+import { serviceUnavailable } from '../../api/meta/status.ts'
+import type { ConfigMap, Pod } from '../../api/persisted.ts'
 import { coalesceReads } from '../../client/index.ts'
+import { Semaphore } from '../../platform/semaphore.ts'
+import { version } from '../../platform/version.ts'
 import type { ControllerContext } from '../framework/controller.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
-import { Semaphore } from '../../platform/semaphore.ts'
 
 const metadata = { namespace: 'kube-system', name: 'skedia-orphaned-owners' }
 export const orphanedOwnersKey: string = `${metadata.namespace}/${metadata.name}`
@@ -34,8 +37,14 @@ export class OrphanedOwners {
     return Object.keys((await this.#read())?.data ?? {})
   }
 
-  add(uid: string): Promise<void> {
-    return this.#change((uids) => [...uids, uid])
+  /** Refuses during an upgrade, while a controller-manager that ignores the record could become the leader. */
+  async add(uid: string, unreadable: readonly string[]): Promise<void> {
+    const older = this.#context.informer(pods).list(metadata.namespace).find(ignoresRecord)
+    if (older)
+      throw serviceUnavailable(
+        `cannot list ${unreadable.join(', ')}, and ${older.metadata.name} has not been upgraded yet`,
+      )
+    await this.#change((uids) => [...uids, uid])
   }
 
   remove(done: ReadonlySet<string>): Promise<void> {
@@ -58,4 +67,10 @@ export class OrphanedOwners {
       }
     }, signal)
   }
+}
+
+/** Each controller-manager of `skedia up` has a mirror pod, whose image names its release. */
+function ignoresRecord({ spec }: Pod): boolean {
+  const image = spec?.containers[0]?.image ?? ''
+  return /^skedia\.local\/controller-manager:0\.[0-7]\./.test(image) && !image.endsWith(`:${version}`)
 }

@@ -4,6 +4,7 @@ import { apiServices } from '../../api/apiregistration/api-service.ts'
 import { catalog } from '../../api/catalog.ts'
 import { configMaps } from '../../api/core/config-map.ts'
 import { namespaces } from '../../api/core/namespace.ts'
+import { pods } from '../../api/core/pod.ts'
 import type { Kind } from '../../api/kind.ts'
 import { anyKind } from '../../api/meta/kind-definition.ts'
 import { apiVersionOf } from '../../api/meta/owner.ts'
@@ -135,7 +136,7 @@ t.test('a kind that stays unreadable holds up only foreground deletions, for 30 
 
 for (const isKnown of [false, true])
   t.test(
-    `orphaning does not wait for an API, and a later leader keeps ${isKnown ? 'a known' : 'an unseen'} dependent in it`,
+    `orphaning ${isKnown ? 'waits for a known' : 'does not wait for an unseen'} dependent in an unavailable API, and a later leader keeps it`,
     async (t) => {
       const world = await started(2)
       const { api } = world
@@ -147,7 +148,10 @@ for (const isKnown of [false, true])
       api.delete(maps, 'default', 'orphaning', { propagationPolicy: 'Orphan' })
       api.delete(maps, 'default', 'cascading')
       await world.run(1000)
-      t.same(api.objects.list(maps, 'default'), [])
+      t.same(
+        api.objects.list(maps, 'default').map(({ metadata }) => metadata.name),
+        isKnown ? ['orphaning'] : [],
+      )
       for (const each of world.managers.filter(({ manager }) => manager.isLeading())) world.killManager(each)
       await world.run(120_000)
       api.serve = () => undefined
@@ -181,6 +185,27 @@ t.test('an owner that cannot be recorded waits, and an Event and the status say 
   t.notOk(api.get(maps, 'default', 'owner'))
   t.same(waitsOf(world), [])
 })
+
+t.test(
+  'an owner waits while a controller-manager that would ignore its record could take over',
+  async (t) => {
+    const world = await started()
+    const { api } = world
+    api.serve = discovering('example.com')
+    api.set(pods, {
+      apiVersion: 'v1',
+      kind: 'Pod',
+      metadata: { namespace: 'kube-system', name: 'c3' },
+      spec: { containers: [{ name: 'main', image: 'skedia.local/controller-manager:0.6.0' }] },
+    })
+    put(world, maps, 'owner')
+    api.delete(maps, 'default', 'owner', { propagationPolicy: 'Orphan' })
+    await world.run(5000)
+    t.match(waitsOf(world), [/owner waits .*cannot list example.com\/v1, and c3 has not been upgraded/])
+    api.remove(pods, 'kube-system', 'c3')
+    await world.until(() => !api.get(maps, 'default', 'owner'), 'the deletion')
+  },
+)
 
 t.test('an unavailable metrics API holds up nothing', async (t) => {
   const world = await started()
