@@ -35,6 +35,17 @@ t.test('a node keeps its own entry when the host gets one of the same name', asy
   t.equal(resolve('/var/lib/agent', false), `${own}/var/lib/agent`)
 })
 
+t.test(
+  "an entry of the host has a mount point in the node's directory, which does not hide it",
+  async (t) => {
+    const { resolve } = nodeOnHostWith(t, ['/var/lib/db', '/var/lib/db/.', '/run/docker.sock'])
+    const paths = ['/var/lib/db', '/run/docker.sock', '/var/run/docker.sock']
+    for (const path of [...paths, ...paths]) t.equal(resolve(path), path)
+    t.equal(platform.files.stat(`${resolve('/var/lib')}/db`)?.type, 'directory')
+    t.equal(platform.files.stat(`${resolve('/run')}/docker.sock`)?.type, 'file')
+  },
+)
+
 t.test('a boot empties /run', async (t) => {
   const { own, resolve } = nodeOnHostWith(t, [])
   platform.files.write(resolve('/run/lock'), '')

@@ -4,6 +4,7 @@
  *
  *     <rootDir>/host/var/log, …      the node's /var/log, /var/lib and /var/cache
  *     <rootDir>/host/run/<boot id>   its /run, which is empty after each boot
+ *     <rootDir>/host/shared/…        an empty directory for each entry that has been resolved to the host's
  */
 import type { Crypto } from '../platform/crypto.ts'
 import type { Files } from '../platform/files.ts'
@@ -49,14 +50,30 @@ export function resolveHostPath(
   const [, directory, entry] = statePath.exec(cleanPath(path)) ?? []
   // The node's root directory may itself be in /var/lib.
   if (directory === undefined || `${path}/`.startsWith(`${rootDir}/`)) return path
-  const own = directory.endsWith('/run')
-    ? runDirectory(files, `${rootDir}/host/run`, bootId)
-    : `${rootDir}/host${directory}`
-  const isOwn =
-    entry === undefined || files.exists(own + entry) || (creates && !files.exists(directory + entry))
-  if (!isOwn) return path
+  const isRun = directory.endsWith('/run')
+  const own = isRun ? runDirectory(files, `${rootDir}/host/run`, bootId) : `${rootDir}/host${directory}`
+  const ownPath = own + cleanPath(path).slice(directory.length)
+  if (entry !== undefined) {
+    // Without the marker, a mount point in the node's own directory would hide the host's entry.
+    const marker = `${rootDir}/host/shared${isRun ? '/run' : directory}${entry}`
+    const hasOwn = files.exists(own + entry)
+    if (files.exists(marker) || (!hasOwn && files.exists(directory + entry))) {
+      files.makeDirectory(marker)
+      addMountPoint(files, path, ownPath)
+      return path
+    }
+    if (!hasOwn && !creates) return path
+  }
   files.makeDirectory(own)
-  return own + cleanPath(path).slice(directory.length)
+  return ownPath
+}
+
+/** A pod may mount /var/log/journal inside a read-only /var/log, where the runtime can create nothing. */
+function addMountPoint(files: Files, source: string, target: string): void {
+  if (!files.exists(source) || files.exists(target)) return
+  if (files.exists(`${source}/.`)) return files.makeDirectory(target)
+  files.makeDirectory(target.slice(0, target.lastIndexOf('/')))
+  files.write(target, '')
 }
 
 /** Deletes those of earlier boots, unless a pod has left a mount there. */

@@ -42,6 +42,7 @@ export function grantFor(files: Files, { cluster, dir }: FoundCluster, machine: 
     publishAddress: cluster.publishAddress === '0.0.0.0' ? cluster.publishAddress : undefined,
     nodeIdentities: undefined,
     configKeys: undefined,
+    hasOwnNodeState: undefined,
     createdAt,
     basePort,
     registry,
