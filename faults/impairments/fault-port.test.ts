@@ -83,3 +83,22 @@ void t.test(
     t.same((await after(1000)).sort(), ['reply', 'request', 'response'])
   },
 )
+
+for (const side of ['server', 'client'] as const)
+  void t.test(`a quiet stream ends once the ${side} has been cut off for 45 s without a break`, async (t) => {
+    const { server, client, seen, after, [side]: port } = await connected()
+    const body = { read: () => new Promise<undefined>(() => {}), cancel: () => {} }
+    const handler = { request: async () => ({ status: 200, headers: {}, body }) }
+    void server.network.listenHttp({ address: { ...address, port: 2 }, tls: undefined, handler })
+    await after(10)
+    void client.network
+      .httpClient({ connectTimeoutMs: 1000 })
+      .request({ method: 'GET', url: 'http://a1:2/' })
+      .then((response) => response.body.read())
+      .catch(() => seen.push('failure'))
+    for (const action of ['heal', 'cut', 'heal', 'cut']) {
+      port.actions.get(action)?.(undefined)
+      t.same(await after(44_000), [])
+    }
+    t.same(await after(2000), ['failure'])
+  })

@@ -68,7 +68,7 @@ export class FaultPort<P extends Pick<Platform, 'clock' | 'disk' | 'network'> = 
   constructor(platform: P, member?: string) {
     this.#member = member
     this.#clock = platform.clock
-    this.#gate = new LinkGate({ isLossy: member !== undefined })
+    this.#gate = new LinkGate(platform.clock, { isLossy: member !== undefined })
     const delayMsOf = (remote: string): number =>
       this.#applyHits((each) => this.#isOn(each, remote, 'out') && (each.kind === 'delay' ? each.delayMs : 0))
     this.platform = {

@@ -31,7 +31,7 @@ async function linked() {
   const inner = new FakeConnection()
   const clock = new FakeClock()
   const base = trusted<Network>({ dialFrames: () => Promise.resolve(inner) })
-  const gate = new LinkGate({ isLossy: true })
+  const gate = new LinkGate(clock, { isLossy: true })
   const network = impairedNetwork({ network: base, clock }, gate, () => 0)
   const links = { cut: () => gate.set(() => true), heal: () => gate.set(() => false) }
   const dial = () =>

@@ -2,6 +2,7 @@
  * The network of a process whose links can be cut in either direction, or delayed. As behind a firewall's
  * DROP rule, a cut refuses and closes nothing, and dials time out. Requests wait until the link heals. Only
  * TLS handshakes, the abort of an HTTP request, and connections that were upgraded earlier still get through.
+ * A response or byte stream fails after 45 s, as it would without the kernel's answers to its keepalives.
  */
 import { messageOf } from '../../platform/assert.ts'
 import { type Clock, DeadlineExceeded, withDeadline } from '../../platform/clock.ts'
@@ -79,17 +80,23 @@ export function impairedNetwork(
 function impairedSource(gate: LinkGate, remote: Remote, inner: ByteSource, signal?: AbortSignal): ByteSource {
   const [forward, back] = remote === undefined ? (['out', 'in'] as const) : (['in', 'out'] as const)
   let interrupt = (): void => {}
+  let stopTimeout = (): void => {}
   return {
     read: () =>
-      new Promise((resolve, reject) => {
+      new Promise<Uint8Array | undefined>((resolve, reject) => {
         interrupt = () => resolve(undefined)
+        stopTimeout = gate.onSilence(remote, () => {
+          const message = 'the peer has stopped responding'
+          reject(new NetworkError({ code: 'ETIMEDOUT', message, maybeDelivered: true }))
+          gate.run(remote, back, () => inner.cancel())
+        })
         const after = (settle: () => void) =>
           gate.wait(remote, forward, signal)?.then(settle, reject) ?? settle()
         void inner.read().then(
           (chunk) => after(() => resolve(chunk)),
           (error: unknown) => after(() => reject(error)),
         )
-      }),
+      }).finally(stopTimeout),
     cancel: () => {
       gate.run(remote, back, () => inner.cancel())
       if (gate.isCut(remote, forward) || gate.isCut(remote, back)) interrupt()

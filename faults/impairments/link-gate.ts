@@ -1,4 +1,5 @@
 /** Decides what happens to the events of a process's connections while some of its links are cut. */
+import type { Clock, Timer } from '../../platform/clock.ts'
 import { untilAborted } from '../../platform/signals.ts'
 
 export type Direction = 'in' | 'out'
@@ -9,13 +10,19 @@ export type Remote = string | undefined
 /** Runs one event of a stream, now or when its link heals. Returns false if the event is lost. */
 export type Pass = (direction: Direction, event: () => void) => boolean
 
+/** The time after which a real connection gives up on a silent peer. */
+const silenceMsMax = 45_000
+
 export class LinkGate {
   /** Whether a cut loses the frames and messages of a stream. Otherwise they arrive when the link heals. */
   readonly isLossy: boolean
   readonly #held = new Set<{ remote: Remote; direction: Direction; event: () => void }>()
+  readonly #clock: Clock
+  readonly #listeners = new Set<() => void>()
   #isCut: (remote: Remote, direction: Direction) => boolean = () => false
 
-  constructor({ isLossy }: { readonly isLossy: boolean }) {
+  constructor(clock: Clock, { isLossy }: { readonly isLossy: boolean }) {
+    this.#clock = clock
     this.isLossy = isLossy
   }
 
@@ -28,6 +35,23 @@ export class LinkGate {
       held.event()
     }
     this.#isCut = isCut
+    for (const listener of this.#listeners) listener()
+  }
+
+  /** Calls `giveUp` once either direction has been cut for `silenceMsMax`. Returns the cancellation. */
+  onSilence(remote: Remote, giveUp: () => void): () => void {
+    let timer: Timer | undefined
+    const listener = (): void => {
+      const isCut = this.#isCut(remote, 'in') || this.#isCut(remote, 'out')
+      if (!isCut) timer?.cancel()
+      timer = isCut ? (timer ?? this.#clock.setTimer(silenceMsMax, giveUp)) : undefined
+    }
+    this.#listeners.add(listener)
+    listener()
+    return () => {
+      timer?.cancel()
+      this.#listeners.delete(listener)
+    }
   }
 
   isCut(remote: Remote, direction: Direction): boolean {
