@@ -7,7 +7,7 @@ import { parseQuantity, toMilli, toWhole } from '../api/meta/quantity.ts'
 import type { Container } from '../api/types.ts'
 import { cleanPath } from './container-path.ts'
 import { cpuPeriodUsDefault, cpuQuotaOf, cpuSharesOf, podGroupPath } from './control-groups.ts'
-import { ContainerConfigError, type EnvVariable, expand } from './environment.ts'
+import { ContainerConfigError, type EnvVariable, expander } from './environment.ts'
 import type { Image } from './images/image-service.ts'
 import { formatReference, parseReference } from './images/reference.ts'
 import type { Sandbox } from './network/pod-network.ts'
@@ -179,7 +179,7 @@ function argumentsOf(
   const values = new Map(environment.map(({ name, value }) => [name, value]))
   // $(VAR) is expanded only in the pod's command and args, not in the image's.
   const expanded = (words: readonly string[] | undefined) =>
-    words?.length ? words.map((text) => expand(text, values)) : undefined
+    words?.length ? words.map(expander(values)) : undefined
   const command = expanded(container.command)
   // Overriding the command also drops the image's CMD.
   const rest = expanded(container.args) ?? (command === undefined ? image.config.command : [])

@@ -1,7 +1,12 @@
 import t from 'tap'
 import type { Service } from '../api/persisted.ts'
 import type { Container } from '../api/types.ts'
-import { containerEnvironment, ContainerConfigError, type EnvironmentSources, expand } from './environment.ts'
+import {
+  containerEnvironment,
+  ContainerConfigError,
+  type EnvironmentSources,
+  expander,
+} from './environment.ts'
 import { containerOf, podOf } from './testing/pod-fixtures.ts'
 
 const base: EnvironmentSources = {
@@ -33,7 +38,7 @@ function environment(
 
 t.test('variables are expanded in order; unknown ones stay as they are', async (t) => {
   const values = new Map([['A', '1']])
-  t.equal(expand('$(A)-$(B)-$$(A)-$A', values), '1-$(B)-$(A)-$A')
+  t.equal(expander(values)('$(A)-$(B)-$$(A)-$A-$(A$$'), '1-$(B)-$(A)-$A-$(A$')
   t.same(
     environment({
       env: [
@@ -43,6 +48,14 @@ t.test('variables are expanded in order; unknown ones stay as they are', async (
     }),
     { A: 'x', B: 'xy' },
   )
+})
+
+t.test('variables that double each other are refused before they exhaust the memory', async (t) => {
+  const env = Array.from({ length: 40 }, (_, index) => ({
+    name: `A${index + 1}`,
+    value: `$(A${index})$(A${index})`,
+  }))
+  t.throws(() => environment({ env }), { code: 'E_CONTAINER_CONFIG', message: /more than 6 MiB/ })
 })
 
 t.test('values come from ConfigMaps, Secrets, fields and resources', async (t) => {

@@ -66,26 +66,39 @@ export function containerEnvironment(
     for (const [key, value] of bulkValues(source.configMapRef, source.secretRef, sources))
       values.set(`${prefix}${key}`, value)
   }
+  const expand = expander(values)
   for (const variable of container.env ?? []) {
     const value =
       variable.valueFrom === undefined
-        ? expand(variable.value ?? '', values)
+        ? expand(variable.value ?? '')
         : valueFrom(variable.valueFrom, container, sources)
     if (value !== undefined) values.set(variable.name, value)
   }
   return Array.from(values, ([name, value]) => ({ name, value }))
 }
 
-/** Replaces `$(NAME)` with the variable's value and `$$` with `$`. */
-export function expand(
-  text: string,
+/** Linux starts no process whose arguments and environment are larger. */
+const insertedLengthMax = 6 * 1024 * 1024
+
+/**
+ * Returns a function that replaces `$(NAME)` with the variable's value and `$$` with `$`. Its calls share one
+ * limit, because each variable can double the one before it. It throws ContainerConfigError beyond that.
+ */
+export function expander(
   values: ReadonlyMap<string, string>,
   /** The replacement for an undefined variable. By default the reference is left unchanged. */
   missing: (name: string) => string = (name) => `$(${name})`,
-): string {
-  return text.replace(/\$(\$|\(([^)]*)\))/g, (_, inner: string, name: string | undefined) =>
-    inner === '$' || name === undefined ? '$' : (values.get(name) ?? missing(name)),
-  )
+): (text: string) => string {
+  let insertedLength = 0
+  const replace = (match: string, name: string | undefined): string => {
+    if (name === undefined) return match.replaceAll('$$', '$')
+    const value = values.get(name) ?? missing(name)
+    insertedLength += value.length
+    if (insertedLength <= insertedLengthMax) return value
+    throw new ContainerConfigError(`references such as $(${name}) expand to more than 6 MiB`)
+  }
+  // An unclosed reference takes the rest of the text, which would otherwise be scanned again for each `$(`.
+  return (text) => text.replace(/\$\$|\$\(([^)]*)\)|\$\(.*/gs, replace)
 }
 
 function bulkValues(

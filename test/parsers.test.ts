@@ -5,11 +5,15 @@
 import t from 'tap'
 import { validatePolicy } from '../api/admissionregistration/policy-validation.ts'
 import { hasFormat } from '../api/apiextensions/formats.ts'
+import { compiledRules } from '../api/apiextensions/rules.ts'
 import { CronError, parseCron } from '../api/batch/cron-schedule.ts'
 import { parseIndexRanges } from '../api/batch/index-ranges.ts'
+import { CompileError } from '../api/cel/errors.ts'
+import { compile } from '../api/cel/program.ts'
 import { parseCertificateRequest } from '../api/certificates/certificate-request.ts'
 import { pemBlocks, pemOf } from '../api/certificates/pem.ts'
 import { resolveFeatures } from '../api/features.ts'
+import { decode } from '../api/meta/codec.ts'
 import { parseFieldSelector } from '../api/meta/field-selector.ts'
 import { parseIpBlock } from '../api/meta/ip-address.ts'
 import { JsonPathError, parseJsonPath } from '../api/meta/json-path.ts'
@@ -25,6 +29,8 @@ import { createZPages } from '../api/z-pages.ts'
 import { parseAccept } from '../apiserver/pipeline/negotiation.ts'
 import { parseRequestInfo } from '../apiserver/pipeline/request-info.ts'
 import { decodeContinue } from '../apiserver/storage/continue-token.ts'
+import { queryFor, readQuery, writeQuery } from '../dns/message.ts'
+import { expander } from '../kubelet/environment.ts'
 import { parseChallenges } from '../kubelet/images/challenges.ts'
 import { ManifestError, parseManifest } from '../kubelet/images/manifest.ts'
 import { parseReference } from '../kubelet/images/reference.ts'
@@ -97,6 +103,22 @@ const parsers: Record<string, Row> = {
     URIError,
   ],
   'a continue token': ['{"v":"meta.k8s.io/v1","rv":10,"start":"a/b"}', (text) => decodeContinue(btoa(text))],
+  'a JSON body': [
+    '{"metadata":{"name":"a\\"","generation":10000000000000001,"b":[{}], "b":1.5e1}}',
+    (text) => decode(bytesOf(text), 'application/json', { group: '', version: 'v1', kind: 'Pod' }, 'Warn'),
+    ApiError,
+  ],
+  CEL: [
+    `[1, -2].all(a, !(a>0) || 'b'+"c" in {'d':1.0})`,
+    (text) => compile(text, { variables: new Map() }),
+    CompileError,
+  ],
+  "a CRD's rule": [
+    'oldSelf=="a\\"b"',
+    (rule) => compiledRules({ type: 'string', 'x-kubernetes-validations': [{ rule }] }, false),
+  ],
+  'a DNS query': [writeQuery(queryFor('a.b.example', 'A'), 1), (text) => readQuery(bytesOf(text))],
+  "a container's argument": ['a$$ b$(c)', (text) => expander(new Map([['c', 'd']]))(text)],
   'a JSON patch': [
     '[{"op":"move","from":"/spec/containers/0","path":"/a~1b"}]',
     (text) => applyJsonPatch(pod, JSON.parse(text)),

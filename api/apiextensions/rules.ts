@@ -38,7 +38,7 @@ const known = new WeakMap<Schema, readonly CompiledRule[]>()
 
 /** Whether the expression uses the variable `oldSelf`. String literals and field names do not count. */
 function referencesOldSelf(text: string): boolean {
-  const withoutTexts = text.replace(/"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'/g, '""')
+  const withoutTexts = text.replace(/(?<!\\)(?:"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*')/g, '""')
   return /(?<![\w.])oldSelf\b/.test(withoutTexts)
 }
 

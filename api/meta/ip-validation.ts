@@ -54,7 +54,7 @@ export function ipBlockWarnings(field: string, text: string): readonly string[] 
   const block = parseIpBlock(text)
   if (!block?.hasHostBits) return []
   const range = `${formatIpAddress({ family: block.family, value: block.first })}/${block.prefixLength}`
-  const single = text.replace(/\d+$/, block.family === 'IPv4' ? '32' : '128')
+  const single = text.replace(/(?<=\/)\d+$/, block.family === 'IPv4' ? '32' : '128')
   return [
     `${field}: CIDR value "${text}" is ambiguous in this context (should be "${range}" or "${single}"?)`,
   ]

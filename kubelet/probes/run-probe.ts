@@ -6,7 +6,7 @@
 import type { Container, Probe } from '../../api/types.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { DeadlineExceeded } from '../../platform/clock.ts'
-import { ContainerConfigError, expand } from '../environment.ts'
+import { ContainerConfigError, expander } from '../environment.ts'
 import type { NodeHost } from '../node-host.ts'
 import { RuntimeError } from '../runtime/oci-runtime.ts'
 import { httpRequestOf, resolvePort } from './probe-target.ts'
@@ -53,7 +53,7 @@ async function attempt(target: ProbeTarget, probe: Probe): Promise<ProbeResult> 
   if (exec !== undefined) {
     // Only the literal values of `env` apply.
     const values = new Map(container.env?.map(({ name, value = '' }) => [name, value]))
-    const command = (exec.command ?? []).map((word) => (target.isVerbatim ? word : expand(word, values)))
+    const command = (target.isVerbatim ? exec.command : exec.command?.map(expander(values))) ?? []
     const { exitCode, output } = await runtime.exec(containerId, command, { timeoutMs, signal })
     return { isSuccess: exitCode === 0, message: output.trim() }
   }

@@ -67,6 +67,12 @@ t.test('a host path is checked by its type', async (t) => {
   await host.checkHostPath(`${path}/file`, '')
 })
 
+t.test('a hostPath of 64,000 slashes does not block the kubelet', async (t) => {
+  const [host, before] = [hostIn(t), process.cpuUsage()]
+  host.viewOf(`${'/'.repeat(64_000)}a`)
+  t.ok(process.cpuUsage(before).user < 1_000_000)
+})
+
 t.test('a per-node directory is substituted whether a pod mounts it, a parent or a child', async (t) => {
   const host = hostIn(t)
   t.same(host.viewOf('/var/log/pods/'), { source: '/n1/logs', inner: [] })

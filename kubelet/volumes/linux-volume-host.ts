@@ -167,7 +167,7 @@ export class LinuxVolumeHost implements VolumeHost {
   }
 
   viewOf(path: string, creates = false): ReturnType<VolumeHost['viewOf']> {
-    const base = path.replace(/\/+$/, '')
+    const base = path.replace(/(?<!\/)\/+$/, '')
     const outer = this.#views.find((view) => `${base}/`.startsWith(`${view.path}/`))
     if (outer !== undefined) return { source: `${outer.source}${base.slice(outer.path.length)}`, inner: [] }
     const inner = this.#views

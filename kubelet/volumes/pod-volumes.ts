@@ -12,7 +12,7 @@ import { type Clock, parseTime } from '../../platform/clock.ts'
 import { NetworkError } from '../../platform/network.ts'
 import { cleanPath } from '../container-path.ts'
 import { podGroup } from '../control-groups.ts'
-import { ContainerConfigError, expand, type EnvVariable, type PodFacts } from '../environment.ts'
+import { ContainerConfigError, expander, type EnvVariable, type PodFacts } from '../environment.ts'
 import type { ImageService } from '../images/image-service.ts'
 import { allContainersOf } from '../pod-model.ts'
 import type { Pod } from '../pod.ts'
@@ -353,7 +353,7 @@ function subPathOf(mount: VolumeMount, values: ReadonlyMap<string, string>): str
   const missing = (name: string) => {
     throw new ContainerConfigError(`missing value for "${name}" in subPathExpr "${mount.subPathExpr}"`)
   }
-  const path = mount.subPathExpr ? expand(mount.subPathExpr, values, missing) : (mount.subPath ?? '')
+  const path = mount.subPathExpr ? expander(values, missing)(mount.subPathExpr) : (mount.subPath ?? '')
   if (path.startsWith('/'))
     throw new ContainerConfigError(`error SubPath "${path}" must not be an absolute path`)
   if (path.split('/').includes('..'))
