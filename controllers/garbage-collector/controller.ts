@@ -417,7 +417,7 @@ async function releaseDependents(collector: Collector, owner: Identity): Promise
   const { byOwner, unreadable } = await collector.listDependents(namespace).catch(reportUnknown)
   const listed = byOwner.get(uid) ?? []
   for (const dependent of listed) await release(collector, dependent, uid)
-  // The graph also has those created since the lists, and some of unreadable kinds, for which Kubernetes waits too.
+  // The graph has those created since the lists. As in Kubernetes, a known one that is unreadable is awaited.
   const released = new Set(listed.map(({ identity }) => identity.uid))
   for (const { identity } of collector.graph.dependentsOf(uid)) {
     const kind = released.has(identity.uid) ? undefined : kindOf(collector, identity, identity.uid)

@@ -37,7 +37,7 @@ export class OrphanedOwners {
     return Object.keys((await this.#read())?.data ?? {})
   }
 
-  /** Refuses during an upgrade, while a controller-manager that ignores the record could become the leader. */
+  /** Refuses during an upgrade, while a controller-manager that ignores the record could take over. */
   async add(uid: string, unreadable: readonly string[]): Promise<void> {
     const older = this.#context.informer(pods).list(metadata.namespace).find(ignoresRecord)
     if (older)
