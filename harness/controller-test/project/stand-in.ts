@@ -96,7 +96,7 @@ export class StandIn {
         .filter(
           (word) => sandbox.hasMounts || !/^--?(leader-elect|enable-leader-election)(=true)?$/.test(word),
         )
-        .map((word) => this.#reachable(expand(word, values)))
+        .map((word) => this.#reachable(expander(values)(word)))
       const inCluster = {
         KUBERNETES_SERVICE_HOST: '127.0.0.1',
         KUBERNETES_SERVICE_PORT: `${sandbox.apiPort}`,
