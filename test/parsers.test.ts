@@ -46,7 +46,7 @@ import { runs } from '../platform/testing/runs.ts'
 import { TxnRequest } from '../store/etcd-protocol/kv.ts'
 import { JsonBodyError, JsonValues } from '../store/server/http/json-values.ts'
 
-/** The slowest parser needs 150 ms on a busy machine, and a quadratic one several seconds. */
+/** The slowest parser needs 200 ms on a busy machine, and a quadratic one several seconds. */
 const cpuMsMax = 1000
 const pod = { metadata: { finalizers: ['a'] }, spec: { containers: [{ name: 'a', env: [{ name: 'b' }] }] } }
 const patchPod = (patch: unknown, live: object = pod) =>
