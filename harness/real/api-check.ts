@@ -45,6 +45,7 @@ const violationsMax = 10
 const setUpMsMax = 60_000
 /** A controller that has missed both the creation and the deletion of a pod waits five minutes for it. */
 const convergeMsMax = 400_000
+const waitAfterViolationMsMax = 10_000
 const pollMs = 200
 
 export function runApiCheck(platform: CheckPlatform, subject: ApiSubject, plan: CheckPlan): Promise<Run> {
@@ -149,15 +150,8 @@ class ApiCheck {
     await this.#probe.start()
     const leaseMs = await this.#leaderLeaseMs()
     const startMs = clock.monotonicMs()
-    const acting: Promise<void>[] = []
-    const act = (actions?: readonly Action[]): void => {
-      const work = users.act(clock.monotonicMs(), actions)
-      work.catch(() => {})
-      acting.push(work)
-    }
     let isStriking = true
     let waitingFor = 'the remaining faults'
-    act()
     this.#tasks.run('progress', async (ended) => {
       for (; !ended.aborted; await sleep(clock, pollMs)) {
         const fraction = (clock.monotonicMs() - startMs) / timeMs
@@ -182,18 +176,13 @@ class ApiCheck {
     }).finally(() => {
       isStriking = false
     })
-    // On a slow machine the faults outlast the planned actions, and must not hit an idle cluster.
-    for (let extra = 0; isStriking; await sleep(clock, pollMs)) {
-      if (clock.monotonicMs() < startMs + timeMs + extra * 1000) continue
-      extra += 1
-      act(requestsOf({ ...this.#plan, timeMs: 1000, seed: seed + extra }))
-    }
+    const acting = await this.#startActions(startMs, () => isStriking)
     this.#doubts.push(...(await striking))
     await this.#probe.stop()
     if (this.#probe.lostWrites > 0) this.#violate('API writes', 'a write of the progress probe was lost')
     waitingFor = 'the last requests'
     await this.#within(
-      timeMs + convergeMsMax,
+      this.#violations.length > 0 ? waitAfterViolationMsMax : timeMs + convergeMsMax,
       'finish the requests',
       Promise.all(acting).then(() => users.finish()),
     )
@@ -207,6 +196,28 @@ class ApiCheck {
     if (problem)
       this.#doubts.push(`the cluster did not converge within ${convergeMsMax / 1000} s: ${problem}`)
     await this.#waitForLog()
+  }
+
+  /** Starts the actions one second at a time, and none after a violation. */
+  async #startActions(startMs: number, isStriking: () => boolean): Promise<readonly Promise<void>[]> {
+    const { clock } = this.#platform
+    const { timeMs, seed, signal } = this.#plan
+    const planned = actionsOf(this.#plan)
+    const acting: Promise<void>[] = []
+    for (let second = 0; !signal.aborted && this.#violations.length === 0; await sleep(clock, pollMs)) {
+      const isLate = second * 1000 > timeMs
+      if (isLate && !isStriking()) break
+      if (clock.monotonicMs() + pollMs < startMs + second * 1000) continue
+      // On a slow machine the faults outlast the planned actions, and must not hit an idle cluster.
+      const actions = isLate
+        ? requestsOf({ ...this.#plan, timeMs: 1000, seed: seed + second })
+        : planned.filter(({ atMs }) => Math.floor(Math.min(atMs, timeMs) / 1000) === second)
+      const work = this.#users.act(isLate ? clock.monotonicMs() : startMs, actions)
+      work.catch(() => {})
+      acting.push(work)
+      second += 1
+    }
+    return acting
   }
 
   async #leaderLeaseMs(): Promise<number> {
