@@ -43,6 +43,9 @@ t.test('a history is the same however it was saved', async (t) => {
     edn,
     log,
     short,
+    'both forms without a key': short.replaceAll('"key":7,', ''),
+    'a log with carriage returns': `:nemesis :info :start #<Cut (n1>\n${log}`.replaceAll('\n', '\r'),
+    'another process that injects faults': `{:process :disk :type :info :f :fill}${edn}`,
     'a vector with comments': `; a test\n[${nemesis} ; ]\n${edn}]`,
     'a list of records': `(${edn.replaceAll('{', '#jepsen.history.Op{').replaceAll(', ', ',\n ')})`,
     'independent keys': ednWith((value) => [5, value]),
@@ -69,6 +72,22 @@ t.test('a history is the same however it was saved', async (t) => {
   }
 })
 
+t.test('independent keys are recognized without a read', async (t) => {
+  t.match(parse('0 :invoke :cas [5 [1 2]]'), [{ key: '5', input: { expected: 1, value: 2 } }])
+  t.match(parse('0 :invoke :txn [5 [[:w :x 1]]]'), [{ key: '5', input: { value: [['w', 'x', 1]] } }])
+  t.strictSame(parse('0 :invoke :cas [nil [1 2]]')[0]?.input, { type: 'cas', expected: null, value: [1, 2] })
+})
+
+t.test('a drain must return the whole queue in order', async (t) => {
+  const start = [1, 2].map((value) => `0 :invoke :enqueue ${value}\n0 :ok :enqueue ${value}\n`).join('')
+  const resultOf = (end: string) =>
+    checkAgainstModel(parse(`${start}0 :invoke :drain nil\n${end}`), models.queue()).result
+  t.equal(resultOf('0 :ok :drain [1 2]'), 'held')
+  for (const wrong of ['[2 1]', '[1]', '[]']) t.equal(resultOf(`0 :ok :drain ${wrong}`), 'violated')
+  for (const end of ['0 :info :drain nil', '1 :invoke :dequeue nil\n0 :ok :drain [1 2]'])
+    t.throws(() => resultOf(end), /^line 5: a drain must/)
+})
+
 t.test('a 64-bit integer is not rounded', async (t) => {
   for (const text of [
     '{"input":[9007199254740993,1],"callMs":0}',
@@ -90,6 +109,8 @@ t.test('damage is reported with its line', async (t) => {
     [log.replace(':info', 'info'), /^line 4: expected a process/],
     [short.replace('"value":2,"callMs"', '"value":2 "callMs"'), /^line 3: this is not valid JSON/],
     [short.replace('"returnMs":4', '"returnMs":0'), /in line 3 needs a callMs/],
+    [linesOf(events.map((each, at) => ({ ...each, index: at % 6 }))), /^line 7: .*sort the events/],
+    ['[]', /has no operations/],
     [Buffer.from([10, 0xc3, 0x28]), /^line 2: this is not text/],
   ] as const
   for (const [text, message] of cases) t.throws(() => parse(text), { name: 'RangeError', message })

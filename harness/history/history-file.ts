@@ -34,14 +34,16 @@ export function parseHistory(bytes: Uint8Array): ModelOperation<unknown, unknown
     if (events) events.add(fields, line)
     else operations.push(operationOf({ ...fields, line }, operations.length))
   }
+  if (!events && operations.length === 0) throw new RangeError('line 1: the file has no operations')
   return events?.operations() ?? operations
 }
 
 function operationOf(fields: Fields, id: number): ModelOperation<unknown, unknown> {
   const isShort = 'type' in fields && !('input' in fields)
-  const operation = isShort
-    ? parseRegisterOperation(trusted(fields), id)
-    : trusted<ModelOperation<unknown, unknown>>(fields)
+  // Without a key, both forms must mean the same register.
+  const operation = trusted<ModelOperation<unknown, unknown>>(
+    isShort ? { ...parseRegisterOperation(trusted(fields), id), key: fields['key'] } : fields,
+  )
   const problem = problemOfOperation(operation)
   if (problem) throw invalidOperation(fields, id, problem)
   return operation
@@ -63,11 +65,12 @@ function* recordsOf(text: string): Generator<readonly [record: unknown, line: nu
     yield* new EdnReader(text, /^[\s[]*\{\s*"/.test(text) ? 'json' : 'edn').records()
     return
   }
-  for (const [index, row] of text.split('\n').entries()) {
-    if (row.trim() === '') continue
+  for (const [index, row] of text.split(/\r\n?|\n/).entries()) {
+    const event = logLine.exec(row.trim())?.[1] ?? ''
+    if (row.trim() === '' || event.startsWith(':nemesis')) continue
     const line = index + 1
     // An error message in free text may follow the four columns.
-    const columns = new EdnReader(logLine.exec(row.trim())?.[1] ?? '', 'edn', line).records()
+    const columns = new EdnReader(event, 'edn', line).records()
     const [who, type, f, value] = Array.from({ length: 4 }, (): unknown => columns.next().value?.[0])
     if (value === undefined)
       throw new RangeError(`line ${line}: expected a process, a type, a function and a value`)

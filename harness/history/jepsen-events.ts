@@ -15,6 +15,8 @@ interface Invocation {
   result: unknown
   returnMs: number | undefined
   hasFailed: boolean
+  /** No other event came between it and its completion. */
+  isUninterrupted: boolean
 }
 
 export const eventTypes: readonly unknown[] = ['invoke', 'ok', 'fail', 'info']
@@ -30,9 +32,12 @@ export class JepsenEvents {
   readonly #open = new Map<string, Invocation>()
   #firstTimeNs: number | undefined
   #nowMs = -1
+  #index = -Infinity
+  /** The invocation, if that was the latest event. */
+  #latest: Invocation | undefined
 
   add(event: Fields, line: number): void {
-    const { process: who, type, f, key, value, time } = event
+    const { process: who, type, f, key, value, time, index } = event
     if (who === 'nemesis') return
     const refuse = (problem: string) =>
       new RangeError(`line ${line}: the event ${problem}: ${shortText(event)}`)
@@ -42,6 +47,13 @@ export class JepsenEvents {
     if (misspelt) throw refuse(misspelt)
     const client = nameOf(who)
     const open = this.#open.get(client)
+    // Jepsen numbers its clients. Other processes only report what they do to the system.
+    if (!open && type === 'info' && typeof who === 'string') return
+    if (typeof index === 'number' && index < this.#index)
+      throw refuse('has a lower index than the one before it; sort the events')
+    if (typeof index === 'number') this.#index = index
+    // The dequeues of a drain need times that differ.
+    if (f === 'drain') this.#nowMs += 1
     const atMs = this.#advance(time)
     if (type === 'invoke') {
       if (open) throw refuse(`is from a process whose invocation in line ${open.line} is still open`)
@@ -55,7 +67,9 @@ export class JepsenEvents {
         result: undefined,
         returnMs: undefined,
         hasFailed: false,
+        isUninterrupted: false,
       }
+      this.#latest = invocation
       this.#open.set(client, invocation)
       this.#invocations.push(invocation)
       return
@@ -63,6 +77,8 @@ export class JepsenEvents {
     if (!open) throw refuse('completes no invocation')
     if (open.f !== f || (!isAbsent(key) && nameOf(key) !== nameOf(open.key)))
       throw refuse(`does not match its invocation in line ${open.line}`)
+    open.isUninterrupted = this.#latest === open
+    this.#latest = undefined
     this.#open.delete(client)
     open.hasFailed = type === 'fail'
     if (type !== 'ok') return
@@ -72,15 +88,14 @@ export class JepsenEvents {
 
   /** Without those that failed, which in Jepsen's terms had no effect. */
   operations(): ModelOperation<unknown, unknown>[] {
-    // `jepsen.independent` wraps each value as [key value], so a read asks for [key nil].
     const isWrapped =
       this.#invocations.every(({ key, value }) => isAbsent(key) && isPair(value)) &&
-      this.#invocations.some(
-        ({ f, value }) => !['cas', 'write'].includes(f) && isPair(value) && value[1] === null,
-      )
+      this.#invocations.some(showsKey)
     return this.#invocations
       .filter(({ hasFailed }) => !hasFailed)
-      .map((each) => operationOf(isWrapped ? unwrap(each) : each))
+      .map((each) => (isWrapped ? unwrap(each) : each))
+      .flatMap((each) => (each.f === 'drain' ? dequeuesOf(each) : each))
+      .map(operationOf)
   }
 
   /**
@@ -97,6 +112,30 @@ export class JepsenEvents {
   }
 }
 
+/** `jepsen.independent` wraps each value, so a read asks for [key nil], and a cas for [key [old new]]. */
+function showsKey({ f, value }: Invocation): boolean {
+  if (!isPair(value) || f === 'write') return false
+  if (f === 'cas' || f === 'txn') return typeof value[0] !== 'object' && Array.isArray(value[1])
+  return value[1] === null
+}
+
+/** A drain dequeues until the queue is empty. If no other event interrupts it, any spacing is exact. */
+function dequeuesOf(drain: Invocation): Invocation[] {
+  const { result, callMs, returnMs = callMs, line } = drain
+  if (!Array.isArray(result) || (result.length > 0 && !drain.isUninterrupted))
+    throw new RangeError(
+      `line ${line}: a drain must return a list before any other event occurs; record its dequeues instead`,
+    )
+  const slotMs = (returnMs - callMs) / (2 * result.length + 1)
+  return [...result, null].map((value, at) => ({
+    ...drain,
+    f: 'dequeue',
+    result: value,
+    callMs: callMs + 2 * at * slotMs,
+    returnMs: callMs + (2 * at + 1) * slotMs,
+  }))
+}
+
 function unwrap(invocation: Invocation): Invocation {
   const { result, line } = invocation
   const [key, value] = isPair(invocation.value) ? invocation.value : []
@@ -106,16 +145,8 @@ function unwrap(invocation: Invocation): Invocation {
   throw new RangeError(`line ${line}: the completion of this invocation lacks its key: ${shortText(result)}`)
 }
 
-function operationOf({
-  client,
-  f,
-  key,
-  value,
-  result,
-  callMs,
-  returnMs,
-  line,
-}: Invocation): ModelOperation<unknown, unknown> {
+function operationOf(invocation: Invocation): ModelOperation<unknown, unknown> {
+  const { client, f, key, value, result, callMs, returnMs, line } = invocation
   const isSwap = f === 'cas' && isPair(value)
   const isBare = value === undefined || (value === null && f !== 'write')
   return {
