@@ -23,8 +23,7 @@ import { addTo } from './sorted.ts'
 import { orderShownMax, type Verdict, verdictOf } from './verdict.ts'
 
 export type ModelVerdict =
-  /** For each group of operations, their ids in a valid order. */
-  | { readonly result: 'held'; readonly orders: readonly (readonly number[])[] }
+  | { readonly result: 'held' }
   | ({ readonly result: 'violated' } & Explanation)
   | { readonly result: 'unknown'; readonly doubt: string }
 
@@ -54,7 +53,7 @@ export function checkAgainstModel(
 function check(history: History, model: AnyModel, budget: Budget): ModelVerdict {
   const all = Array.from(history, (operation, id) => exchangeOf(operation, id, model))
   const groups = groupsOf(all, history, model)
-  const orders: (readonly number[])[] = []
+  let verifiedCount = 0
   const isTested = all.some(isCompleted) || (isFromCatalog(model) && model.holdsVacuously)
   let doubt = isTested ? undefined : 'no operation returned'
   for (const [operations, found] of inTurns(
@@ -68,12 +67,12 @@ function check(history: History, model: AnyModel, budget: Budget): ModelVerdict 
       const hooks = isFromCatalog(model) ? [] : ['stateKey', 'isReadOnly'].filter((name) => !(name in model))
       const advice = hooks.length > 0 ? `, give the model ${hooks.join(' and ')}` : ', use each value once'
       doubt ??= `checking ${subject} needs more than ${found.message}; raise that limit${advice}, or record fewer concurrent operations for each key`
-    } else if ('ids' in found) orders.push(found.ids)
+    } else if (found === 'verified') verifiedCount += 1
     else return { result: 'violated', ...explain(found, { model, operations }, budget) }
   }
   if (doubt) return { result: 'unknown', doubt }
-  assert(orders.length === groups.length, `${groups.length} groups have ${orders.length} orders`)
-  return { result: 'held', orders }
+  assert(verifiedCount === groups.length, `${groups.length} groups have ${verifiedCount} orders`)
+  return { result: 'held' }
 }
 
 export function verdictOfModel(found: ModelVerdict, history: History): Verdict {
@@ -153,24 +152,21 @@ function* checkGroup(
   all: readonly Exchange[],
   model: AnyModel,
   budget: Budget,
-): Task<{ readonly ids: readonly number[] } | Refutation> {
-  const verified = (found: readonly Timed[]) => {
+): Task<'verified' | Refutation> {
+  const verified = (found: readonly Timed[]): 'verified' => {
     const order = found.map(({ id }) => defined(all[id], 'operation', id))
     verify(order, operations, model, budget)
-    return { ids: order.map(({ id }) => id) }
+    return 'verified'
   }
   if (operations.length >= largeGroupMin) yield operations.length * decisionCost.bytes
   budget.spend(operations.length * decisionCost.steps)
   const decision = model.decide?.(operations, model.init())
   if (decision) return 'order' in decision ? verified(decision.order) : decision
-  const problem = (isFromCatalog(model) && model.simplify?.(operations, model.init())) || {
-    model,
-    operations,
-  }
-  const space = new ModelSpace(problem, budget)
+  const simplified = isFromCatalog(model) ? model.simplify?.(operations, budget) : undefined
+  const problem = simplified ?? { model, operations }
+  const space = 'model' in problem ? new ModelSpace(problem, budget) : problem
   const search = yield* findOrder(space, budget)
-  if (search.stuck) return { problem, space, search }
-  return verified(search.order.map(({ index }) => defined(problem.operations[index], 'operation', index)))
+  return search.stuck ? { space, search } : verified(space.orderOf(search.order))
 }
 
 function verify(
@@ -179,7 +175,7 @@ function verify(
   model: AnyModel,
   budget: Budget,
 ): void {
-  const instance = isFromCatalog(model) && model.instance?.(model.init())
+  const instance = isFromCatalog(model) && model.instance?.()
   let state = model.init()
   const flaw = flawOf(order, operations, ({ input, output }) => {
     budget.spend(5)

@@ -5,16 +5,16 @@ import { byReturn, isCompleted, isPending, shortText } from '../history/model-op
 import type { Budget, Task } from './engine/budget.ts'
 import { findConflict } from './engine/conflict.ts'
 import { findOrder, type SearchResult } from './engine/search.ts'
+import type { HistorySpace } from './engine/space.ts'
 import { ModelSpace } from './model-space.ts'
 import type { Conflict, Problem } from './models/model.ts'
 
-interface FailedSearch {
-  readonly problem: Problem
-  readonly space: ModelSpace
+interface FailedSearch<Space = ModelSpace> {
+  readonly space: Space
   readonly search: SearchResult
 }
 
-export type Refutation = Conflict | FailedSearch
+export type Refutation = Conflict | FailedSearch<HistorySpace>
 
 export interface Explanation {
   readonly message: string
@@ -29,45 +29,36 @@ export interface Explanation {
 }
 
 /** A failing property explains each history that it shrinks, so this must stay cheap. */
-const effort = { steps: 50_000, stepsPerOperation: 500, stepsMax: 10_000_000 }
+const effort = { searchSteps: 50_000, conflictSteps: 500_000, stepsPerOperation: 500, stepsMax: 10_000_000 }
 
 export function explain(refutation: Refutation, original: Problem, budget: Budget): Explanation {
-  const untilSteps = (): number =>
-    budget.steps +
-    Math.min(effort.stepsMax, effort.steps + effort.stepsPerOperation * original.operations.length)
-  const searchOriginal = () => budget.attempt(searchAgain(original, budget), untilSteps())
+  const until = (steps: number): number =>
+    budget.steps + Math.min(effort.stepsMax, steps + effort.stepsPerOperation * original.operations.length)
+  const searchOriginal = () => budget.attempt(searchAgain(original, budget), until(effort.searchSteps))
   if ('conflict' in refutation) {
     const { conflict, reason } = refutation
     const sorted = [...conflict.filter(isPending), ...conflict.filter(isCompleted).sort(byReturn)]
     const ids = [...new Set(sorted.map(({ id }) => id))]
     const message = `${unexplained(ids)}: ${reason}`
-    return {
-      message,
-      ids,
-      isConflict: true,
-      hasReason: true,
-      linearization: () => linearizationOf(searchOriginal()),
-    }
+    const linearization = () => linearizationOf(searchOriginal())
+    return { message, ids, isConflict: true, hasReason: true, linearization }
   }
-  // The search of a simplified problem looks ahead, so it may end before the operation that is at fault.
-  const plain = refutation.problem.model === original.model ? refutation : searchOriginal()
-  const { problem, space, search } = plain ?? refutation
+  // A problem with operations of its own looks ahead, so its search may end before the one that is at fault.
+  const exact = refutation.space.operations === original.operations ? refutation : searchOriginal()
+  const { space, search } = exact ?? refutation
   const stuck = defined(search.stuck, 'the operation at which the search ended')
-  const conflict = plain && findConflict(space, stuck, budget, untilSteps())
+  const conflict = exact && findConflict(space, stuck, budget, until(effort.conflictSteps))
   const lastChange = search.order.findLast(({ state }, at) => state !== (search.order[at - 1]?.state ?? 0))
   const indexes =
     conflict ?? (lastChange && search.isLongest ? [lastChange.index, stuck.index] : [stuck.index])
-  const ids = indexes.map((index) => defined(problem.operations[index], 'operation', index).id)
-  const message = plain
+  const ids = indexes.map((index) => defined(space.operations[index], 'operation', index).id)
+  const message = exact
     ? unexplained(ids)
     : `no order of the operations is valid; the search ended at #${ids.at(-1)}`
-  return {
-    message,
-    ids,
-    isConflict: conflict !== undefined,
-    hasReason: false,
-    linearization: () => linearizationOf(plain),
-  }
+  const hasOriginalStates = space instanceof ModelSpace && space.model === original.model
+  const linearization = () =>
+    exact && linearizationOf(hasOriginalStates ? { space, search } : searchOriginal())
+  return { message, ids, isConflict: conflict !== undefined, hasReason: false, linearization }
 }
 
 function unexplained(ids: readonly number[]): string {
@@ -79,13 +70,13 @@ function* searchAgain(problem: Problem, budget: Budget): Task<FailedSearch> {
   const search = yield* findOrder(space, budget)
   if (!search.stuck)
     throw new RangeError('the model contradicts itself: it refutes a history that step accepts')
-  return { problem, space, search }
+  return { space, search }
 }
 
 function linearizationOf(failed: FailedSearch | undefined): Linearization | undefined {
   if (!failed?.search.stuck || !failed.search.isLongest) return undefined
   const { order, stuck } = failed.search
-  const operationAt = (index: number) => defined(failed.problem.operations[index], 'operation', index)
+  const operationAt = (index: number) => defined(failed.space.operations[index], 'operation', index)
   const stateText = (state = 0): string => shortText(failed.space.states[state])
   const { id, output } = operationAt(stuck.index)
   return {

@@ -3,16 +3,16 @@ import { defined, messageOf } from '../../platform/assert.ts'
 import { type Exchange, shortText } from '../history/model-operation.ts'
 import { exactText, valueText } from '../history/values.ts'
 import { type Budget, LimitReached } from './engine/budget.ts'
-import { type Candidate, illegal, type Space } from './engine/space.ts'
+import { type Candidate, type HistorySpace, illegal, type Placed } from './engine/space.ts'
 import { TupleTable } from './engine/tuple-table.ts'
 import type { AnyModel, Problem } from './models/model.ts'
 
-export class ModelSpace implements Space {
+export class ModelSpace implements HistorySpace {
+  readonly model: AnyModel
+  readonly operations: readonly Exchange[]
   readonly candidates: readonly Candidate[]
   /** By number. */
   readonly states: unknown[] = []
-  readonly #model: AnyModel
-  readonly #operations: readonly Exchange[]
   readonly #budget: Budget
   /** A primitive state is its own key, and has no text. */
   readonly #texts: (string | undefined)[] = []
@@ -25,8 +25,8 @@ export class ModelSpace implements Space {
   #stateBytes = 0
 
   constructor({ model, operations }: Problem, budget: Budget) {
-    this.#model = model
-    this.#operations = operations
+    this.model = model
+    this.operations = operations
     this.#budget = budget
     const kinds = new Map<string | number, number>()
     const candidates = operations.map((operation, index) => {
@@ -54,13 +54,17 @@ export class ModelSpace implements Space {
     return (this.#stepResults[this.#steps.numberOf(this.#stepKey)] ??= this.#compute(state, index))
   }
 
+  orderOf(placed: readonly Placed[]): readonly Exchange[] {
+    return placed.map(({ index }) => defined(this.operations[index], 'operation', index))
+  }
+
   #compute(state: number, index: number): number {
-    const { id, input, output } = defined(this.#operations[index], 'operation', index)
+    const { id, input, output } = defined(this.operations[index], 'operation', index)
     const value = this.states[state]
     const text = this.#texts[state]
     this.#budget.spend(1)
     try {
-      const result = this.#model.step(value, input, output)
+      const result = this.model.step(value, input, output)
       if (!Array.isArray(result) || typeof result[0] !== 'boolean')
         throw new RangeError(`step must return [isLegal, nextState], found ${shortText(result)}`)
       if (text !== undefined && this.#textOf(value) !== text)
@@ -76,11 +80,11 @@ export class ModelSpace implements Space {
 
   #textOf(value: unknown): string | undefined {
     const isPrimitive = value === null || (typeof value !== 'object' && typeof value !== 'function')
-    if (isPrimitive && !this.#model.stateKey) return undefined
-    const key = this.#model.stateKey?.(value)
-    if (this.#model.stateKey && key === undefined && value !== undefined)
+    if (isPrimitive && !this.model.stateKey) return undefined
+    const key = this.model.stateKey?.(value)
+    if (this.model.stateKey && key === undefined && value !== undefined)
       throw new RangeError('stateKey must return a value')
-    const text = this.#model.stateKey ? valueText(key) : exactText(value)
+    const text = this.model.stateKey ? valueText(key) : exactText(value)
     this.#budget.spend(10 + (text.length >> 1))
     return text
   }

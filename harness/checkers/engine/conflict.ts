@@ -9,7 +9,7 @@ import { byDue } from './frontier.ts'
 import { findOrder } from './search.ts'
 import type { Candidate, Space } from './space.ts'
 
-const suspectCounts = [1, 4, 16, 64]
+const suspectCounts = [4, 16, 64]
 
 /** @returns indexes that end with that of `stuck`, unless no conflict is found before `untilSteps` */
 export function findConflict(
@@ -20,10 +20,11 @@ export function findConflict(
 ): readonly number[] | undefined {
   const called = space.candidates.filter(({ callMs }) => callMs <= stuck.returnMs)
   const due = called.filter((each) => isCompleted(each) && byDue(each, stuck) <= 0).sort(byDue)
+  const optional = called.filter((each) => !each.isReadOnly).map((each) => ({ ...each, isOptional: true }))
   const isConflict = (required: readonly Candidate[]): boolean => {
     if (budget.steps >= untilSteps) return false
-    const others = called.filter((each) => !each.isReadOnly && !required.includes(each))
-    const candidates = [...required, ...others.map((each) => ({ ...each, isOptional: true }))]
+    const indexes = new Set(required.map(({ index }) => index))
+    const candidates = required.concat(optional.filter(({ index }) => !indexes.has(index)))
     return budget.attempt(findOrder(space, budget, candidates), untilSteps)?.stuck !== undefined
   }
   let conflict = suspectCounts.map((count) => due.slice(-count)).find(isConflict)

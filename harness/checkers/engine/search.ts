@@ -74,6 +74,7 @@ interface Frame {
   /** What restores the parent's frontier. */
   readonly taken: Link | undefined
   readonly called: number
+  readonly dueMs: number
   /** The newest node, and the next move to try from it. */
   node: Node
   move: Link | 'omit' | undefined
@@ -160,7 +161,7 @@ export class Search {
     }
     frame.move = node.forced ? undefined : move.next
     if (move.candidate.isReadOnly && !node.forced) return
-    const state = this.#space.step(node.state, move.candidate)
+    const state = this.#space.step(node.state, move.candidate, frame.dueMs)
     if (state !== illegal && this.#isFirstOfKind(move)) this.#advance(node, move, move.candidate, state)
   }
 
@@ -182,25 +183,27 @@ export class Search {
 
   #enter(node: Node, taken: Link | undefined, called: number): void {
     const source = this.#pool.kinds.length > 0 ? node : undefined
-    this.#frame = { parent: this.#frame, taken, called, node, move: this.#firstMove(node), source, kind: 0 }
     const due = this.#frontier.first?.candidate
+    const dueMs = due?.returnMs ?? Infinity
+    const move = this.#firstMove(node, dueMs)
+    this.#frame = { parent: this.#frame, taken, called, dueMs, node, move, source, kind: 0 }
     if (due && this.stuck && byDue(due, this.stuck) <= 0) return
     this.stuck = due
     this.#furthest = node
   }
 
-  #firstMove(node: Node): Frame['move'] {
+  #firstMove(node: Node, dueMs: number): Frame['move'] {
     const { first } = this.#frontier
     for (let link = this.#hasReads ? first : undefined; link && !node.forced; link = link.next) {
       this.#budget.spend(1)
-      if (link.candidate.isReadOnly && this.#space.step(node.state, link.candidate) !== illegal)
+      if (link.candidate.isReadOnly && this.#space.step(node.state, link.candidate, dueMs) !== illegal)
         node.forced = link
     }
     return node.forced ?? (first?.candidate.isOptional ? 'omit' : first)
   }
 
   #tryPending(frame: Frame, source: Node): void {
-    const dueMs = this.#due.candidate.returnMs
+    const { dueMs } = frame
     const kind = this.#pool.kinds[frame.kind++]
     const isClosed = source.forced !== undefined || this.#space.admitsPending?.(source.state) === false
     if (isClosed || !kind || kind.firstCallMs > dueMs) {
@@ -211,13 +214,13 @@ export class Search {
     this.#pool.select(source.used)
     const candidate = kind.members[kind.uses.length]
     if (!candidate || candidate.callMs > dueMs) return
-    const state = this.#space.step(source.state, candidate)
+    const state = this.#space.step(source.state, candidate, dueMs)
     if (state === illegal || state === source.state) return
     const used = this.#pool.with(kind)
     if (!this.#visit(state, used)) return
     frame.node.next = nodeOf(source, candidate, state, used)
     frame.node = frame.node.next
-    frame.move = this.#firstMove(frame.node)
+    frame.move = this.#firstMove(frame.node, dueMs)
   }
 
   /** @returns false if this position was reached before with a subset of `used` */

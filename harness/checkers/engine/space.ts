@@ -1,5 +1,5 @@
 /** What the search knows about a history and its model. States are numbers, so it serves any model. */
-import type { Interval } from '../../history/model-operation.ts'
+import type { Interval, Timed } from '../../history/model-operation.ts'
 
 export interface Candidate extends Interval {
   /** Its index in the list from which the space was made. */
@@ -16,12 +16,23 @@ export const illegal = -1
 
 export interface Space {
   readonly candidates: readonly Candidate[]
-  /** The next state, or `illegal`. The initial state is 0, and equal states have the same number. */
-  step(state: number, candidate: Candidate): number
+  /**
+   * The next state, or `illegal`. The initial state is 0, and equal states have the same number.
+   * @param dueMs the first return of an operation that is not in the order yet
+   */
+  step(state: number, candidate: Candidate, dueMs: number): number
   /** False if every pending operation is illegal in this state, which saves trying them. */
   admitsPending?(state: number): boolean
   /** An estimate of the memory that the states take. */
   bytes(): number
+}
+
+/** The space of a user's history. */
+export interface HistorySpace extends Space {
+  /** By the index of a candidate. */
+  readonly operations: readonly Timed[]
+  /** Turns a complete order of the candidates into one of the history. */
+  orderOf(placed: readonly Placed[]): readonly Timed[]
 }
 
 /** An operation in an order, and the state after it. */

@@ -60,7 +60,7 @@ function disagreement(history: readonly Generated[], model: AnyModel, isValid: b
   const { init, step, stateKey, isReadOnly } = model
   const variants = {
     'the whole model': model,
-    'the simplified problem': { ...model, decide: undefined },
+    'the simplified problem': { ...Object.getPrototypeOf(model), decide: undefined },
     'the search with hints': { init, step, stateKey, isReadOnly },
     'the plain search': { init, step },
   }
@@ -116,8 +116,7 @@ t.test(
     for (let run = 0; run < runs(300); run += 1) {
       const [name, subject] = pick(random, Object.entries(subjects))
       const shape = {
-        // The plain search, which is the reference here, tries every order of the values in a queue.
-        count: name === 'queue' ? 14 : 24,
+        count: 24,
         clients: 3,
         values: pick(random, [0, 0, 12]),
         timeouts: 0.08,
@@ -175,7 +174,7 @@ t.test('an operation that a model would misread is refused', async (t) => {
     )
 })
 
-t.test('a queue with repeated values and no timeouts needs only a short search', async (t) => {
+t.test('a queue with repeated values and timeouts needs only a short search', async (t) => {
   const random = seededRandom(3n)
   const resultOf = (history: readonly Generated[]) =>
     checkAgainstModel(history, models.queue(), { stepsMax: 5_000_000 }).result
@@ -184,10 +183,47 @@ t.test('a queue with repeated values and no timeouts needs only a short search',
       count: 40,
       clients: 3,
       values: 12,
-      timeouts: 0,
+      timeouts: 0.2,
       durationMsMax: 6,
     })
     return resultOf(damage(valid, valid, random))
   })
   t.same([...new Set(results)].sort(), ['held', 'violated'])
+})
+
+t.test('a variation of a built-in model is judged by its own init and step', async (t) => {
+  const history = [1, 2].map((value) => ({ input: { type: 'enqueue', value }, callMs: 0, returnMs: 1 }))
+  const queue = models.queue()
+  const step: typeof queue.step = (items, input, output) => {
+    const [isLegal, next] = queue.step(items, input, output)
+    return [isLegal && next.length <= 1, next]
+  }
+  t.equal(checkAgainstModel(history, { ...queue, step }).result, 'violated')
+  const dequeue = { input: { type: 'dequeue' }, output: 7, callMs: 0, returnMs: 1 }
+  t.equal(checkAgainstModel([dequeue], { ...queue, init: () => [7] }).result, 'held')
+})
+
+t.test('a long queue with repeated values and timeouts is decided', async (t) => {
+  const shape = { count: 1000, clients: 5, values: 5, timeouts: 0.1 }
+  const history = generateHistory(subjects.queue, seededRandom(1n), shape)
+  t.equal(checkAgainstModel(history, models.queue(), { stepsMax: 5_000_000 }).result, 'held')
+})
+
+t.test('a stale get after many concurrent appends is reduced to the put that it missed', async (t) => {
+  const letters = 'abcdefghij'.split('')
+  const history = [
+    ...letters.map((value) => ({ input: { type: 'append', value }, callMs: 0, returnMs: 1 })),
+    { input: { type: 'put', value: 'x' }, callMs: 2, returnMs: 3 },
+    { input: { type: 'get' }, output: letters.join(''), callMs: 4, returnMs: 5 },
+  ]
+  t.match(checkAgainstModel(history, models.keyValue()), { isConflict: true, ids: [10, 11] })
+})
+
+t.test('a lock that is acquired too often is explained by the counts', async (t) => {
+  const history = ['acquire', 'release', 'acquire', 'release', 'acquire', 'acquire'].map((type, callMs) => ({
+    input: { type },
+    callMs,
+    returnMs: callMs === 3 ? undefined : callMs,
+  }))
+  t.match(checkAgainstModel(history, models.mutex()), { ids: [2, 4, 5], message: /3 times, with at most 1 / })
 })

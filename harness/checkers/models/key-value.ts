@@ -17,12 +17,12 @@ export function keyValue(): CatalogModel<string, KeyValueInput, unknown> {
     step,
     isReadOnly,
     // The strings with which no result of a get begins are all alike, and become null.
-    simplify: (operations, initial) => {
+    simplify: (operations) => {
       const results = operations
         .flatMap(({ input, output }) => (isReadOnly(input) ? `${output ?? ''}` : []))
         .sort()
       const model: Model<string | null, KeyValueInput, unknown> = {
-        init: () => initial,
+        init: () => '',
         isReadOnly,
         step: (text, input, output) => {
           if (text === null && input.type !== 'put') return [input.type === 'append', null]

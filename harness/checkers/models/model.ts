@@ -1,5 +1,7 @@
 /** The interface of a sequential model. `init` and `step` define it, and the rest makes its check faster. */
 import type { Exchange, Timed } from '../../history/model-operation.ts'
+import type { Budget } from '../engine/budget.ts'
+import type { HistorySpace } from '../engine/space.ts'
 
 /** How one copy of the object behaves when it serves one operation at a time. */
 export interface Model<State, Input, Output> {
@@ -41,12 +43,15 @@ export interface CatalogModel<State, Input, Output> extends Model<State, Input, 
   readonly holdsVacuously?: boolean
   /** Completes the sentence "operation 3 …" if the operation is invalid in another way. */
   problemOf?(operation: Exchange<Input, Output>): string | undefined
-  /** Like `step` on one object that starts as `initial`, so that verifying an order copies no large state. */
-  instance?(initial: State): (input: Input, output: Output | undefined) => boolean
+  /** Like `step` on one new object, so that verifying an order copies no large state. */
+  instance?(): (input: Input, output: Output | undefined) => boolean
   /** Divides the operations of one key into groups that do not affect each other. */
   split?(operations: readonly Exchange<Input, Output>[]): Iterable<readonly Exchange<Input, Output>[]>
-  /** An easier problem that has an order exactly if this one has. Its ids must give an order of this one. */
-  simplify?(operations: readonly Exchange<Input, Output>[], initial: State): Problem | undefined
+  /**
+   * An easier problem that has an order exactly if this one has. Its ids must give an order of this one.
+   * If it keeps the list of operations, its model must accept the same sequences of them.
+   */
+  simplify?(operations: readonly Exchange<Input, Output>[], budget: Budget): Problem | HistorySpace
 }
 
 export type AnyModel = Model<unknown, unknown, unknown>

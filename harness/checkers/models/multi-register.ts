@@ -51,17 +51,17 @@ export function multiRegister(
       return byRoot.values()
     },
     // Each register alone must be linearizable. With several, that is not enough.
-    decide: (operations, values) => {
+    decide: (operations) => {
       const { byKey, conflict } = accessesOf(operations)
       if (conflict || byKey.size === 0) return conflict
-      const decisions = [...byKey].map(([key, accesses]) => decideRegister(accesses, held(values, key)))
+      const decisions = [...byKey.values()].map((accesses) => decideRegister(accesses, valueKey(initial)))
       return decisions.find((decision) => decision && (byKey.size === 1 || 'conflict' in decision))
     },
-    simplify: (operations, values) =>
+    simplify: (operations) =>
       productOf(
         operations,
-        [...accessesOf(operations).byKey].map(([key, accesses]) =>
-          registerProblem(accesses, held(values, key)),
+        [...accessesOf(operations).byKey.values()].map((accesses) =>
+          registerProblem(accesses, valueKey(initial)),
         ),
       ),
   }

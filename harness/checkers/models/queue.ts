@@ -2,7 +2,7 @@
 import { type Exchange, isAbsent, isCompleted } from '../../history/model-operation.ts'
 import { type ValueKey, valueKey } from '../../history/values.ts'
 import { decideQueue, type QueueHistory } from '../procedures/queue-order.ts'
-import { queueProblem } from '../procedures/queue-problem.ts'
+import { QueueSpace } from '../procedures/queue-space.ts'
 import { addTo } from '../sorted.ts'
 import type { CatalogModel } from './model.ts'
 
@@ -25,7 +25,8 @@ export function queue(): CatalogModel<unknown[], QueueInput, unknown> {
       input.type === 'enqueue'
         ? [true, [...items, input.value]]
         : [isTaken(items[0], output), items.slice(1)],
-    instance: (items) => {
+    instance: () => {
+      const items: unknown[] = []
       let head = 0
       return (input, output) =>
         input.type === 'enqueue'
@@ -34,8 +35,8 @@ export function queue(): CatalogModel<unknown[], QueueInput, unknown> {
     },
     stateKey: (items) => items,
     isReadOnly: ({ type }, output) => type === 'dequeue' && output === null,
-    decide: (operations, { length }) => (length === 0 ? decideQueue(historyOf(operations)) : undefined),
-    simplify: (operations, { length }) => (length === 0 ? queueProblem(historyOf(operations)) : undefined),
+    decide: (operations) => decideQueue(historyOf(operations)),
+    simplify: (operations, budget) => new QueueSpace(historyOf(operations), budget),
   }
 }
 

@@ -27,8 +27,8 @@ export function register(initial: unknown = null): CatalogModel<unknown, Registe
     },
     stateKey: (value) => value,
     isReadOnly: ({ type }, output) => type === 'read' || (type === 'cas' && output === false),
-    decide: (operations, value) => decideRegister(operations.map(accessOf), valueKey(value)),
-    simplify: (operations, value) => registerProblem(operations.map(accessOf), valueKey(value)),
+    decide: (operations) => decideRegister(operations.map(accessOf), valueKey(initial)),
+    simplify: (operations) => registerProblem(operations.map(accessOf), valueKey(initial)),
   }
 }
 

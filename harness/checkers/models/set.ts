@@ -36,11 +36,11 @@ export function set(): CatalogModel<Set<ValueKey>, SetInput, unknown> {
       const elements = input.type === 'add' || input.type === 'remove' ? new Set(before) : before
       return [stepInPlace(elements, input, output), elements]
     },
-    instance: (elements) => (input, output) => stepInPlace(elements, input, output),
+    instance: () => stepInPlace.bind(undefined, new Set()),
     stateKey: (elements) => elements,
     isReadOnly: ({ type }, output) => type === 'read' || type === 'contains' || output === false,
     split: (operations) => (operations.some(isRead) ? [operations] : byElement(operations).values()),
-    decide: (operations, initial) => (initial.size === 0 ? decide(operations) : undefined),
+    decide,
   }
 }
 

@@ -29,10 +29,14 @@ export interface QueueHistory {
   readonly pending: readonly Timed[]
 }
 
-/** A value's way through the queue. An empty dequeue counts as a value that enters and leaves at once. */
-interface Passage {
+/** An empty dequeue has no enqueue, and a value that stays has no dequeue. */
+export interface Pair {
   readonly enqueue: Timed | undefined
   readonly dequeue: Timed | undefined
+}
+
+/** A value's way through the queue. An empty dequeue counts as a value that enters and leaves at once. */
+interface Passage extends Pair {
   readonly entry: Interval
   readonly exit: Interval
 }
@@ -60,7 +64,7 @@ export function decideQueue({ enqueues, dequeues, empty, pending }: QueueHistory
   const instants = placeEmpty(empty, passages)
   const sequence = 'conflict' in instants ? instants : sequenceOf([...passages, ...instants])
   if (!('conflict' in sequence))
-    return unique.length === enqueues.size ? { order: orderOf(sequence) } : undefined
+    return unique.length === enqueues.size ? { order: orderOfPairs(sequence) } : undefined
   // A value that nobody received stays only because the earlier ones need all pending dequeues.
   const named = new Set(sequence.conflict)
   const rivals = unreceived.slice(0, unreceived.findLastIndex((enqueue) => named.has(enqueue)) + 1)
@@ -130,12 +134,12 @@ function sequenceOf(passages: readonly Passage[]): ReadonlySet<Passage> | Confli
 }
 
 /** Every value enters and leaves as early as the sequence allows. */
-function orderOf(sequence: Iterable<Passage>): readonly Timed[] {
+export function orderOfPairs(sequence: Iterable<Pair>): readonly Timed[] {
   const moments: { readonly atMs: number; readonly operation: Timed }[] = []
   let [enteredMs, leftMs] = [-Infinity, -Infinity]
-  for (const { enqueue, dequeue, entry, exit } of sequence) {
-    enteredMs = Math.max(enteredMs, entry.callMs)
-    leftMs = Math.max(leftMs, exit.callMs)
+  for (const { enqueue, dequeue } of sequence) {
+    leftMs = Math.max(leftMs, enqueue?.callMs ?? leftMs, dequeue?.callMs ?? Infinity)
+    enteredMs = Math.max(enteredMs, enqueue?.callMs ?? leftMs)
     if (enqueue) moments.push({ atMs: enteredMs, operation: enqueue })
     if (dequeue && leftMs < Infinity) moments.push({ atMs: leftMs, operation: dequeue })
   }
