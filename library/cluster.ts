@@ -80,7 +80,7 @@ export function createCluster(base: Backend, settings: Settings): Cluster {
     close,
     [Symbol.asyncDispose]: close,
   }
-  clusterInternals.set(cluster, { ...backend, closed: closed.signal, runtime: settings.runtime })
+  clusterInternals.set(cluster, { ...backend, closed: closed.signal, settings })
   return cluster
 }
 

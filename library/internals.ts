@@ -1,10 +1,11 @@
 /** What `skedia/testing` needs of a cluster beyond its public interface. */
 import type { Backend } from './backend.ts'
+import type { Settings } from './settings.ts'
 
 export interface ClusterInternals extends Pick<Backend, 'platform' | 'send' | 'track'> {
   /** Aborts before anything is stopped or removed. */
   readonly closed: AbortSignal
-  readonly runtime: 'fake' | 'runc'
+  readonly settings: Settings
 }
 
 /** By `Cluster`. */

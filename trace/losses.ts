@@ -29,7 +29,7 @@ export function lossesOf(calls: readonly Call[], lost: readonly number[] = []): 
       own.loss.acknowledged += own.survivors + 1
       own.survivors = 0
     } else {
-      const loss = { client, calls: [id], acknowledged: 1, startMs: callMs, endMs: returnMs }
+      const loss = { client, calls: [id], acknowledged: 1, startMs: returnMs, endMs: returnMs }
       losses.push(loss)
       latest.set(client, { loss, survivors: 0 })
     }

@@ -1,8 +1,8 @@
 import { spawnSync } from 'node:child_process'
-import { mkdtempSync, rmSync } from 'node:fs'
+import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import fc from 'fast-check'
-import t from 'tap'
+import t, { type Test } from 'tap'
 import { resources, startCluster } from '../../exports/index.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
 import { readRun } from '../report/run-directory.ts'
@@ -25,6 +25,7 @@ t.teardown(() => cluster.close().then(() => rmSync(runsDir, { recursive: true })
 t.setTimeout(300_000)
 
 const pause = { kind: 'pause', target: 'node/n2', atMs: 500, durationMs: 500 } as const
+const claim = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Mi' } } }
 const saved = (name: string) => readRun(createNodeFiles(), `${runsDir}/${name}`)
 
 /** The clients a and b write to a list. `decide` may throw, refuse, or acknowledge without storing. */
@@ -145,6 +146,87 @@ t.test('writes that stop before the fault are inconclusive, and those that it st
   t.equal(run.directory, undefined)
 })
 
+t.test(
+  'a last failure before the fault counts, unless the client has always had such failures',
+  async (t) => {
+    t.match((await runWith((_, atMs) => atMs < 425)).verdict.doubts, [/writes had stopped/])
+    const inTurn = await runWith((_, atMs) => (atMs < 425 || atMs > 1200) && Math.round(atMs / 50) % 3 === 1)
+    t.equal(inTurn.verdict.result, 'held')
+  },
+)
+
+t.test(
+  'a run of a model is inconclusive if only reads succeed, and its list of operations warns',
+  async (t) => {
+    const history = recorder<'look' | 'add', number>(cluster, { runsDir })
+    const model = {
+      init: () => 0,
+      step: () => [true, 0] as const,
+      isReadOnly: (input: string) => input === 'look',
+    }
+    await history.run(
+      [pause],
+      [
+        () => history.call('a', 'look', async () => 0),
+        () => history.call('a', 'add', async () => JSON.parse('{')),
+      ],
+    )
+    t.same(history.result(model).verdict.doubts, ['no write was acknowledged'])
+    t.match(await warningsOf(async () => void linearizable(history.operations, model)), [
+      /their run did not hold.*no write was ack/s,
+    ])
+  },
+)
+
+t.test('a write that returns false may be stored or not, and a read of nothing gets advice', async (t) => {
+  const [history, stored] = [recorder(cluster, { runsDir }), new Array<string>()]
+  await history.write('a', (value) => stored.push(value))
+  await history.write('a', (value) => !stored.push(value))
+  await history.write('a', () => false)
+  await history.read(async () => stored)
+  t.ok(noLostWrites((await replayRun(history.result())).run))
+  await history.read(async () => stored.map((value) => `"${value}"`))
+  t.throws(() => noLostWrites(history.result()), /1 of 1 ack.*none of the written values/s)
+})
+
+t.test(
+  'a failed read shows no recovery only after the faults, and if no read has succeeded since',
+  async (t) => {
+    const [history, stored] = [recorder(cluster, { runsDir }), new Array<string>()]
+    const failRead = () => t.rejects(history.read(() => Promise.reject(new Error('refused'))))
+    await failRead()
+    await history.run([pause], [() => history.write('a', (value) => stored.push(value))])
+    t.equal(history.result().verdict.result, 'unknown')
+    await failRead()
+    t.match(describeRun(history.result()), '✗ did not recover')
+    await history.read(async () => stored)
+    await failRead()
+    t.match(describeRun(history.result()), /✓ held.*! the last read failed: .*refused/s)
+  },
+)
+
+t.test('a pause of the clients is no outage', async (t) => {
+  const history = recorder(cluster, { runsDir })
+  await Promise.all([
+    history.write('a', () => true),
+    history.write('b', () => cluster.sleep(10).then(() => false)),
+  ])
+  await cluster.sleep(500)
+  await history.write('a', () => cluster.sleep(100))
+  t.match(describeRun(history.result()), 'without a successful write was 100 ms, from 0.5 s')
+})
+
+t.test('a run is saved while a client or the read hangs', async (t) => {
+  const own = await startCluster({ isolation: 'sim', members: 1, nodes: 0, timeoutMs: 5000 })
+  t.teardown(() => own.close())
+  const hang = () => new Promise<never>(() => {})
+  void recorder(own, { title: 'client', runsDir }).run([], [hang])
+  void recorder(own, { title: 'read', runsDir }).read(hang)
+  await own.waitFor('the report', () => existsSync(`${runsDir}/client-1`), { timeoutMs: 20_000 })
+  for (const who of ['client', 'read'])
+    t.match(saved(`${who}-1`).verdict.doubts, [`${who} has not returned for 10 s`])
+})
+
 t.test('a client that never succeeds, and a power-off, give warnings', async (t) => {
   const warnings = await warningsOf(
     async () => void (await runWith((client) => client === 'a' || JSON.parse('{'), 'power-off')),
@@ -158,7 +240,8 @@ t.test('every client that has lost writes is named, and the run is saved', async
   t.same(saved('latest').verdict, run.verdict)
 })
 
-t.test('an application that does not recover is a result, which says why its pod is not ready', async (t) => {
+/** Two replicas, each with a claim. */
+async function deployed(t: Test) {
   const own = await startCluster({ isolation: 'sim', members: 1, timeoutMs: 10_000 })
   t.teardown(() => own.close())
   const labels = { app: 'db' }
@@ -170,10 +253,49 @@ t.test('an application that does not recover is a result, which says why its pod
     apiVersion: 'apps/v1',
     kind: 'StatefulSet',
     metadata: { name: 'db' },
-    spec: { replicas: 2, selector: { matchLabels: labels }, template },
+    spec: {
+      replicas: 2,
+      selector: { matchLabels: labels },
+      template,
+      volumeClaimTemplates: [{ metadata: { name: 'data' }, spec: claim }],
+    },
   }
+  return { own, app: await deploy(own, { selector: 'app=db', manifests: [set] }) }
+}
+
+t.test('a test says which crashes it lacked, and renews only its own claims', async (t) => {
+  const { own, app } = await deployed(t)
+  const claims = own.client.resource(resources.persistentVolumeClaims, 'default')
+  await claims.create({ metadata: { name: 'data-other-db-0' }, spec: claim })
+  const uids = (await claims.list()).items.map(({ metadata }) => metadata.uid)
+  const stored: string[] = []
+  const kill = async (...targets: string[]) =>
+    describeRun(
+      await app.test(
+        targets.map((target) => ({ ...pause, kind: 'kill', target })),
+        {
+          runsDir,
+          write: (_, value) => stored.push(value),
+          read: async () => stored,
+        },
+      ),
+    )
+  t.match(await kill('s1'), /✓ held.*only in memory \(no pod was seen to stop\)/s)
+  t.match(await kill('pod/db-0'), /✓ held.*only in memory if another replica survives/s)
+  t.match(await kill(...app.targets.pods), /✓ held.*\(no partition\), or a missing fsync/s)
+  t.same(
+    (await claims.list()).items.flatMap(({ metadata: { uid, name } }) => (uids.includes(uid) ? name : [])),
+    ['data-other-db-0'],
+  )
+  await t.rejects(
+    app.test([], { runsDir, write: () => true, read: async () => JSON.parse('{') }),
+    /cannot read db-0.*report\.html/s,
+  )
+})
+
+t.test('an application that does not recover is a result, which says why its pod is not ready', async (t) => {
+  const { own, app } = await deployed(t)
   await t.rejects(deploy(own, { selector: 'app=typo' }), /no pod in the namespace default matches app=typo/)
-  const app = await deploy(own, { selector: 'app=db', manifests: [set] })
   t.same(app.targets, { pods: ['pod/db-0', 'pod/db-1'], nodes: ['node/n1'] })
   t.ok(
     app.replicas.every(({ port, ports }) => port >= 30_000 && ports['sql'] === port && ports[5432] === port),
@@ -198,12 +320,14 @@ t.test('an application that does not recover is a result, which says why its pod
   const run = await app.test(schedule, { runsDir, write, read: async () => [] })
   t.match(describeRun(run), /✗ did not recover\n.*pod\/db-1 is not ready \(Pending\).*unschedulable/)
   t.match(JSON.stringify(saved('latest').record), 'Event of pod/db-1: FailedScheduling')
+  const writesAtVerdict = writes
 
   const history = recorder(own, { title: 'closed', runsDir })
   const running = t.rejects(history.run(schedule, [() => history.write('a', () => true)]))
   await own.sleep(700)
   await own.close()
   await running
+  t.equal(writes, writesAtVerdict)
   t.match(saved('closed-1'), { verdict: { result: 'unknown' }, strikes: [{ fault: { kind: 'pause' } }] })
 })
 

@@ -5,16 +5,19 @@
 import { fieldOf } from '../../api/meta/json.ts'
 import type { Fault, Injection, Schedule } from '../../faults/fault.ts'
 import { type Miss, missesOf } from '../../faults/misses.ts'
-import { clusterInternals } from '../../library/internals.ts'
+import { type ClusterInternals, clusterInternals } from '../../library/internals.ts'
 import { messageOf } from '../../platform/assert.ts'
+import { sleep } from '../../platform/clock.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import { warn, warnOfUnknownOptions } from '../../platform/node/warnings.ts'
+import { withAnySignal } from '../../platform/signals.ts'
+import { duration } from '../../trace/wording.ts'
 import { checkLostWrites } from '../checkers/lost-writes.ts'
 import type { SearchLimits } from '../checkers/engine/budget.ts'
 import type { Model } from '../checkers/models/model.ts'
 import { runOfHistory } from '../checkers/user-run.ts'
-import { mergeVerdicts, verdictOf, type Violation } from '../checkers/verdict.ts'
-import { isOk, mayWrite, type Operation, steps } from '../history/history.ts'
+import { mergeVerdicts, type Verdict, verdictOf, type Violation } from '../checkers/verdict.ts'
+import { isOk, mayWrite, type OkOperation, type Operation, steps } from '../history/history.ts'
 import { callOf, type ModelOperation } from '../history/model-operation.ts'
 import { Recorder as HistoryRecorder } from '../history/recorder.ts'
 import { type Run, withinRun } from '../checkers/run.ts'
@@ -81,6 +84,8 @@ export const recorders = new WeakMap<object, Pick<Recorder, 'result'>>()
 const tailMs = 1_000
 const prefix = 'set/'
 const acknowledged = { type: 'ok', revision: 0, succeeded: true, results: [] } as const
+/** They tell reads from writes if the model has no `isReadOnly`. */
+const readTypes: readonly unknown[] = ['read', 'get', 'contains']
 let lastValue: number | undefined
 
 /** @throws RangeError */
@@ -93,12 +98,13 @@ export function recorder<Input = unknown, Output = unknown>(
 
 export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
   readonly #cluster: RecordedCluster
+  readonly #internals: ClusterInternals | undefined
   readonly #options: Required<RecorderOptions>
   readonly #zeroMs: number
   readonly #recorder = new HistoryRecorder<Input, Output>({ monotonicMs: () => this.#nowMs() })
   readonly #pods: PodObserver | undefined
   readonly #evidence: Evidence
-  readonly #attempts: Attempt[] = []
+  readonly #attempts: (Attempt & { readonly call?: { readonly input: Input } | undefined })[] = []
   readonly #schedules: {
     readonly faults: Schedule
     readonly startMs: number
@@ -124,6 +130,7 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
         throw new RangeError(`${name} must be positive, found ${value}`)
     const internals = clusterInternals.get(cluster)
     this.#cluster = cluster
+    this.#internals = internals
     this.#options = { title, timeoutMs, intervalMs, runsDir }
     this.#zeroMs = cluster.nowMs()
     this.#pods = internals && new PodObserver(internals, () => this.#nowMs())
@@ -148,14 +155,12 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
 
   async write(client: string, perform: (value: string, signal: AbortSignal) => unknown): Promise<boolean> {
     requireFunction('write(client, perform)', perform)
-    // A check of `operations` must not fail for a lost write, which is not among them.
-    recorders.delete(this.#recorder.calls)
     const value = nextValue()
     const finish = this.#recorder.begin(
       `${client}`,
       steps({ type: 'put', key: prefix + value, value, isBlind: true }),
     )
-    const settle = this.#attempt(client, true)
+    const settle = this.#attempt(client)
     const [outcome, code] = await this.#inTime(async (signal) => perform(value, signal)).then(
       (result) =>
         result === false ? (['failed', 'not acknowledged'] as const) : (['acknowledged'] as const),
@@ -169,7 +174,7 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
   async read(perform: () => Promise<Iterable<string | number>>): Promise<void> {
     requireFunction('read(perform)', perform)
     const finish = this.#recorder.begin('reader', steps({ type: 'get', key: prefix, isPrefix: true }))
-    const found = await this.recovery(perform).catch((error: unknown) => {
+    const found = await this.#savingIfHung('the read', this.recovery(perform)).catch((error: unknown) => {
       finish({ type: 'failed', code: errorText(error) })
       throw error
     })
@@ -189,7 +194,7 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
         ...(unready.length > 0 ? unready : ['no pod is reported as unready']),
         errorText(error),
       ].join('\n')
-      if (!clusterInternals.get(this.#cluster)?.closed.aborted)
+      if (!this.#internals?.closed.aborted)
         this.#recoveryFailure = { checker: 'recovery', message, atMs: this.#nowMs(), operations: [] }
       throw error
     })
@@ -203,7 +208,7 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
   ): Promise<Output | undefined> {
     requireFunction('call(client, input, perform)', perform)
     const finish = this.#recorder.beginCall(client, input, key)
-    const settle = this.#attempt(client, !['read', 'contains'].includes(String(fieldOf(input, 'type'))))
+    const settle = this.#attempt(client, { input })
     try {
       const output = await this.#inTime(perform)
       finish(output)
@@ -216,8 +221,7 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
   }
 
   result<State>(model?: Model<State, Input, Output>, limits?: SearchLimits): Run {
-    const checked = model && runOfHistory(this.#recorder.calls, { ...limits, model })
-    const run = this.#evidence.save(this.#judge(checked))
+    const run = this.#evidence.save(this.#judge(model, limits))
     for (const warning of run.verdict.coverage?.warnings ?? []) warn(`${run.title}: ${warning}`)
     return run
   }
@@ -243,11 +247,16 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
     } finally {
       isOver = true
     }
-    for (const loop of await loops) if (loop.status === 'rejected') throw loop.reason
+    for (const loop of await this.#savingIfHung('a client', loops))
+      if (loop.status === 'rejected') throw loop.reason
   }
 
-  /** `checked` is the model's verdict on the calls. */
-  #judge(checked?: Run): Run {
+  #judge<State>(model?: Model<State, Input, Output>, limits?: SearchLimits): Run {
+    const checked = model && runOfHistory(this.#recorder.calls, { ...limits, model })
+    const attempts = this.#attempts.map((one) =>
+      one.call && model?.isReadOnly ? { ...one, isWrite: !model.isReadOnly(one.call.input, undefined) } : one,
+    )
+    const events = this.#pods?.events ?? []
     const [operations, endMs] = [withoutFalseFailures(this.#recorder.operations), this.#nowMs() + 1]
     const strikes = this.#schedules
       .flatMap(({ injections }) => injections.filter(({ targets }) => targets.length > 0))
@@ -256,18 +265,15 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
         startMs: one.startMs - this.#zeroMs,
         endMs: Math.min(one.endMs - this.#zeroMs, endMs),
       }))
-    const failure = this.#recoveryFailure
     const verdict = mergeVerdicts([
-      checked && operations.every(({ request }) => mayWrite(request))
+      verdictOf([], this.#doubts(attempts, strikes)),
+      checked && !operations.some(({ request }) => mayWrite(request))
         ? verdictOf([])
         : checkLostWrites(operations),
-      verdictOf(failure && strikes.length > 0 ? [failure] : [], this.#doubts(strikes)),
+      this.#judgeRecovery(strikes),
     ])
-    const coverage = coverageOf(this.#attempts, strikes)
-    const warnings = [
-      ...coverage.warnings,
-      ...(failure ? [] : (this.#pods?.unready ?? []).map((text) => `at the end, ${text}`)),
-    ]
+    const coverage = coverageOf(attempts, strikes, events)
+    const warnings = [...coverage.warnings, ...this.#warnings(verdict)]
     const run: Run = {
       title: this.#options.title,
       command: this.#schedules
@@ -278,30 +284,49 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
       strikes,
       misses: [...this.#misses],
       samples: [],
-      record: { events: this.#pods?.events ?? [] },
+      record: { events },
       endMs,
-      verdict: { ...verdict, coverage: { ...coverage, warnings } },
+      verdict: { ...verdict, doubts: [...new Set(verdict.doubts)], coverage: { ...coverage, warnings } },
       log: [],
     }
     return checked ? withinRun(checked, run) : { ...run, calls: this.#recorder.calls.map(callOf) }
   }
 
-  #doubts(strikes: readonly Injection[]): readonly string[] {
-    const read = this.#recorder.operations.findLast((one) => isOk(one) && !mayWrite(one.request))
+  get #lastRead(): OkOperation | undefined {
+    return this.#recorder.operations.filter(isOk).findLast(({ request }) => !mayWrite(request))
+  }
+
+  /** One successful read after the faults proves the recovery. A failure during them proves nothing. */
+  #judgeRecovery(strikes: readonly Injection[]): Verdict {
+    const [read, failure] = [this.#lastRead, this.#recoveryFailure]
+    const isAfterFaults = (atMs: number): boolean => strikes.every(({ endMs }) => endMs <= atMs)
+    if (read && isAfterFaults(read.callMs)) return verdictOf([])
+    if (failure && strikes.length === 0)
+      return verdictOf([], [`the application failed without a fault: ${failure.message}`])
+    if (failure && isAfterFaults(failure.atMs)) return verdictOf([failure])
+    return verdictOf([], read ? ['the last read began before the last fault had ended'] : [])
+  }
+
+  #warnings({ result, violations }: Verdict): readonly string[] {
+    const failure = this.#recoveryFailure
+    return [
+      ...(failure ? [] : (this.#pods?.unready ?? []).map((text) => `at the end, ${text}`)),
+      result === 'held' && failure && `the last read failed: ${failure.message.replaceAll('\n', '; ')}`,
+      violations.some(({ checker }) => checker === 'lost-writes') &&
+        this.#lastRead?.outcome.results.flat().length === 0 &&
+        'the read has none of the written values; check that it returns them unchanged, and removes none',
+    ].filter((warning) => typeof warning === 'string')
+  }
+
+  #doubts(attempts: readonly Attempt[], strikes: readonly Injection[]): readonly string[] {
     const dueTimes = this.#schedules.flatMap(({ startMs, injections }) =>
       injections.map(({ fault }) => startMs + fault.atMs),
     )
     const silenceMsMax = 2 * (this.#options.timeoutMs + this.#options.intervalMs)
     return [
       this.#runError,
-      strikes.length === 0 &&
-        this.#recoveryFailure &&
-        `the application failed without a fault: ${this.#recoveryFailure.message}`,
       strikes.length === 0 && this.#misses.length > 0 && 'no fault hit anything',
-      read &&
-        strikes.some(({ endMs }) => endMs > read.callMs) &&
-        'the last read began before the last fault had ended',
-      stoppedWrites(this.#attempts, strikes, { dueMs: Math.min(...dueTimes), silenceMsMax }),
+      stoppedWrites(attempts, strikes, { dueMs: Math.min(...dueTimes), silenceMsMax }),
     ].filter((doubt) => typeof doubt === 'string')
   }
 
@@ -310,21 +335,44 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
     return this.#pods ? this.#pods.during(work) : work()
   }
 
-  #guard(): void {
-    this.#evidence.guard((cause) => {
-      const run = this.#judge()
-      const doubts = [`${cause} before the run had a result`, ...run.verdict.doubts]
-      return run.verdict.result === 'unknown' ? { ...run, verdict: { ...run.verdict, doubts } } : run
-    })
+  /** The user's code may take as long as it needs, but a test runner that gives up on it may use SIGKILL. */
+  async #savingIfHung<T>(who: string, work: Promise<T>): Promise<T> {
+    if (this.#internals === undefined) return work
+    const [{ settings, platform, closed }, ended] = [this.#internals, new AbortController()]
+    // A `waitFor` in that code times out first.
+    const limitMs = 2 * settings.timeoutMs
+    const save = (): void => {
+      this.#evidence.announce(this.#unfinished(`${who} has not returned for ${duration(limitMs)}`))
+      this.#guard()
+    }
+    withAnySignal([closed, ended.signal], (signal) => sleep(platform.clock, limitMs, signal)).then(
+      save,
+      () => {},
+    )
+    return work.finally(() => ended.abort())
   }
 
-  /** Counts an operation for the coverage. @returns the function that counts its outcome */
-  #attempt(client: string, isWrite: boolean): (outcome: Attempt['outcome'], error?: string) => void {
-    const call = { client: `${client}`, isWrite, callMs: this.#nowMs() }
-    const id = this.#attempts.push({ ...call, returnMs: call.callMs, outcome: 'unknown' }) - 1
+  #guard(): void {
+    this.#evidence.guard((cause) => this.#unfinished(`${cause} before the run had a result`))
+  }
+
+  #unfinished(reason: string): Run {
+    const run = this.#judge()
+    const doubts = [reason, ...run.verdict.doubts]
+    return run.verdict.result === 'unknown' ? { ...run, verdict: { ...run.verdict, doubts } } : run
+  }
+
+  /** Counts a write, or else a `call`, for the coverage. @returns the function that counts its outcome */
+  #attempt(
+    client: string,
+    call?: { readonly input: Input },
+  ): (outcome: Attempt['outcome'], error?: string) => void {
+    const isWrite = !readTypes.includes(fieldOf(call?.input, 'type') ?? call?.input)
+    const begun = { client: `${client}`, isWrite, call, callMs: this.#nowMs() }
+    const id = this.#attempts.push({ ...begun, returnMs: begun.callMs, outcome: 'unknown' }) - 1
     this.#guard()
     return (outcome, error) => {
-      this.#attempts[id] = { ...call, returnMs: this.#nowMs(), outcome, error }
+      this.#attempts[id] = { ...begun, returnMs: this.#nowMs(), outcome, error }
     }
   }
 

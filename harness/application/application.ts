@@ -107,7 +107,6 @@ async function test(
     const attempt = () => agreedValues(replicas, read, readTimeoutMs + Math.round(cluster.nowMs() - startMs))
     return until(cluster, 'equal reads from all replicas', attempt)
   }
-  await readAll()
   const run = new ApplicationRun(cluster, { title: selector, ...options })
   const clients = replicas.map(
     (replica) => () => run.write(replica.name, (value, signal) => write(replica, value, signal)),
@@ -121,11 +120,18 @@ async function test(
         return true
       }),
     )
-  await untilWorking().catch((cause: unknown) => {
-    const { verdict, directory } = run.result()
-    const lines = [errorText(cause), ...(verdict.coverage?.warnings ?? []), `see ${directory}/report.html`]
-    throw new Error(lines.join('\n  '), { cause })
-  })
+  await run
+    .recovery(readAll)
+    .then(untilWorking)
+    .catch((cause: unknown) => {
+      const { verdict, directory } = run.result()
+      const lines = [
+        errorText(cause),
+        ...(verdict.coverage?.warnings ?? []),
+        ...(directory ? [`see ${directory}/report.html`] : []),
+      ]
+      throw new Error(lines.join('\n  '), { cause })
+    })
   await run.run(schedule, clients)
   // The verdict has the error.
   await untilWorking()
@@ -173,8 +179,14 @@ async function replace(deployment: Deployment, replicas: readonly Pod[]): Promis
   if (owners.includes(undefined)) return
   const claims = cluster.client.resource(persistentVolumeClaims, namespace)
   const ownPods = cluster.client.resource(pods, namespace)
-  // A claim from a template is named after its pod.
-  const isOwn = (claim: string) => replicas.some(({ metadata }) => claim.endsWith(`-${metadata.name}`))
+  // The volume of a claim template has the template's name.
+  const isOwn = (claim: string): boolean =>
+    replicas.some(({ metadata, spec }) =>
+      spec?.volumes?.some(
+        ({ name, persistentVolumeClaim }) =>
+          claim === persistentVolumeClaim?.claimName && claim === `${name}-${metadata.name}`,
+      ),
+    )
   await deleteObjects(
     cluster.client,
     sets.filter((set) => owners.includes(set)),
@@ -250,12 +262,12 @@ async function expose(
   return { name, address: `127.0.0.1:${port}`, port, ports: Object.fromEntries(ports) }
 }
 
-/** `waitFor` at a pace that leaves a starting application some CPU time. */
+/**
+ * `waitFor` at a pace that leaves a starting application some CPU time. It does not sleep within the probe,
+ * which would then write or read after the wait has timed out.
+ */
 function until<T>(cluster: Cluster, what: string, probe: () => Promise<T>) {
-  let attempts = 0
-  return cluster.waitFor(what, async () => {
-    attempts += 1
-    if (attempts > 1) await cluster.sleep(retryMs)
-    return probe()
-  })
+  let dueMs = -Infinity
+  const postpone = (): void => void (dueMs = cluster.nowMs() + retryMs)
+  return cluster.waitFor(what, async () => (cluster.nowMs() < dueMs ? undefined : probe().finally(postpone)))
 }

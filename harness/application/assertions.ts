@@ -57,14 +57,17 @@ export function linearizable(subject: unknown, second?: unknown, third?: Lineari
   if (model || !('verdict' in Object(subject))) {
     warnOfUnknownOptions('linearizable', options, ['onInconclusive', ...limitNames])
     const recorded = model && recorders.get(Object(subject))?.result(model, options)
-    if (recorded && !recorded.linearization)
-      return requireHeld(recorded.verdict.result, detailsText(recorded), options)
+    if (recorded?.verdict.result === 'held') return true
     const { result, findings } = withTerminalProgress((onProgress) =>
       findingsOfHistory(trusted(subject), { ...options, model, onProgress }),
     )
-    return recorded
-      ? requireHeld('violated', `${findings}\n${detailsText(recorded)}`, options)
-      : requireHeld(result, findings, options)
+    if (!recorded) return requireHeld(result, findings, options)
+    const details = `${findings}\n${detailsText(recorded)}`.replace(/^\n/, '')
+    if (recorded.linearization || result !== 'held')
+      return requireHeld(recorded.linearization ? 'violated' : result, details, options)
+    // A list gets the same verdict as its copy. `linearizable(recorder.result(model))` judges the whole run.
+    warn(`the operations are linearizable, but their run did not hold\n${details.trimEnd()}`)
+    return true
   }
   const run = trusted<Run>(subject)
   if (run.checkOptions?.model === 'set')

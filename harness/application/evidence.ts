@@ -57,6 +57,7 @@ export class Evidence {
   /** Saves a run that no caller will receive, and prints where it is. */
   announce(run: Run): void {
     const { directory, title } = this.save(run)
-    if (directory) printNow(`${title}: ${headlineOf(run)}; see ${directory}/report.html`)
+    const [reason = headlineOf(run)] = run.verdict.result === 'unknown' ? run.verdict.doubts : []
+    if (directory) printNow(`${title}: ${reason}; see ${directory}/report.html`)
   }
 }

@@ -11,3 +11,9 @@ t.test('a flood is bounded, is reported, and leaves the rare line', async (t) =>
   t.match(texts[0], `${(10_002 - texts.length).toLocaleString('en')} lines are omitted`)
   t.ok(texts.includes('promoted'))
 })
+
+t.test('the last lines are kept, although they repeat', async (t) => {
+  const log = new PodLog('pod/db-0')
+  for (let atMs = 0; atMs <= 2000; atMs += 1) log.add(atMs, `waiting ${atMs}`)
+  t.match(log.events.slice(-2), [{ text: 'waiting 1999' }, { text: 'waiting 2000' }])
+})

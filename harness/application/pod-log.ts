@@ -4,6 +4,8 @@ import { clipped, counted, patternOf } from '../../trace/wording.ts'
 
 export const lineLengthMax = 500
 const linesMax = 2_000
+/** These show what a pod was doing at the end, however often it had done that before. */
+const lastLinesKept = 100
 
 export class PodLog {
   readonly #pod: string
@@ -30,11 +32,11 @@ export class PodLog {
   /** A flood of similar lines must not displace the one line that tells of an election. */
   #thin(): void {
     const counts = new Map<string, number>()
-    const ranked = this.#lines.map((line) => {
+    const ranked = this.#lines.map((line, index, { length }) => {
       const pattern = patternOf(line.text)
       const repeats = counts.get(pattern) ?? 0
       counts.set(pattern, repeats + 1)
-      return { line, repeats }
+      return { line, repeats: index >= length - lastLinesKept ? 0 : repeats }
     })
     const best = ranked
       .reverse()

@@ -154,7 +154,11 @@ export class PodObserver {
     const [key, target] = [`${pod.metadata.uid} ${name}`, podTarget(pod.metadata)]
     const tail = this.#tails.get(key) ?? { readMs: this.#zeroWallMs, restarts: 0 }
     const hasRestarted = tail.restarts < restartCount
-    if (this.#cluster.runtime === 'fake' || !containerID || (tail.request && isFollowed && !hasRestarted))
+    if (
+      this.#cluster.settings.runtime === 'fake' ||
+      !containerID ||
+      (tail.request && isFollowed && !hasRestarted)
+    )
       return
     if (!this.#logs.has(target) && this.#logs.size >= loggedPodsMax)
       return this.#noteProblem('API', `Only the logs of ${loggedPodsMax} pods are recorded.`)

@@ -1,5 +1,6 @@
 /** What a run of an application has tested: who succeeded when, and what its faults could not reveal. */
 import type { Injection } from '../../faults/fault.ts'
+import type { TraceEvent } from '../../trace/events.ts'
 import type { Span } from '../../trace/trace.ts'
 import { byName, duration, patternOf } from '../../trace/wording.ts'
 
@@ -36,7 +37,12 @@ export interface Coverage {
 const crashKinds: readonly string[] = ['kill', 'power-off', 'power-cut', 'bit-flip']
 const partitionKinds: readonly string[] = ['isolate', 'partition', 'split', 'bridge', 'ring', 'cut']
 
-export function coverageOf(attempts: readonly Attempt[], faults: readonly Injection[]): Coverage {
+/** `events` are those of the pods. */
+export function coverageOf(
+  attempts: readonly Attempt[],
+  faults: readonly Injection[],
+  events: readonly TraceEvent[],
+): Coverage {
   const span = spanOf(faults)
   const clients = [...new Set(attempts.map(({ client }) => client))].sort(byName).map((client) => {
     const own = attempts.filter((attempt) => attempt.client === client)
@@ -64,7 +70,7 @@ export function coverageOf(attempts: readonly Attempt[], faults: readonly Inject
     )
   else if (hasKind(faults, ['power-off']) && !hasKind(faults, ['power-cut']))
     warnings.push('syncing was not tested: power-off keeps data that was not synced, and power-cut drops it')
-  return { clients, longestOutage: longestOutageOf(attempts), limits: limitsOf(faults), warnings }
+  return { clients, longestOutage: longestOutageOf(attempts), limits: limitsOf(faults, events), warnings }
 }
 
 /**
@@ -79,20 +85,27 @@ export function stoppedWrites(
   { dueMs, silenceMsMax }: { readonly dueMs: number; readonly silenceMsMax: number },
 ): string | undefined {
   const writes = attempts.filter(({ isWrite }) => isWrite)
-  if (faults.length === 0 || !writes.some(isAcknowledged)) return undefined
+  if (writes.length > 0 && !writes.some(isAcknowledged)) return 'no write was acknowledged'
+  if (faults.length === 0 || writes.length === 0) return undefined
   const { endMs } = spanOf(faults)
   const [last] = writes
     .filter((write) => isAcknowledged(write) && write.callMs <= endMs)
     .sort((a, b) => b.returnMs - a.returnMs)
   if (last === undefined) return 'no write was acknowledged before the faults had ended'
-  const failures = writes.filter(
-    ({ client, error, callMs, returnMs }) =>
-      error && client === last.client && callMs >= last.returnMs && returnMs < dueMs,
-  )
+  const own = writes.filter(({ client, returnMs }) => client === last.client && returnMs < dueMs)
+  const failures = own.filter(({ error, callMs }) => error && callMs >= last.returnMs)
+  // One failure is an accident only if a write succeeds later.
+  const accidents = writes.some((write) => isAcknowledged(write) && write.callMs > endMs) ? 1 : 0
   const silenceMs = dueMs - last.returnMs
-  if (failures.length < 2 && silenceMs <= silenceMsMax) return undefined
+  if (failures.length <= usualFailures(own) + accidents && silenceMs <= silenceMsMax) return undefined
   const error = commonestErrorOf(failures)
   return `the writes had stopped ${duration(silenceMs)} before the first fault${error ? `: ${error.message}` : ''}`
+}
+
+/** The most failures between two successes. A client that tries each replica in turn always has some. */
+function usualFailures(attempts: readonly Attempt[]): number {
+  const successes = attempts.flatMap((attempt, index) => (isAcknowledged(attempt) ? index : []))
+  return successes.reduce((most, index, at) => Math.max(most, index - (successes[at - 1] ?? index) - 1), 0)
 }
 
 function spanOf(faults: readonly Injection[]): Span {
@@ -122,23 +135,44 @@ function commonestErrorOf(attempts: readonly Attempt[]): ClientCoverage['commone
   return [...errors.values()].sort((a, b) => b.count - a.count)[0]
 }
 
+/** An outage begins with the first call after a success, so a pause of the clients is none. */
 function longestOutageOf(attempts: readonly Attempt[]): Span {
-  const writes = attempts.filter(({ isWrite }) => isWrite)
-  let startMs = writes[0]?.callMs ?? 0
-  let longest = { startMs, endMs: startMs }
-  for (const write of writes.sort((a, b) => a.returnMs - b.returnMs)) {
+  const writes = attempts.filter(({ isWrite }) => isWrite).sort((a, b) => a.returnMs - b.returnMs)
+  let [successMs, startMs] = [-Infinity, Infinity]
+  let longest = { startMs: 0, endMs: 0 }
+  for (const write of writes) {
+    if (write.callMs > successMs || isAcknowledged(write))
+      startMs = Math.min(startMs, Math.max(write.callMs, successMs))
     if (write.returnMs - startMs > longest.endMs - longest.startMs)
       longest = { startMs, endMs: write.returnMs }
-    if (isAcknowledged(write)) startMs = write.returnMs
+    if (isAcknowledged(write)) [successMs, startMs] = [write.returnMs, Infinity]
   }
   return longest
 }
 
-function limitsOf(faults: readonly Injection[]): readonly string[] {
-  const needs = [
-    [partitionKinds, 'a split brain (no partition)'],
-    [crashKinds, 'data that is only in memory (no crash)'],
-    [['power-cut'], 'a missing fsync (no power-cut)'],
-  ] as const
-  return needs.flatMap(([kinds, limit]) => (hasKind(faults, kinds) ? [] : limit))
+function limitsOf(faults: readonly Injection[], events: readonly TraceEvent[]): readonly string[] {
+  const states = events.filter(({ type }) => type === 'pod')
+  const limitOf = (bug: string, name: string, kinds: readonly string[]): string | [] => {
+    const own = faults.filter(({ fault }) => kinds.includes(fault.kind))
+    const { startMs } = spanOf(own)
+    if (own.length === 0) return `${bug} (no ${name})`
+    // The target may have been a kubelet, or a node without a replica.
+    if (states.length > 0 && states.every(({ atMs }) => atMs < startMs))
+      return `${bug} (no pod was seen to stop)`
+    const isJoint = own.some((one) => own.some((other) => isSimultaneous(one, other)))
+    return isJoint ? [] : `${bug} if another replica survives (one ${name} at a time)`
+  }
+  return [
+    hasKind(faults, partitionKinds) ? [] : 'a split brain (no partition)',
+    limitOf('data that is only in memory', 'crash', crashKinds),
+    limitOf('a missing fsync', 'power-cut', ['power-cut']),
+  ].flat()
+}
+
+/** Whether `one` began with or during `other`, and they had more than one target. */
+function isSimultaneous(one: Injection, other: Injection): boolean {
+  const isDuring = other.startMs <= one.startMs && one.startMs <= other.endMs
+  return (
+    (isDuring || one.fault.atMs === other.fault.atMs) && new Set([...one.targets, ...other.targets]).size > 1
+  )
 }
