@@ -5,11 +5,11 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { createServer } from 'node:https'
 import type { AddressInfo } from 'node:net'
 import { text } from 'node:stream/consumers'
-import t from 'tap'
+import t, { type Test } from 'tap'
 import { readClusterFile } from '../../cluster/definition/cluster-file.ts'
 import { openLoadApi } from '../../cluster/profiling/load-api.ts'
 import { requireControl } from '../../cluster/supervisor/control-client.ts'
-import { findChromium } from '../../dashboard/testing/chromium.ts'
+import { findChromium, launchPage } from '../../dashboard/testing/chromium.ts'
 import { defined } from '../../platform/assert.ts'
 import { skip } from '../../platform/testing/skip.ts'
 import { shownBy } from './clinic-page.ts'
@@ -162,12 +162,13 @@ void t.test('without clinic, the hottest functions and the CPU profile remain', 
   )
 })
 
-void t.test('a CPU profile has the time by part, and reports an election', options, async (t) => {
+/** Profiles the leader while another is elected. @returns what the command has printed */
+async function profileDeposed(t: Test, tool: string): Promise<{ output: string; path: string }> {
   const control = requireControl(platform, found)
   t.teardown(() => control.close())
-  const flags = ['--tool=cpu-prof', '--time=4s', `--out=${dir}/profiles`, `--dir=${dir}`]
+  const flags = [`--tool=${tool}`, '--time=4s', `--out=${dir}/profiles`, `--dir=${dir}`]
   const child = spawn(process.execPath, ['bin/skedia.js', 'profile', 'leader', ...flags])
-  const closed = once(child, 'close')
+  const [closed, stdout] = [once(child, 'close'), text(child.stdout)]
   let output = ''
   child.stderr.setEncoding('utf8').on('data', (chunk) => (output += chunk))
   await cluster.waitFor('the recording', 60_000, async () => output.includes(' operations'))
@@ -181,7 +182,24 @@ void t.test('a CPU profile has the time by part, and reports an election', optio
   )
   await control.act('resume', name)
   t.same(await closed, [0, null], output)
+  t.match(output, `! leadership changed, so this profile may mix roles: ${name} was leader in term`)
+  return { output, path: (await stdout).trim() }
+}
+
+void t.test('a CPU profile has the time by part, and reports an election', options, async (t) => {
+  const { output } = await profileDeposed(t, 'cpu-prof')
   for (const part of ['TLS and HTTP', 'codecs', 'Raft', 'WAL', 'MVCC', 'total'])
     t.match(output, `%  ${part}\n`)
-  t.match(output, `! leadership changed, so this profile may mix roles: ${name} was leader in term`)
+})
+
+void t.test("a profile's page says that its leader was deposed", { timeout: testTimeoutMs }, async (t) => {
+  if (!findChromium()) return skip(t, 'needs Chromium')
+  const { path } = await profileDeposed(t, 'heapprofiler')
+  const { page, close } = await launchPage()
+  t.teardown(close)
+  await page.goto(`file://${path}`)
+  await page.locator('.frame-info .frame-path', { hasText: /\w/ }).waitFor()
+  // This fails if the graph covers the warning.
+  await page.getByRole('alert').click()
+  t.match(await page.getByRole('alert').innerText(), /leadership changed.*m\d was leader in term/)
 })
