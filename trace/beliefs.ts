@@ -99,7 +99,7 @@ function roleAfter(event: TraceEvent, periods: readonly Period[]): Pick<Period, 
       return { role: event.status === 'Deleted' ? 'deleted' : event.isReady ? 'ready' : 'unready' }
     case 'object':
       if (event.verb === 'removes') return { role: 'deleted' }
-      if (event.fields.some(([path]) => path === 'metadata.deletionTimestamp')) return { role: 'terminating' }
+      if (event.verb === 'deletes') return { role: 'terminating' }
       return event.verb === 'creates' || periods.length === 0 ? { role: 'exists' } : undefined
     case 'log':
     case 'note':

@@ -154,7 +154,8 @@ interface Note {
 /** One change of an API object. */
 export interface ObjectEvent {
   readonly type: 'object'
-  readonly verb: 'creates' | 'updates' | 'removes'
+  /** `deletes` sets the deletionTimestamp, and `removes` takes the object out of the store. */
+  readonly verb: 'creates' | 'updates' | 'deletes' | 'removes'
   readonly revision: number
   readonly author: string
   readonly fields: readonly FieldChange[]

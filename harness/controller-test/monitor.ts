@@ -23,7 +23,7 @@ import type { ClientRequest } from '../../library/clients/types.ts'
 import type { StepActivity } from './perturbation.ts'
 import { scriptOf } from './pod-rules.ts'
 import { idOf, isCustom, isLock, type Normalizer, type Snapshot } from './snapshot.ts'
-import { entryChanges, requestWrites } from './trace-events.ts'
+import { entryChanges, requestWrites, startLine } from './trace-events.ts'
 import type { TraceEntry } from './types.ts'
 
 const tickMs = 25
@@ -39,7 +39,10 @@ const crowding =
 export interface MonitorParts {
   readonly proxy: FaultProxy
   readonly controller: ManagedController
-  readonly observer: Pick<StateObserver, 'objects' | 'state' | 'revision' | 'failure' | 'onChange'>
+  readonly observer: Pick<
+    StateObserver,
+    'objects' | 'state' | 'revision' | 'checkedRevision' | 'failure' | 'onChange'
+  >
   readonly normalizer: Normalizer
   readonly clock: Pick<Clock, 'wallMs'>
   readonly podRules?: DefaultAnnotations
@@ -129,7 +132,7 @@ export class Monitor {
     controller.onStart = () => {
       this.isConnected = false
       this.#seenRequests.clear()
-      this.note('output', '[starting the controller]')
+      this.note('output', startLine)
       this.markActive()
     }
   }
@@ -316,8 +319,15 @@ export class Monitor {
       this.step.announcedDelayMs = Math.max(this.step.announcedDelayMs, delayMs)
   }
 
+  /** A flood of output must not displace the faults and the changes. */
   #append(entry: TraceEntry): void {
-    if (this.trace.push(entry) > traceEntriesMax) this.trace.splice(0, traceEntriesMax / 2)
+    if (this.trace.push(entry) <= traceEntriesMax) return
+    const older = this.trace.splice(0, traceEntriesMax / 2)
+    const others = older.filter(({ type }) => type !== 'output')
+    const kept = others.length <= older.length / 2 ? others : []
+    const atMs = older.map((one) => (one.type === 'request' ? one.request.atMs : one.atMs)).at(-1) ?? 0
+    const text = `[the earlier ${kept === others ? 'output' : 'part of the run'} is omitted]`
+    this.trace.unshift(...kept, { type: 'output', atMs, text })
   }
 }
 

@@ -1,5 +1,5 @@
 /** Puts a controller test into the player's page, with a run for each finding and one without faults. */
-import { changesIn, involvedObjects } from '../../trace/objects.ts'
+import { type Change, changesIn, involvedObjects } from '../../trace/objects.ts'
 import { emptyTrace, type Report, type Trace } from '../../trace/trace.ts'
 import { logsOf, pageOf } from '../report/report-page.ts'
 import { faultCounts, gapLines } from './coverage.ts'
@@ -86,20 +86,13 @@ function traceOf(entries: readonly TraceEntry[]): Trace {
 
 function findingsOf(finding: Finding, { events }: Trace): Trace['findings'] {
   const changes = changesIn(events)
-  const harmful = [...harmfulWrites(finding).keys()].flatMap((entry) =>
-    entry.type === 'request' ? entry.request : [],
-  )
   const atMs = events.at(-1)?.atMs ?? 0
-  return finding.problems.map(({ type, subject, details }) => {
-    const name = / after (.+?) was \w+/.exec(subject)?.[1] ?? subject
+  return finding.problems.map((problem) => {
+    const { type, subject, details, revision } = problem
+    const name = changes.find((change) => change.revision === revision)?.process ?? subject
     const own = changes.filter(({ process }) =>
       name.endsWith('*') ? process.startsWith(name.slice(0, -1)) : process === name,
     )
-    const suspect = ['invariant', 'different', 'never settles'].includes(type)
-      ? own.findLast(
-          ({ request }) => request && (type !== 'different' || request.sentMs >= lastStepMs(finding)),
-        )
-      : own.findLast(({ request }) => harmful.some((write) => write.atMs === request?.sentMs))
     // A missing object has no changes, so the controller's other writes tell its story.
     const written = changes.filter(({ request }) => request).slice(-3)
     return {
@@ -109,13 +102,28 @@ function findingsOf(finding: Finding, { events }: Trace): Trace['findings'] {
         changes,
         [...own, ...written].map(({ process }) => process),
       ),
-      revision: suspect?.revision,
+      revision: revision ?? suspectAmong(own, problem, finding)?.revision,
     }
   })
 }
 
-function lastStepMs({ trace }: Finding): number {
-  return trace.flatMap((entry) => (entry.type === 'step' ? entry.atMs : [])).at(-1) ?? 0
+/** The controller's write that caused a problem. There is none if the mistake was to omit a write. */
+function suspectAmong(
+  changes: readonly Change[],
+  { type, details }: Problem,
+  finding: Finding,
+): Change | undefined {
+  const stepMs = finding.trace.flatMap((entry) => (entry.type === 'step' ? entry.atMs : [])).at(-1) ?? 0
+  const harmful = [...harmfulWrites(finding).keys()].flatMap((entry) =>
+    entry.type === 'request' ? entry.request.atMs : [],
+  )
+  const differs = (path: string): boolean =>
+    details.some((line) => line.startsWith(`${path}:`, 2) || line.startsWith(`${path}[`, 2))
+  return changes.findLast(({ request, fields }) => {
+    if (request === undefined) return false
+    if (type === 'different') return request.sentMs >= stepMs && fields.some(([path]) => differs(path))
+    return type === 'never settles' || harmful.includes(request.sentMs)
+  })
 }
 
 /** The writes of both runs side by side, in the step of the first fault, or else in the failing step. */

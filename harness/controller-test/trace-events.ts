@@ -1,4 +1,5 @@
 /** Converts the entries of one run into the player's events, and finds the author of each change. */
+import { stripVTControlCharacters } from 'node:util'
 import { deepEqual } from '../../api/meta/json.ts'
 import { decodeMessage, isEnvelope, openEnvelope } from '../../api/meta/protobuf.ts'
 import { definitionByGvk } from '../../api/meta/schema.ts'
@@ -16,6 +17,9 @@ import type { TraceEntry } from './types.ts'
 export const entryChanges = new WeakMap<TraceEntry, Change>()
 export const requestWrites = new WeakMap<ClientRequest, Write & SentWrite>()
 
+/** Marks each start in the controller's output. */
+export const startLine = '[starting the controller]'
+
 const controller = 'controller'
 const lineLengthMax = 1_000
 const readsMax = 3
@@ -24,7 +28,7 @@ const readsMax = 3
 export function eventsOf(entries: readonly TraceEntry[]): readonly TraceEvent[] {
   const kinds = [...new Set(entries.flatMap((entry) => entryChanges.get(entry)?.object.kind ?? []))]
   /** The writes whose change has not been seen yet. */
-  const pending = new Map<Write, WriteRequest>()
+  const pending = new Map<Write & SentWrite, WriteRequest>()
   let reads: WriteRequest['reads'] = []
   return entries.flatMap((entry): TraceEvent | [] => {
     if (entry.type === 'request') {
@@ -48,8 +52,14 @@ export function eventsOf(entries: readonly TraceEntry[]): readonly TraceEvent[] 
       }
     }
     const { type, atMs, text } = entry
+    if (text === startLine) reads = []
     if (type === 'output')
-      return { type: 'log', process: controller, atMs, text: clipped(text, lineLengthMax) }
+      return {
+        type: 'log',
+        process: controller,
+        atMs,
+        text: stripVTControlCharacters(clipped(text, lineLengthMax)),
+      }
     if (type === 'step') return { type: 'note', process: 'scenario', atMs, text: `The step ${text} begins.` }
     const change = entryChanges.get(entry)
     if (change === undefined) return []
@@ -68,7 +78,10 @@ export function eventsOf(entries: readonly TraceEntry[]): readonly TraceEvent[] 
   })
 }
 
-function isCauseOf({ type, object: { metadata }, previous, revision }: Change, write: Write): boolean {
+function isCauseOf(
+  { type, object: { kind, metadata }, previous, revision }: Change,
+  write: Write & SentWrite,
+): boolean {
   if (write.resourceVersion === `${revision}` && write.uid === metadata.uid) return true
   const wasTerminating = previous?.metadata.deletionTimestamp !== undefined
   // The response to the removal of the last finalizer has the object's last stored version.
@@ -79,9 +92,12 @@ function isCauseOf({ type, object: { metadata }, previous, revision }: Change, w
       write.uid === metadata.uid &&
       write.resourceVersion === metadata.resourceVersion
     )
+  // The response to an eviction names no object.
+  const isEvicted =
+    kind === 'Pod' && write.request.url.includes(`/${metadata.namespace}/pods/${metadata.name}/eviction`)
   return (
     (type === 'deleted' || metadata.deletionTimestamp !== undefined) &&
-    write.deletedUids.includes(`${metadata.uid}`)
+    (isEvicted || write.deletedUids.includes(`${metadata.uid}`))
   )
 }
 

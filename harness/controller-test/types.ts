@@ -113,6 +113,8 @@ export interface Problem {
   readonly subject: string
   /** In a diff, `-` marks what was expected and `+` what was found. */
   readonly details: readonly string[]
+  /** For an invariant, the revision of the change that violated it. */
+  readonly revision?: number | undefined
 }
 
 export type TraceEntry =

@@ -2,6 +2,8 @@
  * Judges the state after one step, as a pure function of recorded runs: its differences, less the exemptions.
  */
 import { trusted } from '../../api/meta/json.ts'
+import { partsOf } from '../../trace/objects.ts'
+import { isSecret } from '../report/object-events.ts'
 import {
   allEqual,
   type Difference,
@@ -116,5 +118,7 @@ function listing(sign: string, group: Group = []): readonly string[] {
 
 function line(sign: string, group: Group, path: string): readonly string[] {
   const text = textAt(group, path)
-  return text === '' ? [] : [`${sign} ${path}: ${text}`]
+  // The data of a Secret is already hashed.
+  const isHidden = !path.startsWith('data.') && group.some(({ id }) => isSecret(partsOf(id).kind, path))
+  return text === '' ? [] : [`${sign} ${path}: ${isHidden ? '(hidden)' : text}`]
 }

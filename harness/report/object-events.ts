@@ -27,14 +27,18 @@ export function differenceOf(
     const [from, to] = [old.get(path), now.get(path)]
     const show = (value: string | undefined): string | null => {
       if (value === undefined) return null
-      return kind === 'Secret' && secretPaths.test(path)
-        ? '(hidden)'
-        : excerptOf(value, value === from ? to : from)
+      return isSecret(kind, path) ? '(hidden)' : excerptOf(value, value === from ? to : from)
     }
     return [path, show(from), show(to)]
   })
   if (paths.length > fieldsMax) fields.push(['omitted fields', null, `${paths.length - fieldsMax}`])
-  return { verb: before === undefined ? 'creates' : 'updates', fields }
+  if (before === undefined) return { verb: 'creates', fields }
+  return { verb: paths.includes('metadata.deletionTimestamp') ? 'deletes' : 'updates', fields }
+}
+
+/** Whether a report must not show the value of this field. */
+export function isSecret(kind: string, path: string): boolean {
+  return kind === 'Secret' && secretPaths.test(path)
 }
 
 /** A long value is shown from just before the place where it departs from the other one. */
@@ -54,7 +58,7 @@ function leavesOf(value: unknown, path: string): readonly (readonly [path: strin
   return Object.entries(value).flatMap(([key, item]) => leavesOf(item, path ? `${path}.${key}` : key))
 }
 
-/** `body` is an object, a patch or the options of a deletion. */
+/** `body` is an object, a patch, an Eviction or the options of a deletion. */
 export function preconditionsOf(body: unknown): readonly string[] {
   if (isArray(body))
     return body
@@ -63,7 +67,9 @@ export function preconditionsOf(body: unknown): readonly string[] {
       )
       .map((step) => `a test of ${fieldOf(step, 'path')}`)
   return ['uid', 'resourceVersion'].flatMap((field) => {
-    const value = valueAt(body, ['metadata', field]) ?? valueAt(body, ['preconditions', field])
+    const value =
+      valueAt(body, ['metadata', field]) ??
+      valueAt(fieldOf(body, 'deleteOptions') ?? body, ['preconditions', field])
     return value ? `${field} ${value}` : []
   })
 }
@@ -92,11 +98,9 @@ export function objectsOf(
     return words.some((word) => word === kind || (word !== 'namespaces' && isResourceOf(kind, word)))
   })
   const named = [...subjects, ...mentioned.filter((object) => partsOf(object).kind !== 'Namespace')]
-  // Without a name, the last objects to change are the best guess.
-  const last = changes.slice(-3).map(({ process }) => process)
   const stated = Number(/^at revision (\d+)/.exec(message)?.[1])
   return {
-    objects: involvedObjects(changes, named.length > 0 ? named : last),
+    objects: involvedObjects(changes, named),
     revision:
       stated ||
       changes.findLast((change) => change.atMs === atMs && subjects.includes(change.process))?.revision,

@@ -170,6 +170,21 @@ t.test("a built-in controller's page shows what its watch had not delivered", { 
   )
 })
 
+t.test('the page of a write after its term shows that the apiserver was wrong', { timeout }, async (t) => {
+  await openPlanted(
+    'the-term-is-checked-before-the-transaction',
+    seeds.slice(6, 40).map((seed) => ({ ...seed, layer: 'components' })),
+  )
+  t.match(
+    await page.textContent('#findings'),
+    /^fencing: (\w+) changed .* after its term.*suspect step\. \S+ on \1 /s,
+  )
+  t.match(
+    await page.textContent('.objects-involved'),
+    /Apiservera\d.*Fencing term(\d+ \(\w+\)), which was current when the request was sent\. When it was applied, the Lease's term was (?!\1\.)/s,
+  )
+})
+
 t.test("the page of a user's controller shows the stale view behind a deletion", { timeout }, async (t) => {
   const bug = defined(
     knownBugs.find(({ fault, problem }) => fault.startsWith('stale') && problem.startsWith('wrongly')),
@@ -182,11 +197,15 @@ t.test("the page of a user's controller shows the stale view behind a deletion",
     reportPage('operator', report, () => 'replay'),
   )
   await page.goto(`file://${runs}/report.html`)
-  t.match(await page.textContent('#findings'), /^wrongly deleted.*The rule.*suspect step\. The controller/s)
+  t.match(
+    await page.textContent('#findings'),
+    /^wrongly deleted.*The rule.*suspect step\. The controller deletes/s,
+  )
   t.match(
     await page.textContent('.objects-involved'),
     /Requestdelete .*Preconditions.*Databaseup to revision \d+\. Not yet/,
   )
+  t.notMatch(await page.textContent('.objects-involved'), 'get databases', 'a read before its restart')
   await page.getByRole('button', { name: 'Fault-free run' }).click()
   t.equal(await page.locator('#findings').count(), 0)
   t.match(await page.textContent('.steps'), 'The controller creates')

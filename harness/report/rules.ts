@@ -75,6 +75,8 @@ const rules: ReadonlyMap<string, string> = new Map(
     informers: "An informer's cache converges on the stored objects.",
     kubelet:
       "A kubelet changes only the pods of its node, and a pod's status is true of its own containers and never goes backwards.",
+    containers:
+      "A container starts only when its pod's spec and NetworkPolicies allow it, and a pod is reported as ended only after its containers have exited.",
     scheduler:
       'A pod is bound to a node that has room for it and meets its constraints, and is preempted only for a pod of higher priority.',
     'bootstrap-signer-controller':

@@ -152,12 +152,13 @@ export class WriteTracker {
       name: (verb !== 'create' || write.subresource) && name ? name : undefined,
       subresource: write.subresource || undefined,
     })
-    const { url } =
-      this.#requests.findLast(
-        ({ process, atMs, url }) =>
-          process === origin.process && atMs <= change.atMs && url.pathname.endsWith(path),
-      ) ?? {}
-    const term = url && parseFencedPath(url.pathname)?.term
+    const urls = this.#requests
+      .filter(({ process, atMs }) => process === origin.process && sent.sentMs <= atMs && atMs <= change.atMs)
+      .flatMap(({ url }) => (url.pathname.endsWith(path) ? url : []))
+    // While the write was in flight, its process may have begun another term and written to the same path.
+    const termOf = (url: URL) => parseFencedPath(url.pathname)?.term
+    const term = urls[0] && termOf(urls[0])
+    const apiservers = urls.flatMap((url) => (termOf(url)?.id === term?.id ? url.hostname : []))
     const termAt = (at: number): string =>
       termRecordOf(this.#objects.get(leases, `${term?.namespace}/${term?.leaseName}`, at))?.id ?? 'none'
     const settings = (['propagationPolicy', 'gracePeriodSeconds'] as const).flatMap((option) =>
@@ -167,7 +168,7 @@ export class WriteTracker {
       ...known,
       sender: origin.process,
       text: [describeWrite(write), ...settings].join(', '),
-      apiserver: url?.hostname ?? 'a1, a model of the API',
+      apiserver: [...new Set(apiservers)].join(' or ') || 'a1, a model of the API',
       preconditions: preconditionsOf(body ?? options),
       term: term && {
         carried: term.id,

@@ -25,6 +25,8 @@ export class StateObserver {
   onChange: (change: Change) => void = () => {}
   /** The first violation, or the error that ended the watch. */
   failure: Error | undefined
+  /** The revision of the last change that was checked, which after a violation is its cause. */
+  checkedRevision?: number
   revision = 0
   /** While set, no invariant is checked. */
   isSuspended = false
@@ -82,6 +84,7 @@ export class StateObserver {
         const change = this.#apply(type, kv)
         if (change === undefined) continue
         this.onChange(change)
+        if (!this.failure) this.checkedRevision = change.revision
         this.#check(`after ${change.object.kind} ${keyOf(change.object)} was ${change.type}`)
       }
       this.revision = batch.revision

@@ -17,6 +17,8 @@ interface Stream {
   readonly sink: PullSource
   readonly held: string[]
   lastRevision: number
+  /** The initial events of a watch end with a bookmark, which also covers the objects that are gone. */
+  bookmarkRevision?: number
   hasEnded: boolean
 }
 
@@ -100,6 +102,7 @@ export class WatchRelay {
   #receive(stream: Stream, line: string): void {
     stream.held.push(`${line}\n`)
     const { type, object } = trusted<{ type: string; object: ApiObject }>(JSON.parse(line))
+    if (type === 'BOOKMARK') stream.bookmarkRevision = Number(object.metadata.resourceVersion)
     if (type === 'BOOKMARK' || type === 'ERROR') return
     stream.lastRevision = Math.max(stream.lastRevision, Number(object.metadata.resourceVersion))
     this.revision = Math.max(this.revision, stream.lastRevision || 0)
@@ -111,7 +114,8 @@ export class WatchRelay {
   #flush(stream: Stream): void {
     if (this.#delays.has(stream.resource) || (this.#isStalled && stream.isResumed)) return
     for (const line of stream.held.splice(0)) stream.sink.push(Buffer.from(line))
-    if (stream.lastRevision > 0) this.delivered.set(stream.resource, stream.lastRevision)
+    const revision = Math.max(stream.lastRevision, stream.bookmarkRevision ?? 0)
+    if (revision > 0) this.delivered.set(stream.resource, revision)
     if (stream.hasEnded) this.#close(stream)
   }
 

@@ -47,6 +47,7 @@ const slowTests = new Set([
   'kubelet/perl.test.ts',
   'library/clock-step.test.ts',
   'harness/controller-test/known-bugs/known-bugs.test.ts',
+  'harness/controller-test/report-trace.test.ts',
   'harness/controller-test/search.test.ts',
   'harness/controller-test/small-operators.test.ts',
   'harness/controller-test/waiting.test.ts',

@@ -51,7 +51,7 @@ export function Objects({
         const own = past.filter(({ process }) => process === object)
         const fields = fieldsAfter(own)
         return (
-          <details key={object} open={object === write?.process && write.verb === 'updates'}>
+          <details key={object} open={object === write?.process && write.verb !== 'creates'}>
             <summary>
               {object}:{' '}
               {fields ? `revision ${own.at(-1)?.revision}` : own.length > 0 ? 'deleted' : 'no change yet'}
@@ -112,7 +112,10 @@ function Request({ request }: { readonly request: WriteRequest }): VNode {
 
 function describeTerm(term: WriteRequest['term']): string {
   if (term === undefined) return 'none was sent with this request'
-  const { carried, whenSent, whenApplied } = term
+  // The id of a term is a UUID and the number that the lanes show.
+  const [carried, whenSent, whenApplied] = [term.carried, term.whenSent, term.whenApplied].map((id) =>
+    id.replace(/^(\w{8})-.*\.(\d+)$/, '$2 ($1)'),
+  )
   if (carried === whenApplied) return `${carried}, which was current`
   return `${carried}, which ${carried === whenSent ? 'was current' : 'had ended'} when the request was sent. When it was applied, the Lease's term was ${whenApplied}.`
 }
@@ -129,7 +132,7 @@ function Watches({ write, past }: { readonly write: Change; readonly past: reado
             (change) => partsOf(change.process).kind === kind && isUndelivered(change, write),
           )
           return [
-            <dt>{kind}</dt>,
+            <dt>{kind.split(/(?=[A-Z][a-z])/).map((word) => [word, <wbr />])}</dt>,
             <dd>
               {revision === undefined
                 ? 'not watched'

@@ -128,9 +128,11 @@ function Findings({
 }): VNode | null {
   const { findings, calls } = player.trace
   const [first, ...others] = findings.map(
-    ({ atMs, title, message, rule, stack, calls: ids, lost, details = [] }, index) => {
-      const cause = player.allSteps.findLast(
-        (step) => step.event && step.tone === 'bad' && !step.isRoutine && step.atMs <= atMs,
+    ({ atMs, title, message, rule, stack, calls: ids, lost, revision, details = [] }, index) => {
+      const cause = player.allSteps.findLast((step) =>
+        step.event?.type === 'object'
+          ? step.event.revision === revision
+          : step.event && step.tone === 'bad' && !step.isRoutine && step.atMs <= atMs,
       )
       return (
         <article>
