@@ -2,6 +2,7 @@
  * Faults as plain data. A schedule is a list of them. fast-check generates and shrinks it, it is saved as
  * JSON, and it runs both in the simulation and on real processes.
  */
+import { parseTarget, processKindOf } from './active/fault-target.ts'
 
 /**
  * A process name (`m2`, `a1`), one of `roles`, which is resolved when the fault begins, or a machine, node,
@@ -70,7 +71,9 @@ export const processOrRole: Parameter<ProcessOrRole> = {
   expected: `a process such as m1, node/NAME, pod/NAME, pvc/NAME, or one of ${roles.join(', ')}`,
   accepts: (value) =>
     typeof value === 'string' &&
-    (/^([macsnpf]\d+|supervisor|machine|(node|pod|pvc)\/.+)$/.test(value) || roles.includes(value)),
+    (processKindOf(value) !== undefined ||
+      ['node', 'pod', 'volume'].includes(parseTarget(value).kind) ||
+      [...roles, 'supervisor', 'machine'].includes(value)),
 }
 
 function group(...samples: readonly (readonly string[])[]): Parameter<readonly string[]> {

@@ -1,6 +1,6 @@
 /** Returns a running cluster to a snapshot. */
 import { rewind } from '../cluster/backup/rewind.ts'
-import { processKindOf } from '../faults/active/fault-target.ts'
+import { isOfKind } from '../faults/active/fault-target.ts'
 import type { Backend } from './backend.ts'
 import type { Snapshot } from './snapshot.ts'
 
@@ -8,7 +8,7 @@ import type { Snapshot } from './snapshot.ts'
 export async function resetCluster(backend: Backend, { objects }: Snapshot): Promise<void> {
   const writers = (await backend.status())
     .map(({ name }) => name)
-    .filter((name) => ['controller-manager', 'scheduler'].includes(processKindOf(name) ?? ''))
+    .filter((name) => isOfKind(name, 'controller-manager', 'scheduler'))
   await Promise.all(writers.map((name) => backend.act('kill', name)))
   try {
     await backend.track(rewind(backend.platform, backend.store(), objects))

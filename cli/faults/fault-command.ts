@@ -7,13 +7,7 @@ import { rethrowRefusal, targetsOf } from '../../cluster/supervisor/roles.ts'
 import { addTargets, givenTargets, type TargetFlags } from './target-arguments.ts'
 import type { WorkMeasurement } from '../../cluster/faults/measured-work.ts'
 import { isPowerLoss, targetOf } from '../../faults/active/active-fault.ts'
-import {
-  isMember,
-  parseTarget,
-  processesOf,
-  processKindOf,
-  widened,
-} from '../../faults/active/fault-target.ts'
+import { isMember, isOfKind, parseTarget, processesOf, widened } from '../../faults/active/fault-target.ts'
 import { wholeLayoutOf } from '../../cluster/definition/machines.ts'
 import { type ProgressKind, progressKinds } from '../../faults/progress/progress-record.ts'
 import { nameFlag } from '../../cluster/messages/hints.ts'
@@ -233,7 +227,7 @@ async function measure(
     ...from.map((group) => `--from ${group.join()}`),
   ]
   const unmeasured = `skedia ${words.join(' ')} --no-measure${nameFlag(found)}`
-  const carriesWrites = (name: string) => ['store', 'apiserver', 'front'].includes(processKindOf(name) ?? '')
+  const carriesWrites = (name: string) => isOfKind(name, 'store', 'apiserver', 'front')
   const inject: WorkMeasurement<FaultResult>['inject'] = reach.processes.some(carriesWrites)
     ? (beforeReadBack) =>
         measureFault(platform, found, {

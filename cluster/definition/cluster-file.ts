@@ -3,6 +3,7 @@
  * change between starts.
  */
 import { isKubernetesVersion, type KubernetesVersion, type Switches } from '../../api/features.ts'
+import type { ProcessKind } from '../../faults/active/fault-target.ts'
 import { defined, messageOf } from '../../platform/assert.ts'
 import type { Files } from '../../platform/files.ts'
 import { CliError } from '../../component/cli-error.ts'
@@ -13,14 +14,7 @@ import type { RotationGoal } from './rotation-goal.ts'
 /** Any other format version is refused. */
 export const clusterFileVersion = 1
 
-export type ProcessKind =
-  | 'store'
-  | 'apiserver'
-  | 'controller-manager'
-  | 'scheduler'
-  | 'kubelet'
-  | 'proxy'
-  | 'front'
+export type { ProcessKind }
 
 /** A process of the cluster. Ports of processes in a node's network namespace are not the host's. */
 export interface ProcessSpec {

@@ -67,8 +67,9 @@ export function commandLineOf(input: ArgumentsInput, spec: ProcessSpec): Command
 
 /** As on a joined machine, a client uses the apiserver beside it, so that machines fail independently. */
 function localMasterFlags(cluster: ClusterFile, spec: ProcessSpec): readonly string[] {
-  const isClient = cluster.shape.hasMachines && /^[csnp]\d/.test(spec.name)
-  const server = isClient && serversOf(cluster, spec)[`a${numberOf(spec.name)}`]
+  // The kubelet of the fake nodes has no `node`, and is on no machine.
+  const isClient = spec.node !== undefined || spec.kind === 'controller-manager' || spec.kind === 'scheduler'
+  const server = cluster.shape.hasMachines && isClient && serversOf(cluster, spec)[`a${numberOf(spec.name)}`]
   return server ? [`--local-master=https://${server}`] : []
 }
 
@@ -253,7 +254,7 @@ function kubeletFlags(input: ArgumentsInput, spec: ProcessSpec): readonly string
           ...(cluster.hasOwnNodeState ? [`--local-node-id=${cluster.id}-${spec.node}`] : []),
           policyFlag,
         ]
-      : [`--pod-cidr=${subnetOf(podCidrOf(0, cluster.ranges), Number(spec.node.slice(1)) - 1)}`]),
+      : [`--pod-cidr=${subnetOf(podCidrOf(0, cluster.ranges), numberOf(spec.node) - 1)}`]),
     ...dnsFlags(input, spec),
     ...nodeSettingsFlags(cluster.nodeSettings),
     `--pod-manifest-path=${paths.manifests}/${spec.node}`,

@@ -32,7 +32,9 @@ export function choicesFor(frame: Frame, target: string): readonly Choice[] {
   const isolation = is('isolated')
     ? choice('c', 'Reconnect', 'rejoin', isResponsive)
     : choice('c', 'Isolate', 'isolate', isResponsive)
-  if (/^n\d+$/.test(target)) common.push(choice('o', 'Power off', 'power-off', isRunning))
+  const isKubelet = frame.processes.some(({ name, kind }) => name === target && kind === 'kubelet')
+  // The fake nodes share one kubelet, and cannot lose power.
+  if (isKubelet && target !== 'fake') common.push(choice('o', 'Power off', 'power-off', isRunning))
   if (!frame.members.some(({ name }) => name === target)) return [...common, isolation]
   return [
     ...common,

@@ -21,7 +21,7 @@ export interface Layout {
   readonly machines: readonly { readonly name: string; readonly processes: readonly string[] }[]
 }
 
-const processKinds = new Map([
+const processKinds = [
   ['m', 'store'],
   ['a', 'apiserver'],
   ['c', 'controller-manager'],
@@ -29,11 +29,17 @@ const processKinds = new Map([
   ['n', 'kubelet'],
   ['p', 'proxy'],
   ['f', 'front'],
-] as const)
+] as const
+
+export type ProcessKind = (typeof processKinds)[number][1]
 
 /** Undefined for a name that Skedia did not number, such as `supervisor` or that of a user's controller. */
-export function processKindOf(name: string) {
-  return /^.\d+$/.test(name) ? [...processKinds].find(([letter]) => letter === name[0])?.[1] : undefined
+export function processKindOf(name: string): ProcessKind | undefined {
+  return /^.\d+$/.test(name) ? processKinds.find(([letter]) => letter === name[0])?.[1] : undefined
+}
+
+export function isOfKind(name: string, ...kinds: readonly ProcessKind[]): boolean {
+  return kinds.some((kind) => kind === processKindOf(name))
 }
 
 export function isMember(process: string): boolean {
@@ -41,7 +47,7 @@ export function isMember(process: string): boolean {
 }
 
 export function isOnNode(process: string): boolean {
-  return processKindOf(process) === 'kubelet' || processKindOf(process) === 'proxy'
+  return isOfKind(process, 'kubelet', 'proxy')
 }
 
 /** A kubelet has the name of its node and machine, which a message must not seem to mean. */

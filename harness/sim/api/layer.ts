@@ -5,6 +5,7 @@
 import { services } from '../../../api/core/service.ts'
 import type { ApiClient } from '../../../client/index.ts'
 import { ObjectLog } from '../../../client/model/object-log.ts'
+import { isOfKind } from '../../../faults/active/fault-target.ts'
 import type { Nemesis } from '../../../faults/nemesis.ts'
 import { messageOf } from '../../../platform/assert.ts'
 import { pick, seededRandom } from '../../../platform/random.ts'
@@ -95,7 +96,7 @@ function scenarioOf(seed: bigint, workload?: string): ApiScenario {
       { workloads, startMs, endMs: faultsEndMs, bursts: 40, burstMax: 5 },
       random.int(2 ** 31),
     ),
-    schedule: sampleSchedule(faults, random).filter(({ target }) => target.startsWith('a')),
+    schedule: sampleSchedule(faults, random).filter(({ target }) => isOfKind(target, 'apiserver')),
   }
 }
 

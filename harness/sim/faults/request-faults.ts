@@ -2,6 +2,7 @@
  * Faults of single requests and watch events, between a process and a model of its server. They complement
  * the schedule, whose faults affect whole processes and links.
  */
+import { isOfKind } from '../../../faults/active/fault-target.ts'
 import { pick, type Random } from '../../../platform/random.ts'
 import type { Injection } from '../../../faults/fault.ts'
 import { between, optional, type Rule, record } from '../../workloads/scenario-rules.ts'
@@ -126,7 +127,8 @@ export class RequestFaults {
     const { recoveryMs, strikes } = this.#options
     // A process that restarts begins with fresh caches.
     const isRestart = ({ fault, targets }: Injection): boolean =>
-      (fault.kind === 'kill' || fault.kind === 'stop') && targets.every((name) => /^[csn]/.test(name))
+      (fault.kind === 'kill' || fault.kind === 'stop') &&
+      targets.every((name) => isOfKind(name, 'controller-manager', 'scheduler', 'kubelet'))
     const scheduled = strikes().flatMap((injection) =>
       isRestart(injection) ? [] : { ...injection, endMs: injection.endMs + recoveryMs },
     )

@@ -4,6 +4,7 @@
  */
 import type { ClusterPlatform } from '../../../cluster/host/cluster-platform.ts'
 import type { Shell } from '../../../cluster/host/shell.ts'
+import { isMember } from '../../../faults/active/fault-target.ts'
 import { codeOf, messageOf } from '../../../platform/assert.ts'
 import { type Deferred, deferred } from '../../../platform/deferred.ts'
 import type { Files } from '../../../platform/files.ts'
@@ -168,7 +169,7 @@ export class Host {
     const onCrash = (error: unknown) => {
       if (error instanceof Killed) return
       // A member exits if its log cannot be written. Any other uncaught error is a bug.
-      if (!/ENOSPC|EROFS|no space/.test(messageOf(error)) || !name.startsWith('m'))
+      if (!/ENOSPC|EROFS|no space/.test(messageOf(error)) || !isMember(name))
         world.violate(`${sim.name}: ${error instanceof Error ? error.stack : messageOf(error)}`)
       process.end(70)
     }

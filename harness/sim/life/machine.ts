@@ -4,6 +4,7 @@ import { defaultBasePort } from '../../../cluster/host/ports.ts'
 import { programOf, withProgram } from '../../../cluster/messages/hints.ts'
 import { clusterIdentity } from '../../../cluster/pki/identities.ts'
 import { ChangeObserver } from '../../../cluster/simulated/changes.ts'
+import { isOfKind } from '../../../faults/active/fault-target.ts'
 import { linksOf } from '../../../faults/links.ts'
 import { messageOf } from '../../../platform/assert.ts'
 import type { Address, TlsIdentity } from '../../../platform/network.ts'
@@ -222,7 +223,9 @@ export class SimLifeMachine implements Machine {
   #apiserver(): Address {
     const { observer } = this.#life
     for (const machine of [this, ...observer.site.machines]) {
-      const running = machine.processes().find(({ name, isPaused }) => /^a\d/.test(name) && !isPaused)
+      const running = machine
+        .processes()
+        .find(({ name, isPaused }) => isOfKind(name, 'apiserver') && !isPaused)
       if (running === undefined) continue
       const host = observer.definitionOf(machine)?.machine?.address
       return { host: host ?? '127.0.0.1', port: defaultBasePort + (host ? 1 : Number(running.name.slice(1))) }

@@ -2,6 +2,7 @@
  * One fault, which hits a machine at a chosen step of an operation, or between two of that step's disk
  * changes.
  */
+import { isOfKind } from '../../../faults/active/fault-target.ts'
 import { describeUntimed, type FaultKind, type UntimedFault } from '../../../faults/fault.ts'
 import { sometimes } from '../../../platform/coverage.ts'
 import { pick, type Random } from '../../../platform/random.ts'
@@ -62,7 +63,9 @@ export class StepFault {
       this.#victim !== undefined && this.#changesLeft === 0,
     )
     // With these paused, every wait of the operation times out.
-    const servers = machine.host.processes().flatMap(({ name }) => (/^[ma]\d/.test(name) ? name : []))
+    const servers = machine.host
+      .processes()
+      .flatMap(({ name }) => (isOfKind(name, 'store', 'apiserver') ? name : []))
     for (const each of fault.target === 'members' ? observer.site.machines : [machine])
       for (const target of fault.kind === 'pause' ? servers : [`${pid}`])
         void operator.suffer(each, { ...fault, target })

@@ -1,4 +1,5 @@
 /** What the `progress` layer does to the control plane: one failure, two in a row, or an outage. */
+import { isOfKind } from '../../../faults/active/fault-target.ts'
 import type { ProcessOrRole, Schedule, UntimedFault } from '../../../faults/fault.ts'
 import { singleFailures } from '../../../faults/matrix.ts'
 import { defined } from '../../../platform/assert.ts'
@@ -95,6 +96,9 @@ function withReplicas(fault: UntimedFault): UntimedFault {
 
 /** The layer has no supervisor, proxy or front, and only its members write to their disks. */
 function canSuffer(fault: UntimedFault): boolean {
-  const present = fault.kind === 'full-disk' ? /^(leader|follower)$/ : /^(leader|follower|[macsn]\d)$/
-  return isSimulated(fault) && present.test(fault.target) && (!('to' in fault) || present.test(fault.to))
+  const isPresent = (name: string) =>
+    ['leader', 'follower'].includes(name) ||
+    (fault.kind !== 'full-disk' &&
+      isOfKind(name, 'store', 'apiserver', 'controller-manager', 'scheduler', 'kubelet'))
+  return isSimulated(fault) && isPresent(fault.target) && (!('to' in fault) || isPresent(fault.to))
 }

@@ -7,6 +7,8 @@ import { supervisorTarget } from '../../../cluster/faults/supervisor-target.ts'
 import { healthUrl } from '../../../cluster/health/health-client.ts'
 import type { ClusterStatus } from '../../../cluster/supervisor/cluster-status.ts'
 import { connectControl } from '../../../cluster/supervisor/control-client.ts'
+import { numberOf } from '../../../cluster/definition/cluster-file.ts'
+import { isMember, parseTarget } from '../../../faults/active/fault-target.ts'
 import { actions } from '../../../faults/actions.ts'
 import { type Fault, roles } from '../../../faults/fault.ts'
 import { sometimes } from '../../../platform/coverage.ts'
@@ -87,7 +89,7 @@ export class Claims {
     const outcome = await machine.skedia(...args)
     const { name = target, changed = true } = outcome.acted ?? {}
     if (args.includes('--from')) {
-      const groups = [target, ...args.filter((word) => /^m\d/.test(word))]
+      const groups = [target, ...args.filter(isMember)]
       if (outcome.isOk) this.#hide([name, ...groups], 'supervisor')
       return outcome
     }
@@ -213,8 +215,8 @@ export class Claims {
 
   #processesOf(name: string): readonly string[] {
     const { cluster } = this.#observer
-    const node = /^node\/n(\d+)$/.exec(name)?.[1]
-    if (node) return [`n${node}`, `p${node}`]
+    const target = parseTarget(name)
+    if (target.kind === 'node') return [target.node, `p${numberOf(target.node)}`]
     return machinesOf(cluster).find((one) => one.name === name)?.processes ?? [name]
   }
 

@@ -6,6 +6,7 @@ import { configMaps } from '../../../api/core/config-map.ts'
 import { nodes } from '../../../api/core/node.ts'
 import { secrets } from '../../../api/core/secret.ts'
 import { portOf, processNamed } from '../../../cluster/definition/cluster-file.ts'
+import { isMember } from '../../../faults/active/fault-target.ts'
 import type { FaultEffect, UntimedFault } from '../../../faults/fault.ts'
 import { type Undo, UnsupportedFault } from '../../../faults/target.ts'
 import { messageOf } from '../../../platform/assert.ts'
@@ -60,7 +61,7 @@ export async function injectInto(
     case 'move-directory':
       return reboot().then(() => move(observer, fault.keepsOld))
     case 'old-copy':
-      return fault.target.startsWith('m')
+      return isMember(fault.target)
         ? revertMember(observer, fault.target)
         : revertNode(observer, fault.target, reboot)
     case 'broken-admission':

@@ -1,4 +1,5 @@
 /** What the fault commands and `status` say about a pod, against the processes in its cgroups. */
+import { isOfKind } from '../../../faults/active/fault-target.ts'
 import { containerPids } from './leftovers.ts'
 import { LifeViolation, type Observer } from './observer.ts'
 import { survivor } from './workload.ts'
@@ -17,7 +18,7 @@ export function podStateOf(observer: Observer): PodState {
 export function isFrozenAlone(observer: Observer): boolean {
   const hasFrozenNode = observer.machine
     .processes()
-    .some(({ name, isPaused }) => /^n\d/.test(name) && isPaused)
+    .some(({ name, isPaused }) => isOfKind(name, 'kubelet') && isPaused)
   return !hasFrozenNode && [...podStateOf(observer).values()].includes(true)
 }
 
