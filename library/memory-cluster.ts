@@ -10,7 +10,7 @@ import * as components from '../cluster/simulated/components.ts'
 import { guardService } from '../platform/sim/zombie-guard.ts'
 import { createFakeNodeHost } from '../kubelet/index.ts'
 import { ActiveFaults, type FaultDriver } from '../faults/active/active-faults.ts'
-import { admitWithSimulatedPods, podUidOf } from '../faults/active/pods.ts'
+import { admitWithSimulatedPods, killSimulatedPods, lookUpUid } from '../faults/active/pods.ts'
 import type { WantedState } from '../faults/active/wanted-state.ts'
 import { FaultRefused } from '../faults/refusal.ts'
 import { localMachinesOf } from '../cluster/definition/machines.ts'
@@ -188,13 +188,8 @@ export class MemoryCluster {
           machines: this.#hasMachines ? localMachinesOf(names) : [],
         }
       },
-      identify: (pod) =>
-        podUidOf(
-          this.platform.clock,
-          pod,
-          (path, options) => this.client.read(path, options),
-          () => pod,
-        ),
+      identify: (target) =>
+        lookUpUid(this.platform.clock, target, (path, options) => this.client.read(path, options)),
       admit: async (fault) => {
         admitWithSimulatedPods(fault)
         if (fault.isScheduled || !('target' in fault) || fault.target.kind !== 'process') return fault
@@ -210,15 +205,10 @@ export class MemoryCluster {
         this.#setLinks(wanted)
         for (const [name, program] of this.#programs) this.#setProcess(name, program, wanted)
       },
-      strike: async (begun) => {
-        const misses = new Map<number, false>()
-        for (const fault of begun) {
-          const uid = fault.kind === 'kill' && fault.target.kind === 'pod' && fault.target.uid
-          const kills = uid ? Array.from(this.#programs.values(), async ({ node }) => node?.killPod(uid)) : []
-          if (uid && !(await Promise.all(kills)).includes(true)) misses.set(fault.id, false)
-        }
-        return misses
-      },
+      strike: (begun) =>
+        killSimulatedPods(begun, (uid) =>
+          Array.from(this.#programs.values(), async ({ node }) => node?.killPod(uid)),
+        ),
     }
   }
 

@@ -44,18 +44,10 @@ export function faultRules(input: RulesInput, node: string): string {
   const { wanted, hasBridgeNetfilter, hasEgressHook } = input
   const pods = input.pods.filter((pod) => pod.node === node)
   const podLosses = pods.flatMap(({ uid, addresses }) => {
-    const degraded = wanted.degraded.find((one) => 'podUid' in one && one.podUid === uid)
-    return lossOf(wanted.isolatedPods.includes(uid) ? 100 : degraded?.dropPercent).flatMap((rule) =>
-      addresses.flatMap((address) =>
-        [match('s', { address }), match('d', { address })].map((end) => `${end} ${rule}`),
-      ),
-    )
+    const ends = addresses.flatMap((address) => [match('s', { address }), match('d', { address })])
+    return lossOf(wanted.podLinks[uid]?.dropPercent).flatMap((rule) => ends.map((end) => `${end} ${rule}`))
   })
-  const degraded = wanted.degraded.find((one) => 'node' in one && one.node === node)
-  const losses = [
-    ...podLosses,
-    ...onLink(lossOf(wanted.silentNodes.includes(node) ? 100 : degraded?.dropPercent)),
-  ]
+  const losses = [...podLosses, ...onLink(lossOf(wanted.nodeLinks[node]?.dropPercent))]
   const partitions = [...wanted.partitions, ...silenceOf(input)]
   if (losses.length + partitions.length === 0) return ''
 

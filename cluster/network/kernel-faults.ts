@@ -5,15 +5,9 @@
  */
 import { deepEqual } from '../../api/meta/json.ts'
 import { FaultRefused } from '../../faults/refusal.ts'
-import { defined } from '../../platform/assert.ts'
 import { type ActiveFault, type AimedFault, targetsIn } from '../../faults/active/active-fault.ts'
 import type { FaultTarget } from '../../faults/active/fault-target.ts'
-import {
-  placeOf,
-  type WantedNetwork,
-  type WantedState,
-  wantedState,
-} from '../../faults/active/wanted-state.ts'
+import { type WantedNetwork, type WantedState, wantedState } from '../../faults/active/wanted-state.ts'
 import { readStoredPods, recordPowerLoss, signalPods, type StoredPod } from '../../kubelet/stored-pods.ts'
 import { mountInfoPath, unmountUnder } from '../../platform/mounts.ts'
 import type { Platform } from '../../platform/platform.ts'
@@ -22,7 +16,7 @@ import type { FoundCluster } from '../directory/location.ts'
 import { runTool } from '../host/network-tools.ts'
 import { findVirtualHost, insideVirtualHost } from '../rootless/virtual-host.ts'
 import { PacketFaults } from './packet-faults.ts'
-import { VolumeFaults, type VolumeOwner } from './volume-faults.ts'
+import { VolumeFaults } from './volume-faults.ts'
 
 type Host = Pick<Platform, 'clock' | 'files' | 'log' | 'processes'>
 type LocatedPod = StoredPod & { readonly node: string }
@@ -52,7 +46,7 @@ export class KernelFaults {
   constructor(host: Host, found: FoundCluster) {
     this.#host = found.cluster.runtime.rootless ? insideVirtualHost(host, found.dir) : host
     this.#found = found
-    this.#packets = new PacketFaults(host, found)
+    this.#packets = new PacketFaults(this.#host, found)
     this.#volumes = new VolumeFaults(host, found)
   }
 
@@ -61,9 +55,10 @@ export class KernelFaults {
     return this.#host.files.exists(this.#marker)
   }
 
-  /** The nodes' best guess at the present pod `pod/NAMESPACE/NAME`. */
-  newestUidOf(target: string): string | undefined {
-    const named = this.#pods().filter(({ namespace, name }) => target === `pod/${namespace}/${name}`)
+  /** The nodes' best guess at the `uid` of a pod or claim. */
+  guessUidOf(target: FaultTarget): string | undefined {
+    if (target.kind === 'volume') return this.#volumes.soleVolumeOf(target)
+    const named = this.#pods().filter(({ namespace, name }) => target.name === `pod/${namespace}/${name}`)
     return named.toSorted((one, other) => one.createdAtMs - other.createdAtMs).at(-1)?.uid
   }
 
@@ -72,7 +67,7 @@ export class KernelFaults {
     const targets = targetsIn(fault)
     for (const target of targets) if (target.kind === 'pod') this.#admitPod(fault.kind, target)
     if (fault.kind === 'power-cut' || fault.kind === 'full-disk' || fault.kind === 'bit-flip')
-      this.#volumes.admit(fault.kind, ownerOf(fault.target))
+      this.#volumes.admit(fault.kind, fault.target)
     if (fault.kind !== 'kill' && targets.some(({ kind }) => !['process', 'rest', 'api'].includes(kind)))
       this.#host.files.write(this.#marker, '')
   }
@@ -84,7 +79,7 @@ export class KernelFaults {
     this.#frozen &&= [...this.#frozen, ...added]
     await signalPods(this.#host, this.#podsUnder(added), 'SIGSTOP')
     try {
-      await this.#packets.apply(network)
+      await this.#packets.apply(network, () => this.#pods())
       this.#network = network
       this.#isStale = false
     } catch (error) {
@@ -93,7 +88,7 @@ export class KernelFaults {
       if (!deepEqual(network, this.#network)) throw error
       this.#host.log.warn('cannot write the rules of the injected faults', { error })
     }
-    await this.#volumes.setFull(fullDisks.map(ownerOf))
+    await this.#volumes.setFull(fullDisks)
   }
 
   /** See `FaultDriver.strike`. */
@@ -106,20 +101,18 @@ export class KernelFaults {
         if (pods.length === 0) results.set(fault.id, false)
         killed.push(...pods)
       } else if (fault.kind === 'bit-flip') {
-        const owner = ownerOf(fault.target)
-        const evidence = await this.#volumes.flipBit(owner)
+        const evidence = await this.#volumes.flipBit(fault.target)
         results.set(fault.id, evidence ?? false)
         // Most applications read their files only when they start.
-        if (evidence) killed.push(...this.#pods().filter(({ uid }) => this.#volumes.isUsedBy(owner, uid)))
-      }
+        if (evidence)
+          killed.push(...this.#pods().filter(({ uid }) => this.#volumes.isUsedBy(fault.target, uid)))
+      } else if (fault.kind === 'power-cut' || fault.kind === 'full-disk')
+        results.set(fault.id, this.#volumes.evidenceOf(fault.kind, fault.target))
     }
     await signalPods(this.#host, killed, 'SIGKILL')
-    const cuts = begun.flatMap((one) =>
-      one.kind === 'power-cut' && 'node' in one.target ? { ...one.target, id: one.id } : [],
-    )
+    const cuts = begun.flatMap((one) => (one.kind === 'power-cut' && 'node' in one.target ? one.target : []))
     for (const { node } of cuts) this.#shutDown.add(node)
-    const losses = cuts.length > 0 ? await this.#volumes.cutPower([...this.#shutDown]) : undefined
-    for (const { id, node } of cuts) results.set(id, defined(losses?.get(node), node))
+    await Promise.all(cuts.map((target) => this.#volumes.cutPower(target)))
     return results
   }
 
@@ -146,14 +139,14 @@ export class KernelFaults {
     if (!this.isMarked) return
     await signalPods(this.#host, this.#pods(), 'SIGCONT')
     await this.#volumes.setFull([])
-    await this.#packets.apply(noFaults.network)
+    await this.#packets.apply(noFaults.network, () => [])
     this.#host.files.remove(this.#marker)
   }
 
-  /** A fault ends with its pod. A pause also ends once the kubelet has replaced the frozen containers. */
+  /** A fault ends with its pod or volume, and a pause once the kubelet has replaced the containers. */
   isGone(target: FaultTarget, { kind }: ActiveFault): boolean {
     const { files, processes } = this.#host
-    if (target.kind !== 'pod') return false
+    if (target.kind !== 'pod') return target.kind === 'volume' && !this.#volumes.hasDisk(target)
     if (kind !== 'pause')
       return !this.#nodes().some(({ node }) => files.exists(`${this.#rootOf(node)}/pods/${target.uid}`))
     const containers = this.#podsUnder([target]).flatMap((pod) => pod.containers)
@@ -184,7 +177,7 @@ export class KernelFaults {
     const readText = (path: string) => files.readText(path === mountInfoPath ? mountInfo : path)
     for (const part of ['containers', 'pods', 'sandboxes'])
       await unmountUnder({ files: { ...files, readText }, processes }, `${this.#rootOf(node)}/${part}`)
-    if (this.#shutDown.delete(node)) await this.#volumes.remount(node)
+    if (this.#shutDown.delete(node)) await this.#volumes.remount({ kind: 'node', name: node, node })
     try {
       recordPowerLoss(files, this.#rootOf(node))
     } catch (error) {
@@ -226,10 +219,6 @@ export class KernelFaults {
     if (this.#host.files.exists(`${this.#processDirectory()}/root${path}`))
       await runTool(this.#host, ['nsenter', `--net=${path}`, ...command], { input })
   }
-}
-
-function ownerOf(target: FaultTarget): VolumeOwner {
-  return target.kind === 'volume' ? { claim: target.claim } : placeOf(target)
 }
 
 function covers(target: FaultTarget, { uid, node }: LocatedPod): boolean {

@@ -2,13 +2,12 @@
  * Makes the kernel lose and delay the packets of nodes and pods. docs/reference/fault-effects.md has the
  * effects.
  */
-import { readStoredPods } from '../../kubelet/stored-pods.ts'
 import type { WantedNetwork } from '../../faults/active/wanted-state.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { clusterPaths, type NodeNetworkSpec } from '../definition/cluster-file.ts'
 import type { FoundCluster } from '../directory/location.ts'
 import { type Command, runTool, tryTool } from '../host/network-tools.ts'
-import { findVirtualHost, insideVirtualHost } from '../rootless/virtual-host.ts'
+import { findVirtualHost } from '../rootless/virtual-host.ts'
 import { egressTable, faultRules, faultTable, type RulesInput } from './fault-rules.ts'
 import { bridgeSysctlDirectory } from './host-rules.ts'
 import { type DelayedLink, LinkDelays } from './link-delays.ts'
@@ -31,9 +30,9 @@ export class PacketFaults {
   readonly #rules = new Map<string, string>()
   #hasEgressHook = true
 
-  /** `found.cluster` is read at each use. */
+  /** The commands of `host` must see the nodes' namespaces. `found.cluster` is read at each use. */
   constructor(host: Host, found: FoundCluster) {
-    this.#host = found.cluster.runtime.rootless ? insideVirtualHost(host, found.dir) : host
+    this.#host = host
     this.#found = found
     this.#delays = new LinkDelays(this.#host, `${clusterPaths(found.dir).run}/delayed-links.json`)
   }
@@ -43,7 +42,7 @@ export class PacketFaults {
    * so call it repeatedly while a fault lasts, but not concurrently.
    * @throws FaultRefused if the kernel cannot delay packets, CliError
    */
-  async apply(wanted: WantedNetwork): Promise<void> {
+  async apply(wanted: WantedNetwork, readPods: () => RulesInput['pods']): Promise<void> {
     const { cluster, dir } = this.#found
     const { network } = cluster
     const { files } = this.#host
@@ -51,9 +50,7 @@ export class PacketFaults {
     // After a reboot there is no namespace, and so nothing to change.
     const nodes = network?.nodes.filter((node) => files.exists(root + namespaceOf(node))) ?? []
     if (network === undefined || nodes.length === 0) return
-    const pods = (namesPods(wanted) ? nodes : []).flatMap(({ node }) =>
-      readStoredPods(this.#host, `${clusterPaths(dir).nodes}/${node}`).map((pod) => ({ ...pod, node })),
-    )
+    const pods = namesPods(wanted) ? readPods() : []
     await this.#delays.apply(nodes.flatMap((node) => delayedLinksOf(node, wanted, pods)))
     const input = { cluster, network, wanted, pods, hasBridgeNetfilter: files.exists(bridgeSysctlDirectory) }
     const results = await Promise.allSettled(nodes.map((node) => this.#writeRules(node, input)))
@@ -89,24 +86,19 @@ function namespaceOf({ namespace }: NodeNetworkSpec): string {
   return `/run/netns/${namespace}`
 }
 
-function namesPods({ isolatedPods, degraded, partitions }: WantedNetwork): boolean {
-  const partitioned = partitions.flatMap(({ pods }) => Object.keys(pods))
-  return isolatedPods.length + partitioned.length > 0 || degraded.some((one) => 'podUid' in one)
+function namesPods({ podLinks, partitions }: WantedNetwork): boolean {
+  return [podLinks, ...partitions.map(({ pods }) => pods)].some((byUid) => Object.keys(byUid).length > 0)
 }
 
 function delayedLinksOf(
   spec: NodeNetworkSpec,
-  wanted: WantedNetwork,
+  { nodeLinks, podLinks }: WantedNetwork,
   pods: RulesInput['pods'],
 ): readonly DelayedLink[] {
-  return wanted.degraded.flatMap(({ delayMs, ...target }) => {
-    if (delayMs === 0) return []
-    if ('node' in target)
-      return target.node === spec.node ? [{ inner: namespaceOf(spec), outer: ownNamespace, delayMs }] : []
-    return pods
-      .filter(
-        ({ uid, node, addresses }) => uid === target.podUid && node === spec.node && addresses.length > 0,
-      )
-      .map(({ networkPath }) => ({ inner: networkPath, outer: namespaceOf(spec), delayMs }))
-  })
+  const own = namespaceOf(spec)
+  const ofNode = { inner: own, outer: ownNamespace, delayMs: nodeLinks[spec.node]?.delayMs ?? 0 }
+  const ofPods = pods
+    .filter(({ node, addresses }) => node === spec.node && addresses.length > 0)
+    .map(({ uid, networkPath }) => ({ inner: networkPath, outer: own, delayMs: podLinks[uid]?.delayMs ?? 0 }))
+  return [ofNode, ...ofPods].filter(({ delayMs }) => delayMs > 0)
 }

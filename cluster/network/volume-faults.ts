@@ -1,19 +1,15 @@
 /** The faults of volumes that have a disk of their own. Directories and hostPaths are never touched. */
+import { type FaultTarget, isMember, processesOf } from '../../faults/active/fault-target.ts'
+import { unsyncedDataDropped } from '../../faults/fault.ts'
 import { FaultRefused } from '../../faults/refusal.ts'
 import { readStoredVolumes, type StoredVolume } from '../../kubelet/volumes/volume-disks.ts'
+import { defined } from '../../platform/assert.ts'
 import type { LoopDisk, LoopDiskHost } from '../../platform/loop-disk.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
+import { layoutOf } from '../definition/machines.ts'
 import type { FoundCluster } from '../directory/location.ts'
 
-/** Selects the volumes that match every field that is set. */
-export interface VolumeOwner {
-  readonly node?: string | undefined
-  readonly podUid?: string | undefined
-  /** `NAMESPACE/NAME`. */
-  readonly claim?: string | undefined
-}
-
-/** Calls must not overlap. Each can throw ProcessError and FilesError. */
+/** Each method can throw ProcessError and FilesError. */
 export class VolumeFaults {
   readonly #host: LoopDiskHost
   readonly #found: FoundCluster
@@ -25,40 +21,62 @@ export class VolumeFaults {
   }
 
   /** @throws FaultRefused if a test could pass only because the volumes are directories */
-  admit(kind: 'power-cut' | 'full-disk' | 'bit-flip', owner: VolumeOwner): void {
-    if (this.#disksOf(owner).length > 0) return
+  admit(kind: 'power-cut' | 'full-disk' | 'bit-flip', owner: FaultTarget): void {
+    if (this.hasDisk(owner)) return
     const createsDisks = this.#found.cluster.nodeSettings?.volumeType === 'disk'
     // The application may have its claims on other nodes.
     if (kind === 'power-cut' && createsDisks) return
     throw new FaultRefused(
       'E_USAGE',
-      `cannot inject ${kind} into ${owner.node ?? owner.claim ?? 'the pod'}`,
+      `cannot inject ${kind} into ${owner.name}`,
       createsDisks
         ? 'it has no volume with a disk of its own; only a new ReadWriteOnce or ReadWriteOncePod claim gets one'
         : "it has no volume with a disk of its own; new claims get one with skedia up --volume-type disk, or volumeType: 'disk' in startCluster",
     )
   }
 
-  /** The nodes' pods must be frozen or dead, or they would see I/O errors. Returns the evidence by node. */
-  async cutPower(nodes: readonly string[]): Promise<ReadonlyMap<string, string>> {
-    await Promise.all(nodes.flatMap((node) => this.#mountedDisksOf(node)).map((disk) => disk.cutPower()))
-    const hasAnyDisk = this.#disksOf({}).length > 0
-    return new Map(nodes.map((node) => [node, describePowerCut(this.#volumesOf({ node }), hasAnyDisk)]))
+  hasDisk(owner: FaultTarget): boolean {
+    return this.#disksOf(owner).length > 0
+  }
+
+  /** Undefined if several volumes were created for claims of this name, as with `reclaimPolicy: Retain`. */
+  soleVolumeOf(claim: FaultTarget): string | undefined {
+    const [first, second] = this.#volumesOf().filter((one) => `pvc/${claimOf(one)}` === claim.name)
+    return second ? undefined : first?.name.split('_')[0]
+  }
+
+  /** Names what the fault affects, and what it spares although a real one would not. */
+  evidenceOf(kind: 'power-cut' | 'full-disk', owner: FaultTarget): string {
+    const disks = this.#volumesOf(owner).flatMap((one) => (one.disk ? claimOf(one) : []))
+    const done = kind === 'power-cut' ? unsyncedDataDropped : 'filled the disk of'
+    const parts = [disks.length > 0 ? `${done} ${disks.join(', ')}` : 'no claim has a disk on it']
+    // A pod can share the directory of any node.
+    const directories = this.#volumesOf().flatMap((one) => (one.disk ? [] : claimOf(one)))
+    if (kind === 'power-cut' && directories.length > 0)
+      parts.push(`syncing was not tested for the directories ${directories.join(', ')}`)
+    const member = processesOf(layoutOf(this.#found.cluster), owner).find(isMember)
+    if (member) parts.push(`the files of the store member ${member} were not affected`)
+    return parts.join('; ')
+  }
+
+  /** The node's pods must be frozen or dead, or they would see I/O errors. */
+  async cutPower(node: FaultTarget): Promise<void> {
+    await Promise.all(this.#mountedDisksOf(node).map((disk) => disk.cutPower()))
   }
 
   /** Follows `cutPower`, once the node's pods and kubelet have exited. */
-  async remount(node: string): Promise<void> {
+  async remount(node: FaultTarget): Promise<void> {
     await Promise.all(this.#mountedDisksOf(node).map((disk) => disk.mount()))
   }
 
   /** Fills the disks of these owners, and frees all others. */
-  async setFull(owners: readonly VolumeOwner[]): Promise<void> {
+  async setFull(owners: readonly FaultTarget[]): Promise<void> {
     const full = new Set(owners.flatMap((owner) => this.#disksOf(owner)).map(({ image }) => image))
-    await Promise.all(this.#disksOf({}).map((disk) => disk.setFull(full.has(disk.image))))
+    await Promise.all(this.#disksOf().map((disk) => disk.setFull(full.has(disk.image))))
   }
 
   /** Flips one bit on each disk. Returns the evidence, or undefined if no disk has any data. */
-  async flipBit(owner: VolumeOwner): Promise<string | undefined> {
+  async flipBit(owner: FaultTarget): Promise<string | undefined> {
     const flips: string[] = []
     for (const volume of this.#volumesOf(owner)) {
       const flip = await volume.disk?.flipBit()
@@ -67,38 +85,28 @@ export class VolumeFaults {
     return flips.join('; ') || undefined
   }
 
-  isUsedBy(owner: VolumeOwner, podUid: string): boolean {
+  isUsedBy(owner: FaultTarget, uid: string): boolean {
     const images = this.#disksOf(owner).map(({ image }) => image)
-    return this.#disksOf({ podUid }).some(({ image }) => images.includes(image))
+    return this.#disksOf({ kind: 'pod', name: uid, uid }).some(({ image }) => images.includes(image))
   }
 
-  #volumesOf({ node, podUid, claim }: VolumeOwner): readonly StoredVolume[] {
+  /** Without an owner, those of the whole cluster. */
+  #volumesOf(owner?: FaultTarget): readonly StoredVolume[] {
     const { cluster, dir } = this.#found
-    return (cluster.network?.nodes ?? [])
-      .filter((one) => node === undefined || one.node === node)
-      .flatMap((one) => readStoredVolumes(this.#host, `${clusterPaths(dir).nodes}/${one.node}`, podUid))
-      .filter((volume) => claim === undefined || claimOf(volume) === claim)
+    const nodes = owner && 'node' in owner ? [owner] : (cluster.network?.nodes ?? [])
+    const podUid = owner?.kind === 'pod' ? defined(owner.uid, `the UID of ${owner.name}`) : undefined
+    return nodes
+      .flatMap(({ node }) => readStoredVolumes(this.#host, `${clusterPaths(dir).nodes}/${node}`, podUid))
+      .filter(({ name }) => owner?.kind !== 'volume' || name.split('_')[0] === owner.uid)
   }
 
-  #disksOf(owner: VolumeOwner): readonly LoopDisk[] {
+  #disksOf(owner?: FaultTarget): readonly LoopDisk[] {
     return this.#volumesOf(owner).flatMap(({ disk }) => disk ?? [])
   }
 
-  #mountedDisksOf(node: string): readonly LoopDisk[] {
-    return this.#disksOf({ node }).filter(({ isMounted }) => isMounted)
+  #mountedDisksOf(node: FaultTarget): readonly LoopDisk[] {
+    return this.#disksOf(node).filter(({ isMounted }) => isMounted)
   }
-}
-
-function describePowerCut(volumes: readonly StoredVolume[], hasAnyDisk: boolean): string {
-  if (!hasAnyDisk) return 'syncing was not tested, because no claim has a disk of its own'
-  const disks = volumes.filter(({ disk }) => disk).map(claimOf)
-  const directories = volumes.filter(({ disk }) => !disk).map(claimOf)
-  return [
-    disks.length > 0 ? `dropped the unsynced data of ${disks.join(', ')}` : 'it has no disk',
-    ...(directories.length > 0
-      ? [`syncing was not tested for the directories ${directories.join(', ')}`]
-      : []),
-  ].join('; ')
 }
 
 /** A volume is named `<volume>_<namespace>_<claim>`. */

@@ -1,8 +1,8 @@
 /** Brings a supervisor's processes to the state that its list of faults wants. */
-import { type ActiveFault, type AimedFault, isInstant } from '../../faults/active/active-fault.ts'
+import type { ActiveFault, AimedFault } from '../../faults/active/active-fault.ts'
 import type { FaultDriver } from '../../faults/active/active-faults.ts'
 import { type FaultTarget, isOnNode, type Layout } from '../../faults/active/fault-target.ts'
-import { admitWithSimulatedPods, podUidOf } from '../../faults/active/pods.ts'
+import { admitWithSimulatedPods, killSimulatedPods, lookUpUid } from '../../faults/active/pods.ts'
 import { type WantedState, wantedState } from '../../faults/active/wanted-state.ts'
 import type { FaultPortRequest } from '../../faults/impairments/fault-port.ts'
 import { PortSender, type Share } from '../../faults/impairments/port-sender.ts'
@@ -61,14 +61,13 @@ export class SupervisorDriver implements FaultDriver {
     return layoutOf(this.#options.cluster)
   }
 
-  identify(pod: string): Promise<string | undefined> {
+  identify(target: FaultTarget): Promise<string | undefined> {
     const { platform } = this.#options
-    return podUidOf(
+    return lookUpUid(
       platform.clock,
-      pod,
+      target,
       (path, options) => withApi(platform, this.#options, (api) => api.read(path, options)),
-      // A simulated kubelet also takes the name.
-      () => (this.kernel ? this.kernel.newestUidOf(pod) : pod),
+      this.kernel && (() => this.kernel?.guessUidOf(target)),
     )
   }
 
@@ -127,12 +126,9 @@ export class SupervisorDriver implements FaultDriver {
         throw notRunning(fault.kind, fault.target.name)
     if (this.kernel) return this.kernel.strike(begun)
     const kubelets = processesOfKind(this.#options.cluster, 'kubelet')
-    const kills = begun.filter(isInstant).map(async (fault) => {
-      const uid = 'target' in fault && fault.target.kind === 'pod' && fault.target.uid
-      const replies = await Promise.all(kubelets.map((spec) => this.#call(spec, 'kill-pod', uid)))
-      return replies.some((reply) => reply?.trim() === 'true') ? [] : [[fault.id, false] as const]
-    })
-    return new Map((await Promise.all(kills)).flat())
+    return killSimulatedPods(begun, (uid) =>
+      kubelets.map(async (spec) => (await this.#call(spec, 'kill-pod', uid))?.trim() === 'true'),
+    )
   }
 
   async settle(wanted: WantedState): Promise<void> {

@@ -19,15 +19,12 @@ import { type Groups, parsePartition } from './partition.ts'
 export const targetedKinds = {
   kill: { takes: ['process', 'pod'], state: 'is down' },
   'power-off': { takes: ['machine', 'node'], state: 'has no power' },
-  'power-cut': {
-    takes: ['machine', 'node'],
-    state: 'has no power, and lost what its volumes had not synced',
-  },
+  'power-cut': { takes: ['machine', 'node'], state: 'has no power after a power cut' },
   pause: { takes: ['process', 'machine', 'node', 'pod'], state: 'is frozen' },
   isolate: { takes: ['process', 'machine', 'node', 'pod'], state: 'is cut off' },
   drop: { takes: ['machine', 'node', 'pod'], state: 'loses packets' },
   delay: { takes: ['machine', 'node', 'pod'], state: 'has a slow network' },
-  'full-disk': { takes: ['machine', 'node', 'pod', 'volume'], state: 'has a full disk' },
+  'full-disk': { takes: ['machine', 'node', 'pod', 'volume'], state: 'has a full volume' },
   'bit-flip': { takes: ['machine', 'node', 'pod', 'volume'], state: 'has a flipped bit' },
 } satisfies { [Kind in FaultKind]?: { takes: readonly FaultTarget['kind'][]; state: string } }
 

@@ -80,7 +80,7 @@ t.test('a fault ends with its pod, and is reported as having ended then', async 
   await scheduled.begin([isolation])
   await world.run(500)
   t.match(await scheduled.end([1, 2]), [{ agoMs: 500 }, { agoMs: 500 }])
-  t.same(faults.wanted().network.isolatedPods, ['second'])
+  t.same(Object.keys(faults.wanted().network.podLinks), ['second'])
 })
 
 t.test('a command ends the faults that are in its way, and names them', async (t) => {
@@ -101,5 +101,5 @@ t.test('overlapping delays add up, and losses are independent', async (t) => {
       { kind: 'drop', percent: 50, target },
       { kind: 'delay', delayMs: 10, target },
     ])
-  t.same(faults.wanted().network.degraded, [{ node: 'n1', dropPercent: 75, delayMs: 20 }])
+  t.same(faults.wanted().network.nodeLinks, { n1: { dropPercent: 75, delayMs: 20 } })
 })

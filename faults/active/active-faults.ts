@@ -14,8 +14,8 @@ import { type WantedState, wantedState } from './wanted-state.ts'
 /** A change calls `prepare`, `apply`, `strike` and `settle` in this order. Changes never overlap. */
 export interface FaultDriver {
   layout(): Layout
-  /** The UID of the present pod of that name, if there is one. */
-  identify?(pod: string): Promise<string | undefined>
+  /** The `uid` of the present pod or claim of that name, if there is one. */
+  identify?(target: FaultTarget): Promise<string | undefined>
   /** Completes a fault, and changes nothing. @throws FaultRefused, UnsupportedFault */
   admit?(fault: AimedFault): Promise<AimedFault>
   /** Slow work that the cluster does not notice. */
@@ -143,7 +143,9 @@ export class ActiveFaults {
 
   async #identified(fault: AimedFault): Promise<AimedFault> {
     const identify = async (target: FaultTarget) =>
-      target.kind === 'pod' ? { ...target, uid: await this.#driver.identify?.(target.name) } : target
+      target.kind === 'pod' || target.kind === 'volume'
+        ? { ...target, uid: await this.#driver.identify?.(target) }
+        : target
     if (fault.kind === 'impairment') return fault
     if (fault.kind !== 'split') return { ...fault, target: await identify(fault.target) }
     return {

@@ -6,10 +6,11 @@ export type FaultTarget = { readonly name: string } & (
   | { readonly kind: 'process' }
   /** A node is a kubelet, a proxy and their pods. A local machine also has its part of the control plane. */
   | { readonly kind: 'machine' | 'node'; readonly node: string }
-  /** A later pod of the same name has another UID, and so does not inherit the fault. */
-  | { readonly kind: 'pod'; readonly uid?: string | undefined }
-  /** The volume of the claim `NAMESPACE/NAME`. */
-  | { readonly kind: 'volume'; readonly claim: string }
+  /**
+   * `uid` is the UID of the pod, or the name of the claim's PersistentVolume. An earlier or later object of
+   * the same name has another, and so does not share the fault.
+   */
+  | { readonly kind: 'pod' | 'volume'; readonly uid?: string | undefined }
   /** `rest` and `api` occur in the groups of a partition, which `heal` takes by a name of its own. */
   | { readonly kind: 'rest' | 'api' | 'partition' }
 )
@@ -63,7 +64,7 @@ export function parseTarget(name: string, layout?: Layout): FaultTarget {
   const namespaced = rest.includes('/') ? rest : `default/${rest}`
   if (prefix === 'node') return { kind: 'node', name, node: rest }
   if (prefix === 'pod') return { kind: 'pod', name: `pod/${namespaced}` }
-  if (prefix === 'pvc') return { kind: 'volume', name: `pvc/${namespaced}`, claim: namespaced }
+  if (prefix === 'pvc') return { kind: 'volume', name: `pvc/${namespaced}` }
   if (prefix === 'partition') return { kind: 'partition', name }
   return { kind: name === 'rest' || name === 'api' ? name : 'process', name }
 }
@@ -78,6 +79,10 @@ export function processesOf({ processes, machines }: Layout, target: FaultTarget
   if (target.kind === 'machine') return machines.find(({ name }) => name === target.name)?.processes ?? []
   if (target.kind !== 'node') return processes.filter((name) => name === target.name)
   return processes.filter((name) => isOnNode(name) && `n${name.slice(1)}` === target.node)
+}
+
+export function uidOf(target: FaultTarget): string | undefined {
+  return 'uid' in target ? target.uid : undefined
 }
 
 /** Whether it is a process, node or machine that the cluster does not have. */

@@ -1,11 +1,13 @@
 /** What the real and the simulated driver share about pods. */
 import { mirrorAnnotation } from '../../api/core/pod-conditions.ts'
-import { valueAt } from '../../api/meta/json.ts'
+import { trusted } from '../../api/meta/json.ts'
 import { isNotFound } from '../../api/meta/status.ts'
+import type { PersistentVolumeClaim, Pod } from '../../api/types.ts'
 import { type Clock, withDeadline } from '../../platform/clock.ts'
 import { stretched } from '../../platform/slowdown.ts'
 import { FaultRefused } from '../refusal.ts'
-import { type AimedFault, targetsIn } from './active-fault.ts'
+import { type ActiveFault, type AimedFault, targetsIn } from './active-fault.ts'
+import { type FaultTarget, uidOf } from './fault-target.ts'
 
 const lookupTimeoutMs = 1_000
 
@@ -20,25 +22,39 @@ export const simulatedKinds: readonly string[] = [
 ]
 
 /**
- * The UID under which a kubelet runs `pod/NAMESPACE/NAME`. A lost node may still run a former pod of that
- * name, so the API decides. Faults must also work while the API is down, and then `guess` does.
+ * The `uid` of a pod or claim. A node may still have a former pod or volume of that name, so the API decides.
+ * Faults must also work while the API is down, and then `guess` does. A simulated kubelet takes the name.
  */
-export async function podUidOf(
+export async function lookUpUid(
   clock: Clock,
-  pod: string,
+  target: FaultTarget,
   read: (path: string, options: { signal: AbortSignal }) => Promise<unknown>,
-  guess: () => string | undefined,
+  guess: () => string | undefined = () => target.name,
 ): Promise<string | undefined> {
-  const [, namespace, ...name] = pod.split('/').map(encodeURIComponent)
-  const path = `/api/v1/namespaces/${namespace}/pods/${name.join('%2F')}`
-  const deadline = { clock: stretched(clock), timeoutMs: lookupTimeoutMs, attempted: `find ${pod}` }
-  return withDeadline(deadline, (signal) => read(path, { signal })).then(
-    (found) =>
-      String(
-        valueAt(found, ['metadata', 'annotations', mirrorAnnotation]) ?? valueAt(found, ['metadata', 'uid']),
-      ),
-    (error: unknown) => (isNotFound(error) ? undefined : guess()),
-  )
+  const [, namespace, ...name] = target.name.split('/').map(encodeURIComponent)
+  const resource = target.kind === 'pod' ? 'pods' : 'persistentvolumeclaims'
+  const path = `/api/v1/namespaces/${namespace}/${resource}/${name.join('%2F')}`
+  const deadline = { clock: stretched(clock), timeoutMs: lookupTimeoutMs, attempted: `find ${target.name}` }
+  try {
+    const found = await withDeadline(deadline, (signal) => read(path, { signal }))
+    if (target.kind === 'volume') return trusted<PersistentVolumeClaim>(found).spec?.volumeName
+    const { metadata } = trusted<Pod>(found)
+    return metadata?.annotations?.[mirrorAnnotation] ?? metadata?.uid
+  } catch (error) {
+    return isNotFound(error) ? undefined : guess()
+  }
+}
+
+/** Implements `FaultDriver.strike`. `kill` asks each kubelet, which answers whether it ran the pod. */
+export async function killSimulatedPods(
+  begun: readonly ActiveFault[],
+  kill: (uid: string) => readonly Promise<boolean | undefined>[],
+): Promise<ReadonlyMap<number, false>> {
+  const misses = begun.map(async (fault) => {
+    const uid = fault.kind === 'kill' && uidOf(fault.target)
+    return uid && !(await Promise.all(kill(uid))).includes(true) ? [[fault.id, false] as const] : []
+  })
+  return new Map((await Promise.all(misses)).flat())
 }
 
 /** A simulated pod has no process, network or disk. @throws FaultRefused */
@@ -49,6 +65,6 @@ export function admitWithSimulatedPods(fault: AimedFault): void {
   const found = 'pods are simulated in this cluster, so they can only be killed; this needs the runc runtime'
   if (pod ? fault.kind !== 'kill' : !simulatedKinds.includes(fault.kind))
     throw new FaultRefused('E_USAGE', attempted, found)
-  if (pod && pod.uid === undefined)
+  if (pod && uidOf(pod) === undefined)
     throw new FaultRefused('E_NOT_RUNNING', attempted, 'no node runs such a pod')
 }

@@ -2,12 +2,11 @@
  * Derives the state of processes, links and disks from the whole list of active faults. Pure. The order of
  * the list does not matter, so no fault can undo another.
  */
-import { fieldOf } from '../../api/meta/json.ts'
 import { defined, unreachable } from '../../platform/assert.ts'
 import { type ActiveImpairment, delayMsMax } from '../impairments/impairment.ts'
 import type { Link } from '../links.ts'
 import type { ActiveFault } from './active-fault.ts'
-import { type FaultTarget, isMember, type Layout, processesOf } from './fault-target.ts'
+import { type FaultTarget, isMember, type Layout, processesOf, uidOf } from './fault-target.ts'
 import { linksAcross, type Sides, sidesOf } from './partition.ts'
 
 /** Where several apply, the last one wins. Unlike a `killed` process, one that is `off` closes no socket. */
@@ -31,17 +30,15 @@ export interface WantedState {
 
 /** What happens to the packets of nodes and pods. */
 export interface WantedNetwork {
-  /** The nodes that are off, frozen or isolated, and the processes that share that fault. */
-  readonly silentNodes: string[]
+  /** The processes whose node or machine is off, frozen or isolated. */
   readonly silentProcesses: string[]
-  /** By UID. */
-  readonly isolatedPods: string[]
   readonly partitions: Sides[]
-  /** At most one entry for each node or pod. */
-  readonly degraded: (Place & { dropPercent: number; delayMs: number })[]
+  readonly nodeLinks: DegradedLinks
+  readonly podLinks: DegradedLinks
 }
 
-type Place = { readonly node: string } | { readonly podUid: string }
+/** By the name of a node or the UID of a pod. A link that is silent loses 100 %. */
+type DegradedLinks = Record<string, { readonly dropPercent: number; readonly delayMs: number }>
 
 export function wantedState(layout: Layout, faults: readonly ActiveFault[]): WantedState {
   const wanted: WantedState = {
@@ -51,7 +48,7 @@ export function wantedState(layout: Layout, faults: readonly ActiveFault[]): Wan
     nodesOff: new Set(),
     cutLinks: partitionedLinks(layout, faults),
     impairments: [],
-    network: { silentNodes: [], silentProcesses: [], isolatedPods: [], partitions: [], degraded: [] },
+    network: { silentProcesses: [], partitions: [], nodeLinks: {}, podLinks: {} },
     fullDisks: [],
   }
   for (const fault of faults) {
@@ -84,7 +81,7 @@ function addEffect(
   }
   const silence = (): void => {
     if (!('node' in target)) return
-    wanted.network.silentNodes.push(target.node)
+    degrade(wanted.network, target, 100, 0)
     wanted.network.silentProcesses.push(...own)
   }
   switch (fault.kind) {
@@ -109,7 +106,7 @@ function addEffect(
         )
       // If the fault outlasts a restart, the peers must shun the new process until that has been told.
       if (fault.pid === undefined) wanted.cutLinks.push(...linksAcross(apart))
-      if (target.kind === 'pod') wanted.network.isolatedPods.push(defined(target.uid, 'UID'))
+      if (target.kind === 'pod') degrade(wanted.network, target, 100, 0)
       return silence()
     case 'drop':
       return degrade(wanted.network, target, fault.percent, 0)
@@ -130,22 +127,12 @@ function addEffect(
 }
 
 /** Delays add up, and losses are independent. */
-function degrade(
-  { degraded }: WantedNetwork,
-  target: FaultTarget,
-  dropPercent: number,
-  delayMs: number,
-): void {
-  const place = placeOf(target)
-  const entry = degraded.find((one) =>
-    Object.entries(place).every(([key, value]) => fieldOf(one, key) === value),
-  )
-  if (entry === undefined) return void degraded.push({ ...place, dropPercent, delayMs })
-  entry.dropPercent += ((100 - entry.dropPercent) * dropPercent) / 100
-  entry.delayMs += delayMs
-}
-
-export function placeOf(target: FaultTarget): Place {
-  if ('node' in target) return { node: target.node }
-  return { podUid: defined(target.kind === 'pod' ? target.uid : undefined, `the UID of ${target.name}`) }
+function degrade(network: WantedNetwork, target: FaultTarget, dropPercent: number, delayMs: number): void {
+  const links = 'node' in target ? network.nodeLinks : network.podLinks
+  const key = 'node' in target ? target.node : defined(uidOf(target), `the UID of ${target.name}`)
+  const former = links[key] ?? { dropPercent: 0, delayMs: 0 }
+  links[key] = {
+    dropPercent: 100 - ((100 - former.dropPercent) * (100 - dropPercent)) / 100,
+    delayMs: former.delayMs + delayMs,
+  }
 }

@@ -1,5 +1,7 @@
 /** What the faults of disks do to a pod's files and to real databases, and what a node keeps for itself. */
 import { execFile } from 'node:child_process'
+import { readdirSync, readFileSync } from 'node:fs'
+import { dirname } from 'node:path'
 import { promisify } from 'node:util'
 import t from 'tap'
 import { nodes } from '../../../api/core/node.ts'
@@ -17,11 +19,17 @@ const databases = [
   { name: 'nats', database: nats(1), nodes: ['n1'], number: 20 },
   { name: 'etcd', database: etcd, nodes: ['n1'], number: 21 },
 ]
+const disksOf = (node: string) => `${dirname(cluster.kubeconfigPath)}/nodes/${node}/disks`
 const now = { atMs: 0, durationMs: 100 }
 
+function kubectl(...args: readonly string[]) {
+  return promisify(execFile)('kubectl', ['--kubeconfig', cluster.kubeconfigPath, ...args], {
+    timeout: 20_000,
+  })
+}
+
 async function inPod(pod: string, script: string): Promise<string> {
-  const args = ['--kubeconfig', cluster.kubeconfigPath, 'exec', pod, '--', 'sh', '-c', script]
-  const run = () => promisify(execFile)('kubectl', args, { timeout: 20_000 })
+  const run = () => kubectl('exec', pod, '--', 'sh', '-c', script)
   return (await cluster.waitFor(`${script} in ${pod}`, run)).stdout
 }
 
@@ -94,4 +102,17 @@ t.test('a flipped bit is in the file that the evidence names', { timeout }, asyn
     cluster.faults.run([{ kind: 'bit-flip', target: 'pvc/none', ...now }]),
     /no volume with a disk/,
   )
+})
+
+t.test('a fault of a claim spares the retained volume of an earlier one', { timeout }, async (t) => {
+  const [retained = ''] = readdirSync(disksOf('n2'))
+  const retain = '{"spec": {"persistentVolumeReclaimPolicy": "Retain"}}'
+  await kubectl('patch', `pv/${retained.split('_')[0]}`, '-p', retain)
+  await kubectl('delete', 'pod/b', 'pvc/b', '--wait=false')
+  await cluster.waitFor('the deletion', async () => !/^b /m.test((await kubectl('get', 'pvc')).stdout))
+  await cluster.apply(...podWithClaim('b', 'n2', { image: 'skedia.local/web:1' }))
+  await inPod('b', 'printf 22222222 >/data/log')
+  await cluster.faults.run([{ kind: 'bit-flip', target: 'pvc/b', ...now }])
+  t.equal(await inPod('b', 'cat /data/log'), '22223222')
+  t.equal(readFileSync(`${disksOf('n2')}/${retained}/data/log`, 'utf8'), '00001000')
 })
