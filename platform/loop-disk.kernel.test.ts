@@ -79,7 +79,10 @@ t.test('a disk stays full through a power cut, until it is freed or unmounted', 
   const disk = await created('full')
   const write = () => writeFileSync(`${disk.path}/file`, Buffer.alloc(8192), { flag: 'a' })
   await disk.setFull(true)
+  const checksum = () => sh(disk, 'sync -f .; sync -f .; cksum <../../full.img')
+  const before = checksum()
   await disk.setFull(true)
+  t.equal(checksum(), before, 'keeping it full does not change the image')
   t.throws(write, { code: 'ENOSPC' })
   await disk.cutPower()
   await disk.mount()
@@ -104,6 +107,17 @@ t.test('a flipped bit is in the written part of the largest file in use, and is 
   await disk.cutPower()
   await disk.mount()
   t.equal(sh(disk, 'head -c 8 "a log"'), '00001000')
+})
+
+t.test('a file that is deleted just before its bit is flipped gives way to the next', async (t) => {
+  const disk = await created('race')
+  sh(disk, 'seq 999 >segment; printf 00 >log')
+  const run: typeof platform.processes.run = (options) => {
+    if (options.args.includes('flip-bit')) sh(disk, 'rm -f segment')
+    return platform.processes.run(options)
+  }
+  const racing = diskAt('race', 'race', { files, processes: { ...platform.processes, run } })
+  t.same(await racing.flipBit(), { file: 'log', offset: 1 })
 })
 
 t.test('a missing or damaged image is an error, and is not replaced', async (t) => {

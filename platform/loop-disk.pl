@@ -8,6 +8,7 @@ use strict;
 use Fcntl qw(O_DIRECTORY O_NOFOLLOW O_NONBLOCK O_RDONLY O_RDWR O_SYNC);
 
 my ($image, $mount_point, $operation, @operands) = @ARGV;
+my $ENOENT = 2;
 my ($LOOP_MAJOR, $LOOP_GET_STATUS64, $FS_IOC_SHUTDOWN, $NOLOGFLUSH) = (7, 0x4C05, 0x8004587D, 2);
 
 sub refuse {
@@ -42,11 +43,12 @@ if ($operation eq 'shut-down') {
   die "unknown operation $operation\n";
 }
 
-# Prints the offset, or nothing if the file has only zeros. Logs are often preallocated, so the zeros at the
-# end do not count towards the middle.
+# Prints the offset, or nothing if the file has only zeros or has just been deleted. Logs are often
+# preallocated, so the zeros at the end do not count towards the middle.
 sub flip_bit {
   my ($path) = @_;
-  sysopen(my $file, $path, O_RDWR | O_NOFOLLOW | O_NONBLOCK | O_SYNC) or die "open $path: $!\n";
+  sysopen(my $file, $path, O_RDWR | O_NOFOLLOW | O_NONBLOCK | O_SYNC) or $! == $ENOENT or die "open $path: $!\n";
+  return if !defined fileno($file);
   -f $file && (stat _)[0] == $device or refuse("$path is not one of its files");
   my ($position, $length) = (0, 0);
   while (my $count = sysread($file, my $chunk, 1 << 20) // die "read $path: $!\n") {

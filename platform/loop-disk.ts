@@ -103,7 +103,7 @@ export class LoopDisk {
    */
   flipBit(): Promise<{ readonly file: string; readonly offset: number } | undefined> {
     return this.#whileMounted(async () => {
-      const filter = ['-xdev', '-type', 'f', '-size', '+0']
+      const filter = ['-ignore_readdir_race', '-xdev', '-type', 'f', '-size', '+0']
       const listing = await this.#guarded('run', 'find', 'data', ...filter, '-printf', '%T@ %s %P\\0')
       for (const file of largestInUseFirst(listing)) {
         const offset = await this.#guarded('flip-bit', `data/${file}`)
@@ -176,9 +176,13 @@ export class LoopDisk {
     await this.#run('sync', this.image.slice(0, this.image.lastIndexOf('/')))
   }
 
-  /** fallocate runs out of space, but on ext4 the file keeps the blocks that it got. */
+  /**
+   * fallocate runs out of space, but on ext4 the file keeps the blocks that it got. A disk that is full
+   * already is not touched, because a backup needs its image to stay the same.
+   */
   async #fill(): Promise<void> {
-    const script = 'fallocate -l "$0" ballast 2>&1 | grep "No space left" && sync ballast'
+    const script = `[ "$(stat -f -c %a .)" = 0 ] && exit
+      fallocate -l "$0" ballast 2>&1 | grep "No space left" && sync ballast`
     await this.#guarded('run', 'sh', '-c', script, String(this.#host.files.stat(this.image)?.sizeBytes))
   }
 

@@ -29,12 +29,12 @@ const eraseNetworkScript = `
 const noFaults = wantedState({ processes: [], machines: [] }, [])
 
 export class KernelFaults {
+  /** Until `settle`, the nodes whose disks a power cut has shut down. They must boot even if it has failed. */
+  readonly shutDown = new Set<string>()
   readonly #host: Host
   readonly #found: FoundCluster
   readonly #packets: PacketFaults
   readonly #volumes: VolumeFaults
-  /** The nodes whose disks a power cut has shut down. */
-  readonly #shutDown = new Set<string>()
   #network: WantedNetwork = noFaults.network
   /** The rules could not be written, and must be tried again. */
   #isStale = false
@@ -111,23 +111,23 @@ export class KernelFaults {
     }
     await signalPods(this.#host, killed, 'SIGKILL')
     const cuts = begun.flatMap((one) => (one.kind === 'power-cut' && 'node' in one.target ? one.target : []))
-    for (const { node } of cuts) this.#shutDown.add(node)
+    for (const { node } of cuts) this.shutDown.add(node)
     await Promise.all(cuts.map((target) => this.#volumes.cutPower(target)))
     return results
   }
 
   async settle({ frozen, nodesOff, network, fullDisks }: WantedState): Promise<void> {
     if (!this.isMarked) return
+    const due = new Set([...nodesOff].filter((node) => !this.#erased.has(node)).concat(...this.shutDown))
     const former = this.#frozen
       ? this.#podsUnder(this.#frozen.filter((one) => !frozen.includes(one)))
       : this.#pods()
     await signalPods(
       this.#host,
-      former.filter((pod) => !frozen.some((one) => covers(one, pod))),
+      former.filter((pod) => !due.has(pod.node) && !frozen.some((one) => covers(one, pod))),
       'SIGCONT',
     )
     this.#frozen = frozen
-    const due = new Set([...nodesOff].filter((node) => !this.#erased.has(node)).concat(...this.#shutDown))
     await Promise.all([...due].map((node) => this.#erase(node)))
     this.#erased = nodesOff
     if (frozen.length + fullDisks.length === 0 && deepEqual(network, noFaults.network) && !this.#isStale)
@@ -167,17 +167,15 @@ export class KernelFaults {
   /** Leaves a node as its kubelet would find it after a reboot. */
   async #erase(node: string): Promise<void> {
     const { files, processes } = this.#host
-    await signalPods(
-      this.#host,
-      this.#pods().filter((pod) => pod.node === node),
-      'SIGKILL',
-    )
+    const target = { kind: 'node', name: node, node } as const
+    const wasCut = this.shutDown.delete(node)
+    await signalPods(this.#host, this.#podsUnder([target]), 'SIGKILL')
     await this.#runIn(node, ['sh'], eraseNetworkScript)
     const mountInfo = `${this.#processDirectory()}/mountinfo`
     const readText = (path: string) => files.readText(path === mountInfoPath ? mountInfo : path)
     for (const part of ['containers', 'pods', 'sandboxes'])
       await unmountUnder({ files: { ...files, readText }, processes }, `${this.#rootOf(node)}/${part}`)
-    if (this.#shutDown.delete(node)) await this.#volumes.remount({ kind: 'node', name: node, node })
+    if (wasCut) await this.#volumes.remount(target)
     try {
       recordPowerLoss(files, this.#rootOf(node))
     } catch (error) {

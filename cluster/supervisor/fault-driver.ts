@@ -134,9 +134,10 @@ export class SupervisorDriver implements FaultDriver {
   async settle(wanted: WantedState): Promise<void> {
     const processes = this.#options.cluster.processes.map(({ name }) => this.#options.process(name))
     const isOff = (name: string) => wanted.processes.get(name) === 'off'
-    await Promise.all(
-      processes.filter((one) => isOff(one.name) && one.view().phase !== 'down').map((one) => one.kill()),
-    )
+    const ending = this.#options.cluster.processes
+      .filter(({ name, node }) => isOff(name) || (node && this.kernel?.shutDown.has(node)))
+      .map(({ name }) => this.#options.process(name))
+    await Promise.all(ending.filter((one) => one.view().phase !== 'down').map((one) => one.kill()))
     for (const spec of this.#needingSilence(wanted))
       this.#heldPorts.set(spec.name, await holdPorts(this.#options.platform, spec))
     for (const [name, ports] of this.#heldPorts)

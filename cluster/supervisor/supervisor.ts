@@ -451,9 +451,10 @@ export class Supervisor {
 
   async #syncFaults(adopted?: readonly ActiveFault[]): Promise<void> {
     if (this.faults.list().length === 0 && adopted === undefined) return
-    await this.faults
-      .sync(adopted)
-      .catch((error: unknown) => this.log.warn('cannot maintain the injected faults', { error }))
+    await this.faults.sync(adopted).catch((error: unknown) => {
+      this.log.warn('cannot maintain the injected faults', { error })
+      this.#recordFaults() // sets the timer for the next attempt
+    })
   }
 
   /** Tells the watchdog and the record of elections. A process records its own kills and pauses. */

@@ -38,6 +38,7 @@ function setUp() {
   const { clock } = world.startProcess({ name: 'test', machine: world.machine('test') }).platform
   const healthy = wantedState(layout, [])
   const cluster = { apply: healthy, settle: healthy, broken: '', podUid: 'first' }
+  const struck: string[] = []
   const step = (name: string) => async (wanted: WantedState) => {
     Object.assign(cluster, { [name]: wanted })
     if (cluster.broken === name) throw new Error(`${name} is broken`)
@@ -48,9 +49,13 @@ function setUp() {
     isGone: (target) => target.kind === 'pod' && target.uid !== cluster.podUid,
     prepare: step('prepare'),
     apply: step('apply'),
+    strike: async (begun) => {
+      struck.push(...begun.map(({ kind }) => kind))
+      return new Map()
+    },
     settle: step('settle'),
   })
-  return { world, cluster, faults, healthy, scheduled: scheduledIn(faults) }
+  return { world, cluster, faults, healthy, struck, scheduled: scheduledIn(faults) }
 }
 
 t.test('a change that fails at any step is undone, and the advice ends every fault', async (t) => {
@@ -92,6 +97,14 @@ t.test('a command ends the faults that are in its way, and names them', async (t
   t.same(started?.ended?.map(describeActive), ['m1 is down', 'n1 is frozen'])
   await t.rejects(act(faults, 'pause', ['m2', 'node/n9']), /the nodes are n1, n2, n3/)
   t.same(faults.list().map(describeActive), ['a1 is down', 'n1 is cut off'])
+})
+
+t.test('a successor completes a power cut, once', async (t) => {
+  const [first, successor] = [setUp(), setUp()]
+  await act(first.faults, 'power-cut', ['n1'])
+  await successor.faults.sync(first.faults.list())
+  await successor.faults.sync()
+  t.same(successor.struck, ['power-cut'])
 })
 
 t.test('overlapping delays add up, and losses are independent', async (t) => {

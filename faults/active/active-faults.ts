@@ -118,7 +118,8 @@ export class ActiveFaults {
       for (const fault of adopted)
         if (fault.kind === 'split') this.#lastPartition = Math.max(this.#lastPartition, fault.number ?? 0)
       await this.#dropFinished()
-      await this.#reconcile([])
+      // The predecessor may have died before it reached the disks. A second cut loses nothing more.
+      await this.#reconcile(this.#active.filter((one) => one.kind === 'power-cut' && adopted.includes(one)))
     })
   }
 

@@ -1,10 +1,11 @@
 /** What the faults of disks do to a pod's files and to real databases, and what a node keeps for itself. */
-import { execFile } from 'node:child_process'
+import { execFile, execFileSync } from 'node:child_process'
 import { readdirSync, readFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { promisify } from 'node:util'
 import t from 'tap'
 import { nodes } from '../../../api/core/node.ts'
+import { defined } from '../../../platform/assert.ts'
 import { testTimeoutMs as timeout } from '../cluster.ts'
 import { etcd, nats } from './databases.ts'
 import { requireLoopDisks } from './loop-devices.ts'
@@ -115,4 +116,21 @@ t.test('a fault of a claim spares the retained volume of an earlier one', { time
   await cluster.faults.run([{ kind: 'bit-flip', target: 'pvc/b', ...now }])
   t.equal(await inPod('b', 'cat /data/log'), '22223222')
   t.equal(readFileSync(`${disksOf('n2')}/${retained}/data/log`, 'utf8'), '00001000')
+})
+
+t.test('a node boots again after a power cut that fails halfway', { timeout }, async (t) => {
+  const [, before] = await nodeInfos()
+  // The guard refuses the retained disk, which no kubelet mounts again.
+  const retained = readdirSync(disksOf('n2')).find(
+    (name) => readFileSync(`${disksOf('n2')}/${name}/data/log`, 'utf8') === '00001000',
+  )
+  execFileSync('mount', [
+    '-t',
+    'tmpfs',
+    'tmpfs',
+    `${disksOf('n2')}/${defined(retained, 'the retained disk')}`,
+  ])
+  await t.rejects(cluster.faults.powerCut('node/n2'), /not on a loop device/)
+  await cluster.waitFor('a new boot id', async () => (await nodeInfos())[1]?.bootID !== before?.bootID)
+  t.equal(await inPod('b', 'echo works >/data/new && cat /data/new'), 'works\n')
 })
