@@ -47,8 +47,8 @@ export interface Backend {
   kubeconfig(): string
   kubeconfigPath(): string
   status(): Promise<readonly ProcessState[]>
-  /** `name` is not a role. */
-  act(action: Action, name: string): Promise<{ readonly name: string; readonly changed: boolean }>
+  /** Hits all targets at one instant. They are not roles. */
+  act(action: Action, names: readonly string[]): Promise<readonly { name: string; changed?: boolean }[]>
   partition(groups: GroupNames): Promise<unknown>
   /** Begins a fault of a schedule. */
   readonly inject: Target['inject']

@@ -24,7 +24,7 @@ export function createFaults(
         `cannot ${action} the ${target}, which is already running: pass the name that kill or pause returned`,
       )
     const names = await resolve(action, [target], before)
-    const changes = await Promise.all(names.map((name) => open().act(action, name)))
+    const changes = await open().act(action, names)
     for (const { name } of changes.filter(({ changed }) => !changed)) {
       const reason =
         state && action !== 'cut'

@@ -3,7 +3,7 @@
  * `track`, so that it settles even if the simulation stops.
  */
 import type { ApiClient } from '../client/index.ts'
-import { actOnOne, partition } from '../faults/active/commands.ts'
+import { act, partition } from '../faults/active/commands.ts'
 import { parseTarget } from '../faults/active/fault-target.ts'
 import { injectorOf, scheduledIn } from '../faults/active/injector.ts'
 import { sleep } from '../platform/clock.ts'
@@ -31,7 +31,7 @@ export function memoryBackend(
     track,
     adopt: (client) => trackedClient(client, track),
     status: async () => cluster.status(),
-    act: (action, name) => trackLookups([name], actOnOne(cluster.faults, action, name)),
+    act: (action, names) => trackLookups(names, act(cluster.faults, action, names)),
     partition: (groups) => trackLookups(groups.flat(), partition(cluster.faults, groups)),
     inject: injectorOf(clock, scheduledIn(cluster.faults)),
     heal: () => cluster.faults.end(() => true),

@@ -142,10 +142,7 @@ function connect(platform: Platform, { cluster, dir }: EphemeralCluster, stop: (
     kubeconfig: () => files.readText(kubeconfig),
     kubeconfigPath: () => kubeconfig,
     status: async () => statesOf(await control.status()),
-    act: async (action, target) => {
-      const { name, changed = true } = await control.act(action, target).catch(explain)
-      return { name, changed }
-    },
+    act: (action, names) => control.actOnAll(action, names).catch(explain),
     partition: (groups) => control.partition(groups).catch(explain),
     inject: injectorOf(clock, { ...control, begin: (faults) => control.begin(faults).catch(explain) }),
     heal: () => control.act('heal', 'all'),

@@ -9,10 +9,10 @@ export async function resetCluster(backend: Backend, { objects }: Snapshot): Pro
   const writers = (await backend.status())
     .map(({ name }) => name)
     .filter((name) => isOfKind(name, 'controller-manager', 'scheduler'))
-  await Promise.all(writers.map((name) => backend.act('kill', name)))
+  await backend.act('kill', writers)
   try {
     await backend.track(rewind(backend.platform, backend.store(), objects))
   } finally {
-    await Promise.all(writers.map((name) => backend.act('start', name)))
+    await backend.act('start', writers)
   }
 }

@@ -438,7 +438,7 @@ export class Supervisor {
     const results = await act(this.faults, action, names)
     // A process without a fault may be waiting for its next restart.
     if (action === 'start') await this.start(({ name }) => names.includes(name))
-    return results.map(({ target: { name, kind }, atMs = base.atMs, evidence, ...result }): Acted => {
+    return results.map(({ name, kind, atMs = base.atMs, evidence, ...result }): Acted => {
       const { pid = null, phase = 'running' } = views.find((view) => view.name === name) ?? {}
       log.info(`${action} ${name}, as requested`, { pid })
       const changed = result.changed || (action === 'start' && phase !== 'running')

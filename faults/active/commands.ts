@@ -20,7 +20,8 @@ import { type GroupNames, parsePartition } from './partition.ts'
 
 interface ActionResult {
   /** What the action was applied to, which for `start m2` can be its machine. */
-  readonly target: FaultTarget
+  readonly name: string
+  readonly kind: FaultTarget['kind']
   readonly changed: boolean
   readonly atMs?: number | undefined
   readonly evidence?: string | undefined
@@ -48,12 +49,7 @@ export async function act(
   const effect = effectsOfActions[action]
   const targets = names.map((name) => targetOf(faults.layout, effect.kind, name))
   const begun = await faults.begin(targets.map((target) => ({ ...effect, target })))
-  return targets.map((target, at) => ({ ...begun[at], target, changed: begun[at] !== undefined }))
-}
-
-export async function actOnOne(faults: ActiveFaults, action: Action, name: string) {
-  const [result] = await act(faults, action, [name])
-  return { name: result?.target.name ?? name, changed: result?.changed === true }
+  return targets.map((target, at) => ({ ...begun[at], ...target, changed: begun[at] !== undefined }))
 }
 
 /** @returns the name with which `heal` ends it @throws FaultRefused */
@@ -99,7 +95,7 @@ async function recover(
   if (action === 'resume' && ended.length === 0 && faults.wanted().processes.has(name))
     throw new FaultRefused('E_NOT_RUNNING', `cannot resume ${name}`, 'it is down', `skedia start ${name}`)
   const [target = given] = ended.flatMap((one) => ('target' in one && !isOfProcess(one) ? one.target : []))
-  return { target, changed: ended.length > 0, ended }
+  return { ...target, changed: ended.length > 0, ended }
 }
 
 /** `status` shows such a fault in the row of its process, or among the impairments. */

@@ -1,6 +1,6 @@
 /** The connections, controllers and invariants that a test has added to its cluster. */
 import { ActiveFaults } from '../../faults/active/active-faults.ts'
-import { actOnOne } from '../../faults/active/commands.ts'
+import { act } from '../../faults/active/commands.ts'
 import { injectorOf, scheduledIn } from '../../faults/active/injector.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { warn, warnOfUnknownOptions } from '../../platform/node/warnings.ts'
@@ -43,8 +43,10 @@ export class Attachments {
     return {
       ...backend,
       status: () => this.#status(),
-      act: (action, name) =>
-        this.#controllers.has(name) ? actOnOne(faults, action, name) : backend.act(action, name),
+      act: (action, names) =>
+        names.some((name) => this.#controllers.has(name))
+          ? act(faults, action, names)
+          : backend.act(action, names),
       inject: (fault) => (this.#controllers.has(fault.target) ? inject : backend.inject)(fault),
       heal: async () => {
         for (const { proxy } of this.#connections) proxy.faults.heal()
