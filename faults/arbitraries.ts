@@ -124,16 +124,19 @@ function simultaneousFaults(
   const half = Math.floor(targets.length / 2)
   const some = (minLength: number, maxLength = minLength) =>
     fc.shuffledSubarray([...targets], { minLength, maxLength })
+  const minorities = some(1, Math.max(1, half))
   if (!isTargetedKind(kind))
-    return some(1, Math.max(1, half)).map(([target = '', ...others]) => [
+    return minorities.map(([target = '', ...others]) => [
       { kind: 'split', target, with: others, from: ['rest'] },
     ])
-  const counts = kind === 'kill' || isPowerLoss(kind) ? [1, half + 1, targets.length] : [1]
+  // Users pin seeds, and any other way to draw one target would change their schedules.
+  const groups =
+    kind === 'kill' || isPowerLoss(kind)
+      ? fc.oneof(...[1, half + 1, targets.length].map((count) => some(Math.min(count, countMax))))
+      : minorities.map((names) => names.slice(0, 1))
   const effects =
     kind === 'isolate' ? fc.constant({ kind, direction: 'both' } as const) : effectsOf(kind, { members: [] })
-  return fc
-    .tuple(effects, fc.oneof(...counts.map((count) => some(Math.min(count, countMax)))))
-    .map(([effect, names]) => names.map((target) => ({ ...effect, target })))
+  return fc.tuple(effects, groups).map(([effect, names]) => names.map((target) => ({ ...effect, target })))
 }
 
 /** The same schedules, which shrink as those of `schedules` do. */

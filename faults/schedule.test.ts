@@ -48,6 +48,25 @@ t.test('crashes often hit one, most and all of the targets at one instant', (t) 
   t.end()
 })
 
+t.test('without crashes, a seed gives the schedules that it gave in 0.7.0', (t) => {
+  const kinds = ['pause', 'isolate', 'partition'] as const
+  const targeted = targetedSchedules({
+    targets: ['n1', 'n2', 'n3', 'n4', 'n5'],
+    kinds,
+    timeMs: 1000,
+    countMax: 2,
+  })
+  const describe = (faults: Schedule) =>
+    faults.map(({ kind, target, atMs }) => `${kind} ${target} ${atMs}`).join(', ')
+  t.same(fc.sample(targeted, { seed: 233, numRuns: 4 }).map(describe), [
+    'isolate n1 168, split n3 900',
+    'isolate n5 42, split n3 657',
+    'pause n5 42, split n1 657',
+    'pause n1 45, isolate n3 98',
+  ])
+  t.end()
+})
+
 t.test('each partition topology cuts the expected links', (t) => {
   const unreachable = (fault: FaultEffect) => {
     const links = linksOf({ ...fault, target: 'm2' }, { members, hosts: members })
