@@ -29,7 +29,7 @@ const eraseNetworkScript = `
 const noFaults = wantedState({ processes: [], machines: [] }, [])
 
 export class KernelFaults {
-  /** Until `settle`, the nodes whose disks a power cut has shut down. They must boot even if it has failed. */
+  /** Until `settle`, the nodes whose disks a power cut has shut down. They boot even if it fails. */
   readonly shutDown = new Set<string>()
   readonly #host: Host
   readonly #found: FoundCluster

@@ -1,6 +1,6 @@
 /** What the faults of disks do to a pod's files and to real databases, and what a node keeps for itself. */
 import { execFile, execFileSync } from 'node:child_process'
-import { readdirSync, readFileSync } from 'node:fs'
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { promisify } from 'node:util'
 import t from 'tap'
@@ -124,12 +124,10 @@ t.test('a node boots again after a power cut that fails halfway', { timeout }, a
   const retained = readdirSync(disksOf('n2')).find(
     (name) => readFileSync(`${disksOf('n2')}/${name}/data/log`, 'utf8') === '00001000',
   )
-  execFileSync('mount', [
-    '-t',
-    'tmpfs',
-    'tmpfs',
-    `${disksOf('n2')}/${defined(retained, 'the retained disk')}`,
-  ])
+  const mountPoint = `${disksOf('n2')}/${defined(retained, 'the retained disk')}`
+  execFileSync('mount', ['-t', 'tmpfs', 'tmpfs', mountPoint])
+  // Without this file, the supervisor would repair the mount before the cut.
+  writeFileSync(`${mountPoint}/ballast`, '')
   await t.rejects(cluster.faults.powerCut('node/n2'), /not on a loop device/)
   await cluster.waitFor('a new boot id', async () => (await nodeInfos())[1]?.bootID !== before?.bootID)
   t.equal(await inPod('b', 'echo works >/data/new && cat /data/new'), 'works\n')
