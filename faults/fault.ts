@@ -251,9 +251,6 @@ export interface Injection {
   readonly evidence?: string | undefined
 }
 
-/** The evidence of a power cut begins with this if it has hit the disk of a claim. */
-export const unsyncedDataDropped = 'dropped the unsynced data of'
-
 /** Says what is wrong with a fault that a user has written. `more` are further fields that it needs. */
 export function flawOf(fault: UntimedFault, more?: Record<string, Parameter<unknown>>): string | undefined {
   if (!Object.hasOwn(faultKinds, fault?.kind)) return 'there is no such kind of fault'

@@ -1,6 +1,6 @@
 /** The faults of volumes that have a disk of their own. Directories and hostPaths are never touched. */
 import { type FaultTarget, isMember, processesOf } from '../../faults/active/fault-target.ts'
-import { unsyncedDataDropped } from '../../faults/fault.ts'
+import { unsyncedDataDropped } from '../../faults/misses.ts'
 import { FaultRefused } from '../../faults/refusal.ts'
 import { readStoredVolumes, type StoredVolume } from '../../kubelet/volumes/volume-disks.ts'
 import { defined } from '../../platform/assert.ts'

@@ -3,6 +3,7 @@ import type { Injection } from '../../faults/fault.ts'
 import type { TraceEvent } from '../../trace/events.ts'
 import type { Span } from '../../trace/trace.ts'
 import { byName, duration, patternOf } from '../../trace/wording.ts'
+import { hasCutNoDisk } from '../../faults/misses.ts'
 
 /** A write, or an operation of the user's model. While it is pending, it is `unknown` and has no error. */
 export interface Attempt {
@@ -64,7 +65,8 @@ export function coverageOf(
   const late = attempts.filter((attempt) => attempt.isWrite && periodOf(attempt, span) === 'after')
   if (late.length > 0 && !late.some(isAcknowledged))
     warnings.push('no write succeeded after the faults; the clients may not have reconnected')
-  if (faults.some(({ evidence }) => evidence?.includes('syncing was not tested')))
+  if (hasCutNoDisk(faults)) warnings.push('syncing was not tested: no power cut hit the disk of a claim')
+  else if (faults.some(({ evidence }) => evidence?.includes('syncing was not tested')))
     warnings.push(
       'syncing was not tested on volumes that are directories: they keep data that was not synced',
     )
