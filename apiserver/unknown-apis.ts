@@ -2,7 +2,6 @@
  * A client takes a 404 to mean that its object was deleted. So before a request for an unknown API is routed,
  * this replica catches up with the store's CRDs and APIServices. If it cannot, the request fails with 5xx.
  */
-import { serviceUnavailable } from '../api/meta/status.ts'
 import { apiOfPath } from './aggregation/remote-api.ts'
 import type { Parts } from './parts.ts'
 import type { Exchange } from './pipeline/exchange.ts'
@@ -13,22 +12,18 @@ export function withCurrentApis<R>(
   route: (exchange: Exchange) => Promise<R>,
 ): (exchange: Exchange) => Promise<R> {
   const { aggregator, customResources } = parts
-  const catchUp = async ({ info, signal }: Exchange): Promise<void> => {
-    await Promise.all([customResources.catchUp(signal), aggregator.catchUp(signal)])
-    const api = unknownApiOf(parts, info)
-    if (api?.version === '' && aggregator.isUnavailable(api.group))
-      throw serviceUnavailable(`no server of the API group ${api.group} is available`)
-  }
+  const catchUp = ({ signal }: Exchange) =>
+    Promise.all([customResources.catchUp(signal), aggregator.catchUp(signal)])
   return (exchange) =>
-    unknownApiOf(parts, exchange.info) ? catchUp(exchange).then(() => route(exchange)) : route(exchange)
+    isOfUnknownApi(parts, exchange.info) ? catchUp(exchange).then(() => route(exchange)) : route(exchange)
 }
 
-function unknownApiOf({ kinds, aggregator }: Parts, info: RequestInfo): ReturnType<typeof apiOfPath> {
-  if (info.isResource && kinds.find(info.group, info.version, info.resource)) return undefined
+function isOfUnknownApi({ kinds, aggregator }: Parts, info: RequestInfo): boolean {
+  if (info.isResource && kinds.find(info.group, info.version, info.resource)) return false
   const api = aggregator.find(info.path) ? undefined : apiOfPath(info.path)
-  if (api === undefined || info.isResource) return api
+  if (api === undefined) return false
   const isLocal = kinds
     .all()
     .some(({ group, version }) => group === api.group && ['', version].includes(api.version))
-  return isLocal ? undefined : api
+  return info.isResource || !isLocal
 }

@@ -182,12 +182,20 @@ void t.test('OpenAPI merges aggregated paths and types without replacing local o
   await world.close()
 })
 
-void t.test('a group appears in discovery as soon as it has served a request', async (t) => {
+void t.test('as in kube-apiserver 1.34, an API is listed as stale until it has responded', async (t) => {
   const world = await started()
+  const headers = { accept: 'application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList' }
+  const listed = async () =>
+    JSON.parse((await world.call('GET', '/apis', undefined, { headers })).text).items.at(-1)
   await startExtensionServer(world, [])
-  t.notMatch((await world.call('GET', '/apis')).text, 'metrics.example.com')
+  t.same(await listed(), {
+    metadata: { name: 'metrics.example.com' },
+    versions: [{ version: 'v1beta1', freshness: 'Stale' }],
+  })
+  t.match((await world.call('GET', '/apis')).text, 'metrics.example.com/v1beta1')
+  t.notMatch((await world.call('GET', '/openapi/v3')).text, 'metrics.example.com')
   t.equal((await world.call('GET', `${path}/meters`)).status, 200)
-  t.match((await world.call('GET', '/apis')).text, 'metrics.example.com')
+  t.match(await listed(), { versions: [{ freshness: 'Current', resources: [{ resource: 'meters' }] }] })
   await world.close()
 })
 
@@ -224,7 +232,7 @@ void t.test('an API is not reported as missing while the APIServices are not loa
       ? Promise.reject(new StoreError('no-leader', 'no leader'))
       : range(request)
   await world.settle(world.launch('a2'))
-  for (const each of paths)
+  for (const each of [...paths, '/apis'])
     t.equal((await world.call('GET', each, undefined, { server: 'a2' })).status, 503, each)
   world.store.range = range
   t.equal((await world.call('GET', '/apis/other.example.com/v1/a', undefined, { server: 'a2' })).status, 404)
@@ -237,6 +245,6 @@ for (const each of paths)
       store.areWatchesStalled = true
       store.supportsProgress = false
     })
-    t.equal((await world.call('GET', each)).status, 503)
+    t.equal((await world.call('GET', each)).status, each === '/apis/metrics.example.com' ? 200 : 503)
     await world.close()
   })

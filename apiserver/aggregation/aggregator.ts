@@ -58,7 +58,8 @@ export interface AggregatorParts extends ReadSources {
 /** The discovery data of an extension server. */
 export interface RemoteDiscovery {
   readonly api: RemoteApi
-  readonly resources: APIResourceList
+  /** Undefined while the server is unavailable. */
+  readonly resources: APIResourceList | undefined
 }
 
 const kind = anyKind(apiServices)
@@ -117,7 +118,7 @@ export class Aggregator {
   }
 
   discovered(): readonly RemoteDiscovery[] {
-    return [...this.#known.values()].flatMap(({ api, resources }) => (resources ? [{ api, resources }] : []))
+    return [...this.#known.values()]
   }
 
   /** Fetches the extension servers' OpenAPI v2 documents on demand, and caches them for 30 seconds. */
@@ -142,12 +143,10 @@ export class Aggregator {
     return named && this.#known.get(`${named.group}/${named.version}`)?.api
   }
 
-  /**
-   * Whether the group is registered, but missing from discovery because none of its servers has responded.
-   */
-  isUnavailable(group: string): boolean {
-    const versions = [...this.#known.values()].filter(({ api }) => api.group === group)
-    return versions.length > 0 && versions.every(({ resources }) => resources === undefined)
+  /** Waits for the first list of APIServices. Discovery accepts a stale one. @throws StoreError */
+  async load(signal: AbortSignal): Promise<void> {
+    this.#sync()
+    if (this.#revision === 0) await this.catchUp(signal)
   }
 
   /** Waits until every APIService that was acknowledged before this call is known. @throws StoreError */
@@ -169,8 +168,7 @@ export class Aggregator {
         ...(body.length === 0 ? {} : { body }),
         signal,
       })
-      // A client that got a response expects to find the group in discovery, so do not wait for the next
-      // poll.
+      // A client that got a response expects its resource in discovery, so do not wait for the next poll.
       const known = this.#known.get(`${api.group}/${api.version}`)
       if (known && known.resources === undefined && response.status < 300) await this.#tryCheck(known, signal)
       return { status: response.status, headers: proxyResponseHeaders(response.headers), body: response.body }
@@ -248,6 +246,7 @@ export class Aggregator {
         continue
       }
       this.#known.set(key, { api, client: this.#clientOf(api), resources: undefined, checkedAtMs: 0 })
+      this.#version += 1
     }
     for (const { client } of before.values()) client.close()
     if (before.size > 0) this.#version += 1

@@ -16,6 +16,7 @@ import {
   groupVersionText,
   legacyResources,
   type ServedGroup,
+  type ServedVersion,
   servedGroups,
   withRemote,
 } from './groups.ts'
@@ -107,13 +108,7 @@ export class Discovery {
       metadata: {},
       items: groups.map(({ group, versions }) => ({
         metadata: group === '' ? {} : { name: group },
-        versions: versions.map((served) => ({
-          version: served.version,
-          resources: served.remote
-            ? aggregatedRemote({ group, version: served.version }, served.remote)
-            : aggregatedResources(served.kinds),
-          freshness: 'Current',
-        })),
+        versions: versions.map((served) => aggregatedEntry(group, served)),
       })),
     }
   }
@@ -177,6 +172,13 @@ export class Discovery {
     this.#documents.set(key, document)
     return document
   }
+}
+
+/** An unavailable API stays listed. Clients would take its absence to mean that its objects are gone. */
+function aggregatedEntry(group: string, { version, kinds, remote }: ServedVersion): object {
+  if (remote === 'unavailable') return { version, freshness: 'Stale' }
+  const resources = remote ? aggregatedRemote({ group, version }, remote) : aggregatedResources(kinds)
+  return { version, resources, freshness: 'Current' }
 }
 
 function groupEntry({ group, versions }: ServedGroup) {

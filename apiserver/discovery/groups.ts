@@ -12,7 +12,7 @@ export interface ServedVersion {
   readonly version: string
   readonly kinds: readonly Kind[]
   /** The resources reported by an extension server. If set, `kinds` is empty. */
-  readonly remote?: readonly APIResource[]
+  readonly remote?: readonly APIResource[] | 'unavailable'
 }
 
 export interface ServedGroup {
@@ -55,7 +55,15 @@ export function withRemote(
         (a, b) =>
           b.api.versionPriority - a.api.versionPriority || compareVersions(a.api.version, b.api.version),
       )
-      .map(({ api, resources }) => ({ version: api.version, kinds: [], remote: resources.resources }))
+      .map(
+        ({ api, resources }): ServedVersion => ({
+          version: api.version,
+          kinds: [],
+          remote: resources?.resources ?? 'unavailable',
+        }),
+      )
+    for (const local of own.find((one) => one.group === group)?.versions ?? [])
+      if (!versions.some(({ version }) => version === local.version)) versions.push(local)
     const priority = Math.max(...members.map(({ api }) => api.groupPriority))
     return { group, versions, priority }
   })

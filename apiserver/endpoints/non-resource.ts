@@ -29,7 +29,8 @@ export async function serveNonResource(
   if (path === '/metrics') return await metrics(parts)
   if (path === '/metrics/slis') return text(await parts.health.expose())
   if (path === '/') return json({ paths: rootPaths })
-  if (path.startsWith('/apis') || path.startsWith('/openapi')) await parts.customResources.tryCatchUp(signal)
+  if (path.startsWith('/apis') || path.startsWith('/openapi'))
+    await Promise.all([parts.customResources.tryCatchUp(signal), parts.aggregator.load(signal)])
   const response =
     (await serveHealth(parts, path, query)) ??
     documents.zPages(path, headers['accept']) ??

@@ -135,7 +135,7 @@ export class OpenApi {
         { serverRelativeURL: `/openapi/v3${path}?hash=${hash}` },
       ]),
     )
-    for (const { api } of this.#aggregator.discovered()) {
+    for (const { api } of this.#aggregator.discovered().filter(({ resources }) => resources)) {
       const path = rootPath(api.group, api.version)
       paths[path.slice(1)] = { serverRelativeURL: `/openapi/v3${path}` }
     }

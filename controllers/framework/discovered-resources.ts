@@ -16,7 +16,7 @@ export interface DiscoveredResource extends Resource {
 export interface Discovered {
   /** Each in the version that the server prefers. */
   readonly resources: readonly DiscoveredResource[]
-  /** The `group/version` of every API. */
+  /** The `group/version` of every available API. */
   readonly versions: ReadonlySet<string>
   /** The `group/version` of each unavailable API, whose resources are unknown. */
   readonly unknown: readonly string[]
@@ -33,8 +33,8 @@ async function discoverResources(client: ApiClient, signal: AbortSignal): Promis
 type Registrations = readonly [readonly ApiObject[], readonly APIService[]]
 
 /**
- * For a caller that must overlook no object. Discovery alone does not suffice: it omits an extension server
- * that is down, and a CRD that serves no version or that this apiserver has not seen yet.
+ * For a caller that must overlook no object. Discovery alone does not suffice: it omits a CRD that serves no
+ * version, and any API that this apiserver has not seen yet.
  * @param cached replaces the live lists of CRDs and APIServices
  * @throws ApiError, NetworkError
  */
@@ -70,7 +70,7 @@ export async function discoverStoredResources(
   const omitted = services
     .flatMap(({ spec }) => (spec?.service ? `${spec.group}/${spec.version}` : []))
     .filter((api) => !discovered.versions.has(api))
-  const unknown = [...discovered.unknown, ...omitted].filter((api) => !metricsApi.test(api))
+  const unknown = [...new Set([...discovered.unknown, ...omitted])].filter((api) => !metricsApi.test(api))
   return { resources, versions: apis, unknown }
 }
 
@@ -86,8 +86,8 @@ export function discoveredIn(document: unknown): Discovered {
     const group = textAt(item, ['metadata', 'name'])
     for (const served of listAt(item, ['versions'])) {
       const version = textAt(served, ['version'])
-      versions.add(`${group}/${version}`)
       if (valueAt(served, ['freshness']) === 'Stale') unknown.push(`${group}/${version}`)
+      else versions.add(`${group}/${version}`)
       for (const each of listAt(served, ['resources'])) {
         const resource = textAt(each, ['resource'])
         const name = `${resource}.${group}`
