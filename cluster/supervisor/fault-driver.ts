@@ -32,6 +32,8 @@ interface DriverOptions {
   readonly faultToken: string
   readonly health: HttpClient
   readonly process: (name: string) => SupervisedProcess
+  /** False if the process must stay down when its fault ends, as a member must during a recovery. */
+  readonly mayStart: (name: string) => boolean
   /** Called at the first effect of each change, before the cluster can react to it. */
   readonly onChange: () => void
   /** Resolves when the load balancer applies `balancerLinks`. */
@@ -185,7 +187,7 @@ export class SupervisorDriver implements FaultDriver {
   async #release(process: SupervisedProcess, wanted: WantedState): Promise<void> {
     const state = wanted.processes.get(process.name)
     if (state === 'killed' || state === 'off') return
-    if (process.view().phase === 'down') await process.start()
+    if (process.view().phase === 'down' && this.#options.mayStart(process.name)) await process.start()
     if (process.view().isPaused === (state === 'paused')) return
     if (state === 'paused') process.pause()
     else if (process.resume()) await this.#ports.confirm(process.name)

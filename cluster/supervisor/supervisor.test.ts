@@ -5,6 +5,7 @@ import { silentMetrics } from '../../platform/metrics.ts'
 import { type ByteSource, type Network, NetworkError } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { seededRandom } from '../../platform/random.ts'
+import { clusterPaths } from '../definition/cluster-file.ts'
 import { planCluster } from '../definition/cluster-plan.ts'
 import { FakeClock, FakeFiles, FakeProcesses } from '../testing/fakes.ts'
 import { Supervisor } from './supervisor.ts'
@@ -119,7 +120,7 @@ async function running(responses: Replies) {
     onNote: () => {},
   })
   await supervisor.start(() => true)
-  return { supervisor, processes, posts, clock }
+  return { supervisor, processes, posts, clock, files: platform.files }
 }
 
 const healthy: Replies = {
@@ -184,4 +185,17 @@ void t.test('processes stop in reverse dependency order', async (t) => {
   await clock.advance(1)
   t.same([...new Set(order)], ['controller-manager', 'scheduler', 'apiserver', 'front', 'store'])
   t.equal(processes.alive.size, 0)
+})
+
+void t.test('the end of a fault starts no member while a recovery replaces the store', async (t) => {
+  const { supervisor, files } = await running(healthy)
+  await supervisor.act('kill', 'm3')
+  await supervisor.act('kill', 's1')
+  const entries = [{ intent: { kind: 'rebuild' }, isCommitted: false, completed: [] }]
+  files.write(clusterPaths('/c').journal, JSON.stringify({ format: 1, entries }))
+  await supervisor.faults.end(() => true)
+  t.same(
+    supervisor.views().flatMap(({ name, phase }) => (phase === 'down' ? name : [])),
+    ['m3'],
+  )
 })

@@ -167,6 +167,7 @@ export class Supervisor {
       },
       health: this.#health,
       process: (name) => this.#process(name),
+      mayStart: (name) => !this.#cluster.isRemoved && !this.#isHeldByRecovery(name),
       onChange: () => this.#recordFaults(),
       reroute: async () => this.reroute?.(),
     })
@@ -495,16 +496,20 @@ export class Supervisor {
 
   /** @throws CliError */
   #requireStartable(name: string): void {
-    const { kind } = processNamed(this.#cluster, name)
     if (this.#cluster.isRemoved) throw removedError(this.#cluster)
-    const isHeld = this.#journal().some((entry) => entry.intent.kind === 'rebuild' && holdsMembers(entry))
-    if (isHeld && (kind === 'store' || kind === 'apiserver'))
+    if (this.#isHeldByRecovery(name))
       throw new CliError({
         code: 'E_OPERATION',
         message: `cannot start ${name}`,
         found: 'a recovery is replacing the store',
         fixes: [{ command: 'skedia status' }],
       })
+  }
+
+  #isHeldByRecovery(name: string): boolean {
+    const { kind } = processNamed(this.#cluster, name)
+    if (kind !== 'store' && kind !== 'apiserver') return false
+    return this.#journal().some((entry) => entry.intent.kind === 'rebuild' && holdsMembers(entry))
   }
 
   #process(name: string): SupervisedProcess {
