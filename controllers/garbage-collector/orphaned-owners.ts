@@ -12,7 +12,6 @@ import { serviceUnavailable } from '../../api/meta/status.ts'
 import type { ConfigMap, Pod } from '../../api/persisted.ts'
 import { coalesceReads } from '../../client/index.ts'
 import { Semaphore } from '../../platform/semaphore.ts'
-import { version } from '../../platform/version.ts'
 import type { ControllerContext } from '../framework/controller.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
 
@@ -71,6 +70,5 @@ export class OrphanedOwners {
 
 /** Each controller-manager of `skedia up` has a mirror pod, whose image names its release. */
 function ignoresRecord({ spec }: Pod): boolean {
-  const image = spec?.containers[0]?.image ?? ''
-  return /^skedia\.local\/controller-manager:0\.[0-7]\./.test(image) && !image.endsWith(`:${version}`)
+  return /^skedia\.local\/controller-manager:0\.[0-7]\./.test(spec?.containers[0]?.image ?? '')
 }

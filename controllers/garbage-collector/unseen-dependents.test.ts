@@ -196,7 +196,7 @@ t.test(
       apiVersion: 'v1',
       kind: 'Pod',
       metadata: { namespace: 'kube-system', name: 'c3' },
-      spec: { containers: [{ name: 'main', image: 'skedia.local/controller-manager:0.6.0' }] },
+      spec: { containers: [{ name: 'main', image: 'skedia.local/controller-manager:0.7.0' }] },
     })
     put(world, maps, 'owner')
     api.delete(maps, 'default', 'owner', { propagationPolicy: 'Orphan' })
