@@ -18,13 +18,13 @@ import { readHistoryFile } from '../harness/history/history-file.ts'
 import type { ModelOperation } from '../harness/history/model-operation.ts'
 import type { ReadMode } from '../harness/history/history.ts'
 import type { RegisterHistory } from '../harness/history/register-history.ts'
-import { recorders } from '../harness/application/application-run.ts'
+import { recorders } from '../harness/real/application/application-run.ts'
 import { type Run, withinRun } from '../harness/checkers/run.ts'
 import { type TaskStore, taskStore } from '../harness/history/task-store.ts'
 import { runOfHistory } from '../harness/checkers/user-run.ts'
 import { messagesOf } from '../harness/report/run-trace.ts'
 import { readRun, writeRun } from '../harness/report/run-directory.ts'
-import { limitNames } from '../harness/application/assertions.ts'
+import { limitNames } from '../harness/real/application/assertions.ts'
 import { countingSimulation, withTerminalProgress } from '../harness/report/terminal-progress.ts'
 import { schedules, shrinkable, targetedSchedules } from '../faults/arbitraries.ts'
 import type { Fault, FaultKind, Schedule } from '../faults/fault.ts'
@@ -34,21 +34,21 @@ import { memberNames } from '../harness/sim/scenario.ts'
 import { isSimulated } from '../harness/sim/faults/sim-target.ts'
 
 export { type StoreClient, StoreError } from '../store/client/store-client.ts'
-export { type Recorder, recorder, type RecorderOptions } from '../harness/application/application-run.ts'
+export { type Recorder, recorder, type RecorderOptions } from '../harness/real/application/application-run.ts'
 export {
   type Application,
   type ApplicationClient,
   deploy,
   type DeployOptions,
   type Replica,
-} from '../harness/application/application.ts'
+} from '../harness/real/application/application.ts'
 export { verdictText as describeRun } from '../harness/report/run-text.ts'
 export {
   type AssertionOptions,
   linearizable,
   type LinearizableOptions,
   noLostWrites,
-} from '../harness/application/assertions.ts'
+} from '../harness/real/application/assertions.ts'
 export { models } from '../harness/checkers/models/catalog.ts'
 export type { SearchLimits } from '../harness/checkers/engine/budget.ts'
 export type { Decision, Model } from '../harness/checkers/models/model.ts'

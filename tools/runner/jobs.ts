@@ -32,7 +32,7 @@ const slowTests = new Set([
   'controllers/garbage-collector/unseen-dependents.test.ts',
   'controllers/manager.test.ts',
   'dashboard/page.test.ts',
-  'harness/application/application-run.test.ts',
+  'harness/real/application/application-run.test.ts',
   'test/corpus/corpus.test.ts',
   'harness/real/run-check.test.ts',
   'harness/sim/controllers/model-faults.test.ts',

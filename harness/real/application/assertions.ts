@@ -1,17 +1,17 @@
 /** The assertions of `skedia/testing`, which turn a verdict into what a test runner and fast-check expect. */
 import fc from 'fast-check'
-import { trusted } from '../../api/meta/json.ts'
-import { warn, warnOfUnknownOptions } from '../../platform/node/warnings.ts'
-import type { SearchLimits } from '../checkers/engine/budget.ts'
-import type { AnyModel, Model } from '../checkers/models/model.ts'
-import { findingsOfHistory } from '../checkers/user-run.ts'
-import type { Verdict } from '../checkers/verdict.ts'
+import { trusted } from '../../../api/meta/json.ts'
+import { warn, warnOfUnknownOptions } from '../../../platform/node/warnings.ts'
+import type { SearchLimits } from '../../checkers/engine/budget.ts'
+import type { AnyModel, Model } from '../../checkers/models/model.ts'
+import { findingsOfHistory } from '../../checkers/user-run.ts'
+import type { Verdict } from '../../checkers/verdict.ts'
 import { recorders } from './application-run.ts'
-import type { ModelOperation } from '../history/model-operation.ts'
-import type { RegisterHistory, RegisterInput } from '../history/register-history.ts'
-import type { Run } from '../checkers/run.ts'
-import { detailsText } from '../report/run-text.ts'
-import { withTerminalProgress } from '../report/terminal-progress.ts'
+import type { ModelOperation } from '../../history/model-operation.ts'
+import type { RegisterHistory, RegisterInput } from '../../history/register-history.ts'
+import type { Run } from '../../checkers/run.ts'
+import { detailsText } from '../../report/run-text.ts'
+import { withTerminalProgress } from '../../report/terminal-progress.ts'
 
 export interface AssertionOptions {
   /**
