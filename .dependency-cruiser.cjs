@@ -49,7 +49,7 @@ const clusterRules = clusterLayers.flatMap((layer, index) =>
 )
 
 /** The directories of harness/ that every kind of run uses, and the others that each may import. */
-const harnessImports = { workloads: ['checkers'], history: [], checkers: ['history', 'workloads'], report: ['history', 'checkers'] }
+const harnessImports = { workloads: ['checkers'], history: [], checkers: ['history'], report: ['history', 'checkers'] }
 
 const harnessRules = Object.entries(harnessImports).map(([name, allowed]) => ({
   name: `harness-${name}-reaches-only-down`,

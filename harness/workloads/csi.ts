@@ -6,11 +6,11 @@ import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.t
 import { pods } from '../../api/core/pod.ts'
 import { csiNodes } from '../../api/storage/csi-node.ts'
 import { storageClasses } from '../../api/storage/storage-class.ts'
+import { csiClass } from '../checkers/invariants/workload-names.ts'
 import { indexes } from './applications.ts'
 import { claimSpec, templateOf } from './manifests.ts'
 import { flag, verb, type Workload } from './workload.ts'
 
-export const csiClass = 'csi'
 const driver = 'csi.example.com'
 const names = ['csi-a', 'csi-a', 'csi-b']
 const nodeNames = ['csi-1', 'csi-2']

@@ -1,14 +1,10 @@
 /** Nodes that register and never send a heartbeat, with pods that no kubelet will finish. */
 import { nodes } from '../../api/core/node.ts'
 import { pods } from '../../api/core/pod.ts'
+import { outOfServiceTaint, silentZone, zoneLabel } from '../checkers/invariants/workload-names.ts'
 import { deletePod } from './applications.ts'
 import { templateOf } from './manifests.ts'
 import { verb, type Workload } from './workload.ts'
-
-export const zoneLabel = 'topology.kubernetes.io/zone'
-/** With at most three nodes a zone is never partially disrupted, so its eviction rate is constant. */
-export const silentZone = 'silent'
-export const outOfServiceTaint = 'node.kubernetes.io/out-of-service'
 
 const names = ['silent-1', 'silent-2', 'silent-3']
 /** It has a zone of its own. */

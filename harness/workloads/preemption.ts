@@ -3,13 +3,12 @@ import { pods } from '../../api/core/pod.ts'
 import { podDisruptionBudgets } from '../../api/policy/pod-disruption-budget.ts'
 import { priorityClasses } from '../../api/scheduling/priority-class.ts'
 import type { PodSpec } from '../../api/types.ts'
+import { protectedApp } from '../checkers/invariants/workload-names.ts'
 import { deletePod } from './applications.ts'
 import { imageOf, templateOf } from './manifests.ts'
 import type { User } from './user.ts'
 import { flag, verb, type Workload } from './workload.ts'
 
-/** The value of the label `app` on the pods of which the budget allows no disruption. */
-export const protectedApp = 'protected'
 const nodeName = 'n2'
 
 export const preemptionWorkload: Workload = {

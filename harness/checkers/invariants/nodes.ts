@@ -17,8 +17,7 @@ import { resourceClaims } from '../../../api/resource/resource-claim.ts'
 import type { Node, Pod, Taint } from '../../../api/types.ts'
 import { keyOf } from '../../../client/index.ts'
 import type { ObjectChange, ObjectLog } from '../../../client/model/object-log.ts'
-import { outOfServiceTaint, silentZone, zoneLabel } from '../../workloads/outages.ts'
-import { protectedApp } from '../../workloads/preemption.ts'
+import { outOfServiceTaint, protectedApp, silentZone, zoneLabel } from './workload-names.ts'
 import { allocationRules, waitsForDevices } from './devices.ts'
 import {
   beginsDeletion,

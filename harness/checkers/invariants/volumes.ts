@@ -13,7 +13,7 @@ import { volumeAttributesClasses } from '../../../api/storage/volume-attributes-
 import type { PersistentVolume } from '../../../api/types.ts'
 import { keyOf } from '../../../client/index.ts'
 import type { ObjectLog } from '../../../client/model/object-log.ts'
-import { csiClass } from '../../workloads/csi.ts'
+import { csiClass } from './workload-names.ts'
 import {
   beginsDeletion,
   firstProblem,
