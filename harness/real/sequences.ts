@@ -100,11 +100,11 @@ async function killDuringSync(run: SequenceRun, roles: Roles, victims: readonly 
   const [survivor = leader] = [leader, ...others].filter((member) => !victims.includes(member))
   const rejoin = await leaveBehind(run, roles)
   const speedUp = await run.inject(
-    ...victims.map((target) => ({ kind: 'slow-disk', target, delayMs: 250 }) as const),
+    ...victims.map((target) => ({ kind: 'slow-disk', target, delayMs: 400 }) as const),
   )
   // Otherwise it could pass its entries on before it is cut off.
   if (survivor !== leader) await run.inject(...cutBetween(survivor, roles.follower))
-  // The first write starts a sync, and the second waits for it.
+  // The first write starts a sync, and the second waits for it. The kill must come before that sync ends.
   await run.write(survivor)
   await run.write(survivor)
   const [restart] = await Promise.all([run.kill(victims), run.inject(isolate(survivor))])
