@@ -66,8 +66,6 @@ interface Witness {
 }
 
 const retryMs = 50
-/** Longer than a member's own 7 s, so that the history has what the member claims of a stranded write. */
-const probeTimeoutMs = 10_000
 const pastRevisionsMax = 30
 
 export class Workload {
@@ -120,16 +118,16 @@ export class Workload {
   }
 
   /** One more recorded write. Undefined unless it was acknowledged. */
-  async writeAt(member: string, timeoutMs?: number): Promise<OkOutcome | undefined> {
+  async writeAt(member: string): Promise<OkOutcome | undefined> {
     if (this.#startRevision === 0) return undefined
     const put = steps({ type: 'put', key: 'probe', value: `v${this.#nextSerial()}` })
-    return this.#send(this.#sessionAt(member), put, timeoutMs)
+    return this.#send(this.#sessionAt(member), put)
   }
 
   /** Reads or writes the key of `writeAt` on a connection that is already open, without waiting. */
   startProbeAt(member: string, kind: 'read' | 'write'): void {
     this.#clients.run('probe', async () => {
-      if (kind === 'write') await this.writeAt(member, probeTimeoutMs)
+      if (kind === 'write') await this.writeAt(member)
       else await this.#send(this.#sessionAt(member), steps({ type: 'get', key: 'probe' }))
     })
   }
@@ -310,12 +308,8 @@ export class Workload {
     return true
   }
 
-  async #send(
-    session: StoreSession,
-    request: Request,
-    timeoutMs = this.#timeoutMs,
-  ): Promise<OkOutcome | undefined> {
-    const outcome = await this.#recorder.send(session, request, timeoutMs)
+  async #send(session: StoreSession, request: Request): Promise<OkOutcome | undefined> {
+    const outcome = await this.#recorder.send(session, request, this.#timeoutMs)
     return outcome.type === 'ok' ? outcome : undefined
   }
 
