@@ -49,3 +49,10 @@ t.test(
     t.same(planFaults({ ...defaults, members: ['m1', 'm2'] }).sequences, [])
   },
 )
+
+t.test("with any seed, the leader's clock first jumps beyond the end of its leases", async (t) => {
+  for (let seed = 1; seed <= 10; seed += 1)
+    t.match(planFaults({ families: ['clock'], members, timeMs: 30_000, seed }).firstRound, [
+      { kind: 'clock-jump', offsetMs: 3_600_000 },
+    ])
+})

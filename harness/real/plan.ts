@@ -66,6 +66,8 @@ export function planFaults(options: {
   const first = families.slice(0, Math.floor((timeMs - warmUpMs) / slotMs)).map((family, slot) =>
     faultAt(warmUpMs + slot * firstSlotMs, [kindsOf[family][0]]).map((fault) => ({
       ...fault,
+      // A jump beyond every lease. Its end is as large a jump backwards.
+      ...(fault.kind === 'clock-jump' && { offsetMs: 3_600_000 }),
       target: 'leader',
       durationMs: shortMs,
     })),
