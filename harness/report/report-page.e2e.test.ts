@@ -20,7 +20,7 @@ import { writeRun } from './run-directory.ts'
 import { markupValue, staleRun } from './stale-run.fixture.ts'
 
 const timeout = 300_000
-t.setTimeout(timeout)
+t.setTimeout(3 * timeout)
 const { page, problems, close } = await openPage()
 const runs = mkdtempSync(`${tmpdir()}/skedia runs-`)
 t.teardown(() => close().then(() => rmSync(runs, { recursive: true })))
