@@ -70,6 +70,17 @@ void t.test('an unpaginated range is read in pages at one revision despite concu
   t.match(found, { revision: 37, count: 35, more: true, records: { length: 12 } })
 })
 
+void t.test('an unpaginated range ends when its client cancels it', async (t) => {
+  const { world, real, operations } = await fixture()
+  for (let i = 0; i < 35; i += 1) real.txn(putOf(`k${i}`, 'v'))
+  const request = { ...all, isCancelled: false }
+  const results: Result[] = []
+  operations.range(request, (result) => results.push(result))
+  request.isCancelled = true
+  await world.run(100)
+  t.match(results, { length: 1, 0: { code: 'closed' } })
+})
+
 void t.test(
   'a concurrent compaction restarts a read of the current revision and fails a historical one',
   async (t) => {

@@ -24,8 +24,12 @@ import type { Space } from './space.ts'
 
 export type RangeOutcome = RangeResult & { readonly revision: number }
 
-/** `isWhole` returns the entire range in one response, like etcd's unary Range. */
-export type ServiceRange = PagedRange & { readonly isWhole?: boolean }
+export type ServiceRange = PagedRange & {
+  /** Returns the entire range in one response, like etcd's unary Range. */
+  readonly isWhole?: boolean
+  /** Once this is set, no further page is read. */
+  readonly isCancelled?: boolean
+}
 
 export interface TxnOptions {
   /** The user to authorize at apply time. */
@@ -117,7 +121,9 @@ export class KeyValueOperations {
     }
     const last = page.records[page.records.length - 1]
     const limit = isSortedOrFiltered(request) ? 0 : (request.limit ?? 0)
-    if (whole.sizeBytes > this.#limits.wholeBytesMax) {
+    if (request.isCancelled) {
+      whole.respond(new StoreError('closed', 'the client cancelled the read'))
+    } else if (whole.sizeBytes > this.#limits.wholeBytesMax) {
       const text = `the range has more than ${this.#limits.wholeBytesMax} bytes: set a limit and read it in pages`
       whole.respond(new StoreError('too-many-requests', text))
     } else if (!page.more || last === undefined || (limit > 0 && records.length >= limit)) {

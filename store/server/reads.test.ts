@@ -67,18 +67,23 @@ void t.test('large reads keep their order and yield to the event loop every 5 ms
   t.same(failed, [])
 })
 
-void t.test('later pages of large reads are interleaved with other reads', async (t) => {
-  const { invoke, confirm, turn, responded, reads } = fixture()
-  const page = (name: number) => ({ run: () => responded.push(name), fail: () => {} })
-  reads.later(page(1))
-  invoke(2, 10)
+void t.test('new reads and later pages of large reads take turns, however many of either wait', async (t) => {
+  const { invoke, confirm, turn, responded, failed, reads, state } = fixture()
+  for (let name = 101; name <= 400; name += 1) {
+    const run = () => {
+      responded.push(name)
+      state.nowMs += 10
+    }
+    reads.later({ run, fail: ({ code }) => failed.push(code) })
+  }
+  for (const name of [1, 2, 3]) invoke(name, 10)
   confirm(5)
-  reads.later(page(3))
   t.same(responded, [])
   turn()
-  t.same(responded, [1, 2])
   turn()
-  t.same(responded, [1, 2, 3])
+  t.same(responded, [101, 1, 102, 2])
+  reads.close()
+  t.equal(failed.length, 299)
 })
 
 void t.test('a read waits until the member has applied the read index', async (t) => {

@@ -46,7 +46,9 @@ export class Reads {
   #batch: PendingRead[] = []
   #unconfirmed = 0
   /** Reads that can be served, oldest first. They no longer time out. */
-  #ready: Ready[] = []
+  readonly #ready: Ready[] = []
+  /** The next pages of large reads. They have a slice of their own, so that no new read waits for them all. */
+  readonly #pages: Ready[] = []
   /** Schedules the next slice. */
   #timer: Timer | undefined
 
@@ -58,7 +60,7 @@ export class Reads {
 
   /** Calls `run` once a local read is linearizable, or `fail` if that cannot be confirmed. */
   linearizable(sinceMs: number, run: () => void, fail: (error: StoreError) => void): void {
-    if (this.#unconfirmed + this.#waiting.length + this.#ready.length >= readsMax()) {
+    if (this.#unconfirmed + this.#waiting.length + this.#servableCount >= readsMax()) {
       sometimes('store: too many reads are waiting')
       fail(new StoreError('too-many-requests', `${readsMax()} reads are already waiting; try again later`))
       return
@@ -83,8 +85,19 @@ export class Reads {
   /** Serves ready reads, unless a slice is already scheduled. */
   #serveReady(): void {
     if (this.#timer !== undefined || this.#appliedIndex() < 0) return
-    const ready = this.#ready
-    this.#ready = []
+    this.#serveSlice(this.#pages)
+    this.#serveSlice(this.#ready)
+    if (this.#servableCount > 0) this.#serveLater()
+  }
+
+  get #servableCount(): number {
+    return this.#ready.length + this.#pages.length
+  }
+
+  /** What a read adds to `queue` waits for the next slice. */
+  #serveSlice(queue: Ready[]): void {
+    if (queue.length === 0) return
+    const ready = queue.splice(0)
     const endMs = this.#clock.monotonicMs() + sliceMs
     let count = 0
     for (const { run } of ready) {
@@ -92,8 +105,7 @@ export class Reads {
       count += 1
       if (this.#clock.monotonicMs() >= endMs) break
     }
-    this.#ready = [...ready.slice(count), ...this.#ready]
-    if (this.#ready.length > 0) this.#serveLater()
+    queue.unshift(...ready.slice(count))
   }
 
   #serveLater(): void {
@@ -103,9 +115,9 @@ export class Reads {
     })
   }
 
-  /** Queues the next page of a large read for a later turn, behind the reads that are already ready. */
+  /** Queues the next page of a large read for a later turn. */
   later(page: Ready): void {
-    this.#ready.push(page)
+    this.#pages.push(page)
     this.#serveLater()
   }
 
@@ -117,12 +129,12 @@ export class Reads {
 
   /** Call after applying entries. */
   applied(): void {
-    if (this.#waiting.length + this.#ready.length === 0) return
+    if (this.#waiting.length + this.#servableCount === 0) return
     const index = this.#appliedIndex()
     this.#ready.push(...this.#waiting.filter((each) => each.index <= index))
     this.#waiting = this.#waiting.filter((each) => each.index > index)
     sometimes('store: a read has waited for an entry to be applied', this.#ready.length > 0)
-    if (this.#ready.length > 0) this.#serveReady()
+    this.#serveReady()
   }
 
   /** Fails reads that have waited since `cutoffMs` or longer. */
@@ -134,9 +146,7 @@ export class Reads {
 
   close(): void {
     this.#timer?.cancel()
-    const left = [...this.#ready, ...this.#waiting]
-    this.#ready = []
-    this.#waiting = []
+    const left = [this.#pages, this.#ready, this.#waiting].flatMap((queue) => queue.splice(0))
     for (const { fail } of left) fail(new StoreError('closed', 'the member is closing'))
   }
 }

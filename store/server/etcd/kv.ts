@@ -88,8 +88,11 @@ function sendSliced({ clock }: EtcdContext, reply: Reply, encoding: Sliced<Uint8
 
 function range(context: EtcdContext, message: Uint8Array, reply: Reply): void {
   const { service, replies } = context
-  const request = toRange(kv.RangeRequest.decode(message))
+  const request = Object.assign(toRange(kv.RangeRequest.decode(message)), { isCancelled: false })
   if (!request.serializable && service.replica.isLearner) throw new EtcdRefusal(notForLearner)
+  reply.call.onCancel = () => {
+    request.isCancelled = true
+  }
   reply.operations.kv.range(
     request,
     reply.onResult((response) => sendSliced(context, reply, replies.range(response.revision, response))),
