@@ -60,12 +60,20 @@ interface WorkloadOptions {
   readonly timeoutMs?: number
 }
 
+interface FinishOptions {
+  readonly timeoutMs: number
+  readonly members?: readonly string[]
+  /** Asked while a step fails. Once it is true, the wait is cut short: a halted member will not catch up. */
+  readonly isViolated?: () => Promise<boolean>
+}
+
 interface Witness {
   readonly session: StoreSession
   revision: number
 }
 
 const retryMs = 50
+const waitAfterViolationMsMax = 3_000
 const pastRevisionsMax = 30
 
 export class Workload {
@@ -118,10 +126,10 @@ export class Workload {
   }
 
   /** One more recorded write. Undefined unless it was acknowledged. */
-  async writeAt(member: string): Promise<OkOutcome | undefined> {
+  async writeAt(member: string, timeoutMs?: number): Promise<OkOutcome | undefined> {
     if (this.#startRevision === 0) return undefined
     const put = steps({ type: 'put', key: 'probe', value: `v${this.#nextSerial()}` })
-    return this.#send(this.#sessionAt(member), put)
+    return this.#send(this.#sessionAt(member), put, timeoutMs)
   }
 
   /** Reads or writes the key of `writeAt` on a connection that is already open, without waiting. */
@@ -157,13 +165,10 @@ export class Workload {
    * more, reads all keys from each of `members` (default: all), and closes. A step that exceeds `timeoutMs`
    * is recorded as a stall.
    */
-  async finish(options: {
-    readonly timeoutMs: number
-    readonly members?: readonly string[]
-  }): Promise<History> {
+  async finish(options: FinishOptions): Promise<History> {
     await this.#clients.close()
     try {
-      await this.#settle(options.members ?? [...this.#witnesses.keys()], options.timeoutMs)
+      await this.#settle(options.members ?? [...this.#witnesses.keys()], options)
     } finally {
       await this.close()
     }
@@ -178,12 +183,17 @@ export class Workload {
     if (error) throw error
   }
 
-  async #settle(members: readonly (string | undefined)[], timeoutMs: number): Promise<void> {
+  async #settle(members: readonly (string | undefined)[], options: FinishOptions): Promise<void> {
     const { clock } = this.#options
-    const deadlineMs = clock.monotonicMs() + timeoutMs
+    const startMs = clock.monotonicMs()
+    let { timeoutMs } = options
+    const isLate = async (): Promise<boolean> => {
+      if (await options.isViolated?.()) timeoutMs = Math.min(timeoutMs, waitAfterViolationMsMax)
+      return clock.monotonicMs() > startMs + timeoutMs
+    }
     const session = this.#connect('final', undefined)
     const expect = async (stall: string, attempt: () => unknown): Promise<boolean> => {
-      const isDone = await this.#until(attempt, () => clock.monotonicMs() > deadlineMs)
+      const isDone = await this.#until(attempt, isLate)
       if (!isDone) this.#stalls.push(`${stall} within ${timeoutMs} ms after the last fault`)
       return isDone
     }
@@ -300,16 +310,20 @@ export class Workload {
   }
 
   /** Repeats `attempt` until its result is truthy. Returns false if `shouldStop` becomes true first. */
-  async #until(attempt: () => unknown, shouldStop: () => boolean): Promise<boolean> {
+  async #until(attempt: () => unknown, shouldStop: () => boolean | Promise<boolean>): Promise<boolean> {
     while (!(await attempt())) {
-      if (shouldStop()) return false
+      if (await shouldStop()) return false
       await sleep(this.#options.clock, retryMs)
     }
     return true
   }
 
-  async #send(session: StoreSession, request: Request): Promise<OkOutcome | undefined> {
-    const outcome = await this.#recorder.send(session, request, this.#timeoutMs)
+  async #send(
+    session: StoreSession,
+    request: Request,
+    timeoutMs = this.#timeoutMs,
+  ): Promise<OkOutcome | undefined> {
+    const outcome = await this.#recorder.send(session, request, timeoutMs)
     return outcome.type === 'ok' ? outcome : undefined
   }
 

@@ -45,8 +45,6 @@ export interface CheckPlan {
 type CheckPlatform = Pick<Platform, 'clock' | 'random' | 'files'>
 
 const waitMsMax = 60_000
-/** A member that has halted will not catch up, and the verdict is known. */
-const waitAfterViolationMsMax = 3_000
 const pollMs = 100
 const inspectEveryMsMin = 2_000
 const inspectionShareMax = 0.04
@@ -171,18 +169,20 @@ async function record({ clock, random }: CheckPlatform, subject: Subject, sample
     // A supervisor that does not answer now is asked again at the end.
     return isShared && (await subject.crashes().catch(() => [])).length > 0
   })
+  const findsViolation = async (): Promise<boolean> =>
+    sampler.violations.length > 0 || (!isShared && (await subject.crashes()).length > 0) || inspect()
   let isViolated = false
   while (!plan.signal.aborted && !isViolated && fraction() < 1) {
     show(elapsed() > 1 ? player.waitingFor : undefined)
     await sleep(clock, pollMs)
-    isViolated =
-      sampler.violations.length > 0 ||
-      (!isShared && (await subject.crashes()).length > 0) ||
-      (await inspect())
+    isViolated = await findsViolation()
   }
   if (plan.signal.aborted || isViolated) ended.abort()
   await ticking(clock, playing, () => show('the faults to be removed'))
-  const finishing = workload.finish({ timeoutMs: isViolated ? waitAfterViolationMsMax : waitMsMax })
+  const finishing = workload.finish({
+    timeoutMs: waitMsMax,
+    isViolated: async () => isViolated || findsViolation(),
+  })
   const history = await ticking(clock, finishing, () => show('leases to expire and members to catch up'))
   if (isShared) await removeKeys(subject, prefix, plan.onWarning)
   const { strikes, misses, untested, problems } = player
