@@ -2,6 +2,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import t from 'tap'
 import { skip } from '../../platform/testing/skip.ts'
+import { prefixEnd } from '../../store/client/index.ts'
 import { E2eCluster, parsed, testTimeoutMs } from '../../test/e2e/cluster.ts'
 import { hasKubectl } from '../../test/e2e/user.ts'
 import { steps } from '../history/history.ts'
@@ -71,3 +72,24 @@ void t.test(
     })
   },
 )
+
+void t.test('a check of ten minutes ends soon after a violation', { timeout: testTimeoutMs }, async (t) => {
+  const store = cluster.openStore()
+  t.teardown(() => store.close())
+  const key = Buffer.from('/registry/serviceaccounts/skedia-check-')
+  const { revision } = await store.range({ key })
+  const checking = cluster.skedia(
+    'check',
+    '--target=api',
+    '--time=10m',
+    '--clients=3',
+    `--runs=${cluster.dir}/runs`,
+  )
+  const victim = await cluster.waitFor('an object of the check', 60_000, async () => {
+    const { kvs } = await store.range({ key, rangeEnd: prefixEnd(key) })
+    return kvs.find(({ createRevision }) => createRevision > revision)
+  })
+  const value = Buffer.from(Buffer.from(victim.value).toString().replace('"uid":"', '"uid":"0'))
+  await store.txn({ compare: [], success: [{ type: 'put', key: victim.key, value }], failure: [] })
+  t.match(await checking, { code: 1, stdout: /changed its uid/ })
+})

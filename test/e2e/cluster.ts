@@ -4,11 +4,13 @@
  */
 import { existsSync, mkdirSync, readFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
+import { openStoreOf } from '../../cluster/store/open-store.ts'
 import type { Problem } from '../../component/problem.ts'
 import { sleep } from '../../platform/clock.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import type { Platform } from '../../platform/platform.ts'
 import type { ChildProcess } from '../../platform/processes.ts'
+import type { StoreClient } from '../../store/client/index.ts'
 
 export interface CommandResult {
   readonly code: number
@@ -80,6 +82,12 @@ export class E2eCluster {
 
   get hasRealPods(): boolean {
     return this.file.runtime.kind === 'runc'
+  }
+
+  /** The caller closes the client. */
+  openStore(): StoreClient {
+    const text = readFileSync(`${this.dir}/cluster.json`, 'utf8')
+    return openStoreOf(this.platform, { dir: this.dir, cluster: parsed(text) })
   }
 
   get #env(): Readonly<Record<string, string>> {

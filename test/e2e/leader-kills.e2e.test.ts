@@ -1,7 +1,6 @@
 /** Three leaders are killed in a row while a client writes; every acknowledged write is read back. */
-import { readFileSync } from 'node:fs'
 import t from 'tap'
-import { createStoreClient, prefixEnd, StoreError } from '../../store/client/index.ts'
+import { prefixEnd, StoreError } from '../../store/client/index.ts'
 import { E2eCluster, parsed } from './cluster.ts'
 
 /** `npm test` must pass on a fraction of a core, so no step has a shorter limit than the whole file. */
@@ -14,27 +13,9 @@ const prefix = '/e2e/leader-kills/'
 t.setTimeout(timeoutMs)
 t.teardown(() => cluster.purge())
 
-/** A native store client with the admin certificate. */
-function storeClient() {
-  const pki = `${cluster.dir}/pki`
-  const file: { processes: readonly { kind: string; host: string; ports: { client: number } }[] } = parsed(
-    readFileSync(`${cluster.dir}/cluster.json`, 'utf8'),
-  )
-  return createStoreClient(cluster.platform, {
-    endpoints: file.processes
-      .filter((one) => one.kind === 'store')
-      .map(({ host, ports }) => ({ host, port: ports.client })),
-    tls: {
-      certificateAuthority: readFileSync(`${pki}/store-ca.crt`, 'utf8'),
-      certificate: readFileSync(`${pki}/admin-store.crt`, 'utf8'),
-      privateKey: readFileSync(`${pki}/admin-store.key`, 'utf8'),
-    },
-  })
-}
-
 void t.test('no acknowledged write is lost or applied twice in three leader kills in a row', async (t) => {
   await cluster.create('--nodes', '0', '--runtime', 'fake')
-  const store = storeClient()
+  const store = cluster.openStore()
   const acknowledged = new Set<number>()
   const state = { isDone: false, hasEnded: false, next: 0 }
   t.teardown(() => {
