@@ -5,7 +5,12 @@ import type { Resource } from '../api/kind.ts'
 import type { Persisted } from '../api/persisted.ts'
 import type { TaskGroup } from '../platform/tasks.ts'
 import type { ApiClient, ApiObject, ClientPlatform, CollectionOptions } from './api-client.ts'
-import { type InformerGroup, ReflectedCache, type SharedInformer } from './reflected-cache.ts'
+import {
+  type InformerGroup,
+  ReflectedCache,
+  type SharedInformer,
+  type StallDegree,
+} from './reflected-cache.ts'
 import { trusted } from '../api/meta/json.ts'
 
 export interface InformerScope extends CollectionOptions {
@@ -27,7 +32,7 @@ export interface Informers {
   /** Resolves when `only`, or else all informers, have synced. @throws the signal's reason */
   waitForSync(signal?: AbortSignal, only?: ReadonlySet<Syncing>): Promise<void>
   /** Describes one of `only`, or else of all informers, whose lists or watches keep failing. */
-  stall(only?: ReadonlySet<Syncing>): string | undefined
+  stall(only?: ReadonlySet<Syncing>, degree?: StallDegree): string | undefined
 }
 
 export type Syncing = Pick<SharedInformer<unknown>, 'hasSynced'>
@@ -73,9 +78,9 @@ export function createInformers(
     catchUp: () => {
       if (isStarted) for (const informer of among()) informer.sync()
     },
-    stall: (only) =>
+    stall: (only, degree) =>
       among(only)
-        .map((each) => each.stall())
+        .map((each) => each.stall(degree))
         .find(Boolean),
     waitForSync: (signal, only) =>
       waitUntil(() => among(only).every((each) => each.hasSynced()), waiters, signal),

@@ -43,6 +43,14 @@ export interface InformerGroup {
   handlerDepth: number
 }
 
+/**
+ * A cache is `delayed` a few seconds after one failure, and `broken` only after several. An overloaded
+ * apiserver is slow even to fail, so it seldom makes a leader resign, which would only add to its load.
+ */
+export type StallDegree = 'delayed' | 'broken'
+/** If each attempt fails at once, this many fit into `deadlinesMs.stall`. */
+const brokenFailuresMin = 5
+
 type Source<T> = Omit<ReflectorOptions<T>, 'target' | 'progress' | 'catchUpFrom'>
 
 /** A cache and the reflector that feeds it. */
@@ -100,8 +108,9 @@ export class ReflectedCache<T extends ApiObject> implements SharedInformer<T> {
   }
 
   /** Set while its lists or watches keep failing. */
-  stall(): string | undefined {
-    const { reason } = this.#progress
+  stall(degree: StallDegree = 'delayed'): string | undefined {
+    const { reason, failureCount } = this.#progress
+    if (degree === 'broken' && failureCount < brokenFailuresMin) return undefined
     return reason && `cannot list or watch ${this.#source.name}: ${reason}`
   }
 

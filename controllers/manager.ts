@@ -72,7 +72,7 @@ export async function startControllerManager(
   const { client, identity, leaderElection: settings, isOnlyReplica: isAlone } = config
   // A new term restarts the controllers that do work, and cures nothing if the stored data is at fault.
   const obstacle = (): string | undefined => {
-    const stalls = [...(running()?.stalls().values() ?? [])]
+    const stalls = [...(running()?.stalls('broken').values() ?? [])]
     return stalls.length >= chosen.length * stalledShareMax ? stalls[0] : undefined
   }
   const election = runReplica(platform, { client, leaseName, identity, settings, isAlone, obstacle, serve })

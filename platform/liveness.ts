@@ -152,7 +152,7 @@ export class FailureDetector {
 /** Tells work that keeps failing from work that is merely being retried. */
 export class StallRecord {
   readonly #clock: Clock
-  #failure: { readonly sinceMs: number; readonly reason: string } | undefined
+  #failure: { readonly sinceMs: number; readonly reason: string; readonly count: number } | undefined
 
   constructor(clock: Clock) {
     this.#clock = clock
@@ -163,7 +163,13 @@ export class StallRecord {
   }
 
   failed(reason: string): void {
-    this.#failure = { sinceMs: this.#failure?.sinceMs ?? this.#clock.monotonicMs(), reason }
+    const sinceMs = this.#failure?.sinceMs ?? this.#clock.monotonicMs()
+    this.#failure = { sinceMs, reason, count: this.failureCount + 1 }
+  }
+
+  /** Since the last success. */
+  get failureCount(): number {
+    return this.#failure?.count ?? 0
   }
 
   get isFailing(): boolean {

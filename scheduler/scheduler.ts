@@ -65,7 +65,7 @@ export async function startScheduler(
       await events.close()
     }
   }
-  const stall = (): string | undefined => (latest?.hasBegun ? latest.informers.stall() : undefined)
+  const informers = () => (latest?.hasBegun ? latest.informers : undefined)
   // An extender that binds pods does so with its own client, which is not fenced.
   const hasOutsideWriter = settings.extenders.some(({ bindVerb }) => bindVerb !== undefined)
   const election = runReplica(platform, {
@@ -76,8 +76,12 @@ export async function startScheduler(
     identity,
     settings: hasOutsideWriter ? { ...timings, takesOverEarly: false } : timings,
     isAlone: !isEnabled,
-    obstacle: stall,
+    obstacle: () => informers()?.stall(undefined, 'broken'),
     serve,
   })
-  return { isLeading: election.isLeading, stall: () => election.stall() ?? stall(), close: election.close }
+  return {
+    isLeading: election.isLeading,
+    stall: () => election.stall() ?? informers()?.stall(),
+    close: election.close,
+  }
 }

@@ -11,6 +11,7 @@ import {
   createEventRecorder,
   type EventRecorder,
   type Informers,
+  type StallDegree,
   type Syncing,
   type NextTerm,
   WorkQueue,
@@ -45,7 +46,7 @@ export interface RunningContext {
   start(): Promise<void>
   hasStarted(): boolean
   /** By controller, the failure of a cache that it depends on. */
-  stalls(): ReadonlyMap<string, string>
+  stalls(degree?: StallDegree): ReadonlyMap<string, string>
   /** Each `ReconcileResult.wait` that has lasted for some seconds. */
   waits(): readonly string[]
 }
@@ -124,7 +125,7 @@ export function createContext(
       started()
     },
     hasStarted: () => hasStarted,
-    stalls: () => (informers.stall() ? stallsOf(informers, setups) : new Map()),
+    stalls: (degree) => (informers.stall() ? stallsOf(informers, setups, degree) : new Map()),
     waits: () => setups.flatMap(({ waits }) => [...waits.values()].flatMap(({ reason }) => reason ?? [])),
   }
 }
@@ -147,10 +148,14 @@ async function followClockSteps(
   }
 }
 
-function stallsOf(informers: Informers, setups: readonly Setup[]): ReadonlyMap<string, string> {
+function stallsOf(
+  informers: Informers,
+  setups: readonly Setup[],
+  degree: StallDegree | undefined,
+): ReadonlyMap<string, string> {
   const stalls = new Map<string, string>()
   for (const { name, caches } of setups) {
-    const stall = informers.stall(caches)
+    const stall = informers.stall(caches, degree)
     if (stall !== undefined) stalls.set(name, stall)
   }
   return stalls

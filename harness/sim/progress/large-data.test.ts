@@ -7,6 +7,7 @@ import { ServerWorld } from '../../../apiserver/server.fixture.ts'
 import { listAll } from '../../../client/index.ts'
 import { adminIdentity, simApiClient, startSimControllers } from '../../../cluster/simulated/components.ts'
 import type { ControllerManager } from '../../../controllers/index.ts'
+import { sleep } from '../../../platform/clock.ts'
 import { type HttpClient, NetworkError } from '../../../platform/network.ts'
 import { SimWorld, simTokenKey } from '../../../platform/sim/index.ts'
 
@@ -115,6 +116,23 @@ t.test('a leader that cannot list pods gives way to one that can', async (t) => 
   await world.run(7000)
   t.same([first.isLeading(), second.isLeading(), await podCount()], [false, true, 1])
   t.match(first.stall(), /cannot list or watch .*pods/)
+})
+
+t.test('a leader keeps its Lease while an overloaded apiserver is slow to reopen its watches', async (t) => {
+  const { world, servers, startManager } = await setUp()
+  const { clock } = servers.platformOn('queue')
+  let isOverloaded = false
+  const first = await startManager('c1', (inner) => async (call) => {
+    if (!isOverloaded || call.url.includes('/leases')) return inner.request(call)
+    await sleep(clock, 5000)
+    return breaking('pods')(inner)(call)
+  })
+  await world.run(3000)
+  isOverloaded = true
+  world.network.resetBetween('c1', 'a1')
+  t.notOk(await world.runUntil(() => !first.isLeading(), 20_000))
+  t.match(first.stall(), /cannot list or watch/)
+  t.ok(await world.runUntil(() => !first.isLeading(), 20_000), 'but not for ever')
 })
 
 for (const [canCatchUp, claim] of [
