@@ -1,7 +1,6 @@
 /** Runs a schedule of faults on a cluster of any isolation. */
-import { hitsWholeTarget } from '../faults/active/active-fault.ts'
+import { hitsWholeTarget, needsRealPods } from '../faults/active/active-fault.ts'
 import { parseTarget, processKindOf, widened } from '../faults/active/fault-target.ts'
-import { simulatedKinds } from '../faults/active/pods.ts'
 import {
   choice,
   type Fault,
@@ -78,7 +77,7 @@ function requireRunnable({ isolation, runtime }: Settings, fault: Fault, process
   if (kind === 'split' || kind === 'partition') return
   const isImpairment = kind in impairmentKinds || ['isolate', 'bridge', 'ring'].includes(kind)
   if (hitsWholeTarget(fault)) {
-    if (runtime !== 'runc' && !simulatedKinds.includes(kind))
+    if (runtime !== 'runc' && needsRealPods(kind))
       throw new UnsupportedFault("a cluster without runtime: 'runc'", fault)
   } else if (isolation !== 'process' || !isImpairment || target.kind !== 'process')
     throw new UnsupportedFault('this cluster', fault)

@@ -30,6 +30,9 @@ export const targetedKinds = {
 
 export type TargetedKind = keyof typeof targetedKinds
 
+/** The faults that need no real containers, packets or volumes, unless they hit a pod. */
+const simulatedKinds: readonly TargetedKind[] = ['kill', 'pause', 'isolate', 'power-off']
+
 export type AimedFault = (
   | (FaultEffect<TargetedKind> & { readonly target: FaultTarget })
   | { readonly kind: 'split'; readonly groups: Groups; readonly number?: number }
@@ -45,6 +48,10 @@ export type ActiveFault = AimedFault & { readonly id: number }
 
 export function isTargetedKind(kind: string): kind is TargetedKind {
   return Object.hasOwn(targetedKinds, kind)
+}
+
+export function needsRealPods(kind: string): boolean {
+  return isTargetedKind(kind) && !simulatedKinds.includes(kind)
 }
 
 export function takes(kind: TargetedKind, target: FaultTarget): boolean {

@@ -6,20 +6,10 @@ import type { PersistentVolumeClaim, Pod } from '../../api/types.ts'
 import { type Clock, withDeadline } from '../../platform/clock.ts'
 import { stretched } from '../../platform/slowdown.ts'
 import { FaultRefused } from '../refusal.ts'
-import { type ActiveFault, type AimedFault, targetsIn } from './active-fault.ts'
+import { type ActiveFault, type AimedFault, needsRealPods, targetsIn } from './active-fault.ts'
 import { type FaultTarget, uidOf } from './fault-target.ts'
 
 const lookupTimeoutMs = 1_000
-
-/** The faults that need no real containers, packets or volumes, unless they hit a pod. */
-export const simulatedKinds: readonly string[] = [
-  'kill',
-  'pause',
-  'isolate',
-  'power-off',
-  'split',
-  'impairment',
-]
 
 /**
  * The `uid` of a pod or claim. A node may still have a former pod or volume of that name, so the API decides.
@@ -63,7 +53,7 @@ export function admitWithSimulatedPods(fault: AimedFault): void {
   const pod = targets.find((one) => one.kind === 'pod')
   const attempted = `cannot ${fault.kind} ${(pod ?? targets[0])?.name}`
   const found = 'pods are simulated in this cluster, so they can only be killed; this needs the runc runtime'
-  if (pod ? fault.kind !== 'kill' : !simulatedKinds.includes(fault.kind))
+  if (pod ? fault.kind !== 'kill' : needsRealPods(fault.kind))
     throw new FaultRefused('E_USAGE', attempted, found)
   if (pod && uidOf(pod) === undefined)
     throw new FaultRefused('E_NOT_RUNNING', attempted, 'no node runs such a pod')
