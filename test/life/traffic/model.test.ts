@@ -92,6 +92,17 @@ void t.test(
   },
 )
 
+void t.test('a published hostPort has five seconds from the loss of a machine', async (t) => {
+  const history = historyWith({ kind: 'machine stops', node: 'a', fromMs: 20_000, untilMs: 24_000 })
+  for (const pod of history.pods.values()) if (pod.node === 'a') pod.endedMs = 20_000
+  const path = { id: '', client: 'host', host: '', port: 0, scope: {} }
+  const probe: Probe = { ...path, way: 'published port', family: 'IPv4', protocol: 'UDP', flow: 'new' }
+  const failingAt = (startMs: number) =>
+    judge(history, probe, { kind: 'sample', probe: '', port: 0, startMs, endMs: startMs + 3_000 })
+  t.equal(failingAt(29_000), undefined)
+  t.match(failingAt(29_001), 'a request failed')
+})
+
 void t.test('twenty events include all eleven kinds', async (t) => {
   t.equal(new Set(sampleScenario(1, 20, false).events.map(({ kind }) => kind)).size, 11)
 })

@@ -181,7 +181,19 @@ class View {
     const isReplaced = this.#inScope().some(
       ({ name, atMs }) => name === pod.name && atMs > pod.atMs && atMs < this.#knownMs - propagationMs,
     )
-    return !(isSilent && this.#probe.client === 'host') && !isReplaced && this.mayBeChosen(pod)
+    // Its `endedMs` is the start of the command, but the host's limit runs from the loss of the machine.
+    const isUnnoticed =
+      this.#probe.way === 'published port' &&
+      this.#history.exceptions.some(
+        (one) =>
+          one.kind === 'machine stops' &&
+          one.node === pod.node &&
+          pod.endedMs >= one.fromMs &&
+          overlaps(one, this.#knownMs, endMs),
+      )
+    return (
+      !(isSilent && this.#probe.client === 'host') && !isReplaced && (isUnnoticed || this.mayBeChosen(pod))
+    )
   }
 
   /** A published hostPort leads to a pod's successor before the pod exits. */
