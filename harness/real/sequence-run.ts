@@ -42,6 +42,7 @@ const paddingEntries = 50
 /** Requests that arrive together would share an entry. */
 const paddingEveryMs = 4
 const probeEveryMs = 50
+const patientWriteMs = 5_000
 /** Each write with an unknown outcome slows the search for a linearization. */
 const probesMax = { read: 100, write: 6 }
 
@@ -134,6 +135,11 @@ export class SequenceRun {
       `a write at ${member}`,
       async () => (await workload.writeAt(member)) ?? sleep(clock, probeEveryMs),
     )
+  }
+
+  /** Waits long enough to hear the member's own answer, even if that is an error. */
+  async writePatiently(member: string): Promise<void> {
+    await this.#parts.workload.writeAt(member, patientWriteMs)
   }
 
   /** Each read begins the moment that a write is acknowledged, when a stale response is most likely. */

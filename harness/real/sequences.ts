@@ -9,10 +9,11 @@ import type { Roles, Sequence, SequenceRun } from './sequence-run.ts'
 export const sequences: readonly Sequence[] = [
   { title: 'all members lose power just after a write', needs: ['power-cut'], play: cutAllPower },
   {
-    title: 'a member lags, gets reads, and campaigns when its leader is lost',
+    title: 'a member lags, gets reads and a write, and campaigns when its leader is lost',
     needs: ['partition'],
     play: async (run, { leader, follower }) => {
       await readAtSlowFollower(run, { leader, follower })
+      await writeAtStalledFollower(run, follower)
       await leaveBehind(run, { leader, follower })
       await campaignWithStaleLog(run, follower, leader)
     },
@@ -59,6 +60,15 @@ async function readAtSlowFollower(
   await speedUp()
 }
 
+/** Finds a member that gives up on a write, and calls it safe to retry although the others commit it. */
+async function writeAtStalledFollower(run: SequenceRun, follower: string): Promise<void> {
+  if (!run.allows('slow-disk')) return
+  const speedUp = await run.inject({ kind: 'slow-disk', target: follower, delayMs: 1_500 })
+  await run.writePatiently(follower)
+  await speedUp()
+  await run.write(follower)
+}
+
 /** Finds reads without a quorum (8), commits without one, and conflicting entries that survive (5.3). */
 async function deposeLeader(run: SequenceRun, { leader }: Roles): Promise<void> {
   // A slow clock or a pause keeps it from noticing that it has lost its quorum.
@@ -98,12 +108,11 @@ async function restartVoter(run: SequenceRun, { leader, follower, others }: Role
 async function killDuringSync(run: SequenceRun, roles: Roles, victims: readonly string[]): Promise<void> {
   const { leader, others } = roles
   const [survivor = leader] = [leader, ...others].filter((member) => !victims.includes(member))
-  const rejoin = await leaveBehind(run, roles)
+  // A cut would not make it lag for good: TCP delivers what a leader has sent, even after that has died.
+  const rejoin = await run.kill([roles.follower])
   const speedUp = await run.inject(
-    ...victims.map((target) => ({ kind: 'slow-disk', target, delayMs: 400 }) as const),
+    ...victims.map((target) => ({ kind: 'slow-disk', target, delayMs: 300 }) as const),
   )
-  // Otherwise it could pass its entries on before it is cut off.
-  if (survivor !== leader) await run.inject(...cutBetween(survivor, roles.follower))
   // The first write starts a sync, and the second waits for it. The kill must come before that sync ends.
   await run.write(survivor)
   await run.write(survivor)
