@@ -23,6 +23,8 @@ export class BalancerAddresses {
   readonly #rules: BalancerRules
   /** Until they are known, the kernel keeps those of an earlier process. */
   #balancers: readonly Balancer[] | undefined
+  /** By port, the addresses that get its new flows. */
+  #offered: ReadonlyMap<string, ReadonlySet<string>> = new Map()
   #probes: Timer | undefined
   #hasOldRoutes = true
 
@@ -65,11 +67,19 @@ export class BalancerAddresses {
     this.#probes = livenessClock(this.#platform.clock).setTimer(probePeriodMs, () => this.#probe())
   }
 
+  /** An endpoint that clients may be bound to stays while it responds, even if others become preferable. */
+  #targetsOf({ id, targets, affinitySeconds }: Balancer): Balancer['targets'] {
+    const preferred = new Set(this.#nodes.preferred(targets))
+    const bound = affinitySeconds === undefined ? undefined : this.#offered.get(id)
+    return this.#nodes.reachable(targets).filter((one) => preferred.has(one) || bound?.has(one.ip))
+  }
+
   async #sync(isPeriodic: boolean): Promise<void> {
-    const ports = this.#balancers?.map(({ targets, serving, ...rest }) => {
-      return { ...rest, targets: this.#nodes.preferred(targets), serving: this.#nodes.reachable(serving) }
+    const ports = this.#balancers?.map((one) => {
+      return { ...one, targets: this.#targetsOf(one), serving: this.#nodes.reachable(one.serving) }
     })
     if (ports === undefined) return
+    this.#offered = new Map(ports.map(({ id, targets }) => [id, new Set(targets.map(({ ip }) => ip))]))
     await this.#rules(ports, isPeriodic)
     if (ports.length === 0 || !this.#hasOldRoutes) return
     // Up to release 0.6.0, a load balancer without endpoints had such a route, which comes before any rule.

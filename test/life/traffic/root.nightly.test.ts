@@ -6,10 +6,16 @@ import { sampleScenario } from './scenario.ts'
 
 const machine = await enterUserMachine(t)
 const seed = Number(process.env['SKEDIA_SEED'] ?? Date.now() % 1_000_000)
+const scenario = sampleScenario(seed, 50, false)
+/** Each comes while the host still avoids the machine before it, which generated events seldom do. */
+const losses = [
+  { kind: 'drain', node: 'n1' } as const,
+  ...['n1', 'n2', 'n3'].map((node) => ({ kind: 'lose-machine', node }) as const),
+]
 const timeout = 3_600_000
 
 t.setTimeout(timeout)
 t.comment(`SKEDIA_SEED=${seed}`)
 await t.test('traffic goes on through every event', { timeout }, (t) =>
-  sendTrafficThrough(t, machine, sampleScenario(seed, 50, false)),
+  sendTrafficThrough(t, machine, { ...scenario, events: [...losses, ...scenario.events] }),
 )
