@@ -75,7 +75,7 @@ async function untilCheckIsDue(clock: Clock, backend: Backend, signal: AbortSign
 }
 
 async function checkOnce(
-  { clock, network }: WatchPlatform,
+  { clock, network, log }: WatchPlatform,
   watch: BackendWatch,
   client: HttpClient,
   signal: AbortSignal,
@@ -92,7 +92,11 @@ async function checkOnce(
       lastDataMs: backend.lastDataMs,
       mayBeBusy: watch.isBusy() ?? isReachable,
     }
-    if (shouldEvict(backend.health, circumstances)) backend.evict()
+    if (!shouldEvict(backend.health, circumstances)) return
+    const { name, health, connections } = backend
+    if (connections.size > 0)
+      log.info(`closing the connections of ${name}`, { state: health.kind, count: connections.size })
+    backend.evict()
   }
   const onOverdue = (): void => {
     backend.record({ kind: 'overdue', startMs })

@@ -13,6 +13,8 @@ export const enduranceMs = 10 * minuteMs
 const settlingMs = minuteMs
 const writeTimeoutMs = 30_000
 const pauseMs = 500
+/** A failure is reported with its machine's log since this long before, as the cluster is then purged. */
+const contextMs = 10_000
 
 export interface Endurance {
   /** Of the successful writes, in ascending order. */
@@ -42,7 +44,10 @@ export async function endure(
         await user.client.resource(configMaps, 'default').create(object, { timeoutMs: writeTimeoutMs })
         durationsMs.push(Date.now() - sentMs)
       } catch (error) {
-        failures.push(`after ${sentMs - startMs} ms: ${messageOf(error)}`)
+        const logged = logLinesOf(cluster).filter(
+          (line) => /^\{.*\}$/.test(line) && timeOf(line) > sentMs - contextMs,
+        )
+        failures.push([`after ${sentMs - startMs} ms: ${messageOf(error)}`, ...logged].join('\n'))
       } finally {
         user.close()
       }
