@@ -132,7 +132,7 @@ t.test('a leader keeps its Lease while an overloaded apiserver is slow to reopen
   world.network.resetBetween('c1', 'a1')
   t.notOk(await world.runUntil(() => !first.isLeading(), 20_000))
   t.match(first.stall(), /cannot list or watch/)
-  t.ok(await world.runUntil(() => !first.isLeading(), 20_000), 'but not for ever')
+  t.ok(await world.runUntil(() => !first.isLeading(), 20_000), 'it resigns if the failures continue')
 })
 
 for (const [canCatchUp, claim] of [
