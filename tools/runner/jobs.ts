@@ -67,6 +67,7 @@ const slowTests = new Set([
 /** These mostly wait for timers, so they reserve no core. */
 const idleTests = new Set([
   'harness/controller-test/waiting.test.ts',
+  'platform/node/network/living-peers.kernel.test.ts',
   'platform/node/network/silent-peers.kernel.test.ts',
 ])
 /** One seed of these layers takes as long as a slow test. */

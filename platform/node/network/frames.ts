@@ -19,7 +19,7 @@ import {
 import { closeServer, codeOf, listen, remoteOf, trackSockets } from './bytes.ts'
 import { peerOf } from './identity.ts'
 import { followIdentity, serverOptions } from './live-identity.ts'
-import { watchPeer } from './silent-peers.ts'
+import { promptPeer, watchPeer } from './silent-peers.ts'
 import { clientContext, contextRules, isAllowed } from './tls-rules.ts'
 
 /** How long a closing connection may take to flush before it is destroyed. */
@@ -38,6 +38,7 @@ class WebSocketFrames implements FrameConnection {
     this.peer = peerOf(tcp).identity
     this.remote = remoteOf(tcp)
     let reason = 'the peer closed the connection'
+    promptPeer(tcp, () => socket.ping())
     socket.binaryType = 'nodebuffer'
     socket.on('message', (data: Buffer) => {
       if (!this.#isClosed) this.onFrame(data)

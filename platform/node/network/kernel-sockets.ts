@@ -17,6 +17,12 @@ export function descriptorOf(socket: Server | Socket): number | undefined {
   return typeof handle?.fd === 'number' && handle.fd >= 0 ? handle.fd : undefined
 }
 
+/** The socket beneath an accepted TLS socket. Returns any other socket itself. */
+export function tcpSocketOf(socket: Socket): Socket {
+  const { _parent: parent } = socket as { _parent?: Socket | null } // unsafe: not in Node's types
+  return parent ?? socket
+}
+
 export function inodeOf(socket: Socket): number | undefined {
   const descriptor = descriptorOf(socket)
   return descriptor === undefined ? undefined : fstatSync(descriptor).ino

@@ -6,6 +6,7 @@ import type { GrpcHandler, GrpcObserver } from '../../grpc.ts'
 import type { HttpHandler } from '../../network.ts'
 import { remoteOf } from './bytes.ts'
 import { peerOf } from './identity.ts'
+import { promptPeer } from './silent-peers.ts'
 import { forwardEvents, transportOver } from './transport.ts'
 
 export function serveHttp2Socket(
@@ -29,5 +30,6 @@ export function serveHttp2Socket(
     remote: remoteOf(socket),
   })
   forwardEvents(socket, connection)
+  promptPeer(socket, () => connection.ping())
   return connection
 }

@@ -80,13 +80,16 @@ async function openRaw(peer: string, host: string, tunnelled: Network): Promise<
   observe(peer, 'idle TCP', drain(await network.dialBytes(dial)))
   observe(peer, 'busy TCP', drain(sending(await network.dialBytes(dial))))
   observe(peer, 'tunnelled TCP', drain(await tunnelled.dialBytes(dial)))
-  const frames = await network.dialFrames({
-    ...dial,
-    address: { host, port: 2 },
-    tls: undefined,
-    frameBytesMax: 10,
-  })
-  observe(peer, 'frames', new Promise((resolve) => (frames.onClose = resolve)))
+  await openFrames(peer, host)
+}
+
+async function openFrames(peer: string, host: string): Promise<void> {
+  const dial = { address: { host, port: 2 }, timeoutMs: 30_000, tls: undefined, frameBytesMax: 10 }
+  for (const name of ['idle frames', 'busy frames']) {
+    const frames = await network.dialFrames(dial)
+    if (name === 'busy frames') setInterval(() => frames.send(Buffer.from('.')), 1000)
+    observe(peer, name, new Promise((resolve) => (frames.onClose = resolve)))
+  }
 }
 
 if (process.send) {

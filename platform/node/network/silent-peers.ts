@@ -6,7 +6,7 @@
  * - Its machine is lost while data is in flight. The kernel then sends no keepalive, and retransmits for 15
  *   minutes. Node cannot set TCP_USER_TIMEOUT, so on Linux the retransmissions are read from /proc.
  * - Its process is frozen, while its kernel goes on acknowledging. Only a ping finds that. Clients ping the
- *   servers that they wait for. Servers do not ping, because a user may suspend kubectl.
+ *   servers that they wait for. Servers demand no answer, because a user may suspend kubectl.
  *
  * If the peer's window is full, the kernel sends only window probes, at intervals that double up to 2
  * minutes. No call makes it probe sooner. A peer that had stopped reading more than about 6 s before it was
@@ -18,7 +18,7 @@ import type { Socket } from 'node:net'
 import type { Clock } from '../../clock.ts'
 import { stretchMs } from '../../slowdown.ts'
 import { createNodeClock } from '../clock.ts'
-import { inodeOf, readSendQueues } from './kernel-sockets.ts'
+import { inodeOf, readSendQueues, tcpSocketOf } from './kernel-sockets.ts'
 
 /** The silence before a ping or the first keepalive probe. This and the timeout are client-go's values. */
 export const quietMs = 30_000
@@ -38,7 +38,10 @@ export type Ping = (onAlive: () => void) => void
 
 interface Peer {
   ping: Ping | undefined
+  prompt?: () => void
   readBytes: number
+  /** The socket's `bytesWritten` at the last check. */
+  writtenBytes?: number
   /** The time since the peer last sent data, rounded up to a check. */
   silentMs: number
   /** The value of `silentMs` when the peer last answered a ping outside the connection. */
@@ -61,18 +64,33 @@ export function watchPeer(socket: Socket, ping?: Ping): void {
   timer ??= startChecks()
 }
 
+/**
+ * For a watched socket that may keep sending to a peer that has nothing to say. `prompt` makes that peer
+ * answer, which is far cheaper than reading the kernel's table. A missing answer alone ends nothing.
+ */
+export function promptPeer(socket: Socket, prompt: () => void): void {
+  const peer = peers.get(socket) ?? peers.get(tcpSocketOf(socket))
+  if (peer) peer.prompt = prompt
+}
+
 function startChecks(): NodeJS.Timeout {
   const clock = createNodeClock()
-  let checks = 0
+  let checksSinceRead = 0
   return setInterval(() => {
     for (const [socket, peer] of peers) {
       if (socket.bytesRead !== peer.readBytes)
         Object.assign(peer, { readBytes: socket.bytesRead, silentMs: 0, aliveAtMs: 0, hasMissedProbe: false })
       peer.silentMs += checkEveryMs
+      // An idle socket is left to TCP keepalive, which a prompt in flight would suspend.
+      if (peer.silentMs === quietMs && socket.bytesWritten !== peer.writtenBytes) peer.prompt?.()
+      peer.writtenBytes = socket.bytesWritten
       checkProcess(socket, peer, clock)
     }
-    checks += 1
-    if (checks % checksPerTableRead === 0) void checkMachines()
+    checksSinceRead += 1
+    const suspects = checksSinceRead < checksPerTableRead ? [] : [...peers].filter(isSuspect)
+    if (suspects.length === 0) return
+    checksSinceRead = 0
+    void checkMachines(suspects)
   }, checkEveryMs).unref()
 }
 
@@ -86,14 +104,19 @@ function checkProcess(socket: Socket, peer: Peer, clock: Clock): void {
   else if (waitedMs >= stretchMs(pingTimeoutMs, clock.slowdown())) abandon(socket)
 }
 
-async function checkMachines(): Promise<void> {
-  const suspects = [...peers]
-    .filter(([socket, peer]) => peer.silentMs >= quietMs && socket.remotePort !== undefined)
-    .filter(([socket, peer]) => socket.bytesWritten !== peer.acknowledgedBytes)
-    .map(([socket, peer]) => ({ socket, peer, sentBytes: socket.bytesWritten - socket.writableLength }))
-  if (suspects.length === 0) return
+/** A peer has one check's time to answer a ping or a prompt. */
+function isSuspect([socket, { silentMs, acknowledgedBytes }]: [Socket, Peer]): boolean {
+  return silentMs > quietMs && socket.remotePort !== undefined && socket.bytesWritten !== acknowledgedBytes
+}
+
+async function checkMachines(suspects: readonly [Socket, Peer][]): Promise<void> {
+  const before = suspects.map(([socket, peer]) => ({
+    socket,
+    peer,
+    sentBytes: socket.bytesWritten - socket.writableLength,
+  }))
   const queues = await readSendQueues()
-  for (const { socket, peer, sentBytes } of suspects) {
+  for (const { socket, peer, sentBytes } of before) {
     const inode = inodeOf(socket)
     const queue = inode === undefined ? undefined : queues.get(inode)
     if (queue === undefined) continue
