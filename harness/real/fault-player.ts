@@ -50,6 +50,8 @@ export class FaultPlayer {
     const leftMs = endMs - this.#parts.clock.monotonicMs()
     const fitting = rest.filter(({ atMs }) => atMs < leftMs)
     this.playedCount += rest.length - fitting.length
+    if (rest.length > 0 && fitting.length === 0 && !this.#parts.signal.aborted)
+      this.misses.push({ message: 'not tested: random faults (needs a longer --time)', isMistake: false })
     await this.#playSchedule(fitting)
   }
 

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { sleep } from '../../platform/clock.ts'
 import type { Platform } from '../../platform/platform.ts'
 import type { MemberStatus } from '../../store/client/index.ts'
 import { verdictOf } from '../checkers/verdict.ts'
@@ -101,6 +102,17 @@ t.test(
     t.match([...waits].join(), /to lose its leader/)
   },
 )
+
+t.test('a check says so when slow faults have left no time for the random ones', { timeout }, async (t) => {
+  const slow = (subject: Subject, { clock }: Platform): Subject => ({
+    ...subject,
+    act: (...args) => sleep(clock, 3_000).then(() => subject.act(...args)),
+  })
+  const late = await check({ families: ['pause'], timeMs: 6_000 }, slow)
+  t.match(verdictText(late), /! not tested: random faults \(needs a longer --time\)/)
+  const longer = await check({ families: ['pause'], timeMs: 10_000 }, slow)
+  t.same([late.strikes.length, longer.strikes.length, longer.misses], [1, 2, []])
+})
 
 t.test('a check ends soon after a violation that only its history shows', { timeout }, async (t) => {
   const { verdict, history } = await check({ families: ['partition'], timeMs: 60_000, reads: 'serializable' })
