@@ -21,6 +21,7 @@ import { withNodeAccess } from '../rootless/node-tunnel.ts'
 import { hasMemberData } from '../store/member-data.ts'
 import { foundedMembership } from '../store/store-members.ts'
 import { AddonRefused, ensureAddons } from '../supervisor/addons.ts'
+import { asAdmin } from '../supervisor/admin-requests.ts'
 import { ensureNodeRoles } from '../supervisor/node-roles.ts'
 import type { ClusterStatus } from '../supervisor/cluster-status.ts'
 import { newToken } from '../directory/control-file.ts'
@@ -109,15 +110,18 @@ export async function bringUp(options: BringUpOptions): Promise<RunningCluster> 
       supervisor: managed.supervisor,
       adminTls,
       ensureAddons: () =>
-        ensureAddons(platform, { cluster, dir }, signal, { isStarting: true }).then(
+        asAdmin(platform, { cluster, dir }, signal, (api) =>
+          ensureAddons(api, cluster, { isStarting: true }),
+        ).then(
           () => true,
           // `status` reports a refusal.
           (error: unknown) => error instanceof AddonRefused && error.isFinal,
         ),
       onStage: (name, detail) => steps.done(name, detail),
     })
+    const { cluster: current, supervisor } = managed
     if (!readiness.timedOut)
-      await ensureNodeRoles({ ...platform, log: managed.supervisor.log }, managed, signal)
+      await asAdmin(platform, managed, signal, (api) => ensureNodeRoles(api, current, supervisor.log))
     await finishStartup(managed)
     await images
     const news = await upgradeNotice(platform, { cluster, before: existing }, adminTls)

@@ -16,6 +16,7 @@ import type { CertificateFault } from '../pki/certificate-store.ts'
 import { countRenewalError } from '../../kubelet/startup/renewal-errors.ts'
 import { newAsidePath } from '../store/member-data.ts'
 import { AddonRefused, ensureAddons } from '../supervisor/addons.ts'
+import { asAdmin } from '../supervisor/admin-requests.ts'
 import { rotateLogs } from '../supervisor/log-files.ts'
 import { ensureNodeRoles } from '../supervisor/node-roles.ts'
 import { diskProblems } from './disk-problems.ts'
@@ -101,13 +102,15 @@ export function startMaintenance(managed: ManagedCluster): void {
     'a built-in object is missing',
     'kubectl get services --namespace kube-system',
   )
-  managed.repeat(missing, addonCheckMs, async () => {
-    await ensureNodeRoles({ ...platform, log: managed.supervisor.log }, managed, managed.signal)
-    await ensureAddons(platform, managed, managed.signal).catch((error: unknown) => {
-      // An unavailable API has its own problem.
-      if (error instanceof AddonRefused && error.isFinal) throw error
-    })
-  })
+  managed.repeat(missing, addonCheckMs, () =>
+    asAdmin(platform, managed, managed.signal, async (request) => {
+      await ensureNodeRoles(request, managed.cluster, managed.supervisor.log)
+      await ensureAddons(request, managed.cluster).catch((error: unknown) => {
+        // An unavailable API has its own problem.
+        if (error instanceof AddonRefused && error.isFinal) throw error
+      })
+    }),
+  )
   scheduleBackups(managed)
 }
 

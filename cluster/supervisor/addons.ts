@@ -4,12 +4,8 @@
  */
 import { admissionFailureHeader } from '../../api/admissionregistration/admission-failure.ts'
 import type { Status } from '../../api/types.ts'
-import type { Platform } from '../../platform/platform.ts'
 import { type ClusterFile, isWorker } from '../definition/cluster-file.ts'
-import { endpointOf } from '../definition/configuration.ts'
-import type { FoundCluster } from '../directory/location.ts'
-import { fetchText } from '../../platform/http-text.ts'
-import { clusterIdentity } from '../pki/identities.ts'
+import type { AdminRequest } from './admin-requests.ts'
 
 interface Addon {
   /** The collection's URL path. */
@@ -21,8 +17,6 @@ interface Addon {
   }
 }
 
-const timeoutMs = 30_000
-
 export function addonsOf(cluster: ClusterFile): readonly Addon[] {
   if (cluster.network === undefined || isWorker(cluster)) return []
   return [dnsService(cluster.network.dnsAddress), ...(cluster.machine ? [] : [registryHosting])]
@@ -30,36 +24,24 @@ export function addonsOf(cluster: ClusterFile): readonly Addon[] {
 
 /** @throws Error if an object is missing and cannot be created */
 export async function ensureAddons(
-  platform: Pick<Platform, 'clock' | 'files' | 'network'>,
-  { cluster, dir }: FoundCluster,
-  signal: AbortSignal,
+  request: AdminRequest,
+  cluster: ClusterFile,
   { isStarting = false } = {},
 ): Promise<void> {
-  const addons = addonsOf(cluster).filter(({ isOptional }) => isStarting || !isOptional)
-  if (addons.length === 0) return
-  const tls = clusterIdentity(platform.files, dir, 'admin')
-  const client = platform.network.httpClient({ tls, connectTimeoutMs: timeoutMs })
-  const ensure = async ({ path, object, isOptional }: Addon): Promise<void> => {
-    const [url, { name }] = [endpointOf(cluster) + path, object.metadata]
+  for (const { path, object, isOptional } of addonsOf(cluster)) {
+    if (isOptional && !isStarting) continue
+    const { name } = object.metadata
     // A duplicate Service would be refused for its address, before its name is checked.
-    if ((await fetchText(platform, client, { url: `${url}/${name}`, timeoutMs, signal })).status === 200)
-      return
-    const headers = { 'content-type': 'application/json' }
-    const request = { method: 'POST', url, headers, body: JSON.stringify(object), timeoutMs, signal }
-    const { status, text, headers: received } = await fetchText(platform, client, request)
+    if ((await request('GET', `${path}/${name}`)).status === 200) continue
+    const { status, text, headers } = await request('POST', path, object)
     // Another machine was faster, or the user's own DNS Service has the address. As in Kubernetes, only the
     // message tells a taken address from another invalid one.
-    if (status === 201 || status === 409 || text.includes('already allocated')) return
+    if (status === 201 || status === 409 || text.includes('already allocated')) continue
     const { message = `${status}`, reason }: Status = text.startsWith('{') ? JSON.parse(text) : {}
     // A webhook can deny with any code, so the list is of the failures that pass.
     const isTransient = [401, 404, 429].includes(status) || status > 500 || reason === 'InternalError'
-    const isFinal = !isTransient || admissionFailureHeader in received
+    const isFinal = !isTransient || admissionFailureHeader in headers
     if (!isOptional || !isFinal) throw new AddonRefused(`${name} was refused: ${message}`, isFinal)
-  }
-  try {
-    for (const addon of addons) await ensure(addon)
-  } finally {
-    client.close()
   }
 }
 
