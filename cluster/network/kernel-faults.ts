@@ -5,7 +5,12 @@
  */
 import { deepEqual } from '../../api/meta/json.ts'
 import { FaultRefused } from '../../faults/refusal.ts'
-import { type ActiveFault, type AimedFault, targetsIn } from '../../faults/active/active-fault.ts'
+import {
+  type ActiveFault,
+  type AimedFault,
+  packetKinds,
+  targetsIn,
+} from '../../faults/active/active-fault.ts'
 import type { FaultTarget } from '../../faults/active/fault-target.ts'
 import { type WantedNetwork, type WantedState, wantedState } from '../../faults/active/wanted-state.ts'
 import { readStoredPods, recordPowerLoss, signalPods, type StoredPod } from '../../kubelet/stored-pods.ts'
@@ -159,7 +164,7 @@ export class KernelFaults {
     const pod = this.#podsUnder([target]).at(-1)
     if (pod === undefined) throw refusal('no node on this host runs such a pod')
     if (kind === 'pause' && pod.containers.length === 0) throw refusal('none of its containers is running')
-    if (!['isolate', 'split', 'drop', 'delay'].includes(kind) || pod.addresses.length > 0) return
+    if (!packetKinds.includes(kind) || pod.addresses.length > 0) return
     if (pod.containers.length === 0) throw refusal('it has no network')
     throw refusal("it uses its node's network; name the node instead", 'E_USAGE')
   }

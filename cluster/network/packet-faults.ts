@@ -2,7 +2,7 @@
  * Makes the kernel lose and delay the packets of nodes and pods. docs/reference/fault-effects.md has the
  * effects.
  */
-import type { WantedNetwork } from '../../faults/active/wanted-state.ts'
+import { namesPods, type WantedNetwork } from '../../faults/active/wanted-state.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { clusterPaths, type NodeNetworkSpec } from '../definition/cluster-file.ts'
 import type { FoundCluster } from '../directory/location.ts'
@@ -84,10 +84,6 @@ export class PacketFaults {
 
 function namespaceOf({ namespace }: NodeNetworkSpec): string {
   return `/run/netns/${namespace}`
-}
-
-function namesPods({ podLinks, partitions }: WantedNetwork): boolean {
-  return [podLinks, ...partitions.map(({ pods }) => pods)].some((byUid) => Object.keys(byUid).length > 0)
 }
 
 function delayedLinksOf(

@@ -33,6 +33,9 @@ export type TargetedKind = keyof typeof targetedKinds
 /** The faults that need no real containers, packets or volumes, unless they hit a pod. */
 const simulatedKinds: readonly TargetedKind[] = ['kill', 'pause', 'isolate', 'power-off']
 
+/** The faults of packets, which a pod without an address of its own cannot take. */
+export const packetKinds: readonly AimedFault['kind'][] = ['isolate', 'split', 'drop', 'delay']
+
 export type AimedFault = (
   | (FaultEffect<TargetedKind> & { readonly target: FaultTarget })
   | { readonly kind: 'split'; readonly groups: Groups; readonly number?: number }

@@ -37,6 +37,11 @@ export interface WantedNetwork {
   readonly podLinks: DegradedLinks
 }
 
+/** Whether its rules need the addresses of pods, which are read from the nodes' disks. */
+export function namesPods({ podLinks, partitions }: WantedNetwork): boolean {
+  return [podLinks, ...partitions.map(({ pods }) => pods)].some((byUid) => Object.keys(byUid).length > 0)
+}
+
 /** By the name of a node or the UID of a pod. A link that is silent loses 100 %. */
 type DegradedLinks = Record<string, { readonly dropPercent: number; readonly delayMs: number }>
 
