@@ -1,6 +1,6 @@
 /**
- * The one measure of progress: the gaps between the successes of some work. Every failover time that Skedia
- * reports comes from `gapOf`. Pure. Times are on the monotonic clock.
+ * The one measure of progress: the gaps between the successes of some work. Every interruption of clients
+ * is measured by `gapOf`. Pure. Times are on the monotonic clock.
  *
  *     successes   | | | |     fault ✗  |                      | | | |
  *                                      └ was in flight        └ resumedMs

@@ -1,4 +1,4 @@
-/** What `silent-peers.ts` costs an idle cluster. Runs in real time, and in a process with no other sockets. */
+/** What `silent-peers.ts` costs an idle cluster. Runs in real time, in a process of its own. */
 import { createHook } from 'node:async_hooks'
 import { setTimeout as delay } from 'node:timers/promises'
 import t from 'tap'
