@@ -63,6 +63,8 @@ class LinuxRuntime implements OciRuntime {
   readonly #canMapUsers: boolean
   readonly #systemCalls: readonly number[]
   #execCount = 0
+  /** The runtime's last answers. Each check of the node's status asks only for the version again. */
+  #known = { version: '', features: '' }
 
   constructor(options: LinuxRuntimeOptions) {
     this.#options = options
@@ -82,8 +84,11 @@ class LinuxRuntime implements OciRuntime {
     const { processes, runtimes, files } = this.#options
     const ask = async (question: string): Promise<string> =>
       (await processes.run({ command: runtimes[''].program, args: [question], timeoutMs: 10_000 })).stdout
+    const stdout = await ask('--version')
+    const known = this.#known.version === stdout ? this.#known.features : ''
     // Older runtimes have no `features` command.
-    const [stdout, features] = await Promise.all([ask('--version'), ask('features').catch(() => '')])
+    const features = known || (await ask('features').catch(() => ''))
+    this.#known = { version: stdout, features }
     const [major = 0, minor = 0] = files.readText('/proc/sys/kernel/osrelease').split('.').map(Number)
     const hasMountSetattr = major > 5 || (major === 5 && minor >= 12)
     const [, name = 'runc', version = 'unknown'] = /^(\S+) version (\S+)/.exec(stdout) ?? []
