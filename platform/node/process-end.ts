@@ -8,17 +8,20 @@ const listeners = new Set<(cause: string) => void>()
  * @returns a function that removes it
  */
 export function beforeProcessEnds(listener: (cause: string) => void): () => void {
-  if (listeners.size === 0) {
+  if (!process.listeners('exit').includes(onExit)) {
     process.on('exit', onExit)
     // Other libraries also end the process only if theirs is the last handler, so this one must go first.
     for (const signal of signals) process.prependListener(signal, onSignal)
   }
   listeners.add(listener)
-  return () => remove(listener)
+  return () => {
+    listeners.delete(listener)
+    // Node drops a pending signal with its last handler, so the event loop must poll once before that.
+    setImmediate(() => setImmediate(removeUnusedHandlers))
+  }
 }
 
-function remove(listener: (cause: string) => void): void {
-  listeners.delete(listener)
+function removeUnusedHandlers(): void {
   if (listeners.size > 0) return
   process.off('exit', onExit)
   for (const signal of signals) process.off(signal, onSignal)
@@ -27,8 +30,9 @@ function remove(listener: (cause: string) => void): void {
 function notify(cause: string): void {
   for (const listener of listeners) {
     listener(cause)
-    remove(listener)
+    listeners.delete(listener)
   }
+  removeUnusedHandlers()
 }
 
 function onExit(): void {
