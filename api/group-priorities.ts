@@ -35,3 +35,8 @@ const customGroupPriority = 1_000
 export function groupPriority(group: string): number {
   return Object.hasOwn(builtIn, group) ? (builtIn[group] ?? customGroupPriority) : customGroupPriority
 }
+
+/** Ranks a group's own versions against aggregated ones. Most stable built-in versions have 15 upstream. */
+export function versionPriority(group: string): number {
+  return Object.hasOwn(builtIn, group) ? 15 : 100
+}

@@ -127,6 +127,32 @@ void t.test('discovery includes aggregated resources', async (t) => {
   await world.close()
 })
 
+void t.test("a CRD's versions have priority 100 beside an aggregated version of their group", async (t) => {
+  const world = await started()
+  const schema = { openAPIV3Schema: { type: 'object' } }
+  await world.call('POST', '/apis/apiextensions.k8s.io/v1/customresourcedefinitions', {
+    apiVersion: 'apiextensions.k8s.io/v1',
+    kind: 'CustomResourceDefinition',
+    metadata: { name: 'gauges.metrics.example.com' },
+    spec: {
+      group: 'metrics.example.com',
+      scope: 'Cluster',
+      names: { plural: 'gauges', kind: 'Gauge' },
+      versions: [
+        { name: 'v1', served: true, storage: true, schema },
+        { name: 'v1alpha1', served: true, storage: false, schema },
+      ],
+    },
+  })
+  await world.world.run(2_000)
+  const { versions } = JSON.parse((await world.call('GET', '/apis/metrics.example.com')).text)
+  t.same(
+    versions.map(({ version }: { version: string }) => version),
+    ['v1', 'v1beta1', 'v1alpha1'],
+  )
+  await world.close()
+})
+
 void t.test('any group except apiregistration.k8s.io can be delegated', (t) => {
   const given = (group: string) =>
     remoteApiOf({

@@ -2,7 +2,7 @@
  * Builds the discovery entries for groups, versions and resources. As in upstream, the core group comes
  * first, followed by the others in priority order.
  */
-import { groupPriority } from '../../api/group-priorities.ts'
+import { groupPriority, versionPriority } from '../../api/group-priorities.ts'
 import { subresourcesOf } from '../../api/meta/kind-definition.ts'
 import type { Kind } from '../../api/kind.ts'
 import type { APIResource } from '../../api/types.ts'
@@ -47,32 +47,31 @@ export function withRemote(
   remote: readonly RemoteDiscovery[],
 ): readonly ServedGroup[] {
   if (remote.length === 0) return own
-  const names = new Set(remote.map(({ api }) => api.group))
-  const groups = [...names].map((group) => {
-    const members = remote.filter(({ api }) => api.group === group)
-    const versions = [...members]
+  const delegated = remote.map(({ api, resources }) => ({
+    ...api,
+    served: { version: api.version, kinds: [], remote: resources?.resources ?? ('unavailable' as const) },
+  }))
+  const local = own.flatMap(({ group, versions }) =>
+    versions
+      .filter(({ version }) => !delegated.some((api) => api.group === group && api.version === version))
+      .map((served) => ({
+        group,
+        served,
+        groupPriority: groupPriority(group),
+        versionPriority: versionPriority(group),
+      })),
+  )
+  const apis = [...local, ...delegated].sort((a, b) => b.groupPriority - a.groupPriority)
+  return [...new Set(apis.map(({ group }) => group))].map((group) => ({
+    group,
+    versions: apis
+      .filter((api) => api.group === group)
       .sort(
         (a, b) =>
-          b.api.versionPriority - a.api.versionPriority || compareVersions(a.api.version, b.api.version),
+          b.versionPriority - a.versionPriority || compareVersions(a.served.version, b.served.version),
       )
-      .map(
-        ({ api, resources }): ServedVersion => ({
-          version: api.version,
-          kinds: [],
-          remote: resources?.resources ?? 'unavailable',
-        }),
-      )
-    for (const local of own.find((one) => one.group === group)?.versions ?? [])
-      if (!versions.some(({ version }) => version === local.version)) versions.push(local)
-    const priority = Math.max(...members.map(({ api }) => api.groupPriority))
-    return { group, versions, priority }
-  })
-  return [
-    ...own
-      .filter(({ group }) => !names.has(group))
-      .map((group) => ({ ...group, priority: groupPriority(group.group) })),
-    ...groups,
-  ].sort((a, b) => b.priority - a.priority)
+      .map(({ served }) => served),
+  }))
 }
 
 /** Sorts by Kubernetes version priority: `v2`, `v1`, `v1beta1`, `v1alpha1`. */
