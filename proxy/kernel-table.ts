@@ -13,14 +13,17 @@ import type { NftChain, NftSet, NftTable } from './nftables.ts'
 export class KernelTable {
   readonly #kernel: KernelRules
   readonly #id: NftTableId
+  readonly #onCreate: (() => void) | undefined
   #content: NftTable | 'unknown' | 'absent' = 'unknown'
   /** What was written, and how nft listed it immediately afterwards. */
   #reference: { readonly written: NftTable; readonly listed: NftTable } | undefined
   #needsReference = true
 
-  constructor(kernel: KernelRules, id: NftTableId) {
+  /** `onCreate` is called before a missing table is written. */
+  constructor(kernel: KernelRules, id: NftTableId, onCreate?: () => void) {
     this.#kernel = kernel
     this.#id = id
+    this.#onCreate = onCreate
   }
 
   /** @throws ProcessError */
@@ -28,6 +31,7 @@ export class KernelTable {
     const known = this.#content
     const present = known === 'unknown' ? await this.#read() : known === 'absent' ? undefined : known
     this.#content = 'unknown'
+    if (present === undefined) this.#onCreate?.()
     try {
       await this.#change(present, next)
     } catch (error) {

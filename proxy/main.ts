@@ -144,6 +144,7 @@ async function start(platform: Platform, flags: ProxyFlags): Promise<RunningComp
           kernel,
           dnsAddress: clusterDns,
           apiBalancerPort,
+          onMissingTable: () => running.verifyNow(),
           isAwaited: networkPolicyAddress !== undefined,
           statePrefix: flags.statePrefix,
         })

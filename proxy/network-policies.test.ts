@@ -25,7 +25,7 @@ const policyOf = (spec: NetworkPolicy['spec']): NetworkPolicy => ({
   spec,
 })
 
-async function setup(seed: bigint) {
+async function setup(seed: bigint, onMissingTable = () => {}) {
   const world = await new TestWorld(seed).serve()
   world.api.set(nodes, {
     apiVersion: 'v1',
@@ -52,6 +52,7 @@ async function setup(seed: bigint) {
       informers: hasApi ? informers : newInformers(),
       kernel,
       dnsAddress: '10.96.0.10',
+      onMissingTable,
     })
   const policies = start()
   informers.start()
@@ -72,6 +73,20 @@ void t.test('rules follow policies and pods, and are removed with the last polic
   const removal = 'add table ip kube-network-policies\ndelete table ip kube-network-policies\n'
   await world.until(() => kernel.nftScripts.at(-1) === removal, 'the end', 1_000)
   t.same(world.violations, [])
+})
+
+void t.test('a flush is reported as soon as a change of the policies reveals it', async (t) => {
+  let missing = 0
+  const { world, kernel, recorded } = await setup(7n, () => void (missing += 1))
+  world.api.set(networkPolicies, policyOf({ podSelector: {}, policyTypes: ['Ingress'] }))
+  await recorded('ingress-pods { 10.244.1.5', 'the first pod')
+  world.api.set(pods, podOf('db', '10.244.1.6'))
+  await recorded('ingress-pods { 10.244.1.6', 'a later pod')
+  t.equal(missing, 1, 'only the first write finds no table')
+  kernel.failure = new Error('No such file or directory')
+  world.api.set(pods, podOf('cache', '10.244.1.7'))
+  await world.run(1_000)
+  t.equal(missing, 2)
 })
 
 void t.test('egress to the kube-dns pods also allows the node’s DNS server', async (t) => {

@@ -40,6 +40,11 @@ export interface NetworkPoliciesConfig {
   readonly isAwaited?: boolean
   /** Of the files that tell the next process of the rules, and of pods that the API may no longer have. */
   readonly statePrefix?: string | undefined
+  /**
+   * After a flush, the Service rules must return with these. Policies turn conntrack on, and without a NAT
+   * chain it drops each new flow whose ports clash with those of an earlier, translated one.
+   */
+  readonly onMissingTable: () => void
 }
 
 type PolicyPlatform = Pick<Platform, 'clock' | 'crypto' | 'files' | 'log' | 'fatal'>
@@ -110,7 +115,10 @@ class PolicyWorker implements NetworkPolicies {
     this.#policies = config.informers.for(networkPolicies)
     this.#node = config.informers.for(nodes, { fieldSelector: `metadata.name=${config.nodeName}` }).stale
     this.#tables = new Map(
-      allFamilies.map((family) => [family, new KernelTable(config.kernel, policyTables[family])]),
+      allFamilies.map((family) => [
+        family,
+        new KernelTable(config.kernel, policyTables[family], config.onMissingTable),
+      ]),
     )
     const { statePrefix } = config
     this.#lastKnown = new LastKnown(platform, statePrefix && `${statePrefix}-pods.json`, 1)

@@ -183,6 +183,16 @@ void t.test('IPv6 rules do not wait for the IPv4 conntrack entries', async (t) =
   t.match(kernel.nftScripts.join(), 'fd00:96::10')
 })
 
+void t.test('a reported flush is repaired without waiting for the period', async (t) => {
+  const { world, kernel, proxy } = await setup(21n)
+  world.api.set(services, serviceOf({ name: 'web' }))
+  await world.run(5_000)
+  const before = kernel.nftScripts.length
+  proxy.verifyNow()
+  await world.run(200)
+  t.match(kernel.nftScripts.slice(before).join(), 'add chain ip kube-proxy nat-prerouting')
+})
+
 void t.test('changes do not postpone the verification of the rules', async (t) => {
   const { world, kernel } = await setup(11n)
   for (let index = 1; index <= 13; index += 1) {

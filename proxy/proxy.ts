@@ -60,6 +60,8 @@ export interface Proxy extends Component {
   probe(path: '/healthz' | '/livez'): HttpResponse
   /** Why changes to Services do not reach the kernel. Undefined if they do. */
   stall(): string | undefined
+  /** Restores missing rules without waiting for the period. */
+  verifyNow(): void
 }
 
 export type ProxyPlatform = Pick<
@@ -272,6 +274,10 @@ class ProxyWorker implements Proxy {
   stall(): string | undefined {
     const { failure } = this.#loop
     return failure && `it cannot write the rules for Services (${failure})`
+  }
+
+  verifyNow(): void {
+    this.#loop.verifyNow()
   }
 
   async close(): Promise<void> {

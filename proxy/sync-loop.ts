@@ -31,6 +31,7 @@ export class SyncLoop {
   #syncingSinceMs: number | undefined
   #lastError: string | undefined
   #lastSyncedMs: number | undefined
+  #verifyAtMs = 0
   #wake: (() => void) | undefined
 
   constructor(options: SyncLoopOptions) {
@@ -64,6 +65,12 @@ export class SyncLoop {
     this.#wake?.()
   }
 
+  /** Brings the next verification forward, if the loop runs. */
+  verifyNow(): void {
+    this.#verifyAtMs = this.#options.clock.monotonicMs()
+    this.#wake?.()
+  }
+
   /**
    * Calls `restore` once per period until `synced` resolves, so that the rules of an earlier process are
    * verified too. It does not count as a sync.
@@ -82,16 +89,16 @@ export class SyncLoop {
   async run(signal: AbortSignal): Promise<void> {
     const { clock, sync, onFailure, minIntervalMs, maxIntervalMs } = this.#options
     let failures = 0
-    let verifyAtMs = clock.monotonicMs() + maxIntervalMs
+    this.#verifyAtMs = clock.monotonicMs() + maxIntervalMs
     while (!signal.aborted) {
       if (this.#dirtySinceMs === undefined)
-        await this.#untilRequested(Math.max(0, verifyAtMs - clock.monotonicMs()), signal)
+        await this.#untilRequested(Math.max(0, this.#verifyAtMs - clock.monotonicMs()), signal)
       const since = this.#dirtySinceMs
       const startedMs = clock.monotonicMs()
       this.#dirtySinceMs = undefined
       this.#syncingSinceMs = since ?? startedMs
-      const isPeriodic = since === undefined || failures > 0 || startedMs >= verifyAtMs
-      if (isPeriodic) verifyAtMs = startedMs + maxIntervalMs
+      const isPeriodic = since === undefined || failures > 0 || startedMs >= this.#verifyAtMs
+      if (isPeriodic) this.#verifyAtMs = startedMs + maxIntervalMs
       try {
         await sync(isPeriodic)
         this.#lastSyncedMs = clock.monotonicMs()
