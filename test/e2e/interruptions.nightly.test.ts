@@ -22,7 +22,7 @@ const machines = [await lan.addMachine(), await lan.addMachine(), await lan.addM
 const [first, second, third] = machines
 const site = new RealSite(() => new Map(machines.map((machine) => [machine.address, machine])))
 const load = new WriteLoad()
-const options = { timeout: 1_800_000 }
+const timeout = 1_800_000
 
 t.setTimeout(7_000_000)
 t.teardown(async () => {
@@ -43,7 +43,7 @@ async function awaitWrite(): Promise<void> {
 
 /** `prepare` brings the cluster into the state in which `operate` applies. */
 function interrupted(name: string, operate: () => Promise<unknown>, prepare?: () => Promise<unknown>): void {
-  void t.test(`${name} loses no write, wherever it is killed`, options, async (t) => {
+  void t.test(`${name} loses no write, wherever it is killed`, { timeout }, async (t) => {
     let count = 0
     for (let hasKilled = true; hasKilled; ) {
       await awaitWrite()
@@ -62,7 +62,7 @@ function interrupted(name: string, operate: () => Promise<unknown>, prepare?: ()
   })
 }
 
-void t.test('three machines form a cluster', options, async (t) => {
+void t.test('three machines form a cluster', { timeout }, async (t) => {
   await first.up('--advertise-address', first.address)
   for (const machine of [second, third]) await machine.join(first, 'control-plane')
   startLoad()
@@ -136,7 +136,7 @@ interrupted(
   },
 )
 
-void t.test('simultaneous upgrades take turns, and writes go on', options, async (t) => {
+void t.test('simultaneous upgrades take turns, and writes go on', { timeout }, async (t) => {
   await awaitWrite()
   const from = load.acknowledged.length
   const outputs = await Promise.all(machines.map((machine) => machine.mustSkedia('upgrade')))
