@@ -83,6 +83,7 @@ export class Races {
   readonly #watchers = new Map<string, Set<string>>()
   /** By role and kind. */
   readonly #hiddenUntilMs = new Map<string, number>()
+  #mayHide = true
   #aim: string | undefined
   /** What to do before the next commit of a key, by its prefix. Undefined without real apiservers. */
   #beforeCommit: Map<string, () => Promise<unknown>> | undefined
@@ -119,8 +120,9 @@ export class Races {
     }
   }
 
-  /** The watches that are hidden now deliver again within `hiddenMsMax`. */
+  /** The watches that are hidden now deliver again within `hiddenMsMax`, and none is hidden again. */
   releaseWatches(): void {
+    this.#mayHide = false
     this.#hiddenUntilMs.clear()
   }
 
@@ -292,6 +294,7 @@ export class Races {
   }
 
   #hideFor(role: string, kind: Kind, durationMs: number): void {
+    if (!this.#mayHide) return
     const { world } = this.#simulation
     this.#options.faults.noteDelay(durationMs)
     world.log('world', 'race', `the ${role} sees no change of ${kind.resource} for ${durationMs} ms`)
