@@ -64,5 +64,12 @@ t.test('a failing run shrinks to the fault that causes it, and repeats exactly',
     await run(idle(1, { ...pause, atMs: 20 }, pause, { ...pause, atMs: 900 })),
   )
   t.same(smallest.run.scenario.schedule, [pause])
+  const late = await shrink(
+    { ...storeLayer, run },
+    await run(idle(1, { ...pause, atMs: 20 }, pause)),
+    {},
+    () => false,
+  )
+  t.match(late.run, { verdict: { result: 'violated' }, scenario: { schedule: { length: 2 } } }, 'out of time')
   t.equal((await run(smallest.run.scenario)).traceHash, smallest.traceHash)
 })

@@ -11,6 +11,7 @@ export async function shrink<S extends BaseScenario>(
   layer: Layer<S>,
   violated: SimResult<S>,
   options: LayerRunOptions = {},
+  hasTime: () => boolean = () => true,
 ): Promise<SimResult<S>> {
   const [first] = violated.run.verdict.violations
   if (!first) return violated
@@ -20,7 +21,7 @@ export async function shrink<S extends BaseScenario>(
   let failedAtMs = first.atMs
   const firstFailing = async (candidates: Iterable<S>, runsMax: number): Promise<S | undefined> => {
     for (const candidate of candidates) {
-      if (tried.size >= runsMax) break
+      if (tried.size >= runsMax || !hasTime()) break
       const key = JSON.stringify(candidate)
       if (tried.has(key)) continue
       tried.add(key)

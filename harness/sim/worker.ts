@@ -18,6 +18,9 @@ function cpuMs(): number {
   return (user + system) / 1000
 }
 
+/** A violation is reported only after shrinking, and one attempt at a livelock can take a minute. */
+const shrinkCpuMsMax = 180_000
+
 const aims = new Aims()
 
 async function* itemsOf(work: Batch['work']): AsyncGenerator<{ item: Item; strategy?: Strategy }> {
@@ -55,7 +58,8 @@ async function runAll(batch: Batch): Promise<void> {
     const workerCpuMs = cpuMs()
     const { verdict, strikes, history } = result.run
     const isViolated = verdict.result === 'violated'
-    const smallest = isViolated && mayShrink ? await shrink(layer, result, { onStart }) : result
+    const hasTime = (): boolean => cpuMs() - workerCpuMs < shrinkCpuMsMax
+    const smallest = isViolated && mayShrink ? await shrink(layer, result, { onStart }, hasTime) : result
     // Recording would slow down the search, so a run that gets a report is repeated.
     const isReported = batch.keepsRuns || (isViolated && batch.records)
     const recorded = isReported
