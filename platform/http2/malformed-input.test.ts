@@ -299,6 +299,18 @@ void t.test(
   },
 )
 
+void t.test('a client that accepts only the initial window of each stream is disconnected', async (t) => {
+  const large = new Uint8Array(16 * 1024 * 1024)
+  const { connection, isClosed } = server({ onCall: (call) => call.reply(large) })
+  connection.receive(Buffer.concat([greeting, widen(0, 2 ** 30)]))
+  let calls = 0
+  for (; calls < 100 && !isClosed(); calls += 1) {
+    connection.receive(open(2 * calls + 1))
+    await turn()
+  }
+  t.equal(calls, 19, '17 responses fill the queue, and two overflow it')
+})
+
 void t.test('sending never calls onDrain synchronously', (t) => {
   const { connection } = server({
     onCall: (call) => {

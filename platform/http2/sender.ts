@@ -97,7 +97,7 @@ export class Http2Sender {
     } while (sent < block.length)
   }
 
-  /** The total of queued bytes that have been sent. */
+  /** The total of queued bytes that have been sent, except by a write that overflowed the queue. */
   get takenBytes(): number {
     return this.#takenBytes
   }
@@ -118,12 +118,16 @@ export class Http2Sender {
     stream.queue.push(bytes)
     stream.queuedBytes += length
     this.#queuedBytes += length
+    const takenBytes = this.#takenBytes
     // Send immediately only if nothing else is queued.
     if (stream.queuedBytes === length && this.#ready.size === 0) while (this.#sendQueued(stream));
     this.#schedule(stream)
     // A single response may have any size, but unread responses must not pile up.
-    if (stream.queuedBytes > queuedShareBytes && this.#queuedBytes - stream.queuedBytes > queuedBytesMax)
+    if (stream.queuedBytes > queuedShareBytes && this.#queuedBytes - stream.queuedBytes > queuedBytesMax) {
+      // A peer accepts each stream's initial window without reading, so this write shows no progress.
+      this.#takenBytes = takenBytes
       this.#onUnread(stream)
+    }
   }
 
   /** Half-closes the stream after its queued data, with optional trailers. */

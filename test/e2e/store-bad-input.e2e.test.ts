@@ -171,7 +171,7 @@ void t.test('clients that never read use bounded memory and do not affect others
   const before = residentMb(store.pid(0))
   const value = randomBytes(1_000_000)
   for (let i = 0; i < 4; i += 1) await client.txn(putOf(`large/${i}`, value))
-  // These never replenish their 64 KiB windows, while watching all keys and repeating 4 MB lists.
+  // These never replenish a stream's 64 KiB window, while watching all keys and repeating 4 MB lists.
   const silent = Array.from({ length: 2 }, () => connectHttp2(store.clientUrl(0)))
   t.teardown(() => silent.forEach((session) => session.destroy()))
   const all = Buffer.from('0a0100120100', 'hex')
