@@ -80,6 +80,7 @@ t.test('CI is strict, and strict mode fails unexpected skips', async (t) => {
 t.test('only the failures of a failed file are shown', async (t) => {
   const output = '# Subtest: a\n    ok 1\n    1..1\nok 1 - a\n\n# Subtest: b\n    not ok 1\nnot ok 2 - b'
   t.equal(withoutPasses(output), '# Subtest: b\n    not ok 1\nnot ok 2 - b')
+  t.equal(withoutPasses('   7% · 6 seeds · 1 a second · 80 s left\n✗ seed 7 violated'), '✗ seed 7 violated')
 })
 
 t.test('jobs run in parallel unless they share a lane or need all cores', async (t) => {

@@ -52,13 +52,13 @@ export function notesOf(output: string): readonly string[] {
   return [...output.matchAll(/^ *# note: (.*)$/gm)].map(([, text = '']) => text)
 }
 
-/** Removes the lines of passing tests. */
+/** Removes the lines of passing tests, and progress reports. */
 export function withoutPasses(output: string): string {
   const kept: string[] = []
   for (const line of output.split('\n')) {
     const indent = /^( *)ok \d+\b(?!.*# SKIP)/.exec(line)?.[1]
     if (indent === undefined) {
-      if (!/^\s*(\d+\.\.\d+|# cpu: .*)?$/.test(line)) kept.push(line)
+      if (!/^\s*(\d+\.\.\d+|# cpu: .*|\d+% · .*)?$/.test(line)) kept.push(line)
     } else if (kept.at(-1)?.startsWith(`${indent}# Subtest`)) kept.pop()
   }
   return kept.join('\n')
