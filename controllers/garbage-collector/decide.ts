@@ -49,6 +49,8 @@ export function decide({ live, owners, dependents }: ObservedItem): CollectActio
     sometimes('garbage collector: an object keeps one of its owners')
     return { type: 'drop-references', uids: gone.map(({ reference }) => reference.uid) }
   }
+  // A second deletion would replace the policy of the first, and could delete what a user chose to orphan.
+  if (live.metadata.deletionTimestamp !== undefined) return { type: 'none' }
   if (owners.some(({ state }) => state === 'waiting') && dependents.length > 0) {
     return { type: 'delete', policy: 'Foreground', unblock: dependents.some(({ isWaiting }) => isWaiting) }
   }
