@@ -9,7 +9,15 @@ import { storageClasses } from '../../api/storage/storage-class.ts'
 import { csiClass } from '../checkers/invariants/workload-names.ts'
 import { indexes } from './applications.ts'
 import { claimSpec, templateOf } from './manifests.ts'
+import type { User } from './user.ts'
 import { flag, verb, type Workload } from './workload.ts'
+
+interface ClaimUse {
+  readonly claimName: string
+  readonly nodeName: string
+  /** Whether all other pods are deleted first. */
+  readonly replaces: boolean
+}
 
 const driver = 'csi.example.com'
 const names = ['csi-a', 'csi-a', 'csi-b']
@@ -30,16 +38,14 @@ export const csiWorkload: Workload = {
     await user.ensure(storageClasses, csiClass, { provisioner: driver, allowVolumeExpansion: true })
   },
   verbs: {
-    use: verb(
-      { claimName: names, nodeName: nodeNames, replaces: flag },
-      async (user, { claimName, nodeName, replaces }) => {
-        await user.ensure(persistentVolumeClaims, claimName, { spec: claimSpec(csiClass) })
-        for (const { metadata } of replaces ? user.all(pods) : [])
-          await user.delete(pods, metadata.name, { gracePeriodSeconds: 0 })
-        const volumes = [{ name: 'data', persistentVolumeClaim: { claimName } }]
-        await user.create(pods, '', { ...templateOf('user', 1, { nodeName, volumes }) })
-      },
-    ),
+    use: verb({ claimName: names, nodeName: nodeNames, replaces: flag }, useClaim),
+    // The second node wants a new volume so soon that its first attachment may be missing from a cache.
+    move: verb({ afterMs: [30, 300], replaces: flag }, async (user, { afterMs, replaces }) => {
+      const claimName = `csi-moved-${user.serial}`
+      await useClaim(user, { claimName, nodeName: 'csi-2', replaces: false })
+      await user.sleep(afterMs)
+      await useClaim(user, { claimName, nodeName: 'csi-1', replaces })
+    }),
     'delete-pod': verb({ index: indexes }, (user, { index }) =>
       user.withOne(pods, index, ({ metadata }) =>
         user.delete(pods, metadata.name, { gracePeriodSeconds: 0 }),
@@ -55,4 +61,12 @@ export const csiWorkload: Workload = {
     for (const { metadata } of user.all(pods))
       if (metadata.deletionTimestamp) await user.delete(pods, metadata.name, { gracePeriodSeconds: 0 })
   },
+}
+
+async function useClaim(user: User, { claimName, nodeName, replaces }: ClaimUse): Promise<void> {
+  await user.ensure(persistentVolumeClaims, claimName, { spec: claimSpec(csiClass) })
+  for (const { metadata } of replaces ? user.all(pods) : [])
+    await user.delete(pods, metadata.name, { gracePeriodSeconds: 0 })
+  const volumes = [{ name: 'data', persistentVolumeClaim: { claimName } }]
+  await user.create(pods, '', { ...templateOf('user', 1, { nodeName, volumes }) })
 }
