@@ -245,13 +245,13 @@ export class Operations {
     await site.life.settle()
   }
 
-  /** Without a fault, simultaneous upgrades must all succeed, and take turns. */
+  /** Simultaneous upgrades must take turns until a fault begins. Without one, they must all succeed. */
   async #upgrade(machines: readonly SimLifeMachine[]): Promise<void> {
     const site = this.#site
     const outcomes = await Promise.all(machines.map((machine) => this.#run(machine, 'upgrade')))
-    if (site.fault?.isActive) return
     const turns = site.fault?.steps.filter((machine, at, all) => machine !== all[at - 1]) ?? []
-    if (turns.length !== machines.length || outcomes.some(({ isOk }) => !isOk))
+    const isComplete = turns.length === machines.length && outcomes.every(({ isOk }) => isOk)
+    if (new Set(turns).size < turns.length || !(isComplete || site.fault?.isActive))
       site.simulation.violate(
         'exclusion',
         `${machines.length} upgrades took ${turns.length} turns, or one failed`,

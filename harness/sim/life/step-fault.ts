@@ -21,7 +21,7 @@ const faults = [
 ] as const satisfies readonly UntimedFault[]
 
 export class StepFault {
-  /** The machine of each step so far. */
+  /** The machine of each step before the fault. */
   readonly steps: SimLifeMachine[] = []
   isActive = false
   readonly #life: Life<SimLifeMachine>
@@ -42,7 +42,7 @@ export class StepFault {
   }
 
   onStep(process: HostProcess, machine: SimLifeMachine): void {
-    this.steps.push(machine)
+    if (!this.isActive) this.steps.push(machine)
     if (this.#victim === process || (--this.#stepsLeft === 0 && this.#changesLeft === 0))
       this.#inject(process, machine)
     else if (this.#stepsLeft === 0) this.#victim = process
