@@ -1,4 +1,4 @@
-/** Plants every bug every night. */
+/** Plants every bug, and expects the simulation to catch it. */
 import t from 'tap'
 import { bugs } from './bugs.ts'
 import { hunt } from './hunt.ts'
