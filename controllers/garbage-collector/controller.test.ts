@@ -214,3 +214,19 @@ t.test('a cascade does not override an orphan deletion that the cache lacks', as
   await world.until(() => !find(world, 'middle'), 'the end of the orphan deletion')
   t.same(names(world), ['kept'])
 })
+
+t.test('a new leader does not repeat an orphaning that ended while it stood by', async (t) => {
+  const world = await started(1n)
+  const [leader] = world.managers
+  const standby = await world.startManager('standby')
+  const metadata = { name: 'held', namespace: 'default', uid: 'uid-held', finalizers: ['example.com/hold'] }
+  world.api.set(kind, { apiVersion: 'v1', kind: 'ConfigMap', metadata })
+  await world.run(5000)
+  remove(world, 'held', 'Orphan')
+  await world.until(() => find(world, 'held')?.metadata.finalizers?.length === 1, 'the end of the orphaning')
+  put(world, 'later', [reference('held')])
+  if (leader) world.killManager(leader)
+  await world.until(() => standby.manager.status().running, 'the takeover')
+  await world.run(5000)
+  t.equal(find(world, 'later')?.metadata.ownerReferences?.length, 1)
+})

@@ -381,8 +381,10 @@ async function orphan(
   signal: AbortSignal,
 ): Promise<ReconcileResult | void> {
   const node = collector.graph.get(uid)
-  const kind = node && kindOf(collector, node.identity, uid)
-  if (!node || !kind) return
+  // The queue of a former standby also holds the owners that its predecessor has finished.
+  if (!node?.isOrphaning) return
+  const kind = kindOf(collector, node.identity, uid)
+  if (!kind) return
   try {
     await releaseDependents(collector, node.identity)
   } catch (error) {

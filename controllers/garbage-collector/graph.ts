@@ -34,6 +34,8 @@ export interface GraphNode {
   readonly isDeleting: boolean
   /** In foreground deletion. */
   readonly isWaiting: boolean
+  /** It is being deleted, and still has the orphan finalizer. */
+  readonly isOrphaning: boolean
 }
 
 interface MutableNode {
@@ -43,6 +45,7 @@ interface MutableNode {
   isVirtual: boolean
   isDeleting: boolean
   isWaiting: boolean
+  isOrphaning: boolean
 }
 
 /** The uids to enqueue after a change to the graph. */
@@ -92,6 +95,7 @@ export class OwnerGraph {
     if (isDeleting && !node.isDeleting) toDelete.push(...this.#waitingOwners(node))
     node.isDeleting = isDeleting
     node.isWaiting = isWaiting
+    node.isOrphaning = isOrphaning
     return { toDelete, toOrphan }
   }
 
@@ -132,6 +136,7 @@ export class OwnerGraph {
       isVirtual: true,
       isDeleting: false,
       isWaiting: false,
+      isOrphaning: false,
     }
     this.#nodes.set(identity.uid, node)
     return node
