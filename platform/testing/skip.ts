@@ -2,8 +2,8 @@
 import type { Test } from 'tap'
 
 /**
- * The options of a test that is too slow for CI, but shares its setup with others. It runs every night, and
- * whenever its file is run by name.
+ * The options of a test that is too slow for CI, but shares its setup with others. It runs in
+ * `npm run nightly`, and whenever its file is run by name.
  */
 export const nightly: { readonly skip: string | false } = {
   skip: process.env['SKEDIA_TEST_SKIP_NIGHTLY'] === 'true' && 'left to npm run nightly',
