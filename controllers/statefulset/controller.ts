@@ -17,7 +17,7 @@ import {
   type ControllerContext,
   type ReconcileResult,
 } from '../framework/controller.ts'
-import { throwIfFailed } from '../framework/errors.ts'
+import { ignoreNotFound, throwIfFailed } from '../framework/errors.ts'
 import { handleOwned } from '../framework/owned.ts'
 import { untilAvailableMs } from '../framework/pod-control.ts'
 import {
@@ -126,7 +126,7 @@ interface Revisions {
   readonly update: Revision
 }
 
-/** Returns the current and update revisions; undefined if `collisionCount` had to be incremented. */
+/** Returns the current and update revisions; undefined after a collision, or if the cache is stale. */
 async function syncRevisions(
   context: ControllerContext,
   set: StatefulSet,
@@ -134,7 +134,7 @@ async function syncRevisions(
 ): Promise<Revisions | undefined> {
   const { namespace } = set.metadata
   const known = await ownedRevisions(context, statefulSets, set)
-  const { collisionCount, currentRevision } = set.status ?? {}
+  const { collisionCount, currentRevision, updateRevision } = set.status ?? {}
   const { template } = set.spec ?? {}
   const history = planHistory({
     owner: set,
@@ -144,6 +144,13 @@ async function syncRevisions(
     revisions: known,
     features: context.features,
   })
+  // A cache that lacks the last update revision may show a deleted one, to which all pods would be rolled.
+  const lacksLast = updateRevision && known.every(({ metadata }) => metadata.name !== updateRevision)
+  if (history.type === 'keep' && lacksLast) {
+    const { name, uid } = history.revision.metadata
+    const resource = context.client.resource(controllerRevisions, namespace)
+    if ((await ignoreNotFound(resource.get(name, { signal })))?.metadata.uid !== uid) return undefined
+  }
   const found = await syncHistory(context.client, history, signal)
   if (!found) {
     const status = { replicas: 0, ...set.status, collisionCount: (collisionCount ?? 0) + 1 }
