@@ -19,7 +19,7 @@ function only(name, allowed, comment, options = {}) {
 
 /** Tests and their support files. */
 const test = '\\.(test|fixture|conformance)\\.ts$|/testing/'
-const simulated = '^(platform/sim|cluster/simulated|client/model|raft/model|store/model)/'
+const simulated = '^(lib/platform/sim|cluster/simulated|client/model|raft/model|store/model)/'
 
 /** The layers of cluster/, from the top, as drawn in its README. */
 const clusterLayers = [
@@ -104,8 +104,8 @@ module.exports = {
     { name: 'harness-above-what-it-tests', severity: 'error', comment: 'Of the product, only cli/ and exports/ may import the harness.', from: { pathNot: `^(cli|exports|harness|test|tools)/|^(cluster|library)/.*(${test})` }, to: { path: '^harness/' } },
     { name: 'node-apis-only-in-platform', severity: 'error', comment: 'Use platform/ for sockets, files, processes and other Node APIs.', from: { pathNot: `^(platform|library|tools|bin|store/backend/level|kubelet/runtime/oci|harness/(real|controller-test)|test)/|^harness/sim/patch\\.ts$|${test}` }, to: { dependencyTypes: ['core'] } },
     { name: 'libraries-behind-platform', severity: 'error', comment: 'ws and level are reached through platform/ and store/backend/level.', from: { pathNot: `^(platform|store/backend/level|test/bench)/|${test}` }, to: { path: 'node_modules/(ws|level|classic-level)/' } },
-    { name: 'no-simulation-in-production', severity: 'error', comment: 'Production code must not depend on the simulation.', from: { pathNot: `^(platform/sim|cluster/simulated|client/model|raft/model|store/model|library|harness|test|tools)/|${test}` }, to: { path: simulated } },
-    { name: 'real-platform-only-in-entry-points', severity: 'error', comment: 'Only entry points create the real platform. Other modules receive it as an argument.', from: { pathNot: `^(platform|component|cluster|cli|library|tools|harness|exports|test|bin)/|${startup}|${test}` }, to: { path: '^platform/node/' } },
+    { name: 'no-simulation-in-production', severity: 'error', comment: 'Production code must not depend on the simulation.', from: { pathNot: `^(lib/platform/sim|cluster/simulated|client/model|raft/model|store/model|library|harness|test|tools)/|${test}` }, to: { path: simulated } },
+    { name: 'real-platform-only-in-entry-points', severity: 'error', comment: 'Only entry points create the real platform. Other modules receive it as an argument.', from: { pathNot: `^(platform|component|cluster|cli|library|tools|harness|exports|test|bin)/|${startup}|${test}` }, to: { path: '^lib/platform/node/' } },
   ],
   options: {
     doNotFollow: { path: 'node_modules' },

@@ -1,8 +1,8 @@
 /** Serves the deprecated ComponentStatuses. A component is healthy while a replica renews its Lease. */
-import { leases } from '../api/coordination/lease.ts'
-import { notFound } from '../api/meta/status.ts'
-import { parseTime } from '../platform/clock.ts'
-import type { HttpResponse } from '../platform/network.ts'
+import { leases } from '../lib/api/coordination/lease.ts'
+import { notFound } from '../lib/api/meta/status.ts'
+import { parseTime } from '../lib/platform/clock.ts'
+import type { HttpResponse } from '../lib/platform/network.ts'
 import type { Parts } from './parts.ts'
 import { objectKey } from './storage/keys.ts'
 import { encodeForStore, StoredObject } from './storage/stored-object.ts'

@@ -1,7 +1,7 @@
 /** The API server's configuration, and the handle to a running server. */
-import type { Features, Switches } from '../api/features.ts'
-import type { Address, HttpResponse, TlsIdentity } from '../platform/network.ts'
-import type { Component } from '../platform/platform.ts'
+import type { Features, Switches } from '../lib/api/features.ts'
+import type { Address, HttpResponse, TlsIdentity } from '../lib/platform/network.ts'
+import type { Component } from '../lib/platform/platform.ts'
 import type { AdmissionOptions } from './admission/admission-options.ts'
 import type { AuthenticationOptions } from './authn/catalog.ts'
 import type { AuthorizerConfig } from './authz/catalog.ts'

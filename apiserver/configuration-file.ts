@@ -1,9 +1,9 @@
 /**
  * Parses apiserver.config.k8s.io files. Unknown fields are rejected so that no setting is silently ignored.
  */
-import { objectAt } from '../api/meta/file-fields.ts'
-import type { JsonObject } from '../api/meta/json.ts'
-import { parseYaml } from '../api/meta/yaml.ts'
+import { objectAt } from '../lib/api/meta/file-fields.ts'
+import type { JsonObject } from '../lib/api/meta/json.ts'
+import { parseYaml } from '../lib/api/meta/yaml.ts'
 
 const versions = ['v1', 'v1beta1', 'v1alpha1'].map((version) => `apiserver.config.k8s.io/${version}`)
 const nestingMax = 20

@@ -1,5 +1,5 @@
 /** Reads repeated identity headers, such as groups, as one value per header line. */
-import type { HttpRequest } from '../platform/network.ts'
+import type { HttpRequest } from '../lib/platform/network.ts'
 
 export type RequestHeaders = Pick<HttpRequest, 'headers' | 'repeated'>
 

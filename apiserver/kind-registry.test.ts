@@ -1,7 +1,7 @@
 import t from 'tap'
-import { customResourceDefinitions } from '../api/apiextensions/custom-resource-definition.ts'
-import { catalog } from '../api/catalog.ts'
-import { anyKind } from '../api/meta/kind-definition.ts'
+import { customResourceDefinitions } from '../lib/api/apiextensions/custom-resource-definition.ts'
+import { catalog } from '../lib/api/catalog.ts'
+import { anyKind } from '../lib/api/meta/kind-definition.ts'
 import { KindRegistry } from './kind-registry.ts'
 
 const widget = (version: string) => ({

@@ -4,7 +4,7 @@
  *
  * Derived data, such as discovery and OpenAPI, uses `version` for cache invalidation.
  */
-import type { Kind } from '../api/kind.ts'
+import type { Kind } from '../lib/api/kind.ts'
 import { metricsKinds } from './resource-metrics/kinds.ts'
 
 export class KindRegistry {

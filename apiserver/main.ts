@@ -8,11 +8,11 @@ import {
   parseEncryptionConfiguration,
   startApiserver,
 } from './index.ts'
-import { CliError } from '../component/cli-error.ts'
-import { readFlagFile } from '../component/flag-file.ts'
-import type { Problem } from '../component/problem.ts'
+import { CliError } from '../lib/component/cli-error.ts'
+import { readFlagFile } from '../lib/component/flag-file.ts'
+import type { Problem } from '../lib/component/problem.ts'
 import { openStore, readStoreTls, type StoreFlags } from './startup/store-connection.ts'
-import type { Platform } from '../platform/platform.ts'
+import type { Platform } from '../lib/platform/platform.ts'
 import { type AccessFlags, type AccessOptions, addAccessFlags, readAccess } from './startup/access-flags.ts'
 import { type AdmissionFlags, addAdmissionFlags, readAdmission } from './startup/admission-flags.ts'
 import {
@@ -21,7 +21,7 @@ import {
   parseBoolean,
   parsePort,
   parsed,
-} from '../component/component-flags.ts'
+} from '../lib/component/component-flags.ts'
 import {
   addFeatureFlags,
   type FeatureFlags,
@@ -30,18 +30,18 @@ import {
   runtimeConfigOf,
   unservedVersionsOf,
   type Switches,
-} from '../component/feature-flags.ts'
-import { liveIdentity, readIdentity } from '../component/live-identity.ts'
+} from '../lib/component/feature-flags.ts'
+import { liveIdentity, readIdentity } from '../lib/component/live-identity.ts'
 import { readAccountKeys, checkAccountKeyFlags, type AccountKeyFlags } from './startup/account-key-flags.ts'
 import { addNetworkFlags, bindHostsOf, parseAlias, type NetworkFlags } from './startup/network-flags.ts'
-import { defaultApiserverName } from '../component/replica-names.ts'
+import { defaultApiserverName } from '../lib/component/replica-names.ts'
 import { addRevokedGroupsFlag, revokedGroupsOf } from './startup/revoked-groups.ts'
-import { runComponent, startError } from '../component/run-component.ts'
+import { runComponent, startError } from '../lib/component/run-component.ts'
 import { addServingFlags, readServing, type ServingFlags } from './startup/serving-flags.ts'
 import { createSideThread } from './startup/side-thread.ts'
 import { addStoreFlags, describeStore } from './startup/store-access.ts'
-import { type ComponentPlatform, parseFlags } from '../component/entry-point.ts'
-import type { Files } from '../platform/files.ts'
+import { type ComponentPlatform, parseFlags } from '../lib/component/entry-point.ts'
+import type { Files } from '../lib/platform/files.ts'
 
 export interface ApiserverFlags
   extends AccountKeyFlags,
@@ -306,7 +306,7 @@ function servingFiles(flags: ApiserverFlags): { readonly certificate: string; re
 async function ensureServingCertificate(files: Files, flags: ApiserverFlags): Promise<void> {
   const { certificate, key } = servingFiles(flags)
   if (flags.certDir === undefined || (files.exists(certificate) && files.exists(key))) return
-  const { createSelfSigned } = await import('../platform/node/certificates.ts')
+  const { createSelfSigned } = await import('../lib/platform/node/certificates.ts')
   const pair = await createSelfSigned({
     commonName: 'kube-apiserver',
     dnsNames: ['localhost', 'kubernetes', 'kubernetes.default', 'kubernetes.default.svc'],

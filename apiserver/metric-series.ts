@@ -1,6 +1,6 @@
 /** Keeps the number of metric series bounded while CRDs come and go. */
-import type { Kind } from '../api/kind.ts'
-import type { Metrics } from '../platform/metrics.ts'
+import type { Kind } from '../lib/api/kind.ts'
+import type { Metrics } from '../lib/platform/metrics.ts'
 
 /** Removes the series of resources that are no longer served, so that deleted CRDs use no memory. */
 export function pruneSeries(metrics: Metrics, served: readonly Kind[]): void {

@@ -1,8 +1,8 @@
 /** The dependencies shared within one API server, built in `server.ts`. */
-import type { Features } from '../api/features.ts'
-import type { HttpClient } from '../platform/network.ts'
-import type { Platform } from '../platform/platform.ts'
-import type { TaskGroup } from '../platform/tasks.ts'
+import type { Features } from '../lib/api/features.ts'
+import type { HttpClient } from '../lib/platform/network.ts'
+import type { Platform } from '../lib/platform/platform.ts'
+import type { TaskGroup } from '../lib/platform/tasks.ts'
 import type { StoreClient } from '../store/client/store-client.ts'
 import type { Aggregator } from './aggregation/aggregator.ts'
 import type { AuthenticatorParts } from './authn/authenticator.ts'

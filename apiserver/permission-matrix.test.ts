@@ -1,9 +1,9 @@
 /** Tests authentication and authorization against a real server, with TLS, certificates and tokens. */
 import t from 'tap'
-import type { HttpClient } from '../platform/network.ts'
-import { createCa, issueCertificate } from '../platform/node/certificates.ts'
-import { createTokenKey } from '../platform/node/token-key.ts'
-import { createNodePlatform } from '../platform/node/platform.ts'
+import type { HttpClient } from '../lib/platform/network.ts'
+import { createCa, issueCertificate } from '../lib/platform/node/certificates.ts'
+import { createTokenKey } from '../lib/platform/node/token-key.ts'
+import { createNodePlatform } from '../lib/platform/node/platform.ts'
 import { startApiserver } from './index.ts'
 import { MemoryStore } from './memory-store.fixture.ts'
 

@@ -1,11 +1,11 @@
 /** Test fixture: API servers and clients in a simulation, backed by an in-memory store. */
-import { parseJsonText, stringifyJson } from '../api/meta/json-text.ts'
-import { trusted } from '../api/meta/json.ts'
-import { type Metrics, silentMetrics } from '../platform/metrics.ts'
-import type { ByteSource, HttpClient, TlsIdentity } from '../platform/network.ts'
-import type { Platform } from '../platform/platform.ts'
-import { readAllText } from '../platform/read-all.ts'
-import { SimWorld, simIdentity, simTokenKey } from '../platform/sim/index.ts'
+import { parseJsonText, stringifyJson } from '../lib/api/meta/json-text.ts'
+import { trusted } from '../lib/api/meta/json.ts'
+import { type Metrics, silentMetrics } from '../lib/platform/metrics.ts'
+import type { ByteSource, HttpClient, TlsIdentity } from '../lib/platform/network.ts'
+import type { Platform } from '../lib/platform/platform.ts'
+import { readAllText } from '../lib/platform/read-all.ts'
+import { SimWorld, simIdentity, simTokenKey } from '../lib/platform/sim/index.ts'
 import { MemoryStore } from './memory-store.fixture.ts'
 import { type Apiserver, type ApiserverConfig, startApiserver } from './index.ts'
 

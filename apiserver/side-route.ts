@@ -3,11 +3,11 @@
  * admission, so no request starts twice. The limits correspond to about 25 ms of work on objects with many
  * small fields.
  */
-import type { Kind } from '../api/kind.ts'
-import { isJson } from '../api/meta/codec.ts'
-import { aliasesMax } from '../api/meta/yaml.ts'
-import { defined } from '../platform/assert.ts'
-import { extend } from '../platform/extend.ts'
+import type { Kind } from '../lib/api/kind.ts'
+import { isJson } from '../lib/api/meta/codec.ts'
+import { aliasesMax } from '../lib/api/meta/yaml.ts'
+import { defined } from '../lib/platform/assert.ts'
+import { extend } from '../lib/platform/extend.ts'
 import type { SideResponse, SideServer } from './config.ts'
 import type { Parts } from './parts.ts'
 import { CelHistory } from './pipeline/cel-history.ts'

@@ -6,8 +6,8 @@
  *     listeners → authenticate → authorize → flow control → route ─┬─ cheap: main thread
  *                                                                  └─ expensive: side server
  */
-import type { Platform } from '../platform/platform.ts'
-import { TaskGroup } from '../platform/tasks.ts'
+import type { Platform } from '../lib/platform/platform.ts'
+import { TaskGroup } from '../lib/platform/tasks.ts'
 import type { ApiserverConfig, SideRequest, SideResponse, SideServer } from './config.ts'
 import type { Parts } from './parts.ts'
 import { errorResponse, toApiError } from './pipeline/error-response.ts'

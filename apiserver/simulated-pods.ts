@@ -2,10 +2,10 @@
  * Recognizes the addresses of simulated pods. The apiserver must not dial them: no process listens there, and
  * on the user's network the address may belong to an unrelated machine.
  */
-import { nodes } from '../api/core/node.ts'
-import { asKind } from '../api/meta/as-kind.ts'
-import { isInBlock, parseIpAddress, parseIpBlock } from '../api/meta/ip-address.ts'
-import type { Node } from '../api/types.ts'
+import { nodes } from '../lib/api/core/node.ts'
+import { asKind } from '../lib/api/meta/as-kind.ts'
+import { isInBlock, parseIpAddress, parseIpBlock } from '../lib/api/meta/ip-address.ts'
+import type { Node } from '../lib/api/types.ts'
 import { findObject, type Lookup, listObjectsOf } from './admission/lookup.ts'
 
 /** If the endpoint has no node name, its address is matched against the nodes' pod CIDRs. */

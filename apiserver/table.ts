@@ -3,9 +3,9 @@
  * object's metadata, the whole object or neither.
  * Source: k8s.io/apiserver pkg/endpoints/handlers/response.go, k8s.io/apimachinery pkg/apis/meta/v1 Table.
  */
-import { fieldOf } from '../api/meta/json.ts'
-import { badRequest } from '../api/meta/status.ts'
-import type { Kind, KubeObject } from '../api/kind.ts'
+import { fieldOf } from '../lib/api/meta/json.ts'
+import { badRequest } from '../lib/api/meta/status.ts'
+import type { Kind, KubeObject } from '../lib/api/kind.ts'
 
 export type IncludeObject = 'Metadata' | 'Object' | 'None'
 

@@ -3,9 +3,9 @@
  * responses have separate TTLs.
  * Source: k8s.io/apiserver pkg/util/webhook, plugin/pkg/{authenticator/token,authorizer}/webhook.
  */
-import { fieldOf } from '../api/meta/json.ts'
-import { type Clock, sleep, withDeadline } from '../platform/clock.ts'
-import type { HttpClient, Network, TlsIdentity } from '../platform/network.ts'
+import { fieldOf } from '../lib/api/meta/json.ts'
+import { type Clock, sleep, withDeadline } from '../lib/platform/clock.ts'
+import type { HttpClient, Network, TlsIdentity } from '../lib/platform/network.ts'
 import { readBody } from './pipeline/read-body.ts'
 
 const connectTimeoutMs = 5_000

@@ -1,6 +1,6 @@
 /** The commands of `skedia`. Each is loaded on demand, so `skedia store` never loads an apiserver. */
 import type { SubcommandEntry, Subcommand } from './subcommand.ts'
-import type { EntryPoint } from '../component/entry-point.ts'
+import type { EntryPoint } from '../lib/component/entry-point.ts'
 
 /** In the order of `skedia --help`. */
 export const catalog: readonly SubcommandEntry[] = [
@@ -260,13 +260,13 @@ export const catalog: readonly SubcommandEntry[] = [
     name: 'proxy',
     group: 'Single components',
     summary: "run a Service proxy, with kube-proxy's flags",
-    load: () => component(import('../proxy/main.ts')),
+    load: () => component(import('../addons/proxy/main.ts')),
   },
   {
     name: 'dns',
     group: 'Single components',
     summary: 'run a cluster DNS server',
-    load: () => component(import('../dns/main.ts')),
+    load: () => component(import('../addons/dns/main.ts')),
   },
   {
     name: 'front',

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import t from 'tap'
-import { CliError, errorCodes, errorObject, formatError } from '../component/cli-error.ts'
+import { CliError, errorCodes, errorObject, formatError } from '../lib/component/cli-error.ts'
 import { fakeShell } from '../cluster/testing/fakes.ts'
 import { version } from '../cluster/version.ts'
 import { catalog } from './catalog.ts'

@@ -1,15 +1,15 @@
 /**
  * The entry point of `skedia`: loads one command, parses its flags and runs it. All errors are printed here,
- * in the format of `component/cli-error.ts`.
+ * in the format of `lib/component/cli-error.ts`.
  */
 import { type Command, CommanderError } from 'commander'
-import { CliError, errorObject, exitCodes, formatError } from '../component/cli-error.ts'
+import { CliError, errorObject, exitCodes, formatError } from '../lib/component/cli-error.ts'
 import { forSameCluster, programOf, withProgram } from '../cluster/messages/hints.ts'
 import type { Output, Shell } from '../cluster/host/shell.ts'
 import { fullDiskError } from '../cluster/messages/full-disk.ts'
 import { version } from '../cluster/version.ts'
-import { codeOf, messageOf } from '../platform/assert.ts'
-import { createNodeFiles } from '../platform/node/files.ts'
+import { codeOf, messageOf } from '../lib/platform/assert.ts'
+import { createNodeFiles } from '../lib/platform/node/files.ts'
 import { catalog } from './catalog.ts'
 import { commandOf } from './command-line.ts'
 import { escapeOutput } from './output/terminal.ts'

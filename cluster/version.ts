@@ -1,2 +1,2 @@
 /** The version that Skedia reports. */
-export { version } from '../platform/version.ts'
+export { version } from '../lib/platform/version.ts'

@@ -1,7 +1,7 @@
 /** Tests the type checking of ValidatingAdmissionPolicies. */
 import t from 'tap'
-import { trusted } from '../api/meta/json.ts'
-import type { CustomResourceDefinition, ValidatingAdmissionPolicy } from '../api/persisted.ts'
+import { trusted } from '../lib/api/meta/json.ts'
+import type { CustomResourceDefinition, ValidatingAdmissionPolicy } from '../lib/api/persisted.ts'
 import { policyStatus } from './admission-policy-status.ts'
 
 function policy(group: string, resource: string, expressions: readonly string[]): ValidatingAdmissionPolicy {

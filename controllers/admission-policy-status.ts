@@ -3,20 +3,20 @@
  * that fail type checking against the matched resources. Types come from the built-in schema and from CRDs.
  * Source: Kubernetes pkg/controller/validatingadmissionpolicystatus.
  */
-import { validatingAdmissionPolicies } from '../api/admissionregistration/validating-admission-policy.ts'
+import { validatingAdmissionPolicies } from '../lib/api/admissionregistration/validating-admission-policy.ts'
 import {
   namedResources,
   type ResourceType,
   typeWarnings,
-} from '../api/admissionregistration/type-checking.ts'
-import { customResourceDefinitions } from '../api/apiextensions/custom-resource-definition.ts'
-import { findKind } from '../api/catalog.ts'
-import { definitionType } from '../api/cel/definition-type.ts'
-import { schemaType } from '../api/cel/schema-type.ts'
-import { isObject } from '../api/meta/json.ts'
-import type { CustomResourceDefinition, ValidatingAdmissionPolicy } from '../api/persisted.ts'
-import type { ValidatingAdmissionPolicyStatus } from '../api/types.ts'
-import { keyOf } from '../client/index.ts'
+} from '../lib/api/admissionregistration/type-checking.ts'
+import { customResourceDefinitions } from '../lib/api/apiextensions/custom-resource-definition.ts'
+import { findKind } from '../lib/api/catalog.ts'
+import { definitionType } from '../lib/api/cel/definition-type.ts'
+import { schemaType } from '../lib/api/cel/schema-type.ts'
+import { isObject } from '../lib/api/meta/json.ts'
+import type { CustomResourceDefinition, ValidatingAdmissionPolicy } from '../lib/api/persisted.ts'
+import type { ValidatingAdmissionPolicyStatus } from '../lib/api/types.ts'
+import { keyOf } from '../lib/client/index.ts'
 import type { Controller, ControllerContext } from './framework/controller.ts'
 import { ignoreNotFound } from './framework/errors.ts'
 

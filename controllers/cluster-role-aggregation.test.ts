@@ -1,6 +1,6 @@
 import t from 'tap'
-import type { ClusterRole } from '../api/persisted.ts'
-import { persistedMeta } from '../api/testing/persisted-meta.ts'
+import type { ClusterRole } from '../lib/api/persisted.ts'
+import { persistedMeta } from '../lib/api/testing/persisted-meta.ts'
 import { aggregatedRules } from './cluster-role-aggregation.ts'
 
 function role(name: string, labels: Record<string, string>, resources: readonly string[]): ClusterRole {

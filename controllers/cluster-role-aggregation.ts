@@ -2,12 +2,12 @@
  * ClusterRole aggregation: a role with an aggregation rule holds the rules of all roles that it selects.
  * Source: Kubernetes pkg/controller/clusterroleaggregation.
  */
-import { canonicalJson, deepEqual } from '../api/meta/json.ts'
-import { labelSelectorFrom, matchesLabels } from '../api/meta/selector.ts'
-import { clusterRoles } from '../api/rbac/cluster-role.ts'
-import type { ClusterRole } from '../api/persisted.ts'
-import type { PolicyRule } from '../api/types.ts'
-import { keyOf } from '../client/index.ts'
+import { canonicalJson, deepEqual } from '../lib/api/meta/json.ts'
+import { labelSelectorFrom, matchesLabels } from '../lib/api/meta/selector.ts'
+import { clusterRoles } from '../lib/api/rbac/cluster-role.ts'
+import type { ClusterRole } from '../lib/api/persisted.ts'
+import type { PolicyRule } from '../lib/api/types.ts'
+import { keyOf } from '../lib/client/index.ts'
 import { byName } from './framework/adoption.ts'
 import type { Controller, ControllerContext } from './framework/controller.ts'
 import { ignoreNotFound } from './framework/errors.ts'

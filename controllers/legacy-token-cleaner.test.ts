@@ -1,7 +1,7 @@
 import t from 'tap'
-import { formatTime } from '../api/meta/time.ts'
-import type { Secret, ServiceAccount } from '../api/persisted.ts'
-import { persistedMeta } from '../api/testing/persisted-meta.ts'
+import { formatTime } from '../lib/api/meta/time.ts'
+import type { Secret, ServiceAccount } from '../lib/api/persisted.ts'
+import { persistedMeta } from '../lib/api/testing/persisted-meta.ts'
 import { invalidSinceLabel, lastUsedLabel, planToken, unusedMs } from './legacy-token-cleaner.ts'
 import { epochMs, podOf } from './testing/objects.ts'
 

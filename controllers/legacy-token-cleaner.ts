@@ -3,12 +3,12 @@
  * later. Manually created and mounted tokens are kept.
  * Source: Kubernetes pkg/controller/serviceaccount/legacy_serviceaccount_token_cleaner.go; KEP-2799.
  */
-import { configMaps } from '../api/core/config-map.ts'
-import { pods as podResource } from '../api/core/pod.ts'
-import { secrets } from '../api/core/secret.ts'
-import { serviceAccounts } from '../api/core/service-account.ts'
-import { parseTime } from '../api/meta/time.ts'
-import type { ConfigMap, Pod, Secret, ServiceAccount } from '../api/persisted.ts'
+import { configMaps } from '../lib/api/core/config-map.ts'
+import { pods as podResource } from '../lib/api/core/pod.ts'
+import { secrets } from '../lib/api/core/secret.ts'
+import { serviceAccounts } from '../lib/api/core/service-account.ts'
+import { parseTime } from '../lib/api/meta/time.ts'
+import type { ConfigMap, Pod, Secret, ServiceAccount } from '../lib/api/persisted.ts'
 import type { Controller, ControllerContext } from './framework/controller.ts'
 import { ignoreNotFound } from './framework/errors.ts'
 import { accountNameAnnotation, accountUidAnnotation, tokenSecrets } from './service-account-token.ts'

@@ -1,34 +1,39 @@
 /** `skedia controller-manager`: one controller manager, with kube-controller-manager's flags. */
 import type { Command } from 'commander'
-import { parseIpBlock, sizeOfBlock } from '../api/meta/ip-address.ts'
-import { createAccountClients } from '../client/index.ts'
-import { readFlagFile } from '../component/flag-file.ts'
+import { parseIpBlock, sizeOfBlock } from '../lib/api/meta/ip-address.ts'
+import { createAccountClients } from '../lib/client/index.ts'
+import { readFlagFile } from '../lib/component/flag-file.ts'
 import { startControllerManager } from './index.ts'
-import type { Platform } from '../platform/platform.ts'
-import { type ApiAccessFlags, addApiAccessFlags, clientOf, readApiAccess } from '../component/api-access.ts'
+import type { Platform } from '../lib/platform/platform.ts'
+import {
+  type ApiAccessFlags,
+  addApiAccessFlags,
+  clientOf,
+  readApiAccess,
+} from '../lib/component/api-access.ts'
 import { addCloudFlags, type CloudFlags, cloudControllersFrom } from './startup/cloud-flags.ts'
 import {
   addComponentFlags,
   type ComponentFlags,
   parseBoolean,
   parseDurationFlag,
-} from '../component/component-flags.ts'
-import { addFeatureFlags, type FeatureFlags, featuresOf } from '../component/feature-flags.ts'
+} from '../lib/component/component-flags.ts'
+import { addFeatureFlags, type FeatureFlags, featuresOf } from '../lib/component/feature-flags.ts'
 import {
   addLeaderElectionFlags,
   type LeaderElectionFlags,
   leaderElectionTimingsOf,
-} from '../component/leader-election-flags.ts'
-import { defaultLeaderIdentity } from '../component/replica-names.ts'
-import type { Problem } from '../component/problem.ts'
-import { type RunningComponent, runComponent } from '../component/run-component.ts'
+} from '../lib/component/leader-election-flags.ts'
+import { defaultLeaderIdentity } from '../lib/component/replica-names.ts'
+import type { Problem } from '../lib/component/problem.ts'
+import { type RunningComponent, runComponent } from '../lib/component/run-component.ts'
 import { addSigningFlags, type SigningFlags, signingFrom } from './startup/signing-flags.ts'
 import {
   addSecureServingFlags,
   openSecurePort,
   type SecureServingFlags,
-} from '../component/secure-serving.ts'
-import { type ComponentPlatform, parseFlags } from '../component/entry-point.ts'
+} from '../lib/component/secure-serving.ts'
+import { type ComponentPlatform, parseFlags } from '../lib/component/entry-point.ts'
 
 interface ControllerManagerFlags
   extends ComponentFlags,

@@ -1,7 +1,7 @@
 /** The controller-manager. It competes for the Lease, and runs all controllers while it leads. */
-import { defaultFeatures } from '../api/features.ts'
-import { type NextTerm, runReplica } from '../client/index.ts'
-import type { Component } from '../platform/platform.ts'
+import { defaultFeatures } from '../lib/api/features.ts'
+import { type NextTerm, runReplica } from '../lib/client/index.ts'
+import type { Component } from '../lib/platform/platform.ts'
 import { resolveAlias } from './aliases.ts'
 import { controllers } from './catalog.ts'
 import { createContext, type RunningContext } from './framework/context.ts'

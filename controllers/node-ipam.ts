@@ -3,10 +3,10 @@
  * cluster set their own.
  * Source: Kubernetes pkg/controller/nodeipam (RangeAllocator).
  */
-import { nodes } from '../api/core/node.ts'
-import { formatIpAddress, type IpBlock, parseIpBlock, sizeOfBlock } from '../api/meta/ip-address.ts'
-import { keyOf } from '../client/index.ts'
-import { sometimes } from '../platform/coverage.ts'
+import { nodes } from '../lib/api/core/node.ts'
+import { formatIpAddress, type IpBlock, parseIpBlock, sizeOfBlock } from '../lib/api/meta/ip-address.ts'
+import { keyOf } from '../lib/client/index.ts'
+import { sometimes } from '../lib/platform/coverage.ts'
 import type { Controller, ControllerContext, ControllerManagerConfig } from './framework/controller.ts'
 import { ignoreNotFound } from './framework/errors.ts'
 

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { nodes } from '../api/core/node.ts'
+import { nodes } from '../lib/api/core/node.ts'
 import { nextStep, ttlAnnotation } from './node-ttl.ts'
 import { ClusterWorld } from './testing/cluster-world.ts'
 

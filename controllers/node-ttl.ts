@@ -2,9 +2,9 @@
  * Annotates nodes with how long kubelets may cache Secrets and ConfigMaps. The TTL grows with the cluster.
  * Source: Kubernetes pkg/controller/ttl/ttl_controller.go.
  */
-import { nodes } from '../api/core/node.ts'
-import type { Node } from '../api/persisted.ts'
-import { keyOf } from '../client/index.ts'
+import { nodes } from '../lib/api/core/node.ts'
+import type { Node } from '../lib/api/persisted.ts'
+import { keyOf } from '../lib/client/index.ts'
 import type { Controller, ControllerContext } from './framework/controller.ts'
 import { ignoreNotFound } from './framework/errors.ts'
 

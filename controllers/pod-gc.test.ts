@@ -1,6 +1,6 @@
 import t from 'tap'
-import { nodes } from '../api/core/node.ts'
-import { pods } from '../api/core/pod.ts'
+import { nodes } from '../lib/api/core/node.ts'
+import { pods } from '../lib/api/core/pod.ts'
 import { planPodGc } from './pod-gc.ts'
 import { ClusterWorld } from './testing/cluster-world.ts'
 import { epochMs, podOf } from './testing/objects.ts'

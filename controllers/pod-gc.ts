@@ -3,12 +3,12 @@
  * or on an out-of-service node, and terminated pods above a threshold.
  * Source: Kubernetes pkg/controller/podgc/gc_controller.go.
  */
-import { nodes } from '../api/core/node.ts'
-import { isPodScheduled, isPodTerminal, isPodTerminating } from '../api/core/pod-conditions.ts'
-import { pods as podResource } from '../api/core/pod.ts'
-import { parseTime } from '../api/meta/time.ts'
-import type { Pod } from '../api/persisted.ts'
-import { sometimes } from '../platform/coverage.ts'
+import { nodes } from '../lib/api/core/node.ts'
+import { isPodScheduled, isPodTerminal, isPodTerminating } from '../lib/api/core/pod-conditions.ts'
+import { pods as podResource } from '../lib/api/core/pod.ts'
+import { parseTime } from '../lib/api/meta/time.ts'
+import type { Pod } from '../lib/api/persisted.ts'
+import { sometimes } from '../lib/platform/coverage.ts'
 import { compareTexts } from './framework/adoption.ts'
 import type { Controller, ControllerContext } from './framework/controller.ts'
 import { trackedGeneration, withDisruptionTarget } from './framework/disruption-target.ts'

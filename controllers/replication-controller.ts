@@ -2,8 +2,8 @@
  * A ReplicationController is a ReplicaSet with an equality selector, so it reuses that controller.
  * Source: Kubernetes pkg/controller/replication (conversion.go).
  */
-import { replicationControllers } from '../api/core/replication-controller.ts'
-import type { ReplicaSet, ReplicationController } from '../api/persisted.ts'
+import { replicationControllers } from '../lib/api/core/replication-controller.ts'
+import type { ReplicaSet, ReplicationController } from '../lib/api/persisted.ts'
 import { replicaController } from './replicaset.ts'
 
 /** The equivalent ReplicaSet. Pure. */

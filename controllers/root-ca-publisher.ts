@@ -3,11 +3,11 @@
  * reverts edits to it.
  * Source: Kubernetes pkg/controller/certificates/rootcacertpublisher.
  */
-import { configMaps } from '../api/core/config-map.ts'
-import { namespaces } from '../api/core/namespace.ts'
-import { deepEqual } from '../api/meta/json.ts'
-import type { ConfigMap } from '../api/types.ts'
-import { keyOf } from '../client/index.ts'
+import { configMaps } from '../lib/api/core/config-map.ts'
+import { namespaces } from '../lib/api/core/namespace.ts'
+import { deepEqual } from '../lib/api/meta/json.ts'
+import type { ConfigMap } from '../lib/api/types.ts'
+import { keyOf } from '../lib/client/index.ts'
 import {
   afterCreate,
   type Controller,

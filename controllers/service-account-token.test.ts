@@ -1,8 +1,8 @@
 import t from 'tap'
-import { secrets } from '../api/core/secret.ts'
-import { serviceAccounts } from '../api/core/service-account.ts'
-import type { Secret, ServiceAccount } from '../api/persisted.ts'
-import { persistedMeta } from '../api/testing/persisted-meta.ts'
+import { secrets } from '../lib/api/core/secret.ts'
+import { serviceAccounts } from '../lib/api/core/service-account.ts'
+import type { Secret, ServiceAccount } from '../lib/api/persisted.ts'
+import { persistedMeta } from '../lib/api/testing/persisted-meta.ts'
 import { planTokenSecret, tokenSecretType } from './service-account-token.ts'
 import { ClusterWorld } from './testing/cluster-world.ts'
 

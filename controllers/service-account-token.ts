@@ -3,12 +3,12 @@
  * namespace, and deletes them with their ServiceAccount.
  * Source: Kubernetes pkg/controller/serviceaccount/tokens_controller.go, legacy claims.
  */
-import { secrets } from '../api/core/secret.ts'
-import { serviceAccounts } from '../api/core/service-account.ts'
-import type { Secret, ServiceAccount } from '../api/persisted.ts'
-import { keyOf, splitKey } from '../client/index.ts'
-import { sometimes } from '../platform/coverage.ts'
-import { accountTokenMethodOf, keyIdOf, signJwt } from '../platform/jwt.ts'
+import { secrets } from '../lib/api/core/secret.ts'
+import { serviceAccounts } from '../lib/api/core/service-account.ts'
+import type { Secret, ServiceAccount } from '../lib/api/persisted.ts'
+import { keyOf, splitKey } from '../lib/client/index.ts'
+import { sometimes } from '../lib/platform/coverage.ts'
+import { accountTokenMethodOf, keyIdOf, signJwt } from '../lib/platform/jwt.ts'
 import {
   afterCacheMiss,
   type Controller,

@@ -2,10 +2,10 @@
  * Ensures that every active namespace has the `default` ServiceAccount.
  * Source: Kubernetes pkg/controller/serviceaccount/serviceaccounts_controller.go.
  */
-import { namespaces } from '../api/core/namespace.ts'
-import { serviceAccounts } from '../api/core/service-account.ts'
-import type { Namespace } from '../api/persisted.ts'
-import { keyOf } from '../client/index.ts'
+import { namespaces } from '../lib/api/core/namespace.ts'
+import { serviceAccounts } from '../lib/api/core/service-account.ts'
+import type { Namespace } from '../lib/api/persisted.ts'
+import { keyOf } from '../lib/client/index.ts'
 import {
   afterCreate,
   type Controller,

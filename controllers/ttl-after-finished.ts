@@ -2,11 +2,11 @@
  * Deletes Jobs `ttlSecondsAfterFinished` after they finish.
  * Source: Kubernetes pkg/controller/ttlafterfinished.
  */
-import { jobs } from '../api/batch/job.ts'
-import { parseTime } from '../api/meta/time.ts'
-import type { Job } from '../api/persisted.ts'
-import { keyOf, splitKey } from '../client/index.ts'
-import { sometimes } from '../platform/coverage.ts'
+import { jobs } from '../lib/api/batch/job.ts'
+import { parseTime } from '../lib/api/meta/time.ts'
+import type { Job } from '../lib/api/persisted.ts'
+import { keyOf, splitKey } from '../lib/client/index.ts'
+import { sometimes } from '../lib/platform/coverage.ts'
 import type { Controller, ControllerContext, ReconcileResult } from './framework/controller.ts'
 import { ignoreNotFound } from './framework/errors.ts'
 

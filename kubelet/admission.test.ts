@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { Node, PodSpec } from '../api/types.ts'
+import type { Node, PodSpec } from '../lib/api/types.ts'
 import { type AdmissionInput, admitPod } from './admission.ts'
 import { containerOf, podOf } from './testing/pod-fixtures.ts'
 

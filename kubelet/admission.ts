@@ -2,8 +2,8 @@
  * Kubelet admission: the final check that a scheduled pod can run on this node. Pure.
  * Source: kubelet `lifecycle/predicate.go`, including its reasons (OutOfcpu, NodeAffinity, NodePorts).
  */
-import { matchesRequiredNodeAffinity } from '../api/core/node-affinity.ts'
-import { podRequests, qosClass } from '../api/core/pod-resources.ts'
+import { matchesRequiredNodeAffinity } from '../lib/api/core/node-affinity.ts'
+import { podRequests, qosClass } from '../lib/api/core/pod-resources.ts'
 import {
   compareQuantities,
   parseQuantity,
@@ -13,9 +13,9 @@ import {
   type Quantity,
   zeroQuantity,
   addQuantities,
-} from '../api/meta/quantity.ts'
-import { isTaintTolerated } from '../api/core/taints.ts'
-import type { Node } from '../api/types.ts'
+} from '../lib/api/meta/quantity.ts'
+import { isTaintTolerated } from '../lib/api/core/taints.ts'
+import type { Node } from '../lib/api/types.ts'
 import type { Pressure } from './eviction/thresholds.ts'
 import { isExtendedResource } from './node/node-object.ts'
 import { isCriticalPod, isSidecar } from './pod-model.ts'

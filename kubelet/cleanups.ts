@@ -2,11 +2,11 @@
  * A cleanup that fails is repeated until it succeeds, and is reported meanwhile.
  * Nothing about it is stored: the next kubelet finds the leftovers themselves (`pod-removal.ts`).
  */
-import { messageOf } from '../platform/assert.ts'
-import { sleep } from '../platform/clock.ts'
-import { sometimes } from '../platform/coverage.ts'
-import { backoffMs } from '../platform/liveness.ts'
-import type { TaskGroup } from '../platform/tasks.ts'
+import { messageOf } from '../lib/platform/assert.ts'
+import { sleep } from '../lib/platform/clock.ts'
+import { sometimes } from '../lib/platform/coverage.ts'
+import { backoffMs } from '../lib/platform/liveness.ts'
+import type { TaskGroup } from '../lib/platform/tasks.ts'
 import type { KubeletPlatform } from './platform.ts'
 
 const retries = { baseMs: 500, maxMs: 30_000 } as const

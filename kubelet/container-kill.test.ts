@@ -1,5 +1,5 @@
 import t from 'tap'
-import { SimWorld } from '../platform/sim/index.ts'
+import { SimWorld } from '../lib/platform/sim/index.ts'
 import { GracePeriod, signalText } from './container-kill.ts'
 
 t.test('every spelling of STOPSIGNAL is normalized', async (t) => {

@@ -2,10 +2,10 @@
  * Stops a container: the preStop hook, the stop signal, then SIGKILL when the grace period expires. The grace
  * period can be shortened meanwhile, as by `kubectl delete --force` after `kubectl delete`.
  */
-import type { Container, ObjectReference } from '../api/types.ts'
-import { messageOf } from '../platform/assert.ts'
-import type { Clock } from '../platform/clock.ts'
-import { withAnySignal } from '../platform/signals.ts'
+import type { Container, ObjectReference } from '../lib/api/types.ts'
+import { messageOf } from '../lib/platform/assert.ts'
+import type { Clock } from '../lib/platform/clock.ts'
+import { withAnySignal } from '../lib/platform/signals.ts'
 import { runHook } from './lifecycle-hooks.ts'
 import type { ContainerRecord } from './runtime/oci-runtime.ts'
 import type { WorkerContext } from './worker-context.ts'

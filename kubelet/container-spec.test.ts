@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { Container, PodSpec } from '../api/types.ts'
+import type { Container, PodSpec } from '../lib/api/types.ts'
 import { containerSpecOf, oomScoreAdjOf } from './container-spec.ts'
 import type { Image } from './images/image-service.ts'
 import type { ContainerSpec } from './runtime/oci-runtime.ts'

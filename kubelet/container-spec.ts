@@ -2,9 +2,9 @@
  * Builds the runtime's ContainerSpec from a pod, a container and its image. Pure.
  * Source: kubelet `kuberuntime_container.go` generateContainerConfig, `cm/helpers_linux.go`, `qos/policy.go`.
  */
-import { qosClass } from '../api/core/pod-resources.ts'
-import { parseQuantity, toMilli, toWhole } from '../api/meta/quantity.ts'
-import type { Container } from '../api/types.ts'
+import { qosClass } from '../lib/api/core/pod-resources.ts'
+import { parseQuantity, toMilli, toWhole } from '../lib/api/meta/quantity.ts'
+import type { Container } from '../lib/api/types.ts'
 import { cleanPath } from './container-path.ts'
 import { cpuPeriodUsDefault, cpuQuotaOf, cpuSharesOf, podGroupPath } from './control-groups.ts'
 import { ContainerConfigError, type EnvVariable, expander } from './environment.ts'

@@ -1,8 +1,8 @@
 /** Creates and starts a container whose image has been pulled, and records the events. */
-import { toHex } from '../platform/hex.ts'
-import type { Container, ObjectReference } from '../api/types.ts'
-import { messageOf } from '../platform/assert.ts'
-import { NetworkError } from '../platform/network.ts'
+import { toHex } from '../lib/platform/hex.ts'
+import type { Container, ObjectReference } from '../lib/api/types.ts'
+import { messageOf } from '../lib/platform/assert.ts'
+import { NetworkError } from '../lib/platform/network.ts'
 import { containerSpecOf } from './container-spec.ts'
 import { ContainerConfigError, containerEnvironment } from './environment.ts'
 import { runHook } from './lifecycle-hooks.ts'

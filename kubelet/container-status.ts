@@ -8,8 +8,8 @@ import type {
   ContainerStatus,
   VolumeMount,
   VolumeMountStatus,
-} from '../api/types.ts'
-import { formatTime } from '../platform/clock.ts'
+} from '../lib/api/types.ts'
+import { formatTime } from '../lib/platform/clock.ts'
 import { retryAtMs } from './backoff.ts'
 import {
   allContainersOf,

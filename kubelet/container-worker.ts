@@ -2,12 +2,12 @@
  * The per-container state of a pod worker: the operation in flight, the probes of the running container, and
  * the backoffs. `pod-plan.ts` reads this state to decide the next action.
  */
-import { deepEqual } from '../api/meta/json.ts'
-import type { Container, PodStatus } from '../api/types.ts'
-import { messageOf } from '../platform/assert.ts'
-import { monotonicTimeOf, sleep } from '../platform/clock.ts'
-import { withAnySignal } from '../platform/signals.ts'
-import type { TaskGroup } from '../platform/tasks.ts'
+import { deepEqual } from '../lib/api/meta/json.ts'
+import type { Container, PodStatus } from '../lib/api/types.ts'
+import { messageOf } from '../lib/platform/assert.ts'
+import { monotonicTimeOf, sleep } from '../lib/platform/clock.ts'
+import { withAnySignal } from '../lib/platform/signals.ts'
+import type { TaskGroup } from '../lib/platform/tasks.ts'
 import {
   type BackoffLimits,
   type BackoffState,

@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { ResourceRequirements } from '../api/types.ts'
+import type { ResourceRequirements } from '../lib/api/types.ts'
 import { qosCgroups, podGroup } from './control-groups.ts'
 import { containerOf, podOf } from './testing/pod-fixtures.ts'
 

@@ -10,8 +10,8 @@
  *
  * Source: kubelet `cm/helpers_linux.go` (ResourceConfigForPod), `cm/qos_container_manager_linux.go`.
  */
-import { podLimits, podRequests, qosClass } from '../api/core/pod-resources.ts'
-import { parseQuantity, toMilli, toWhole } from '../api/meta/quantity.ts'
+import { podLimits, podRequests, qosClass } from '../lib/api/core/pod-resources.ts'
+import { parseQuantity, toMilli, toWhole } from '../lib/api/meta/quantity.ts'
 import type { Pod } from './pod.ts'
 import type { GroupResources } from './runtime/oci-runtime.ts'
 

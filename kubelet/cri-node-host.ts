@@ -1,6 +1,6 @@
 /** A node host that delegates containers, images and pod networking to a CRI runtime such as containerd. */
-import { messageOf } from '../platform/assert.ts'
-import { grpcCodes } from '../platform/grpc.ts'
+import { messageOf } from '../lib/platform/assert.ts'
+import { grpcCodes } from '../lib/platform/grpc.ts'
 import { PullRecords } from './images/pull-records.ts'
 import {
   linuxMachineOf,

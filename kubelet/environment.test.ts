@@ -1,6 +1,6 @@
 import t from 'tap'
-import type { Service } from '../api/persisted.ts'
-import type { Container } from '../api/types.ts'
+import type { Service } from '../lib/api/persisted.ts'
+import type { Container } from '../lib/api/types.ts'
 import {
   containerEnvironment,
   ContainerConfigError,

@@ -5,8 +5,8 @@
  * Service variables come first, then envFrom, then env. The last definition of a name wins.
  * Source: kubelet `kubelet_pods.go` makeEnvironmentVariables; `third_party/forked/golang/expansion`.
  */
-import { parseQuantity } from '../api/meta/quantity.ts'
-import type { Service } from '../api/persisted.ts'
+import { parseQuantity } from '../lib/api/meta/quantity.ts'
+import type { Service } from '../lib/api/persisted.ts'
 import type {
   ConfigMap,
   Container,
@@ -14,9 +14,9 @@ import type {
   FileKeySelector,
   ResourceFieldSelector,
   Secret,
-} from '../api/types.ts'
-import { messageOf } from '../platform/assert.ts'
-import { formatAddress } from '../platform/network.ts'
+} from '../lib/api/types.ts'
+import { messageOf } from '../lib/platform/assert.ts'
+import { formatAddress } from '../lib/platform/network.ts'
 import { envFileValue } from './env-file.ts'
 import type { Pod } from './pod.ts'
 

@@ -1,8 +1,8 @@
 /** Cleanup must never delete files or kill processes that are not Skedia's. Needs root. */
 import { mkdtempSync } from 'node:fs'
 import t from 'tap'
-import { mountPointsUnder, unmountUnder } from '../platform/mounts.ts'
-import { createNodePlatform } from '../platform/node/platform.ts'
+import { mountPointsUnder, unmountUnder } from '../lib/platform/mounts.ts'
+import { createNodePlatform } from '../lib/platform/node/platform.ts'
 import { createLinuxNodeHost } from './linux-node-host.ts'
 import { LinuxStorageHost } from './volumes/linux-storage-host.ts'
 import { LinuxVolumeHost } from './volumes/linux-volume-host.ts'

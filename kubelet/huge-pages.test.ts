@@ -1,5 +1,5 @@
 import t from 'tap'
-import { nodes } from '../api/core/node.ts'
+import { nodes } from '../lib/api/core/node.ts'
 import { hugePageLimitsOf, hugePageVolumeOf } from './huge-pages.ts'
 import { containerOf, podOf } from './testing/pod-fixtures.ts'
 import { SimulatedNode } from './testing/simulated-node.ts'

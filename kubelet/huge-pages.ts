@@ -2,9 +2,9 @@
  * The `hugepages-<size>` resources, and emptyDirs with the medium `HugePages[-<size>]`. Pure.
  * Source: kubelet `kuberuntime_container_linux.go` (GetHugepageLimitsFromResources), `volume/emptydir`.
  */
-import { podLimits } from '../api/core/pod-resources.ts'
-import { formatQuantity, parseQuantity, quantityOf, toWhole } from '../api/meta/quantity.ts'
-import type { Container } from '../api/types.ts'
+import { podLimits } from '../lib/api/core/pod-resources.ts'
+import { formatQuantity, parseQuantity, quantityOf, toWhole } from '../lib/api/meta/quantity.ts'
+import type { Container } from '../lib/api/types.ts'
 import type { Pod } from './pod.ts'
 import type { HugePageLimit } from './runtime/oci-runtime.ts'
 import { VolumeError } from './volumes/volume-content.ts'

@@ -1,7 +1,7 @@
 /** The kubelet's configuration. */
-import type { Features } from '../api/features.ts'
-import type { ApiClient, Informers } from '../client/index.ts'
-import type { Address, TlsIdentity } from '../platform/network.ts'
+import type { Features } from '../lib/api/features.ts'
+import type { ApiClient, Informers } from '../lib/client/index.ts'
+import type { Address, TlsIdentity } from '../lib/platform/network.ts'
 import type { CredentialProviders } from './images/credential-providers.ts'
 
 export interface KubeletConfig {

@@ -4,26 +4,26 @@
  * Startup completes once existing pods have been adopted; it does not wait for the apiserver. Closing the
  * kubelet leaves containers running.
  */
-import { nodes } from '../api/core/node.ts'
-import { pods } from '../api/core/pod.ts'
-import { isMirrorPod } from '../api/core/pod-conditions.ts'
-import { services } from '../api/core/service.ts'
-import { defaultFeatures } from '../api/features.ts'
-import { ApiError, failedValidation } from '../api/meta/status.ts'
-import { networkPolicies } from '../api/networking/network-policy.ts'
-import type { Node, Service } from '../api/persisted.ts'
+import { nodes } from '../lib/api/core/node.ts'
+import { pods } from '../lib/api/core/pod.ts'
+import { isMirrorPod } from '../lib/api/core/pod-conditions.ts'
+import { services } from '../lib/api/core/service.ts'
+import { defaultFeatures } from '../lib/api/features.ts'
+import { ApiError, failedValidation } from '../lib/api/meta/status.ts'
+import { networkPolicies } from '../lib/api/networking/network-policy.ts'
+import type { Node, Service } from '../lib/api/persisted.ts'
 import {
   createEventRecorder,
   createInformers,
   type EventRecorder,
   type Informers,
   type SharedInformer,
-} from '../client/index.ts'
-import { AssertionFailed, messageOf } from '../platform/assert.ts'
-import { pollingClock, sleep } from '../platform/clock.ts'
-import { type Listener, NetworkError } from '../platform/network.ts'
-import type { Component } from '../platform/platform.ts'
-import { TaskGroup } from '../platform/tasks.ts'
+} from '../lib/client/index.ts'
+import { AssertionFailed, messageOf } from '../lib/platform/assert.ts'
+import { pollingClock, sleep } from '../lib/platform/clock.ts'
+import { type Listener, NetworkError } from '../lib/platform/network.ts'
+import type { Component } from '../lib/platform/platform.ts'
+import { TaskGroup } from '../lib/platform/tasks.ts'
 import { Cleanups } from './cleanups.ts'
 import { CsiRegistry } from './csi/csi-registry.ts'
 import { CsiVolumes } from './csi/csi-volumes.ts'

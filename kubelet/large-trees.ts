@@ -1,8 +1,8 @@
 /** Deletes files and directories of any size without blocking the event loop, which `removeTree` would. */
-import type { Files } from '../platform/files.ts'
-import { removalCommand } from '../platform/mounts.ts'
-import type { Processes } from '../platform/processes.ts'
-import { treePath } from '../platform/tree-path.ts'
+import type { Files } from '../lib/platform/files.ts'
+import { removalCommand } from '../lib/platform/mounts.ts'
+import type { Processes } from '../lib/platform/processes.ts'
+import { treePath } from '../lib/platform/tree-path.ts'
 
 const removeTimeoutMs = 3_600_000
 /** Freeing a larger file, or listing a directory whose entries take more space, takes many milliseconds. */

@@ -1,6 +1,6 @@
 /** Runs postStart and preStop hooks: exec, httpGet or sleep. */
-import type { Container, LifecycleHandler } from '../api/types.ts'
-import { sleep } from '../platform/clock.ts'
+import type { Container, LifecycleHandler } from '../lib/api/types.ts'
+import { sleep } from '../lib/platform/clock.ts'
 import { httpRequestOf } from './probes/probe-target.ts'
 import type { WorkerContext } from './worker-context.ts'
 

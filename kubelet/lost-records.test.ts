@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { ContainerStatus } from '../api/types.ts'
+import type { ContainerStatus } from '../lib/api/types.ts'
 import { withLostRecords } from './lost-records.ts'
 import { endedOf, nowMs, podOf, recordOf } from './testing/pod-fixtures.ts'
 

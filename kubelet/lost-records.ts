@@ -5,8 +5,13 @@
  *
  * Source: kubelet `kubelet_pods.go` (convertToAPIContainerStatuses), for the status of a vanished container.
  */
-import type { ContainerState, ContainerStateTerminated, ContainerStatus, PodStatus } from '../api/types.ts'
-import { parseTime } from '../platform/clock.ts'
+import type {
+  ContainerState,
+  ContainerStateTerminated,
+  ContainerStatus,
+  PodStatus,
+} from '../lib/api/types.ts'
+import { parseTime } from '../lib/platform/clock.ts'
 import { latestRecord } from './pod-model.ts'
 import type { Pod } from './pod.ts'
 import type { ContainerKind, ContainerRecord } from './runtime/oci-runtime.ts'

@@ -1,6 +1,6 @@
 /** `skedia kubelet` runs one node. With `--fake-nodes N`, one process runs N simulated nodes. */
-import type { PooledApiClient } from '../client/index.ts'
-import { readFlagFile } from '../component/flag-file.ts'
+import type { PooledApiClient } from '../lib/client/index.ts'
+import { readFlagFile } from '../lib/component/flag-file.ts'
 import { readRegistryCas } from './startup/node-settings.ts'
 import {
   CredentialProviders,
@@ -12,19 +12,19 @@ import {
   parseCredentialProviders,
   startKubelet,
 } from './index.ts'
-import type { TlsIdentity } from '../platform/network.ts'
-import type { Component, Platform } from '../platform/platform.ts'
-import { clientOf, readApiAccess } from '../component/api-access.ts'
-import { dnsPort } from '../dns/startup/flags.ts'
+import type { TlsIdentity } from '../lib/platform/network.ts'
+import type { Component, Platform } from '../lib/platform/platform.ts'
+import { clientOf, readApiAccess } from '../lib/component/api-access.ts'
+import { dnsPort } from '../addons/dns/startup/flags.ts'
 import { startFakeNodes } from './startup/fake-nodes.ts'
-import { featuresOf } from '../component/feature-flags.ts'
+import { featuresOf } from '../lib/component/feature-flags.ts'
 import { exposeExpiry } from './startup/certificate-metrics.ts'
 import { defineFlags, type KubeletFlags, resolveKubeletFlags } from './startup/flags.ts'
-import { runComponent, type RunningComponent, startError } from '../component/run-component.ts'
-import { parsed } from '../component/component-flags.ts'
-import { readIdentity } from '../component/live-identity.ts'
-import { type ComponentPlatform, parseFlags } from '../component/entry-point.ts'
-import type { Files } from '../platform/files.ts'
+import { runComponent, type RunningComponent, startError } from '../lib/component/run-component.ts'
+import { parsed } from '../lib/component/component-flags.ts'
+import { readIdentity } from '../lib/component/live-identity.ts'
+import { type ComponentPlatform, parseFlags } from '../lib/component/entry-point.ts'
+import type { Files } from '../lib/platform/files.ts'
 import type { LinuxKernel } from './linux-node-host.ts'
 
 /** The defaults of upstream's kubeAPIQPS and kubeAPIBurst. */
@@ -132,7 +132,7 @@ async function ownServerIdentity({ files }: Platform, flags: KubeletFlags): Prom
   const { tlsCertFile, tlsPrivateKeyFile, hostnameOverride: name } = flags
   if (tlsCertFile || tlsPrivateKeyFile || files.exists(`${flags.rootDir}/kubelet.crt`))
     return serverIdentity(files, flags, tlsCertFile, tlsPrivateKeyFile)
-  const { createSelfSigned } = await import('../platform/node/certificates.ts')
+  const { createSelfSigned } = await import('../lib/platform/node/certificates.ts')
   const pair = await createSelfSigned({
     commonName: name,
     dnsNames: [name],
@@ -161,7 +161,7 @@ function withLiveCa({ files }: Platform, flags: KubeletFlags, identity: TlsIdent
 async function standbyDns(platform: Platform, flags: KubeletFlags): Promise<Component | undefined> {
   const [host] = flags.clusterDns?.split(',') ?? []
   if (host === undefined || flags.dnsStateFile === undefined) return undefined
-  const { startDnsWith } = await import('../dns/main.ts')
+  const { startDnsWith } = await import('../addons/dns/main.ts')
   return startDnsWith(platform, flags, { host, port: dnsPort }, undefined)
 }
 

@@ -1,6 +1,6 @@
 import t, { type Test } from 'tap'
-import type { Files } from '../platform/files.ts'
-import { createNodePlatform } from '../platform/node/platform.ts'
+import type { Files } from '../lib/platform/files.ts'
+import { createNodePlatform } from '../lib/platform/node/platform.ts'
 import { ownFacts, resolveHostPath } from './own-state.ts'
 import { createFakeNodeHost } from './runtime/fake/fake-node-host.ts'
 import { recordPowerLoss } from './stored-pods.ts'

@@ -6,10 +6,10 @@
  *     <rootDir>/host/run/<boot id>   its /run, which is empty after each boot
  *     <rootDir>/host/shared/…        an empty directory for each entry that has been resolved to the host's
  */
-import type { Crypto } from '../platform/crypto.ts'
-import type { Files } from '../platform/files.ts'
-import { toHex } from '../platform/hex.ts'
-import { mountPointsUnder } from '../platform/mounts.ts'
+import type { Crypto } from '../lib/platform/crypto.ts'
+import type { Files } from '../lib/platform/files.ts'
+import { toHex } from '../lib/platform/hex.ts'
+import { mountPointsUnder } from '../lib/platform/mounts.ts'
 import { cleanPath } from './container-path.ts'
 import type { MachineFacts } from './node-host.ts'
 import { powerLossesOf } from './stored-pods.ts'

@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process'
 import { readdirSync } from 'node:fs'
 import t from 'tap'
-import { skipFile } from '../platform/testing/skip.ts'
+import { skipFile } from '../lib/platform/testing/skip.ts'
 
 if (spawnSync('perl', ['-v']).error) skipFile(t, 'needs perl')
 

@@ -1,5 +1,5 @@
 /** The platform services that the kubelet uses. */
-import type { Platform } from '../platform/platform.ts'
+import type { Platform } from '../lib/platform/platform.ts'
 
 export type KubeletPlatform = Pick<
   Platform,

@@ -1,6 +1,6 @@
 /** Object references for pod events, and the events derived from status changes. Pure. */
-import { findCondition } from '../api/meta/conditions.ts'
-import type { Container, ContainerStatus, ObjectReference, PodStatus } from '../api/types.ts'
+import { findCondition } from '../lib/api/meta/conditions.ts'
+import type { Container, ContainerStatus, ObjectReference, PodStatus } from '../lib/api/types.ts'
 import { allContainersOf, ephemeralContainersOf, initContainersOf } from './pod-model.ts'
 import type { Pod } from './pod.ts'
 

@@ -6,14 +6,14 @@
  * unknown pods, because a checkpointed pod may have been replaced on another node (kubernetes#59848). Only
  * that list shows what is an orphan: a pod whose checkpoint was lost is adopted when the list names it.
  */
-import { isPodTerminal } from '../api/core/pod-conditions.ts'
-import { qosClass } from '../api/core/pod-resources.ts'
-import { withoutDisabledFields } from '../api/gated-fields.ts'
-import { parseQuantity, toMilli } from '../api/meta/quantity.ts'
-import type { Node, PodStatus } from '../api/types.ts'
-import { formatTime } from '../platform/clock.ts'
-import { sometimes } from '../platform/coverage.ts'
-import type { TaskGroup } from '../platform/tasks.ts'
+import { isPodTerminal } from '../lib/api/core/pod-conditions.ts'
+import { qosClass } from '../lib/api/core/pod-resources.ts'
+import { withoutDisabledFields } from '../lib/api/gated-fields.ts'
+import { parseQuantity, toMilli } from '../lib/api/meta/quantity.ts'
+import type { Node, PodStatus } from '../lib/api/types.ts'
+import { formatTime } from '../lib/platform/clock.ts'
+import { sometimes } from '../lib/platform/coverage.ts'
+import type { TaskGroup } from '../lib/platform/tasks.ts'
 import { type AdmissionInput, admitPod, type Rejection } from './admission.ts'
 import { podsOnNode, removePod, removeSandboxLater } from './pod-removal.ts'
 import { qosCgroups } from './control-groups.ts'

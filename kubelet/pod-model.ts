@@ -3,8 +3,8 @@
  * name has at most one live record, and keeps the previous, exited one. The times in records are on the wall
  * clock, and all others on the monotonic clock.
  */
-import { restartActionOf, restartsAfter } from '../api/core/restart-rules.ts'
-import type { Container, EphemeralContainer } from '../api/types.ts'
+import { restartActionOf, restartsAfter } from '../lib/api/core/restart-rules.ts'
+import type { Container, EphemeralContainer } from '../lib/api/types.ts'
 import type { BackoffState } from './backoff.ts'
 import type { Sandbox } from './network/pod-network.ts'
 import type { Pod } from './pod.ts'

@@ -1,6 +1,6 @@
 import t from 'tap'
 import fc from 'fast-check'
-import { runs } from '../platform/testing/runs.ts'
+import { runs } from '../lib/platform/testing/runs.ts'
 import { type PodAction, planPod } from './pod-plan.ts'
 import type { ContainerWork, PodObservation } from './pod-model.ts'
 import type { Pod } from './pod.ts'

@@ -12,8 +12,8 @@
  * Source: kubelet `kuberuntime_manager.go` computePodActions; KEP-753 (sidecars), KEP-277 (ephemeral
  * containers).
  */
-import type { Container } from '../api/types.ts'
-import { sometimes } from '../platform/coverage.ts'
+import type { Container } from '../lib/api/types.ts'
+import { sometimes } from '../lib/platform/coverage.ts'
 import { retryAtMs } from './backoff.ts'
 import {
   allContainersOf,

@@ -7,7 +7,7 @@
  *
  *     sandbox   absent ◀──▶ creating ──▶ present ◀──▶ removing ──▶ absent
  */
-import { assert, unreachable } from '../platform/assert.ts'
+import { assert, unreachable } from '../lib/platform/assert.ts'
 import { nextBackoff, quickBackoff } from './backoff.ts'
 import type { Sandbox } from './network/pod-network.ts'
 import { deadlineMsOf, type Failure, type PodObservation, type Termination } from './pod-model.ts'

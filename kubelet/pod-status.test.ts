@@ -1,6 +1,6 @@
 import t from 'tap'
-import type { PodStatus } from '../api/types.ts'
-import { formatTime } from '../platform/clock.ts'
+import type { PodStatus } from '../lib/api/types.ts'
+import { formatTime } from '../lib/platform/clock.ts'
 import type { PodObservation } from './pod-model.ts'
 import { podStatusOf } from './pod-status.ts'
 import type { Pod } from './pod.ts'

@@ -6,9 +6,9 @@
  *
  * Source: kubelet `kubelet_pods.go` (getPhase, generateAPIPodStatus), `status/generate.go`.
  */
-import { findCondition, setCondition } from '../api/meta/conditions.ts'
-import type { PodCondition, PodStatus } from '../api/types.ts'
-import { formatTime } from '../platform/clock.ts'
+import { findCondition, setCondition } from '../lib/api/meta/conditions.ts'
+import type { PodCondition, PodStatus } from '../lib/api/types.ts'
+import { formatTime } from '../lib/platform/clock.ts'
 import { containerStatusOf } from './container-status.ts'
 import {
   allContainersOf,

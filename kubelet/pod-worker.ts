@@ -10,14 +10,14 @@
  * Backoffs and grace periods are on the monotonic clock. `activeDeadlineSeconds` and tokens are on the wall
  * clock, which can step, so they are judged again by a pass in every sync period.
  */
-import { toHex } from '../platform/hex.ts'
-import { isPodTerminal } from '../api/core/pod-conditions.ts'
-import { qosClass } from '../api/core/pod-resources.ts'
-import { deepEqual } from '../api/meta/json.ts'
-import type { PodStatus, ResourceRequirements } from '../api/types.ts'
-import { assert, AssertionFailed, messageOf, unreachable } from '../platform/assert.ts'
-import { parseTime, pollingClock, sleep, type Timer } from '../platform/clock.ts'
-import { TaskGroup } from '../platform/tasks.ts'
+import { toHex } from '../lib/platform/hex.ts'
+import { isPodTerminal } from '../lib/api/core/pod-conditions.ts'
+import { qosClass } from '../lib/api/core/pod-resources.ts'
+import { deepEqual } from '../lib/api/meta/json.ts'
+import type { PodStatus, ResourceRequirements } from '../lib/api/types.ts'
+import { assert, AssertionFailed, messageOf, unreachable } from '../lib/platform/assert.ts'
+import { parseTime, pollingClock, sleep, type Timer } from '../lib/platform/clock.ts'
+import { TaskGroup } from '../lib/platform/tasks.ts'
 import { quickBackoff, retryAtMs } from './backoff.ts'
 import { removeSandboxLater } from './pod-removal.ts'
 import { containerResources } from './container-spec.ts'

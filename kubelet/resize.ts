@@ -8,10 +8,10 @@
  * Source: KEP-1287; kubelet `allocation/allocation_manager.go`, `kuberuntime_manager.go`
  * (computePodResizeAction).
  */
-import { podRequests } from '../api/core/pod-resources.ts'
-import { deepEqual } from '../api/meta/json.ts'
-import { compareQuantities, formatQuantity, parseQuantity, zeroQuantity } from '../api/meta/quantity.ts'
-import type { Container, PodStatus } from '../api/types.ts'
+import { podRequests } from '../lib/api/core/pod-resources.ts'
+import { deepEqual } from '../lib/api/meta/json.ts'
+import { compareQuantities, formatQuantity, parseQuantity, zeroQuantity } from '../lib/api/meta/quantity.ts'
+import type { Container, PodStatus } from '../lib/api/types.ts'
 import { type AdmissionInput, type Rejection, checkResources } from './admission.ts'
 import type { Pod } from './pod.ts'
 import type { ContainerOwner } from './runtime/oci-runtime.ts'

@@ -1,7 +1,7 @@
 /**
  * Resolves a pod's runtime handler, and checks that the node supports the isolation that the pod requires.
  */
-import { runtimeClasses } from '../api/node/runtime-class.ts'
+import { runtimeClasses } from '../lib/api/node/runtime-class.ts'
 import type { Pod } from './pod.ts'
 import { hasFeature } from './runtime/oci-runtime.ts'
 import type { WorkerContext } from './worker-context.ts'

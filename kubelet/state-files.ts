@@ -3,9 +3,9 @@
  * can every earlier release. A damaged record therefore counts as missing, and its reader must cope with
  * that.
  */
-import { parseJsonText, stringifyJson } from '../api/meta/json-text.ts'
-import { trusted } from '../api/meta/json.ts'
-import { type Files, FilesError } from '../platform/files.ts'
+import { parseJsonText, stringifyJson } from '../lib/api/meta/json-text.ts'
+import { trusted } from '../lib/api/meta/json.ts'
+import { type Files, FilesError } from '../lib/platform/files.ts'
 
 /** For a record that nothing could rebuild. It survives a power cut once this returns. */
 export function writeDurableState(files: Files, path: string, value: object, mode = 0o600): void {

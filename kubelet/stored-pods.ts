@@ -1,8 +1,8 @@
 /**
  * Finds and signals the pods of a node from its directory, so that neither a kubelet nor the API is needed.
  */
-import { sleep } from '../platform/clock.ts'
-import type { Platform } from '../platform/platform.ts'
+import { sleep } from '../lib/platform/clock.ts'
+import type { Platform } from '../lib/platform/platform.ts'
 import type { StoredSandbox } from './network/cni-network.ts'
 import { readContainer, type StoredProcess } from './runtime/oci/container-directory.ts'
 import { isShimAlive } from './runtime/oci/shim-process.ts'

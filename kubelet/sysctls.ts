@@ -1,5 +1,5 @@
 /** Decides which sysctls a pod may set. Pure. Source: kubelet `sysctl/allowlist.go`, `safe_sysctls.go`. */
-import type { PodSpec } from '../api/types.ts'
+import type { PodSpec } from '../lib/api/types.ts'
 
 /** These are namespaced and cannot affect other pods. */
 const safeSysctls = [

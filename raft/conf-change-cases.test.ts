@@ -8,8 +8,8 @@
  */
 import fc from 'fast-check'
 import t from 'tap'
-import { defined } from '../platform/assert.ts'
-import { runs } from '../platform/testing/runs.ts'
+import { defined } from '../lib/platform/assert.ts'
+import { runs } from '../lib/platform/testing/runs.ts'
 import type { ConfChange, SingleChange } from './conf-change.ts'
 import { changeMembership, initialConfState } from './conf-change.ts'
 import type { ConfState } from './types.ts'

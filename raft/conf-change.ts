@@ -12,8 +12,8 @@
  *
  * Source: Raft paper 6, dissertation 4; etcd-io/raft confchange.
  */
-import { toHex } from '../platform/hex.ts'
-import { assert } from '../platform/assert.ts'
+import { toHex } from '../lib/platform/hex.ts'
+import { assert } from '../lib/platform/assert.ts'
 import * as joint from './quorum/joint.ts'
 import type { ConfState, MemberId } from './types.ts'
 import { toMemberId } from './types.ts'

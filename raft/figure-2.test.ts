@@ -4,7 +4,7 @@
  * paper.
  */
 import t from 'tap'
-import { seededRandom } from '../platform/random.ts'
+import { seededRandom } from '../lib/platform/random.ts'
 import { initialConfState } from './conf-change.ts'
 import { initialState, RawNode } from './raw-node.ts'
 import {

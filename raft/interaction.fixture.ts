@@ -6,7 +6,7 @@
  *   ----
  *   output       one line per message, role change, disk write or applied entry
  */
-import { defined } from '../platform/assert.ts'
+import { defined } from '../lib/platform/assert.ts'
 import type { SingleChange } from './conf-change.ts'
 import { initialConfState } from './conf-change.ts'
 import type { Message } from './message.ts'

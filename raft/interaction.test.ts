@@ -1,6 +1,6 @@
 /** Runs every script in `testdata/` and checks that they cover etcd-io/raft's interaction tests. */
 import t from 'tap'
-import { createNodeDisk } from '../platform/node/disk.ts'
+import { createNodeDisk } from '../lib/platform/node/disk.ts'
 import { runInteraction } from './interaction.fixture.ts'
 import { fileURLToPath } from 'node:url'
 

@@ -13,7 +13,7 @@
  *
  * Kafka's leader epochs and PostgreSQL's timeline histories serve a similar purpose.
  */
-import type { Random } from '../platform/random.ts'
+import type { Random } from '../lib/platform/random.ts'
 import type { Entry, LogIndex, LogPosition } from './types.ts'
 import { toLogIndex } from './types.ts'
 

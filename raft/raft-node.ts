@@ -2,7 +2,7 @@
  * The interface that the store uses to replicate a `StateMachine`. A `RaftNode` includes the WAL and the peer
  * transport; `openRaftNode` in `driver/` builds one.
  */
-import type { Address } from '../platform/network.ts'
+import type { Address } from '../lib/platform/network.ts'
 import type { ChangeRefusal, ConfChange } from './conf-change.ts'
 import type { DiskState } from './driver/disk-state.ts'
 import type { ConfState, LogIndex, MemberId, Term } from './types.ts'

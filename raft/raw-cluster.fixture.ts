@@ -2,8 +2,8 @@
  * A cluster of `RawNode`s in which a test chooses each delivery and sync. The network is a list of messages.
  * The disks, and the oracle that judges every step, are those of the simulation.
  */
-import { assert, defined } from '../platform/assert.ts'
-import { seededRandom } from '../platform/random.ts'
+import { assert, defined } from '../lib/platform/assert.ts'
+import { seededRandom } from '../lib/platform/random.ts'
 import { initialConfState } from './conf-change.ts'
 import type { Message } from './message.ts'
 import { ModelDisk } from './model/disk.ts'

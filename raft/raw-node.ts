@@ -8,9 +8,9 @@
  *
  * Source: Raft paper; Ready and its contract follow etcd-io/raft's doc.go with asynchronous storage writes.
  */
-import { assert, unreachable } from '../platform/assert.ts'
-import { sometimes } from '../platform/coverage.ts'
-import type { Random } from '../platform/random.ts'
+import { assert, unreachable } from '../lib/platform/assert.ts'
+import { sometimes } from '../lib/platform/coverage.ts'
+import type { Random } from '../lib/platform/random.ts'
 import type { ConfChange } from './conf-change.ts'
 import { changeMembership, checkConfState, decodeConfChange } from './conf-change.ts'
 import {

@@ -9,8 +9,8 @@
  * While `installing`, the state machine is being replaced, so the member does not accept appends, apply
  * entries or campaign. It still handles votes and heartbeats. Source: Raft paper 7.
  */
-import { assert } from '../platform/assert.ts'
-import { sometimes } from '../platform/coverage.ts'
+import { assert } from '../lib/platform/assert.ts'
+import { sometimes } from '../lib/platform/coverage.ts'
 import { checkConfState } from './conf-change.ts'
 import type { SnapshotArrived } from './message.ts'
 import type { FollowerRole, RaftState } from './state.ts'

@@ -6,8 +6,8 @@
  * Role-specific fields live in the role's own type, so invalid states such as a follower with a vote tally
  * cannot be represented.
  */
-import { defined } from '../platform/assert.ts'
-import type { Random } from '../platform/random.ts'
+import { defined } from '../lib/platform/assert.ts'
+import type { Random } from '../lib/platform/random.ts'
 import type { RaftLog } from './log.ts'
 import type { Message } from './message.ts'
 import type { Pacing } from './pacing.ts'

@@ -1,5 +1,5 @@
 /** A single core with scripted peers, for testing one member message by message. */
-import { seededRandom } from '../platform/random.ts'
+import { seededRandom } from '../lib/platform/random.ts'
 import { initialConfState } from './conf-change.ts'
 import type { Message } from './message.ts'
 import type { Ready } from './raw-node.ts'

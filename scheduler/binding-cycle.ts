@@ -17,12 +17,12 @@
  * The apiserver rejects a second binding. If the first request arrives after the get, one of the two binds
  * fails with a Conflict, so a pod is never bound twice.
  */
-import { isNotFound } from '../api/meta/status.ts'
-import { asError } from '../platform/assert.ts'
-import { type Clock, sleep } from '../platform/clock.ts'
-import { sometimes } from '../platform/coverage.ts'
-import { Backoff, backoffs } from '../platform/liveness.ts'
-import { NetworkError } from '../platform/network.ts'
+import { isNotFound } from '../lib/api/meta/status.ts'
+import { asError } from '../lib/platform/assert.ts'
+import { type Clock, sleep } from '../lib/platform/clock.ts'
+import { sometimes } from '../lib/platform/coverage.ts'
+import { Backoff, backoffs } from '../lib/platform/liveness.ts'
+import { NetworkError } from '../lib/platform/network.ts'
 import type { PodInfo } from './cache/pod-info.ts'
 import type { Extenders } from './extenders/extenders.ts'
 import type { CycleState } from './framework/cycle-state.ts'

@@ -5,10 +5,10 @@
  * A synced informer replays its objects to a new handler synchronously, so a new core starts with the full
  * state.
  */
-import { deepEqual } from '../api/meta/json.ts'
-import { isPodTerminal } from '../api/core/pod-conditions.ts'
-import type { Namespace, Node, Pod } from '../api/persisted.ts'
-import type { Informer } from '../client/index.ts'
+import { deepEqual } from '../lib/api/meta/json.ts'
+import { isPodTerminal } from '../lib/api/core/pod-conditions.ts'
+import type { Namespace, Node, Pod } from '../lib/api/persisted.ts'
+import type { Informer } from '../lib/client/index.ts'
 import { podInfoOf } from './cache/pod-info.ts'
 import type { DeviceInformers } from './devices/device-view.ts'
 import type { ClusterChange } from './framework/cluster-change.ts'

@@ -2,8 +2,8 @@
  * Explains a scheduling decision per node, plugin and score. It is recorded as an event on the pod, with a
  * message for `kubectl describe pod` and a JSON annotation for `skedia why`. Pure.
  */
-import { fieldOf, isArray } from '../api/meta/json.ts'
-import type { Event } from '../api/types.ts'
+import { fieldOf, isArray } from '../lib/api/meta/json.ts'
+import type { Event } from '../lib/api/types.ts'
 import type { NodeInfo } from './cache/node-info.ts'
 import { totalAt } from './framework/framework.ts'
 import type { Rejection } from './framework/rejection.ts'

@@ -1,5 +1,5 @@
 /** The scheduler's public API. */
-import type { Files } from '../platform/files.ts'
+import type { Files } from '../lib/platform/files.ts'
 import type { SchedulerConfiguration } from './configuration/configuration-file.ts'
 
 export { defaultSettings } from './configuration/plugin-selection.ts'

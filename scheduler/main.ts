@@ -1,6 +1,6 @@
 /** `skedia scheduler`, with kube-scheduler's flags. Flags override `--config`. */
 import { type Command, Option } from 'commander'
-import { CliError } from '../component/cli-error.ts'
+import { CliError } from '../lib/component/cli-error.ts'
 import { schedulerConfigurationAt } from './startup/configuration-file.ts'
 import {
   defaultSettings,
@@ -8,22 +8,27 @@ import {
   type SchedulerConfiguration,
   startScheduler,
 } from './index.ts'
-import { type ApiAccessFlags, addApiAccessFlags, clientOf, readApiAccess } from '../component/api-access.ts'
-import { addComponentFlags, type ComponentFlags } from '../component/component-flags.ts'
-import { addFeatureFlags, type FeatureFlags, featuresOf } from '../component/feature-flags.ts'
+import {
+  type ApiAccessFlags,
+  addApiAccessFlags,
+  clientOf,
+  readApiAccess,
+} from '../lib/component/api-access.ts'
+import { addComponentFlags, type ComponentFlags } from '../lib/component/component-flags.ts'
+import { addFeatureFlags, type FeatureFlags, featuresOf } from '../lib/component/feature-flags.ts'
 import {
   addLeaderElectionFlags,
   type LeaderElectionFlags,
   leaderElectionTimingsOf,
-} from '../component/leader-election-flags.ts'
-import { defaultLeaderIdentity } from '../component/replica-names.ts'
-import { runComponent } from '../component/run-component.ts'
+} from '../lib/component/leader-election-flags.ts'
+import { defaultLeaderIdentity } from '../lib/component/replica-names.ts'
+import { runComponent } from '../lib/component/run-component.ts'
 import {
   addSecureServingFlags,
   openSecurePort,
   type SecureServingFlags,
-} from '../component/secure-serving.ts'
-import { type ComponentPlatform, parseFlags } from '../component/entry-point.ts'
+} from '../lib/component/secure-serving.ts'
+import { type ComponentPlatform, parseFlags } from '../lib/component/entry-point.ts'
 
 interface SchedulerFlags
   extends ComponentFlags,

@@ -1,5 +1,5 @@
 /** The scheduler's metrics, under kube-scheduler's names. */
-import type { Metrics } from '../platform/metrics.ts'
+import type { Metrics } from '../lib/platform/metrics.ts'
 import type { QueuedPod } from './queue/queued-pod.ts'
 import type { QueueLengths } from './queue/scheduling-queue.ts'
 

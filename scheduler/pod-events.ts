@@ -2,14 +2,14 @@
  * Records events under each pod's profile name. Explanations use separate recorders, so they cannot exhaust
  * the queue or rate limit of `Scheduled` and `FailedScheduling`.
  */
-import type { Pod } from '../api/persisted.ts'
+import type { Pod } from '../lib/api/persisted.ts'
 import {
   type ApiClient,
   type ClientPlatform,
   createEventRecorder,
   type EventRecorder,
   referenceTo,
-} from '../client/index.ts'
+} from '../lib/client/index.ts'
 import { type SchedulerSettings, schedulerNameOf } from './configuration/settings.ts'
 import { explanationReason } from './explanation.ts'
 import type { EventText } from './scheduler-api.ts'

@@ -1,6 +1,6 @@
 import t from 'tap'
-import type { PodDisruptionBudget } from '../api/persisted.ts'
-import { persistedMeta } from '../api/testing/persisted-meta.ts'
+import type { PodDisruptionBudget } from '../lib/api/persisted.ts'
+import { persistedMeta } from '../lib/api/testing/persisted-meta.ts'
 import { nodeInfoOf } from './cache/node-info.ts'
 import { podInfoOf } from './cache/pod-info.ts'
 import { CycleState } from './framework/cycle-state.ts'

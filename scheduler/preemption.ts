@@ -9,10 +9,10 @@
  *
  * Source: `pkg/scheduler/framework/preemption`, `…/plugins/defaultpreemption`.
  */
-import { labelSelectorFrom, matchesLabels } from '../api/meta/selector.ts'
-import type { PodDisruptionBudget } from '../api/persisted.ts'
-import { parseTime } from '../platform/clock.ts'
-import { sometimes } from '../platform/coverage.ts'
+import { labelSelectorFrom, matchesLabels } from '../lib/api/meta/selector.ts'
+import type { PodDisruptionBudget } from '../lib/api/persisted.ts'
+import { parseTime } from '../lib/platform/clock.ts'
+import { sometimes } from '../lib/platform/coverage.ts'
 import { type NodeInfo, withoutPod, withPod } from './cache/node-info.ts'
 import type { PodInfo } from './cache/pod-info.ts'
 import type { CycleState } from './framework/cycle-state.ts'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { selectorFromLabels } from '../api/meta/selector.ts'
+import { selectorFromLabels } from '../lib/api/meta/selector.ts'
 import { type Explanation, explanationReason, recordedExplanation } from './explanation.ts'
 import { configuredCluster } from './testing/configured-cluster.ts'
 import type { CoreCluster } from './testing/core-cluster.ts'

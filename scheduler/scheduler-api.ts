@@ -2,13 +2,13 @@
  * The scheduler's API requests, behind an interface so that tests can inject failures without a server.
  * `createSchedulerApi` implements it with the client.
  */
-import { persistentVolumeClaims } from '../api/core/persistent-volume-claim.ts'
-import { persistentVolumes } from '../api/core/persistent-volume.ts'
-import { pods } from '../api/core/pod.ts'
-import { isConflict } from '../api/meta/status.ts'
-import type { PersistentVolume, PersistentVolumeClaim, Pod } from '../api/persisted.ts'
-import type { PodCondition } from '../api/types.ts'
-import type { ApiClient } from '../client/index.ts'
+import { persistentVolumeClaims } from '../lib/api/core/persistent-volume-claim.ts'
+import { persistentVolumes } from '../lib/api/core/persistent-volume.ts'
+import { pods } from '../lib/api/core/pod.ts'
+import { isConflict } from '../lib/api/meta/status.ts'
+import type { PersistentVolume, PersistentVolumeClaim, Pod } from '../lib/api/persisted.ts'
+import type { PodCondition } from '../lib/api/types.ts'
+import type { ApiClient } from '../lib/client/index.ts'
 import type { PodInfo } from './cache/pod-info.ts'
 
 /** A pod status update. For `nominatedNodeName`, '' clears it and undefined leaves it unchanged. */

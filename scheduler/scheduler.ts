@@ -1,7 +1,12 @@
 /** The scheduler component. Each replica keeps a `SchedulerCore` up to date, and the Lease holder runs it. */
-import type { Features } from '../api/features.ts'
-import { type ApiClient, type LeaderElectionSettings, type NextTerm, runReplica } from '../client/index.ts'
-import type { Component } from '../platform/platform.ts'
+import type { Features } from '../lib/api/features.ts'
+import {
+  type ApiClient,
+  type LeaderElectionSettings,
+  type NextTerm,
+  runReplica,
+} from '../lib/client/index.ts'
+import type { Component } from '../lib/platform/platform.ts'
 import { watchCluster } from './cluster-view.ts'
 import { defaultSettings } from './configuration/plugin-selection.ts'
 import type { SchedulerSettings } from './configuration/settings.ts'

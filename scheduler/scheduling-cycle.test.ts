@@ -1,5 +1,5 @@
 import t from 'tap'
-import { seededRandom } from '../platform/random.ts'
+import { seededRandom } from '../lib/platform/random.ts'
 import { nodeInfoOf } from './cache/node-info.ts'
 import { podInfoOf } from './cache/pod-info.ts'
 import { snapshotOf } from './cache/snapshot.ts'

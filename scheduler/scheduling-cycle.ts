@@ -5,7 +5,7 @@
  *
  * Source: `pkg/scheduler/schedule_one.go`.
  */
-import type { Random } from '../platform/random.ts'
+import type { Random } from '../lib/platform/random.ts'
 import type { NodeInfo } from './cache/node-info.ts'
 import type { PodInfo } from './cache/pod-info.ts'
 import type { Snapshot } from './cache/snapshot.ts'

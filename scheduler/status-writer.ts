@@ -3,10 +3,10 @@
  * overwrites a newer one. Superseded updates are dropped. A failed write is not repeated, because it may
  * be outdated by then. The pod is attempted again instead.
  */
-import { isNotFound } from '../api/meta/status.ts'
-import { messageOf } from '../platform/assert.ts'
-import type { Log } from '../platform/log.ts'
-import type { TaskGroup } from '../platform/tasks.ts'
+import { isNotFound } from '../lib/api/meta/status.ts'
+import { messageOf } from '../lib/platform/assert.ts'
+import type { Log } from '../lib/platform/log.ts'
+import type { TaskGroup } from '../lib/platform/tasks.ts'
 import type { PodInfo } from './cache/pod-info.ts'
 import type { SchedulerApi, StatusChange } from './scheduler-api.ts'
 

@@ -4,13 +4,13 @@
  *
  * Source: kube-scheduler `util/assumecache`.
  */
-import { persistentVolumeClaims } from '../api/core/persistent-volume-claim.ts'
-import { persistentVolumes } from '../api/core/persistent-volume.ts'
-import { volumeClassOf } from '../api/core/volume-binding.ts'
-import { csiDrivers } from '../api/storage/csi-driver.ts'
-import { csiNodes } from '../api/storage/csi-node.ts'
-import { csiStorageCapacities } from '../api/storage/csi-storage-capacity.ts'
-import { storageClasses } from '../api/storage/storage-class.ts'
+import { persistentVolumeClaims } from '../lib/api/core/persistent-volume-claim.ts'
+import { persistentVolumes } from '../lib/api/core/persistent-volume.ts'
+import { volumeClassOf } from '../lib/api/core/volume-binding.ts'
+import { csiDrivers } from '../lib/api/storage/csi-driver.ts'
+import { csiNodes } from '../lib/api/storage/csi-node.ts'
+import { csiStorageCapacities } from '../lib/api/storage/csi-storage-capacity.ts'
+import { storageClasses } from '../lib/api/storage/storage-class.ts'
 import type {
   CSIDriver,
   CSINode,
@@ -18,8 +18,8 @@ import type {
   PersistentVolume,
   PersistentVolumeClaim,
   StorageClass,
-} from '../api/persisted.ts'
-import { type ApiObject, type Informer, type Informers, keyOf, objectKey } from '../client/index.ts'
+} from '../lib/api/persisted.ts'
+import { type ApiObject, type Informer, type Informers, keyOf, objectKey } from '../lib/client/index.ts'
 
 /** The informers behind the view. */
 export interface StorageInformers {

@@ -1,8 +1,8 @@
 /** A test cluster of real store members on simulated machines. */
-import { defined } from '../platform/assert.ts'
-import type { Platform } from '../platform/platform.ts'
-import { seededRandom } from '../platform/random.ts'
-import { type SimProcess, SimWorld, simIdentity } from '../platform/sim/index.ts'
+import { defined } from '../lib/platform/assert.ts'
+import type { Platform } from '../lib/platform/platform.ts'
+import { seededRandom } from '../lib/platform/random.ts'
+import { type SimProcess, SimWorld, simIdentity } from '../lib/platform/sim/index.ts'
 import type { BackendHost } from './backend/backend.ts'
 import { MemoryBackendHost } from './backend/memory/memory-backend.ts'
 import { createStoreClient, type StoreClient } from './client/index.ts'

@@ -2,7 +2,7 @@
  * Adds crash points to a backend: at each batch, at the start and end of each checkpoint, and at each
  * database creation or removal.
  */
-import type { CrashPoints } from '../platform/sim/index.ts'
+import type { CrashPoints } from '../lib/platform/sim/index.ts'
 import type { Backend, BackendHost } from './backend/backend.ts'
 
 export function crashingHost(host: BackendHost, points: CrashPoints): BackendHost {

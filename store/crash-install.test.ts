@@ -3,8 +3,8 @@
  * switching, removing the old state) and checks that the member recovers.
  */
 import t from 'tap'
-import { defined } from '../platform/assert.ts'
-import { CrashPoints } from '../platform/sim/index.ts'
+import { defined } from '../lib/platform/assert.ts'
+import { CrashPoints } from '../lib/platform/sim/index.ts'
 import { ClusterFixture, type FixtureMember, putOf } from './cluster.fixture.ts'
 import { crashingHost } from './crash-backend.fixture.ts'
 import { showKeyValue } from './mvcc/real.fixture.ts'

@@ -4,8 +4,8 @@
  * must match one that ran the same commands without crashing.
  */
 import t from 'tap'
-import { defined } from '../platform/assert.ts'
-import { CrashPoints } from '../platform/sim/index.ts'
+import { defined } from '../lib/platform/assert.ts'
+import { CrashPoints } from '../lib/platform/sim/index.ts'
 import type { StoreClient } from './client/index.ts'
 import { bytes, ClusterFixture, deleteOf, putOf } from './cluster.fixture.ts'
 import { crashingHost } from './crash-backend.fixture.ts'

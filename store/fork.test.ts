@@ -3,7 +3,7 @@
  * from an older copy, and goes on with `behind`. Finally `intact` returns.
  */
 import t, { type Test } from 'tap'
-import { defined } from '../platform/assert.ts'
+import { defined } from '../lib/platform/assert.ts'
 import { bytes, ClusterFixture, type FixtureMember, putOf, text } from './cluster.fixture.ts'
 import { toKeyValue } from './mvcc/record.ts'
 

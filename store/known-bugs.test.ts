@@ -1,8 +1,8 @@
 /** Tests for past etcd bugs involving snapshots, stalled disks and leases. See store/README.md. */
 import t from 'tap'
-import { defined } from '../platform/assert.ts'
-import { SimWorld } from '../platform/sim/index.ts'
-import { complete } from '../platform/slices.ts'
+import { defined } from '../lib/platform/assert.ts'
+import { SimWorld } from '../lib/platform/sim/index.ts'
+import { complete } from '../lib/platform/slices.ts'
 import { type ConfState, toLogIndex, toMemberId, toTerm } from '../raft/index.ts'
 import { MemoryBackendHost } from './backend/memory/memory-backend.ts'
 import { bytes, ClusterFixture, type FixtureMember, putOf } from './cluster.fixture.ts'

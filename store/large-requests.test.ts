@@ -1,6 +1,6 @@
 /** Requests that take several turns of the event loop, and what others see between those turns. */
 import t from 'tap'
-import { defined } from '../platform/assert.ts'
+import { defined } from '../lib/platform/assert.ts'
 import type { Operation } from './client/store-client.ts'
 import { bytes, ClusterFixture, deleteOf, putOf, text } from './cluster.fixture.ts'
 

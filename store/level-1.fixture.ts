@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os'
 import { dirname } from 'node:path'
 import { gunzipSync } from 'node:zlib'
-import { createNodeClock } from '../platform/node/clock.ts'
+import { createNodeClock } from '../lib/platform/node/clock.ts'
 import type { BackendEntry } from './backend/backend.ts'
 import { createLevelHost } from './backend/level/level-backend.ts'
 

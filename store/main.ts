@@ -1,6 +1,6 @@
 /** `skedia store`: one store member, with etcd's flags. By default it serves on localhost:2379. */
 
-import { CliError } from '../component/cli-error.ts'
+import { CliError } from '../lib/component/cli-error.ts'
 import {
   asServerTls,
   type FrameConnection,
@@ -8,16 +8,16 @@ import {
   type Network,
   type TlsIdentity,
   type TlsRules,
-} from '../platform/network.ts'
-import type { Platform } from '../platform/platform.ts'
+} from '../lib/platform/network.ts'
+import type { Platform } from '../lib/platform/platform.ts'
 import { MemberRemoved, type StoreMember, type StoreMemberConfig, startStoreMember } from './index.ts'
-import { liveIdentity } from '../component/live-identity.ts'
-import { runComponent, type RunningComponent } from '../component/run-component.ts'
+import { liveIdentity } from '../lib/component/live-identity.ts'
+import { runComponent, type RunningComponent } from '../lib/component/run-component.ts'
 import { ensureSelfSigned } from './startup/auto-tls.ts'
 import { defineFlags, type StoreFlags, type StoreUrl } from './startup/flags.ts'
 import { ignoredFlagWarnings } from './startup/ignored-flags.ts'
 import { type StoreSettings, settingsOf, type TlsSource } from './startup/settings.ts'
-import { type ComponentPlatform, parseFlags } from '../component/entry-point.ts'
+import { type ComponentPlatform, parseFlags } from '../lib/component/entry-point.ts'
 import { detailOf } from './startup/member-detail.ts'
 import { PeerProbes } from './startup/peer-probes.ts'
 

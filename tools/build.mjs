@@ -33,7 +33,7 @@ export async function build(root, stage) {
     const outdated = changed.some((path) => settings.test(path)) ? new Set([...changed, ...paths]) : changed
     await Promise.all([...outdated].map((path) => compile(root, path, config)))
     if (outdated !== changed) writeDescriptions(root)
-    if ([...outdated].some((path) => path.startsWith('trace/'))) writeFileSync(join(root, 'dist', `${reportPagePath}.js`), await reportPageModule(root))
+    if ([...outdated].some((path) => path.startsWith('lib/trace/'))) writeFileSync(join(root, 'dist', `${reportPagePath}.js`), await reportPageModule(root))
   })
   if (stage !== 'modules') await update(root, 'bundle', shipped, () => bundle(root))
   if (stage === 'package') await update(root, 'package', shipped, () => writeDeclarations(root))

@@ -15,10 +15,10 @@ import { reportPagePlugin } from './report-page.mjs'
 const external = ['level', 'classic-level', 'msgpackr', 'ws']
 
 /** The `exports` in package.json. */
-export const entryPoints = ['exports/index.ts', 'exports/testing.ts']
+export const entryPoints = ['cli/exports/index.ts', 'cli/exports/testing.ts']
 
 /** Entries and chunks share one directory, so that `new URL('./x.js', import.meta.url)` resolves. */
-const entries = [...entryPoints, 'cli/main.ts', 'apiserver/startup/side-worker.ts', 'cluster/load-balancer/balancer-worker.ts', 'platform/node/password-worker.ts', 'harness/controller-test/sandbox/sandbox-agent.ts']
+const entries = [...entryPoints, 'cli/main.ts', 'apiserver/startup/side-worker.ts', 'cluster/load-balancer/balancer-worker.ts', 'lib/platform/node/password-worker.ts', 'harness/controller-test/sandbox/sandbox-agent.ts']
 
 /** Bundled CommonJS packages load Node's built-in modules with `require`. */
 const banner = "import { createRequire as createRequireOfBundle } from 'node:module'\nconst require = createRequireOfBundle(import.meta.url)"
@@ -98,7 +98,7 @@ function writeExports(outdir, metafile) {
 function bundlePage(root, outdir) {
   return build({
     absWorkingDir: root,
-    entryPoints: ['html', 'css', 'tsx'].map((type) => `dashboard/browser/page.${type}`),
+    entryPoints: ['html', 'css', 'tsx'].map((type) => `cluster/dashboard/browser/page.${type}`),
     loader: { '.html': 'copy' },
     outdir,
     bundle: true,

@@ -2,11 +2,11 @@
  * Renders `docs/reference/compatibility.md` from the API catalog, the controller catalog and test results.
  */
 import { readdirSync, readFileSync } from 'node:fs'
-import { catalog } from '../api/catalog.ts'
-import { isOnByDefault, kubernetesVersions, latestVersion } from '../api/features.ts'
-import { implementedGates, switchableGates } from '../api/gates.ts'
-import type { Kind } from '../api/kind.ts'
-import { subresourcesOf } from '../api/meta/kind-definition.ts'
+import { catalog } from '../lib/api/catalog.ts'
+import { isOnByDefault, kubernetesVersions, latestVersion } from '../lib/api/features.ts'
+import { implementedGates, switchableGates } from '../lib/api/gates.ts'
+import type { Kind } from '../lib/api/kind.ts'
+import { subresourcesOf } from '../lib/api/meta/kind-definition.ts'
 import { controllerCatalog } from '../controllers/index.ts'
 import { readPublished, verdicts } from '../test/conformance/results.ts'
 import { access, admissionPlugins, type Feature } from './features.ts'

@@ -1,14 +1,15 @@
 /** Prints c8's line coverage by module. A file that no test loaded counts as not covered. */
 import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { sourcePaths } from './sources.ts'
+import { moduleOf, sourcePaths } from './sources.ts'
 
 interface Lines {
   readonly covered: number
   readonly total: number
 }
 
-const notMeasured = /\.(test|fixture|conformance|d)\.ts$|\/testing\/|^(tools|dashboard\/browser|test\/e2e)\//
+const notMeasured =
+  /\.(test|fixture|conformance|d)\.ts$|\/testing\/|^(tools|cluster\/dashboard\/browser|test\/e2e)\//
 const summary: Record<string, { lines: Lines }> = JSON.parse(
   readFileSync('.tap/coverage/coverage-summary.json', 'utf8'),
 )
@@ -22,7 +23,7 @@ function linesOf(path: string): Lines {
 const sums = new Map<string, Lines>()
 for (const path of sourcePaths().filter((one) => !notMeasured.test(one))) {
   const lines = linesOf(path)
-  for (const name of ['all', path.slice(0, path.indexOf('/'))]) {
+  for (const name of ['all', moduleOf(path)]) {
     const { covered = 0, total = 0 } = sums.get(name) ?? {}
     sums.set(name, { covered: covered + lines.covered, total: total + lines.total })
   }

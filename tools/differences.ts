@@ -1,11 +1,11 @@
 /** Fills in the marked parts of `docs/reference/differences.md`. The rest of that page is edited directly. */
 import { readFileSync } from 'node:fs'
-import { gaps } from '../api/gaps.ts'
-import { ignoredGates, missingGates } from '../api/gates.ts'
+import { gaps } from '../lib/api/gaps.ts'
+import { ignoredGates, missingGates } from '../lib/api/gates.ts'
 import { deliberate as ofControllers } from '../test/upstream/cluster/deliberate.ts'
 import { deliberate as ofKubelet } from '../test/upstream/node/deliberate.ts'
 import { deliberate as ofApiserver } from '../test/upstream/sequences/deliberate.ts'
-import { assert } from '../platform/assert.ts'
+import { assert } from '../lib/platform/assert.ts'
 import { table } from './markdown-table.ts'
 
 export function differencesPage(): string {

@@ -34,9 +34,12 @@ export const admissionPlugins: readonly Feature[] = [
     test: ['apiserver/admission/webhooks/webhooks.test.ts', 'mutating webhooks run in order'],
     missing: 'a change to the options of exec, attach or a proxy is ignored',
   },
-  { name: 'PodTopologyLabels', test: ['library/pod-features.test.ts', "its node's zone"] },
-  { name: 'NodeDeclaredFeatureValidator', test: ['library/pod-features.test.ts', 'a resize is refused'] },
-  { name: 'PodResizeValidator', test: ['library/pod-features.test.ts', 'a resize is refused'] },
+  { name: 'PodTopologyLabels', test: ['cluster/library/pod-features.test.ts', "its node's zone"] },
+  {
+    name: 'NodeDeclaredFeatureValidator',
+    test: ['cluster/library/pod-features.test.ts', 'a resize is refused'],
+  },
+  { name: 'PodResizeValidator', test: ['cluster/library/pod-features.test.ts', 'a resize is refused'] },
   {
     name: 'MutatingAdmissionPolicy',
     test: ['apiserver/admission/policies/mutating-policies.test.ts', 'mutations'],

@@ -1,11 +1,11 @@
 /**
- * Regenerates `api/types.ts` and `api/generated/` from a Kubernetes source tree.
+ * Regenerates `lib/api/types.ts` and `lib/api/generated/` from a Kubernetes source tree.
  *
  *     npm run generate:api -- ../kubernetes
  */
 import { execFileSync } from 'node:child_process'
 import { existsSync, writeFileSync } from 'node:fs'
-import { schemaText } from '../api/generated/schema.ts'
+import { schemaText } from '../lib/api/generated/schema.ts'
 import { renderEnums } from './api-schema/enums.ts'
 import { renderFlowControl } from './api-schema/flow-control.ts'
 import { renderReleases } from './api-schema/releases.ts'
@@ -31,12 +31,12 @@ function main(root: string | undefined): number {
     console.error(removed.join('\n'))
     return 1
   }
-  writeFileSync('api/generated/schema.ts', header + renderTable(table))
-  writeFileSync('api/types.ts', header + format(renderTypes(upstream.definitions)))
-  writeFileSync('api/generated/releases.ts', header + format(renderReleases(root)))
-  writeFileSync('api/generated/enums.ts', header + renderEnums(root, Object.keys(upstream.definitions)))
-  writeFileSync('api/generated/rbac.ts', header + renderRoles(root))
-  writeFileSync('api/generated/flow-control.ts', header + renderFlowControl(root))
+  writeFileSync('lib/api/generated/schema.ts', header + renderTable(table))
+  writeFileSync('lib/api/types.ts', header + format(renderTypes(upstream.definitions)))
+  writeFileSync('lib/api/generated/releases.ts', header + format(renderReleases(root)))
+  writeFileSync('lib/api/generated/enums.ts', header + renderEnums(root, Object.keys(upstream.definitions)))
+  writeFileSync('lib/api/generated/rbac.ts', header + renderRoles(root))
+  writeFileSync('lib/api/generated/flow-control.ts', header + renderFlowControl(root))
   return 0
 }
 

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { build } from 'esbuild'
 
-export const reportPagePath = 'trace/browser/report.html'
+export const reportPagePath = 'lib/trace/browser/report.html'
 
 /** @returns the source of a module whose default export is the page */
 export async function reportPageModule(root) {

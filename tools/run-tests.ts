@@ -5,7 +5,7 @@
 import { spawnSync } from 'node:child_process'
 import { setMaxListeners } from 'node:events'
 import { availableParallelism } from 'node:os'
-import { messageOf } from '../platform/assert.ts'
+import { messageOf } from '../lib/platform/assert.ts'
 import { batched } from './runner/batching.ts'
 import { runCommand } from './runner/command.ts'
 import { stageFor } from './runner/imports.ts'

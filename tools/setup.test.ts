@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process'
 import { chmodSync, cpSync } from 'node:fs'
 import t from 'tap'
-import { skip } from '../platform/testing/skip.ts'
+import { skip } from '../lib/platform/testing/skip.ts'
 
 void t.test("the nested npm does not inherit the user's allow-scripts, which it would refuse", async (t) => {
   const root = t.testdir({

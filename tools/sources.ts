@@ -1,9 +1,15 @@
 /** Lists source files, relative to the project root. */
 import { readdirSync } from 'node:fs'
 
-/** The top-level directories that contain TypeScript. */
+/** The modules of ARCHITECTURE.md, as directories. */
 export function moduleNames(): readonly string[] {
-  return [...new Set(sourcePaths().map((path) => path.slice(0, path.indexOf('/'))))]
+  return [...new Set(sourcePaths().map(moduleOf))]
+}
+
+/** `raft` for `raft/log.ts`. Some directories hold further modules, such as `lib/api` and `cluster/library`. */
+export function moduleOf(path: string): string {
+  const nested = /^((lib|addons)\/[^/]+|controllers\/cloud|cluster\/(dashboard|library)|cli\/exports)(?=\/)/
+  return nested.exec(path)?.[0] ?? path.slice(0, path.indexOf('/'))
 }
 
 /** Every TypeScript file, sorted. */

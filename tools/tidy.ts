@@ -19,7 +19,7 @@ function readSources(): readonly Source[] {
     path,
     lines: readFileSync(join(root, path), 'utf8').split('\n'),
     isTest: /\.(test|conformance)\.ts$/.test(path) || path.includes('/e2e/'),
-    isGenerated: path.includes('/generated/') || path === 'api/types.ts',
+    isGenerated: path.includes('/generated/') || path === 'lib/api/types.ts',
   }))
 }
 
@@ -33,7 +33,7 @@ interface LineRule {
 const inProduction = (source: Source): boolean => !source.isTest && !source.isGenerated
 const abovePlatform = (source: Source): boolean =>
   inProduction(source) &&
-  !/^(platform|tools|test\/(bench|conformance|containerd|power-cuts|processes|planted|tlc)|harness\/real|harness\/sim\/(main|worker|patch)\.ts)/.test(
+  !/^(lib\/platform|tools|test\/(bench|conformance|containerd|power-cuts|processes|planted|tlc)|harness\/real|harness\/sim\/(main|worker|patch)\.ts)/.test(
     source.path,
   )
 
@@ -42,13 +42,13 @@ const lineRules: readonly LineRule[] = [
     name: 'ambient time',
     pattern: /\bnew Date\(\)|\bDate\.now\(/,
     applies: abovePlatform,
-    instead: 'platform/clock.ts',
+    instead: 'lib/platform/clock.ts',
   },
   {
     name: 'ambient environment',
     pattern: /\bprocess\.(env|argv|exit|cwd|hrtime)\b/,
     applies: abovePlatform,
-    instead: 'platform/node',
+    instead: 'lib/platform/node',
   },
   {
     name: 'leaking signal',
@@ -72,7 +72,7 @@ const lineRules: readonly LineRule[] = [
     name: 'skipped or focused test',
     pattern: /\bt\.(skip|todo|only)\(|\b(skip|todo|only): /,
     applies: (source) => source.isTest,
-    instead: 'skip() from platform/testing/skip.ts',
+    instead: 'skip() from lib/platform/testing/skip.ts',
   },
   {
     name: 'enum or namespace',
@@ -122,7 +122,9 @@ function checkDeletions(sources: readonly Source[]): string[] {
     .filter(
       (source) =>
         inProduction(source) &&
-        !/^(platform|test|tools|harness(?!\/controller-test))\/|\/testing\/|\.fixture\./.test(source.path),
+        !/^(lib\/platform|test|tools|harness(?!\/controller-test))\/|\/testing\/|\.fixture\./.test(
+          source.path,
+        ),
     )
     .filter(({ lines }) => patterns.some((pattern) => pattern.test(lines.join('\n'))))
     .map(
@@ -178,8 +180,8 @@ function checkTests(sources: readonly Source[]): string[] {
 
 /** For each catalog, the pattern of an exported entry in its directory. */
 const entryPatterns: Readonly<Record<string, RegExp>> = {
-  'api/catalog.ts': /^export const (\w+) = defineKind\b/gm,
-  'api/cel/library/catalog.ts': /^export const (\w+): readonly Overload\[\]/gm,
+  'lib/api/catalog.ts': /^export const (\w+) = defineKind\b/gm,
+  'lib/api/cel/library/catalog.ts': /^export const (\w+): readonly Overload\[\]/gm,
   'apiserver/admission/catalog.ts': /^export function (\w+)\([^)]*\): AdmissionPlugin /gm,
   'apiserver/authn/catalog.ts': /^export function (\w+)\([^)]*\): TokenAuthenticator /gm,
   'apiserver/authz/catalog.ts': /^export (?:class|function) (\w+)(?: implements|\([^)]*\):) Authorizer /gm,

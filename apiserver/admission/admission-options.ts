@@ -10,8 +10,8 @@
  *
  * Source: k8s.io/apiserver pkg/admission/config.go; k8s.io/pod-security-admission admission/api.
  */
-import { parseYaml } from '../../api/meta/yaml.ts'
-import { listAt, objectAt, textAt } from '../../api/meta/file-fields.ts'
+import { parseYaml } from '../../lib/api/meta/yaml.ts'
+import { listAt, objectAt, textAt } from '../../lib/api/meta/file-fields.ts'
 import { configurationOf } from '../configuration-file.ts'
 import type { PodSecurityConfig } from './pod-security/pod-security.ts'
 import { policyOf } from './pod-security/policy.ts'

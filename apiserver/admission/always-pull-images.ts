@@ -3,10 +3,10 @@
  * pod cannot run a private image just because the node has it cached.
  * Source: kubernetes plugin/pkg/admission/alwayspullimages.
  */
-import type { KubeObject } from '../../api/kind.ts'
-import { asKind } from '../../api/meta/as-kind.ts'
-import { notSupported } from '../../api/meta/field-error.ts'
-import { forbidden } from '../../api/meta/status.ts'
+import type { KubeObject } from '../../lib/api/kind.ts'
+import { asKind } from '../../lib/api/meta/as-kind.ts'
+import { notSupported } from '../../lib/api/meta/field-error.ts'
+import { forbidden } from '../../lib/api/meta/status.ts'
 import { type AdmissionPlugin, type Attributes, isCore } from './plugin.ts'
 
 const lists = ['containers', 'initContainers', 'ephemeralContainers'] as const

@@ -2,8 +2,8 @@
  * CertificateApproval requires the `approve` verb on a CSR's signer to approve or deny the CSR.
  * Source: k8s.io/kubernetes plugin/pkg/admission/certificates/approval.
  */
-import { fieldOf } from '../../api/meta/json.ts'
-import { forbidden } from '../../api/meta/status.ts'
+import { fieldOf } from '../../lib/api/meta/json.ts'
+import { forbidden } from '../../lib/api/meta/status.ts'
 import type { Authorizer } from '../authz/authorizer.ts'
 import { mayActForSigner } from './certificate-signer.ts'
 import type { AdmissionPlugin } from './plugin.ts'

@@ -3,8 +3,8 @@
  * its status.
  * Source: k8s.io/kubernetes plugin/pkg/admission/certificates/signing.
  */
-import { deepEqual, fieldOf } from '../../api/meta/json.ts'
-import { forbidden } from '../../api/meta/status.ts'
+import { deepEqual, fieldOf } from '../../lib/api/meta/json.ts'
+import { forbidden } from '../../lib/api/meta/status.ts'
 import type { Authorizer } from '../authz/authorizer.ts'
 import { mayActForSigner } from './certificate-signer.ts'
 import type { AdmissionPlugin } from './plugin.ts'

@@ -3,10 +3,10 @@
  * group, whose access RBAC cannot revoke.
  * Source: k8s.io/kubernetes plugin/pkg/admission/certificates/subjectrestriction.
  */
-import { parseCertificateRequest } from '../../api/certificates/certificate-request.ts'
-import { fieldOf } from '../../api/meta/json.ts'
-import { forbidden } from '../../api/meta/status.ts'
-import { messageOf } from '../../platform/assert.ts'
+import { parseCertificateRequest } from '../../lib/api/certificates/certificate-request.ts'
+import { fieldOf } from '../../lib/api/meta/json.ts'
+import { forbidden } from '../../lib/api/meta/status.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
 import { mastersGroup } from '../authn/user.ts'
 import type { AdmissionPlugin } from './plugin.ts'
 

@@ -4,8 +4,8 @@
  *
  * Source: k8s.io/apiserver pkg/endpoints/handlers/rest.go (ConnectResource).
  */
-import type { Kind, KubeObject } from '../../api/kind.ts'
-import { trusted } from '../../api/meta/json.ts'
+import type { Kind, KubeObject } from '../../lib/api/kind.ts'
+import { trusted } from '../../lib/api/meta/json.ts'
 import type { Exchange } from '../pipeline/exchange.ts'
 import { isTrue } from '../pipeline/request-info.ts'
 import type { Admission } from './plugin.ts'

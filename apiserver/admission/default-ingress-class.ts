@@ -2,10 +2,10 @@
  * DefaultIngressClass assigns the default class to an Ingress that specifies none.
  * Source: k8s.io/kubernetes plugin/pkg/admission/network/defaultingressclass.
  */
-import { asKind } from '../../api/meta/as-kind.ts'
-import { ingressClasses } from '../../api/networking/ingress-class.ts'
-import type { Named } from '../../api/persisted.ts'
-import type { IngressClass } from '../../api/types.ts'
+import { asKind } from '../../lib/api/meta/as-kind.ts'
+import { ingressClasses } from '../../lib/api/networking/ingress-class.ts'
+import type { Named } from '../../lib/api/persisted.ts'
+import type { IngressClass } from '../../lib/api/types.ts'
 import { listObjectsOf, type Lookup } from './lookup.ts'
 import type { AdmissionPlugin } from './plugin.ts'
 

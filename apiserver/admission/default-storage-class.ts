@@ -2,9 +2,9 @@
  * DefaultStorageClass assigns the default class to a PersistentVolumeClaim that specifies none.
  * Source: k8s.io/kubernetes plugin/pkg/admission/storage/storageclass/setdefault.
  */
-import { asKind } from '../../api/meta/as-kind.ts'
-import { fieldOf } from '../../api/meta/json.ts'
-import { defaultStorageClassOf, storageClasses } from '../../api/storage/storage-class.ts'
+import { asKind } from '../../lib/api/meta/as-kind.ts'
+import { fieldOf } from '../../lib/api/meta/json.ts'
+import { defaultStorageClassOf, storageClasses } from '../../lib/api/storage/storage-class.ts'
 import { listObjectsOf, type Lookup } from './lookup.ts'
 import { type AdmissionPlugin, isCore } from './plugin.ts'
 

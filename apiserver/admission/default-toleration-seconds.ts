@@ -3,10 +3,10 @@
  * taints to pods that lack them.
  * Source: k8s.io/kubernetes plugin/pkg/admission/defaulttolerationseconds.
  */
-import { asKind } from '../../api/meta/as-kind.ts'
-import type { KubeObject } from '../../api/kind.ts'
-import { withFields } from '../../api/meta/json.ts'
-import type { PodSpec, Toleration } from '../../api/types.ts'
+import { asKind } from '../../lib/api/meta/as-kind.ts'
+import type { KubeObject } from '../../lib/api/kind.ts'
+import { withFields } from '../../lib/api/meta/json.ts'
+import type { PodSpec, Toleration } from '../../lib/api/types.ts'
 import type { AdmissionOptions } from './admission-options.ts'
 import { type AdmissionPlugin, isCore } from './plugin.ts'
 

@@ -1,9 +1,9 @@
 /** Implements `--allow-privileged=false`: rejects new privileged containers in pods and pod templates. */
-import { containersByField } from '../../api/core/pod-containers.ts'
-import { podIn } from '../../api/core/pod-warnings.ts'
-import type { KubeObject } from '../../api/kind.ts'
-import { type FieldError, forbiddenField } from '../../api/meta/field-error.ts'
-import { invalid } from '../../api/meta/status.ts'
+import { containersByField } from '../../lib/api/core/pod-containers.ts'
+import { podIn } from '../../lib/api/core/pod-warnings.ts'
+import type { KubeObject } from '../../lib/api/kind.ts'
+import { type FieldError, forbiddenField } from '../../lib/api/meta/field-error.ts'
+import { invalid } from '../../lib/api/meta/status.ts'
 import { addedProblems } from '../registry/ratchet.ts'
 import type { AdmissionPlugin } from './plugin.ts'
 

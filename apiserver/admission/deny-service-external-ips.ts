@@ -3,9 +3,9 @@
  * to intercept traffic (CVE-2020-8554).
  * Source: kubernetes plugin/pkg/admission/network/denyserviceexternalips.
  */
-import type { KubeObject } from '../../api/kind.ts'
-import { asKind } from '../../api/meta/as-kind.ts'
-import { forbidden } from '../../api/meta/status.ts'
+import type { KubeObject } from '../../lib/api/kind.ts'
+import { asKind } from '../../lib/api/meta/as-kind.ts'
+import { forbidden } from '../../lib/api/meta/status.ts'
 import { type AdmissionPlugin, isCore } from './plugin.ts'
 
 function addressesOf(object: KubeObject | undefined): readonly string[] {

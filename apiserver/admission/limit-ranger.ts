@@ -3,19 +3,19 @@
  * their constraints on containers, pods and claims.
  * Source: k8s.io/kubernetes plugin/pkg/admission/limitranger.
  */
-import { limitRanges } from '../../api/core/limit-range.ts'
-import { podLimits, podRequests, parseResources, type Resources } from '../../api/core/pod-resources.ts'
-import { asKind } from '../../api/meta/as-kind.ts'
+import { limitRanges } from '../../lib/api/core/limit-range.ts'
+import { podLimits, podRequests, parseResources, type Resources } from '../../lib/api/core/pod-resources.ts'
+import { asKind } from '../../lib/api/meta/as-kind.ts'
 import {
   canonicalQuantity,
   compareQuantities,
   formatQuantity,
   parseQuantity,
   type Quantity,
-} from '../../api/meta/quantity.ts'
-import { forbidden } from '../../api/meta/status.ts'
-import type { KubeObject } from '../../api/kind.ts'
-import type { Container, LimitRangeItem, Pod, PodSpec } from '../../api/types.ts'
+} from '../../lib/api/meta/quantity.ts'
+import { forbidden } from '../../lib/api/meta/status.ts'
+import type { KubeObject } from '../../lib/api/kind.ts'
+import type { Container, LimitRangeItem, Pod, PodSpec } from '../../lib/api/types.ts'
 import { listObjectsOf, type Lookup } from './lookup.ts'
 import { type AdmissionPlugin, type Attributes, isCore } from './plugin.ts'
 

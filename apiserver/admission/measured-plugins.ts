@@ -1,6 +1,6 @@
 /** Admission plugin latency metrics. The names match k8s.io/apiserver/pkg/admission/metrics. */
-import type { Clock } from '../../platform/clock.ts'
-import type { Metrics } from '../../platform/metrics.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
+import type { Metrics } from '../../lib/platform/metrics.ts'
 import type { PluginTimer } from './plugin.ts'
 
 export function pluginTimer({

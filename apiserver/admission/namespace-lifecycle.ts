@@ -3,11 +3,11 @@
  * from deletion.
  * Source: k8s.io/apiserver pkg/admission/plugin/namespace/lifecycle.
  */
-import { namespaces } from '../../api/core/namespace.ts'
-import { fieldOf } from '../../api/meta/json.ts'
-import { forbidden, namespaceTerminating, notFound } from '../../api/meta/status.ts'
-import type { KubeObject } from '../../api/kind.ts'
-import { sometimes } from '../../platform/coverage.ts'
+import { namespaces } from '../../lib/api/core/namespace.ts'
+import { fieldOf } from '../../lib/api/meta/json.ts'
+import { forbidden, namespaceTerminating, notFound } from '../../lib/api/meta/status.ts'
+import type { KubeObject } from '../../lib/api/kind.ts'
+import { sometimes } from '../../lib/platform/coverage.ts'
 import { objectKey } from '../storage/keys.ts'
 import { findObject, type Lookup } from './lookup.ts'
 import { type AdmissionPlugin, type Attributes, isCore } from './plugin.ts'

@@ -4,14 +4,14 @@
  * Source: k8s.io/kubernetes plugin/pkg/admission/noderestriction, with ServiceAccountNodeAudienceRestriction
  * (enabled since 1.33).
  */
-import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.ts'
-import { persistentVolumes } from '../../api/core/persistent-volume.ts'
-import { pods } from '../../api/core/pod.ts'
-import { asKind } from '../../api/meta/as-kind.ts'
-import type { KubeObject } from '../../api/kind.ts'
-import type { Pod } from '../../api/persisted.ts'
-import { csiDrivers } from '../../api/storage/csi-driver.ts'
-import type { Volume } from '../../api/types.ts'
+import { persistentVolumeClaims } from '../../lib/api/core/persistent-volume-claim.ts'
+import { persistentVolumes } from '../../lib/api/core/persistent-volume.ts'
+import { pods } from '../../lib/api/core/pod.ts'
+import { asKind } from '../../lib/api/meta/as-kind.ts'
+import type { KubeObject } from '../../lib/api/kind.ts'
+import type { Pod } from '../../lib/api/persisted.ts'
+import { csiDrivers } from '../../lib/api/storage/csi-driver.ts'
+import type { Volume } from '../../lib/api/types.ts'
 import type { Authorizer } from '../authz/authorizer.ts'
 import { claimNames } from '../authz/pod-references.ts'
 import { findObject, type Lookup } from './lookup.ts'

@@ -2,10 +2,10 @@
  * Warns about unsupported fields (`api/gaps`) and misleading values. Never rejects a request. An update gets
  * only the warnings that it introduces.
  */
-import { podIn, podWarnings } from '../../api/core/pod-warnings.ts'
-import type { Features } from '../../api/features.ts'
-import { gapWarnings } from '../../api/gaps.ts'
-import type { Kind, KubeObject } from '../../api/kind.ts'
+import { podIn, podWarnings } from '../../lib/api/core/pod-warnings.ts'
+import type { Features } from '../../lib/api/features.ts'
+import { gapWarnings } from '../../lib/api/gaps.ts'
+import type { Kind, KubeObject } from '../../lib/api/kind.ts'
 import type { AdmissionPlugin } from './plugin.ts'
 
 function warningsFor(kind: Kind, object: KubeObject, features: Features): readonly string[] {

@@ -2,11 +2,16 @@
  * PersistentVolumeClaimResize rejects expansion of a claim unless its StorageClass allows it.
  * Source: k8s.io/kubernetes plugin/pkg/admission/storage/persistentvolume/resize.
  */
-import { asKind } from '../../api/meta/as-kind.ts'
-import { compareQuantities, tryParseQuantity, zeroQuantity, type Quantity } from '../../api/meta/quantity.ts'
-import { forbidden } from '../../api/meta/status.ts'
-import { storageClasses } from '../../api/storage/storage-class.ts'
-import type { KubeObject } from '../../api/kind.ts'
+import { asKind } from '../../lib/api/meta/as-kind.ts'
+import {
+  compareQuantities,
+  tryParseQuantity,
+  zeroQuantity,
+  type Quantity,
+} from '../../lib/api/meta/quantity.ts'
+import { forbidden } from '../../lib/api/meta/status.ts'
+import { storageClasses } from '../../lib/api/storage/storage-class.ts'
+import type { KubeObject } from '../../lib/api/kind.ts'
 import { findObject, type Lookup } from './lookup.ts'
 import { type AdmissionPlugin, isCore } from './plugin.ts'
 

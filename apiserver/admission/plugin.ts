@@ -3,10 +3,10 @@
  * persisted. Mutating plugins return a modified object, and validating plugins can reject it. The order
  * follows upstream's `kubeapiserver/options/plugins.go`.
  */
-import type { TermId } from '../../api/coordination/leader-term.ts'
-import type { CostListener, Kind, KubeObject, Resource } from '../../api/kind.ts'
-import type { JsonObject } from '../../api/meta/json.ts'
-import { extend } from '../../platform/extend.ts'
+import type { TermId } from '../../lib/api/coordination/leader-term.ts'
+import type { CostListener, Kind, KubeObject, Resource } from '../../lib/api/kind.ts'
+import type { JsonObject } from '../../lib/api/meta/json.ts'
+import { extend } from '../../lib/platform/extend.ts'
 import type { User } from '../authn/user.ts'
 
 export type Operation = 'CREATE' | 'UPDATE' | 'DELETE' | 'CONNECT'

@@ -2,15 +2,15 @@
  * PodResizeValidator and NodeDeclaredFeatureValidator refuse a resize that the pod's node could never apply.
  * Source: k8s.io/kubernetes plugin/pkg/admission/{podresize,nodedeclaredfeatures}.
  */
-import { undeclaredFeatures } from '../../api/core/declared-features.ts'
-import { nodes } from '../../api/core/node.ts'
-import { parseResources, podRequests } from '../../api/core/pod-resources.ts'
-import type { Features } from '../../api/features.ts'
-import { asKind } from '../../api/meta/as-kind.ts'
-import { deepEqual } from '../../api/meta/json.ts'
-import { toMilli, toWhole } from '../../api/meta/quantity.ts'
-import { forbidden } from '../../api/meta/status.ts'
-import type { Node, Pod } from '../../api/types.ts'
+import { undeclaredFeatures } from '../../lib/api/core/declared-features.ts'
+import { nodes } from '../../lib/api/core/node.ts'
+import { parseResources, podRequests } from '../../lib/api/core/pod-resources.ts'
+import type { Features } from '../../lib/api/features.ts'
+import { asKind } from '../../lib/api/meta/as-kind.ts'
+import { deepEqual } from '../../lib/api/meta/json.ts'
+import { toMilli, toWhole } from '../../lib/api/meta/quantity.ts'
+import { forbidden } from '../../lib/api/meta/status.ts'
+import type { Node, Pod } from '../../lib/api/types.ts'
 import { findObject, type Lookup } from './lookup.ts'
 import { type AdmissionPlugin, type Attributes, isCore } from './plugin.ts'
 

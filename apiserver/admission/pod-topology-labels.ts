@@ -2,8 +2,8 @@
  * PodTopologyLabels copies a node's zone and region to the pods bound to it, so that they can read them
  * through the downward API (KEP-4742).
  */
-import { nodes } from '../../api/core/node.ts'
-import { valueAt } from '../../api/meta/json.ts'
+import { nodes } from '../../lib/api/core/node.ts'
+import { valueAt } from '../../lib/api/meta/json.ts'
 import { findObject, type Lookup } from './lookup.ts'
 import { type AdmissionPlugin, isCore } from './plugin.ts'
 

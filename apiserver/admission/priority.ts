@@ -3,13 +3,13 @@
  * does not restrict which namespaces can use the system classes.
  * Source: k8s.io/kubernetes plugin/pkg/admission/priority.
  */
-import { asKind } from '../../api/meta/as-kind.ts'
-import { withDefaults, withFields } from '../../api/meta/json.ts'
-import { forbidden } from '../../api/meta/status.ts'
-import type { Persisted } from '../../api/persisted.ts'
-import { priorityClasses } from '../../api/scheduling/priority-class.ts'
-import type { KubeObject } from '../../api/kind.ts'
-import type { PodSpec, PriorityClass } from '../../api/types.ts'
+import { asKind } from '../../lib/api/meta/as-kind.ts'
+import { withDefaults, withFields } from '../../lib/api/meta/json.ts'
+import { forbidden } from '../../lib/api/meta/status.ts'
+import type { Persisted } from '../../lib/api/persisted.ts'
+import { priorityClasses } from '../../lib/api/scheduling/priority-class.ts'
+import type { KubeObject } from '../../lib/api/kind.ts'
+import type { PodSpec, PriorityClass } from '../../lib/api/types.ts'
 import { findObject, listObjectsOf, type Lookup } from './lookup.ts'
 import { type AdmissionPlugin, type Attributes, isCore } from './plugin.ts'
 

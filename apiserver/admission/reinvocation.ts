@@ -4,8 +4,8 @@
  * after its first call.
  * Source: k8s.io/apiserver pkg/admission/plugin/webhook/mutating/reinvocationcontext.go.
  */
-import type { KubeObject } from '../../api/kind.ts'
-import { deepEqual } from '../../api/meta/json.ts'
+import type { KubeObject } from '../../lib/api/kind.ts'
+import { deepEqual } from '../../lib/api/meta/json.ts'
 import type { Attributes } from './plugin.ts'
 
 export interface Mutator {

@@ -4,18 +4,18 @@
  * Each charge is a compare-and-swap on the quota's status, so concurrent writes through different replicas
  * cannot exceed it. Each replica serializes charges per namespace to avoid needless conflicts. If a write
  * fails after being charged, the quota controller corrects the usage. Usage is computed in
- * `api/core/quota/quota.ts`.
+ * `lib/api/core/quota/quota.ts`.
  * Source: k8s.io/apiserver pkg/admission/plugin/resourcequota.
  */
-import { chargeQuota, type Charge } from '../../api/core/quota/quota.ts'
-import { resourceQuotas } from '../../api/core/resource-quota.ts'
-import { asKind } from '../../api/meta/as-kind.ts'
-import { anyKind } from '../../api/meta/kind-definition.ts'
-import { valueAt } from '../../api/meta/json.ts'
-import { alreadyExists, conflict, forbidden } from '../../api/meta/status.ts'
-import type { KubeObject } from '../../api/kind.ts'
-import type { Clock } from '../../platform/clock.ts'
-import { sometimes } from '../../platform/coverage.ts'
+import { chargeQuota, type Charge } from '../../lib/api/core/quota/quota.ts'
+import { resourceQuotas } from '../../lib/api/core/resource-quota.ts'
+import { asKind } from '../../lib/api/meta/as-kind.ts'
+import { anyKind } from '../../lib/api/meta/kind-definition.ts'
+import { valueAt } from '../../lib/api/meta/json.ts'
+import { alreadyExists, conflict, forbidden } from '../../lib/api/meta/status.ts'
+import type { KubeObject } from '../../lib/api/kind.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
+import { sometimes } from '../../lib/platform/coverage.ts'
 import { objectKey } from '../storage/keys.ts'
 import { encodeForStore, type StoredObject } from '../storage/stored-object.ts'
 import { listObjectsOf, type Lookup } from './lookup.ts'

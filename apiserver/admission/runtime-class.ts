@@ -2,12 +2,12 @@
  * RuntimeClass applies the overhead and scheduling constraints of a pod's runtime class.
  * Source: k8s.io/kubernetes plugin/pkg/admission/runtimeclass.
  */
-import type { KubeObject } from '../../api/kind.ts'
-import { asKind } from '../../api/meta/as-kind.ts'
-import { deepEqual, fieldOf } from '../../api/meta/json.ts'
-import { forbidden } from '../../api/meta/status.ts'
-import { runtimeClasses } from '../../api/node/runtime-class.ts'
-import type { PodSpec, RuntimeClass } from '../../api/types.ts'
+import type { KubeObject } from '../../lib/api/kind.ts'
+import { asKind } from '../../lib/api/meta/as-kind.ts'
+import { deepEqual, fieldOf } from '../../lib/api/meta/json.ts'
+import { forbidden } from '../../lib/api/meta/status.ts'
+import { runtimeClasses } from '../../lib/api/node/runtime-class.ts'
+import type { PodSpec, RuntimeClass } from '../../lib/api/types.ts'
 import { findObject, type Lookup } from './lookup.ts'
 import { type AdmissionPlugin, type Attributes, isCore } from './plugin.ts'
 

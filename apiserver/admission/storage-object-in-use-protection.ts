@@ -3,8 +3,8 @@
  * use. The controller manager removes it.
  * Source: k8s.io/kubernetes plugin/pkg/admission/storage/storageobjectinuseprotection.
  */
-import { claimProtection, volumeProtection } from '../../api/core/volume-protection.ts'
-import { attributesClassFinalizer } from '../../api/storage/volume-attributes-class.ts'
+import { claimProtection, volumeProtection } from '../../lib/api/core/volume-protection.ts'
+import { attributesClassFinalizer } from '../../lib/api/storage/volume-attributes-class.ts'
 import type { AdmissionPlugin } from './plugin.ts'
 
 /** By `group/resource`. */

@@ -3,7 +3,7 @@
  * lifecycle controller observes them as Ready.
  * Source: k8s.io/kubernetes plugin/pkg/admission/nodetaint.
  */
-import { asKind } from '../../api/meta/as-kind.ts'
+import { asKind } from '../../lib/api/meta/as-kind.ts'
 import { type AdmissionPlugin, isCore } from './plugin.ts'
 
 const notReady = { key: 'node.kubernetes.io/not-ready', effect: 'NoSchedule' } as const

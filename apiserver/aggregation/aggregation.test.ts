@@ -1,6 +1,6 @@
 /** Tests API aggregation: proxying, discovery and availability. */
 import t from 'tap'
-import type { HttpRequest } from '../../platform/network.ts'
+import type { HttpRequest } from '../../lib/platform/network.ts'
 import { StoreError } from '../../store/client/store-client.ts'
 import { keyText } from '../storage/keys.ts'
 import { readBody } from '../pipeline/read-body.ts'

@@ -6,15 +6,15 @@
  * 30 seconds. The result feeds discovery and the `Available` condition.
  * Source: kube-aggregator pkg/apiserver/handler_proxy.go.
  */
-import { apiServices } from '../../api/apiregistration/api-service.ts'
-import { asKind } from '../../api/meta/as-kind.ts'
-import { anyKind } from '../../api/meta/kind-definition.ts'
-import { isConflict, isNotFound, serviceUnavailable } from '../../api/meta/status.ts'
-import { formatTime } from '../../api/meta/time.ts'
-import type { APIResourceList } from '../../api/types.ts'
-import { messageOf } from '../../platform/assert.ts'
-import { pollingClock, sleep, withDeadline } from '../../platform/clock.ts'
-import { joinConnections } from '../../platform/join-connections.ts'
+import { apiServices } from '../../lib/api/apiregistration/api-service.ts'
+import { asKind } from '../../lib/api/meta/as-kind.ts'
+import { anyKind } from '../../lib/api/meta/kind-definition.ts'
+import { isConflict, isNotFound, serviceUnavailable } from '../../lib/api/meta/status.ts'
+import { formatTime } from '../../lib/api/meta/time.ts'
+import type { APIResourceList } from '../../lib/api/types.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { pollingClock, sleep, withDeadline } from '../../lib/platform/clock.ts'
+import { joinConnections } from '../../lib/platform/join-connections.ts'
 import {
   type Address,
   formatAddress,
@@ -22,9 +22,9 @@ import {
   type HttpResponse,
   type HttpUpgrade,
   type TlsIdentity,
-} from '../../platform/network.ts'
-import type { Counter } from '../../platform/metrics.ts'
-import type { Platform } from '../../platform/platform.ts'
+} from '../../lib/platform/network.ts'
+import type { Counter } from '../../lib/platform/metrics.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 import type { User } from '../authn/user.ts'
 import { freshObjects, type ReadSources } from '../cacher/fresh-objects.ts'
 import type { Exchange } from '../pipeline/exchange.ts'

@@ -2,10 +2,10 @@
  * Parses APIServices and extension server responses, and computes the `Available` condition.
  * Source: kube-aggregator pkg/controllers/status/remote (condition reasons and messages).
  */
-import { fieldOf, isArray, isObject, type JsonObject, trusted } from '../../api/meta/json.ts'
-import type { Named } from '../../api/persisted.ts'
-import type { APIResourceList, APIService, APIServiceCondition } from '../../api/types.ts'
-import type { TlsIdentity } from '../../platform/network.ts'
+import { fieldOf, isArray, isObject, type JsonObject, trusted } from '../../lib/api/meta/json.ts'
+import type { Named } from '../../lib/api/persisted.ts'
+import type { APIResourceList, APIService, APIServiceCondition } from '../../lib/api/types.ts'
+import type { TlsIdentity } from '../../lib/platform/network.ts'
 
 /** A group version served by an extension server. */
 export interface RemoteApi {

@@ -6,11 +6,11 @@
  *
  * Source: kube-apiserver's --audit-log-* flags; gopkg.in/natefinch/lumberjack.v2 for the file names.
  */
-import { stringifyJson } from '../../api/meta/json-text.ts'
-import { messageOf } from '../../platform/assert.ts'
-import type { Clock } from '../../platform/clock.ts'
-import type { Files } from '../../platform/files.ts'
-import type { Log } from '../../platform/log.ts'
+import { stringifyJson } from '../../lib/api/meta/json-text.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
+import type { Files } from '../../lib/platform/files.ts'
+import type { Log } from '../../lib/platform/log.ts'
 import type { AuditSink } from './audit.ts'
 
 export interface AuditLogOptions {

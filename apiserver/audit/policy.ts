@@ -2,8 +2,8 @@
  * Parses and evaluates audit policies. The first matching rule applies.
  * Source: k8s.io/apiserver/pkg/audit/policy; audit.k8s.io/v1.
  */
-import { fieldOf, isArray, isObject } from '../../api/meta/json.ts'
-import { parseYaml } from '../../api/meta/yaml.ts'
+import { fieldOf, isArray, isObject } from '../../lib/api/meta/json.ts'
+import { parseYaml } from '../../lib/api/meta/yaml.ts'
 import type { User } from '../authn/user.ts'
 import type { RequestInfo } from '../pipeline/request-info.ts'
 

@@ -4,12 +4,12 @@
  *
  * Source: kube-apiserver's --audit-webhook-* flags; k8s.io/apiserver/plugin/pkg/audit/{buffered,webhook}.
  */
-import { stringifyJson } from '../../api/meta/json-text.ts'
-import { messageOf } from '../../platform/assert.ts'
-import { type Clock, sleep, type Timer, withDeadline } from '../../platform/clock.ts'
-import type { Log } from '../../platform/log.ts'
-import type { Counter, Metrics } from '../../platform/metrics.ts'
-import type { HttpClient, Network } from '../../platform/network.ts'
+import { stringifyJson } from '../../lib/api/meta/json-text.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { type Clock, sleep, type Timer, withDeadline } from '../../lib/platform/clock.ts'
+import type { Log } from '../../lib/platform/log.ts'
+import type { Counter, Metrics } from '../../lib/platform/metrics.ts'
+import type { HttpClient, Network } from '../../lib/platform/network.ts'
 import type { WebhookConfig } from '../webhook.ts'
 import type { AuditEvent, AuditSink } from './audit.ts'
 

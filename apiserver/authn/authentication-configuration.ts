@@ -4,7 +4,7 @@
  * so that no security setting is silently ignored.
  * Source: k8s.io/apiserver pkg/apis/apiserver/validation.
  */
-import { listAt, objectAt, textAt } from '../../api/meta/file-fields.ts'
+import { listAt, objectAt, textAt } from '../../lib/api/meta/file-fields.ts'
 import { configurationOf } from '../configuration-file.ts'
 import type { ClaimMappings, ClaimRule, ClaimSource } from './claims.ts'
 import type { IssuerConfig } from './oidc-tokens.ts'

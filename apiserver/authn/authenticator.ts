@@ -10,8 +10,8 @@
  * As in upstream, a valid certificate takes precedence over a token.
  * Source: Kubernetes docs, "Authenticating".
  */
-import { unauthorized } from '../../api/meta/status.ts'
-import type { HttpRequest, PeerIdentity } from '../../platform/network.ts'
+import { unauthorized } from '../../lib/api/meta/status.ts'
+import type { HttpRequest, PeerIdentity } from '../../lib/platform/network.ts'
 import type { FrontProxy } from './front-proxy.ts'
 import { anonymous, authenticated, type User } from './user.ts'
 import { webSocketToken } from './web-socket-token.ts'

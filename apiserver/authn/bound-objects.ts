@@ -1,8 +1,8 @@
 /** The objects that tokens are bound to, read from the store. */
-import { nodes } from '../../api/core/node.ts'
-import { pods } from '../../api/core/pod.ts'
-import { secrets } from '../../api/core/secret.ts'
-import { serviceAccounts } from '../../api/core/service-account.ts'
+import { nodes } from '../../lib/api/core/node.ts'
+import { pods } from '../../lib/api/core/pod.ts'
+import { secrets } from '../../lib/api/core/secret.ts'
+import { serviceAccounts } from '../../lib/api/core/service-account.ts'
 import { objectKey } from '../storage/keys.ts'
 import type { ObjectStorage } from '../storage/object-storage.ts'
 import type { BoundObjects } from './service-account-tokens.ts'

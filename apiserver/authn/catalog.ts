@@ -1,8 +1,8 @@
 /** Builds the authenticators from the configuration. */
-import type { Clock } from '../../platform/clock.ts'
-import type { Crypto } from '../../platform/crypto.ts'
-import type { Log } from '../../platform/log.ts'
-import type { Network, TlsIdentity } from '../../platform/network.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
+import type { Crypto } from '../../lib/platform/crypto.ts'
+import type { Log } from '../../lib/platform/log.ts'
+import type { Network, TlsIdentity } from '../../lib/platform/network.ts'
 import type { ObjectStorage } from '../storage/object-storage.ts'
 import { Webhook, type WebhookConfig } from '../webhook.ts'
 import type { AuthenticatorParts, TokenAuthenticator } from './authenticator.ts'

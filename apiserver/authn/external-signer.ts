@@ -2,14 +2,14 @@
  * Has a service on a Unix socket sign ServiceAccount tokens, so that the apiserver never holds the key
  * (KEP-740). Source: k8s.io/externaljwt apis/v1/api.proto.
  */
-import { internalError } from '../../api/meta/status.ts'
-import { messageOf } from '../../platform/assert.ts'
-import { sleep } from '../../platform/clock.ts'
-import type { GrpcChannel } from '../../platform/grpc.ts'
-import { accountTokenMethods, type Claims, parseJwt } from '../../platform/jwt.ts'
-import type { Platform } from '../../platform/platform.ts'
-import { bytes, flag, int, text } from '../../platform/protobuf/field.ts'
-import { decodeMessage, encodeMessage, type MessageOf, many } from '../../platform/protobuf/sparse.ts'
+import { internalError } from '../../lib/api/meta/status.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { sleep } from '../../lib/platform/clock.ts'
+import type { GrpcChannel } from '../../lib/platform/grpc.ts'
+import { accountTokenMethods, type Claims, parseJwt } from '../../lib/platform/jwt.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
+import { bytes, flag, int, text } from '../../lib/platform/protobuf/field.ts'
+import { decodeMessage, encodeMessage, type MessageOf, many } from '../../lib/platform/protobuf/sparse.ts'
 import type { TokenSigner, VerificationKey } from './token-signer.ts'
 
 export const signerService = '/v1.ExternalJWTSigner/'

@@ -4,7 +4,7 @@
  * certificate grants no permissions of its own.
  * Source: k8s.io/apiserver pkg/authentication/request/headerrequest.
  */
-import type { PeerIdentity } from '../../platform/network.ts'
+import type { PeerIdentity } from '../../lib/platform/network.ts'
 import { type RequestHeaders, valuesOf } from '../header-values.ts'
 import type { User } from './user.ts'
 

@@ -3,11 +3,11 @@
  * the keys are refetched, at most once every ten seconds.
  * Source: OpenID Connect Discovery 1.0 section 4, RFC 7517.
  */
-import { fieldOf, isArray, isObject } from '../../api/meta/json.ts'
-import { type Clock, withDeadline } from '../../platform/clock.ts'
-import type { Crypto, SignMethod } from '../../platform/crypto.ts'
-import type { Jwt } from '../../platform/jwt.ts'
-import type { HttpClient } from '../../platform/network.ts'
+import { fieldOf, isArray, isObject } from '../../lib/api/meta/json.ts'
+import { type Clock, withDeadline } from '../../lib/platform/clock.ts'
+import type { Crypto, SignMethod } from '../../lib/platform/crypto.ts'
+import type { Jwt } from '../../lib/platform/jwt.ts'
+import type { HttpClient } from '../../lib/platform/network.ts'
 import { readBody } from '../pipeline/read-body.ts'
 
 const fetchTimeoutMs = 10_000

@@ -3,8 +3,8 @@ import { createHmac, generateKeyPairSync } from 'node:crypto'
 import { createServer, type Server } from 'node:https'
 import Provider from 'oidc-provider'
 import t from 'tap'
-import { createCa, issueCertificate } from '../../platform/node/certificates.ts'
-import { createNodePlatform } from '../../platform/node/platform.ts'
+import { createCa, issueCertificate } from '../../lib/platform/node/certificates.ts'
+import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { claimsProblem, oidcTokens, type IssuerConfig } from './oidc-tokens.ts'
 
 const client = {

@@ -3,12 +3,12 @@
  * AuthenticationConfiguration.
  * Source: k8s.io/apiserver plugin/pkg/authenticator/token/oidc.
  */
-import { messageOf } from '../../platform/assert.ts'
-import type { Clock } from '../../platform/clock.ts'
-import { type Crypto, type SignMethod, signMethods } from '../../platform/crypto.ts'
-import { type Claims, type Jwt, parseJwt } from '../../platform/jwt.ts'
-import type { Log } from '../../platform/log.ts'
-import type { Network } from '../../platform/network.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
+import { type Crypto, type SignMethod, signMethods } from '../../lib/platform/crypto.ts'
+import { type Claims, type Jwt, parseJwt } from '../../lib/platform/jwt.ts'
+import type { Log } from '../../lib/platform/log.ts'
+import type { Network } from '../../lib/platform/network.ts'
 import { type ClaimConfig, compileClaims, type ReadUser } from './claims.ts'
 import { IssuerKeys } from './issuer-keys.ts'
 import type { User } from './user.ts'

@@ -7,11 +7,11 @@
  *
  * Source: k8s.io/apiserver pkg/authentication/token/tokenfile, plugin/pkg/auth/authenticator/token/bootstrap.
  */
-import { secrets } from '../../api/core/secret.ts'
-import { fieldOf } from '../../api/meta/json.ts'
-import type { KubeObject } from '../../api/kind.ts'
-import { type Clock, parseTime } from '../../platform/clock.ts'
-import type { Crypto } from '../../platform/crypto.ts'
+import { secrets } from '../../lib/api/core/secret.ts'
+import { fieldOf } from '../../lib/api/meta/json.ts'
+import type { KubeObject } from '../../lib/api/kind.ts'
+import { type Clock, parseTime } from '../../lib/platform/clock.ts'
+import type { Crypto } from '../../lib/platform/crypto.ts'
 import { objectKey } from '../storage/keys.ts'
 import type { ObjectStorage } from '../storage/object-storage.ts'
 import type { TokenAuthenticator } from './authenticator.ts'

@@ -6,12 +6,12 @@
  * `deletionTimestamp`. Results are cached for ten seconds.
  * Source: k8s.io/kubernetes pkg/serviceaccount/{claims,legacy,jwt}.go.
  */
-import type { KubeObject } from '../../api/kind.ts'
-import { isObject } from '../../api/meta/json.ts'
-import { type Clock, parseTime } from '../../platform/clock.ts'
-import type { Crypto } from '../../platform/crypto.ts'
-import { accountTokenMethods, type Claims, parseJwt } from '../../platform/jwt.ts'
-import { type Random, uuid } from '../../platform/random.ts'
+import type { KubeObject } from '../../lib/api/kind.ts'
+import { isObject } from '../../lib/api/meta/json.ts'
+import { type Clock, parseTime } from '../../lib/platform/clock.ts'
+import type { Crypto } from '../../lib/platform/crypto.ts'
+import { accountTokenMethods, type Claims, parseJwt } from '../../lib/platform/jwt.ts'
+import { type Random, uuid } from '../../lib/platform/random.ts'
 import type { TokenAuthenticator, TokenResult } from './authenticator.ts'
 import type { TokenSigner } from './token-signer.ts'
 import { serviceAccountUserName, type User } from './user.ts'

@@ -5,8 +5,8 @@
  *
  * Source: k8s.io/apiserver pkg/authentication/request/websocket.
  */
-import { unauthorized } from '../../api/meta/status.ts'
-import type { HttpRequest } from '../../platform/network.ts'
+import { unauthorized } from '../../lib/api/meta/status.ts'
+import type { HttpRequest } from '../../lib/platform/network.ts'
 
 const prefix = 'base64url.bearer.authorization.k8s.io.'
 const field = 'sec-websocket-protocol'

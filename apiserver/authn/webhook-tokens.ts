@@ -1,9 +1,9 @@
 /** Webhook token authentication sends a TokenReview for tokens that no other authenticator recognizes. */
-import { fieldOf, isArray, isObject } from '../../api/meta/json.ts'
-import { messageOf } from '../../platform/assert.ts'
-import type { Clock } from '../../platform/clock.ts'
-import type { Crypto } from '../../platform/crypto.ts'
-import type { Log } from '../../platform/log.ts'
+import { fieldOf, isArray, isObject } from '../../lib/api/meta/json.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
+import type { Crypto } from '../../lib/platform/crypto.ts'
+import type { Log } from '../../lib/platform/log.ts'
 import { TtlCache, type Webhook } from '../webhook.ts'
 import type { TokenAuthenticator, TokenResult } from './authenticator.ts'
 

@@ -7,7 +7,7 @@
  *
  * Source: k8s.io/kubernetes pkg/auth/authorizer/abac, pkg/apis/abac/v1beta1.
  */
-import { objectAt, textAt } from '../../api/meta/file-fields.ts'
+import { objectAt, textAt } from '../../lib/api/meta/file-fields.ts'
 import type { AccessAttributes, Authorizer } from './authorizer.ts'
 
 /** `*` is a wildcard, and '' means unset. */

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { SimWorld } from '../../platform/sim/index.ts'
+import { SimWorld } from '../../lib/platform/sim/index.ts'
 import type { User } from '../authn/user.ts'
 import { parseAuthorizationConfiguration } from './authorization-configuration.ts'
 import { WebhookAuthorizer } from './webhook-authorizer.ts'

@@ -4,8 +4,8 @@
  * conditions.
  * Source: k8s.io/apiserver pkg/apis/apiserver/validation (KEP-3221).
  */
-import { durationAt, listAt, objectAt, textAt } from '../../api/meta/file-fields.ts'
-import { messageOf } from '../../platform/assert.ts'
+import { durationAt, listAt, objectAt, textAt } from '../../lib/api/meta/file-fields.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
 import { configurationOf } from '../configuration-file.ts'
 import { compileCondition, type WebhookRules } from './webhook-authorizer.ts'
 

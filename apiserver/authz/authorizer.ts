@@ -1,5 +1,5 @@
 /** The authorizer interface: request attributes in, a decision with a human-readable reason out. */
-import { type FieldSelector, parseFieldSelector } from '../../api/meta/field-selector.ts'
+import { type FieldSelector, parseFieldSelector } from '../../lib/api/meta/field-selector.ts'
 import type { User } from '../authn/user.ts'
 
 export interface AccessAttributes {

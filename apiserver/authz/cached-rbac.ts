@@ -1,8 +1,8 @@
 /** Reads Roles, ClusterRoles and their bindings from the watch caches. */
-import { clusterRoleBindings } from '../../api/rbac/cluster-role-binding.ts'
-import { clusterRoles } from '../../api/rbac/cluster-role.ts'
-import { roleBindings } from '../../api/rbac/role-binding.ts'
-import { roles } from '../../api/rbac/role.ts'
+import { clusterRoleBindings } from '../../lib/api/rbac/cluster-role-binding.ts'
+import { clusterRoles } from '../../lib/api/rbac/cluster-role.ts'
+import { roleBindings } from '../../lib/api/rbac/role-binding.ts'
+import { roles } from '../../lib/api/rbac/role.ts'
 import type { CacherSet } from '../cacher/cacher-set.ts'
 import type { StoredKind } from '../storage/keys.ts'
 import type { RbacObjects, RbacTypes } from './rbac.ts'

@@ -1,7 +1,7 @@
 /** Builds the authorizer chain. The first authorizer that allows or denies a request decides. */
-import type { Clock } from '../../platform/clock.ts'
-import type { Log } from '../../platform/log.ts'
-import type { Network } from '../../platform/network.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
+import type { Log } from '../../lib/platform/log.ts'
+import type { Network } from '../../lib/platform/network.ts'
 import type { CacherSet } from '../cacher/cacher-set.ts'
 import { Webhook, type WebhookConfig } from '../webhook.ts'
 import { abacAuthorizer, type AbacPolicy } from './abac.ts'

@@ -4,7 +4,7 @@
  * rule.
  * Source: k8s.io/component-helpers auth/rbac/validation/policy_comparator.go.
  */
-import type { PolicyRule } from '../../api/types.ts'
+import type { PolicyRule } from '../../lib/api/types.ts'
 
 /** Returns the permissions in `wanted` that `held` does not cover, one rule per permission. */
 export function uncovered(held: readonly PolicyRule[], wanted: readonly PolicyRule[]): readonly PolicyRule[] {

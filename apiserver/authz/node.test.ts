@@ -1,5 +1,5 @@
 import t from 'tap'
-import { parseFieldSelector } from '../../api/meta/field-selector.ts'
+import { parseFieldSelector } from '../../lib/api/meta/field-selector.ts'
 import { ServerWorld } from '../server.fixture.ts'
 import { type Verdict, verdictOf } from './node.ts'
 

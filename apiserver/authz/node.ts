@@ -5,7 +5,7 @@
  * Source: k8s.io/kubernetes plugin/pkg/auth/authorizer/node, with AuthorizeNodeWithSelectors (enabled since
  * 1.32).
  */
-import type { PolicyRule } from '../../api/types.ts'
+import type { PolicyRule } from '../../lib/api/types.ts'
 import { defaultRulesOf } from '../bootstrap/rbac-objects.ts'
 import type { User } from '../authn/user.ts'
 import type { AccessAttributes, Authorizer, Decision } from './authorizer.ts'

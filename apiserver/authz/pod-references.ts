@@ -11,7 +11,7 @@ import type {
   PodSpec,
   SecretReference,
   Volume,
-} from '../../api/types.ts'
+} from '../../lib/api/types.ts'
 
 /** The name in an object reference is optional. */
 export type Names = readonly (string | undefined)[]

@@ -4,8 +4,8 @@
  * Bindings are indexed by subject, and the index is rebuilt after any role or binding changes.
  * Source: k8s.io/kubernetes plugin/pkg/auth/authorizer/rbac, pkg/registry/rbac/validation.
  */
-import type { Persisted } from '../../api/persisted.ts'
-import type { ClusterRole, ClusterRoleBinding, PolicyRule, Role, RoleBinding } from '../../api/types.ts'
+import type { Persisted } from '../../lib/api/persisted.ts'
+import type { ClusterRole, ClusterRoleBinding, PolicyRule, Role, RoleBinding } from '../../lib/api/types.ts'
 import { mastersGroup, parseServiceAccountUserName, type User } from '../authn/user.ts'
 import type { AccessAttributes, Authorizer, Decision } from './authorizer.ts'
 

@@ -2,15 +2,15 @@
  * The webhook authorizer delegates decisions to a remote server through SubjectAccessReviews.
  * Source: k8s.io/apiserver plugin/pkg/authorizer/webhook.
  */
-import { definitionType } from '../../api/cel/definition-type.ts'
-import { CelError } from '../../api/cel/errors.ts'
-import { compile, type Program } from '../../api/cel/program.ts'
-import { bool } from '../../api/cel/types.ts'
-import { fromJson } from '../../api/cel/values.ts'
-import { fieldOf } from '../../api/meta/json.ts'
-import { messageOf } from '../../platform/assert.ts'
-import type { Clock } from '../../platform/clock.ts'
-import type { Log } from '../../platform/log.ts'
+import { definitionType } from '../../lib/api/cel/definition-type.ts'
+import { CelError } from '../../lib/api/cel/errors.ts'
+import { compile, type Program } from '../../lib/api/cel/program.ts'
+import { bool } from '../../lib/api/cel/types.ts'
+import { fromJson } from '../../lib/api/cel/values.ts'
+import { fieldOf } from '../../lib/api/meta/json.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
+import type { Log } from '../../lib/platform/log.ts'
 import { TtlCache, type Webhook } from '../webhook.ts'
 import type { AccessAttributes, Authorizer, Decision } from './authorizer.ts'
 

@@ -3,10 +3,10 @@
  * as in kind and k3s. It is created only if the cluster has no StorageClass. A marker on the kube-system
  * namespace records that the check has run, so a deleted class is not recreated.
  */
-import { namespaces } from '../../api/core/namespace.ts'
-import { anyKind } from '../../api/meta/kind-definition.ts'
-import { localPathDriver } from '../../api/storage/csi-calls.ts'
-import { storageClasses } from '../../api/storage/storage-class.ts'
+import { namespaces } from '../../lib/api/core/namespace.ts'
+import { anyKind } from '../../lib/api/meta/kind-definition.ts'
+import { localPathDriver } from '../../lib/api/storage/csi-calls.ts'
+import { storageClasses } from '../../lib/api/storage/storage-class.ts'
 import type { Parts } from '../parts.ts'
 import { kindPrefix, objectKey } from '../storage/keys.ts'
 import { createIfMissing, ensureObject } from './writer.ts'

@@ -6,12 +6,12 @@
  * replica claims is removed. kube-apiserver keeps a CA until it expires, which leaves a leaked one trusted.
  * Source: k8s.io/kubernetes pkg/controlplane/controller/clusterauthenticationtrust.
  */
-import { configMaps } from '../../api/core/config-map.ts'
-import type { KubeObject } from '../../api/kind.ts'
-import { canonicalJson, fieldOf, isArray } from '../../api/meta/json.ts'
-import { anyKind } from '../../api/meta/kind-definition.ts'
-import type { Named } from '../../api/persisted.ts'
-import { toHex } from '../../platform/hex.ts'
+import { configMaps } from '../../lib/api/core/config-map.ts'
+import type { KubeObject } from '../../lib/api/kind.ts'
+import { canonicalJson, fieldOf, isArray } from '../../lib/api/meta/json.ts'
+import { anyKind } from '../../lib/api/meta/kind-definition.ts'
+import type { Named } from '../../lib/api/persisted.ts'
+import { toHex } from '../../lib/platform/hex.ts'
 import type { Parts } from '../parts.ts'
 import { objectKey } from '../storage/keys.ts'
 import { ensureObject } from './writer.ts'

@@ -4,17 +4,17 @@
  * `livenessMs`.
  * Source: KEP-1965; k8s.io/kubernetes pkg/controlplane/reconcilers/lease.go.
  */
-import type { Named } from '../../api/persisted.ts'
-import { untilAborted } from '../../platform/signals.ts'
+import type { Named } from '../../lib/api/persisted.ts'
+import { untilAborted } from '../../lib/platform/signals.ts'
 import { addressProblem } from '../subresources/proxyable-address.ts'
-import { leases } from '../../api/coordination/lease.ts'
-import { endpoints } from '../../api/core/endpoints.ts'
-import { type ApiserverEndpoint, withAliases } from '../../api/discovery/apiserver-aliases.ts'
-import { endpointSlices } from '../../api/discovery/endpoint-slice.ts'
-import { anyKind } from '../../api/meta/kind-definition.ts'
-import { fieldOf } from '../../api/meta/json.ts'
-import type { KubeObject } from '../../api/kind.ts'
-import { messageOf } from '../../platform/assert.ts'
+import { leases } from '../../lib/api/coordination/lease.ts'
+import { endpoints } from '../../lib/api/core/endpoints.ts'
+import { type ApiserverEndpoint, withAliases } from '../../lib/api/discovery/apiserver-aliases.ts'
+import { endpointSlices } from '../../lib/api/discovery/endpoint-slice.ts'
+import { anyKind } from '../../lib/api/meta/kind-definition.ts'
+import { fieldOf } from '../../lib/api/meta/json.ts'
+import type { KubeObject } from '../../lib/api/kind.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
 import {
   type Clock,
   formatMicroTime,
@@ -22,8 +22,8 @@ import {
   parseTime,
   sleep,
   withDeadline,
-} from '../../platform/clock.ts'
-import type { Address } from '../../platform/network.ts'
+} from '../../lib/platform/clock.ts'
+import type { Address } from '../../lib/platform/network.ts'
 import { cacheWarmer } from '../cacher/warm-up.ts'
 import type { Parts } from '../parts.ts'
 import { collectionPrefix } from '../storage/keys.ts'

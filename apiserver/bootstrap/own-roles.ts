@@ -1,5 +1,5 @@
 /** The permissions that Skedia's components need beyond those of their upstream counterparts. */
-import type { PolicyRule } from '../../api/types.ts'
+import type { PolicyRule } from '../../lib/api/types.ts'
 
 function rule(verbs: string, group: string, resources: string): PolicyRule {
   return { verbs: verbs.split(' '), apiGroups: [group], resources: resources.split(' ') }

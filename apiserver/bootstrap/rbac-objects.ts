@@ -3,11 +3,11 @@
  * emulation, and Skedia's additions. Aggregated rules are filled in, so these roles work without a
  * controller-manager.
  */
-import { rbacText } from '../../api/generated/rbac.ts'
-import type { KubeObject } from '../../api/kind.ts'
-import { labelSelectorFrom, matchesLabels } from '../../api/meta/selector.ts'
-import type { Named } from '../../api/persisted.ts'
-import type { ClusterRole, PolicyRule } from '../../api/types.ts'
+import { rbacText } from '../../lib/api/generated/rbac.ts'
+import type { KubeObject } from '../../lib/api/kind.ts'
+import { labelSelectorFrom, matchesLabels } from '../../lib/api/meta/selector.ts'
+import type { Named } from '../../lib/api/persisted.ts'
+import type { ClusterRole, PolicyRule } from '../../lib/api/types.ts'
 import { ownRules, ownSubjects } from './own-roles.ts'
 
 type RbacObject = Named<KubeObject> & Pick<ClusterRole, 'rules' | 'aggregationRule'>

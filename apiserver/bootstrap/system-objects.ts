@@ -1,6 +1,6 @@
 /** The system namespaces and priority classes. */
-import type { KubeObject } from '../../api/kind.ts'
-import type { Named } from '../../api/persisted.ts'
+import type { KubeObject } from '../../lib/api/kind.ts'
+import type { Named } from '../../lib/api/persisted.ts'
 
 const systemNamespaces: readonly string[] = ['default', 'kube-node-lease', 'kube-public', 'kube-system']
 

@@ -2,9 +2,9 @@
  * Write helpers for bootstrap. They go through the registry as the API server's own user, and tolerate races
  * with other replicas.
  */
-import { isAlreadyExists, isNotFound } from '../../api/meta/status.ts'
-import type { Kind, KubeObject } from '../../api/kind.ts'
-import type { Named } from '../../api/persisted.ts'
+import { isAlreadyExists, isNotFound } from '../../lib/api/meta/status.ts'
+import type { Kind, KubeObject } from '../../lib/api/kind.ts'
+import type { Named } from '../../lib/api/persisted.ts'
 import type { User } from '../authn/user.ts'
 import type { Parts } from '../parts.ts'
 import { createObject } from '../registry/create.ts'

@@ -3,12 +3,12 @@
  * is ready before any resource is loaded. A busy one starts them all (`warm-up.ts`). Kinds that share storage
  * (events) share a cache.
  */
-import type { KubeObject } from '../../api/kind.ts'
-import type { Persisted } from '../../api/persisted.ts'
-import { type Clock, livenessClock, sleep } from '../../platform/clock.ts'
-import type { Log } from '../../platform/log.ts'
-import { withAnySignal } from '../../platform/signals.ts'
-import type { TaskGroup } from '../../platform/tasks.ts'
+import type { KubeObject } from '../../lib/api/kind.ts'
+import type { Persisted } from '../../lib/api/persisted.ts'
+import { type Clock, livenessClock, sleep } from '../../lib/platform/clock.ts'
+import type { Log } from '../../lib/platform/log.ts'
+import { withAnySignal } from '../../lib/platform/signals.ts'
+import type { TaskGroup } from '../../lib/platform/tasks.ts'
 import type { StoreClient } from '../../store/client/store-client.ts'
 import { collectionPrefix, kindPrefix, type StoredKind } from '../storage/keys.ts'
 import { readCurrentObjects } from '../storage/current-objects.ts'

@@ -12,13 +12,13 @@
  * A reader gets the cache from `CacherSet.stale`, or from `freshObjects` if it must be current. A read before
  * the first load fails an assertion, because every object would look absent.
  */
-import { tooManyRequests } from '../../api/meta/status.ts'
-import { type Clock, DeadlineExceeded, sleep } from '../../platform/clock.ts'
-import { assert, messageOf } from '../../platform/assert.ts'
-import { sometimes } from '../../platform/coverage.ts'
-import type { Log } from '../../platform/log.ts'
-import { Semaphore } from '../../platform/semaphore.ts'
-import { stretchMs } from '../../platform/slowdown.ts'
+import { tooManyRequests } from '../../lib/api/meta/status.ts'
+import { type Clock, DeadlineExceeded, sleep } from '../../lib/platform/clock.ts'
+import { assert, messageOf } from '../../lib/platform/assert.ts'
+import { sometimes } from '../../lib/platform/coverage.ts'
+import type { Log } from '../../lib/platform/log.ts'
+import { Semaphore } from '../../lib/platform/semaphore.ts'
+import { stretchMs } from '../../lib/platform/slowdown.ts'
 import { prefixEnd, StoreError, type Watch, type WatchBatch } from '../../store/client/store-client.ts'
 import { keyBytes, keyText, kindPrefix } from '../storage/keys.ts'
 import { type CurrentObjects, readPages } from '../storage/current-objects.ts'

@@ -2,9 +2,9 @@
  * Reads the changes that preceded a cache's load from the store's history. Idle watches hold a revision of up
  * to a minute ago. Without these changes, they would all list again when they move to a new apiserver.
  */
-import { type Clock, DeadlineExceeded } from '../../platform/clock.ts'
-import { deadlinesMs } from '../../platform/liveness.ts'
-import { stretchMs } from '../../platform/slowdown.ts'
+import { type Clock, DeadlineExceeded } from '../../lib/platform/clock.ts'
+import { deadlinesMs } from '../../lib/platform/liveness.ts'
+import { stretchMs } from '../../lib/platform/slowdown.ts'
 import { prefixEnd, type StoreClient, StoreError, type WatchEvent } from '../../store/client/store-client.ts'
 import { keyBytes, keyText } from '../storage/keys.ts'
 import { fromStore } from '../storage/stored-object.ts'

@@ -5,8 +5,8 @@
  * Invariant: every change with `oldestResumable < revision <= newest` is in the window, so a watch from any
  * revision >= `oldestResumable` misses nothing.
  */
-import { defined } from '../../platform/assert.ts'
-import { sometimes } from '../../platform/coverage.ts'
+import { defined } from '../../lib/platform/assert.ts'
+import { sometimes } from '../../lib/platform/coverage.ts'
 import type { CacheEvent } from './cache-event.ts'
 
 export interface RingLimits {

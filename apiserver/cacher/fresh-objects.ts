@@ -2,10 +2,10 @@
  * Reads that must be at least as new as a revision. They use the watch cache once it has caught up, and the
  * store if the cache is loading, is too far behind, or receives no progress notifications.
  */
-import type { Kind } from '../../api/kind.ts'
-import { tooLargeResourceVersion } from '../../api/meta/status.ts'
-import { DeadlineExceeded } from '../../platform/clock.ts'
-import { sometimes } from '../../platform/coverage.ts'
+import type { Kind } from '../../lib/api/kind.ts'
+import { tooLargeResourceVersion } from '../../lib/api/meta/status.ts'
+import { DeadlineExceeded } from '../../lib/platform/clock.ts'
+import { sometimes } from '../../lib/platform/coverage.ts'
 import type { ObjectStorage } from '../storage/object-storage.ts'
 import type { RevisionReader } from '../storage/revision-reader.ts'
 import { type Cacher, CannotCatchUp } from './cacher.ts'

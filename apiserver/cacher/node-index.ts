@@ -2,7 +2,7 @@
  * Indexes pods and their watchers by `spec.nodeName`. Every kubelet lists and watches its own pods, and the
  * Node authorizer looks them up. Without this index, the work per pod would grow with the cluster.
  */
-import { fieldOf } from '../../api/meta/json.ts'
+import { fieldOf } from '../../lib/api/meta/json.ts'
 import type { StoredObject } from '../storage/stored-object.ts'
 
 /** Empty for a pod that is unscheduled or cannot be decoded. */

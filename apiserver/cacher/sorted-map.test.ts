@@ -1,5 +1,5 @@
 import t from 'tap'
-import { seededRandom } from '../../platform/random.ts'
+import { seededRandom } from '../../lib/platform/random.ts'
 import { SortedMap } from './sorted-map.ts'
 
 t.test('prefixes are listed in order while the map grows over many chunks and empties again', async (t) => {

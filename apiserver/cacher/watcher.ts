@@ -6,9 +6,9 @@
  * A watcher that falls behind is closed, and its client resumes from its last resourceVersion. Bookmarks go
  * through the same queue, so one at revision R is read after every selected change up to R.
  */
-import { messageOf } from '../../platform/assert.ts'
-import { sometimes } from '../../platform/coverage.ts'
-import type { Log } from '../../platform/log.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { sometimes } from '../../lib/platform/coverage.ts'
+import type { Log } from '../../lib/platform/log.ts'
 import type { StoredObject } from '../storage/stored-object.ts'
 import { type CacheEvent, viewOf, type WatcherEvent } from './cache-event.ts'
 

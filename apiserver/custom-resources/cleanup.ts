@@ -3,12 +3,12 @@
  * CRD's cleanup finalizer.
  * Source: apiextensions-apiserver pkg/controller/finalizer/crd_finalizer.go.
  */
-import type { Kind, KubeObject } from '../../api/kind.ts'
-import { asKind } from '../../api/meta/as-kind.ts'
-import { setCondition } from '../../api/meta/conditions.ts'
-import { isNotFound } from '../../api/meta/status.ts'
-import { formatTime } from '../../api/meta/time.ts'
-import type { CustomResourceDefinitionCondition } from '../../api/types.ts'
+import type { Kind, KubeObject } from '../../lib/api/kind.ts'
+import { asKind } from '../../lib/api/meta/as-kind.ts'
+import { setCondition } from '../../lib/api/meta/conditions.ts'
+import { isNotFound } from '../../lib/api/meta/status.ts'
+import { formatTime } from '../../lib/api/meta/time.ts'
+import type { CustomResourceDefinitionCondition } from '../../lib/api/types.ts'
 import { deleteObject } from '../registry/deletion.ts'
 import type { RegistryParts } from '../registry/registry-parts.ts'
 import type { WriteScope } from '../registry/scope.ts'

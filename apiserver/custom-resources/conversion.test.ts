@@ -1,6 +1,6 @@
 /** Tests conversion webhooks with a server that converts between `size` (v1) and `length` (v2). */
 import t from 'tap'
-import type { HttpRequest } from '../../platform/network.ts'
+import type { HttpRequest } from '../../lib/platform/network.ts'
 import { readBody } from '../pipeline/read-body.ts'
 import { type Body, readEvents, ServerWorld } from '../server.fixture.ts'
 import { definitionOf, widgetVersion } from './definitions.fixture.ts'

@@ -3,14 +3,14 @@
  * webhook can change is labels and annotations. An invalid response fails the whole batch.
  * Source: apiextensions-apiserver pkg/apiserver/conversion/webhook_converter.go.
  */
-import { AdmissionFailed } from '../../api/admissionregistration/admission-failure.ts'
-import type { ConvertObjects } from '../../api/apiextensions/custom-kind.ts'
-import type { KubeObject } from '../../api/kind.ts'
-import { fieldOf, isArray, isObject, trusted, withFields } from '../../api/meta/json.ts'
-import { internalError } from '../../api/meta/status.ts'
-import type { CustomResourceDefinition, ObjectMeta } from '../../api/types.ts'
-import { messageOf } from '../../platform/assert.ts'
-import { type Random, uuid } from '../../platform/random.ts'
+import { AdmissionFailed } from '../../lib/api/admissionregistration/admission-failure.ts'
+import type { ConvertObjects } from '../../lib/api/apiextensions/custom-kind.ts'
+import type { KubeObject } from '../../lib/api/kind.ts'
+import { fieldOf, isArray, isObject, trusted, withFields } from '../../lib/api/meta/json.ts'
+import { internalError } from '../../lib/api/meta/status.ts'
+import type { CustomResourceDefinition, ObjectMeta } from '../../lib/api/types.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { type Random, uuid } from '../../lib/platform/random.ts'
 import { type WebhookClient, WebhookFailure } from '../webhooks/webhook-client.ts'
 
 const timeoutMs = 30_000

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { createNodeMetrics } from '../../platform/node/metrics.ts'
+import { createNodeMetrics } from '../../lib/platform/node/metrics.ts'
 import { type Reply, type Body, readEvents, ServerWorld } from '../server.fixture.ts'
 import { definitionOf, widgetVersion } from './definitions.fixture.ts'
 

@@ -2,10 +2,10 @@
  * A work queue of CRDs. Groups are processed concurrently, but CRDs within a group are processed serially
  * because they compete for names. Failures are retried after a delay.
  */
-import { messageOf } from '../../platform/assert.ts'
-import { sleep } from '../../platform/clock.ts'
-import type { Platform } from '../../platform/platform.ts'
-import type { TaskGroup } from '../../platform/tasks.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { sleep } from '../../lib/platform/clock.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
+import type { TaskGroup } from '../../lib/platform/tasks.ts'
 
 const groupsMax = 16
 const retryMs = 1_000

@@ -12,15 +12,15 @@ import {
   approvalOf,
   invalidApproval,
   missingApproval,
-} from '../../api/apiextensions/definition-validation.ts'
-import { findCondition, isConditionTrue, setCondition } from '../../api/meta/conditions.ts'
-import { deepEqual, withFields } from '../../api/meta/json.ts'
+} from '../../lib/api/apiextensions/definition-validation.ts'
+import { findCondition, isConditionTrue, setCondition } from '../../lib/api/meta/conditions.ts'
+import { deepEqual, withFields } from '../../lib/api/meta/json.ts'
 import type {
   CustomResourceDefinition,
   CustomResourceDefinitionCondition,
   CustomResourceDefinitionNames,
   CustomResourceDefinitionStatus,
-} from '../../api/types.ts'
+} from '../../lib/api/types.ts'
 
 const noNames: CustomResourceDefinitionNames = { kind: '', plural: '' }
 

@@ -3,10 +3,10 @@
  * are built lazily and cached until the served kinds change. Aggregated documents have ETags.
  * Source: k8s.io/apiserver pkg/endpoints/discovery, KEP-3352.
  */
-import { notAcceptable } from '../../api/meta/status.ts'
-import type { Kind } from '../../api/kind.ts'
-import type { Crypto } from '../../platform/crypto.ts'
-import type { HttpResponse } from '../../platform/network.ts'
+import { notAcceptable } from '../../lib/api/meta/status.ts'
+import type { Kind } from '../../lib/api/kind.ts'
+import type { Crypto } from '../../lib/platform/crypto.ts'
+import type { HttpResponse } from '../../lib/platform/network.ts'
 import type { Aggregator } from '../aggregation/aggregator.ts'
 import type { KindRegistry } from '../kind-registry.ts'
 import { type MediaRange, parseAccept } from '../pipeline/negotiation.ts'

@@ -2,10 +2,10 @@
  * Builds the discovery entries for groups, versions and resources. As in upstream, the core group comes
  * first, followed by the others in priority order.
  */
-import { groupPriority, versionPriority } from '../../api/group-priorities.ts'
-import { subresourcesOf } from '../../api/meta/kind-definition.ts'
-import type { Kind } from '../../api/kind.ts'
-import type { APIResource } from '../../api/types.ts'
+import { groupPriority, versionPriority } from '../../lib/api/group-priorities.ts'
+import { subresourcesOf } from '../../lib/api/meta/kind-definition.ts'
+import type { Kind } from '../../lib/api/kind.ts'
+import type { APIResource } from '../../lib/api/types.ts'
 import type { RemoteDiscovery } from '../aggregation/aggregator.ts'
 
 export interface ServedVersion {

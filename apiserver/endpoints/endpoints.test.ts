@@ -1,6 +1,6 @@
 import t from 'tap'
-import { createNodeMetrics } from '../../platform/node/metrics.ts'
-import { SimWorld } from '../../platform/sim/index.ts'
+import { createNodeMetrics } from '../../lib/platform/node/metrics.ts'
+import { SimWorld } from '../../lib/platform/sim/index.ts'
 import { StoreError } from '../../store/client/store-client.ts'
 import { pluginTimer } from '../admission/measured-plugins.ts'
 import { admissionChain, type Attributes } from '../admission/plugin.ts'

@@ -1,5 +1,5 @@
 /** The metrics of the health checks. */
-import type { Metrics } from '../../platform/metrics.ts'
+import type { Metrics } from '../../lib/platform/metrics.ts'
 
 /** Records health check results for `/metrics/slis`. */
 export class HealthRecord {

@@ -5,11 +5,11 @@
  * The root endpoints name a failed check but withhold the reason, which is served at the check's own path.
  * Source: k8s.io/apiserver/pkg/server/healthz.
  */
-import { messageOf } from '../../platform/assert.ts'
-import { withDeadline } from '../../platform/clock.ts'
-import type { HttpResponse } from '../../platform/network.ts'
-import { untilAborted } from '../../platform/signals.ts'
-import { stretched } from '../../platform/slowdown.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { withDeadline } from '../../lib/platform/clock.ts'
+import type { HttpResponse } from '../../lib/platform/network.ts'
+import { untilAborted } from '../../lib/platform/signals.ts'
+import { stretched } from '../../lib/platform/slowdown.ts'
 import type { Parts } from '../parts.ts'
 import { levelKind, schemaKind } from '../pipeline/fairness/stored-flows.ts'
 

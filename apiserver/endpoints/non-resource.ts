@@ -1,7 +1,7 @@
 /** Routes non-resource paths: health, version, metrics, discovery, OpenAPI and OpenID. */
-import { pageNotFound } from '../../api/meta/status.ts'
-import type { ZPages } from '../../api/z-pages.ts'
-import type { HttpResponse } from '../../platform/network.ts'
+import { pageNotFound } from '../../lib/api/meta/status.ts'
+import type { ZPages } from '../../lib/api/z-pages.ts'
+import type { HttpResponse } from '../../lib/platform/network.ts'
 import type { Discovery } from '../discovery/discovery.ts'
 import type { OpenApi } from '../openapi/openapi.ts'
 import type { Parts } from '../parts.ts'

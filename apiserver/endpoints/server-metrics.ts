@@ -1,6 +1,6 @@
 /** Server metrics that are collected at scrape time. The names match upstream. */
-import type { Kind } from '../../api/kind.ts'
-import type { Metrics } from '../../platform/metrics.ts'
+import type { Kind } from '../../lib/api/kind.ts'
+import type { Metrics } from '../../lib/platform/metrics.ts'
 import type { Cacher } from '../cacher/cacher.ts'
 import { pruneSeries, qualifiedName } from '../metric-series.ts'
 import type { Parts } from '../parts.ts'

@@ -2,8 +2,8 @@
  * GET /version. Unlike kube-apiserver, Skedia reports the emulated release in `gitVersion` too, because that
  * is what Helm charts and operators compare.
  */
-import { type Features, gitVersionOf } from '../../api/features.ts'
-import { version } from '../../platform/version.ts'
+import { type Features, gitVersionOf } from '../../lib/api/features.ts'
+import { version } from '../../lib/platform/version.ts'
 
 export function versionInfoOf(features: Features) {
   return {

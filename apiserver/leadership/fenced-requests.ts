@@ -4,9 +4,9 @@ import {
   fencingHeader,
   parseFencedPath,
   type TermId,
-} from '../../api/coordination/leader-term.ts'
-import { extend } from '../../platform/extend.ts'
-import type { HttpHandler, HttpRequest, HttpResponse } from '../../platform/network.ts'
+} from '../../lib/api/coordination/leader-term.ts'
+import { extend } from '../../lib/platform/extend.ts'
+import type { HttpHandler, HttpRequest, HttpResponse } from '../../lib/platform/network.ts'
 import type { TermGuard } from './term-guard.ts'
 
 /** Carries the term within this process, to the side server too. */

@@ -3,10 +3,10 @@
  * that watch is broken off, this apiserver notes it in the Lease, which reaches standbys on every apiserver.
  * A leader that still runs sees the note too, and removes it by renewing the Lease.
  */
-import { type TermId, termRecordOf, withTermRecord } from '../../api/coordination/leader-term.ts'
-import { leases } from '../../api/coordination/lease.ts'
-import { messageOf } from '../../platform/assert.ts'
-import type { HttpResponse } from '../../platform/network.ts'
+import { type TermId, termRecordOf, withTermRecord } from '../../lib/api/coordination/leader-term.ts'
+import { leases } from '../../lib/api/coordination/lease.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import type { HttpResponse } from '../../lib/platform/network.ts'
 import type { User } from '../authn/user.ts'
 import type { Parts } from '../parts.ts'
 import type { Exchange } from '../pipeline/exchange.ts'

@@ -4,9 +4,9 @@
  * whoever changes or deletes the Lease. A renewal changes that revision too, so the first write after it
  * fails the comparison, and is repeated once the term has been confirmed again.
  */
-import { type TermId, termRecordOf } from '../../api/coordination/leader-term.ts'
-import { leases } from '../../api/coordination/lease.ts'
-import { sometimes } from '../../platform/coverage.ts'
+import { type TermId, termRecordOf } from '../../lib/api/coordination/leader-term.ts'
+import { leases } from '../../lib/api/coordination/lease.ts'
+import { sometimes } from '../../lib/platform/coverage.ts'
 import { StoreError, type TxnRequest, type TxnResponse } from '../../store/client/store-client.ts'
 import { keyBytes, objectKey } from '../storage/keys.ts'
 import type { StoredObject } from '../storage/stored-object.ts'

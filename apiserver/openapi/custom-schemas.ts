@@ -5,10 +5,10 @@
  * children of fields that are nullable or preserve unknown fields.
  * Source: apiextensions-apiserver pkg/controller/openapi/{builder/builder,v2/conversion}.go.
  */
-import { isObject } from '../../api/meta/json.ts'
-import { preserves, type Schema } from '../../api/apiextensions/json-schema.ts'
-import type { Kind } from '../../api/kind.ts'
-import { listMetaName, objectMetaName } from '../../api/meta/schema.ts'
+import { isObject } from '../../lib/api/meta/json.ts'
+import { preserves, type Schema } from '../../lib/api/apiextensions/json-schema.ts'
+import type { Kind } from '../../lib/api/kind.ts'
+import { listMetaName, objectMetaName } from '../../lib/api/meta/schema.ts'
 import type { SchemaDialect } from './schemas.ts'
 
 type Json = Readonly<Record<string, unknown>>

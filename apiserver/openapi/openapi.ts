@@ -8,14 +8,14 @@
  * v2 is a single document, in JSON or gnostic protobuf. It is assembled from fragments: one for all built-in
  * kinds, one per custom kind and one per aggregated API.
  */
-import type { Features } from '../../api/features.ts'
-import { stringifyJson } from '../../api/meta/json-text.ts'
-import { listMetaName, objectMetaName } from '../../api/meta/schema.ts'
-import { notAcceptable } from '../../api/meta/status.ts'
-import type { Kind } from '../../api/kind.ts'
-import type { Crypto } from '../../platform/crypto.ts'
-import type { HttpResponse } from '../../platform/network.ts'
-import { concatBytes } from '../../platform/read-all.ts'
+import type { Features } from '../../lib/api/features.ts'
+import { stringifyJson } from '../../lib/api/meta/json-text.ts'
+import { listMetaName, objectMetaName } from '../../lib/api/meta/schema.ts'
+import { notAcceptable } from '../../lib/api/meta/status.ts'
+import type { Kind } from '../../lib/api/kind.ts'
+import type { Crypto } from '../../lib/platform/crypto.ts'
+import type { HttpResponse } from '../../lib/platform/network.ts'
+import { concatBytes } from '../../lib/platform/read-all.ts'
 import type { Aggregator } from '../aggregation/aggregator.ts'
 import type { RemoteOpenApi } from '../aggregation/remote-api.ts'
 import { type ServedVersion, servedGroups } from '../discovery/groups.ts'

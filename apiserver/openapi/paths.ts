@@ -1,6 +1,6 @@
 /** Builds the OpenAPI paths and operations of a group version. */
-import { subresourcesOf } from '../../api/meta/kind-definition.ts'
-import type { Kind, Subresource, Verb } from '../../api/kind.ts'
+import { subresourcesOf } from '../../lib/api/meta/kind-definition.ts'
+import type { Kind, Subresource, Verb } from '../../lib/api/kind.ts'
 import { customDefinitionName } from './custom-schemas.ts'
 import { listDefinition, type SchemaDialect } from './schemas.ts'
 

@@ -4,9 +4,9 @@
  * and each path's PATCH operation, which clients check for `fieldValidation` and `dryRun`.
  * Source: google/gnostic openapiv2/OpenAPIv2.proto (field numbers).
  */
-import { stringifyJson } from '../../api/meta/json-text.ts'
-import { isArray, isObject } from '../../api/meta/json.ts'
-import { ProtoWriter } from '../../platform/protobuf/writer.ts'
+import { stringifyJson } from '../../lib/api/meta/json-text.ts'
+import { isArray, isObject } from '../../lib/api/meta/json.ts'
+import { ProtoWriter } from '../../lib/platform/protobuf/writer.ts'
 
 type Json = Readonly<Record<string, unknown>>
 

@@ -1,6 +1,6 @@
 /** Converts the built-in schema table to OpenAPI schemas with `x-kubernetes-*` extensions. */
-import { enums } from '../../api/generated/enums.ts'
-import { withValueAt } from '../../api/meta/json.ts'
+import { enums } from '../../lib/api/generated/enums.ts'
+import { withValueAt } from '../../lib/api/meta/json.ts'
 import {
   type Definition,
   definitionByGvk,
@@ -10,7 +10,7 @@ import {
   type ScalarKind,
   structOf,
   type TypeSchema,
-} from '../../api/meta/schema.ts'
+} from '../../lib/api/meta/schema.ts'
 import type { Descriptions } from './descriptions.ts'
 
 type Json = Readonly<Record<string, unknown>>

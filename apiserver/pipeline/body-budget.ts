@@ -1,6 +1,6 @@
 /** Bounds the memory of large request bodies, which are read before flow control queues their requests. */
-import { tooManyRequests } from '../../api/meta/status.ts'
-import type { ByteSource, HttpRequest } from '../../platform/network.ts'
+import { tooManyRequests } from '../../lib/api/meta/status.ts'
+import type { ByteSource, HttpRequest } from '../../lib/platform/network.ts'
 import { bodyBytesMax } from './read-body.ts'
 
 /** Smaller bodies are bounded well enough by the lengths of the queues. */

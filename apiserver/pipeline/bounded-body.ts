@@ -1,8 +1,8 @@
 /** Extends a request's deadline and its seats to a body that is produced while it is sent. */
-import { messageOf } from '../../platform/assert.ts'
-import { type Clock, DeadlineExceeded } from '../../platform/clock.ts'
-import type { Log } from '../../platform/log.ts'
-import type { HttpResponse, HttpUpgrade } from '../../platform/network.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { type Clock, DeadlineExceeded } from '../../lib/platform/clock.ts'
+import type { Log } from '../../lib/platform/log.ts'
+import type { HttpResponse, HttpUpgrade } from '../../lib/platform/network.ts'
 import { followBody } from './follow-body.ts'
 
 interface Bound {

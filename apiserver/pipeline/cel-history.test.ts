@@ -1,5 +1,5 @@
 import t from 'tap'
-import { SimWorld } from '../../platform/sim/index.ts'
+import { SimWorld } from '../../lib/platform/sim/index.ts'
 import { CelHistory, CelOverloaded } from './cel-history.ts'
 import { toApiError } from './error-response.ts'
 import { parseRequestInfo } from './request-info.ts'

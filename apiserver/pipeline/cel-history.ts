@@ -3,8 +3,8 @@
  * The request that reveals this finishes on the main thread. Later writes to the resource go to the side
  * server, and other expensive ones that were already running are rejected with 429.
  */
-import type { CostListener } from '../../api/kind.ts'
-import type { Clock } from '../../platform/clock.ts'
+import type { CostListener } from '../../lib/api/kind.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
 import type { RequestInfo } from './request-info.ts'
 
 /** About 25 ms of evaluation. */

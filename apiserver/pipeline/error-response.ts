@@ -1,6 +1,9 @@
 /** Maps any error to a metav1.Status with Kubernetes' code, reason and headers. */
-import { AdmissionFailed, admissionFailureHeader } from '../../api/admissionregistration/admission-failure.ts'
-import { leases } from '../../api/coordination/lease.ts'
+import {
+  AdmissionFailed,
+  admissionFailureHeader,
+} from '../../lib/api/admissionregistration/admission-failure.ts'
+import { leases } from '../../lib/api/coordination/lease.ts'
 import {
   ApiError,
   conflict,
@@ -8,11 +11,11 @@ import {
   serviceUnavailable,
   timeout,
   tooManyRequests,
-} from '../../api/meta/status.ts'
-import { messageOf } from '../../platform/assert.ts'
-import { DeadlineExceeded } from '../../platform/clock.ts'
-import { TaskGroupClosed } from '../../platform/tasks.ts'
-import type { HttpResponse } from '../../platform/network.ts'
+} from '../../lib/api/meta/status.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { DeadlineExceeded } from '../../lib/platform/clock.ts'
+import { TaskGroupClosed } from '../../lib/platform/tasks.ts'
+import type { HttpResponse } from '../../lib/platform/network.ts'
 import { StoreError } from '../../store/client/store-client.ts'
 import { TermEnded } from '../leadership/term-guard.ts'
 import { OutcomeUnknown } from '../storage/object-storage.ts'

@@ -1,5 +1,5 @@
 /** Observes the chunks and the end of a streaming response. */
-import type { ByteSource, HttpResponse, HttpUpgrade } from '../../platform/network.ts'
+import type { ByteSource, HttpResponse, HttpUpgrade } from '../../lib/platform/network.ts'
 
 export interface BodyFollower {
   readonly onChunk?: (chunk: Uint8Array) => void

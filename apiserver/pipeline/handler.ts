@@ -6,14 +6,14 @@
  * Any error becomes a Status. Requests that are not long-running have a deadline. The body is read after
  * authorization and before the request takes seats.
  */
-import { badRequest, forbidden } from '../../api/meta/status.ts'
-import { type Clock, sleep, withDeadline } from '../../platform/clock.ts'
-import type { Log } from '../../platform/log.ts'
-import type { Metrics } from '../../platform/metrics.ts'
-import type { HttpHandler, HttpRequest, HttpResponse, HttpUpgrade } from '../../platform/network.ts'
-import { uuid, type Random } from '../../platform/random.ts'
-import { untilAborted } from '../../platform/signals.ts'
-import type { Lap, Timeline } from '../../platform/timeline.ts'
+import { badRequest, forbidden } from '../../lib/api/meta/status.ts'
+import { type Clock, sleep, withDeadline } from '../../lib/platform/clock.ts'
+import type { Log } from '../../lib/platform/log.ts'
+import type { Metrics } from '../../lib/platform/metrics.ts'
+import type { HttpHandler, HttpRequest, HttpResponse, HttpUpgrade } from '../../lib/platform/network.ts'
+import { uuid, type Random } from '../../lib/platform/random.ts'
+import { untilAborted } from '../../lib/platform/signals.ts'
+import type { Lap, Timeline } from '../../lib/platform/timeline.ts'
 import type { Auditor, AuditRecord } from '../audit/audit.ts'
 import type { Authenticator } from '../authn/authenticator.ts'
 import type { User } from '../authn/user.ts'

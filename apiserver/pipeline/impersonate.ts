@@ -6,8 +6,8 @@
  *
  * Source: k8s.io/apiserver pkg/endpoints/filters/impersonation.
  */
-import { dns1123SubdomainProblems } from '../../api/meta/names.ts'
-import { badRequest, forbidden } from '../../api/meta/status.ts'
+import { dns1123SubdomainProblems } from '../../lib/api/meta/names.ts'
+import { badRequest, forbidden } from '../../lib/api/meta/status.ts'
 import { authenticatedGroup, mastersGroup, parseServiceAccountUserName, type User } from '../authn/user.ts'
 import { type AccessAttributes, type Authorizer, forbiddenText } from '../authz/authorizer.ts'
 import { type RequestHeaders, valuesOf } from '../header-values.ts'

@@ -3,9 +3,9 @@
  * client-go keeps a connection for as long as it answers pings. So the watches end, and each refusal closes
  * its connection. A Service or another load balancer can then choose a different apiserver.
  */
-import { serviceUnavailable } from '../../api/meta/status.ts'
-import { livenessClock, sleep } from '../../platform/clock.ts'
-import { deadlinesMs, StallRecord } from '../../platform/liveness.ts'
+import { serviceUnavailable } from '../../lib/api/meta/status.ts'
+import { livenessClock, sleep } from '../../lib/platform/clock.ts'
+import { deadlinesMs, StallRecord } from '../../lib/platform/liveness.ts'
 import type { Parts } from '../parts.ts'
 import { errorResponse } from './error-response.ts'
 import type { Route } from './exchange.ts'

@@ -6,9 +6,9 @@
  * As in kube-apiserver, the first supported media range is used. Source:
  * k8s.io/apiserver/pkg/endpoints/handlers/negotiation.
  */
-import { protobufMediaType } from '../../api/meta/codec.ts'
-import { notAcceptable } from '../../api/meta/status.ts'
-import { memoize } from '../../platform/memoize.ts'
+import { protobufMediaType } from '../../lib/api/meta/codec.ts'
+import { notAcceptable } from '../../lib/api/meta/status.ts'
+import { memoize } from '../../lib/platform/memoize.ts'
 
 export type MediaType = 'application/json' | 'application/yaml' | 'application/vnd.kubernetes.protobuf'
 export type Transform = 'none' | 'Table' | 'PartialObjectMetadata' | 'PartialObjectMetadataList'

@@ -4,10 +4,10 @@
  *
  * Source: k8s.io/apiserver/pkg/endpoints/metrics/metrics.go.
  */
-import type { Clock } from '../../platform/clock.ts'
-import { extend } from '../../platform/extend.ts'
-import type { Labels, Metrics } from '../../platform/metrics.ts'
-import type { HttpRequest, HttpResponse, HttpUpgrade } from '../../platform/network.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
+import { extend } from '../../lib/platform/extend.ts'
+import type { Labels, Metrics } from '../../lib/platform/metrics.ts'
+import type { HttpRequest, HttpResponse, HttpUpgrade } from '../../lib/platform/network.ts'
 import { isLongRunning } from './long-running.ts'
 import type { RequestInfo } from './request-info.ts'
 import { StreamMetrics } from './stream-metrics.ts'

@@ -2,8 +2,8 @@
  * Parses `?timeout=32s`, which can shorten the server's request timeout but not extend it. Source:
  * k8s.io/apiserver/pkg/endpoints/filters/request_deadline.go.
  */
-import { badRequest } from '../../api/meta/status.ts'
-import { parseDuration } from '../../api/meta/time.ts'
+import { badRequest } from '../../lib/api/meta/status.ts'
+import { parseDuration } from '../../lib/api/meta/time.ts'
 
 /** @throws ApiError 400 for an invalid duration */
 export function requestTimeoutMs(query: URLSearchParams, maximumMs: number): number {

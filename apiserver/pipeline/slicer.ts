@@ -1,5 +1,5 @@
 /** Processes many items in time slices, yielding to the event loop in between. */
-import { type Clock, sleep } from '../../platform/clock.ts'
+import { type Clock, sleep } from '../../lib/platform/clock.ts'
 
 const sliceMs = 10
 

@@ -1,7 +1,7 @@
 /** Metrics of open watches, logs and connections, with upstream's names. */
-import { protobufMediaType } from '../../api/meta/codec.ts'
-import type { Labels, Metrics } from '../../platform/metrics.ts'
-import type { HttpResponse, HttpUpgrade } from '../../platform/network.ts'
+import { protobufMediaType } from '../../lib/api/meta/codec.ts'
+import type { Labels, Metrics } from '../../lib/platform/metrics.ts'
+import type { HttpResponse, HttpUpgrade } from '../../lib/platform/network.ts'
 import { followBody } from './follow-body.ts'
 
 const newline = 0x0a

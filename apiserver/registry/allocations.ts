@@ -5,9 +5,9 @@
  * A crash between allocating a value and writing its Service leaks the key. A later allocation reclaims it
  * after checking that the owner does not use it.
  */
-import { sometimes } from '../../platform/coverage.ts'
-import type { Log } from '../../platform/log.ts'
-import type { Random } from '../../platform/random.ts'
+import { sometimes } from '../../lib/platform/coverage.ts'
+import type { Log } from '../../lib/platform/log.ts'
+import type { Random } from '../../lib/platform/random.ts'
 import { StoreError } from '../../store/client/store-client.ts'
 import { type ObjectStorage, OutcomeUnknown } from '../storage/object-storage.ts'
 import type { StoredObject } from '../storage/stored-object.ts'

@@ -6,10 +6,10 @@
  * For webhook conversion, call `prepare` first. It converts a batch so that later reads are synchronous.
  * Source: k8s.io/kubernetes pkg/apis/{events,autoscaling}/v1/conversion.go.
  */
-import type { Kind, KubeObject } from '../../api/kind.ts'
-import { stringifyJson } from '../../api/meta/json-text.ts'
-import { trusted } from '../../api/meta/json.ts'
-import type { Persisted } from '../../api/persisted.ts'
+import type { Kind, KubeObject } from '../../lib/api/kind.ts'
+import { stringifyJson } from '../../lib/api/meta/json-text.ts'
+import { trusted } from '../../lib/api/meta/json.ts'
+import type { Persisted } from '../../lib/api/persisted.ts'
 import { apiVersionOf } from '../storage/keys.ts'
 import type { StoredObject } from '../storage/stored-object.ts'
 import { coreToEventsV1, eventsV1ToCore } from './event-conversion.ts'

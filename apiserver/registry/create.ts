@@ -5,18 +5,18 @@
  *
  * If a generated name collides, the create is retried with a new one.
  */
-import type { KubeObject } from '../../api/kind.ts'
-import { judge } from '../../api/leniency.ts'
-import { fieldOf, isObject, withFields } from '../../api/meta/json.ts'
-import { generateName } from '../../api/meta/names.ts'
+import type { KubeObject } from '../../lib/api/kind.ts'
+import { judge } from '../../lib/api/leniency.ts'
+import { fieldOf, isObject, withFields } from '../../lib/api/meta/json.ts'
+import { generateName } from '../../lib/api/meta/names.ts'
 import {
   alreadyExists,
   badRequest,
   generatedNameTaken,
   invalid,
   isAlreadyExists,
-} from '../../api/meta/status.ts'
-import { assert } from '../../platform/assert.ts'
+} from '../../lib/api/meta/status.ts'
+import { assert } from '../../lib/platform/assert.ts'
 import { StoreError } from '../../store/client/store-client.ts'
 import type { Attributes } from '../admission/plugin.ts'
 import { objectKey } from '../storage/keys.ts'

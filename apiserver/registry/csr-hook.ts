@@ -3,10 +3,10 @@
  * and defaults its condition timestamps.
  * Source: k8s.io/kubernetes pkg/registry/certificates/certificates/strategy.go.
  */
-import { asKind } from '../../api/meta/as-kind.ts'
-import type { KubeObject } from '../../api/kind.ts'
-import type { CertificateSigningRequestStatus } from '../../api/types.ts'
-import { type Clock, formatTime } from '../../platform/clock.ts'
+import { asKind } from '../../lib/api/meta/as-kind.ts'
+import type { KubeObject } from '../../lib/api/kind.ts'
+import type { CertificateSigningRequestStatus } from '../../lib/api/types.ts'
+import { type Clock, formatTime } from '../../lib/platform/clock.ts'
 import { type ResourceHook, unprepared } from './hooks.ts'
 
 /** Only `/approval` can change these conditions. `/status` preserves them. */

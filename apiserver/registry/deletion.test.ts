@@ -1,6 +1,6 @@
 import t from 'tap'
-import { findKind } from '../../api/catalog.ts'
-import { defined } from '../../platform/assert.ts'
+import { findKind } from '../../lib/api/catalog.ts'
+import { defined } from '../../lib/platform/assert.ts'
 import { type DeleteOptions, isDeletable, planDeletion } from './deletion.ts'
 
 const nowMs = Date.parse('2026-01-01T00:00:00Z')

@@ -11,13 +11,13 @@
  * collector.
  * Source: k8s.io/apiserver pkg/registry/generic/registry/store.go, pkg/registry/rest/delete.go.
  */
-import type { Kind, KubeObject } from '../../api/kind.ts'
-import { deepClone, type JsonObject } from '../../api/meta/json.ts'
-import { conflict, notFound } from '../../api/meta/status.ts'
-import type { Persisted } from '../../api/persisted.ts'
-import { assert } from '../../platform/assert.ts'
-import { formatTime, parseTime } from '../../platform/clock.ts'
-import { sometimes } from '../../platform/coverage.ts'
+import type { Kind, KubeObject } from '../../lib/api/kind.ts'
+import { deepClone, type JsonObject } from '../../lib/api/meta/json.ts'
+import { conflict, notFound } from '../../lib/api/meta/status.ts'
+import type { Persisted } from '../../lib/api/persisted.ts'
+import { assert } from '../../lib/platform/assert.ts'
+import { formatTime, parseTime } from '../../lib/platform/clock.ts'
+import { sometimes } from '../../lib/platform/coverage.ts'
 import { TermEnded } from '../leadership/term-guard.ts'
 import { objectKey } from '../storage/keys.ts'
 import { encodeForStore, type StoredObject } from '../storage/stored-object.ts'

@@ -1,5 +1,5 @@
 /** Converts Events between core/v1 and events.k8s.io/v1, which differ only in field names. */
-import type { KubeObject } from '../../api/kind.ts'
+import type { KubeObject } from '../../lib/api/kind.ts'
 
 export function coreToEventsV1(event: KubeObject): KubeObject {
   const {

@@ -1,7 +1,7 @@
 /** Updates `metadata.managedFields` on writes. */
-import type { KubeObject } from '../../api/kind.ts'
-import { withFields } from '../../api/meta/json.ts'
-import { updateManagedFields } from '../../api/meta/managed-fields.ts'
+import type { KubeObject } from '../../lib/api/kind.ts'
+import { withFields } from '../../lib/api/meta/json.ts'
+import { updateManagedFields } from '../../lib/api/meta/managed-fields.ts'
 import { apiVersionOf } from '../storage/keys.ts'
 import type { RegistryParts } from './registry-parts.ts'
 import type { WriteScope } from './scope.ts'

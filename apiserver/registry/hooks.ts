@@ -2,9 +2,9 @@
  * Hooks add resource-specific behavior to the generic registry, such as allocating before a write and
  * releasing after it. The write can still fail, so a hook that allocates must provide a rollback.
  */
-import type { KubeObject } from '../../api/kind.ts'
-import type { Identified, Persisted } from '../../api/persisted.ts'
-import { sometimes } from '../../platform/coverage.ts'
+import type { KubeObject } from '../../lib/api/kind.ts'
+import type { Identified, Persisted } from '../../lib/api/persisted.ts'
+import { sometimes } from '../../lib/platform/coverage.ts'
 import { OutcomeUnknown } from '../storage/object-storage.ts'
 import type { WriteScope } from './scope.ts'
 

@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { KubeObject } from '../../api/kind.ts'
+import type { KubeObject } from '../../lib/api/kind.ts'
 import { hpaV1ToV2, hpaV2ToV1 } from './hpa-conversion.ts'
 
 const selector = { matchLabels: { queue: 'mail' } }

@@ -3,8 +3,8 @@
  * fields are preserved in annotations, with metrics in v1's flat format.
  * Source: k8s.io/kubernetes pkg/apis/autoscaling/v1/conversion.go, annotations.go.
  */
-import type { KubeObject } from '../../api/kind.ts'
-import { fieldOf, isArray, isObject, type JsonObject, valueAt } from '../../api/meta/json.ts'
+import type { KubeObject } from '../../lib/api/kind.ts'
+import { fieldOf, isArray, isObject, type JsonObject, valueAt } from '../../lib/api/meta/json.ts'
 
 const prefix = 'autoscaling.alpha.kubernetes.io/'
 const metricsAnnotation = `${prefix}metrics`

@@ -7,7 +7,7 @@ import {
   isInBlock,
   parseIpBlock,
   sizeOfBlock,
-} from '../../api/meta/ip-address.ts'
+} from '../../lib/api/meta/ip-address.ts'
 
 export interface IpRange {
   readonly cidr: string

@@ -3,14 +3,14 @@
  * Source: k8s.io/apiserver pkg/registry/rest/{meta,create,update}.go, apimachinery
  * pkg/api/validation/objectmeta.go.
  */
-import type { Kind, KubeObject } from '../../api/kind.ts'
-import { type FieldError, invalidValue } from '../../api/meta/field-error.ts'
-import { canonicalJson, deepEqual, withFields } from '../../api/meta/json.ts'
-import { badRequest, conflict, invalid } from '../../api/meta/status.ts'
-import type { Identified, Persisted } from '../../api/persisted.ts'
-import type { ObjectMeta } from '../../api/types.ts'
-import { formatTime } from '../../platform/clock.ts'
-import { uuid } from '../../platform/random.ts'
+import type { Kind, KubeObject } from '../../lib/api/kind.ts'
+import { type FieldError, invalidValue } from '../../lib/api/meta/field-error.ts'
+import { canonicalJson, deepEqual, withFields } from '../../lib/api/meta/json.ts'
+import { badRequest, conflict, invalid } from '../../lib/api/meta/status.ts'
+import type { Identified, Persisted } from '../../lib/api/persisted.ts'
+import type { ObjectMeta } from '../../lib/api/types.ts'
+import { formatTime } from '../../lib/platform/clock.ts'
+import { uuid } from '../../lib/platform/random.ts'
 import type { RegistryParts } from './registry-parts.ts'
 import type { WriteScope } from './scope.ts'
 

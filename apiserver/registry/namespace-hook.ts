@@ -2,7 +2,7 @@
  * Gives a new namespace the Active phase, the `kubernetes` finalizer and its name label.
  * Source: k8s.io/kubernetes pkg/registry/core/namespace/strategy.go.
  */
-import { fieldOf } from '../../api/meta/json.ts'
+import { fieldOf } from '../../lib/api/meta/json.ts'
 import { type ResourceHook, unprepared, type Validated } from './hooks.ts'
 
 const finalizer = 'kubernetes'

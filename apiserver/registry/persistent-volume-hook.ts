@@ -2,8 +2,8 @@
  * Sets a PersistentVolume's `lastPhaseTransitionTime`, unless the client supplies a new value.
  * Source: k8s.io/kubernetes pkg/registry/core/persistentvolume/strategy.go.
  */
-import { valueAt, withValueAt } from '../../api/meta/json.ts'
-import { type Clock, formatTime } from '../../platform/clock.ts'
+import { valueAt, withValueAt } from '../../lib/api/meta/json.ts'
+import { type Clock, formatTime } from '../../lib/platform/clock.ts'
 import { type ResourceHook, unprepared } from './hooks.ts'
 
 const phase = ['status', 'phase']

@@ -1,7 +1,7 @@
 /** Timestamps the initial condition of a pod that is created with scheduling gates. */
-import { asKind } from '../../api/meta/as-kind.ts'
-import { withValueAt } from '../../api/meta/json.ts'
-import { type Clock, formatTime } from '../../platform/clock.ts'
+import { asKind } from '../../lib/api/meta/as-kind.ts'
+import { withValueAt } from '../../lib/api/meta/json.ts'
+import { type Clock, formatTime } from '../../lib/platform/clock.ts'
 import { type ResourceHook, unprepared } from './hooks.ts'
 
 export function podHook(clock: Clock): ResourceHook {

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { invalidValue, required } from '../../api/meta/field-error.ts'
+import { invalidValue, required } from '../../lib/api/meta/field-error.ts'
 import { addedProblems } from './ratchet.ts'
 
 void t.test('an update is rejected only for errors that it introduces', (t) => {

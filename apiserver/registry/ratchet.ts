@@ -2,7 +2,7 @@
  * Validation ratcheting (KEP-4008): an update is rejected only for errors that it introduces. Otherwise an
  * object stored under older, looser rules could not be updated, even to remove its last finalizer.
  */
-import type { FieldError } from '../../api/meta/field-error.ts'
+import type { FieldError } from '../../lib/api/meta/field-error.ts'
 
 /**
  * Returns the errors that the old object did not have. Errors are compared by message and field path,

@@ -1,7 +1,7 @@
 /** The dependencies of the registry. */
-import type { Features } from '../../api/features.ts'
-import type { Clock } from '../../platform/clock.ts'
-import type { Random } from '../../platform/random.ts'
+import type { Features } from '../../lib/api/features.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
+import type { Random } from '../../lib/platform/random.ts'
 import type { Admission } from '../admission/plugin.ts'
 import type { CacherSet } from '../cacher/cacher-set.ts'
 import type { EventLeases } from '../storage/event-leases.ts'

@@ -1,7 +1,7 @@
 /** Records when a device was tainted, which is when its pods' tolerations begin to run out. */
-import { mapFields } from '../../api/meta/field-pattern.ts'
-import { isObject, withDefaults } from '../../api/meta/json.ts'
-import { type Clock, formatTime } from '../../platform/clock.ts'
+import { mapFields } from '../../lib/api/meta/field-pattern.ts'
+import { isObject, withDefaults } from '../../lib/api/meta/json.ts'
+import { type Clock, formatTime } from '../../lib/platform/clock.ts'
 import type { ResourceHook } from './hooks.ts'
 
 export function resourceSliceHook(clock: Clock): ResourceHook {

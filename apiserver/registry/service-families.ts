@@ -7,10 +7,10 @@
  *
  * Source: kubernetes pkg/registry/core/service/storage/alloc.go (initIPFamilyFields).
  */
-import { type FieldError, invalidValue } from '../../api/meta/field-error.ts'
-import { type IpFamily, parseIpAddress } from '../../api/meta/ip-address.ts'
-import { deepEqual } from '../../api/meta/json.ts'
-import type { ServiceSpec } from '../../api/types.ts'
+import { type FieldError, invalidValue } from '../../lib/api/meta/field-error.ts'
+import { type IpFamily, parseIpAddress } from '../../lib/api/meta/ip-address.ts'
+import { deepEqual } from '../../lib/api/meta/json.ts'
+import type { ServiceSpec } from '../../lib/api/types.ts'
 
 export interface Families {
   readonly ipFamilyPolicy: string

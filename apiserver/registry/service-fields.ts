@@ -3,11 +3,11 @@
  * also changed them. This makes `kubectl patch svc x -p '{"spec":{"type":"ClusterIP"}}'` work.
  * Source: k8s.io/kubernetes pkg/registry/core/service/strategy.go, dropTypeDependentFields.
  */
-import { needsHealthPort } from '../../api/core/service-validation.ts'
-import { asKind } from '../../api/meta/as-kind.ts'
-import { deepEqual } from '../../api/meta/json.ts'
-import type { KubeObject } from '../../api/kind.ts'
-import type { ServiceSpec } from '../../api/types.ts'
+import { needsHealthPort } from '../../lib/api/core/service-validation.ts'
+import { asKind } from '../../lib/api/meta/as-kind.ts'
+import { deepEqual } from '../../lib/api/meta/json.ts'
+import type { KubeObject } from '../../lib/api/kind.ts'
+import type { ServiceSpec } from '../../lib/api/types.ts'
 
 const needsAddress = (spec: ServiceSpec) => spec.type !== 'ExternalName'
 const needsNodePorts = (spec: ServiceSpec) => spec.type === 'NodePort' || spec.type === 'LoadBalancer'

@@ -2,11 +2,11 @@
  * The addresses available to Services: the configured ranges plus ServiceCIDRs, minus reserved IPs.
  * Source: KEP-1880.
  */
-import { asKind } from '../../api/meta/as-kind.ts'
-import { type IpFamily, parseIpBlock } from '../../api/meta/ip-address.ts'
-import { ipAddresses, isOfService } from '../../api/networking/ip-address.ts'
-import { defaultServiceCidrName, serviceCIDRs } from '../../api/networking/service-cidr.ts'
-import type { Random } from '../../platform/random.ts'
+import { asKind } from '../../lib/api/meta/as-kind.ts'
+import { type IpFamily, parseIpBlock } from '../../lib/api/meta/ip-address.ts'
+import { ipAddresses, isOfService } from '../../lib/api/networking/ip-address.ts'
+import { defaultServiceCidrName, serviceCIDRs } from '../../lib/api/networking/service-cidr.ts'
+import type { Random } from '../../lib/platform/random.ts'
 import { kindPrefix, objectKey } from '../storage/keys.ts'
 import type { ObjectStorage } from '../storage/object-storage.ts'
 import { addressAt, countOf, type IpRange, staticOffset } from './ip-range.ts'

@@ -1,10 +1,10 @@
 /** The rules that the registry applies to objects of every kind, besides the kind's own. */
-import type { Features } from '../../api/features.ts'
-import { withGatesApplied, withoutGatedDefaults } from '../../api/gated-fields.ts'
-import type { Kind, KubeObject } from '../../api/kind.ts'
-import type { Problems } from '../../api/meta/field-checks.ts'
-import { metadataProblems } from '../../api/meta/metadata-validation.ts'
-import { strictAddressProblems } from '../../api/strict-addresses.ts'
+import type { Features } from '../../lib/api/features.ts'
+import { withGatesApplied, withoutGatedDefaults } from '../../lib/api/gated-fields.ts'
+import type { Kind, KubeObject } from '../../lib/api/kind.ts'
+import type { Problems } from '../../lib/api/meta/field-checks.ts'
+import { metadataProblems } from '../../lib/api/meta/metadata-validation.ts'
+import { strictAddressProblems } from '../../lib/api/strict-addresses.ts'
 import { hookKey, type ResourceHooks } from './hooks.ts'
 import type { WriteScope } from './scope.ts'
 

@@ -8,13 +8,13 @@
  * A no-op update writes nothing and keeps the resourceVersion. Removing the last finalizer of a terminating
  * object deletes it. Existing validation errors do not block an update (see `ratchet.ts`).
  */
-import type { Features } from '../../api/features.ts'
-import type { KubeObject } from '../../api/kind.ts'
-import { judge } from '../../api/leniency.ts'
-import { inFormOf } from '../../api/meta/same-form.ts'
-import { ApiError, conflict, invalid, notFound } from '../../api/meta/status.ts'
-import type { Persisted } from '../../api/persisted.ts'
-import { sometimes } from '../../platform/coverage.ts'
+import type { Features } from '../../lib/api/features.ts'
+import type { KubeObject } from '../../lib/api/kind.ts'
+import { judge } from '../../lib/api/leniency.ts'
+import { inFormOf } from '../../lib/api/meta/same-form.ts'
+import { ApiError, conflict, invalid, notFound } from '../../lib/api/meta/status.ts'
+import type { Persisted } from '../../lib/api/persisted.ts'
+import { sometimes } from '../../lib/platform/coverage.ts'
 import type { Attributes } from '../admission/plugin.ts'
 import { objectKey } from '../storage/keys.ts'
 import { encodeForStore, type StoredObject } from '../storage/stored-object.ts'

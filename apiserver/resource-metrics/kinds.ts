@@ -3,9 +3,9 @@
  * custom resources, and are never stored.
  * Source: k8s.io/metrics pkg/apis/metrics/v1beta1.
  */
-import { customKinds } from '../../api/apiextensions/custom-kind.ts'
-import type { Kind } from '../../api/kind.ts'
-import type { CustomResourceDefinition, JSONSchemaProps } from '../../api/types.ts'
+import { customKinds } from '../../lib/api/apiextensions/custom-kind.ts'
+import type { Kind } from '../../lib/api/kind.ts'
+import type { CustomResourceDefinition, JSONSchemaProps } from '../../lib/api/types.ts'
 
 export const metricsGroup = 'metrics.k8s.io'
 const version = 'v1beta1'

@@ -10,12 +10,12 @@ import {
   plainModes,
   type WebhookConfig,
 } from '../index.ts'
-import { KubeconfigError } from '../../client/index.ts'
-import { readFlagFile } from '../../component/flag-file.ts'
-import { type SignMethod, signMethods } from '../../platform/crypto.ts'
-import type { Files } from '../../platform/files.ts'
-import { readKubeconfig } from '../../component/api-access.ts'
-import { parseBoolean, invalidFlag, parseDurationFlag, parsed } from '../../component/component-flags.ts'
+import { KubeconfigError } from '../../lib/client/index.ts'
+import { readFlagFile } from '../../lib/component/flag-file.ts'
+import { type SignMethod, signMethods } from '../../lib/platform/crypto.ts'
+import type { Files } from '../../lib/platform/files.ts'
+import { readKubeconfig } from '../../lib/component/api-access.ts'
+import { parseBoolean, invalidFlag, parseDurationFlag, parsed } from '../../lib/component/component-flags.ts'
 
 const authorizationModes = [...plainModes, 'ABAC', 'Webhook'] as const
 type AuthorizationMode = (typeof authorizationModes)[number]

@@ -1,9 +1,9 @@
 /** The apiserver's flags for the keys of ServiceAccount tokens. */
 import type { Command } from 'commander'
 import type { ApiserverConfig } from '../index.ts'
-import { readFlagFile } from '../../component/flag-file.ts'
-import { featuresOf } from '../../component/feature-flags.ts'
-import type { Files } from '../../platform/files.ts'
+import { readFlagFile } from '../../lib/component/flag-file.ts'
+import { featuresOf } from '../../lib/component/feature-flags.ts'
+import type { Files } from '../../lib/platform/files.ts'
 
 export interface AccountKeyFlags {
   readonly serviceAccountKeyFile?: readonly string[]

@@ -1,6 +1,6 @@
 import { Command } from 'commander'
 import t from 'tap'
-import { CliError } from '../../component/cli-error.ts'
+import { CliError } from '../../lib/component/cli-error.ts'
 import { FakeFiles } from '../../cluster/testing/fakes.ts'
 import { type AdmissionFlags, addAdmissionFlags, readAdmission } from './admission-flags.ts'
 

@@ -1,10 +1,10 @@
 /** kube-apiserver's admission flags. */
 import { type Command, InvalidArgumentError } from 'commander'
 import { type AdmissionOptions, admissionPluginNames, parseAdmissionConfiguration } from '../index.ts'
-import { pathRelativeTo, readFlagFile } from '../../component/flag-file.ts'
-import type { Files } from '../../platform/files.ts'
-import { integer } from '../../component/integer-flag.ts'
-import { invalidFlag, parsed } from '../../component/component-flags.ts'
+import { pathRelativeTo, readFlagFile } from '../../lib/component/flag-file.ts'
+import type { Files } from '../../lib/platform/files.ts'
+import { integer } from '../../lib/component/integer-flag.ts'
+import { invalidFlag, parsed } from '../../lib/component/component-flags.ts'
 
 export interface AdmissionFlags {
   readonly admissionControlConfigFile?: string

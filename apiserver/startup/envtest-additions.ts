@@ -1,14 +1,14 @@
 /** The controllers and simulated nodes that `skedia envtest` can add to the apiserver's process. */
-import { nodes } from '../../api/core/node.ts'
-import { serviceAccounts } from '../../api/core/service-account.ts'
+import { nodes } from '../../lib/api/core/node.ts'
+import { serviceAccounts } from '../../lib/api/core/service-account.ts'
 import { type Apiserver, type ApiserverConfig, startApiserver } from '../index.ts'
-import { type ApiClient, createApiClient } from '../../client/index.ts'
+import { type ApiClient, createApiClient } from '../../lib/client/index.ts'
 import { startControllerManager } from '../../controllers/index.ts'
 import { createFakeNodeHost, startKubelet } from '../../kubelet/index.ts'
-import { type Clock, sleep, withDeadline } from '../../platform/clock.ts'
-import { formatAddress, type TlsIdentity } from '../../platform/network.ts'
-import { createCa, issueCertificate } from '../../platform/node/certificates.ts'
-import type { Component, Platform } from '../../platform/platform.ts'
+import { type Clock, sleep, withDeadline } from '../../lib/platform/clock.ts'
+import { formatAddress, type TlsIdentity } from '../../lib/platform/network.ts'
+import { createCa, issueCertificate } from '../../lib/platform/node/certificates.ts'
+import type { Component, Platform } from '../../lib/platform/platform.ts'
 import { startScheduler } from '../../scheduler/index.ts'
 
 /** Without kubelets, these would remove the Nodes' pods that a test creates by hand. */

@@ -1,8 +1,8 @@
 /** kube-apiserver's flags for node addresses and NodePorts, and the default of `--bind-address`. */
 import { type Command, InvalidArgumentError } from 'commander'
-import { parseIpAddress } from '../../api/meta/ip-address.ts'
-import { parseAddress } from '../../component/component-flags.ts'
-import type { Address } from '../../platform/network.ts'
+import { parseIpAddress } from '../../lib/api/meta/ip-address.ts'
+import { parseAddress } from '../../lib/component/component-flags.ts'
+import type { Address } from '../../lib/platform/network.ts'
 import type { ApiserverConfig } from '../index.ts'
 
 export interface NetworkFlags {

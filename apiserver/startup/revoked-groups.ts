@@ -1,7 +1,7 @@
 /** `--revoked-groups-file`, by which the apiservers refuse the certificates of a removed machine. */
 import type { Command } from 'commander'
-import { readFlagFile } from '../../component/flag-file.ts'
-import type { Platform } from '../../platform/platform.ts'
+import { readFlagFile } from '../../lib/component/flag-file.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 
 export function addRevokedGroupsFlag(command: Command): Command {
   return command.option(

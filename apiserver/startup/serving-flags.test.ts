@@ -1,7 +1,7 @@
 import { Command } from 'commander'
 import t from 'tap'
-import { CliError } from '../../component/cli-error.ts'
-import { createNodeFiles } from '../../platform/node/files.ts'
+import { CliError } from '../../lib/component/cli-error.ts'
+import { createNodeFiles } from '../../lib/platform/node/files.ts'
 import { addServingFlags, readServing, type ServingFlags } from './serving-flags.ts'
 
 void t.test(

@@ -1,11 +1,11 @@
 /** kube-apiserver's flags for concurrency limits, timeouts and auditing. */
 import type { Command } from 'commander'
 import { type ApiserverConfig, type AuditOptions, parseAuditPolicy } from '../index.ts'
-import { readFlagFile } from '../../component/flag-file.ts'
-import type { Files } from '../../platform/files.ts'
-import { integer } from '../../component/integer-flag.ts'
+import { readFlagFile } from '../../lib/component/flag-file.ts'
+import type { Files } from '../../lib/platform/files.ts'
+import { integer } from '../../lib/component/integer-flag.ts'
 import { readWebhook } from './access-flags.ts'
-import { invalidFlag, parseDurationFlag, parsed } from '../../component/component-flags.ts'
+import { invalidFlag, parseDurationFlag, parsed } from '../../lib/component/component-flags.ts'
 
 const count = integer(0, 999_999_999)
 

@@ -1,6 +1,6 @@
 /** Runs the apiserver's side server in a worker thread, which the first large request starts. */
 import type { SideRequest, SideResponse, SideServer } from '../index.ts'
-import { WorkerError, WorkerThread } from '../../platform/node/worker-thread.ts'
+import { WorkerError, WorkerThread } from '../../lib/platform/node/worker-thread.ts'
 
 /** The thread exits after this idle time to release its memory. */
 const idleMs = 10 * 60_000

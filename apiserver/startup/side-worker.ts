@@ -1,7 +1,7 @@
 /** The thread that `side-thread.ts` starts: a side server with the flags of its apiserver. */
 import { type SideRequest, type SideResponse, startSideServer } from '../index.ts'
-import { createNodePlatform } from '../../platform/node/platform.ts'
-import { serveTasks, workerDataOf } from '../../platform/node/worker-thread.ts'
+import { createNodePlatform } from '../../lib/platform/node/platform.ts'
+import { serveTasks, workerDataOf } from '../../lib/platform/node/worker-thread.ts'
 import { type ApiserverFlags, configOf } from '../main.ts'
 
 const flags = workerDataOf<ApiserverFlags>()

@@ -4,8 +4,8 @@
  */
 import { type Command, InvalidArgumentError } from 'commander'
 import { registryPrefix, type Scheme, type StoreFlags, type StoreServers } from './store-connection.ts'
-import { formatAddress } from '../../platform/network.ts'
-import { parseAddress } from '../../component/component-flags.ts'
+import { formatAddress } from '../../lib/platform/network.ts'
+import { parseAddress } from '../../lib/component/component-flags.ts'
 
 /** Adds `--etcd-servers`, `--etcd-cafile`, `--etcd-certfile`, `--etcd-keyfile` and `--etcd-prefix`. */
 export function addStoreFlags(command: Command): Command {

@@ -1,14 +1,14 @@
 /** Opens a client for the store that the `--etcd-*` settings describe. */
-import type { Files } from '../../platform/files.ts'
-import type { Address, TlsIdentity } from '../../platform/network.ts'
-import type { Platform } from '../../platform/platform.ts'
+import type { Files } from '../../lib/platform/files.ts'
+import type { Address, TlsIdentity } from '../../lib/platform/network.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 import {
   createEtcdClient,
   createStoreClient,
   type StoreClient,
   withKeyPrefix,
 } from '../../store/client/index.ts'
-import { readFlagFile } from '../../component/flag-file.ts'
+import { readFlagFile } from '../../lib/component/flag-file.ts'
 
 /** The apiserver always uses this prefix. The client translates it to `--etcd-prefix`. */
 export const registryPrefix = '/registry'

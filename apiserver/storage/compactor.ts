@@ -8,9 +8,9 @@
  *
  * Source: k8s.io/apiserver/pkg/storage/etcd3/compact.go.
  */
-import { type Clock, pollingClock, sleep } from '../../platform/clock.ts'
-import type { Log } from '../../platform/log.ts'
-import type { TaskGroup } from '../../platform/tasks.ts'
+import { type Clock, pollingClock, sleep } from '../../lib/platform/clock.ts'
+import type { Log } from '../../lib/platform/log.ts'
+import type { TaskGroup } from '../../lib/platform/tasks.ts'
 import { type StoreClient, StoreError } from '../../store/client/store-client.ts'
 import { keyBytes } from './keys.ts'
 

@@ -4,8 +4,8 @@
  * Source: k8s.io/apiserver pkg/apis/apiserver/validation/validation_encryption.go and
  * pkg/server/options/encryptionconfig/config.go.
  */
-import { durationAt, listAt, objectAt, textAt } from '../../api/meta/file-fields.ts'
-import { fieldOf } from '../../api/meta/json.ts'
+import { durationAt, listAt, objectAt, textAt } from '../../lib/api/meta/file-fields.ts'
+import { fieldOf } from '../../lib/api/meta/json.ts'
 import { configurationOf } from '../configuration-file.ts'
 
 /** A provider and its key. `identity` stores plaintext. */

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { createNodePlatform } from '../../platform/node/platform.ts'
+import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { parseEncryptionConfiguration } from './encryption-configuration.ts'
 import { createTransformer, keysOf, refuseEncrypted } from './value-transformer.ts'
 

@@ -3,7 +3,7 @@
  * of the TTL, whichever is longer. An object can outlive its TTL by that period but never expires early.
  * Source: k8s.io/apiserver/pkg/storage/etcd3/lease_manager.go.
  */
-import type { Clock } from '../../platform/clock.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
 import type { StoreClient } from '../../store/client/store-client.ts'
 
 const reuseMsMin = 60_000

@@ -3,7 +3,7 @@
  * kube-apiserver's, so each server can read the other's data.
  * Source: k8s.io/apiserver registry/generic/registry (NamespaceKeyFunc, KeyRootFunc).
  */
-import type { Kind, Resource } from '../../api/kind.ts'
+import type { Kind, Resource } from '../../lib/api/kind.ts'
 
 const decoder = new TextDecoder()
 

@@ -1,10 +1,10 @@
 /** Test fixture: a KMS v2 plugin that derives each key from its ID and stores a salt in an annotation. */
-import { defined } from '../../platform/assert.ts'
-import { grpcCodes } from '../../platform/grpc.ts'
-import type { Listener } from '../../platform/network.ts'
-import type { Platform } from '../../platform/platform.ts'
-import { bytes, text } from '../../platform/protobuf/field.ts'
-import { decodeMessage, encodeMessage } from '../../platform/protobuf/sparse.ts'
+import { defined } from '../../lib/platform/assert.ts'
+import { grpcCodes } from '../../lib/platform/grpc.ts'
+import type { Listener } from '../../lib/platform/network.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
+import { bytes, text } from '../../lib/platform/protobuf/field.ts'
+import { decodeMessage, encodeMessage } from '../../lib/platform/protobuf/sparse.ts'
 import { kmsMethods, kmsService } from './kms-messages.ts'
 
 const annotation = encodeMessage(

@@ -9,15 +9,15 @@
  * Source: KEP-3299; k8s.io/apiserver pkg/storage/value/encrypt/envelope/kmsv2,
  * encrypt/aes/aes_extended_nonce.go.
  */
-import type { JsonObject } from '../../api/meta/json.ts'
-import { internalError } from '../../api/meta/status.ts'
-import { messageOf } from '../../platform/assert.ts'
-import { deriveKey } from '../../platform/ciphers.ts'
-import { sleep } from '../../platform/clock.ts'
-import type { GrpcChannel } from '../../platform/grpc.ts'
-import type { Platform } from '../../platform/platform.ts'
-import { decodeMessage, encodeMessage } from '../../platform/protobuf/sparse.ts'
-import { uuid } from '../../platform/random.ts'
+import type { JsonObject } from '../../lib/api/meta/json.ts'
+import { internalError } from '../../lib/api/meta/status.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { deriveKey } from '../../lib/platform/ciphers.ts'
+import { sleep } from '../../lib/platform/clock.ts'
+import type { GrpcChannel } from '../../lib/platform/grpc.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
+import { decodeMessage, encodeMessage } from '../../lib/platform/protobuf/sparse.ts'
+import { uuid } from '../../lib/platform/random.ts'
 import type { KmsPlugin } from './encryption-configuration.ts'
 import { envelopeTable, kmsMethods, kmsService } from './kms-messages.ts'
 

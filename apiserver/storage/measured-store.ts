@@ -1,6 +1,6 @@
 /** Wraps a store client with request metrics. The names match k8s.io/apiserver storage/etcd3/metrics. */
-import type { Clock } from '../../platform/clock.ts'
-import type { Metrics } from '../../platform/metrics.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
+import type { Metrics } from '../../lib/platform/metrics.ts'
 import type { RangeRequest, StoreClient, TxnRequest } from '../../store/client/store-client.ts'
 import { keyText } from './keys.ts'
 

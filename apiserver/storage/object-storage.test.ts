@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { Clock } from '../../platform/clock.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
 import { ClusterFixture } from '../../store/cluster.fixture.ts'
 import { MemoryStore } from '../memory-store.fixture.ts'
 import { decodeContinue, encodeContinue } from './continue-token.ts'

@@ -6,13 +6,13 @@
  * ensures that a put applies at most once, and shows whether an earlier attempt succeeded. A delete has no
  * fence, because a store that is out of space refuses puts.
  */
-import type { TermId } from '../../api/coordination/leader-term.ts'
-import { assert } from '../../platform/assert.ts'
-import { type Clock, sleep } from '../../platform/clock.ts'
-import { sometimes } from '../../platform/coverage.ts'
-import { backoffMs, backoffs, deadlinesMs } from '../../platform/liveness.ts'
-import { stretchMs } from '../../platform/slowdown.ts'
-import type { Lap } from '../../platform/timeline.ts'
+import type { TermId } from '../../lib/api/coordination/leader-term.ts'
+import { assert } from '../../lib/platform/assert.ts'
+import { type Clock, sleep } from '../../lib/platform/clock.ts'
+import { sometimes } from '../../lib/platform/coverage.ts'
+import { backoffMs, backoffs, deadlinesMs } from '../../lib/platform/liveness.ts'
+import { stretchMs } from '../../lib/platform/slowdown.ts'
+import type { Lap } from '../../lib/platform/timeline.ts'
 import {
   type KeyValue,
   prefixEnd,

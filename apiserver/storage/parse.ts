@@ -1,10 +1,10 @@
 /** Decodes stored values. The leading bytes distinguish JSON from kube-apiserver's protobuf envelope. */
-import { decode, protobufMediaType } from '../../api/meta/codec.ts'
-import { parseJsonText } from '../../api/meta/json-text.ts'
-import { trusted } from '../../api/meta/json.ts'
-import { parseApiVersion } from '../../api/meta/owner.ts'
-import { isEnvelope, openEnvelope } from '../../api/meta/protobuf.ts'
-import type { KubeObject } from '../../api/kind.ts'
+import { decode, protobufMediaType } from '../../lib/api/meta/codec.ts'
+import { parseJsonText } from '../../lib/api/meta/json-text.ts'
+import { trusted } from '../../lib/api/meta/json.ts'
+import { parseApiVersion } from '../../lib/api/meta/owner.ts'
+import { isEnvelope, openEnvelope } from '../../lib/api/meta/protobuf.ts'
+import type { KubeObject } from '../../lib/api/kind.ts'
 
 const decoder = new TextDecoder()
 

@@ -1,7 +1,7 @@
 /** Storage conformance tests, run against Skedia's store (native protocol), etcd and the in-memory store. */
 import t, { type Test } from 'tap'
-import { withTermRecord } from '../../api/coordination/leader-term.ts'
-import type { Clock } from '../../platform/clock.ts'
+import { withTermRecord } from '../../lib/api/coordination/leader-term.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
 import { prefixEnd, type StoreClient, StoreError } from '../../store/client/store-client.ts'
 import { compactOnce, compactRevKey } from './compactor.ts'
 import { EventLeases } from './event-leases.ts'

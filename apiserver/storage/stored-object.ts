@@ -5,11 +5,11 @@
  * Invariant: stored JSON starts with the canonical head `{"apiVersion":…,"kind":…,"metadata":{` and has no
  * resourceVersion. On read, the key's modRevision is spliced in after the head.
  */
-import type { KubeObject, Resource } from '../../api/kind.ts'
-import { stringifyJson } from '../../api/meta/json-text.ts'
-import { escapeJson, trusted, withFields } from '../../api/meta/json.ts'
-import { isEnvelope } from '../../api/meta/protobuf.ts'
-import type { Persisted } from '../../api/persisted.ts'
+import type { KubeObject, Resource } from '../../lib/api/kind.ts'
+import { stringifyJson } from '../../lib/api/meta/json-text.ts'
+import { escapeJson, trusted, withFields } from '../../lib/api/meta/json.ts'
+import { isEnvelope } from '../../lib/api/meta/protobuf.ts'
+import type { Persisted } from '../../lib/api/persisted.ts'
 import type { KeyValue } from '../../store/client/store-client.ts'
 import { keyText } from './keys.ts'
 import { parseObject } from './parse.ts'

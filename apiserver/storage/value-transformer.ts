@@ -9,9 +9,9 @@
  * `refuseEncrypted`).
  * Source: k8s.io/apiserver pkg/storage/value (transformer.go, encrypt/aes/aes.go, encrypt/identity).
  */
-import { catalog } from '../../api/catalog.ts'
-import { internalError } from '../../api/meta/status.ts'
-import type { CipherKey, Crypto } from '../../platform/crypto.ts'
+import { catalog } from '../../lib/api/catalog.ts'
+import { internalError } from '../../lib/api/meta/status.ts'
+import type { CipherKey, Crypto } from '../../lib/platform/crypto.ts'
 import type { EncryptionRule, LocalKey, StorageKey } from './encryption-configuration.ts'
 import { keyBytes, keyText } from './keys.ts'
 import { Kms, type KmsPlatform } from './kms.ts'

@@ -2,7 +2,7 @@
  * Runs admission on a subresource's request body: an Eviction, Binding, TokenRequest or Scale. As in
  * upstream, the resulting write to the parent object is not admitted again (`WriteScope.isAdmitted`).
  */
-import type { KubeObject } from '../../api/kind.ts'
+import type { KubeObject } from '../../lib/api/kind.ts'
 import type { Parts } from '../parts.ts'
 import type { ResourceExchange } from '../verbs/resource-exchange.ts'
 

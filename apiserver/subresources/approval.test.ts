@@ -1,5 +1,5 @@
 import t from 'tap'
-import { certificateRequest } from '../../api/testing/certificate-requests.ts'
+import { certificateRequest } from '../../lib/api/testing/certificate-requests.ts'
 import { type CallOptions, ServerWorld } from '../server.fixture.ts'
 
 const path = '/apis/certificates.k8s.io/v1/certificatesigningrequests'

@@ -4,13 +4,13 @@
  * permission on the signer.
  * Source: k8s.io/kubernetes pkg/registry/certificates/certificates/strategy.go.
  */
-import { approvalProblems } from '../../api/certificates/request-status.ts'
-import { asKind } from '../../api/meta/as-kind.ts'
-import { isObject } from '../../api/meta/json.ts'
-import { invalid, methodNotSupported } from '../../api/meta/status.ts'
-import type { KubeObject } from '../../api/kind.ts'
-import { formatTime } from '../../platform/clock.ts'
-import type { HttpResponse } from '../../platform/network.ts'
+import { approvalProblems } from '../../lib/api/certificates/request-status.ts'
+import { asKind } from '../../lib/api/meta/as-kind.ts'
+import { isObject } from '../../lib/api/meta/json.ts'
+import { invalid, methodNotSupported } from '../../lib/api/meta/status.ts'
+import type { KubeObject } from '../../lib/api/kind.ts'
+import { formatTime } from '../../lib/platform/clock.ts'
+import type { HttpResponse } from '../../lib/platform/network.ts'
 import type { Parts } from '../parts.ts'
 import { withConditionTimes } from '../registry/csr-hook.ts'
 import { updateObject } from '../registry/update.ts'

@@ -1,6 +1,6 @@
 /** Registers the handlers for subresources, and for action kinds such as reviews, which are not stored. */
-import type { Kind } from '../../api/kind.ts'
-import { defined } from '../../platform/assert.ts'
+import type { Kind } from '../../lib/api/kind.ts'
+import { defined } from '../../lib/platform/assert.ts'
 import { hookKey } from '../registry/hooks.ts'
 import { serveApproval } from './approval.ts'
 import { createBinding, serveBinding } from './binding.ts'

@@ -3,12 +3,12 @@
  * decremented by compare-and-swap before the deletion, so concurrent evictions cannot exceed the budget.
  * Source: k8s.io/kubernetes pkg/registry/core/pod/storage/eviction.go.
  */
-import { isPodReady, isPodTerminal, isPodTerminating } from '../../api/core/pod-conditions.ts'
-import { asKind } from '../../api/meta/as-kind.ts'
-import { decode } from '../../api/meta/codec.ts'
-import { findCondition, setCondition } from '../../api/meta/conditions.ts'
-import { stringifyJson } from '../../api/meta/json-text.ts'
-import { labelSelectorFrom, matchesLabels } from '../../api/meta/selector.ts'
+import { isPodReady, isPodTerminal, isPodTerminating } from '../../lib/api/core/pod-conditions.ts'
+import { asKind } from '../../lib/api/meta/as-kind.ts'
+import { decode } from '../../lib/api/meta/codec.ts'
+import { findCondition, setCondition } from '../../lib/api/meta/conditions.ts'
+import { stringifyJson } from '../../lib/api/meta/json-text.ts'
+import { labelSelectorFrom, matchesLabels } from '../../lib/api/meta/selector.ts'
 import {
   internalError,
   isConflict,
@@ -17,15 +17,15 @@ import {
   notFound,
   success,
   tooManyRequests,
-} from '../../api/meta/status.ts'
-import type { KubeObject } from '../../api/kind.ts'
-import type { Named, Persisted } from '../../api/persisted.ts'
-import { podDisruptionBudgets } from '../../api/policy/pod-disruption-budget.ts'
-import { anyKind } from '../../api/meta/kind-definition.ts'
-import type { Pod, PodCondition, PodDisruptionBudget } from '../../api/types.ts'
-import { formatTime } from '../../platform/clock.ts'
-import { sometimes } from '../../platform/coverage.ts'
-import type { HttpResponse } from '../../platform/network.ts'
+} from '../../lib/api/meta/status.ts'
+import type { KubeObject } from '../../lib/api/kind.ts'
+import type { Named, Persisted } from '../../lib/api/persisted.ts'
+import { podDisruptionBudgets } from '../../lib/api/policy/pod-disruption-budget.ts'
+import { anyKind } from '../../lib/api/meta/kind-definition.ts'
+import type { Pod, PodCondition, PodDisruptionBudget } from '../../lib/api/types.ts'
+import { formatTime } from '../../lib/platform/clock.ts'
+import { sometimes } from '../../lib/platform/coverage.ts'
+import type { HttpResponse } from '../../lib/platform/network.ts'
 import type { Parts } from '../parts.ts'
 import { readBody } from '../pipeline/read-body.ts'
 import { checkPreconditions, type DeleteOptions, deleteObject } from '../registry/deletion.ts'

@@ -1,7 +1,7 @@
 /** PUT namespaces/{name}/finalize, which the namespace controller uses to update `spec.finalizers`. */
-import { fieldOf } from '../../api/meta/json.ts'
-import { methodNotSupported } from '../../api/meta/status.ts'
-import type { HttpResponse } from '../../platform/network.ts'
+import { fieldOf } from '../../lib/api/meta/json.ts'
+import { methodNotSupported } from '../../lib/api/meta/status.ts'
+import type { HttpResponse } from '../../lib/platform/network.ts'
 import type { Parts } from '../parts.ts'
 import { updateObject } from '../registry/update.ts'
 import { encodeContext, type ResourceExchange } from '../verbs/resource-exchange.ts'

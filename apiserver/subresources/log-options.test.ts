@@ -1,5 +1,5 @@
 import t from 'tap'
-import { ApiError } from '../../api/meta/status.ts'
+import { ApiError } from '../../lib/api/meta/status.ts'
 import { logOptions } from './log-options.ts'
 
 const read = (text: string) => logOptions(new URLSearchParams(text), 'web').toString()

@@ -1,8 +1,8 @@
 /** Parses and validates PodLogOptions. Source: pkg/apis/core/validation, ValidatePodLogOptions. */
-import type { FieldError } from '../../api/meta/field-error.ts'
-import { forbiddenField, invalidValue, notSupported } from '../../api/meta/field-error.ts'
-import { badRequest, invalid } from '../../api/meta/status.ts'
-import { parseTime } from '../../platform/clock.ts'
+import type { FieldError } from '../../lib/api/meta/field-error.ts'
+import { forbiddenField, invalidValue, notSupported } from '../../lib/api/meta/field-error.ts'
+import { badRequest, invalid } from '../../lib/api/meta/status.ts'
+import { parseTime } from '../../lib/platform/clock.ts'
 import { isTrue } from '../pipeline/request-info.ts'
 
 const booleans = ['follow', 'previous', 'timestamps']

@@ -1,7 +1,7 @@
 /** GET pods/{name}/log streams container logs from the kubelet. */
-import { fieldOf } from '../../api/meta/json.ts'
-import { badRequest, methodNotSupported } from '../../api/meta/status.ts'
-import type { ByteSource, HttpResponse } from '../../platform/network.ts'
+import { fieldOf } from '../../lib/api/meta/json.ts'
+import { badRequest, methodNotSupported } from '../../lib/api/meta/status.ts'
+import type { ByteSource, HttpResponse } from '../../lib/platform/network.ts'
 import type { Parts } from '../parts.ts'
 import { readBody } from '../pipeline/read-body.ts'
 import type { ResourceExchange } from '../verbs/resource-exchange.ts'

@@ -1,11 +1,11 @@
 /**
- * POST nodes/{name}/storage forwards a storage driver call to the kubelet (see `api/storage/csi-calls.ts`).
+ * POST nodes/{name}/storage forwards a storage driver call to the kubelet (see `lib/api/storage/csi-calls.ts`).
  * It lets controllers manage volumes without `nodes/proxy`, which grants the whole kubelet API. The
  * subresource is specific to Skedia and is omitted from discovery.
  */
-import { methodNotSupported, pageNotFound } from '../../api/meta/status.ts'
-import { storagePath } from '../../api/storage/csi-calls.ts'
-import type { HttpResponse } from '../../platform/network.ts'
+import { methodNotSupported, pageNotFound } from '../../lib/api/meta/status.ts'
+import { storagePath } from '../../lib/api/storage/csi-calls.ts'
+import type { HttpResponse } from '../../lib/platform/network.ts'
 import { confirmTerm } from '../leadership/fenced-requests.ts'
 import type { Parts } from '../parts.ts'
 import type { ResourceExchange } from '../verbs/resource-exchange.ts'

@@ -3,13 +3,13 @@
  * submitted pod.
  * Source: KEP-277, KEP-1287; k8s.io/kubernetes pkg/registry/core/pod/strategy.go.
  */
-import { ephemeralProblems, resizeProblems } from '../../api/core/pod-parts-validation.ts'
-import type { Features } from '../../api/features.ts'
-import { asKind } from '../../api/meta/as-kind.ts'
-import type { FieldError } from '../../api/meta/field-error.ts'
-import { invalid, methodNotSupported } from '../../api/meta/status.ts'
-import type { Container, Pod } from '../../api/types.ts'
-import type { HttpResponse } from '../../platform/network.ts'
+import { ephemeralProblems, resizeProblems } from '../../lib/api/core/pod-parts-validation.ts'
+import type { Features } from '../../lib/api/features.ts'
+import { asKind } from '../../lib/api/meta/as-kind.ts'
+import type { FieldError } from '../../lib/api/meta/field-error.ts'
+import { invalid, methodNotSupported } from '../../lib/api/meta/status.ts'
+import type { Container, Pod } from '../../lib/api/types.ts'
+import type { HttpResponse } from '../../lib/platform/network.ts'
 import type { Parts } from '../parts.ts'
 import { updateObject } from '../registry/update.ts'
 import { getVerb } from '../verbs/get.ts'

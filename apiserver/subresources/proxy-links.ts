@@ -3,7 +3,7 @@
  * root.
  * Source: k8s.io/apimachinery pkg/util/proxy/transport.go.
  */
-import type { ByteSource } from '../../platform/network.ts'
+import type { ByteSource } from '../../lib/platform/network.ts'
 
 export interface Mount {
   /** The backend URL, such as `http://10.244.1.5:8080`. */

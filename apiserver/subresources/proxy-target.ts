@@ -4,13 +4,13 @@
  * not verified. See `proxyable-address.ts` for forbidden addresses.
  * Source: k8s.io/kubernetes pkg/registry/core/{pod,service}/…/ResourceLocation.
  */
-import { endpointSlices } from '../../api/discovery/endpoint-slice.ts'
-import { pods } from '../../api/core/pod.ts'
-import { asKind } from '../../api/meta/as-kind.ts'
-import { badRequest, serviceUnavailable } from '../../api/meta/status.ts'
-import type { KubeObject } from '../../api/kind.ts'
-import type { EndpointSlice } from '../../api/types.ts'
-import { formatAddress, type HttpClient } from '../../platform/network.ts'
+import { endpointSlices } from '../../lib/api/discovery/endpoint-slice.ts'
+import { pods } from '../../lib/api/core/pod.ts'
+import { asKind } from '../../lib/api/meta/as-kind.ts'
+import { badRequest, serviceUnavailable } from '../../lib/api/meta/status.ts'
+import type { KubeObject } from '../../lib/api/kind.ts'
+import type { EndpointSlice } from '../../lib/api/types.ts'
+import { formatAddress, type HttpClient } from '../../lib/platform/network.ts'
 import type { Parts } from '../parts.ts'
 import { isSimulatedAddress } from '../simulated-pods.ts'
 import { collectionPrefix, objectKey } from '../storage/keys.ts'

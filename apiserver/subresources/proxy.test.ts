@@ -1,5 +1,5 @@
 import t from 'tap'
-import { simIdentity } from '../../platform/sim/index.ts'
+import { simIdentity } from '../../lib/platform/sim/index.ts'
 import { proxyResponseHeaders } from '../forwarded-headers.ts'
 import { readBody } from '../pipeline/read-body.ts'
 import { ServerWorld } from '../server.fixture.ts'

@@ -3,14 +3,14 @@
  * credentials, and rewrites links in the response to go through the proxy.
  * Source: k8s.io/apimachinery pkg/util/proxy.
  */
-import { pageNotFound, serviceUnavailable } from '../../api/meta/status.ts'
-import { joinConnections } from '../../platform/join-connections.ts'
+import { pageNotFound, serviceUnavailable } from '../../lib/api/meta/status.ts'
+import { joinConnections } from '../../lib/platform/join-connections.ts'
 import {
   type HttpClientResponse,
   type HttpResponse,
   type HttpUpgrade,
   NetworkError,
-} from '../../platform/network.ts'
+} from '../../lib/platform/network.ts'
 import { admitConnect } from '../admission/connect.ts'
 import { endToEndHeaders, proxyResponseHeaders, type SentHeaders } from '../forwarded-headers.ts'
 import type { Parts } from '../parts.ts'

@@ -4,8 +4,8 @@
  * addresses.
  * Source: k8s.io/kubernetes pkg/proxy/util.IsProxyableIP, which uses Go's net.IP.IsGlobalUnicast.
  */
-import { isInBlock, parseIpAddress, parseIpBlock } from '../../api/meta/ip-address.ts'
-import { badRequest } from '../../api/meta/status.ts'
+import { isInBlock, parseIpAddress, parseIpBlock } from '../../lib/api/meta/ip-address.ts'
+import { badRequest } from '../../lib/api/meta/status.ts'
 
 const forbiddenRanges = [
   '0.0.0.0/32',

@@ -2,17 +2,17 @@
  * Serves TokenReview, SelfSubjectReview and the four authorization reviews. Reviews are evaluated on create
  * and never stored.
  */
-import type { KubeObject } from '../../api/kind.ts'
-import { asKind } from '../../api/meta/as-kind.ts'
-import type { FieldSelector } from '../../api/meta/field-selector.ts'
-import { fieldOf } from '../../api/meta/json.ts'
-import { badRequest, invalid } from '../../api/meta/status.ts'
+import type { KubeObject } from '../../lib/api/kind.ts'
+import { asKind } from '../../lib/api/meta/as-kind.ts'
+import type { FieldSelector } from '../../lib/api/meta/field-selector.ts'
+import { fieldOf } from '../../lib/api/meta/json.ts'
+import { badRequest, invalid } from '../../lib/api/meta/status.ts'
 import type {
   FieldSelectorAttributes,
   SelfSubjectAccessReviewSpec,
   SubjectAccessReviewSpec,
-} from '../../api/types.ts'
-import type { HttpResponse } from '../../platform/network.ts'
+} from '../../lib/api/types.ts'
+import type { HttpResponse } from '../../lib/platform/network.ts'
 import { authenticated, type User } from '../authn/user.ts'
 import { type AccessAttributes, selectorOf } from '../authz/authorizer.ts'
 import { nodeNameOf } from '../authz/node.ts'

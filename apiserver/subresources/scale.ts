@@ -2,13 +2,13 @@
  * GET, PUT and PATCH {resource}/{name}/scale, which exposes a workload's replica count as an autoscaling/v1
  * Scale. The Scale has the workload's resourceVersion.
  */
-import { fieldOf, isObject, trusted, valueAt, withValueAt } from '../../api/meta/json.ts'
-import { labelSelectorFrom, formatSelector, selectorFromLabels } from '../../api/meta/selector.ts'
-import { invalid, methodNotSupported, notFound } from '../../api/meta/status.ts'
-import type { KubeObject, ScalePaths } from '../../api/kind.ts'
-import type { LabelSelector } from '../../api/types.ts'
-import { defined } from '../../platform/assert.ts'
-import type { HttpResponse } from '../../platform/network.ts'
+import { fieldOf, isObject, trusted, valueAt, withValueAt } from '../../lib/api/meta/json.ts'
+import { labelSelectorFrom, formatSelector, selectorFromLabels } from '../../lib/api/meta/selector.ts'
+import { invalid, methodNotSupported, notFound } from '../../lib/api/meta/status.ts'
+import type { KubeObject, ScalePaths } from '../../lib/api/kind.ts'
+import type { LabelSelector } from '../../lib/api/types.ts'
+import { defined } from '../../lib/platform/assert.ts'
+import type { HttpResponse } from '../../lib/platform/network.ts'
 import type { Parts } from '../parts.ts'
 import { readStored } from '../registry/conversion.ts'
 import { withMetadata } from '../registry/metadata.ts'

@@ -1,5 +1,5 @@
 /** The signature of a subresource handler. */
-import type { HttpResponse } from '../../platform/network.ts'
+import type { HttpResponse } from '../../lib/platform/network.ts'
 import type { Parts } from '../parts.ts'
 import type { ResourceExchange } from '../verbs/resource-exchange.ts'
 

@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { ByteConnection } from '../../platform/network.ts'
+import type { ByteConnection } from '../../lib/platform/network.ts'
 import { ServerWorld } from '../server.fixture.ts'
 import { spend } from './eviction.ts'
 

@@ -2,9 +2,9 @@
  * Proxies upgraded connections to the kubelet for exec, attach, portforward and WebSocket logs. Bytes are
  * copied in both directions without parsing WebSocket or SPDY frames.
  */
-import { badRequest, methodNotSupported, pageNotFound } from '../../api/meta/status.ts'
-import { joinConnections } from '../../platform/join-connections.ts'
-import type { HttpResponse, HttpUpgrade } from '../../platform/network.ts'
+import { badRequest, methodNotSupported, pageNotFound } from '../../lib/api/meta/status.ts'
+import { joinConnections } from '../../lib/platform/join-connections.ts'
+import type { HttpResponse, HttpUpgrade } from '../../lib/platform/network.ts'
 import { admitConnect } from '../admission/connect.ts'
 import type { Parts } from '../parts.ts'
 import type { Exchange } from '../pipeline/exchange.ts'

@@ -2,9 +2,9 @@
  * Server-side apply merges the client's intent into the live object and records the manager of each field.
  * Source: Kubernetes docs, "Server-Side Apply"; structured-merge-diff.
  */
-import type { KubeObject } from '../../api/kind.ts'
-import { decodeIntent } from '../../api/meta/codec.ts'
-import { applyServerSide } from '../../api/meta/patch/apply.ts'
+import type { KubeObject } from '../../lib/api/kind.ts'
+import { decodeIntent } from '../../lib/api/meta/codec.ts'
+import { applyServerSide } from '../../lib/api/meta/patch/apply.ts'
 import type { Parts } from '../parts.ts'
 import { readBody } from '../pipeline/read-body.ts'
 import { writerOf } from '../registry/field-managers.ts'

@@ -1,5 +1,5 @@
 /** POST to a collection. */
-import type { HttpResponse } from '../../platform/network.ts'
+import type { HttpResponse } from '../../lib/platform/network.ts'
 import type { Parts } from '../parts.ts'
 import { createObject } from '../registry/create.ts'
 import { encodeContext, type ResourceExchange } from './resource-exchange.ts'

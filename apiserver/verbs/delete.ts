@@ -1,6 +1,6 @@
 /** DELETE of an object or of a selected collection. */
-import { isNotFound, success } from '../../api/meta/status.ts'
-import type { HttpResponse } from '../../platform/network.ts'
+import { isNotFound, success } from '../../lib/api/meta/status.ts'
+import type { HttpResponse } from '../../lib/platform/network.ts'
 import type { ReadSources } from '../cacher/fresh-objects.ts'
 import { readBody } from '../pipeline/read-body.ts'
 import type { Parts } from '../parts.ts'

@@ -3,21 +3,21 @@
  * list is encoded as its client reads it. YAML is slow to produce, so it is converted from JSON in batches,
  * which the side server can do.
  */
-import type { Kind, KubeObject } from '../../api/kind.ts'
+import type { Kind, KubeObject } from '../../lib/api/kind.ts'
 import {
   encode,
   jsonMediaType,
   protobufMediaType,
   protobufMessage,
   yamlMediaType,
-} from '../../api/meta/codec.ts'
-import { parseJsonText, stringifyJson } from '../../api/meta/json-text.ts'
-import { escapeJson } from '../../api/meta/json.ts'
-import { envelopeEnd, listItemHeader, listStart } from '../../api/meta/protobuf.ts'
-import { notAcceptable } from '../../api/meta/status.ts'
-import type { Clock } from '../../platform/clock.ts'
-import type { ByteSource, HttpResponse } from '../../platform/network.ts'
-import { concatBytes } from '../../platform/read-all.ts'
+} from '../../lib/api/meta/codec.ts'
+import { parseJsonText, stringifyJson } from '../../lib/api/meta/json-text.ts'
+import { escapeJson } from '../../lib/api/meta/json.ts'
+import { envelopeEnd, listItemHeader, listStart } from '../../lib/api/meta/protobuf.ts'
+import { notAcceptable } from '../../lib/api/meta/status.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
+import type { ByteSource, HttpResponse } from '../../lib/platform/network.ts'
+import { concatBytes } from '../../lib/platform/read-all.ts'
 import { Slicer } from '../pipeline/slicer.ts'
 import { fromStorage, jsonFromStorage } from '../registry/conversion.ts'
 import { apiVersionOf } from '../storage/keys.ts'

@@ -2,8 +2,8 @@
  * GET performs a linearizable read from the store. If `resourceVersion` is set, it waits for the watch cache
  * to reach that version and reads from the cache instead.
  */
-import { notFound } from '../../api/meta/status.ts'
-import type { HttpResponse } from '../../platform/network.ts'
+import { notFound } from '../../lib/api/meta/status.ts'
+import type { HttpResponse } from '../../lib/platform/network.ts'
 import type { Parts } from '../parts.ts'
 import { freshObjects, type ReadSources } from '../cacher/fresh-objects.ts'
 import { prepare } from '../registry/conversion.ts'

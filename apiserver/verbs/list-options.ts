@@ -9,12 +9,17 @@ import {
   matchesFields,
   parseFieldSelector,
   requiredValue,
-} from '../../api/meta/field-selector.ts'
-import type { FieldError } from '../../api/meta/field-error.ts'
-import { isEverything, matchesLabels, parseLabelSelector, type Selector } from '../../api/meta/selector.ts'
-import { badRequest, invalid } from '../../api/meta/status.ts'
-import type { Kind } from '../../api/kind.ts'
-import { messageOf } from '../../platform/assert.ts'
+} from '../../lib/api/meta/field-selector.ts'
+import type { FieldError } from '../../lib/api/meta/field-error.ts'
+import {
+  isEverything,
+  matchesLabels,
+  parseLabelSelector,
+  type Selector,
+} from '../../lib/api/meta/selector.ts'
+import { badRequest, invalid } from '../../lib/api/meta/status.ts'
+import type { Kind } from '../../lib/api/kind.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
 import { isTrue } from '../pipeline/request-info.ts'
 import { fromStorage } from '../registry/conversion.ts'
 import { collectionPrefix, objectKey } from '../storage/keys.ts'

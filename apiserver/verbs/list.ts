@@ -12,9 +12,9 @@
  * A first page served from the cache pins its revision in the continue token, so all pages are consistent.
  * Source: k8s.io/apiserver pkg/storage/cacher/cacher.go GetList, KEP-2340.
  */
-import { badRequest, expired, expiredContinue, tooLargeResourceVersion } from '../../api/meta/status.ts'
-import type { Kind } from '../../api/kind.ts'
-import { sometimes } from '../../platform/coverage.ts'
+import { badRequest, expired, expiredContinue, tooLargeResourceVersion } from '../../lib/api/meta/status.ts'
+import type { Kind } from '../../lib/api/kind.ts'
+import { sometimes } from '../../lib/platform/coverage.ts'
 import { StoreError } from '../../store/client/store-client.ts'
 import type { Cacher } from '../cacher/cacher.ts'
 import { freshObjects, type ReadSources } from '../cacher/fresh-objects.ts'

@@ -1,7 +1,7 @@
 /** The context of a resource request, and content negotiation for its response. */
-import type { Kind } from '../../api/kind.ts'
-import type { ExpectedKind } from '../../api/meta/codec.ts'
-import { findDefinition } from '../../api/meta/schema.ts'
+import type { Kind } from '../../lib/api/kind.ts'
+import type { ExpectedKind } from '../../lib/api/meta/codec.ts'
+import { findDefinition } from '../../lib/api/meta/schema.ts'
 import type { Parts } from '../parts.ts'
 import type { Exchange } from '../pipeline/exchange.ts'
 import { negotiate } from '../pipeline/negotiation.ts'

@@ -1,7 +1,7 @@
 /** PUT and PATCH of an object or its `/status`. */
-import type { KubeObject } from '../../api/kind.ts'
-import { conflict, notFound } from '../../api/meta/status.ts'
-import type { HttpResponse } from '../../platform/network.ts'
+import type { KubeObject } from '../../lib/api/kind.ts'
+import { conflict, notFound } from '../../lib/api/meta/status.ts'
+import type { HttpResponse } from '../../lib/platform/network.ts'
 import type { Parts } from '../parts.ts'
 import { withMetadata } from '../registry/metadata.ts'
 import { updateObject } from '../registry/update.ts'

@@ -3,12 +3,12 @@
  * four-byte length prefix, and its object uses the standard Kubernetes envelope.
  * Source: k8s.io/apiserver pkg/endpoints/handlers/watch.go.
  */
-import type { Kind } from '../../api/kind.ts'
-import { encode, jsonMediaType, protobufMediaType } from '../../api/meta/codec.ts'
-import { stringifyJson } from '../../api/meta/json-text.ts'
-import { bytes, text } from '../../platform/protobuf/field.ts'
-import { encodeMessage, type MessageTable, one } from '../../platform/protobuf/sparse.ts'
-import { concatBytes } from '../../platform/read-all.ts'
+import type { Kind } from '../../lib/api/kind.ts'
+import { encode, jsonMediaType, protobufMediaType } from '../../lib/api/meta/codec.ts'
+import { stringifyJson } from '../../lib/api/meta/json-text.ts'
+import { bytes, text } from '../../lib/platform/protobuf/field.ts'
+import { encodeMessage, type MessageTable, one } from '../../lib/platform/protobuf/sparse.ts'
+import { concatBytes } from '../../lib/platform/read-all.ts'
 import type { Representation } from '../pipeline/negotiation.ts'
 import { fromStorage, jsonFromStorage } from '../registry/conversion.ts'
 import type { StoredObject } from '../storage/stored-object.ts'

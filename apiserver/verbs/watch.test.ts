@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { runs } from '../../platform/testing/runs.ts'
+import { runs } from '../../lib/platform/testing/runs.ts'
 import { type Body, readEvents, ServerWorld } from '../server.fixture.ts'
 
 const path = '/api/v1/namespaces/default/configmaps'

@@ -12,14 +12,14 @@
  * requested. It ends immediately if the client falls too far behind.
  * Source: k8s.io/apiserver pkg/endpoints/handlers/{watch,get}.go; KEP-3157.
  */
-import type { Kind, KubeObject } from '../../api/kind.ts'
-import { trusted } from '../../api/meta/json.ts'
-import { expired, internalError, timeout } from '../../api/meta/status.ts'
-import { type Clock, DeadlineExceeded, livenessClock } from '../../platform/clock.ts'
-import { sometimes } from '../../platform/coverage.ts'
-import type { ByteSource, HttpResponse } from '../../platform/network.ts'
-import type { Random } from '../../platform/random.ts'
-import { concatBytes } from '../../platform/read-all.ts'
+import type { Kind, KubeObject } from '../../lib/api/kind.ts'
+import { trusted } from '../../lib/api/meta/json.ts'
+import { expired, internalError, timeout } from '../../lib/api/meta/status.ts'
+import { type Clock, DeadlineExceeded, livenessClock } from '../../lib/platform/clock.ts'
+import { sometimes } from '../../lib/platform/coverage.ts'
+import type { ByteSource, HttpResponse } from '../../lib/platform/network.ts'
+import type { Random } from '../../lib/platform/random.ts'
+import { concatBytes } from '../../lib/platform/read-all.ts'
 import { viewOf } from '../cacher/cache-event.ts'
 import { type Cacher, RevisionTooOld } from '../cacher/cacher.ts'
 import { freshObjects, type ReadSources } from '../cacher/fresh-objects.ts'

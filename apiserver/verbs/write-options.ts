@@ -1,11 +1,11 @@
 /** Parses DeleteOptions and the write parameters dryRun, fieldManager, fieldValidation and force. */
-import type { FieldValidation } from '../../api/meta/codec.ts'
-import { decode, mediaTypeOf } from '../../api/meta/codec.ts'
-import { checkEnum, checkLength, collect, type Problems } from '../../api/meta/field-checks.ts'
-import { forbiddenField, invalidValue, required } from '../../api/meta/field-error.ts'
-import { fieldOf } from '../../api/meta/json.ts'
-import { badRequest, invalid } from '../../api/meta/status.ts'
-import type { HttpRequest } from '../../platform/network.ts'
+import type { FieldValidation } from '../../lib/api/meta/codec.ts'
+import { decode, mediaTypeOf } from '../../lib/api/meta/codec.ts'
+import { checkEnum, checkLength, collect, type Problems } from '../../lib/api/meta/field-checks.ts'
+import { forbiddenField, invalidValue, required } from '../../lib/api/meta/field-error.ts'
+import { fieldOf } from '../../lib/api/meta/json.ts'
+import { badRequest, invalid } from '../../lib/api/meta/status.ts'
+import type { HttpRequest } from '../../lib/platform/network.ts'
 import { isTrue, type RequestInfo } from '../pipeline/request-info.ts'
 import type { DeleteOptions, Propagation } from '../registry/deletion.ts'
 

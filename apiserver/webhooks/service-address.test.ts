@@ -1,7 +1,7 @@
 /** Tests endpoint selection for webhook and APIService backends. */
 import t from 'tap'
-import { trusted } from '../../api/meta/json.ts'
-import type { EndpointSlice } from '../../api/types.ts'
+import { trusted } from '../../lib/api/meta/json.ts'
+import type { EndpointSlice } from '../../lib/api/types.ts'
 import { chooseAddress, readyAddresses } from './service-address.ts'
 
 void t.test('loopback and link-local endpoints are never dialed', async (t) => {

@@ -6,12 +6,12 @@
  * too, but an annotation can redirect their Service to a port on the apiserver's machine.
  * Source: k8s.io/apiserver pkg/util/proxy/proxy.go (ResolveEndpoint).
  */
-import { endpointSlices } from '../../api/discovery/endpoint-slice.ts'
-import { services } from '../../api/core/service.ts'
-import { serviceNameLabel } from '../../api/meta/labels.ts'
-import type { EndpointSlice } from '../../api/types.ts'
-import type { Address } from '../../platform/network.ts'
-import type { Random } from '../../platform/random.ts'
+import { endpointSlices } from '../../lib/api/discovery/endpoint-slice.ts'
+import { services } from '../../lib/api/core/service.ts'
+import { serviceNameLabel } from '../../lib/api/meta/labels.ts'
+import type { EndpointSlice } from '../../lib/api/types.ts'
+import type { Address } from '../../lib/platform/network.ts'
+import type { Random } from '../../lib/platform/random.ts'
 import { findObject, listObjectsOf, type Lookup } from '../admission/lookup.ts'
 import { isSimulatedAddress, simulatedNodes } from '../simulated-pods.ts'
 import { addressProblem } from '../subresources/proxyable-address.ts'

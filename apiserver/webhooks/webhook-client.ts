@@ -6,17 +6,17 @@
  * system trust store. Redirects are not followed.
  * Source: k8s.io/apiserver pkg/util/webhook/{client,webhook}.go.
  */
-import { parseJsonText, stringifyJson } from '../../api/meta/json-text.ts'
-import { messageOf } from '../../platform/assert.ts'
-import { type Clock, DeadlineExceeded, withDeadline } from '../../platform/clock.ts'
+import { parseJsonText, stringifyJson } from '../../lib/api/meta/json-text.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { type Clock, DeadlineExceeded, withDeadline } from '../../lib/platform/clock.ts'
 import {
   formatAddress,
   type HttpClient,
   type Network,
   NetworkError,
   type TlsIdentity,
-} from '../../platform/network.ts'
-import type { WebhookClientConfig } from '../../api/types.ts'
+} from '../../lib/platform/network.ts'
+import type { WebhookClientConfig } from '../../lib/api/types.ts'
 import { readBody } from '../pipeline/read-body.ts'
 import type { ResolveService } from './service-address.ts'
 

@@ -5,7 +5,7 @@ import { fakeShell } from '../../cluster/testing/fakes.ts'
 import { verdictOf } from '../../harness/checkers/verdict.ts'
 import { writeRun } from '../../harness/report/index.ts'
 import { staleRun } from '../../harness/report/stale-run.fixture.ts'
-import { createNodeFiles } from '../../platform/node/files.ts'
+import { createNodeFiles } from '../../lib/platform/node/files.ts'
 import { main } from '../main.ts'
 
 const files = createNodeFiles()

@@ -3,7 +3,7 @@
  * `docs/guides/checking.md`.
  */
 import { InvalidArgumentError, Option } from 'commander'
-import { CliError, exitCodes } from '../../component/cli-error.ts'
+import { CliError, exitCodes } from '../../lib/component/cli-error.ts'
 import { absolute } from '../../cluster/directory/location.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import {
@@ -14,13 +14,13 @@ import {
   timeMsMin,
 } from '../../harness/real/index.ts'
 import { describeInjection, Progress, type Run, timedLine, writeRun } from '../../harness/report/index.ts'
-import { formatTime } from '../../platform/clock.ts'
-import { createNodePlatform } from '../../platform/node/platform.ts'
-import type { Platform } from '../../platform/platform.ts'
-import { parseDurationFlag } from '../../component/component-flags.ts'
+import { formatTime } from '../../lib/platform/clock.ts'
+import { createNodePlatform } from '../../lib/platform/node/platform.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
+import { parseDurationFlag } from '../../lib/component/component-flags.ts'
 import { chooseTarget, defaultCheckPort, type TargetFlags } from '../faults/check-target.ts'
 import { concludeRun } from '../faults/run-outcome.ts'
-import { integer } from '../../component/integer-flag.ts'
+import { integer } from '../../lib/component/integer-flag.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { addClusterFlags } from './cluster-flags.ts'
 import { eraseLine } from '../output/terminal.ts'

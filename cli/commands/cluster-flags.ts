@@ -1,6 +1,6 @@
 /** The flags that select a cluster. */
 import type { Command } from 'commander'
-import { CliError } from '../../component/cli-error.ts'
+import { CliError } from '../../lib/component/cli-error.ts'
 import { isWorker } from '../../cluster/definition/cluster-file.ts'
 import { findCluster, type FoundCluster } from '../../cluster/directory/location.ts'
 import { type ClusterPlatform, createClusterPlatform } from '../../cluster/host/cluster-platform.ts'

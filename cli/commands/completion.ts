@@ -3,10 +3,10 @@
  * candidates come from the command definitions. If there are none, the shell completes file names.
  */
 import type { Command } from 'commander'
-import { exitCodes } from '../../component/cli-error.ts'
+import { exitCodes } from '../../lib/component/cli-error.ts'
 import { allClusters } from '../../cluster/directory/location.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
-import { createNodeFiles } from '../../platform/node/files.ts'
+import { createNodeFiles } from '../../lib/platform/node/files.ts'
 import { commandOf } from '../command-line.ts'
 import type { Subcommand, SubcommandEntry } from '../subcommand.ts'
 

@@ -1,4 +1,4 @@
-/** `skedia cut`: partitions a process; see `faults/impairments/fault-port.ts`. */
+/** `skedia cut`: partitions a process; see `lib/faults/impairments/fault-port.ts`. */
 import { faultCommand } from '../faults/fault-command.ts'
 
 export const cut = faultCommand({

@@ -1,5 +1,5 @@
 /** `skedia dashboard`: prints the dashboard URL of a running cluster. */
-import { exitCodes } from '../../component/cli-error.ts'
+import { exitCodes } from '../../lib/component/cli-error.ts'
 import { clusterPaths } from '../../cluster/definition/cluster-file.ts'
 import { notRunning } from '../../cluster/supervisor/control-client.ts'
 import { dashboardLink, readControlFile } from '../../cluster/directory/control-file.ts'

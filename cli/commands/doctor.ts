@@ -1,11 +1,11 @@
 /** `skedia doctor`: checks this machine and prints a fix for each problem. Exits with 1 if a check fails. */
-import { exitCodes } from '../../component/cli-error.ts'
-import { findStaticBusybox } from '../../platform/programs.ts'
+import { exitCodes } from '../../lib/component/cli-error.ts'
+import { findStaticBusybox } from '../../lib/platform/programs.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
-import { createNodePlatform } from '../../platform/node/platform.ts'
+import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { canRunContainers, checkMachine, renderFindings } from '../diagnosis/machine-checks.ts'
 import { runTrial } from '../diagnosis/trial-cluster.ts'
-import { integer } from '../../component/integer-flag.ts'
+import { integer } from '../../lib/component/integer-flag.ts'
 import type { Subcommand } from '../subcommand.ts'
 
 interface DoctorFlags {

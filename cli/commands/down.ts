@@ -3,7 +3,7 @@
  * routes and files.
  */
 
-import { CliError, describeError, exitCodes } from '../../component/cli-error.ts'
+import { CliError, describeError, exitCodes } from '../../lib/component/cli-error.ts'
 import { removeUnusedDirectory } from '../../cluster/directory/directory.ts'
 import {
   allClusters,
@@ -15,8 +15,8 @@ import {
 import type { Shell } from '../../cluster/host/shell.ts'
 import { purge, stopCluster } from '../../cluster/lifecycle/teardown.ts'
 import { nameFlag, withClusterFlag } from '../../cluster/messages/hints.ts'
-import type { Platform } from '../../platform/platform.ts'
-import { createNodePlatform } from '../../platform/node/platform.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
+import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { addClusterFlags, type ClusterFlags, openCluster } from './cluster-flags.ts'
 

@@ -3,14 +3,14 @@
  * `kube-apiserver` and `etcd` are wrappers around Skedia; `kubectl` is the installed one.
  */
 
-import { quoted } from '../../platform/shell-words.ts'
-import type { KubernetesVersion, Switches } from '../../api/features.ts'
+import { quoted } from '../../lib/platform/shell-words.ts'
+import type { KubernetesVersion, Switches } from '../../lib/api/features.ts'
 import { nodesMax } from '../../cluster/definition/cluster-plan.ts'
-import { exitCodes } from '../../component/cli-error.ts'
+import { exitCodes } from '../../lib/component/cli-error.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
-import { createNodeFiles } from '../../platform/node/files.ts'
-import { addVersionFlags, featuresOf } from '../../component/feature-flags.ts'
-import { integer } from '../../component/integer-flag.ts'
+import { createNodeFiles } from '../../lib/platform/node/files.ts'
+import { addVersionFlags, featuresOf } from '../../lib/component/feature-flags.ts'
+import { integer } from '../../lib/component/integer-flag.ts'
 import type { Subcommand } from '../subcommand.ts'
 
 interface Flags {

@@ -1,9 +1,9 @@
 /** `skedia export`: collects a cluster's logs, status and versions in one archive for a bug report. */
 import { pack } from 'tar-stream'
-import { CliError, exitCodes } from '../../component/cli-error.ts'
+import { CliError, exitCodes } from '../../lib/component/cli-error.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
-import { formatTime } from '../../platform/clock.ts'
-import { FilesError } from '../../platform/files.ts'
+import { formatTime } from '../../lib/platform/clock.ts'
+import { FilesError } from '../../lib/platform/files.ts'
 import { collectReport, type ReportFile } from '../diagnosis/bug-report.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { addClusterFlags, type ClusterFlags, openCluster } from './cluster-flags.ts'

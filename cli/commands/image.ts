@@ -1,6 +1,6 @@
 /** `skedia image`: the images that a cluster's nodes share. */
 import type { Command } from 'commander'
-import { humanDuration } from '../../api/meta/time.ts'
+import { humanDuration } from '../../lib/api/meta/time.ts'
 import { clusterPaths } from '../../cluster/definition/cluster-file.ts'
 import {
   loadImageArchive,
@@ -11,10 +11,10 @@ import {
 import { importImage } from '../../cluster/images/image-import.ts'
 import { pruneImages, removeImages } from '../../cluster/images/image-removal.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
-import { CliError, exitCodes } from '../../component/cli-error.ts'
+import { CliError, exitCodes } from '../../lib/component/cli-error.ts'
 import { type Image, openImageStore } from '../../kubelet/images/index.ts'
-import { formatTime } from '../../platform/clock.ts'
-import { withInputFile } from '../../platform/node/piped-input.ts'
+import { formatTime } from '../../lib/platform/clock.ts'
+import { withInputFile } from '../../lib/platform/node/piped-input.ts'
 import { renderTable } from '../output/table.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { addClusterFlags, type ClusterFlags, openCluster } from './cluster-flags.ts'

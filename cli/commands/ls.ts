@@ -1,12 +1,12 @@
 /** `skedia ls`: lists the clusters on this machine. */
 import { Option } from 'commander'
-import { exitCodes } from '../../component/cli-error.ts'
+import { exitCodes } from '../../lib/component/cli-error.ts'
 import { clusterPaths } from '../../cluster/definition/cluster-file.ts'
 import { endpointOf } from '../../cluster/definition/configuration.ts'
 import { allClusters, type FoundCluster } from '../../cluster/directory/location.ts'
 import { readControlFile } from '../../cluster/directory/control-file.ts'
-import { createNodePlatform } from '../../platform/node/platform.ts'
-import type { Platform } from '../../platform/platform.ts'
+import { createNodePlatform } from '../../lib/platform/node/platform.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 import { renderTable } from '../output/table.ts'
 import type { Subcommand } from '../subcommand.ts'
 

@@ -1,5 +1,5 @@
 /** `skedia machine list|remove`: a cluster's local or joined machines. */
-import { exitCodes } from '../../component/cli-error.ts'
+import { exitCodes } from '../../lib/component/cli-error.ts'
 import { machinesTable } from '../output/status-text.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { addOperationFlags, defineOperation, type OperationFlags, withControl } from './operation.ts'

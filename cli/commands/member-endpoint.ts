@@ -1,7 +1,7 @@
 /** The flags for connecting to one Skedia or etcd member, and the resulting gRPC channel. */
 import { type Command, InvalidArgumentError, Option } from 'commander'
-import type { GrpcChannel } from '../../platform/grpc.ts'
-import type { Platform } from '../../platform/platform.ts'
+import type { GrpcChannel } from '../../lib/platform/grpc.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 import { parseStoreUrl, type StoreUrl } from '../../store/startup/flags.ts'
 
 export interface EndpointFlags {

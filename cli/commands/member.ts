@@ -1,10 +1,10 @@
 /** `skedia member list|add|remove|replace`: the store members of a running cluster. */
 
-import { CliError, exitCodes } from '../../component/cli-error.ts'
+import { CliError, exitCodes } from '../../lib/component/cli-error.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
-import { messageOf } from '../../platform/assert.ts'
-import { GrpcError } from '../../platform/grpc.ts'
-import { createNodePlatform } from '../../platform/node/platform.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { GrpcError } from '../../lib/platform/grpc.ts'
+import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { replaceMember } from '../../store/index.ts'
 import { parseUrls, type StoreUrl } from '../../store/startup/flags.ts'
 import { membersTable } from '../output/status-text.ts'

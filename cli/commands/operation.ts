@@ -1,10 +1,10 @@
 /** Requests an operation from the supervisor and prints the outcome. */
 import type { Command } from 'commander'
-import { exitCodes } from '../../component/cli-error.ts'
+import { exitCodes } from '../../lib/component/cli-error.ts'
 import type { OperationRequest } from '../../cluster/supervisor/operation-requests.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { type ControlClient, requireControl } from '../../cluster/supervisor/control-client.ts'
-import { integer } from '../../component/integer-flag.ts'
+import { integer } from '../../lib/component/integer-flag.ts'
 import type { Run } from '../subcommand.ts'
 import { addClusterFlags, type ClusterFlags, openCluster } from './cluster-flags.ts'
 

@@ -10,7 +10,7 @@ import {
 import { spanOfWrite, type TraceSpan, traceFileOf } from '../../cluster/profiling/latency/trace-file.ts'
 import { openLoadApi } from '../../cluster/profiling/load-api.ts'
 import { withNodeAccess } from '../../cluster/rootless/node-tunnel.ts'
-import { messageOf } from '../../platform/assert.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
 import { renderMilestones, renderStages } from '../output/latency-text.ts'
 import { isUp, profilingToken, reportStem, type Session, statusOf } from './profile-session.ts'
 

@@ -4,9 +4,9 @@ import type { FoundCluster } from '../../cluster/directory/location.ts'
 import type { StoreScenario } from '../../cluster/profiling/store-workloads.ts'
 import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
 import { requireControl } from '../../cluster/supervisor/control-client.ts'
-import { formatTime } from '../../platform/clock.ts'
-import type { ClinicTool } from '../../platform/node/profiling/recorder.ts'
-import type { Platform } from '../../platform/platform.ts'
+import { formatTime } from '../../lib/platform/clock.ts'
+import type { ClinicTool } from '../../lib/platform/node/profiling/recorder.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 import type { ClusterFlags } from './cluster-flags.ts'
 
 export interface ProfileFlags extends ClusterFlags {

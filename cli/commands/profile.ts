@@ -4,7 +4,7 @@
  */
 import { targetsOf } from '../../cluster/supervisor/roles.ts'
 import { InvalidArgumentError, Option } from 'commander'
-import { CliError, exitCodes } from '../../component/cli-error.ts'
+import { CliError, exitCodes } from '../../lib/component/cli-error.ts'
 import { type ProcessSpec, processNamed } from '../../cluster/definition/cluster-file.ts'
 import { healthUrl } from '../../cluster/health/health-client.ts'
 import { absolute } from '../../cluster/directory/location.ts'
@@ -16,16 +16,16 @@ import { storeScenarios } from '../../cluster/profiling/store-workloads.ts'
 import { openWorkload } from '../../cluster/profiling/workloads.ts'
 import { withNodeAccess } from '../../cluster/rootless/node-tunnel.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
-import { messageOf } from '../../platform/assert.ts'
-import { installClinic, writeClinicReport } from '../../platform/node/profiling/clinic.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { installClinic, writeClinicReport } from '../../lib/platform/node/profiling/clinic.ts'
 import {
   type ClinicTool,
   clinicTools,
   durationMsMax,
   type Recording,
-} from '../../platform/node/profiling/recorder.ts'
-import { parseDurationFlag } from '../../component/component-flags.ts'
-import { integer } from '../../component/integer-flag.ts'
+} from '../../lib/platform/node/profiling/recorder.ts'
+import { parseDurationFlag } from '../../lib/component/component-flags.ts'
+import { integer } from '../../lib/component/integer-flag.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { addClusterFlags, openCluster } from './cluster-flags.ts'
 import { profileLatency } from './profile-latency.ts'

@@ -1,8 +1,8 @@
 /** `skedia recover`: shows what a recovery from quorum loss would keep, and runs it after confirmation. */
-import { CliError } from '../../component/cli-error.ts'
+import { CliError } from '../../lib/component/cli-error.ts'
 import { describeRecovery } from '../../cluster/supervisor/operation-requests.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
-import { readTerminalLine } from '../../platform/node/prompt.ts'
+import { readTerminalLine } from '../../lib/platform/node/prompt.ts'
 import { renderTable } from '../output/table.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { addWaitingFlags, operate, type OperationFlags, withControl } from './operation.ts'

@@ -2,15 +2,15 @@
  * `skedia replay`: replays a saved run step by step, or checks a history file. See `docs/guides/checking.md`.
  */
 
-import { CliError } from '../../component/cli-error.ts'
+import { CliError } from '../../lib/component/cli-error.ts'
 import { absolute } from '../../cluster/directory/location.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { RunDirectoryError, readRun, stepsText } from '../../harness/report/index.ts'
 import { changeOfVerdict, replayRun } from '../../harness/sim/replay.ts'
-import { createNodeFiles } from '../../platform/node/files.ts'
-import { installFatalHandlers } from '../../platform/node/platform.ts'
-import { codeOf } from '../../platform/assert.ts'
-import { quoted } from '../../platform/shell-words.ts'
+import { createNodeFiles } from '../../lib/platform/node/files.ts'
+import { installFatalHandlers } from '../../lib/platform/node/platform.ts'
+import { codeOf } from '../../lib/platform/assert.ts'
+import { quoted } from '../../lib/platform/shell-words.ts'
 import { checkHistoryFile, modelNames } from '../faults/history-check.ts'
 import { concludeRun } from '../faults/run-outcome.ts'
 import type { Subcommand } from '../subcommand.ts'

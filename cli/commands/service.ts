@@ -1,10 +1,10 @@
 /** `skedia service install`: writes a systemd unit that starts the cluster at boot. */
-import { CliError, exitCodes } from '../../component/cli-error.ts'
+import { CliError, exitCodes } from '../../lib/component/cli-error.ts'
 import { nameFlag } from '../../cluster/messages/hints.ts'
 import { absolute } from '../../cluster/directory/location.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { systemctlOf, systemdUnit, unitNameOf } from '../../cluster/lifecycle/systemd-unit.ts'
-import { messageOf } from '../../platform/assert.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { addClusterFlags, type ClusterFlags, openCluster } from './cluster-flags.ts'
 

@@ -1,11 +1,11 @@
 /** `skedia slow-disk`: delays each sync of store members, until `skedia heal`. */
 import { nameFlag } from '../../cluster/messages/hints.ts'
-import { isMember } from '../../faults/active/fault-target.ts'
+import { isMember } from '../../lib/faults/active/fault-target.ts'
 import { layoutOf } from '../../cluster/definition/machines.ts'
 import { requireControl } from '../../cluster/supervisor/control-client.ts'
 import { targetsOf } from '../../cluster/supervisor/roles.ts'
-import { CliError, exitCodes } from '../../component/cli-error.ts'
-import { integer } from '../../component/integer-flag.ts'
+import { CliError, exitCodes } from '../../lib/component/cli-error.ts'
+import { integer } from '../../lib/component/integer-flag.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { addClusterFlags, type ClusterFlags, openCluster } from './cluster-flags.ts'
 

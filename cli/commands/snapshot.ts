@@ -1,14 +1,14 @@
 /** `skedia snapshot save|status|restore`: store snapshots in the format of etcd's tools. */
 import { type Command, Option } from 'commander'
-import { CliError, exitCodes, type Fix } from '../../component/cli-error.ts'
+import { CliError, exitCodes, type Fix } from '../../lib/component/cli-error.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
-import { quoted } from '../../platform/shell-words.ts'
-import { messageOf } from '../../platform/assert.ts'
-import type { DiskFile } from '../../platform/disk.ts'
-import { GrpcError } from '../../platform/grpc.ts'
-import { createNodePlatform } from '../../platform/node/platform.ts'
-import type { Platform } from '../../platform/platform.ts'
-import { complete } from '../../platform/slices.ts'
+import { quoted } from '../../lib/platform/shell-words.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import type { DiskFile } from '../../lib/platform/disk.ts'
+import { GrpcError } from '../../lib/platform/grpc.ts'
+import { createNodePlatform } from '../../lib/platform/node/platform.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
+import { complete } from '../../lib/platform/slices.ts'
 import {
   type ByteSource,
   DataDirectoryError,
@@ -21,7 +21,7 @@ import {
   type SnapshotStatus,
 } from '../../store/index.ts'
 import { parseMembers, parseUrls, type StoreUrl } from '../../store/startup/flags.ts'
-import { integer } from '../../component/integer-flag.ts'
+import { integer } from '../../lib/component/integer-flag.ts'
 import { renderTable } from '../output/table.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { addEndpointFlags, type EndpointFlags, openChannel } from './member-endpoint.ts'

@@ -1,6 +1,6 @@
 /** `skedia status`. Exits with 69 if there is no quorum or the cluster is stopped. */
 import { Option } from 'commander'
-import { CliError, exitCodes } from '../../component/cli-error.ts'
+import { CliError, exitCodes } from '../../lib/component/cli-error.ts'
 import { clusterPaths } from '../../cluster/definition/cluster-file.ts'
 import { limitationsOf } from '../../cluster/lifecycle/limitations.ts'
 import { withAdmissionProblem } from '../../cluster/supervisor/admission-check.ts'
@@ -13,10 +13,10 @@ import type { Shell } from '../../cluster/host/shell.ts'
 import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
 import { readControlFile } from '../../cluster/directory/control-file.ts'
 import { findChildren, watchdogName } from '../../cluster/host/orphans.ts'
-import { sleep } from '../../platform/clock.ts'
-import { backoffs, deadlinesMs } from '../../platform/liveness.ts'
-import type { Platform } from '../../platform/platform.ts'
-import { stretchMs } from '../../platform/slowdown.ts'
+import { sleep } from '../../lib/platform/clock.ts'
+import { backoffs, deadlinesMs } from '../../lib/platform/liveness.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
+import { stretchMs } from '../../lib/platform/slowdown.ts'
 
 export const status: Subcommand = {
   define: (command, choose) => {

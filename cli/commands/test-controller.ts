@@ -1,8 +1,8 @@
 /** `skedia test-controller`: tests a user's controller under faults. See docs/guides/test-controller.md. */
 import { type Command, InvalidArgumentError, Option } from 'commander'
-import { CliError, exitCodes } from '../../component/cli-error.ts'
+import { CliError, exitCodes } from '../../lib/component/cli-error.ts'
 import { nodesMax } from '../../cluster/definition/cluster-plan.ts'
-import { quoted } from '../../platform/shell-words.ts'
+import { quoted } from '../../lib/platform/shell-words.ts'
 import { absolute } from '../../cluster/directory/location.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { type Config, configOf } from '../../harness/controller-test/config.ts'
@@ -19,14 +19,14 @@ import type {
   Finding,
   Invariant,
   StepFiles,
-} from '../../exports/index.ts'
-import { messageOf } from '../../platform/assert.ts'
-import { formatTime } from '../../platform/clock.ts'
-import { createNodePlatform } from '../../platform/node/platform.ts'
-import type { Platform } from '../../platform/platform.ts'
-import { parseDurationFlag } from '../../component/component-flags.ts'
-import { addVersionFlags } from '../../component/feature-flags.ts'
-import { integer } from '../../component/integer-flag.ts'
+} from '../exports/index.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { formatTime } from '../../lib/platform/clock.ts'
+import { createNodePlatform } from '../../lib/platform/node/platform.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
+import { parseDurationFlag } from '../../lib/component/component-flags.ts'
+import { addVersionFlags } from '../../lib/component/feature-flags.ts'
+import { integer } from '../../lib/component/integer-flag.ts'
 import { eraseLine } from '../output/terminal.ts'
 import { fileUrl } from '../output/file-url.ts'
 import type { Subcommand } from '../subcommand.ts'

@@ -6,8 +6,8 @@ import type { FoundCluster } from '../../cluster/directory/location.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { type ClientCopy, readClientFiles, writeClientCopy } from '../../cluster/kubeconfig/client-copy.ts'
 import { sudoUserOf, untrustedAncestorOf } from '../../cluster/host/sudo-user.ts'
-import { messageOf } from '../../platform/assert.ts'
-import type { Files } from '../../platform/files.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import type { Files } from '../../lib/platform/files.ts'
 
 interface AccessOptions {
   readonly shell: Shell

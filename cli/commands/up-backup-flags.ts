@@ -1,7 +1,7 @@
 /** The flags of `skedia up` that schedule backups. */
 import { type Command, InvalidArgumentError } from 'commander'
-import { parseDurationFlag } from '../../component/component-flags.ts'
-import { integer } from '../../component/integer-flag.ts'
+import { parseDurationFlag } from '../../lib/component/component-flags.ts'
+import { integer } from '../../lib/component/integer-flag.ts'
 
 export function addBackupFlags(command: Command): Command {
   return command

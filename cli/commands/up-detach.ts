@@ -3,17 +3,17 @@
  * Ready. Progress is read from `logs/supervisor.log`, so no pipe connects the two processes afterwards.
  */
 
-import { CliError, type ErrorCode, exitCodes, type Fix } from '../../component/cli-error.ts'
+import { CliError, type ErrorCode, exitCodes, type Fix } from '../../lib/component/cli-error.ts'
 import { clusterPaths } from '../../cluster/definition/cluster-file.ts'
 import { lockDirectory, nameAt, prepareDirectory } from '../../cluster/directory/directory.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
-import { quoted } from '../../platform/shell-words.ts'
+import { quoted } from '../../lib/platform/shell-words.ts'
 import { type Step } from '../../cluster/lifecycle/bring-up.ts'
 import { version } from '../../cluster/version.ts'
-import { sleep } from '../../platform/clock.ts'
-import { createNodePlatform } from '../../platform/node/platform.ts'
-import type { Platform } from '../../platform/platform.ts'
-import type { ProcessExit } from '../../platform/processes.ts'
+import { sleep } from '../../lib/platform/clock.ts'
+import { createNodePlatform } from '../../lib/platform/node/platform.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
+import type { ProcessExit } from '../../lib/platform/processes.ts'
 import { type ReadyEvent, renderBanner } from '../output/banner.ts'
 import { type OutputForm, renderNote, renderStep } from '../output/steps.ts'
 

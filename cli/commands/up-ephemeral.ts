@@ -1,10 +1,10 @@
 /** `skedia up --ephemeral`: a cluster for one test, deleted even if the test crashes. */
 import { Option } from 'commander'
-import { CliError } from '../../component/cli-error.ts'
+import { CliError } from '../../lib/component/cli-error.ts'
 import { readClusterFile } from '../../cluster/definition/cluster-file.ts'
 import { lockDirectory } from '../../cluster/directory/directory.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
-import { createNodePlatform } from '../../platform/node/platform.ts'
+import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { purge } from '../../cluster/lifecycle/teardown.ts'
 
 export function ephemeralOption(): Option {

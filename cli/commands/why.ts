@@ -1,27 +1,27 @@
 /** `skedia why POD`: explains for each node why it was chosen or rejected. Read-only. */
 import { Option } from 'commander'
-import { pods } from '../../api/core/pod.ts'
-import { findCondition } from '../../api/meta/conditions.ts'
-import { ApiError, isNotFound } from '../../api/meta/status.ts'
-import type { Pod } from '../../api/persisted.ts'
-import type { ApiClient } from '../../client/index.ts'
-import { CliError, exitCodes } from '../../component/cli-error.ts'
+import { pods } from '../../lib/api/core/pod.ts'
+import { findCondition } from '../../lib/api/meta/conditions.ts'
+import { ApiError, isNotFound } from '../../lib/api/meta/status.ts'
+import type { Pod } from '../../lib/api/persisted.ts'
+import type { ApiClient } from '../../lib/client/index.ts'
+import { CliError, exitCodes } from '../../lib/component/cli-error.ts'
 import { clusterPaths } from '../../cluster/definition/cluster-file.ts'
 import { nameFlag } from '../../cluster/messages/hints.ts'
 import { findCluster } from '../../cluster/directory/location.ts'
 import { schedulerConfigurationAt } from '../../scheduler/startup/configuration-file.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
-import { DeadlineExceeded, withDeadline } from '../../platform/clock.ts'
-import { NetworkError } from '../../platform/network.ts'
-import { createNodePlatform } from '../../platform/node/platform.ts'
-import type { Platform } from '../../platform/platform.ts'
+import { DeadlineExceeded, withDeadline } from '../../lib/platform/clock.ts'
+import { NetworkError } from '../../lib/platform/network.ts'
+import { createNodePlatform } from '../../lib/platform/node/platform.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 import {
   decideAgain,
   defaultSettings,
   type Explanation,
   findRecordedDecision,
 } from '../../scheduler/index.ts'
-import { clientOf, readApiAccess } from '../../component/api-access.ts'
+import { clientOf, readApiAccess } from '../../lib/component/api-access.ts'
 import { renderWhy, type WhyReport } from '../output/why-text.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { addClusterFlags, type ClusterFlags } from './cluster-flags.ts'

@@ -19,8 +19,8 @@ import {
   suggestion,
   takesPath,
 } from './config-values.ts'
-import type { EntryPoint } from '../../component/entry-point.ts'
-import { createNodeFiles } from '../../platform/node/files.ts'
+import type { EntryPoint } from '../../lib/component/entry-point.ts'
+import { createNodeFiles } from '../../lib/platform/node/files.ts'
 
 const components: Readonly<Record<string, readonly [ProcessKind, () => Promise<EntryPoint>]>> = {
   store: ['store', () => import('../../store/main.ts')],
@@ -28,7 +28,7 @@ const components: Readonly<Record<string, readonly [ProcessKind, () => Promise<E
   controllerManager: ['controller-manager', () => import('../../controllers/main.ts')],
   scheduler: ['scheduler', () => import('../../scheduler/main.ts')],
   kubelet: ['kubelet', () => import('../../kubelet/main.ts')],
-  proxy: ['proxy', () => import('../../proxy/main.ts')],
+  proxy: ['proxy', () => import('../../addons/proxy/main.ts')],
 }
 
 /** `skedia up` passes these too, but works with other values. */

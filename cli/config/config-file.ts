@@ -1,6 +1,6 @@
 /** Parses the file of `skedia up --config`. Its keys are the flags of `up` in camel case, and a few more. */
-import { isArray } from '../../api/meta/json.ts'
-import { parseYaml, YamlError } from '../../api/meta/yaml.ts'
+import { isArray } from '../../lib/api/meta/json.ts'
+import { parseYaml, YamlError } from '../../lib/api/meta/yaml.ts'
 import { rangeProblem } from '../../cluster/definition/address-ranges.ts'
 import type { AddressRanges, ExtraArgs } from '../../cluster/definition/cluster-file.ts'
 import type { Subcommand } from '../subcommand.ts'

@@ -1,7 +1,7 @@
 /** The list `nodes` of a configuration file. Pure. */
-import { isArray } from '../../api/meta/json.ts'
-import { labelValueProblems, qualifiedNameProblems } from '../../api/meta/names.ts'
-import { isKubeletLabel } from '../../api/core/kubelet-labels.ts'
+import { isArray } from '../../lib/api/meta/json.ts'
+import { labelValueProblems, qualifiedNameProblems } from '../../lib/api/meta/names.ts'
+import { isKubeletLabel } from '../../lib/api/core/kubelet-labels.ts'
 import type { NodeIdentity } from '../../cluster/definition/cluster-file.ts'
 import { nodesMax } from '../../cluster/definition/cluster-plan.ts'
 import { nodeNameProblem } from '../../cluster/definition/node-identity.ts'

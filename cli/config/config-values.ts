@@ -1,6 +1,6 @@
 /** Reads the values of a configuration file, and converts them to the arguments of a flag. Pure. */
 import { CommanderError, type Command, type Option } from 'commander'
-import { isArray, isObject, type JsonObject } from '../../api/meta/json.ts'
+import { isArray, isObject, type JsonObject } from '../../lib/api/meta/json.ts'
 
 /** A mistake in the file. The message starts with the key. */
 export class ConfigError extends Error {}

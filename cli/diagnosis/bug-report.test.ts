@@ -1,7 +1,7 @@
 import t from 'tap'
 import { planCluster } from '../../cluster/definition/cluster-plan.ts'
 import { FakeFiles, FakeProcesses, fakeShell } from '../../cluster/testing/fakes.ts'
-import { createNodePlatform } from '../../platform/node/platform.ts'
+import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { collectReport } from './bug-report.ts'
 
 void t.test('a report contains no password from a hook, a URL or an unknown setting', async (t) => {

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { FakeFiles, fakeShell } from '../../cluster/testing/fakes.ts'
-import { createNodePlatform } from '../../platform/node/platform.ts'
+import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { checkMachine, renderFindings } from './machine-checks.ts'
 
 const { clock, processes } = createNodePlatform({ component: 'test', logLevel: 'silent' })

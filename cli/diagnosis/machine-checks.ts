@@ -5,9 +5,9 @@ import { tryTool } from '../../cluster/host/network-tools.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { sudoCommand, sudoUserOf } from '../../cluster/host/sudo-user.ts'
 import { version } from '../../cluster/version.ts'
-import { spaceAt } from '../../platform/node/free-space.ts'
-import { raiseOpenFilesCommand } from '../../platform/open-files.ts'
-import type { Platform } from '../../platform/platform.ts'
+import { spaceAt } from '../../lib/platform/node/free-space.ts'
+import { raiseOpenFilesCommand } from '../../lib/platform/open-files.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 import { renderTable } from '../output/table.ts'
 
 export interface Finding {

@@ -1,10 +1,10 @@
 /** Selects the target of `skedia check` and the faults that it supports on this machine. */
 
-import { CliError, type Fix } from '../../component/cli-error.ts'
+import { CliError, type Fix } from '../../lib/component/cli-error.ts'
 import { processesOfKind } from '../../cluster/definition/cluster-file.ts'
 import { nameFlag } from '../../cluster/messages/hints.ts'
 import { type FoundCluster, findCluster } from '../../cluster/directory/location.ts'
-import { hasProgram } from '../../platform/programs.ts'
+import { hasProgram } from '../../lib/platform/programs.ts'
 import { busyPorts } from '../../cluster/host/ports.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { version } from '../../cluster/version.ts'
@@ -21,10 +21,10 @@ import {
   startOwnMembers,
 } from '../../harness/real/index.ts'
 import type { Run } from '../../harness/report/index.ts'
-import { messageOf } from '../../platform/assert.ts'
-import { loopDiskObstacle } from '../../platform/loop-disk.ts'
-import type { Platform } from '../../platform/platform.ts'
-import { preservingRecords } from '../../trace/records.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { loopDiskObstacle } from '../../lib/platform/loop-disk.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
+import { preservingRecords } from '../../lib/trace/records.ts'
 import { type ClusterFlags } from '../commands/cluster-flags.ts'
 
 export interface TargetFlags extends ClusterFlags {

@@ -1,23 +1,29 @@
 /** The implementation of `kill`, `pause` and `cut`: injects a fault and measures its effect on clients. */
 import type { Command } from 'commander'
-import { CliError, exitCodes } from '../../component/cli-error.ts'
+import { CliError, exitCodes } from '../../lib/component/cli-error.ts'
 import { type ClusterFile, isWorker } from '../../cluster/definition/cluster-file.ts'
 import { nodeNameOf } from '../../cluster/definition/node-identity.ts'
 import { rethrowRefusal, targetsOf } from '../../cluster/supervisor/roles.ts'
 import { addTargets, givenTargets, type TargetFlags } from './target-arguments.ts'
 import type { WorkMeasurement } from '../../cluster/faults/measured-work.ts'
-import { isPowerLoss, targetOf } from '../../faults/active/active-fault.ts'
-import { isMember, isOfKind, parseTarget, processesOf, widened } from '../../faults/active/fault-target.ts'
+import { isPowerLoss, targetOf } from '../../lib/faults/active/active-fault.ts'
+import {
+  isMember,
+  isOfKind,
+  parseTarget,
+  processesOf,
+  widened,
+} from '../../lib/faults/active/fault-target.ts'
 import { wholeLayoutOf } from '../../cluster/definition/machines.ts'
-import { type ProgressKind, progressKinds } from '../../faults/progress/progress-record.ts'
+import { type ProgressKind, progressKinds } from '../../lib/faults/progress/progress-record.ts'
 import { nameFlag } from '../../cluster/messages/hints.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
 import { type ControlClient, requireControl } from '../../cluster/supervisor/control-client.ts'
 import type { Acted } from '../../cluster/supervisor/supervisor.ts'
-import { effectsOfActions, type FaultAction, undoActions } from '../../faults/actions.ts'
-import { codeOf, defined } from '../../platform/assert.ts'
-import { type Clock, sleep } from '../../platform/clock.ts'
+import { effectsOfActions, type FaultAction, undoActions } from '../../lib/faults/actions.ts'
+import { codeOf, defined } from '../../lib/platform/assert.ts'
+import { type Clock, sleep } from '../../lib/platform/clock.ts'
 import { addClusterFlags, openCluster } from '../commands/cluster-flags.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { failoverMsOf, forecastText, type FaultResult, timelineText } from './fault-text.ts'

@@ -1,7 +1,7 @@
 /** `skedia replay FILE --model NAME`: checks a history that another program has saved. */
 import { absolute } from '../../cluster/directory/location.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
-import { CliError } from '../../component/cli-error.ts'
+import { CliError } from '../../lib/component/cli-error.ts'
 import {
   type AnyModel,
   models,
@@ -10,11 +10,11 @@ import {
   withTerminalProgress,
   writeRun,
 } from '../../harness/report/index.ts'
-import { messageOf } from '../../platform/assert.ts'
-import { formatTime } from '../../platform/clock.ts'
-import { FilesError } from '../../platform/files.ts'
-import { createNodePlatform } from '../../platform/node/platform.ts'
-import { quoted } from '../../platform/shell-words.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { formatTime } from '../../lib/platform/clock.ts'
+import { FilesError } from '../../lib/platform/files.ts'
+import { createNodePlatform } from '../../lib/platform/node/platform.ts'
+import { quoted } from '../../lib/platform/shell-words.ts'
 import { fileUrl } from '../output/file-url.ts'
 import { concludeRun } from './run-outcome.ts'
 

@@ -2,7 +2,7 @@
  * The implementation of `start`, `resume` and `heal`: undoes a fault and waits until the process is ready.
  */
 
-import { CliError, exitCodes } from '../../component/cli-error.ts'
+import { CliError, exitCodes } from '../../lib/component/cli-error.ts'
 import { type ClusterFile, clusterPaths } from '../../cluster/definition/cluster-file.ts'
 import { nameFlag } from '../../cluster/messages/hints.ts'
 import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
@@ -13,15 +13,15 @@ import { addTargets, givenTargets, type TargetFlags } from './target-arguments.t
 import type { Acted } from '../../cluster/supervisor/supervisor.ts'
 import { connectControl, notRunning } from '../../cluster/supervisor/control-client.ts'
 import { lastFailure } from '../../cluster/supervisor/log-files.ts'
-import type { Action } from '../../faults/actions.ts'
-import { describeRow } from '../../faults/active/commands.ts'
-import { isMember, parseTarget, processesOf } from '../../faults/active/fault-target.ts'
+import type { Action } from '../../lib/faults/actions.ts'
+import { describeRow } from '../../lib/faults/active/commands.ts'
+import { isMember, parseTarget, processesOf } from '../../lib/faults/active/fault-target.ts'
 import { layoutOf, wholeLayoutOf } from '../../cluster/definition/machines.ts'
-import { remedyOf } from '../../faults/targets.ts'
-import { sleep } from '../../platform/clock.ts'
+import { remedyOf } from '../../lib/faults/targets.ts'
+import { sleep } from '../../lib/platform/clock.ts'
 import { startDeadline } from '../../cluster/host/start-deadline.ts'
 import { addClusterFlags, openCluster } from '../commands/cluster-flags.ts'
-import { integer } from '../../component/integer-flag.ts'
+import { integer } from '../../lib/component/integer-flag.ts'
 import type { Subcommand } from '../subcommand.ts'
 
 const readyTimeoutMs = 15_000

@@ -1,10 +1,10 @@
 /** Reports the result of `skedia check` and `skedia replay`. */
 
-import { exitCodes } from '../../component/cli-error.ts'
-import { quoted } from '../../platform/shell-words.ts'
+import { exitCodes } from '../../lib/component/cli-error.ts'
+import { quoted } from '../../lib/platform/shell-words.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { countOutcomes, type Run, verdictText } from '../../harness/report/index.ts'
-import { FilesError } from '../../platform/files.ts'
+import { FilesError } from '../../lib/platform/files.ts'
 
 /**
  * Prints the verdict and returns its exit code. `keep` may write a report and return its directory. A failure

@@ -3,8 +3,8 @@ import type { Command } from 'commander'
 import { type ClusterFile, processNamed } from '../../cluster/definition/cluster-file.ts'
 import { machineOf } from '../../cluster/definition/machine-list.ts'
 import { nodeIdOf } from '../../cluster/definition/node-identity.ts'
-import { isRole } from '../../faults/targets.ts'
-import { parseTarget } from '../../faults/active/fault-target.ts'
+import { isRole } from '../../lib/faults/targets.ts'
+import { parseTarget } from '../../lib/faults/active/fault-target.ts'
 import type { ClusterFlags } from '../commands/cluster-flags.ts'
 
 export interface TargetFlags extends ClusterFlags {

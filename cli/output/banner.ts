@@ -7,9 +7,9 @@ import {
   type RuntimeChoice,
 } from '../../cluster/definition/cluster-file.ts'
 import { endpointOf } from '../../cluster/definition/configuration.ts'
-import { quoted } from '../../platform/shell-words.ts'
+import { quoted } from '../../lib/platform/shell-words.ts'
 import { clusterFlag } from '../../cluster/messages/hints.ts'
-import type { Problem } from '../../component/problem.ts'
+import type { Problem } from '../../lib/component/problem.ts'
 import { membersOf } from '../../cluster/store/store-members.ts'
 import type { RunningCluster } from '../../cluster/lifecycle/bring-up.ts'
 import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'

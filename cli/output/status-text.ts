@@ -1,5 +1,5 @@
 /** The text output of `skedia status`. */
-import type { Problem } from '../../component/problem.ts'
+import type { Problem } from '../../lib/component/problem.ts'
 import type { ClusterStatus, MemberRow, ProcessRow } from '../../cluster/supervisor/cluster-status.ts'
 import type { MachineRow } from '../../cluster/supervisor/machine-status.ts'
 import { formatAge, renderTable } from './table.ts'

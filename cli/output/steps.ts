@@ -4,7 +4,7 @@
  */
 import type { Shell } from '../../cluster/host/shell.ts'
 import type { Step } from '../../cluster/lifecycle/bring-up.ts'
-import { timeOfDay, type Tone } from '../../trace/wording.ts'
+import { timeOfDay, type Tone } from '../../lib/trace/wording.ts'
 import { controlSequence } from './terminal.ts'
 
 export type OutputForm = 'colour' | 'plain' | 'json'

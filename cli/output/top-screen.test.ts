@@ -1,5 +1,5 @@
 import t from 'tap'
-import { frameAt, hello, objectsWith } from '../../dashboard/testing/fixtures.ts'
+import { frameAt, hello, objectsWith } from '../../cluster/dashboard/testing/fixtures.ts'
 import { renderTop } from './top-screen.ts'
 
 void t.test('a failover fits a small terminal, and control characters are removed', async (t) => {

@@ -1,5 +1,5 @@
 /** Renders the dashboard's recording as one text screen for `skedia top`. */
-import { counted, duration, timeOfDay } from '../../trace/wording.ts'
+import { counted, duration, timeOfDay } from '../../lib/trace/wording.ts'
 import {
   failoverCost,
   faultLabel,
@@ -11,10 +11,10 @@ import {
   toneSigns,
   unmeasuredFailover,
   verdictPhrase,
-} from '../../dashboard/phrases.ts'
-import type { Frame, Member, ObjectRow } from '../../dashboard/protocol.ts'
-import type { Recording } from '../../dashboard/recording.ts'
-import { describePhases, takeoverMsOf } from '../../trace/failovers.ts'
+} from '../../cluster/dashboard/phrases.ts'
+import type { Frame, Member, ObjectRow } from '../../cluster/dashboard/protocol.ts'
+import type { Recording } from '../../cluster/dashboard/recording.ts'
+import { describePhases, takeoverMsOf } from '../../lib/trace/failovers.ts'
 import { renderTable } from './table.ts'
 
 const problemsMax = 3

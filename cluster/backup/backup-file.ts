@@ -11,16 +11,16 @@
  * Reading takes time in proportion to the size, and stops after `entriesMax` entries.
  */
 import { extract, pack } from 'tar-stream'
-import { valueAt } from '../../api/meta/json.ts'
-import { messageOf } from '../../platform/assert.ts'
-import { canonicalPath } from '../../platform/canonical-path.ts'
-import { type Clock, sleep } from '../../platform/clock.ts'
-import type { DiskFile } from '../../platform/disk.ts'
-import { toHex } from '../../platform/hex.ts'
-import type { Platform } from '../../platform/platform.ts'
-import { completeInTurns } from '../../platform/slices.ts'
+import { valueAt } from '../../lib/api/meta/json.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { canonicalPath } from '../../lib/platform/canonical-path.ts'
+import { type Clock, sleep } from '../../lib/platform/clock.ts'
+import type { DiskFile } from '../../lib/platform/disk.ts'
+import { toHex } from '../../lib/platform/hex.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
+import { completeInTurns } from '../../lib/platform/slices.ts'
 import { type ByteSource, readSnapshotStatus } from '../../store/index.ts'
-import { CliError } from '../../component/cli-error.ts'
+import { CliError } from '../../lib/component/cli-error.ts'
 import { type ClusterFile, parseClusterFile } from '../definition/cluster-file.ts'
 
 export interface Backup {

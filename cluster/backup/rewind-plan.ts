@@ -2,9 +2,9 @@
  * Plans the writes that return the objects of a running cluster to those of a backup. Clients see ordinary
  * changes at new revisions. What describes the running processes stays as it is. Pure.
  */
-import { trusted } from '../../api/meta/json.ts'
-import type { Node, Pod } from '../../api/types.ts'
-import { Slice, type Sliced } from '../../platform/slices.ts'
+import { trusted } from '../../lib/api/meta/json.ts'
+import type { Node, Pod } from '../../lib/api/types.ts'
+import { Slice, type Sliced } from '../../lib/platform/slices.ts'
 import type { KeyValues } from '../../store/index.ts'
 
 /** Without a value, it deletes the key. */

@@ -1,7 +1,7 @@
 /** Reads and replaces the objects in a running store. */
-import type { Platform } from '../../platform/platform.ts'
-import { uuid } from '../../platform/random.ts'
-import { completeInTurns } from '../../platform/slices.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
+import { uuid } from '../../lib/platform/random.ts'
+import { completeInTurns } from '../../lib/platform/slices.ts'
 import { prefixEnd, type StoreClient } from '../../store/client/index.ts'
 import type { KeyValues } from '../../store/index.ts'
 import { planRewind, type Write } from './rewind-plan.ts'

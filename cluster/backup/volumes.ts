@@ -3,8 +3,8 @@
  * and for a rootless cluster runs in a user namespace, where the containers' files are readable.
  */
 import { syncVolumeDisks } from '../../kubelet/volumes/volume-disks.ts'
-import { removalCommand } from '../../platform/mounts.ts'
-import { treePath } from '../../platform/tree-path.ts'
+import { removalCommand } from '../../lib/platform/mounts.ts'
+import { treePath } from '../../lib/platform/tree-path.ts'
 import type { ByteSource } from '../../store/index.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
 import type { FoundCluster } from '../directory/location.ts'

@@ -1,6 +1,6 @@
 /** The pod and Service ranges that a user chooses. Pure. */
-import { formatIpAddress, parseIpBlock, sizeOfBlock } from '../../api/meta/ip-address.ts'
-import { defined } from '../../platform/assert.ts'
+import { formatIpAddress, parseIpBlock, sizeOfBlock } from '../../lib/api/meta/ip-address.ts'
+import { defined } from '../../lib/platform/assert.ts'
 import type { AddressRanges } from './cluster-file.ts'
 
 export const defaultServiceCidr = '10.96.0.0/16'

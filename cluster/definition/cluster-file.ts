@@ -2,12 +2,12 @@
  * `cluster.json`: the definition of a cluster. A member is identified by the token and its name, so ports can
  * change between starts.
  */
-import { isKubernetesVersion, type KubernetesVersion, type Switches } from '../../api/features.ts'
-import type { ProcessKind } from '../../faults/active/fault-target.ts'
-import { defined, messageOf } from '../../platform/assert.ts'
-import type { Files } from '../../platform/files.ts'
-import { CliError } from '../../component/cli-error.ts'
-import { quoted } from '../../platform/shell-words.ts'
+import { isKubernetesVersion, type KubernetesVersion, type Switches } from '../../lib/api/features.ts'
+import type { ProcessKind } from '../../lib/faults/active/fault-target.ts'
+import { defined, messageOf } from '../../lib/platform/assert.ts'
+import type { Files } from '../../lib/platform/files.ts'
+import { CliError } from '../../lib/component/cli-error.ts'
+import { quoted } from '../../lib/platform/shell-words.ts'
 import type { NodeSettings, Pairs } from '../../kubelet/startup/node-settings.ts'
 import type { RotationGoal } from './rotation-goal.ts'
 

@@ -4,8 +4,8 @@
  * From the base port `B` (default 6443): the API endpoint on B, apiservers from B+1, joins on B+10, store
  * clients from B+11, the metrics relay on B+20, peers from B+21, and health endpoints from B+30.
  */
-import { type KubernetesVersion, latestVersion } from '../../api/features.ts'
-import type { PortRange } from '../../platform/network.ts'
+import { type KubernetesVersion, latestVersion } from '../../lib/api/features.ts'
+import type { PortRange } from '../../lib/platform/network.ts'
 import { defaultServiceCidr, nodeCidrOf, podCidrOf, subnetOf } from './address-ranges.ts'
 import {
   type ClusterDraft,

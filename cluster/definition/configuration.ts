@@ -2,7 +2,7 @@
  * Writes the files that are derived from `cluster.json`: kubeconfigs, the cloud provider's configuration and
  * the list of revoked groups.
  */
-import type { Files } from '../../platform/files.ts'
+import type { Files } from '../../lib/platform/files.ts'
 import { type ClusterFile, clusterPaths, isWorker, processesOfKind } from './cluster-file.ts'
 import { kubeconfigText } from './kubeconfig-file.ts'
 

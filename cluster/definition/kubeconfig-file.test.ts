@@ -1,5 +1,5 @@
 import t from 'tap'
-import { parseKubeconfig } from '../../client/kubeconfig.ts'
+import { parseKubeconfig } from '../../lib/client/kubeconfig.ts'
 import { type KubeconfigOptions, kubeconfigText } from './kubeconfig-file.ts'
 
 const options: KubeconfigOptions = {

@@ -2,10 +2,10 @@
  * The list of a cluster's machines. The store holds it, so no machine is special. Every machine keeps a copy
  * in `cluster.json`, so it can start before the others.
  */
-import type { Crypto } from '../../platform/crypto.ts'
-import { toHex } from '../../platform/hex.ts'
+import type { Crypto } from '../../lib/platform/crypto.ts'
+import { toHex } from '../../lib/platform/hex.ts'
 import type { StoreClient } from '../../store/client/index.ts'
-import { CliError } from '../../component/cli-error.ts'
+import { CliError } from '../../lib/component/cli-error.ts'
 import {
   type ClusterFile,
   type MachineRecord,

@@ -5,7 +5,7 @@
  * same layout, and each of their processes has the machine's number.
  */
 import { type ClusterFile, type MachineRole, numberOf } from './cluster-file.ts'
-import type { Layout } from '../../faults/active/fault-target.ts'
+import type { Layout } from '../../lib/faults/active/fault-target.ts'
 
 export interface Machine {
   /** The id of its node, such as `n2`. */

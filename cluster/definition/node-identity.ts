@@ -2,8 +2,8 @@
  * The names, labels and taints of nodes. Pure. Processes, directories and namespaces are always named by a
  * node's id, such as `n1`. Only the Node object can have another name.
  */
-import { dns1123SubdomainProblems, labelValueProblems } from '../../api/meta/names.ts'
-import { CliError } from '../../component/cli-error.ts'
+import { dns1123SubdomainProblems, labelValueProblems } from '../../lib/api/meta/names.ts'
+import { CliError } from '../../lib/component/cli-error.ts'
 import type { ClusterDraft, ClusterSettings, NodeIdentity } from './cluster-file.ts'
 
 type Named = Pick<ClusterDraft, 'nodeIdentities' | 'machine' | 'registry'>

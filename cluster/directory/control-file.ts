@@ -2,10 +2,10 @@
  * `run/supervisor.json`: the control port and its token, readable only by the cluster's owner. It is ignored
  * if its process has exited.
  */
-import type { Files } from '../../platform/files.ts'
-import { toHex } from '../../platform/hex.ts'
-import type { Platform } from '../../platform/platform.ts'
-import type { Processes } from '../../platform/processes.ts'
+import type { Files } from '../../lib/platform/files.ts'
+import { toHex } from '../../lib/platform/hex.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
+import type { Processes } from '../../lib/platform/processes.ts'
 
 export interface ControlFile {
   readonly pid: number

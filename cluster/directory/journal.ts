@@ -2,12 +2,12 @@
  * `operations.json`: the unfinished operations of this machine. Every change is one synced rename. The file
  * is read each time, because two supervisors use it during an upgrade; `lockOperations` orders their writes.
  */
-import { messageOf } from '../../platform/assert.ts'
-import { FilesError } from '../../platform/files.ts'
-import type { Platform } from '../../platform/platform.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { FilesError } from '../../lib/platform/files.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
-import { CliError } from '../../component/cli-error.ts'
-import { quoted } from '../../platform/shell-words.ts'
+import { CliError } from '../../lib/component/cli-error.ts'
+import { quoted } from '../../lib/platform/shell-words.ts'
 import { type Intent, subjectOf } from './intent.ts'
 
 export interface Progress {

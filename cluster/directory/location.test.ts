@@ -1,7 +1,7 @@
 import { mkdtempSync, realpathSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import t from 'tap'
-import { createNodeFiles } from '../../platform/node/files.ts'
+import { createNodeFiles } from '../../lib/platform/node/files.ts'
 import { writeClusterFile } from '../definition/cluster-file.ts'
 import { planCluster } from '../definition/cluster-plan.ts'
 import { allClusters, dirForUp, findCluster, forgetCluster, rememberCluster } from './location.ts'

@@ -1,10 +1,10 @@
 /** Locates the clusters on this machine, and selects the one that a command refers to. */
-import { canonicalPath } from '../../platform/canonical-path.ts'
-import type { Files } from '../../platform/files.ts'
-import { mountPointsUnder } from '../../platform/mounts.ts'
-import { CliError } from '../../component/cli-error.ts'
+import { canonicalPath } from '../../lib/platform/canonical-path.ts'
+import type { Files } from '../../lib/platform/files.ts'
+import { mountPointsUnder } from '../../lib/platform/mounts.ts'
+import { CliError } from '../../lib/component/cli-error.ts'
 import { type ClusterFile, clusterPaths, readClusterFile } from '../definition/cluster-file.ts'
-import { quoted } from '../../platform/shell-words.ts'
+import { quoted } from '../../lib/platform/shell-words.ts'
 import type { Shell } from '../host/shell.ts'
 import { requireTrustedDirectory, sudoCommand, sudoUserOf, untrustedAncestorOf } from '../host/sudo-user.ts'
 

@@ -3,14 +3,14 @@
  * observed. Afterwards every acknowledged write is read back.
  */
 
-import { toHex } from '../../platform/hex.ts'
-import type { Platform } from '../../platform/platform.ts'
-import { CliError } from '../../component/cli-error.ts'
+import { toHex } from '../../lib/platform/hex.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
+import { CliError } from '../../lib/component/cli-error.ts'
 import type { FoundCluster } from '../directory/location.ts'
 import type { Acted } from '../supervisor/supervisor.ts'
 import { apiWriter, storeWriter, type Writer } from './probes.ts'
-import { waitForWrites, type WriteProbe } from '../../faults/progress/write-probe.ts'
-import { compareWithStored, failoverStatsOf } from '../../faults/progress/write-record.ts'
+import { waitForWrites, type WriteProbe } from '../../lib/faults/progress/write-probe.ts'
+import { compareWithStored, failoverStatsOf } from '../../lib/faults/progress/write-record.ts'
 
 /** The measurements in `kill leader --json`. */
 export interface FaultReport {

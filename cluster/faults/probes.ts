@@ -1,17 +1,17 @@
-/** Connects the probes of `faults/progress/` to a cluster of real processes. */
-import type { ConfigMap } from '../../api/types.ts'
-import { httpProbeClient } from '../../faults/progress/probe-client.ts'
-import type { ProgressOptions } from '../../faults/progress/progress-probe.ts'
-import { WriteProbe, writeTimeoutMs } from '../../faults/progress/write-probe.ts'
-import type { Platform } from '../../platform/platform.ts'
+/** Connects the probes of `lib/faults/progress/` to a cluster of real processes. */
+import type { ConfigMap } from '../../lib/api/types.ts'
+import { httpProbeClient } from '../../lib/faults/progress/probe-client.ts'
+import type { ProgressOptions } from '../../lib/faults/progress/progress-probe.ts'
+import { WriteProbe, writeTimeoutMs } from '../../lib/faults/progress/write-probe.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 import { prefixEnd } from '../../store/client/index.ts'
 import { processesOfKind } from '../definition/cluster-file.ts'
 import { endpointOf } from '../definition/configuration.ts'
-import { fetchText } from '../../platform/http-text.ts'
+import { fetchText } from '../../lib/platform/http-text.ts'
 import type { FoundCluster } from '../directory/location.ts'
 import { clusterIdentity } from '../pki/identities.ts'
 import { openStoreOf } from '../store/open-store.ts'
-import type { StoredWrite } from '../../faults/progress/write-record.ts'
+import type { StoredWrite } from '../../lib/faults/progress/write-record.ts'
 import { putSequence, storedWritesOf } from '../store/sequence-writes.ts'
 
 /** If the store does not delete the probe's few keys within this time, they are left behind. */

@@ -1,8 +1,8 @@
 /** The `Target` of a running cluster. Its supervisor applies the faults. */
-import { injectByAction } from '../../faults/actions.ts'
-import { impairmentOf, impairThrough } from '../../faults/impairments/impairment.ts'
-import { type Target, UnsupportedFault } from '../../faults/target.ts'
-import { holdersOf, isRole } from '../../faults/targets.ts'
+import { injectByAction } from '../../lib/faults/actions.ts'
+import { impairmentOf, impairThrough } from '../../lib/faults/impairments/impairment.ts'
+import { type Target, UnsupportedFault } from '../../lib/faults/target.ts'
+import { holdersOf, isRole } from '../../lib/faults/targets.ts'
 import type { ControlClient } from '../supervisor/control-client.ts'
 import { replicasOf } from '../supervisor/roles.ts'
 

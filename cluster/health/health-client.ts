@@ -1,10 +1,10 @@
 /** A client of the health endpoints. An unreachable process is a result, not an error. */
-import type { Clock } from '../../platform/clock.ts'
-import { formatAddress, type HttpClient } from '../../platform/network.ts'
-import { stretched } from '../../platform/slowdown.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
+import { formatAddress, type HttpClient } from '../../lib/platform/network.ts'
+import { stretched } from '../../lib/platform/slowdown.ts'
 import { type ProcessSpec, portOf } from '../definition/cluster-file.ts'
-import type { HealthStatus } from '../../component/health-server.ts'
-import { fetchText } from '../../platform/http-text.ts'
+import type { HealthStatus } from '../../lib/component/health-server.ts'
+import { fetchText } from '../../lib/platform/http-text.ts'
 
 /** On a busy machine, a healthy process can take half a second. */
 export const healthTimeoutMs = 2_000

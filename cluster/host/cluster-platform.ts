@@ -2,12 +2,16 @@
  * The platform of a supervisor: that of a component, plus what only cluster management needs from the
  * machine. The simulation replaces all of it.
  */
-import { inspectCertificate, issuerCommonName, publicKeyIn } from '../../platform/node/certificate-check.ts'
-import type * as issuer from '../../platform/node/certificates.ts'
-import { type Space, spaceAt } from '../../platform/node/free-space.ts'
-import { createNodePlatform } from '../../platform/node/platform.ts'
-import { createTokenKey } from '../../platform/node/token-key.ts'
-import type { Platform } from '../../platform/platform.ts'
+import {
+  inspectCertificate,
+  issuerCommonName,
+  publicKeyIn,
+} from '../../lib/platform/node/certificate-check.ts'
+import type * as issuer from '../../lib/platform/node/certificates.ts'
+import { type Space, spaceAt } from '../../lib/platform/node/free-space.ts'
+import { createNodePlatform } from '../../lib/platform/node/platform.ts'
+import { createTokenKey } from '../../lib/platform/node/token-key.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 import type { BackendHost } from '../../store/index.ts'
 
 export interface X509 extends Pick<typeof issuer, 'createCa' | 'issueCertificate'> {
@@ -26,7 +30,7 @@ export interface ClusterPlatform extends Platform {
 }
 
 /** Most starts issue no certificate, and the library is slow to load. */
-const loadIssuer = () => import('../../platform/node/certificates.ts')
+const loadIssuer = () => import('../../lib/platform/node/certificates.ts')
 
 export function createClusterPlatform(component: string): ClusterPlatform {
   return {

@@ -2,10 +2,10 @@
  * Tries what real containers need, in network and mount namespaces that end with the trial. That a program
  * exists says little: a capability, a kernel module or a writable /proc/sys may still be missing.
  */
-import { CliError } from '../../component/cli-error.ts'
-import { findCniPlugin, hasProgram } from '../../platform/programs.ts'
-import { quoted } from '../../platform/shell-words.ts'
-import { isInUserNamespace } from '../../platform/user-namespace.ts'
+import { CliError } from '../../lib/component/cli-error.ts'
+import { findCniPlugin, hasProgram } from '../../lib/platform/programs.ts'
+import { quoted } from '../../lib/platform/shell-words.ts'
+import { isInUserNamespace } from '../../lib/platform/user-namespace.ts'
 import { type Command, runTool, tryTool } from './network-tools.ts'
 import type { Shell } from './shell.ts'
 import { type NamespacePlatform, runInUserNamespace } from './user-namespace.ts'

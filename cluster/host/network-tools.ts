@@ -1,8 +1,8 @@
 /** Runs `ip`, `nft` and the firewall programs, and reports their failures as E_NETWORK_SETUP. */
-import { messageOf } from '../../platform/assert.ts'
-import type { Platform } from '../../platform/platform.ts'
-import { ProcessError, type ProcessResult } from '../../platform/processes.ts'
-import { CliError } from '../../component/cli-error.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
+import { ProcessError, type ProcessResult } from '../../lib/platform/processes.ts'
+import { CliError } from '../../lib/component/cli-error.ts'
 
 export type NetworkPlatform = Pick<Platform, 'files' | 'processes'>
 export type Command = readonly [string, ...string[]]

@@ -3,12 +3,12 @@
  * directory. Children normally exit when their standard input closes, but not immediately, and not while
  * paused. Containers are left for the kubelet to adopt.
  */
-import type { Clock } from '../../platform/clock.ts'
-import { sleep } from '../../platform/clock.ts'
-import type { Files } from '../../platform/files.ts'
-import type { Processes } from '../../platform/processes.ts'
-import { stretchMs } from '../../platform/slowdown.ts'
-import { CliError } from '../../component/cli-error.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
+import { sleep } from '../../lib/platform/clock.ts'
+import type { Files } from '../../lib/platform/files.ts'
+import type { Processes } from '../../lib/platform/processes.ts'
+import { stretchMs } from '../../lib/platform/slowdown.ts'
+import { CliError } from '../../lib/component/cli-error.ts'
 
 /** An entry of `run/processes.json`. */
 export interface RecordedChild {

@@ -1,7 +1,7 @@
 import t from 'tap'
-import { type ByteConnection, type Network, NetworkError } from '../../platform/network.ts'
+import { type ByteConnection, type Network, NetworkError } from '../../lib/platform/network.ts'
 import { portBlockSize } from '../definition/cluster-plan.ts'
-import { CliError } from '../../component/cli-error.ts'
+import { CliError } from '../../lib/component/cli-error.ts'
 import { chooseBasePort, defaultBasePort } from './ports.ts'
 import { FakeProcesses } from '../testing/fakes.ts'
 

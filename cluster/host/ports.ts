@@ -2,11 +2,11 @@
  * Chooses a cluster's block of ports. Without `--base-port`, a conflict selects the next free block. A port
  * counts as busy if something listens on it or another cluster's `cluster.json` reserves it.
  */
-import type { Files } from '../../platform/files.ts'
-import type { Listener, Network } from '../../platform/network.ts'
-import { NetworkError } from '../../platform/network.ts'
-import type { Processes } from '../../platform/processes.ts'
-import { CliError } from '../../component/cli-error.ts'
+import type { Files } from '../../lib/platform/files.ts'
+import type { Listener, Network } from '../../lib/platform/network.ts'
+import { NetworkError } from '../../lib/platform/network.ts'
+import type { Processes } from '../../lib/platform/processes.ts'
+import { CliError } from '../../lib/component/cli-error.ts'
 import { portBlockSize } from '../definition/cluster-plan.ts'
 
 export const defaultBasePort = 6443

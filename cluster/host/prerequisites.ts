@@ -1,6 +1,6 @@
 /** Decides whether pods are real containers, as root or rootless, or simulated. */
-import type { Files } from '../../platform/files.ts'
-import { openFilesLimit, raiseOpenFilesCommand } from '../../platform/open-files.ts'
+import type { Files } from '../../lib/platform/files.ts'
+import { openFilesLimit, raiseOpenFilesCommand } from '../../lib/platform/open-files.ts'
 import {
   findStaticBusybox,
   hasHttpd,
@@ -8,8 +8,8 @@ import {
   missingPrograms,
   type Program,
   programs,
-} from '../../platform/programs.ts'
-import { CliError } from '../../component/cli-error.ts'
+} from '../../lib/platform/programs.ts'
+import { CliError } from '../../lib/component/cli-error.ts'
 import { type ClusterFile, clusterPaths, type RuntimeChoice } from '../definition/cluster-file.ts'
 import { type NetworkPlatform, tryTool } from './network-tools.ts'
 import { localDiskFix, tryContainers } from './container-trial.ts'

@@ -10,12 +10,12 @@
  *
  * The backoff starts at 100 ms and doubles up to 10 s.
  */
-import type { StatusChange } from '../../trace/events.ts'
-import { messageOf } from '../../platform/assert.ts'
-import type { Clock, Timer } from '../../platform/clock.ts'
-import { backoffMs } from '../../platform/liveness.ts'
-import type { ChildProcess, Processes, ProcessExit } from '../../platform/processes.ts'
-import { stretched } from '../../platform/slowdown.ts'
+import type { StatusChange } from '../../lib/trace/events.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import type { Clock, Timer } from '../../lib/platform/clock.ts'
+import { backoffMs } from '../../lib/platform/liveness.ts'
+import type { ChildProcess, Processes, ProcessExit } from '../../lib/platform/processes.ts'
+import { stretched } from '../../lib/platform/slowdown.ts'
 
 export type Phase = 'stopped' | 'running' | 'waiting' | 'down'
 

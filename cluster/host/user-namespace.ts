@@ -2,9 +2,9 @@
  * User namespaces in which the user is root, and the user's subordinate ids (subuid(5)) are 1 and up. Images
  * contain files of many owners, so a single id is not enough.
  */
-import { sleep } from '../../platform/clock.ts'
-import type { Platform } from '../../platform/platform.ts'
-import type { ChildProcess, ProcessResult } from '../../platform/processes.ts'
+import { sleep } from '../../lib/platform/clock.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
+import type { ChildProcess, ProcessResult } from '../../lib/platform/processes.ts'
 import { type Command, type NetworkPlatform, runTool, setupError, tryTool } from './network-tools.ts'
 
 export type NamespacePlatform = Pick<Platform, 'clock' | 'files' | 'processes'>

@@ -1,14 +1,14 @@
 /** A cluster's images: one store that all of its nodes share. */
-import { messageOf } from '../../platform/assert.ts'
-import type { Platform } from '../../platform/platform.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
 import type { FoundCluster } from '../directory/location.ts'
-import { findStaticBusybox, hasHttpd, isStaticExecutable } from '../../platform/programs.ts'
+import { findStaticBusybox, hasHttpd, isStaticExecutable } from '../../lib/platform/programs.ts'
 import { runInUserNamespace } from '../host/user-namespace.ts'
 import { isDiskFull } from '../messages/full-disk.ts'
-import { fullDiskFixes } from '../../component/disk-fixes.ts'
+import { fullDiskFixes } from '../../lib/component/disk-fixes.ts'
 import { findVirtualHost, insideVirtualHost } from '../rootless/virtual-host.ts'
-import { CliError, describeError, type Fix } from '../../component/cli-error.ts'
+import { CliError, describeError, type Fix } from '../../lib/component/cli-error.ts'
 import type { Shell } from '../host/shell.ts'
 
 /** The machine's architecture as OCI names it. */

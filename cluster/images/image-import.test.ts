@@ -1,10 +1,10 @@
 import t from 'tap'
 import { writeLayout } from '../../kubelet/images/image-build.ts'
-import { createNodePlatform } from '../../platform/node/platform.ts'
+import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { planCluster } from '../definition/cluster-plan.ts'
 import { importImage } from './image-import.ts'
 import { fakeShell } from '../testing/fakes.ts'
-import { skipFile } from '../../platform/testing/skip.ts'
+import { skipFile } from '../../lib/platform/testing/skip.ts'
 
 if (process.platform !== 'linux') skipFile(t, 'needs Linux')
 

@@ -1,8 +1,8 @@
 /** Imports images into a cluster with `docker save` or `podman save`. */
 import { openImageStore } from '../../kubelet/images/index.ts'
-import type { Platform } from '../../platform/platform.ts'
-import { CliError, describeError } from '../../component/cli-error.ts'
-import { fullDiskFixes } from '../../component/disk-fixes.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
+import { CliError, describeError } from '../../lib/component/cli-error.ts'
+import { fullDiskFixes } from '../../lib/component/disk-fixes.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
 import { isOutOfSpace, loadClusterImages, ociArchitecture } from './image-directory.ts'
 import type { FoundCluster } from '../directory/location.ts'

@@ -1,10 +1,10 @@
 /** Removes images from a cluster's store, whether or not the cluster runs. */
 import { type Image, openImageStore, webImageNames } from '../../kubelet/images/index.ts'
-import { messageOf } from '../../platform/assert.ts'
-import type { Platform } from '../../platform/platform.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
 import type { Shell } from '../host/shell.ts'
-import { CliError } from '../../component/cli-error.ts'
+import { CliError } from '../../lib/component/cli-error.ts'
 import { ociArchitecture, sampleMarkerOf } from './image-directory.ts'
 import type { FoundCluster } from '../directory/location.ts'
 

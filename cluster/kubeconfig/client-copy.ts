@@ -3,9 +3,9 @@
  * client needs are copied, with the user's permissions, to where that user's own cluster would be. The user
  * can edit the copy, so root never acts on its contents.
  */
-import { canonicalPath } from '../../platform/canonical-path.ts'
-import type { Files } from '../../platform/files.ts'
-import { asUser, filesOfUser, homeOfUser, type UserIds } from '../../platform/node/user-files.ts'
+import { canonicalPath } from '../../lib/platform/canonical-path.ts'
+import type { Files } from '../../lib/platform/files.ts'
+import { asUser, filesOfUser, homeOfUser, type UserIds } from '../../lib/platform/node/user-files.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
 import { type FoundCluster, originOf } from '../directory/location.ts'
 import type { Shell } from '../host/shell.ts'

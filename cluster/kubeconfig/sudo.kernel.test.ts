@@ -1,7 +1,7 @@
 /** Needs root, to own files as two users. */
 import { chmodSync, chownSync, mkdirSync, mkdtempSync, symlinkSync } from 'node:fs'
 import t from 'tap'
-import { createNodeFiles } from '../../platform/node/files.ts'
+import { createNodeFiles } from '../../lib/platform/node/files.ts'
 import { writeClusterFile } from '../definition/cluster-file.ts'
 import { planCluster } from '../definition/cluster-plan.ts'
 import { stateHome } from '../directory/location.ts'

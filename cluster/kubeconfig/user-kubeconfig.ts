@@ -3,9 +3,9 @@
  * paths. Other entries and comments are preserved.
  */
 import { type Document, isSeq, parseDocument } from 'yaml'
-import { isArray, isObject, valueAt } from '../../api/meta/json.ts'
-import { messageOf } from '../../platform/assert.ts'
-import type { Files } from '../../platform/files.ts'
+import { isArray, isObject, valueAt } from '../../lib/api/meta/json.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import type { Files } from '../../lib/platform/files.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
 import { contextNameOf, endpointOf } from '../definition/configuration.ts'
 import { kubeconfigObject } from '../definition/kubeconfig-file.ts'

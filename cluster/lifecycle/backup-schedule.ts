@@ -1,9 +1,9 @@
 /** Scheduled backups. The schedule follows the time in the newest file's name, so it survives restarts. */
-import { messageOf } from '../../platform/assert.ts'
-import { Backoff } from '../../platform/liveness.ts'
-import { pollingClock } from '../../platform/clock.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { Backoff } from '../../lib/platform/liveness.ts'
+import { pollingClock } from '../../lib/platform/clock.ts'
 import { ManagedCluster } from '../operations/managed-cluster.ts'
-import type { Problem } from '../../component/problem.ts'
+import type { Problem } from '../../lib/component/problem.ts'
 import { fileTimestamp } from '../store/member-data.ts'
 
 const checkMs = 10_000

@@ -1,5 +1,5 @@
 /** Starts a cluster: preflight checks, certificates, the network, and then all processes at once. */
-import { messageOf } from '../../platform/assert.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
 import { type ClusterFile, clusterPaths, isWorker, type MachineRole } from '../definition/cluster-file.ts'
 import { replan } from '../definition/cluster-plan.ts'
 import { writeConfiguration } from '../definition/configuration.ts'

@@ -1,7 +1,7 @@
 /** Opens the control port with a new token and records both in the control file. */
-import type { Dashboard } from '../../dashboard/index.ts'
-import type { Platform } from '../../platform/platform.ts'
-import { CliError } from '../../component/cli-error.ts'
+import type { Dashboard } from '../dashboard/index.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
+import { CliError } from '../../lib/component/cli-error.ts'
 import { clusterPaths, isWorker } from '../definition/cluster-file.ts'
 import type { ConsistencyCheckClass } from '../observer/consistency-check.ts'
 import { ManagedCluster } from '../operations/managed-cluster.ts'

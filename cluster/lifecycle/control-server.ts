@@ -14,16 +14,16 @@
  *     GET  /recovery-plan               → RecoveryPlan
  *     POST /stop                        → {} and then the cluster stops
  *
- * All other routes are the dashboard's (`dashboard/server.ts`).
+ * All other routes are the dashboard's (`cluster/dashboard/server.ts`).
  */
-import type { Dashboard } from '../../dashboard/index.ts'
-import { scheduledIn } from '../../faults/active/injector.ts'
+import type { Dashboard } from '../dashboard/index.ts'
+import { scheduledIn } from '../../lib/faults/active/injector.ts'
 import { rethrowRefusal } from '../supervisor/roles.ts'
-import { messageOf } from '../../platform/assert.ts'
-import type { Crypto } from '../../platform/crypto.ts'
-import type { HttpRequest, HttpResponse, Listener, Network } from '../../platform/network.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import type { Crypto } from '../../lib/platform/crypto.ts'
+import type { HttpRequest, HttpResponse, Listener, Network } from '../../lib/platform/network.ts'
 import { portBlockSize } from '../definition/cluster-plan.ts'
-import { CliError, errorObject, exitCodes } from '../../component/cli-error.ts'
+import { CliError, errorObject, exitCodes } from '../../lib/component/cli-error.ts'
 import { ManagedCluster } from '../operations/managed-cluster.ts'
 import { refusalOf } from '../supervisor/control-guard.ts'
 import type { Supervisor } from '../supervisor/supervisor.ts'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { Space } from '../../platform/node/free-space.ts'
+import type { Space } from '../../lib/platform/node/free-space.ts'
 import { diskProblems } from './disk-problems.ts'
 
 const well = { device: 1, freeBytes: 2 ** 31, freeInodes: 10_000 }

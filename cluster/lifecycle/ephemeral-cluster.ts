@@ -1,8 +1,8 @@
 /** Runs `skedia up --ephemeral` as a child. That cluster removes itself even if its parent is killed. */
-import { defined } from '../../platform/assert.ts'
-import type { Platform } from '../../platform/platform.ts'
-import type { ChildProcess } from '../../platform/processes.ts'
-import { untilAborted } from '../../platform/signals.ts'
+import { defined } from '../../lib/platform/assert.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
+import type { ChildProcess } from '../../lib/platform/processes.ts'
+import { untilAborted } from '../../lib/platform/signals.ts'
 import { clusterPaths, readClusterFile } from '../definition/cluster-file.ts'
 import type { FoundCluster } from '../directory/location.ts'
 

@@ -2,7 +2,7 @@
  * In a new cluster of local machines, one machine gets all three leaders. Its loss is the worst single
  * failure, and `skedia kill leader --power-off` should show that one. Nothing keeps them together later.
  */
-import { type Clock, sleep } from '../../platform/clock.ts'
+import { type Clock, sleep } from '../../lib/platform/clock.ts'
 import { numberOf, type ProcessSpec } from '../definition/cluster-file.ts'
 import { memberStatusOf } from '../supervisor/observation.ts'
 import type { Supervisor } from '../supervisor/supervisor.ts'

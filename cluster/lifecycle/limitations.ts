@@ -1,5 +1,5 @@
 /** Lists the features that the API accepts but this machine cannot enforce, for `up` and `status`. */
-import type { Platform } from '../../platform/platform.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 import type { FoundCluster } from '../directory/location.ts'
 import { bridgeSysctlDirectory } from '../network/host-rules.ts'
 import { findVirtualHost } from '../rootless/virtual-host.ts'

@@ -2,10 +2,10 @@
  * The supervisor's background work: unfinished operations, certificate renewal, built-in objects, log
  * rotation, scheduled backups and the check of disk space.
  */
-import { messageOf } from '../../platform/assert.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
 import { scheduleBackups } from './backup-schedule.ts'
-import { quoted } from '../../platform/shell-words.ts'
-import type { Problem } from '../../component/problem.ts'
+import { quoted } from '../../lib/platform/shell-words.ts'
+import type { Problem } from '../../lib/component/problem.ts'
 import { type Change, isChange, subjectOf, titleOf } from '../directory/intent.ts'
 import { type Entry, newEntry } from '../directory/journal.ts'
 import type { ManagedCluster } from '../operations/managed-cluster.ts'

@@ -1,5 +1,5 @@
 /** Decides which cluster `skedia up` starts, from its flags, the directory and perhaps a backup. */
-import { FilesError } from '../../platform/files.ts'
+import { FilesError } from '../../lib/platform/files.ts'
 import type { Backup } from '../backup/backup-file.ts'
 import {
   type ClusterFile,
@@ -18,8 +18,8 @@ import { chooseRuntime, findMissingFeatures, requireOpenFiles } from '../host/pr
 import type { Shell } from '../host/shell.ts'
 import { defineAddress } from '../machines/address-change.ts'
 import { removedError } from '../definition/machine-list.ts'
-import { CliError } from '../../component/cli-error.ts'
-import { quoted } from '../../platform/shell-words.ts'
+import { CliError } from '../../lib/component/cli-error.ts'
+import { quoted } from '../../lib/platform/shell-words.ts'
 import { clusterFlag, withClusterFlag } from '../messages/hints.ts'
 import { removeNodes, tryRemoveNodes } from '../network/node-cleanup.ts'
 import { Journal } from '../directory/journal.ts'

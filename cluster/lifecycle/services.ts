@@ -1,7 +1,7 @@
 /**
  * Starts the supervisor's own services, and stops the cluster in the right order.
  */
-import type { Component } from '../../platform/platform.ts'
+import type { Component } from '../../lib/platform/platform.ts'
 import type { BalancerService } from '../load-balancer/balancer-service.ts'
 import type { ProcessKind } from '../definition/cluster-file.ts'
 import { endPodsAndRules, givePodsGrace } from '../network/node-cleanup.ts'

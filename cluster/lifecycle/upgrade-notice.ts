@@ -2,14 +2,14 @@
  * Release 0.1.0 stored some kinds without acting on them. The first start of a newer release lists those
  * objects, because an unreachable webhook or an exhausted quota now rejects requests.
  */
-import { isArray, valueAt } from '../../api/meta/json.ts'
-import { messageOf } from '../../platform/assert.ts'
-import type { TlsIdentity } from '../../platform/network.ts'
-import type { Platform } from '../../platform/platform.ts'
+import { isArray, valueAt } from '../../lib/api/meta/json.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import type { TlsIdentity } from '../../lib/platform/network.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 import type { ClusterFile } from '../definition/cluster-file.ts'
 import { endpointOf } from '../definition/configuration.ts'
-import { fetchText } from '../../platform/http-text.ts'
-import { deadlinesMs } from '../../platform/liveness.ts'
+import { fetchText } from '../../lib/platform/http-text.ts'
+import { deadlinesMs } from '../../lib/platform/liveness.ts'
 
 /** The release that stored these kinds without effect. */
 const ignoringRelease = '0.1.0'

@@ -2,7 +2,7 @@
  * The health check timeout. It follows the recent latency of all backends, because on a loaded machine all of
  * them are slow.
  */
-import { deadlinesMs } from '../../platform/liveness.ts'
+import { deadlinesMs } from '../../lib/platform/liveness.ts'
 
 /** The timeout as a multiple of the latency estimate. */
 const latencyFactor = 4

@@ -6,9 +6,9 @@
  * connection, so a backend that keeps failing also loses those. That fails their requests in flight, which is
  * why a backend that may only be busy keeps them for longer.
  */
-import { assert, unreachable } from '../../platform/assert.ts'
-import { deadlinesMs, silencesMs } from '../../platform/liveness.ts'
-import { stretchMs } from '../../platform/slowdown.ts'
+import { assert, unreachable } from '../../lib/platform/assert.ts'
+import { deadlinesMs, silencesMs } from '../../lib/platform/liveness.ts'
+import { stretchMs } from '../../lib/platform/slowdown.ts'
 
 export type Health =
   | { readonly kind: 'unknown' }

@@ -1,6 +1,6 @@
 /** The load balancer's backends: their state, and the choice of one for each connection. */
-import { type Deferred, deferred } from '../../platform/deferred.ts'
-import { type Address, formatAddress } from '../../platform/network.ts'
+import { type Deferred, deferred } from '../../lib/platform/deferred.ts'
+import { type Address, formatAddress } from '../../lib/platform/network.ts'
 import { type Health, type HealthEvent, step } from './backend-health.ts'
 
 /**

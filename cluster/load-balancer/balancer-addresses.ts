@@ -1,10 +1,15 @@
 /**
  * Makes the addresses of LoadBalancer Services reachable from the host, with the proxy's rules. Needs root.
  */
-import { messageOf } from '../../platform/assert.ts'
-import { livenessClock, type Timer } from '../../platform/clock.ts'
-import type { Platform } from '../../platform/platform.ts'
-import { type BalancerRules, createBalancerRules, createKernelRules, SyncLoop } from '../../proxy/index.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { livenessClock, type Timer } from '../../lib/platform/clock.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
+import {
+  type BalancerRules,
+  createBalancerRules,
+  createKernelRules,
+  SyncLoop,
+} from '../../addons/proxy/index.ts'
 import { balancerTableOf } from './balancer-table.ts'
 import type { Balancer } from './published-ports.ts'
 import { probePeriodMs, type SilentNodes } from './silent-nodes.ts'

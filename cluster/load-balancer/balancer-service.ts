@@ -2,13 +2,13 @@
  * The load balancer of a supervisor, controlled only by messages, so that it can have a thread of its own. It
  * never asks the supervisor for anything, and goes on with its last routing while that is busy.
  */
-import { type IdentityFiles, liveIdentity } from '../../component/live-identity.ts'
-import { FaultPort, type FaultPortRequest } from '../../faults/impairments/fault-port.ts'
-import { messageOf } from '../../platform/assert.ts'
-import { deferred } from '../../platform/deferred.ts'
-import type { Log } from '../../platform/log.ts'
-import { type Address, NetworkError } from '../../platform/network.ts'
-import type { Platform } from '../../platform/platform.ts'
+import { type IdentityFiles, liveIdentity } from '../../lib/component/live-identity.ts'
+import { FaultPort, type FaultPortRequest } from '../../lib/faults/impairments/fault-port.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { deferred } from '../../lib/platform/deferred.ts'
+import type { Log } from '../../lib/platform/log.ts'
+import { type Address, NetworkError } from '../../lib/platform/network.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 import { type LoadBalancer, type LoadBalancerConfig, startLoadBalancer } from './load-balancer.ts'
 
 export interface Routing {

@@ -1,8 +1,8 @@
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import t, { type Test } from 'tap'
-import { silentLog } from '../../platform/log.ts'
-import { createNodePlatform } from '../../platform/node/platform.ts'
+import { silentLog } from '../../lib/platform/log.ts'
+import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import type { BalancerRequest } from './balancer-service.ts'
 import { startBalancerThread } from './balancer-thread.ts'
 

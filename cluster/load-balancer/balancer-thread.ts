@@ -2,10 +2,10 @@
  * Runs the supervisor's load balancer on a thread of its own. Every pod and client depends on it, and the
  * supervisor's event loop stops whenever it syncs a file, spawns a process or rewrites the store.
  */
-import { messageOf } from '../../platform/assert.ts'
-import { WorkerError, WorkerThread } from '../../platform/node/worker-thread.ts'
-import type { Platform } from '../../platform/platform.ts'
-import { version } from '../../platform/version.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { WorkerError, WorkerThread } from '../../lib/platform/node/worker-thread.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
+import { version } from '../../lib/platform/version.ts'
 import {
   type BalancerReply,
   type BalancerRequest,

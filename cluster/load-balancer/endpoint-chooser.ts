@@ -1,5 +1,5 @@
 /** Chooses among the endpoints of a published port: in turn, or by the client's session affinity. */
-import type { Clock } from '../../platform/clock.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
 import type { Endpoint, PublishedPort } from './published-ports.ts'
 import type { SilentNodes } from './silent-nodes.ts'
 

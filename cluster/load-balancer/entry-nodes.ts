@@ -4,8 +4,8 @@
  * With `externalTrafficPolicy: Cluster`, a node masquerades what it forwards to another node. So users write
  * ingress policies that admit the nodes' addresses, which refuse a direct connection from the host.
  */
-import type { NetworkPolicy, Pod } from '../../api/types.ts'
-import { admitsHost, policyPodOf, type Target } from '../../proxy/index.ts'
+import type { NetworkPolicy, Pod } from '../../lib/api/types.ts'
+import { admitsHost, policyPodOf, type Target } from '../../addons/proxy/index.ts'
 
 export interface IngressView {
   /** The source address of the host's connections to pods. */

@@ -1,8 +1,8 @@
 import t from 'tap'
-import { sleep } from '../../platform/clock.ts'
-import { deadlinesMs } from '../../platform/liveness.ts'
-import type { Address, ByteConnection } from '../../platform/network.ts'
-import { type SimProcess, SimWorld, simIdentity } from '../../platform/sim/index.ts'
+import { sleep } from '../../lib/platform/clock.ts'
+import { deadlinesMs } from '../../lib/platform/liveness.ts'
+import type { Address, ByteConnection } from '../../lib/platform/network.ts'
+import { type SimProcess, SimWorld, simIdentity } from '../../lib/platform/sim/index.ts'
 import { AdaptiveTimeout } from './adaptive-timeout.ts'
 import { type LoadBalancer, startLoadBalancer } from './load-balancer.ts'
 

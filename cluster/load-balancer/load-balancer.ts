@@ -3,9 +3,9 @@
  * goes to the ready backend with the fewest; see `backend-health.ts` for what makes one ready. If no backend
  * accepts it within `dialWindowMs`, it is closed.
  */
-import { messageOf } from '../../platform/assert.ts'
-import { sleep, withLivenessClock } from '../../platform/clock.ts'
-import { deadlinesMs } from '../../platform/liveness.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { sleep, withLivenessClock } from '../../lib/platform/clock.ts'
+import { deadlinesMs } from '../../lib/platform/liveness.ts'
 import {
   type Address,
   type ByteConnection,
@@ -13,11 +13,11 @@ import {
   type Listener,
   NetworkError,
   type TlsIdentity,
-} from '../../platform/network.ts'
-import { socketsAllowed } from '../../platform/open-files.ts'
-import type { Component, Platform } from '../../platform/platform.ts'
-import { slowdownMax, stretchMs } from '../../platform/slowdown.ts'
-import { TaskGroup } from '../../platform/tasks.ts'
+} from '../../lib/platform/network.ts'
+import { socketsAllowed } from '../../lib/platform/open-files.ts'
+import type { Component, Platform } from '../../lib/platform/platform.ts'
+import { slowdownMax, stretchMs } from '../../lib/platform/slowdown.ts'
+import { TaskGroup } from '../../lib/platform/tasks.ts'
 import { AdaptiveTimeout } from './adaptive-timeout.ts'
 import { Backend, BackendPool } from './backend-pool.ts'
 import { watchBackend } from './backend-watch.ts'

@@ -3,20 +3,20 @@
  * cluster's ports (`--kubeconfig`) and a DNS relay (`--dns-relay`). Each part is optional.
  */
 
-import { CliError } from '../../component/cli-error.ts'
-import { readFlagFile } from '../../component/flag-file.ts'
+import { CliError } from '../../lib/component/cli-error.ts'
+import { readFlagFile } from '../../lib/component/flag-file.ts'
 import { type LoadBalancer, type LoadBalancerConfig, startLoadBalancer } from './load-balancer.ts'
-import { messageOf } from '../../platform/assert.ts'
-import { sleep } from '../../platform/clock.ts'
-import type { Address } from '../../platform/network.ts'
-import type { Component, Platform } from '../../platform/platform.ts'
-import { TaskGroup } from '../../platform/tasks.ts'
-import { addComponentFlags, type ComponentFlags, parseAddress } from '../../component/component-flags.ts'
-import { dnsPort } from '../../dns/startup/flags.ts'
-import { runComponent, type RunningComponent } from '../../component/run-component.ts'
-import { type ComponentPlatform, parseFlags } from '../../component/entry-point.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { sleep } from '../../lib/platform/clock.ts'
+import type { Address } from '../../lib/platform/network.ts'
+import type { Component, Platform } from '../../lib/platform/platform.ts'
+import { TaskGroup } from '../../lib/platform/tasks.ts'
+import { addComponentFlags, type ComponentFlags, parseAddress } from '../../lib/component/component-flags.ts'
+import { dnsPort } from '../../addons/dns/startup/flags.ts'
+import { runComponent, type RunningComponent } from '../../lib/component/run-component.ts'
+import { type ComponentPlatform, parseFlags } from '../../lib/component/entry-point.ts'
 import { type Command, InvalidArgumentError } from 'commander'
-import { parseIpAddress, parseIpBlock } from '../../api/meta/ip-address.ts'
+import { parseIpAddress, parseIpBlock } from '../../lib/api/meta/ip-address.ts'
 import type { Publisher } from './port-publisher.ts'
 
 const readyPollMs = 100
@@ -159,15 +159,15 @@ async function startHostServices(platform: Platform, flags: FrontFlags): Promise
 
 async function relayNames(platform: Platform, { dnsRelay }: FrontFlags): Promise<Component | undefined> {
   if (dnsRelay === undefined) return undefined
-  const { startRelay } = await import('../../dns/index.ts')
+  const { startRelay } = await import('../../addons/dns/index.ts')
   return startRelay(platform, { host: dnsRelay, port: dnsPort })
 }
 
 async function publishPorts(platform: Platform, flags: FrontFlags): Promise<Publisher | undefined> {
   const { kubeconfig, master, publishAddress: host } = flags
   if (kubeconfig === undefined) return undefined
-  const { apiClientFrom } = await import('../../component/api-access.ts')
-  const { createEventRecorder, createInformers } = await import('../../client/index.ts')
+  const { apiClientFrom } = await import('../../lib/component/api-access.ts')
+  const { createEventRecorder, createInformers } = await import('../../lib/client/index.ts')
   const { startPortPublisher } = await import('./port-publisher.ts')
   const client = await apiClientFrom(platform, { kubeconfig, ...(master ? { master } : {}) }, 'skedia-front')
   const tasks = new TaskGroup((error) => platform.log.warn('ports are no longer published', { error }))

@@ -1,8 +1,13 @@
 /** Relays one TCP or UDP port of the host into the cluster. */
-import type { Timer } from '../../platform/clock.ts'
-import { type Address, type ByteConnection, type DatagramPort, NetworkError } from '../../platform/network.ts'
-import type { Component, Platform } from '../../platform/platform.ts'
-import { TaskGroup } from '../../platform/tasks.ts'
+import type { Timer } from '../../lib/platform/clock.ts'
+import {
+  type Address,
+  type ByteConnection,
+  type DatagramPort,
+  NetworkError,
+} from '../../lib/platform/network.ts'
+import type { Component, Platform } from '../../lib/platform/platform.ts'
+import { TaskGroup } from '../../lib/platform/tasks.ts'
 import type { EndpointChooser } from './endpoint-chooser.ts'
 import { type Endpoint, permits, type PublishedPort } from './published-ports.ts'
 import { splice } from './splice.ts'

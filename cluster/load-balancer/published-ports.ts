@@ -1,24 +1,24 @@
 /**
  * Decides which ports of a cluster appear on the host, and where their connections go. Pure.
  *
- * The endpoints of a Service are the proxy's choice (`proxy/rules.ts`). The host connects to them directly,
+ * The endpoints of a Service are the proxy's choice (`addons/proxy/rules.ts`). The host connects to them directly,
  * so a flow depends on no node but that of its pod, which also satisfies `externalTrafficPolicy: Local`.
  * `entry-nodes.ts` finds the exceptions.
  */
-import { isPodReady, isPodTerminal } from '../../api/core/pod-conditions.ts'
-import { isInBlock, parseIpAddress, parseIpBlock } from '../../api/meta/ip-address.ts'
-import type { Node, Pod, Service } from '../../api/persisted.ts'
-import type { EndpointSlice, ServicePort } from '../../api/types.ts'
-import { isBalancerNode } from '../../cloud/index.ts'
-import { type Address, formatAddress } from '../../platform/network.ts'
-import { isLoopback } from '../../platform/resolver-file.ts'
+import { isPodReady, isPodTerminal } from '../../lib/api/core/pod-conditions.ts'
+import { isInBlock, parseIpAddress, parseIpBlock } from '../../lib/api/meta/ip-address.ts'
+import type { Node, Pod, Service } from '../../lib/api/persisted.ts'
+import type { EndpointSlice, ServicePort } from '../../lib/api/types.ts'
+import { isBalancerNode } from '../../controllers/cloud/index.ts'
+import { type Address, formatAddress } from '../../lib/platform/network.ts'
+import { isLoopback } from '../../lib/platform/resolver-file.ts'
 import {
   type BalancedPort,
   protocolOf,
   type Target,
   type VirtualService,
   virtualServices,
-} from '../../proxy/index.ts'
+} from '../../addons/proxy/index.ts'
 import { entryChooserOf, type IngressView } from './entry-nodes.ts'
 
 export interface Endpoint extends Target {

@@ -2,9 +2,9 @@
  * Finds the nodes that have stopped responding, long before the API drops their pods from the endpoints. A
  * node is probed only while someone asks about it, and only its kernel has to answer.
  */
-import { NetworkError } from '../../platform/network.ts'
-import type { Platform } from '../../platform/platform.ts'
-import type { TaskGroup } from '../../platform/tasks.ts'
+import { NetworkError } from '../../lib/platform/network.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
+import type { TaskGroup } from '../../lib/platform/tasks.ts'
 import type { Endpoint } from './published-ports.ts'
 
 export const probePeriodMs = 1_000

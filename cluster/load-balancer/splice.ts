@@ -1,5 +1,5 @@
 /** Joins two byte streams. */
-import type { ByteConnection } from '../../platform/network.ts'
+import type { ByteConnection } from '../../lib/platform/network.ts'
 import { copy } from './load-balancer.ts'
 
 /** Copies in both directions until both end, one fails or `signal` aborts. Closes both connections. */

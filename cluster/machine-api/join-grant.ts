@@ -2,8 +2,8 @@
  * Builds the settings and credentials that a joining machine receives. A worker gets only its own node's
  * keys.
  */
-import { defined } from '../../platform/assert.ts'
-import type { Files } from '../../platform/files.ts'
+import { defined } from '../../lib/platform/assert.ts'
+import type { Files } from '../../lib/platform/files.ts'
 import { planCertificates, rootCredentialFiles } from '../pki/certificate-plan.ts'
 import type { PkiFiles } from '../pki/certificate-store.ts'
 import { clusterPaths, type MachineRecord, settingsOf } from '../definition/cluster-file.ts'

@@ -1,6 +1,6 @@
 import t from 'tap'
-import { defined } from '../../platform/assert.ts'
-import { createSelfSigned } from '../../platform/node/certificates.ts'
+import { defined } from '../../lib/platform/assert.ts'
+import { createSelfSigned } from '../../lib/platform/node/certificates.ts'
 import { CertificateStore } from '../pki/certificate-store.ts'
 import { planCluster } from '../definition/cluster-plan.ts'
 import { createClusterPlatform } from '../host/cluster-platform.ts'

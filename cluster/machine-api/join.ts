@@ -1,9 +1,9 @@
 /** The joining machine's side of `skedia join`: it obtains a number, settings and credentials. */
-import { toHex } from '../../platform/hex.ts'
-import { type Address, formatAddress } from '../../platform/network.ts'
-import type { Platform } from '../../platform/platform.ts'
+import { toHex } from '../../lib/platform/hex.ts'
+import { type Address, formatAddress } from '../../lib/platform/network.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 import { pkiFileName } from '../pki/certificate-store.ts'
-import { CliError, describeError } from '../../component/cli-error.ts'
+import { CliError, describeError } from '../../lib/component/cli-error.ts'
 import { nodeCidrOf, podCidrOf } from '../definition/address-ranges.ts'
 import { type ClusterFile, clusterPaths, readClusterFile } from '../definition/cluster-file.ts'
 import { planCluster, replan } from '../definition/cluster-plan.ts'

@@ -2,16 +2,16 @@
  * Connects a supervisor to the other machines. Every second it exchanges a report with each control-plane
  * machine, and applies changes of the registry to `cluster.json`, the overlay and the load balancer.
  */
-import { messageOf } from '../../platform/assert.ts'
-import { DeadlineExceeded, livenessClock, sleep } from '../../platform/clock.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { DeadlineExceeded, livenessClock, sleep } from '../../lib/platform/clock.ts'
 import { type StoreClient, StoreError } from '../../store/client/index.ts'
-import { CliError, describeError } from '../../component/cli-error.ts'
+import { CliError, describeError } from '../../lib/component/cli-error.ts'
 import { isWorker, type MachineRecord, type Registry } from '../definition/cluster-file.ts'
 import { replan } from '../definition/cluster-plan.ts'
 import { openStoreOf } from '../store/open-store.ts'
 import { stopPods } from '../network/node-cleanup.ts'
 import { ManagedCluster } from '../operations/managed-cluster.ts'
-import type { Problem } from '../../component/problem.ts'
+import type { Problem } from '../../lib/component/problem.ts'
 import { readRotation } from '../pki/rotation-file.ts'
 import { progressOf } from '../definition/rotation-goal.ts'
 import { membersOf } from '../store/store-members.ts'

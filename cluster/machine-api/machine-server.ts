@@ -11,11 +11,11 @@
  *     /act, /operate   control-plane machines     as on the control port
  */
 import { hostRecords } from '../observer/election-records.ts'
-import { valueAt } from '../../api/meta/json.ts'
-import { messageOf } from '../../platform/assert.ts'
-import { formatAddress, type HttpRequest, type HttpResponse } from '../../platform/network.ts'
-import type { Component } from '../../platform/platform.ts'
-import { CliError, errorObject } from '../../component/cli-error.ts'
+import { valueAt } from '../../lib/api/meta/json.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { formatAddress, type HttpRequest, type HttpResponse } from '../../lib/platform/network.ts'
+import type { Component } from '../../lib/platform/platform.ts'
+import { CliError, errorObject } from '../../lib/component/cli-error.ts'
 import type { MachineRecord, Registry } from '../definition/cluster-file.ts'
 import { machineApiPort } from '../definition/cluster-plan.ts'
 import { nodeNameProblem } from '../definition/node-identity.ts'

@@ -1,5 +1,5 @@
 /** Writes a definition in which this machine may have another address. */
-import type { Platform } from '../../platform/platform.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 import { type ClusterFile, writeClusterFile } from '../definition/cluster-file.ts'
 import type { FoundCluster } from '../directory/location.ts'
 import { Journal } from '../directory/journal.ts'

@@ -6,11 +6,11 @@
  * The pin is that of `store-ca`, which signs the machine API's certificate. Unlike `ca`, it never signs
  * anything for a worker, so a worker cannot pose as a control-plane machine to capture a token.
  */
-import { formatTime } from '../../platform/clock.ts'
-import type { Crypto } from '../../platform/crypto.ts'
-import { toHex } from '../../platform/hex.ts'
-import type { Platform } from '../../platform/platform.ts'
-import { CliError } from '../../component/cli-error.ts'
+import { formatTime } from '../../lib/platform/clock.ts'
+import type { Crypto } from '../../lib/platform/crypto.ts'
+import { toHex } from '../../lib/platform/hex.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
+import { CliError } from '../../lib/component/cli-error.ts'
 import {
   type ClusterFile,
   clusterPaths,

@@ -1,7 +1,7 @@
 /** Validates `--advertise-address` and what it implies for the other options of `up`. */
-import { isMember, processKindOf } from '../../faults/active/fault-target.ts'
-import type { Platform } from '../../platform/platform.ts'
-import { CliError } from '../../component/cli-error.ts'
+import { isMember, processKindOf } from '../../lib/faults/active/fault-target.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
+import { CliError } from '../../lib/component/cli-error.ts'
 import {
   type ClusterFile,
   type ClusterShape,

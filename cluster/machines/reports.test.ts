@@ -1,6 +1,6 @@
 import t from 'tap'
-import { trusted } from '../../api/meta/json.ts'
-import type { Clock } from '../../platform/clock.ts'
+import { trusted } from '../../lib/api/meta/json.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
 import type { ClusterFile, MachineRecord } from '../definition/cluster-file.ts'
 import type { Observation } from '../supervisor/observation.ts'
 import { Reports } from './reports.ts'

@@ -1,7 +1,7 @@
 /** The latest heartbeat of each other machine, and its part of the cluster's status. */
-import type { Clock } from '../../platform/clock.ts'
-import type { ActiveImpairment, Impairment } from '../../faults/impairments/impairment.ts'
-import type { Fix } from '../../component/cli-error.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
+import type { ActiveImpairment, Impairment } from '../../lib/faults/impairments/impairment.ts'
+import type { Fix } from '../../lib/component/cli-error.ts'
 import {
   type ClusterFile,
   isWorker,
@@ -9,7 +9,7 @@ import {
   type ProcessKind,
 } from '../definition/cluster-file.ts'
 import type { EtcdEndpointView } from '../store/etcd-engine.ts'
-import type { Problem } from '../../component/problem.ts'
+import type { Problem } from '../../lib/component/problem.ts'
 import type { Observation } from '../supervisor/observation.ts'
 import type { RemoteState } from '../supervisor/remote-machines.ts'
 import { clockSkewProblems, impairmentProblem } from '../supervisor/status-problems.ts'

@@ -2,7 +2,7 @@
  * Creates, lists and revokes join tokens. These calls go to the store directly, from any control-plane
  * machine.
  */
-import type { Platform } from '../../platform/platform.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 import { StoreError } from '../../store/client/index.ts'
 import {
   type MachineRole,
@@ -12,7 +12,7 @@ import {
 } from '../definition/cluster-file.ts'
 import type { FoundCluster } from '../directory/location.ts'
 import { openStoreOf } from '../store/open-store.ts'
-import { CliError } from '../../component/cli-error.ts'
+import { CliError } from '../../lib/component/cli-error.ts'
 import { createJoinToken, joinCommand, recordOf, withTokens } from './join-token.ts'
 import { removedError, updateRegistry } from '../definition/machine-list.ts'
 

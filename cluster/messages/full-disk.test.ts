@@ -1,5 +1,5 @@
 import t from 'tap'
-import { FilesError } from '../../platform/files.ts'
+import { FilesError } from '../../lib/platform/files.ts'
 import { isDiskFull } from './full-disk.ts'
 
 t.test('a full disk is recognized by the code of any cause, and not by a path', async (t) => {

@@ -1,7 +1,7 @@
 /** A full disk can fail any write of any command, and is not a bug. */
-import { codeOf, messageOf } from '../../platform/assert.ts'
-import { CliError } from '../../component/cli-error.ts'
-import { fullDiskFixes } from '../../component/disk-fixes.ts'
+import { codeOf, messageOf } from '../../lib/platform/assert.ts'
+import { CliError } from '../../lib/component/cli-error.ts'
+import { fullDiskFixes } from '../../lib/component/disk-fixes.ts'
 
 /** Undefined for any other error. `dir` is on the file system that was written to, if that is known. */
 export function fullDiskError(error: unknown, dir?: string): CliError | undefined {

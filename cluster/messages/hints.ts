@@ -1,7 +1,7 @@
 /** Makes suggested commands ready to paste: they name the user's program, and select the right cluster. */
-import type { Files } from '../../platform/files.ts'
-import { quoted } from '../../platform/shell-words.ts'
-import type { Fix } from '../../component/cli-error.ts'
+import type { Files } from '../../lib/platform/files.ts'
+import { quoted } from '../../lib/platform/shell-words.ts'
+import type { Fix } from '../../lib/component/cli-error.ts'
 
 /** The commands whose `--name` and `--dir` select a cluster. */
 const clusterCommands = new Set(

@@ -1,6 +1,6 @@
 /** Users see only a supervisor's notes. Its log is silent, because its clients warn of every failover. */
-import { messageOf } from '../../platform/assert.ts'
-import type { Log } from '../../platform/log.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import type { Log } from '../../lib/platform/log.ts'
 
 /** Returns a log whose warnings also become notes, unless they repeat the previous one. */
 export function notingLog(log: Log, onNote: (note: string) => void): Log {

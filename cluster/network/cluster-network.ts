@@ -1,10 +1,10 @@
 /** Sets up the network of a cluster with real containers, and maintains it while the cluster runs. */
-import { messageOf } from '../../platform/assert.ts'
-import { pollingClock, sleep } from '../../platform/clock.ts'
-import type { Listener } from '../../platform/network.ts'
-import type { Component } from '../../platform/platform.ts'
-import { TaskGroup } from '../../platform/tasks.ts'
-import { CliError } from '../../component/cli-error.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { pollingClock, sleep } from '../../lib/platform/clock.ts'
+import type { Listener } from '../../lib/platform/network.ts'
+import type { Component } from '../../lib/platform/platform.ts'
+import { TaskGroup } from '../../lib/platform/tasks.ts'
+import { CliError } from '../../lib/component/cli-error.ts'
 import {
   type ClusterFile,
   type ClusterNetwork,

@@ -3,19 +3,19 @@
  * containers, and changes to their disks. These outlive the supervisor, so a marker in `run/` tells the next
  * command to undo them.
  */
-import { deepEqual } from '../../api/meta/json.ts'
-import { FaultRefused } from '../../faults/refusal.ts'
+import { deepEqual } from '../../lib/api/meta/json.ts'
+import { FaultRefused } from '../../lib/faults/refusal.ts'
 import {
   type ActiveFault,
   type AimedFault,
   packetKinds,
   targetsIn,
-} from '../../faults/active/active-fault.ts'
-import type { FaultTarget } from '../../faults/active/fault-target.ts'
-import { type WantedNetwork, type WantedState, wantedState } from '../../faults/active/wanted-state.ts'
+} from '../../lib/faults/active/active-fault.ts'
+import type { FaultTarget } from '../../lib/faults/active/fault-target.ts'
+import { type WantedNetwork, type WantedState, wantedState } from '../../lib/faults/active/wanted-state.ts'
 import { readStoredPods, recordPowerLoss, signalPods, type StoredPod } from '../../kubelet/stored-pods.ts'
-import { mountInfoPath, unmountUnder } from '../../platform/mounts.ts'
-import type { Platform } from '../../platform/platform.ts'
+import { mountInfoPath, unmountUnder } from '../../lib/platform/mounts.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
 import type { FoundCluster } from '../directory/location.ts'
 import { runTool } from '../host/network-tools.ts'

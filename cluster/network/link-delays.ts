@@ -1,5 +1,5 @@
 /** Delays the packets on the links of nodes and pods, with netem at both ends of their veth pairs. */
-import { FaultRefused } from '../../faults/refusal.ts'
+import { FaultRefused } from '../../lib/faults/refusal.ts'
 import { type NetworkPlatform, runTool } from '../host/network-tools.ts'
 
 export interface DelayedLink {

@@ -1,8 +1,8 @@
 /** Needs root, ip and nft: creates a cluster's network, uses it and removes it. */
 import { existsSync, readdirSync } from 'node:fs'
 import t from 'tap'
-import { defined } from '../../platform/assert.ts'
-import { createNodePlatform } from '../../platform/node/platform.ts'
+import { defined } from '../../lib/platform/assert.ts'
+import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { planCluster } from '../definition/cluster-plan.ts'
 import { hostRules } from './network-plan.ts'
 import { chooseNetworkIndex, ensureNodeNetwork, keptNodeTables, removeNodeNetwork } from './node-network.ts'

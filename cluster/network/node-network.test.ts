@@ -1,5 +1,5 @@
 import t from 'tap'
-import { createNodePlatform } from '../../platform/node/platform.ts'
+import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { chooseNetworkIndex } from './node-network.ts'
 
 const platform = createNodePlatform({ component: 'test', logLevel: 'silent' })

@@ -1,5 +1,5 @@
 /** Creates and removes the bridge and node namespaces of `network-plan.ts`. Both are idempotent. */
-import { CliError } from '../../component/cli-error.ts'
+import { CliError } from '../../lib/component/cli-error.ts'
 import { defaultServiceCidr, nodeCidrOf, overlaps, podCidrOf } from '../definition/address-ranges.ts'
 import type { AddressRanges, ClusterNetwork, NodeNetworkSpec } from '../definition/cluster-file.ts'
 import { networksMax } from '../definition/cluster-plan.ts'

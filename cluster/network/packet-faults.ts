@@ -2,8 +2,8 @@
  * Makes the kernel lose and delay the packets of nodes and pods. docs/reference/fault-effects.md has the
  * effects.
  */
-import { namesPods, type WantedNetwork } from '../../faults/active/wanted-state.ts'
-import type { Platform } from '../../platform/platform.ts'
+import { namesPods, type WantedNetwork } from '../../lib/faults/active/wanted-state.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 import { clusterPaths, type NodeNetworkSpec } from '../definition/cluster-file.ts'
 import type { FoundCluster } from '../directory/location.ts'
 import { type Command, runTool, tryTool } from '../host/network-tools.ts'

@@ -2,10 +2,10 @@
  * Makes the user's HTTP proxy usable for image pulls. Kubelets run in their own network namespaces, where
  * the host's loopback does not exist, so a proxy there is replaced by a port on the cluster's bridge.
  */
-import type { Address, Listener } from '../../platform/network.ts'
-import type { Platform } from '../../platform/platform.ts'
-import { isLoopback } from '../../platform/resolver-file.ts'
-import type { TaskGroup } from '../../platform/tasks.ts'
+import type { Address, Listener } from '../../lib/platform/network.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
+import { isLoopback } from '../../lib/platform/resolver-file.ts'
+import type { TaskGroup } from '../../lib/platform/tasks.ts'
 import type { ClusterNetwork } from '../definition/cluster-file.ts'
 import type { Shell } from '../host/shell.ts'
 import { splice } from '../load-balancer/splice.ts'

@@ -5,7 +5,7 @@
  *     apiservers, node ports ──▶ run/tunnel.sock ──▶ skedia tunnel ──▶ bridge ──▶ nodes and pods
  *     apiservers, DNS, Internet ◀── slirp4netns ◀── tap0 ◀── NAT ◀──── bridge ◀── nodes and pods
  */
-import type { Component, Platform } from '../../platform/platform.ts'
+import type { Component, Platform } from '../../lib/platform/platform.ts'
 import { type ClusterNetwork, clusterPaths } from '../definition/cluster-file.ts'
 import { apiserversMax, metricsRelayPortOf } from '../definition/cluster-plan.ts'
 import { v8Flags } from '../definition/memory-settings.ts'

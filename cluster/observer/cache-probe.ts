@@ -3,10 +3,10 @@
  * the newest Lease revision from the store and checks whether the cache has reached it. Without a quorum, the
  * staleness keeps growing.
  */
-import { leases } from '../../api/coordination/lease.ts'
-import type { ApiClient } from '../../client/index.ts'
-import type { ApiserverCache } from '../../dashboard/index.ts'
-import type { Clock } from '../../platform/clock.ts'
+import { leases } from '../../lib/api/coordination/lease.ts'
+import type { ApiClient } from '../../lib/client/index.ts'
+import type { ApiserverCache } from '../dashboard/index.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
 import { prefixEnd, type StoreClient } from '../../store/client/index.ts'
 import { encodeKey, unlessUnavailable } from './scratch-keys.ts'
 

@@ -1,9 +1,9 @@
 /**
  * Connects the dashboard to a supervised cluster. The supervisor loads this file at the first request for it.
  */
-import { createApiClient } from '../../client/index.ts'
-import { createDashboard, type Dashboard, type Subject } from '../../dashboard/index.ts'
-import type { Platform } from '../../platform/platform.ts'
+import { createApiClient } from '../../lib/client/index.ts'
+import { createDashboard, type Dashboard, type Subject } from '../dashboard/index.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 import { createEtcdClient, type StoreClient } from '../../store/client/index.ts'
 import {
   clusterPaths,

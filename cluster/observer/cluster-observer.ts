@@ -1,5 +1,5 @@
 /** Observes a cluster for the dashboard: polls its processes, runs the test clients and publishes frames. */
-import { type ApiClient, createInformers, type Informers } from '../../client/index.ts'
+import { type ApiClient, createInformers, type Informers } from '../../lib/client/index.ts'
 import {
   type Details,
   type Frame,
@@ -9,12 +9,12 @@ import {
   type Observer,
   type StreamEvent,
   describeChanges,
-} from '../../dashboard/index.ts'
-import { sleep, withDeadline } from '../../platform/clock.ts'
-import type { Platform } from '../../platform/platform.ts'
-import { TaskGroup } from '../../platform/tasks.ts'
-import { describeFailover } from '../../trace/failovers.ts'
-import { writeEveryMs } from '../../faults/progress/write-probe.ts'
+} from '../dashboard/index.ts'
+import { sleep, withDeadline } from '../../lib/platform/clock.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
+import { TaskGroup } from '../../lib/platform/tasks.ts'
+import { describeFailover } from '../../lib/trace/failovers.ts'
+import { writeEveryMs } from '../../lib/faults/progress/write-probe.ts'
 import type { Supervisor } from '../supervisor/supervisor.ts'
 import { CacheProbe } from './cache-probe.ts'
 import type { ConsistencyCheck, StoreClients } from './consistency-check.ts'

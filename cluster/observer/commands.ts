@@ -1,8 +1,8 @@
 /** Maps the dashboard's commands to supervisor actions and impairments. */
-import type { FaultCommand } from '../../dashboard/index.ts'
-import type { Link } from '../../faults/links.ts'
-import type { ActiveFaults } from '../../faults/active/active-faults.ts'
-import { partitionedLinks } from '../../faults/active/wanted-state.ts'
+import type { FaultCommand } from '../dashboard/index.ts'
+import type { Link } from '../../lib/faults/links.ts'
+import type { ActiveFaults } from '../../lib/faults/active/active-faults.ts'
+import { partitionedLinks } from '../../lib/faults/active/wanted-state.ts'
 import type { Supervisor } from '../supervisor/supervisor.ts'
 
 /** Clearly visible in write latency once a majority has it. */

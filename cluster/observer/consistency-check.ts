@@ -1,6 +1,6 @@
 /** The live consistency check of the dashboard. The harness implements it; `skedia up` passes it in. */
-import type { Verdict } from '../../dashboard/index.ts'
-import type { Platform } from '../../platform/platform.ts'
+import type { Verdict } from '../dashboard/index.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 import type { StoreClient } from '../../store/client/index.ts'
 
 export interface ConsistencyCheck {

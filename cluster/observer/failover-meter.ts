@@ -6,9 +6,14 @@
  * If the supervisor has just injected a fault, the failover starts at that fault. Otherwise it starts at the
  * last acknowledgement before the longest gap. Times are monotonic.
  */
-import type { Failover } from '../../dashboard/index.ts'
-import type { Clock } from '../../platform/clock.ts'
-import { failoverStatsOf, gapInWrites, slowMs, type WriteRecord } from '../../faults/progress/write-record.ts'
+import type { Failover } from '../dashboard/index.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
+import {
+  failoverStatsOf,
+  gapInWrites,
+  slowMs,
+  type WriteRecord,
+} from '../../lib/faults/progress/write-record.ts'
 import type { WriteTraffic } from './write-traffic.ts'
 
 interface Leadership {

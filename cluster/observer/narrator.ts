@@ -2,12 +2,12 @@
  * Tells the terminal of `skedia up` of each failover, and of a lost or regained quorum. Only a change of the
  * records wakes it, so it costs an idle cluster nothing.
  */
-import { messageOf } from '../../platform/assert.ts'
-import { sleep } from '../../platform/clock.ts'
-import type { Component, Platform } from '../../platform/platform.ts'
-import { TaskGroup } from '../../platform/tasks.ts'
-import { describeFailover, type Failover } from '../../trace/failovers.ts'
-import type { Tone } from '../../trace/wording.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { sleep } from '../../lib/platform/clock.ts'
+import type { Component, Platform } from '../../lib/platform/platform.ts'
+import { TaskGroup } from '../../lib/platform/tasks.ts'
+import { describeFailover, type Failover } from '../../lib/trace/failovers.ts'
+import type { Tone } from '../../lib/trace/wording.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
 import type { Supervisor } from '../supervisor/supervisor.ts'
 import { ElectionRecords } from './election-records.ts'

@@ -1,10 +1,10 @@
 /** Converts the supervisor's status into dashboard frames, and caches each process's last response. */
-import type { Fault, Frame, Member, MessageKind, Messages } from '../../dashboard/index.ts'
-import { actorsOf, type Impairment } from '../../faults/impairments/impairment.ts'
-import type { ActiveFault } from '../../faults/active/active-fault.ts'
-import type { ActiveFaults } from '../../faults/active/active-faults.ts'
-import { isMember, type Layout } from '../../faults/active/fault-target.ts'
-import { partitionedLinks } from '../../faults/active/wanted-state.ts'
+import type { Fault, Frame, Member, MessageKind, Messages } from '../dashboard/index.ts'
+import { actorsOf, type Impairment } from '../../lib/faults/impairments/impairment.ts'
+import type { ActiveFault } from '../../lib/faults/active/active-fault.ts'
+import type { ActiveFaults } from '../../lib/faults/active/active-faults.ts'
+import { isMember, type Layout } from '../../lib/faults/active/fault-target.ts'
+import { partitionedLinks } from '../../lib/faults/active/wanted-state.ts'
 import type { ClusterStatus, MemberRow } from '../supervisor/cluster-status.ts'
 import { type MemberDetail, memberStatusOf, type Observation } from '../supervisor/observation.ts'
 

@@ -1,8 +1,8 @@
 /** The observer's clients must measure a simulated store accurately and detect its violations. */
 import t from 'tap'
-import type { Failover } from '../../dashboard/index.ts'
+import type { Failover } from '../dashboard/index.ts'
 import { RegisterCheck } from '../../harness/real/register-check.ts'
-import { simIdentity } from '../../platform/sim/index.ts'
+import { simIdentity } from '../../lib/platform/sim/index.ts'
 import { createStoreClient, prefixEnd, type StoreClient } from '../../store/client/index.ts'
 import { bytes, ClusterFixture } from '../../store/cluster.fixture.ts'
 import { FailoverMeter } from './failover-meter.ts'

@@ -2,11 +2,11 @@
  * A continuous write probe with bounded storage. Each write has its own key, and `audit` verifies every
  * acknowledged write repeatedly until its key is deleted.
  */
-import type { TrafficReport, Write } from '../../dashboard/index.ts'
-import { WriteProbe } from '../../faults/progress/write-probe.ts'
-import type { Clock } from '../../platform/clock.ts'
+import type { TrafficReport, Write } from '../dashboard/index.ts'
+import { WriteProbe } from '../../lib/faults/progress/write-probe.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
 import type { StoreClient } from '../../store/client/index.ts'
-import { compareWithStored, type WriteRecord } from '../../faults/progress/write-record.ts'
+import { compareWithStored, type WriteRecord } from '../../lib/faults/progress/write-record.ts'
 import { putSequence, storedWritesOf } from '../store/sequence-writes.ts'
 import { encodeKey, numberMax, ScratchKeys, unlessUnavailable } from './scratch-keys.ts'
 

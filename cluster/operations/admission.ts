@@ -2,7 +2,7 @@
 import { type MachineRole, numberOf, numbersOfKind } from '../definition/cluster-file.ts'
 import { affecting, obstaclesIn, requireNoObstacle } from './obstacles.ts'
 import { firstUnused, nodesMax } from '../definition/cluster-plan.ts'
-import { CliError } from '../../component/cli-error.ts'
+import { CliError } from '../../lib/component/cli-error.ts'
 import { newAsidePath } from '../store/member-data.ts'
 import { requireSafe } from './changes/member-safety.ts'
 import { type Change, isChange, titleOf } from '../directory/intent.ts'

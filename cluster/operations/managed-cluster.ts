@@ -1,10 +1,10 @@
 /** A running cluster, as operations and background tasks inside its supervisor see it. */
-import { messageOf } from '../../platform/assert.ts'
-import { type Clock, pollingClock, sleep } from '../../platform/clock.ts'
-import { withAnySignal } from '../../platform/signals.ts'
-import { TaskGroup } from '../../platform/tasks.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { type Clock, pollingClock, sleep } from '../../lib/platform/clock.ts'
+import { withAnySignal } from '../../lib/platform/signals.ts'
+import { TaskGroup } from '../../lib/platform/tasks.ts'
 import { CertificateStore } from '../pki/certificate-store.ts'
-import { CliError, describeError } from '../../component/cli-error.ts'
+import { CliError, describeError } from '../../lib/component/cli-error.ts'
 import {
   type ClusterFile,
   clusterPaths,
@@ -17,7 +17,7 @@ import { writeConfiguration } from '../definition/configuration.ts'
 import type { ClusterPlatform } from '../host/cluster-platform.ts'
 import { certificateStoreOf } from '../machines/machine-client.ts'
 import { busyPorts, holderOf, portInUse } from '../host/ports.ts'
-import type { Problem } from '../../component/problem.ts'
+import type { Problem } from '../../lib/component/problem.ts'
 import type { Shell } from '../host/shell.ts'
 import { Supervisor } from '../supervisor/supervisor.ts'
 import { Journal, lockOperations } from '../directory/journal.ts'

@@ -1,8 +1,8 @@
 /** Finds the failed machines and injected faults that an operation could only wait for. Pure. */
-import { CliError, type Fix } from '../../component/cli-error.ts'
-import { describeRow, remedyFor } from '../../faults/active/commands.ts'
-import { describeProcess, parseTarget, processesOf, widened } from '../../faults/active/fault-target.ts'
-import { remedyOf } from '../../faults/targets.ts'
+import { CliError, type Fix } from '../../lib/component/cli-error.ts'
+import { describeRow, remedyFor } from '../../lib/faults/active/commands.ts'
+import { describeProcess, parseTarget, processesOf, widened } from '../../lib/faults/active/fault-target.ts'
+import { remedyOf } from '../../lib/faults/targets.ts'
 import type { ClusterFile } from '../definition/cluster-file.ts'
 import { machineOf } from '../definition/machine-list.ts'
 import { layoutOf } from '../definition/machines.ts'

@@ -2,14 +2,14 @@
  * Runs the operations that commands request, and continues those that a failure interrupted. The supervisor
  * loads this on first use.
  */
-import { valueAt } from '../../api/meta/json.ts'
-import { describeActive } from '../../faults/active/commands.ts'
+import { valueAt } from '../../lib/api/meta/json.ts'
+import { describeActive } from '../../lib/faults/active/commands.ts'
 import { affecting, obstaclesIn, requireNoObstacle } from './obstacles.ts'
-import { sometimes } from '../../platform/coverage.ts'
+import { sometimes } from '../../lib/platform/coverage.ts'
 import { numberOf } from '../definition/cluster-file.ts'
 import { removedError } from '../definition/machine-list.ts'
-import { CliError } from '../../component/cli-error.ts'
-import { quoted } from '../../platform/shell-words.ts'
+import { CliError } from '../../lib/component/cli-error.ts'
+import { quoted } from '../../lib/platform/shell-words.ts'
 import { nameFlag } from '../messages/hints.ts'
 import { admit } from './admission.ts'
 import { changeOperation } from './changes/change.ts'

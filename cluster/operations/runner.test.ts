@@ -1,6 +1,6 @@
 import t from 'tap'
-import { AssertionFailed } from '../../platform/assert.ts'
-import { SimWorld } from '../../platform/sim/index.ts'
+import { AssertionFailed } from '../../lib/platform/assert.ts'
+import { SimWorld } from '../../lib/platform/sim/index.ts'
 import { newEntry } from '../directory/journal.ts'
 import { runOperation } from './runner.ts'
 

@@ -7,13 +7,13 @@
  *
  * A crash can come between a step and its record, so every step must be safe to repeat.
  */
-import { assert, AssertionFailed, messageOf } from '../../platform/assert.ts'
-import { sleep } from '../../platform/clock.ts'
-import { sometimes } from '../../platform/coverage.ts'
-import { FilesError } from '../../platform/files.ts'
-import type { Platform } from '../../platform/platform.ts'
-import { stretchMs } from '../../platform/slowdown.ts'
-import { CliError, describeError, type Fix } from '../../component/cli-error.ts'
+import { assert, AssertionFailed, messageOf } from '../../lib/platform/assert.ts'
+import { sleep } from '../../lib/platform/clock.ts'
+import { sometimes } from '../../lib/platform/coverage.ts'
+import { FilesError } from '../../lib/platform/files.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
+import { stretchMs } from '../../lib/platform/slowdown.ts'
+import { CliError, describeError, type Fix } from '../../lib/component/cli-error.ts'
 import { fullDiskError } from '../messages/full-disk.ts'
 import { subjectOf, titleOf } from '../directory/intent.ts'
 import { type Entry, Journal, type Progress } from '../directory/journal.ts'

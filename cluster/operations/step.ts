@@ -1,5 +1,5 @@
 /** What a plan returns: a step to perform, or something to wait for. */
-import type { Fix } from '../../component/cli-error.ts'
+import type { Fix } from '../../lib/component/cli-error.ts'
 import type { Progress } from '../directory/journal.ts'
 
 export interface Step {

@@ -6,10 +6,10 @@
  * The lock orders operations; safety does not rest on it. A holder that was paused can perform one more step,
  * so the store validates every membership change itself.
  */
-import { sleep } from '../../platform/clock.ts'
-import { sometimes } from '../../platform/coverage.ts'
-import type { Platform } from '../../platform/platform.ts'
-import { TaskGroup } from '../../platform/tasks.ts'
+import { sleep } from '../../lib/platform/clock.ts'
+import { sometimes } from '../../lib/platform/coverage.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
+import { TaskGroup } from '../../lib/platform/tasks.ts'
 import { type StoreClient, StoreError } from '../../store/client/index.ts'
 import { isWorker } from '../definition/cluster-file.ts'
 import type { FoundCluster } from '../directory/location.ts'

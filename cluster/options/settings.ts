@@ -5,11 +5,11 @@ import {
   latestVersion,
   resolveFeatures,
   type Switches,
-} from '../../api/features.ts'
-import type { Files } from '../../platform/files.ts'
+} from '../../lib/api/features.ts'
+import type { Files } from '../../lib/platform/files.ts'
 import { absolute } from '../directory/location.ts'
 import type { Shell } from '../host/shell.ts'
-import { CliError } from '../../component/cli-error.ts'
+import { CliError } from '../../lib/component/cli-error.ts'
 import { defaultServiceCidr } from '../definition/address-ranges.ts'
 import type { AddressRanges, ClusterFile, ClusterSettings, NodeIdentity } from '../definition/cluster-file.ts'
 import { mapInputFiles } from '../definition/extra-args.ts'

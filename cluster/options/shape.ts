@@ -1,5 +1,5 @@
 /** Decides how many of each component a cluster has, from the options of `skedia up`. Pure. */
-import { CliError } from '../../component/cli-error.ts'
+import { CliError } from '../../lib/component/cli-error.ts'
 import type { ClusterFile, ClusterShape, EtcdEngine } from '../definition/cluster-file.ts'
 import { defaultShape } from '../definition/cluster-plan.ts'
 

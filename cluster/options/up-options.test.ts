@@ -1,5 +1,5 @@
 import t from 'tap'
-import { createNodePlatform } from '../../platform/node/platform.ts'
+import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import type { ClusterFile } from '../definition/cluster-file.ts'
 import { fakeShell } from '../testing/fakes.ts'
 import { resolveCluster, type UpOptions } from './up-options.ts'

@@ -1,12 +1,12 @@
 /** Combines the options of `skedia up` with the existing cluster's settings. */
 
-import { messageOf } from '../../platform/assert.ts'
-import { formatTime, sleep } from '../../platform/clock.ts'
-import { toHex } from '../../platform/hex.ts'
-import { loopDiskObstacle } from '../../platform/loop-disk.ts'
-import { NetworkError } from '../../platform/network.ts'
-import type { Platform } from '../../platform/platform.ts'
-import { CliError } from '../../component/cli-error.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { formatTime, sleep } from '../../lib/platform/clock.ts'
+import { toHex } from '../../lib/platform/hex.ts'
+import { loopDiskObstacle } from '../../lib/platform/loop-disk.ts'
+import { NetworkError } from '../../lib/platform/network.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
+import { CliError } from '../../lib/component/cli-error.ts'
 import {
   type BackupSchedule,
   type ClusterFile,

@@ -2,16 +2,16 @@
  * Keeps the files in a cluster's `pki/` directory valid. A leaf certificate is reissued with a new key. A CA
  * certificate is reissued with its old name and key, so existing kubeconfigs keep working.
  */
-import { valueAt } from '../../api/meta/json.ts'
-import type { Files } from '../../platform/files.ts'
-import type { CertificateFacts } from '../../platform/node/certificate-check.ts'
-import type { IssuedCertificate } from '../../platform/node/certificates.ts'
+import { valueAt } from '../../lib/api/meta/json.ts'
+import type { Files } from '../../lib/platform/files.ts'
+import type { CertificateFacts } from '../../lib/platform/node/certificate-check.ts'
+import type { IssuedCertificate } from '../../lib/platform/node/certificates.ts'
 import { type CaName, caNames, type CertificateSpec, planCertificates } from './certificate-plan.ts'
-import { CliError } from '../../component/cli-error.ts'
+import { CliError } from '../../lib/component/cli-error.ts'
 import { type ClusterFile, clusterPaths, isWorker } from '../definition/cluster-file.ts'
 import type { ClusterPlatform, X509 } from '../host/cluster-platform.ts'
 import { applyRotation, bundleOf, entriesOf } from './rotation-file.ts'
-import { quoted } from '../../platform/shell-words.ts'
+import { quoted } from '../../lib/platform/shell-words.ts'
 
 export interface CertificateFault {
   readonly name: string

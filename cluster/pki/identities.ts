@@ -1,10 +1,10 @@
 /** Reads TLS identities from PEM files. */
-import type { Files } from '../../platform/files.ts'
-import type { TlsIdentity } from '../../platform/network.ts'
-import type { Platform } from '../../platform/platform.ts'
+import type { Files } from '../../lib/platform/files.ts'
+import type { TlsIdentity } from '../../lib/platform/network.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 import type { CaName } from './certificate-plan.ts'
 import { type ClusterFile, clusterPaths, isWorker } from '../definition/cluster-file.ts'
-import { type IdentityFiles, liveIdentity, readIdentity } from '../../component/live-identity.ts'
+import { type IdentityFiles, liveIdentity, readIdentity } from '../../lib/component/live-identity.ts'
 
 /** The identity of that name in a cluster's `pki/`. */
 export function clusterIdentity(files: Files, dir: string, name: string, ca: CaName = 'ca'): TlsIdentity {

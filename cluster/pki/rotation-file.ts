@@ -5,7 +5,7 @@
  * A public file such as `ca.crt` then has several entries, with a blank line between them. The first belongs
  * to the private key.
  */
-import type { Files } from '../../platform/files.ts'
+import type { Files } from '../../lib/platform/files.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
 import { isBefore, type RotationGoal, type RotationProgress } from '../definition/rotation-goal.ts'
 import type { X509 } from '../host/cluster-platform.ts'

@@ -1,6 +1,6 @@
 import type { Profiler } from 'node:inspector'
 import t from 'tap'
-import type { CpuTime, Recording } from '../../platform/node/profiling/recorder.ts'
+import type { CpuTime, Recording } from '../../lib/platform/node/profiling/recorder.ts'
 import { findingsOf } from './findings.ts'
 
 function frameOf(text: string) {
@@ -30,9 +30,9 @@ function cpuLines(stacks: Readonly<Record<string, number>>, cpu?: CpuTime): read
 
 const member = {
   '(idle)': 100,
-  'pump@raft/driver/driver.ts > flush@raft/wal/wal.ts > sync@platform/node/disk.ts > fdatasync': 50,
-  'pump@raft/driver/driver.ts > put@store/mvcc/mvcc.ts > crc32c@platform/crc32c.ts': 30,
-  'pump@raft/driver/driver.ts > send@platform/node/network/frames.ts > writev': 15,
+  'pump@raft/driver/driver.ts > flush@raft/wal/wal.ts > sync@lib/platform/node/disk.ts > fdatasync': 50,
+  'pump@raft/driver/driver.ts > put@store/mvcc/mvcc.ts > crc32c@lib/platform/crc32c.ts': 30,
+  'pump@raft/driver/driver.ts > send@lib/platform/node/network/frames.ts > writev': 15,
   '(garbage collector)': 5,
 }
 
@@ -62,7 +62,7 @@ t.test('an idle process, and one that reports less about its CPU time, still hav
 
 t.test('the allocations of a built-in function count for its caller', async (t) => {
   const parse = { callFrame: frameOf('parse'), selfSize: 3e6, children: [] }
-  const decode = { callFrame: frameOf('decode@api/meta/codec.ts'), selfSize: 1e6, children: [parse] }
+  const decode = { callFrame: frameOf('decode@lib/api/meta/codec.ts'), selfSize: 1e6, children: [parse] }
   const head = { callFrame: frameOf('(root)'), selfSize: 0, children: [decode] }
   t.match(
     linesOf({ tool: 'heapprofiler', profile: { head } }).join('\n'),

@@ -1,7 +1,7 @@
 /** Summarizes a recording for the terminal. See `docs/tutorials/profiling.md`. */
-import type { DoctorProfile, Recording } from '../../platform/node/profiling/recorder.ts'
-import { cpuStacks, heapStacks, type Stack, weightOf } from '../../platform/node/profiling/stacks.ts'
-import { counted, duration } from '../../trace/wording.ts'
+import type { DoctorProfile, Recording } from '../../lib/platform/node/profiling/recorder.ts'
+import { cpuStacks, heapStacks, type Stack, weightOf } from '../../lib/platform/node/profiling/stacks.ts'
+import { counted, duration } from '../../lib/trace/wording.ts'
 import { functionOf, partOf } from './parts.ts'
 
 /** What a process did during a recording. Its costs are divided by `count`. */

@@ -1,11 +1,11 @@
 /** The API client of the built-in loads. It retries nothing, so each time is that of one request. */
-import { sleep } from '../../platform/clock.ts'
-import { formatAddress } from '../../platform/network.ts'
-import type { Platform } from '../../platform/platform.ts'
+import { sleep } from '../../lib/platform/clock.ts'
+import { formatAddress } from '../../lib/platform/network.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 import { type ProcessSpec, portOf } from '../definition/cluster-file.ts'
 import { endpointOf } from '../definition/configuration.ts'
 import type { FoundCluster } from '../directory/location.ts'
-import { fetchText, readWatch } from '../../platform/http-text.ts'
+import { fetchText, readWatch } from '../../lib/platform/http-text.ts'
 import { clusterIdentity } from '../pki/identities.ts'
 
 export interface LoadApi {

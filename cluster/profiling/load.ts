@@ -1,6 +1,6 @@
 /** Runs a workload from concurrent clients, each of which starts an operation when its last one has ended. */
-import { messageOf } from '../../platform/assert.ts'
-import { type Clock, sleep } from '../../platform/clock.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { type Clock, sleep } from '../../lib/platform/clock.ts'
 
 export interface Workload {
   readonly description: string

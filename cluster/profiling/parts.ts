@@ -1,20 +1,20 @@
 /** Says which part of Skedia, and which function, a call stack counts for. */
-import { sourceRoot } from '../../platform/node/profiling/source-names.ts'
-import type { Stack } from '../../platform/node/profiling/stacks.ts'
+import { sourceRoot } from '../../lib/platform/node/profiling/source-names.ts'
+import type { Stack } from '../../lib/platform/node/profiling/stacks.ts'
 
 type Frame = Stack['frames'][number]
 
 /** The first match applies. System calls and helpers match nothing, so they count for their caller. */
 const parts = Object.entries({
   'TLS and HTTP':
-    /^(platform\/(http2|node\/network)\/|node_modules\/ws\/|node:(_http|_tls|net$|internal\/(http|tls|stream_base)))/,
+    /^(lib\/platform\/(connections\/http2|node\/network)\/|node_modules\/ws\/|node:(_http|_tls|net$|internal\/(http|tls|stream_base)))/,
   codecs:
-    /codec\.ts$|protobuf|^(node_modules\/(msgpackr|yaml)\/|api\/meta\/(json-text|yaml)|apiserver\/(verbs\/encode|storage\/stored-object)|store\/(native|etcd)-protocol)/,
+    /codec\.ts$|protobuf|^(node_modules\/(msgpackr|yaml)\/|lib\/api\/meta\/(json-text|yaml)|apiserver\/(verbs\/encode|storage\/stored-object)|store\/(native|etcd)-protocol)/,
   'metrics and logs': /metrics\.ts$|^node_modules\/pino\//,
   'authentication and authorization': /^apiserver\/auth[nz]\//,
   'flow control': /^apiserver\/pipeline\/fairness\//,
   admission: /^apiserver\/admission\//,
-  'patches and managed fields': /^api\/meta\/(patch\/|managed-fields)/,
+  'patches and managed fields': /^lib\/api\/meta\/(patch\/|managed-fields)/,
   'defaults and validation': /^apiserver\/registry\//,
   watches: /^(apiserver\/(cacher\/|verbs\/watch)|store\/watch\/)/,
   'store client': /^(apiserver\/storage|store\/client)\//,
@@ -23,11 +23,11 @@ const parts = Object.entries({
   LevelDB: /^(store\/(backend|records)|node_modules\/[\w-]*level)\//,
   MVCC: /^store\/(mvcc|txn\/read-range|machine|compaction|lease)\b/,
   'request handling': /^(apiserver|store\/server)\//,
-  'API client and informers': /^client\//,
-  controllers: /^(controllers|cloud)\//,
+  'API client and informers': /^lib\/client\//,
+  controllers: /^controllers\//,
   scheduling: /^scheduler\//,
   kubelet: /^kubelet\//,
-  'proxy and DNS': /^(proxy|dns)\//,
+  'proxy and DNS': /^addons\//,
 })
 
 /** The part of the innermost frame that has one. */
@@ -48,9 +48,9 @@ export function functionOf({ frames }: Stack): string {
   return [leaf, caller].flatMap((frame) => (frame ? nameOf(frame) : [])).join(' in ')
 }
 
-/** All I/O passes through `platform/` and `faults/`, so their frames do not tell what it was for. */
+/** All I/O passes through `lib/platform/` and `lib/faults/`, so their frames do not tell what it was for. */
 function isComponent(frame: Frame): boolean {
-  return frame.url.endsWith('.ts') && !/^(platform|faults)\//.test(fileOf(frame))
+  return frame.url.endsWith('.ts') && !/^lib\/(platform|faults)\//.test(fileOf(frame))
 }
 
 function nameOf(frame: Frame): string {

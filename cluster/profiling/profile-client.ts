@@ -1,10 +1,10 @@
 /** Requests a profile from the health endpoint of a running process. */
-import { deadlinesMs } from '../../platform/liveness.ts'
-import type { ClinicTool, Recording } from '../../platform/node/profiling/recorder.ts'
-import { SourceNames } from '../../platform/node/profiling/source-names.ts'
-import type { Platform } from '../../platform/platform.ts'
-import type { TimelineEvents } from '../../platform/timeline.ts'
-import { fetchText } from '../../platform/http-text.ts'
+import { deadlinesMs } from '../../lib/platform/liveness.ts'
+import type { ClinicTool, Recording } from '../../lib/platform/node/profiling/recorder.ts'
+import { SourceNames } from '../../lib/platform/node/profiling/source-names.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
+import type { TimelineEvents } from '../../lib/platform/timeline.ts'
+import { fetchText } from '../../lib/platform/http-text.ts'
 
 interface ProfileRequest {
   readonly healthUrl: string

@@ -2,11 +2,11 @@
  * The built-in load of `skedia profile`. It is safe on a cluster in use: it writes only under its own key
  * prefix or namespace, and its pods never start a container. The scheduler's load has its own Node objects.
  */
-import type { Platform } from '../../platform/platform.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 import type { ProcessKind, ProcessSpec } from '../definition/cluster-file.ts'
 import type { FoundCluster } from '../directory/location.ts'
 import { openStoreOf } from '../store/open-store.ts'
-import { inertPodSpec } from '../../faults/progress/progress-probe.ts'
+import { inertPodSpec } from '../../lib/faults/progress/progress-probe.ts'
 import { type LoadApi, newLoadName, openLoadApi } from './load-api.ts'
 import type { Workload } from './load.ts'
 import { openStoreWorkload, type StoreScenario } from './store-workloads.ts'

@@ -1,6 +1,6 @@
 /** How processes on the host reach the nodes and pods of a rootless cluster, to which it has no route. */
-import { type Tunnel, withTunnel } from '../../platform/node/network/tunnel.ts'
-import type { Platform } from '../../platform/platform.ts'
+import { type Tunnel, withTunnel } from '../../lib/platform/node/network/tunnel.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
 import type { FoundCluster } from '../directory/location.ts'
 

@@ -1,6 +1,6 @@
 import t from 'tap'
-import { createNodePlatform } from '../../platform/node/platform.ts'
-import { ProcessError, type Processes } from '../../platform/processes.ts'
+import { createNodePlatform } from '../../lib/platform/node/platform.ts'
+import { ProcessError, type Processes } from '../../lib/platform/processes.ts'
 import { FakeFiles } from '../testing/fakes.ts'
 import { userScopeCommand } from './virtual-host.ts'
 

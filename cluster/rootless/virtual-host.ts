@@ -5,11 +5,11 @@
  * An idle process holds the namespaces, so containers survive a crash of the supervisor. `run/enter` is a
  * script that runs a command inside. The PID namespace is the host's, so pids mean the same on both sides.
  */
-import { sleep } from '../../platform/clock.ts'
-import type { Files } from '../../platform/files.ts'
-import { type Processes, systemDirectories } from '../../platform/processes.ts'
+import { sleep } from '../../lib/platform/clock.ts'
+import type { Files } from '../../lib/platform/files.ts'
+import { type Processes, systemDirectories } from '../../lib/platform/processes.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
-import { quoted } from '../../platform/shell-words.ts'
+import { quoted } from '../../lib/platform/shell-words.ts'
 import { type Command, runTool, tryTool } from '../host/network-tools.ts'
 import { holdUserNamespace, type NamespacePlatform } from '../host/user-namespace.ts'
 

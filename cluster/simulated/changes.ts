@@ -6,11 +6,11 @@
  * - a disturbance if a failure detector may have to react to it;
  * - otherwise a change, which polling loops must see.
  */
-import { termRecordOf } from '../../api/coordination/leader-term.ts'
-import { trusted } from '../../api/meta/json.ts'
-import type { Lease } from '../../api/types.ts'
-import type { EventLoop } from '../../platform/sim/event-loop.ts'
-import { decodeText } from '../../platform/text-encoding.ts'
+import { termRecordOf } from '../../lib/api/coordination/leader-term.ts'
+import { trusted } from '../../lib/api/meta/json.ts'
+import type { Lease } from '../../lib/api/types.ts'
+import type { EventLoop } from '../../lib/platform/sim/event-loop.ts'
+import { decodeText } from '../../lib/platform/text-encoding.ts'
 import type { StoreClient, TxnRequest } from '../../store/client/index.ts'
 
 const ownLease =

@@ -1,17 +1,17 @@
 /** Starts the components above the store in a simulation. Each runs on a host with the same name. */
-import type { Features } from '../../api/features.ts'
+import type { Features } from '../../lib/api/features.ts'
 import { type Apiserver, type ApiserverConfig, startApiserver } from '../../apiserver/index.ts'
 import {
   type ApiClient,
   createAccountClients,
   createApiClient,
   type PooledApiClient,
-} from '../../client/index.ts'
+} from '../../lib/client/index.ts'
 import { type ControllerManagerConfig, startControllerManager } from '../../controllers/index.ts'
 import { createFakeNodeHost, type NodeHost, startKubelet } from '../../kubelet/index.ts'
-import type { Address, TlsIdentity } from '../../platform/network.ts'
-import type { Component, Platform } from '../../platform/platform.ts'
-import { simIdentity, simTokenKey } from '../../platform/sim/index.ts'
+import type { Address, TlsIdentity } from '../../lib/platform/network.ts'
+import type { Component, Platform } from '../../lib/platform/platform.ts'
+import { simIdentity, simTokenKey } from '../../lib/platform/sim/index.ts'
 import { startScheduler } from '../../scheduler/index.ts'
 
 /** A process, and the names of the apiservers that it may use. */

@@ -1,8 +1,8 @@
 /** Clients with the administrator's credentials, each open for the duration of one callback. */
-import { type ApiClient, createApiClient } from '../../client/index.ts'
-import { messageOf } from '../../platform/assert.ts'
-import type { GrpcChannel } from '../../platform/grpc.ts'
-import type { Platform } from '../../platform/platform.ts'
+import { type ApiClient, createApiClient } from '../../lib/client/index.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import type { GrpcChannel } from '../../lib/platform/grpc.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 import { clusterCalls, type ClusterCalls, clusterIdOf, type ListedMember } from '../../store/index.ts'
 import { storeTokenOf } from '../definition/cluster-file.ts'
 import { endpointOf } from '../definition/configuration.ts'

@@ -2,9 +2,9 @@
  * An external etcd as the store. Skedia uses and monitors it, but never starts, stops or injects faults into
  * it.
  */
-import type { Files } from '../../platform/files.ts'
-import type { Address, TlsIdentity } from '../../platform/network.ts'
-import type { Platform } from '../../platform/platform.ts'
+import type { Files } from '../../lib/platform/files.ts'
+import type { Address, TlsIdentity } from '../../lib/platform/network.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 import type { MemberStatus, StoreClient } from '../../store/client/index.ts'
 import type { EtcdEngine } from '../definition/cluster-file.ts'
 import {

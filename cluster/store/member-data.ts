@@ -1,7 +1,7 @@
 /** The data directories of stopped members. Old data is moved aside, never deleted. */
-import { formatTime, sleep } from '../../platform/clock.ts'
-import type { DiskFile } from '../../platform/disk.ts'
-import type { Platform } from '../../platform/platform.ts'
+import { formatTime, sleep } from '../../lib/platform/clock.ts'
+import type { DiskFile } from '../../lib/platform/disk.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 import type { ByteSource, OfflineMember } from '../../store/index.ts'
 import { clusterPaths, storeTokenOf } from '../definition/cluster-file.ts'
 import type { FoundCluster } from '../directory/location.ts'

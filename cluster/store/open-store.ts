@@ -1,5 +1,5 @@
 /** Opens an administrator's client of a cluster's store. */
-import type { Platform } from '../../platform/platform.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 import { createStoreClient, type StoreClient } from '../../store/client/index.ts'
 import type { FoundCluster } from '../directory/location.ts'
 import { renewingIdentity } from '../pki/identities.ts'

@@ -1,5 +1,5 @@
 /** The store writes of a `WriteProbe`. Each has its own key, whose version shows how often it applied. */
-import type { StoredWrite } from '../../faults/progress/write-record.ts'
+import type { StoredWrite } from '../../lib/faults/progress/write-record.ts'
 import type { CallOptions, RangeResponse, StoreClient } from '../../store/client/index.ts'
 
 export function putSequence(

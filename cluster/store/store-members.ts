@@ -1,7 +1,7 @@
 /**
  * The store members of a cluster: their addresses, and the flags that tell a member which cluster it is in.
  */
-import type { Address } from '../../platform/network.ts'
+import type { Address } from '../../lib/platform/network.ts'
 import type { LogEnd } from '../../store/index.ts'
 import {
   type ClusterFile,

@@ -2,8 +2,8 @@
  * The objects that a cluster has without an add-on. Missing ones are created; existing ones are never
  * modified.
  */
-import { admissionFailureHeader } from '../../api/admissionregistration/admission-failure.ts'
-import type { Status } from '../../api/types.ts'
+import { admissionFailureHeader } from '../../lib/api/admissionregistration/admission-failure.ts'
+import type { Status } from '../../lib/api/types.ts'
 import { type ClusterFile, isWorker } from '../definition/cluster-file.ts'
 import type { AdminRequest } from './admin-requests.ts'
 

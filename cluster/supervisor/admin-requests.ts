@@ -1,7 +1,7 @@
 /** Requests to the cluster's API with the administrator's certificate. */
-import { fetchText } from '../../platform/http-text.ts'
-import type { HttpClient } from '../../platform/network.ts'
-import type { Platform } from '../../platform/platform.ts'
+import { fetchText } from '../../lib/platform/http-text.ts'
+import type { HttpClient } from '../../lib/platform/network.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 import { endpointOf } from '../definition/configuration.ts'
 import type { FoundCluster } from '../directory/location.ts'
 import { clusterIdentity } from '../pki/identities.ts'

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { ServerWorld } from '../../apiserver/server.fixture.ts'
-import { defined } from '../../platform/assert.ts'
+import { defined } from '../../lib/platform/assert.ts'
 import { findProblem } from './admission-check.ts'
 
 const api = '/apis/admissionregistration.k8s.io/v1'

@@ -7,17 +7,17 @@
 import {
   type AdmissionFailure,
   admissionFailureHeader,
-} from '../../api/admissionregistration/admission-failure.ts'
-import { stretched } from '../../platform/slowdown.ts'
-import { DeadlineExceeded } from '../../platform/clock.ts'
-import { fetchText } from '../../platform/http-text.ts'
-import { deadlinesMs } from '../../platform/liveness.ts'
-import { NetworkError } from '../../platform/network.ts'
-import type { Platform } from '../../platform/platform.ts'
+} from '../../lib/api/admissionregistration/admission-failure.ts'
+import { stretched } from '../../lib/platform/slowdown.ts'
+import { DeadlineExceeded } from '../../lib/platform/clock.ts'
+import { fetchText } from '../../lib/platform/http-text.ts'
+import { deadlinesMs } from '../../lib/platform/liveness.ts'
+import { NetworkError } from '../../lib/platform/network.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 import { isWorker } from '../definition/cluster-file.ts'
 import { endpointOf } from '../definition/configuration.ts'
 import type { FoundCluster } from '../directory/location.ts'
-import type { Problem } from '../../component/problem.ts'
+import type { Problem } from '../../lib/component/problem.ts'
 import { clusterIdentity } from '../pki/identities.ts'
 import type { ClusterStatus } from './cluster-status.ts'
 

@@ -1,7 +1,7 @@
 /** The side of a component whose detached supervisor has died; see `watchdog.ts`. */
-import { silencesMs } from '../../platform/liveness.ts'
-import { adoptProcess } from '../../platform/node/process-table.ts'
-import type { Platform } from '../../platform/platform.ts'
+import { silencesMs } from '../../lib/platform/liveness.ts'
+import { adoptProcess } from '../../lib/platform/node/process-table.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
 import { readControlFile } from '../directory/control-file.ts'
 import { findChildren, watchdogName } from '../host/orphans.ts'

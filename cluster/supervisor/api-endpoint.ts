@@ -2,7 +2,7 @@
  * The cluster's only load balancer. It runs in the supervisor's process, so kubectl's address stays open
  * while any supervised process is killed, paused or restarted.
  */
-import type { Component, Platform } from '../../platform/platform.ts'
+import type { Component, Platform } from '../../lib/platform/platform.ts'
 import { isWorker, portOf, processesOfKind } from '../definition/cluster-file.ts'
 import { portBlockSize } from '../definition/cluster-plan.ts'
 import { controlPlaneOf } from '../definition/machine-list.ts'

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { renderStatus } from '../../cli/output/status-text.ts'
-import type { Impairment } from '../../faults/impairments/impairment.ts'
+import type { Impairment } from '../../lib/faults/impairments/impairment.ts'
 import type { MemberStatus } from '../../store/client/index.ts'
 import type { SilentPeers } from '../../store/startup/peer-probes.ts'
 import { planCluster } from '../definition/cluster-plan.ts'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { createNodePlatform } from '../../platform/node/platform.ts'
+import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { refusalOf } from './control-guard.ts'
 
 const { crypto } = createNodePlatform({ component: 'test', logLevel: 'silent' })

@@ -3,10 +3,10 @@
  * loopback, so `Host` is checked against DNS rebinding and `Origin` against cross-site requests. Any port
  * number is accepted, so that `ssh -L` works.
  */
-import { pageFiles } from '../../dashboard/page-files.ts'
-import type { Crypto } from '../../platform/crypto.ts'
-import { toHex } from '../../platform/hex.ts'
-import type { HttpRequest } from '../../platform/network.ts'
+import { pageFiles } from '../dashboard/page-files.ts'
+import type { Crypto } from '../../lib/platform/crypto.ts'
+import { toHex } from '../../lib/platform/hex.ts'
+import type { HttpRequest } from '../../lib/platform/network.ts'
 
 /** Undefined if the request is allowed. */
 export function refusalOf(

@@ -1,11 +1,11 @@
 /** Reads the requests of the control port and of the machine API, and writes their responses. */
-import { type Action, actions } from '../../faults/actions.ts'
-import type { GroupNames } from '../../faults/active/partition.ts'
-import { flawOf, type UntimedFault } from '../../faults/fault.ts'
-import { messageOf } from '../../platform/assert.ts'
-import { readText } from '../../platform/http-text.ts'
-import type { HttpRequest, HttpResponse } from '../../platform/network.ts'
-import { CliError } from '../../component/cli-error.ts'
+import { type Action, actions } from '../../lib/faults/actions.ts'
+import type { GroupNames } from '../../lib/faults/active/partition.ts'
+import { flawOf, type UntimedFault } from '../../lib/faults/fault.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { readText } from '../../lib/platform/http-text.ts'
+import type { HttpRequest, HttpResponse } from '../../lib/platform/network.ts'
+import { CliError } from '../../lib/component/cli-error.ts'
 
 const requestBytesMax = 64 * 1024
 

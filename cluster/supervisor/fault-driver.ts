@@ -1,14 +1,14 @@
 /** Brings a supervisor's processes to the state that its list of faults wants. */
-import type { ActiveFault, AimedFault } from '../../faults/active/active-fault.ts'
-import type { FaultDriver } from '../../faults/active/active-faults.ts'
-import { type FaultTarget, isOnNode, type Layout } from '../../faults/active/fault-target.ts'
-import { admitWithSimulatedPods, killSimulatedPods, lookUpUid } from '../../faults/active/pods.ts'
-import { type WantedState, wantedState } from '../../faults/active/wanted-state.ts'
-import type { FaultPortRequest } from '../../faults/impairments/fault-port.ts'
-import { PortSender, type Share } from '../../faults/impairments/port-sender.ts'
-import { FaultRefused } from '../../faults/refusal.ts'
-import type { HttpClient } from '../../platform/network.ts'
-import type { Component, Platform } from '../../platform/platform.ts'
+import type { ActiveFault, AimedFault } from '../../lib/faults/active/active-fault.ts'
+import type { FaultDriver } from '../../lib/faults/active/active-faults.ts'
+import { type FaultTarget, isOnNode, type Layout } from '../../lib/faults/active/fault-target.ts'
+import { admitWithSimulatedPods, killSimulatedPods, lookUpUid } from '../../lib/faults/active/pods.ts'
+import { type WantedState, wantedState } from '../../lib/faults/active/wanted-state.ts'
+import type { FaultPortRequest } from '../../lib/faults/impairments/fault-port.ts'
+import { PortSender, type Share } from '../../lib/faults/impairments/port-sender.ts'
+import { FaultRefused } from '../../lib/faults/refusal.ts'
+import type { HttpClient } from '../../lib/platform/network.ts'
+import type { Component, Platform } from '../../lib/platform/platform.ts'
 import {
   type ClusterFile,
   processesOfKind,

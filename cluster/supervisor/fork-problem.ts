@@ -5,8 +5,8 @@
  * `skedia recover`: the histories have used the same revisions for different objects, so every watcher must
  * list again, which replacing the member would not achieve.
  */
-import type { Fix } from '../../component/cli-error.ts'
-import type { Problem } from '../../component/problem.ts'
+import type { Fix } from '../../lib/component/cli-error.ts'
+import type { Problem } from '../../lib/component/problem.ts'
 import { memberStatusOf, type Observation } from './observation.ts'
 import { diagnoseQuorum, isForked } from './quorum-diagnosis.ts'
 

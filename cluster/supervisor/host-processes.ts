@@ -1,7 +1,7 @@
 /** Describes a cluster's processes for their mirror pods in kube-system. Pure. */
-import type { ContainerState } from '../../api/types.ts'
+import type { ContainerState } from '../../lib/api/types.ts'
 import type { HostProcess } from '../../kubelet/index.ts'
-import { formatTime } from '../../platform/clock.ts'
+import { formatTime } from '../../lib/platform/clock.ts'
 import {
   type ClusterFile,
   clusterPaths,

@@ -1,8 +1,8 @@
 /** The logs of a cluster's processes: one JSON line per event in `logs/<process>.log`. */
-import { fieldOf } from '../../api/meta/json.ts'
-import { parseTime } from '../../platform/clock.ts'
-import type { Files } from '../../platform/files.ts'
-import type { Platform } from '../../platform/platform.ts'
+import { fieldOf } from '../../lib/api/meta/json.ts'
+import { parseTime } from '../../lib/platform/clock.ts'
+import type { Files } from '../../lib/platform/files.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 import type { Observation } from './observation.ts'
 
 /** A larger log is rotated to `<name>.log.1`. */

@@ -5,15 +5,20 @@
  * relay's token is therefore published on the mirror pods, where only those who may read pods in kube-system
  * find it.
  */
-import { messageOf } from '../../platform/assert.ts'
-import type { Crypto } from '../../platform/crypto.ts'
-import { toHex } from '../../platform/hex.ts'
-import { type HttpClient, type HttpRequest, type HttpResponse, NetworkError } from '../../platform/network.ts'
-import type { Component, Platform } from '../../platform/platform.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import type { Crypto } from '../../lib/platform/crypto.ts'
+import { toHex } from '../../lib/platform/hex.ts'
+import {
+  type HttpClient,
+  type HttpRequest,
+  type HttpResponse,
+  NetworkError,
+} from '../../lib/platform/network.ts'
+import type { Component, Platform } from '../../lib/platform/platform.ts'
 import type { ClusterFile, ProcessSpec } from '../definition/cluster-file.ts'
 import { metricsRelayPortOf, portBlockSize } from '../definition/cluster-plan.ts'
 import { healthTimeoutMs, healthUrl } from '../health/health-client.ts'
-import { fetchText } from '../../platform/http-text.ts'
+import { fetchText } from '../../lib/platform/http-text.ts'
 import { holderOf, portInUse } from '../host/ports.ts'
 
 export interface RelaySource {

@@ -1,6 +1,6 @@
 /** Labels the Nodes of control-plane machines, as kubeadm does. A kubelet may not give itself a role. */
-import type { Node } from '../../api/types.ts'
-import type { Log } from '../../platform/log.ts'
+import type { Node } from '../../lib/api/types.ts'
+import type { Log } from '../../lib/platform/log.ts'
 import type { ClusterFile } from '../definition/cluster-file.ts'
 import { machinesOf } from '../definition/machines.ts'
 import { nodeNameOf } from '../definition/node-identity.ts'

@@ -1,7 +1,7 @@
 /** The state of one process: as the supervisor sees it, and as its health endpoint reports it. */
 import type { MemberStatus } from '../../store/client/index.ts'
-import type { HealthStatus } from '../../component/health-server.ts'
-import type { Impairment } from '../../faults/impairments/impairment.ts'
+import type { HealthStatus } from '../../lib/component/health-server.ts'
+import type { Impairment } from '../../lib/faults/impairments/impairment.ts'
 import type { ProcessView } from '../host/supervised-process.ts'
 import type { MemberDetail } from '../../store/startup/member-detail.ts'
 

@@ -2,15 +2,15 @@
  * Judges a validation whose evaluation has failed for one pod. That alone is no defect: a rule such as
  * `object.spec.securityContext.runAsNonRoot` denies a pod without the field by failing, and admits others.
  */
-import { namedResources, typeWarnings } from '../../api/admissionregistration/type-checking.ts'
-import { definitionType } from '../../api/cel/definition-type.ts'
-import { CompileError } from '../../api/cel/errors.ts'
-import type { Expression } from '../../api/cel/expression.ts'
-import { parseExpression } from '../../api/cel/parser.ts'
-import { compile } from '../../api/cel/program.ts'
-import { type CelType, dyn } from '../../api/cel/types.ts'
-import { pods } from '../../api/core/pod.ts'
-import type { ValidatingAdmissionPolicy } from '../../api/types.ts'
+import { namedResources, typeWarnings } from '../../lib/api/admissionregistration/type-checking.ts'
+import { definitionType } from '../../lib/api/cel/definition-type.ts'
+import { CompileError } from '../../lib/api/cel/errors.ts'
+import type { Expression } from '../../lib/api/cel/expression.ts'
+import { parseExpression } from '../../lib/api/cel/parser.ts'
+import { compile } from '../../lib/api/cel/program.ts'
+import { type CelType, dyn } from '../../lib/api/cel/types.ts'
+import { pods } from '../../lib/api/core/pod.ts'
+import type { ValidatingAdmissionPolicy } from '../../lib/api/types.ts'
 
 /** `proven`: it fails for every pod. `likely`: it is only for pods, and does not fit their type. Pure. */
 export function defectOf(policy: ValidatingAdmissionPolicy, index: number): 'proven' | 'likely' | 'none' {

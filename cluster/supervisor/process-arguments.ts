@@ -2,8 +2,8 @@
  * Builds each process's command line. Pure. The flags are those of the upstream components, so the same
  * commands work without a supervisor.
  */
-import { machineLabel } from '../../api/storage/csi-calls.ts'
-import { formatAddress } from '../../platform/network.ts'
+import { machineLabel } from '../../lib/api/storage/csi-calls.ts'
+import { formatAddress } from '../../lib/platform/network.ts'
 import {
   type ClusterFile,
   type ClusterPaths,

@@ -5,13 +5,13 @@
  * A process that exits `failuresMax` times in a row is reported as missing instead, so that one broken member
  * does not block the others.
  */
-import { sleep } from '../../platform/clock.ts'
-import type { HttpClient, TlsIdentity } from '../../platform/network.ts'
-import type { Platform } from '../../platform/platform.ts'
+import { sleep } from '../../lib/platform/clock.ts'
+import type { HttpClient, TlsIdentity } from '../../lib/platform/network.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 import { type ClusterFile, isWorker, type ProcessKind } from '../definition/cluster-file.ts'
 import { endpointOf } from '../definition/configuration.ts'
 import { etcdReadyText } from '../store/etcd-engine.ts'
-import { fetchText } from '../../platform/http-text.ts'
+import { fetchText } from '../../lib/platform/http-text.ts'
 import { memberStatusOf, type Observation } from './observation.ts'
 import { idleStopwatch } from '../host/start-deadline.ts'
 import { failuresMax } from '../host/supervised-process.ts'

@@ -2,7 +2,7 @@
 import type { MachineRecord, MachineRole, Registry } from '../definition/cluster-file.ts'
 import type { RotationProgress } from '../definition/rotation-goal.ts'
 import type { EtcdEndpointView } from '../store/etcd-engine.ts'
-import type { Problem } from '../../component/problem.ts'
+import type { Problem } from '../../lib/component/problem.ts'
 import type { Observation } from './observation.ts'
 
 export interface JoinedMachineRow {

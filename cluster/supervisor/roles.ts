@@ -1,9 +1,9 @@
-/** Applies the resolver of `faults/targets.ts` to a cluster of real processes. Pure. */
-import { CliError } from '../../component/cli-error.ts'
-import { isRole, type Replica, resolveTargets } from '../../faults/targets.ts'
-import { UnsupportedFault } from '../../faults/target.ts'
-import { parseTarget } from '../../faults/active/fault-target.ts'
-import { FaultRefused } from '../../faults/refusal.ts'
+/** Applies the resolver of `lib/faults/targets.ts` to a cluster of real processes. Pure. */
+import { CliError } from '../../lib/component/cli-error.ts'
+import { isRole, type Replica, resolveTargets } from '../../lib/faults/targets.ts'
+import { UnsupportedFault } from '../../lib/faults/target.ts'
+import { parseTarget } from '../../lib/faults/active/fault-target.ts'
+import { FaultRefused } from '../../lib/faults/refusal.ts'
 import type { ClusterFile } from '../definition/cluster-file.ts'
 import { nodeIdOf } from '../definition/node-identity.ts'
 import type { ClusterStatus } from './cluster-status.ts'

@@ -2,12 +2,12 @@
  * A real machine that loses power is silent. The host's kernel would instead close the connections of its
  * processes, and refuse new ones.
  */
-import { deferred } from '../../platform/deferred.ts'
-import { withDeadline } from '../../platform/clock.ts'
-import { deadlinesMs } from '../../platform/liveness.ts'
-import { untilAborted } from '../../platform/signals.ts'
-import type { ByteConnection } from '../../platform/network.ts'
-import type { Component, Platform } from '../../platform/platform.ts'
+import { deferred } from '../../lib/platform/deferred.ts'
+import { withDeadline } from '../../lib/platform/clock.ts'
+import { deadlinesMs } from '../../lib/platform/liveness.ts'
+import { untilAborted } from '../../lib/platform/signals.ts'
+import type { ByteConnection } from '../../lib/platform/network.ts'
+import type { Component, Platform } from '../../lib/platform/platform.ts'
 import type { ProcessSpec } from '../definition/cluster-file.ts'
 
 /** Beyond this, the oldest connection is reset. Its client has usually given up long before. */

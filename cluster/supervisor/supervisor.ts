@@ -2,11 +2,11 @@
  * Keeps a cluster's processes running and injects faults into them. It runs inside `skedia up`; other
  * commands reach it through `control-server.ts`.
  */
-import { deepEqual } from '../../api/meta/json.ts'
-import { defined } from '../../platform/assert.ts'
-import type { Action } from '../../faults/actions.ts'
-import { type ActiveFault, processesUnder } from '../../faults/active/active-fault.ts'
-import { ActiveFaults } from '../../faults/active/active-faults.ts'
+import { deepEqual } from '../../lib/api/meta/json.ts'
+import { defined } from '../../lib/platform/assert.ts'
+import type { Action } from '../../lib/faults/actions.ts'
+import { type ActiveFault, processesUnder } from '../../lib/faults/active/active-fault.ts'
+import { ActiveFaults } from '../../lib/faults/active/active-faults.ts'
 import {
   act,
   describeActive,
@@ -14,17 +14,17 @@ import {
   nameOf,
   partition,
   remedyFor,
-} from '../../faults/active/commands.ts'
-import { type FaultTarget, isMember, parseTarget, processesOf } from '../../faults/active/fault-target.ts'
-import type { GroupNames } from '../../faults/active/partition.ts'
-import { partitionedLinks } from '../../faults/active/wanted-state.ts'
-import type { Timer } from '../../platform/clock.ts'
-import type { HttpClient } from '../../platform/network.ts'
-import type { Platform } from '../../platform/platform.ts'
-import type { ChildProcess } from '../../platform/processes.ts'
-import { slowdownMax, stretchMs } from '../../platform/slowdown.ts'
+} from '../../lib/faults/active/commands.ts'
+import { type FaultTarget, isMember, parseTarget, processesOf } from '../../lib/faults/active/fault-target.ts'
+import type { GroupNames } from '../../lib/faults/active/partition.ts'
+import { partitionedLinks } from '../../lib/faults/active/wanted-state.ts'
+import type { Timer } from '../../lib/platform/clock.ts'
+import type { HttpClient } from '../../lib/platform/network.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
+import type { ChildProcess } from '../../lib/platform/processes.ts'
+import { slowdownMax, stretchMs } from '../../lib/platform/slowdown.ts'
 import type { StoreClient } from '../../store/client/index.ts'
-import { CliError } from '../../component/cli-error.ts'
+import { CliError } from '../../lib/component/cli-error.ts'
 import {
   type ClusterFile,
   clusterPaths,
@@ -37,13 +37,13 @@ import {
 import { endpointOf } from '../definition/configuration.ts'
 import { type EtcdEndpointView, openEtcdEngine } from '../store/etcd-engine.ts'
 import { rethrowRefusal, targetsOf } from './roles.ts'
-import { isRole } from '../../faults/targets.ts'
+import { isRole } from '../../lib/faults/targets.ts'
 import { SupervisorDriver } from './fault-driver.ts'
 import { fetchHealth, healthTimeoutMs } from '../health/health-client.ts'
 import { clusterFlag } from '../messages/hints.ts'
 import { hostProcessesOf } from './host-processes.ts'
 import { machineOf, removedError } from '../definition/machine-list.ts'
-import type { Problem } from '../../component/problem.ts'
+import type { Problem } from '../../lib/component/problem.ts'
 import { commandLineOf, environmentOf } from './process-arguments.ts'
 import { isChange } from '../directory/intent.ts'
 import { type Entry, holdsMembers, Journal } from '../directory/journal.ts'

@@ -5,7 +5,7 @@
  * An election is only certain among a majority in which all reach each other: a member that alone reaches a
  * majority may have too short a log to get its votes. The result can therefore be too low, but not too high.
  */
-import type { Impairment } from '../../faults/impairments/impairment.ts'
+import type { Impairment } from '../../lib/faults/impairments/impairment.ts'
 
 /** With longer delays, a vote may not return within the election timeout. */
 const harmlessDelayMs = 100

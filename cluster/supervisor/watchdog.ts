@@ -5,15 +5,15 @@
  *     the input closes     the supervisor has died: the watchdog adopts its processes; see `take-over.ts`
  *     the input is silent  the watchdog kills a frozen supervisor, which closes the input
  */
-import { trusted } from '../../api/meta/json.ts'
-import { livenessClock, sleep } from '../../platform/clock.ts'
-import { backoffs, deadlinesMs, silencesMs } from '../../platform/liveness.ts'
-import { watchParent } from '../../platform/node/parent.ts'
-import type { Component, Platform } from '../../platform/platform.ts'
-import { isBusy } from '../../platform/processes.ts'
-import { stretched } from '../../platform/slowdown.ts'
+import { trusted } from '../../lib/api/meta/json.ts'
+import { livenessClock, sleep } from '../../lib/platform/clock.ts'
+import { backoffs, deadlinesMs, silencesMs } from '../../lib/platform/liveness.ts'
+import { watchParent } from '../../lib/platform/node/parent.ts'
+import type { Component, Platform } from '../../lib/platform/platform.ts'
+import { isBusy } from '../../lib/platform/processes.ts'
+import { stretched } from '../../lib/platform/slowdown.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
-import { canOpenFiles } from '../../component/descriptors.ts'
+import { canOpenFiles } from '../../lib/component/descriptors.ts'
 import type { Shell } from '../host/shell.ts'
 import { Journal } from '../directory/journal.ts'
 import { type ControlFile, readControlFile } from '../directory/control-file.ts'

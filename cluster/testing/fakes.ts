@@ -1,14 +1,14 @@
 /** Test fakes: a manual clock, in-memory files and scripted processes. */
-import type { Clock } from '../../platform/clock.ts'
-import { type FileStat, type Files, FilesError } from '../../platform/files.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
+import { type FileStat, type Files, FilesError } from '../../lib/platform/files.ts'
 import {
   type ChildProcess,
   ProcessError,
   type ProcessExit,
   type Processes,
   type SpawnOptions,
-} from '../../platform/processes.ts'
-import { treePath } from '../../platform/tree-path.ts'
+} from '../../lib/platform/processes.ts'
+import { treePath } from '../../lib/platform/tree-path.ts'
 import type { Shell } from '../host/shell.ts'
 
 /** A clock that only `advance` moves. Timers fire in deadline order. */

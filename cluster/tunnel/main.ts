@@ -1,8 +1,8 @@
 /** `skedia tunnel`: lets the control plane of a rootless cluster connect to its nodes and pods. */
-import { serveTunnel } from '../../platform/node/network/tunnel.ts'
-import { addComponentFlags, type ComponentFlags } from '../../component/component-flags.ts'
-import { runComponent } from '../../component/run-component.ts'
-import { type ComponentPlatform, parseFlags } from '../../component/entry-point.ts'
+import { serveTunnel } from '../../lib/platform/node/network/tunnel.ts'
+import { addComponentFlags, type ComponentFlags } from '../../lib/component/component-flags.ts'
+import { runComponent } from '../../lib/component/run-component.ts'
+import { type ComponentPlatform, parseFlags } from '../../lib/component/entry-point.ts'
 import type { Command } from 'commander'
 
 export async function run(platform: ComponentPlatform, argv: readonly string[]): Promise<void> {

@@ -5,7 +5,7 @@
  *
  * Source: Kubernetes pkg/controller/podautoscaler/horizontal.go (normalizeDesiredReplicas…); KEP-853.
  */
-import type { HPAScalingRules, HorizontalPodAutoscalerBehavior } from '../../api/types.ts'
+import type { HPAScalingRules, HorizontalPodAutoscalerBehavior } from '../../lib/api/types.ts'
 
 /** The default scale-down stabilization window (`--horizontal-pod-autoscaler-downscale-stabilization`). */
 const downscaleWindowSeconds = 300

@@ -2,14 +2,14 @@
  * A client for metrics.k8s.io, custom.metrics.k8s.io and external.metrics.k8s.io.
  * Source: k8s.io/metrics; Kubernetes pkg/controller/podautoscaler/metrics/client.go.
  */
-import { isArray, valueAt } from '../../api/meta/json.ts'
-import { milliOf, tryParseQuantity } from '../../api/meta/quantity.ts'
-import { formatLabelSelector } from '../../api/meta/selector.ts'
-import { isNotFound } from '../../api/meta/status.ts'
-import { parseDuration, parseTime } from '../../api/meta/time.ts'
-import type { CrossVersionObjectReference, MetricIdentifier } from '../../api/types.ts'
-import type { ApiClient } from '../../client/index.ts'
-import { messageOf } from '../../platform/assert.ts'
+import { isArray, valueAt } from '../../lib/api/meta/json.ts'
+import { milliOf, tryParseQuantity } from '../../lib/api/meta/quantity.ts'
+import { formatLabelSelector } from '../../lib/api/meta/selector.ts'
+import { isNotFound } from '../../lib/api/meta/status.ts'
+import { parseDuration, parseTime } from '../../lib/api/meta/time.ts'
+import type { CrossVersionObjectReference, MetricIdentifier } from '../../lib/api/types.ts'
+import type { ApiClient } from '../../lib/client/index.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
 import { findResource } from '../framework/resource-lookup.ts'
 import { MetricError, type PodReading, type PodReadings } from './replicas.ts'
 

@@ -6,11 +6,11 @@
  *
  * Source: Kubernetes pkg/controller/podautoscaler/horizontal.go (reconcileAutoscaler).
  */
-import { setCondition } from '../../api/meta/conditions.ts'
-import { parseQuantity, toNumber } from '../../api/meta/quantity.ts'
-import { formatTime } from '../../api/meta/time.ts'
-import type { HorizontalPodAutoscaler, Pod } from '../../api/persisted.ts'
-import type { HorizontalPodAutoscalerStatus, MetricStatus } from '../../api/types.ts'
+import { setCondition } from '../../lib/api/meta/conditions.ts'
+import { parseQuantity, toNumber } from '../../lib/api/meta/quantity.ts'
+import { formatTime } from '../../lib/api/meta/time.ts'
+import type { HorizontalPodAutoscaler, Pod } from '../../lib/api/persisted.ts'
+import type { HorizontalPodAutoscalerStatus, MetricStatus } from '../../lib/api/types.ts'
 import { decide, type Reason, type ScaleHistory } from './behavior.ts'
 import { failureReasons, propose, type Proposal, type Reading } from './proposal.ts'
 import { MetricError } from './replicas.ts'

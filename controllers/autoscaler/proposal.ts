@@ -2,9 +2,9 @@
  * Computes the recommendation and status for one HPA metric. Pure.
  * Source: Kubernetes pkg/controller/podautoscaler/horizontal.go (computeStatusFor…Metric).
  */
-import { formatQuantity, milliOf, quantityOfMilli, tryParseQuantity } from '../../api/meta/quantity.ts'
-import { formatLabelSelector } from '../../api/meta/selector.ts'
-import type { MetricIdentifier, MetricSpec, MetricStatus, MetricTarget } from '../../api/types.ts'
+import { formatQuantity, milliOf, quantityOfMilli, tryParseQuantity } from '../../lib/api/meta/quantity.ts'
+import { formatLabelSelector } from '../../lib/api/meta/selector.ts'
+import type { MetricIdentifier, MetricSpec, MetricStatus, MetricTarget } from '../../lib/api/types.ts'
 import {
   MetricError,
   type PodReadings,

@@ -8,10 +8,10 @@
  * unchanged.
  * Source: Kubernetes pkg/controller/podautoscaler/replica_calculator.go, metrics/utilization.go.
  */
-import { isPodReady, podCondition } from '../../api/core/pod-conditions.ts'
-import { milliOf, tryParseQuantity } from '../../api/meta/quantity.ts'
-import { parseTime } from '../../api/meta/time.ts'
-import type { Pod } from '../../api/persisted.ts'
+import { isPodReady, podCondition } from '../../lib/api/core/pod-conditions.ts'
+import { milliOf, tryParseQuantity } from '../../lib/api/meta/quantity.ts'
+import { parseTime } from '../../lib/api/meta/time.ts'
+import type { Pod } from '../../lib/api/persisted.ts'
 
 /** Upstream's `--horizontal-pod-autoscaler-cpu-initialization-period`. */
 const cpuInitializationMs = 300_000

@@ -2,8 +2,8 @@
  * Deletes expired bootstrap tokens.
  * Source: Kubernetes pkg/controller/bootstrap/tokencleaner.go.
  */
-import { secrets } from '../../api/core/secret.ts'
-import { keyOf, splitKey } from '../../client/index.ts'
+import { secrets } from '../../lib/api/core/secret.ts'
+import { keyOf, splitKey } from '../../lib/client/index.ts'
 import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
 import { tokenEndMs, tokenInformer } from './token.ts'

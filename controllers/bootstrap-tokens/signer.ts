@@ -3,10 +3,10 @@
  * bootstrap token, so that a joining node can verify the API address and CA with only its token. Source:
  * Kubernetes pkg/controller/bootstrap/bootstrapsigner.go; RFC 7515 appendix F (detached content).
  */
-import { configMaps } from '../../api/core/config-map.ts'
-import { deepEqual } from '../../api/meta/json.ts'
-import type { ConfigMap } from '../../api/persisted.ts'
-import type { Crypto } from '../../platform/crypto.ts'
+import { configMaps } from '../../lib/api/core/config-map.ts'
+import { deepEqual } from '../../lib/api/meta/json.ts'
+import type { ConfigMap } from '../../lib/api/persisted.ts'
+import type { Crypto } from '../../lib/platform/crypto.ts'
 import type { Controller, ControllerContext } from '../framework/controller.ts'
 import { type SigningToken, signingToken, tokenInformer } from './token.ts'
 

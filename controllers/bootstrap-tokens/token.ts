@@ -2,10 +2,10 @@
  * Parses bootstrap tokens (`abcdef.0123456789abcdef`): Secrets in kube-system that let a node join. Pure.
  * Source: Kubernetes staging/src/k8s.io/cluster-bootstrap.
  */
-import { secrets } from '../../api/core/secret.ts'
-import { parseTime } from '../../api/meta/time.ts'
-import type { Secret } from '../../api/persisted.ts'
-import type { Informer } from '../../client/index.ts'
+import { secrets } from '../../lib/api/core/secret.ts'
+import { parseTime } from '../../lib/api/meta/time.ts'
+import type { Secret } from '../../lib/api/persisted.ts'
+import type { Informer } from '../../lib/client/index.ts'
 import type { ControllerContext } from '../framework/controller.ts'
 
 const tokenType = 'bootstrap.kubernetes.io/token'

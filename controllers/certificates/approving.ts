@@ -3,12 +3,12 @@
  * its certificate, and `nodeclient` for one that joins with a bootstrap token.
  * Source: Kubernetes pkg/controller/certificates/approver/sarapprove.go.
  */
-import { subjectAccessReviews } from '../../api/authorization/subject-access-review.ts'
-import { parseCertificateRequest } from '../../api/certificates/certificate-request.ts'
-import { certificateSigningRequests } from '../../api/certificates/certificate-signing-request.ts'
-import { DerError } from '../../platform/der.ts'
-import type { CertificateSigningRequest } from '../../api/persisted.ts'
-import { keyOf } from '../../client/index.ts'
+import { subjectAccessReviews } from '../../lib/api/authorization/subject-access-review.ts'
+import { parseCertificateRequest } from '../../lib/api/certificates/certificate-request.ts'
+import { certificateSigningRequests } from '../../lib/api/certificates/certificate-signing-request.ts'
+import { DerError } from '../../lib/platform/der.ts'
+import type { CertificateSigningRequest } from '../../lib/api/persisted.ts'
+import { keyOf } from '../../lib/client/index.ts'
 import type { Controller, ControllerContext } from '../framework/controller.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
 import { kubeletClientProblem, kubeletClientSigner } from './signers.ts'

@@ -2,10 +2,10 @@
  * Deletes obsolete CertificateSigningRequests, once an hour.
  * Source: Kubernetes pkg/controller/certificates/cleaner/cleaner.go.
  */
-import { certificateSigningRequests } from '../../api/certificates/certificate-signing-request.ts'
-import { certificateExpiryMs } from '../../api/certificates/certificate.ts'
-import { parseTime } from '../../api/meta/time.ts'
-import type { CertificateSigningRequest } from '../../api/persisted.ts'
+import { certificateSigningRequests } from '../../lib/api/certificates/certificate-signing-request.ts'
+import { certificateExpiryMs } from '../../lib/api/certificates/certificate.ts'
+import { parseTime } from '../../lib/api/meta/time.ts'
+import type { CertificateSigningRequest } from '../../lib/api/persisted.ts'
 import type { Controller, ControllerContext } from '../framework/controller.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
 

@@ -10,7 +10,7 @@
  *
  * Source: Kubernetes pkg/controller/certificates/signer/signer.go, pkg/apis/certificates/helpers.go.
  */
-import type { CertificateRequest } from '../../api/certificates/certificate-request.ts'
+import type { CertificateRequest } from '../../lib/api/certificates/certificate-request.ts'
 
 export const clientSigner = 'kubernetes.io/kube-apiserver-client'
 export const kubeletClientSigner = 'kubernetes.io/kube-apiserver-client-kubelet'

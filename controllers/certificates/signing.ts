@@ -3,13 +3,13 @@
  * `--cluster-signing-cert-file` and `--cluster-signing-key-file`.
  * Source: Kubernetes pkg/controller/certificates/signer, authority/policies.go.
  */
-import { parseCertificateRequest } from '../../api/certificates/certificate-request.ts'
-import { certificateSigningRequests } from '../../api/certificates/certificate-signing-request.ts'
-import { isConditionTrue } from '../../api/meta/conditions.ts'
-import { DerError } from '../../platform/der.ts'
-import type { CertificateSigningRequest } from '../../api/persisted.ts'
-import { keyOf } from '../../client/index.ts'
-import type { CertificateSigner, CertificateOptions } from '../../platform/crypto.ts'
+import { parseCertificateRequest } from '../../lib/api/certificates/certificate-request.ts'
+import { certificateSigningRequests } from '../../lib/api/certificates/certificate-signing-request.ts'
+import { isConditionTrue } from '../../lib/api/meta/conditions.ts'
+import { DerError } from '../../lib/platform/der.ts'
+import type { CertificateSigningRequest } from '../../lib/api/persisted.ts'
+import { keyOf } from '../../lib/client/index.ts'
+import type { CertificateSigner, CertificateOptions } from '../../lib/platform/crypto.ts'
 import type { Controller, ControllerContext } from '../framework/controller.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
 import { isOwnSigner, signerProblem } from './signers.ts'

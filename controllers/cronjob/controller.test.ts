@@ -1,7 +1,7 @@
 import t from 'tap'
-import { cronJobs } from '../../api/batch/cron-job.ts'
-import { jobs } from '../../api/batch/job.ts'
-import type { CronJob } from '../../api/types.ts'
+import { cronJobs } from '../../lib/api/batch/cron-job.ts'
+import { jobs } from '../../lib/api/batch/job.ts'
+import type { CronJob } from '../../lib/api/types.ts'
 import { ClusterWorld } from '../testing/cluster-world.ts'
 
 const minutely: CronJob = {

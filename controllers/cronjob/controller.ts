@@ -3,16 +3,16 @@
  * run, whose Job may already have been deleted.
  * Source: Kubernetes pkg/controller/cronjob/cronjob_controllerv2.go.
  */
-import { cronJobs } from '../../api/batch/cron-job.ts'
-import { jobs as jobResource } from '../../api/batch/job.ts'
-import { isControlledBy } from '../../api/meta/owner.ts'
-import { isAlreadyExists, isNamespaceTerminating } from '../../api/meta/status.ts'
-import { formatTime } from '../../api/meta/time.ts'
-import type { CronJob, Job, Named, Unsaved } from '../../api/persisted.ts'
-import type { CronJobStatus } from '../../api/types.ts'
-import { keyOf, referenceTo, splitKey } from '../../client/index.ts'
-import { messageOf } from '../../platform/assert.ts'
-import { sometimes } from '../../platform/coverage.ts'
+import { cronJobs } from '../../lib/api/batch/cron-job.ts'
+import { jobs as jobResource } from '../../lib/api/batch/job.ts'
+import { isControlledBy } from '../../lib/api/meta/owner.ts'
+import { isAlreadyExists, isNamespaceTerminating } from '../../lib/api/meta/status.ts'
+import { formatTime } from '../../lib/api/meta/time.ts'
+import type { CronJob, Job, Named, Unsaved } from '../../lib/api/persisted.ts'
+import type { CronJobStatus } from '../../lib/api/types.ts'
+import { keyOf, referenceTo, splitKey } from '../../lib/client/index.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { sometimes } from '../../lib/platform/coverage.ts'
 import { addOwnerIndexes, controllerIndex } from '../framework/adoption.ts'
 import {
   afterCreate,

@@ -9,9 +9,9 @@
  * been missed for months.
  * Source: Kubernetes pkg/controller/cronjob/utils.go (mostRecentScheduleTime, nextScheduleTime).
  */
-import { type CronSchedule, nextCronTime, type OffsetAt } from '../../api/batch/cron-schedule.ts'
-import { parseTime } from '../../api/meta/time.ts'
-import type { CronJob } from '../../api/persisted.ts'
+import { type CronSchedule, nextCronTime, type OffsetAt } from '../../lib/api/batch/cron-schedule.ts'
+import { parseTime } from '../../lib/api/meta/time.ts'
+import type { CronJob } from '../../lib/api/persisted.ts'
 
 /** More missed runs than this cause a warning. */
 export const missedMax = 100

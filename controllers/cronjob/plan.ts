@@ -5,15 +5,15 @@
  * create it twice. `lastScheduleTime` records the run even after the Job has been deleted.
  * Source: Kubernetes pkg/controller/cronjob/cronjob_controllerv2.go.
  */
-import { cronJobs } from '../../api/batch/cron-job.ts'
-import { CronError, parseCron } from '../../api/batch/cron-schedule.ts'
-import { jobs as jobResource } from '../../api/batch/job.ts'
-import { findTimeZone } from '../../api/batch/time-zone.ts'
-import { findCondition, isConditionTrue } from '../../api/meta/conditions.ts'
-import { apiVersionOf, ownerReferenceFor } from '../../api/meta/owner.ts'
-import { formatTime, parseTime } from '../../api/meta/time.ts'
-import type { CronJob, Job, Named, Unsaved } from '../../api/persisted.ts'
-import type { CronJobStatus, ObjectReference } from '../../api/types.ts'
+import { cronJobs } from '../../lib/api/batch/cron-job.ts'
+import { CronError, parseCron } from '../../lib/api/batch/cron-schedule.ts'
+import { jobs as jobResource } from '../../lib/api/batch/job.ts'
+import { findTimeZone } from '../../lib/api/batch/time-zone.ts'
+import { findCondition, isConditionTrue } from '../../lib/api/meta/conditions.ts'
+import { apiVersionOf, ownerReferenceFor } from '../../lib/api/meta/owner.ts'
+import { formatTime, parseTime } from '../../lib/api/meta/time.ts'
+import type { CronJob, Job, Named, Unsaved } from '../../lib/api/persisted.ts'
+import type { CronJobStatus, ObjectReference } from '../../lib/api/types.ts'
 import { compareTexts } from '../framework/adoption.ts'
 import { dueRun, missedMax, type Schedule } from './due.ts'
 

@@ -4,12 +4,12 @@
  * Source: Kubernetes pkg/controller/daemon/util/daemonset_util.go, daemon_controller.go
  * (NodeShouldRunDaemonPod).
  */
-import { daemonSets, templateGeneration } from '../../api/apps/daemon-set.ts'
-import { matchesRequiredNodeAffinity } from '../../api/core/node-affinity.ts'
-import { findUntoleratedTaint } from '../../api/core/taints.ts'
-import { deepEqual } from '../../api/meta/json.ts'
-import type { DaemonSet, Node, Pod, Unsaved } from '../../api/persisted.ts'
-import type { PodSpec, Toleration } from '../../api/types.ts'
+import { daemonSets, templateGeneration } from '../../lib/api/apps/daemon-set.ts'
+import { matchesRequiredNodeAffinity } from '../../lib/api/core/node-affinity.ts'
+import { findUntoleratedTaint } from '../../lib/api/core/taints.ts'
+import { deepEqual } from '../../lib/api/meta/json.ts'
+import type { DaemonSet, Node, Pod, Unsaved } from '../../lib/api/persisted.ts'
+import type { PodSpec, Toleration } from '../../lib/api/types.ts'
 import { podFromTemplate } from '../framework/pod-control.ts'
 import { revisionHashLabel } from '../framework/revisions.ts'
 

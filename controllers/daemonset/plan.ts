@@ -7,18 +7,18 @@
  * replaced regardless of that limit.
  * Source: Kubernetes pkg/controller/daemon/daemon_controller.go, update.go.
  */
-import { templateGeneration } from '../../api/apps/daemon-set.ts'
+import { templateGeneration } from '../../lib/api/apps/daemon-set.ts'
 import {
   isPodAvailable,
   isPodReady,
   isPodScheduled,
   isPodTerminal,
   isPodTerminating,
-} from '../../api/core/pod-conditions.ts'
-import { resolveIntOrPercent } from '../../api/meta/int-or-string.ts'
-import { parseTime } from '../../api/meta/time.ts'
-import type { DaemonSet, Node, Pod } from '../../api/persisted.ts'
-import type { DaemonSetStatus } from '../../api/types.ts'
+} from '../../lib/api/core/pod-conditions.ts'
+import { resolveIntOrPercent } from '../../lib/api/meta/int-or-string.ts'
+import { parseTime } from '../../lib/api/meta/time.ts'
+import type { DaemonSet, Node, Pod } from '../../lib/api/persisted.ts'
+import type { DaemonSetStatus } from '../../lib/api/types.ts'
 import { byName, compareTexts } from '../framework/adoption.ts'
 import { podBurstMax } from '../framework/pod-control.ts'
 import { revisionHashLabel } from '../framework/revisions.ts'

@@ -4,18 +4,18 @@
  * causes a retry, never a duplicate.
  * Source: Kubernetes pkg/controller/deployment/deployment_controller.go.
  */
-import { deployments } from '../../api/apps/deployment.ts'
-import { replicaSets } from '../../api/apps/replica-set.ts'
-import { isPodTerminal } from '../../api/core/pod-conditions.ts'
-import { pods as podResource } from '../../api/core/pod.ts'
-import { controllerOf } from '../../api/meta/owner.ts'
-import { formatSelector, isEverything, labelSelectorFrom } from '../../api/meta/selector.ts'
-import { isAlreadyExists, isNamespaceTerminating } from '../../api/meta/status.ts'
-import type { Deployment, Named, Pod } from '../../api/persisted.ts'
-import type { DeploymentStatus, ReplicaSet } from '../../api/types.ts'
-import { keyOf, listAll, splitKey } from '../../client/index.ts'
-import { sometimes } from '../../platform/coverage.ts'
-import { messageOf, unreachable } from '../../platform/assert.ts'
+import { deployments } from '../../lib/api/apps/deployment.ts'
+import { replicaSets } from '../../lib/api/apps/replica-set.ts'
+import { isPodTerminal } from '../../lib/api/core/pod-conditions.ts'
+import { pods as podResource } from '../../lib/api/core/pod.ts'
+import { controllerOf } from '../../lib/api/meta/owner.ts'
+import { formatSelector, isEverything, labelSelectorFrom } from '../../lib/api/meta/selector.ts'
+import { isAlreadyExists, isNamespaceTerminating } from '../../lib/api/meta/status.ts'
+import type { Deployment, Named, Pod } from '../../lib/api/persisted.ts'
+import type { DeploymentStatus, ReplicaSet } from '../../lib/api/types.ts'
+import { keyOf, listAll, splitKey } from '../../lib/client/index.ts'
+import { sometimes } from '../../lib/platform/coverage.ts'
+import { messageOf, unreachable } from '../../lib/platform/assert.ts'
 import {
   addOwnerIndexes,
   adoptAndRelease,

@@ -2,9 +2,9 @@
  * A test model of one Deployment. Plans are applied immediately, and pods are counters that the test
  * controls.
  */
-import type { Deployment, Identified } from '../../api/persisted.ts'
-import type { DeploymentSpec, ReplicaSet } from '../../api/types.ts'
-import { formatTime } from '../../api/meta/time.ts'
+import type { Deployment, Identified } from '../../lib/api/persisted.ts'
+import type { DeploymentSpec, ReplicaSet } from '../../lib/api/types.ts'
+import { formatTime } from '../../lib/api/meta/time.ts'
 import { compareTexts } from '../framework/adoption.ts'
 import { epochMs } from '../testing/objects.ts'
 import { desiredReplicasAnnotation, type DeploymentPlan, maxReplicasAnnotation, sizeOf } from './draft.ts'

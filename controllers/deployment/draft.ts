@@ -3,13 +3,13 @@
  * the draft, so later steps see its effect, as in upstream's code. Nothing is written until the plan is
  * complete.
  */
-import { podTemplateHashLabel } from '../../api/meta/labels.ts'
-import { resolveIntOrPercent } from '../../api/meta/int-or-string.ts'
-import { deepEqual, isArray, isObject } from '../../api/meta/json.ts'
-import { canonicalAmount } from '../../api/meta/quantity.ts'
-import { parseTime } from '../../api/meta/time.ts'
-import type { Deployment, Identified, Named } from '../../api/persisted.ts'
-import type { DeploymentStatus, ObjectMeta, PodTemplateSpec, ReplicaSet } from '../../api/types.ts'
+import { podTemplateHashLabel } from '../../lib/api/meta/labels.ts'
+import { resolveIntOrPercent } from '../../lib/api/meta/int-or-string.ts'
+import { deepEqual, isArray, isObject } from '../../lib/api/meta/json.ts'
+import { canonicalAmount } from '../../lib/api/meta/quantity.ts'
+import { parseTime } from '../../lib/api/meta/time.ts'
+import type { Deployment, Identified, Named } from '../../lib/api/persisted.ts'
+import type { DeploymentStatus, ObjectMeta, PodTemplateSpec, ReplicaSet } from '../../lib/api/types.ts'
 import { compareTexts } from '../framework/adoption.ts'
 
 export const revisionAnnotation = 'deployment.kubernetes.io/revision'

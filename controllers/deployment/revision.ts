@@ -3,13 +3,13 @@
  * rollback needs no special handling: the old ReplicaSet matches the template again and gets the next number.
  * Source: Kubernetes pkg/controller/deployment/util/deployment_util.go, sync.go (getNewReplicaSet).
  */
-import { replicaSets as replicaSetResource } from '../../api/apps/replica-set.ts'
-import { deployments } from '../../api/apps/deployment.ts'
-import { podTemplateHash } from '../../api/meta/hash.ts'
-import { podTemplateHashLabel } from '../../api/meta/labels.ts'
-import { apiVersionOf, ownerReferenceFor } from '../../api/meta/owner.ts'
-import type { Deployment, Named } from '../../api/persisted.ts'
-import type { ReplicaSet } from '../../api/types.ts'
+import { replicaSets as replicaSetResource } from '../../lib/api/apps/replica-set.ts'
+import { deployments } from '../../lib/api/apps/deployment.ts'
+import { podTemplateHash } from '../../lib/api/meta/hash.ts'
+import { podTemplateHashLabel } from '../../lib/api/meta/labels.ts'
+import { apiVersionOf, ownerReferenceFor } from '../../lib/api/meta/owner.ts'
+import type { Deployment, Named } from '../../lib/api/persisted.ts'
+import type { ReplicaSet } from '../../lib/api/types.ts'
 import {
   annotatedNumber,
   type Draft,

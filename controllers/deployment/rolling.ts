@@ -7,7 +7,7 @@
  *
  * Source: Kubernetes pkg/controller/deployment/rolling.go, recreate.go.
  */
-import type { ReplicaSet } from '../../api/types.ts'
+import type { ReplicaSet } from '../../lib/api/types.ts'
 import {
   allSets,
   availableOf,

@@ -3,8 +3,8 @@
  * active ReplicaSets are scaled proportionally, and the rounding remainder goes to the largest.
  * Source: Kubernetes pkg/controller/deployment/sync.go (scale), util (GetReplicaSetProportion).
  */
-import type { Deployment } from '../../api/persisted.ts'
-import type { ReplicaSet } from '../../api/types.ts'
+import type { Deployment } from '../../lib/api/persisted.ts'
+import type { ReplicaSet } from '../../lib/api/types.ts'
 import {
   allSets,
   annotatedNumber,

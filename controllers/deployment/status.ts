@@ -3,10 +3,10 @@
  * Reasons and messages are upstream's.
  * Source: Kubernetes pkg/controller/deployment/progress.go, sync.go (calculateStatus).
  */
-import { findCondition, removeCondition } from '../../api/meta/conditions.ts'
-import { formatTime, parseTime } from '../../api/meta/time.ts'
-import type { Deployment } from '../../api/persisted.ts'
-import type { DeploymentCondition, DeploymentStatus } from '../../api/types.ts'
+import { findCondition, removeCondition } from '../../lib/api/meta/conditions.ts'
+import { formatTime, parseTime } from '../../lib/api/meta/time.ts'
+import type { Deployment } from '../../lib/api/persisted.ts'
+import type { DeploymentCondition, DeploymentStatus } from '../../lib/api/types.ts'
 import { allSets, availableOf, type Draft, desiredReplicas, fenceposts, sizeOf, sum } from './draft.ts'
 
 const noDeadline = 2147483647

@@ -3,19 +3,19 @@
  * templates, and frees a claim's devices once no pod that could still run has it reserved.
  * Source: KEP-4381; Kubernetes pkg/controller/resourceclaim.
  */
-import { isPodScheduled, isPodTerminal } from '../../api/core/pod-conditions.ts'
-import { pods as podResource } from '../../api/core/pod.ts'
-import { hashOf } from '../../api/meta/hash.ts'
-import { controllerOf, ownerReferenceFor } from '../../api/meta/owner.ts'
-import type { Pod, ResourceClaim } from '../../api/persisted.ts'
-import { claimFinalizer, podClaimAnnotation } from '../../api/resource/names.ts'
-import { claimNameOf, claimNamesOf } from '../../api/resource/pod-claims.ts'
-import { resourceClaimTemplates } from '../../api/resource/resource-claim-template.ts'
-import { resourceClaims } from '../../api/resource/resource-claim.ts'
-import type { PodResourceClaim } from '../../api/types.ts'
-import { keyOf, objectKey, splitKey } from '../../client/index.ts'
-import { sometimes } from '../../platform/coverage.ts'
-import { messageOf } from '../../platform/assert.ts'
+import { isPodScheduled, isPodTerminal } from '../../lib/api/core/pod-conditions.ts'
+import { pods as podResource } from '../../lib/api/core/pod.ts'
+import { hashOf } from '../../lib/api/meta/hash.ts'
+import { controllerOf, ownerReferenceFor } from '../../lib/api/meta/owner.ts'
+import type { Pod, ResourceClaim } from '../../lib/api/persisted.ts'
+import { claimFinalizer, podClaimAnnotation } from '../../lib/api/resource/names.ts'
+import { claimNameOf, claimNamesOf } from '../../lib/api/resource/pod-claims.ts'
+import { resourceClaimTemplates } from '../../lib/api/resource/resource-claim-template.ts'
+import { resourceClaims } from '../../lib/api/resource/resource-claim.ts'
+import type { PodResourceClaim } from '../../lib/api/types.ts'
+import { keyOf, objectKey, splitKey } from '../../lib/client/index.ts'
+import { sometimes } from '../../lib/platform/coverage.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
 import {
   afterCacheMiss,
   type Controller,

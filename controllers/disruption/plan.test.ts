@@ -1,8 +1,8 @@
 import t from 'tap'
-import { replicaSets } from '../../api/apps/replica-set.ts'
-import type { PodDisruptionBudget, ReplicaSet } from '../../api/persisted.ts'
-import { persistedMeta } from '../../api/testing/persisted-meta.ts'
-import type { PodDisruptionBudgetSpec } from '../../api/types.ts'
+import { replicaSets } from '../../lib/api/apps/replica-set.ts'
+import type { PodDisruptionBudget, ReplicaSet } from '../../lib/api/persisted.ts'
+import { persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
+import type { PodDisruptionBudgetSpec } from '../../lib/api/types.ts'
 import { planBudget } from './plan.ts'
 import { epochMs, podOf } from '../testing/objects.ts'
 

@@ -3,14 +3,14 @@
  * count is unknown, no disruptions are allowed.
  * Source: Kubernetes pkg/controller/disruption/disruption.go.
  */
-import { isPodReady, isPodTerminating } from '../../api/core/pod-conditions.ts'
-import { setCondition } from '../../api/meta/conditions.ts'
-import { resolveIntOrPercent } from '../../api/meta/int-or-string.ts'
-import { controllerOf } from '../../api/meta/owner.ts'
-import { formatTime, parseTime } from '../../api/meta/time.ts'
-import type { Pod, PodDisruptionBudget } from '../../api/persisted.ts'
-import type { Condition, PodDisruptionBudgetStatus } from '../../api/types.ts'
-import { sometimes } from '../../platform/coverage.ts'
+import { isPodReady, isPodTerminating } from '../../lib/api/core/pod-conditions.ts'
+import { setCondition } from '../../lib/api/meta/conditions.ts'
+import { resolveIntOrPercent } from '../../lib/api/meta/int-or-string.ts'
+import { controllerOf } from '../../lib/api/meta/owner.ts'
+import { formatTime, parseTime } from '../../lib/api/meta/time.ts'
+import type { Pod, PodDisruptionBudget } from '../../lib/api/persisted.ts'
+import type { Condition, PodDisruptionBudgetStatus } from '../../lib/api/types.ts'
+import { sometimes } from '../../lib/platform/coverage.ts'
 
 /** If a pod has not been deleted this long after its eviction, the eviction is assumed to have failed. */
 export const disruptedTimeoutMs = 120_000

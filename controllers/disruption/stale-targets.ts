@@ -3,12 +3,12 @@
  * never happens, the condition is reset; otherwise a Job could later mistake a real failure for a disruption.
  * Source: KEP-3329.
  */
-import { isPodTerminal, isPodTerminating } from '../../api/core/pod-conditions.ts'
-import { pods } from '../../api/core/pod.ts'
-import { findCondition } from '../../api/meta/conditions.ts'
-import { parseTime } from '../../api/meta/time.ts'
-import type { Pod } from '../../api/persisted.ts'
-import { keyOf, splitKey } from '../../client/index.ts'
+import { isPodTerminal, isPodTerminating } from '../../lib/api/core/pod-conditions.ts'
+import { pods } from '../../lib/api/core/pod.ts'
+import { findCondition } from '../../lib/api/meta/conditions.ts'
+import { parseTime } from '../../lib/api/meta/time.ts'
+import type { Pod } from '../../lib/api/persisted.ts'
+import { keyOf, splitKey } from '../../lib/client/index.ts'
 import type { ControllerContext, ReconcileResult } from '../framework/controller.ts'
 import { withDisruptionTarget } from '../framework/disruption-target.ts'
 import { ignoreNotFound } from '../framework/errors.ts'

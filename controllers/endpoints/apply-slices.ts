@@ -1,5 +1,5 @@
 /** Applies an EndpointSlice plan. */
-import { endpointSlices } from '../../api/discovery/endpoint-slice.ts'
+import { endpointSlices } from '../../lib/api/discovery/endpoint-slice.ts'
 import type { ControllerContext } from '../framework/controller.ts'
 import { createOnce, ignoreNotFound } from '../framework/errors.ts'
 import type { SlicePlan } from './slices.ts'

@@ -3,10 +3,10 @@
  * differently in each pod. Used for both EndpointSlices and Endpoints. Pure.
  * Source: Kubernetes staging/src/k8s.io/endpointslice, pkg/controller/endpoint.
  */
-import { isPodReady, isPodTerminal, isPodTerminating } from '../../api/core/pod-conditions.ts'
-import { canonicalJson } from '../../api/meta/json.ts'
-import type { Pod, Service } from '../../api/persisted.ts'
-import type { ServicePort } from '../../api/types.ts'
+import { isPodReady, isPodTerminal, isPodTerminating } from '../../lib/api/core/pod-conditions.ts'
+import { canonicalJson } from '../../lib/api/meta/json.ts'
+import type { Pod, Service } from '../../lib/api/persisted.ts'
+import type { ServicePort } from '../../lib/api/types.ts'
 import { compareTexts } from '../framework/adoption.ts'
 
 export interface BackendPort {

@@ -2,17 +2,17 @@
  * The Endpoints and EndpointSlice controllers. They watch the same Services and pods, and differ in what they
  * write.
  */
-import { endpoints } from '../../api/core/endpoints.ts'
-import { nodes } from '../../api/core/node.ts'
-import { pods as podResource } from '../../api/core/pod.ts'
-import { services } from '../../api/core/service.ts'
-import { endpointSlices } from '../../api/discovery/endpoint-slice.ts'
-import { deepEqual } from '../../api/meta/json.ts'
-import { serviceNameLabel } from '../../api/meta/labels.ts'
-import type { Endpoints, EndpointSlice, Pod, Service } from '../../api/persisted.ts'
-import { keyOf, objectKey, splitKey, type WorkQueue } from '../../client/index.ts'
-import { sometimes } from '../../platform/coverage.ts'
-import { messageOf } from '../../platform/assert.ts'
+import { endpoints } from '../../lib/api/core/endpoints.ts'
+import { nodes } from '../../lib/api/core/node.ts'
+import { pods as podResource } from '../../lib/api/core/pod.ts'
+import { services } from '../../lib/api/core/service.ts'
+import { endpointSlices } from '../../lib/api/discovery/endpoint-slice.ts'
+import { deepEqual } from '../../lib/api/meta/json.ts'
+import { serviceNameLabel } from '../../lib/api/meta/labels.ts'
+import type { Endpoints, EndpointSlice, Pod, Service } from '../../lib/api/persisted.ts'
+import { keyOf, objectKey, splitKey, type WorkQueue } from '../../lib/client/index.ts'
+import { sometimes } from '../../lib/platform/coverage.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
 import {
   afterCacheMiss,
   type Controller,

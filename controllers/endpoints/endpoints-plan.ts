@@ -2,10 +2,10 @@
  * Computes a Service's legacy Endpoints object. Above 1000 addresses it is truncated and annotated. Pure.
  * Source: Kubernetes pkg/controller/endpoint.
  */
-import { isPodTerminating } from '../../api/core/pod-conditions.ts'
-import { canonicalJson, deepEqual } from '../../api/meta/json.ts'
-import type { Pod, Service } from '../../api/persisted.ts'
-import type { EndpointAddress, EndpointPort, Endpoints, EndpointSubset } from '../../api/types.ts'
+import { isPodTerminating } from '../../lib/api/core/pod-conditions.ts'
+import { canonicalJson, deepEqual } from '../../lib/api/meta/json.ts'
+import type { Pod, Service } from '../../lib/api/persisted.ts'
+import type { EndpointAddress, EndpointPort, Endpoints, EndpointSubset } from '../../lib/api/types.ts'
 import { addressTypes, type Backend, type BackendGroup, backendGroups, isHeadless } from './backends.ts'
 import { headlessLabel } from './slice-plan.ts'
 

@@ -1,6 +1,6 @@
 import t from 'tap'
-import type { Endpoints, EndpointSlice, Service } from '../../api/persisted.ts'
-import { persisted, persistedMeta } from '../../api/testing/persisted-meta.ts'
+import type { Endpoints, EndpointSlice, Service } from '../../lib/api/persisted.ts'
+import { persisted, persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
 import { planMirror } from './mirror-plan.ts'
 
 const metadata = persistedMeta({ name: 'db', namespace: 'default', uid: 'uid-db' })

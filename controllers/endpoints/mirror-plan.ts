@@ -3,12 +3,12 @@
  * Pure.
  * Source: Kubernetes pkg/controller/endpointslicemirroring; KEP-752.
  */
-import { endpoints as endpointsResource } from '../../api/core/endpoints.ts'
-import { canonicalJson, withValueAt } from '../../api/meta/json.ts'
-import { serviceNameLabel } from '../../api/meta/labels.ts'
-import { ownerReferenceFor } from '../../api/meta/owner.ts'
-import type { Endpoints, EndpointSlice, Service } from '../../api/persisted.ts'
-import type { Endpoint, EndpointAddress, EndpointSubset } from '../../api/types.ts'
+import { endpoints as endpointsResource } from '../../lib/api/core/endpoints.ts'
+import { canonicalJson, withValueAt } from '../../lib/api/meta/json.ts'
+import { serviceNameLabel } from '../../lib/api/meta/labels.ts'
+import { ownerReferenceFor } from '../../lib/api/meta/owner.ts'
+import type { Endpoints, EndpointSlice, Service } from '../../lib/api/persisted.ts'
+import type { Endpoint, EndpointAddress, EndpointSubset } from '../../lib/api/types.ts'
 import type { AddressType } from './backends.ts'
 import { type EndpointGroup, isTerminating, managedByLabel, planFamily, type SlicePlan } from './slices.ts'
 import { triggerTimeAnnotation } from './trigger-times.ts'

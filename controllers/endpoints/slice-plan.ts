@@ -1,12 +1,12 @@
 /**
  * Plans a Service's EndpointSlices from the pods that it selects, grouped by address family and ports. Pure.
  */
-import { isPodTerminal } from '../../api/core/pod-conditions.ts'
-import { services } from '../../api/core/service.ts'
-import { serviceNameLabel } from '../../api/meta/labels.ts'
-import { ownerReferenceFor } from '../../api/meta/owner.ts'
-import type { EndpointSlice, Node, Pod, Service } from '../../api/persisted.ts'
-import type { Endpoint } from '../../api/types.ts'
+import { isPodTerminal } from '../../lib/api/core/pod-conditions.ts'
+import { services } from '../../lib/api/core/service.ts'
+import { serviceNameLabel } from '../../lib/api/meta/labels.ts'
+import { ownerReferenceFor } from '../../lib/api/meta/owner.ts'
+import type { EndpointSlice, Node, Pod, Service } from '../../lib/api/persisted.ts'
+import type { Endpoint } from '../../lib/api/types.ts'
 import { addressTypes, type Backend, backendGroups, isHeadless } from './backends.ts'
 import {
   type EndpointGroup,

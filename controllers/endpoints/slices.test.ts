@@ -1,6 +1,6 @@
 import t from 'tap'
-import { trusted } from '../../api/meta/json.ts'
-import type { EndpointSlice } from '../../api/persisted.ts'
+import { trusted } from '../../lib/api/meta/json.ts'
+import type { EndpointSlice } from '../../lib/api/persisted.ts'
 import { planFamily } from './slices.ts'
 
 void t.test('a group gets the same slice name, whichever other slices the cache shows', async (t) => {

@@ -6,12 +6,12 @@
  * cannot create duplicates.
  * Source: Kubernetes staging/src/k8s.io/endpointslice (reconciler.go), pkg/controller/endpointslicemirroring.
  */
-import { endpointSlices } from '../../api/discovery/endpoint-slice.ts'
-import { hashOf } from '../../api/meta/hash.ts'
-import { canonicalJson, deepEqual } from '../../api/meta/json.ts'
-import { apiVersionOf } from '../../api/meta/owner.ts'
-import type { EndpointSlice, Unsaved } from '../../api/persisted.ts'
-import type { Endpoint, ObjectMeta } from '../../api/types.ts'
+import { endpointSlices } from '../../lib/api/discovery/endpoint-slice.ts'
+import { hashOf } from '../../lib/api/meta/hash.ts'
+import { canonicalJson, deepEqual } from '../../lib/api/meta/json.ts'
+import { apiVersionOf } from '../../lib/api/meta/owner.ts'
+import type { EndpointSlice, Unsaved } from '../../lib/api/persisted.ts'
+import type { Endpoint, ObjectMeta } from '../../lib/api/types.ts'
 import { byName } from '../framework/adoption.ts'
 import type { AddressType, BackendPort } from './backends.ts'
 

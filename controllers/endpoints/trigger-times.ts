@@ -1,8 +1,8 @@
 /** Dates the change that caused a write of endpoints, from which proxies measure their latency. */
-import { podCondition } from '../../api/core/pod-conditions.ts'
-import { withValueAt } from '../../api/meta/json.ts'
-import type { Pod, Service } from '../../api/persisted.ts'
-import { type ApiObject, keyOf } from '../../client/index.ts'
+import { podCondition } from '../../lib/api/core/pod-conditions.ts'
+import { withValueAt } from '../../lib/api/meta/json.ts'
+import type { Pod, Service } from '../../lib/api/persisted.ts'
+import { type ApiObject, keyOf } from '../../lib/client/index.ts'
 
 export const triggerTimeAnnotation = 'endpoints.kubernetes.io/last-change-trigger-time'
 

@@ -1,6 +1,6 @@
 import t from 'tap'
-import type { Node, Service } from '../../api/persisted.ts'
-import { persistedMeta } from '../../api/testing/persisted-meta.ts'
+import type { Node, Service } from '../../lib/api/persisted.ts'
+import { persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
 import { hintedZones, zoneLabel } from './zone-hints.ts'
 
 const service: Service = {

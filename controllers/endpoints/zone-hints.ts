@@ -7,9 +7,9 @@
  *
  * Source: KEP-4444; KEP-2433, kubernetes.io/docs/concepts/services-networking/topology-aware-routing.
  */
-import { parseQuantity, toMilli } from '../../api/meta/quantity.ts'
-import type { Node, Service } from '../../api/persisted.ts'
-import type { Endpoint } from '../../api/types.ts'
+import { parseQuantity, toMilli } from '../../lib/api/meta/quantity.ts'
+import type { Node, Service } from '../../lib/api/persisted.ts'
+import type { Endpoint } from '../../lib/api/types.ts'
 import { compareTexts } from '../framework/adoption.ts'
 import { isNodeReady } from '../framework/node-state.ts'
 

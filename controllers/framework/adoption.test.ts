@@ -1,7 +1,7 @@
 import t from 'tap'
-import { replicaSets } from '../../api/apps/replica-set.ts'
-import { labelSelectorFrom } from '../../api/meta/selector.ts'
-import type { ReplicaSet } from '../../api/persisted.ts'
+import { replicaSets } from '../../lib/api/apps/replica-set.ts'
+import { labelSelectorFrom } from '../../lib/api/meta/selector.ts'
+import type { ReplicaSet } from '../../lib/api/persisted.ts'
 import { podOf } from '../testing/objects.ts'
 import { planAdoption } from './adoption.ts'
 

@@ -6,13 +6,13 @@
  * owner still exists with the same uid and is not being deleted. Each patch has a uid precondition.
  * Source: Kubernetes pkg/controller/controller_ref_manager.go.
  */
-import type { Resource } from '../../api/kind.ts'
-import { controllerOf, ownerReferenceFor } from '../../api/meta/owner.ts'
-import { matchesLabels, type Selector } from '../../api/meta/selector.ts'
-import { failedValidation, isNotFound } from '../../api/meta/status.ts'
-import type { Persisted } from '../../api/persisted.ts'
-import type { ApiClient, ApiObject, Informer } from '../../client/index.ts'
-import { sometimes } from '../../platform/coverage.ts'
+import type { Resource } from '../../lib/api/kind.ts'
+import { controllerOf, ownerReferenceFor } from '../../lib/api/meta/owner.ts'
+import { matchesLabels, type Selector } from '../../lib/api/meta/selector.ts'
+import { failedValidation, isNotFound } from '../../lib/api/meta/status.ts'
+import type { Persisted } from '../../lib/api/persisted.ts'
+import type { ApiClient, ApiObject, Informer } from '../../lib/client/index.ts'
+import { sometimes } from '../../lib/platform/coverage.ts'
 import { ignoreNotFound } from './errors.ts'
 
 /** Index of objects by the uid of their controller. */

@@ -1,8 +1,8 @@
 import t from 'tap'
-import { createApiClient, NextTerm } from '../../client/index.ts'
-import { AssertionFailed } from '../../platform/assert.ts'
-import { sleep } from '../../platform/clock.ts'
-import { simIdentity, SimWorld } from '../../platform/sim/index.ts'
+import { createApiClient, NextTerm } from '../../lib/client/index.ts'
+import { AssertionFailed } from '../../lib/platform/assert.ts'
+import { sleep } from '../../lib/platform/clock.ts'
+import { simIdentity, SimWorld } from '../../lib/platform/sim/index.ts'
 import { createContext } from './context.ts'
 
 function setUp() {

@@ -1,12 +1,12 @@
 /** Builds the controllers' context for one leadership term, and runs its queues and loops. */
-import { defaultFeatures } from '../../api/features.ts'
+import { defaultFeatures } from '../../lib/api/features.ts'
 import {
   ApiError,
   isAlreadyExists,
   isConflict,
   isNamespaceTerminating,
   isNotFound,
-} from '../../api/meta/status.ts'
+} from '../../lib/api/meta/status.ts'
 import {
   createEventRecorder,
   type EventRecorder,
@@ -15,12 +15,12 @@ import {
   type Syncing,
   type NextTerm,
   WorkQueue,
-} from '../../client/index.ts'
-import { assert, AssertionFailed, messageOf } from '../../platform/assert.ts'
-import { formatTime, pollingClock, sleep } from '../../platform/clock.ts'
-import { StallRecord } from '../../platform/liveness.ts'
-import { NetworkError } from '../../platform/network.ts'
-import type { TaskGroup } from '../../platform/tasks.ts'
+} from '../../lib/client/index.ts'
+import { assert, AssertionFailed, messageOf } from '../../lib/platform/assert.ts'
+import { formatTime, pollingClock, sleep } from '../../lib/platform/clock.ts'
+import { StallRecord } from '../../lib/platform/liveness.ts'
+import { NetworkError } from '../../lib/platform/network.ts'
+import type { TaskGroup } from '../../lib/platform/tasks.ts'
 import { accountOf } from '../accounts.ts'
 import type {
   Controller,

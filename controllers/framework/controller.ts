@@ -3,8 +3,8 @@
  * of informers also run in a standby, so they must send no request. Workers begin once the replica leads and
  * their own caches have synced, and all stops when leadership is lost.
  */
-import type { Features } from '../../api/features.ts'
-import type { Gate } from '../../api/gates.ts'
+import type { Features } from '../../lib/api/features.ts'
+import type { Gate } from '../../lib/api/gates.ts'
 import type {
   ApiClient,
   ApiObject,
@@ -13,12 +13,12 @@ import type {
   InformerScope,
   LeaderElectionSettings,
   WorkQueue,
-} from '../../client/index.ts'
-import type { Resource } from '../../api/kind.ts'
-import type { IpFamily } from '../../api/meta/ip-address.ts'
-import type { Persisted } from '../../api/persisted.ts'
-import type { CertificateSigner } from '../../platform/crypto.ts'
-import type { Platform } from '../../platform/platform.ts'
+} from '../../lib/client/index.ts'
+import type { Resource } from '../../lib/api/kind.ts'
+import type { IpFamily } from '../../lib/api/meta/ip-address.ts'
+import type { Persisted } from '../../lib/api/persisted.ts'
+import type { CertificateSigner } from '../../lib/platform/crypto.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 
 export type ControllerPlatform = Pick<
   Platform,

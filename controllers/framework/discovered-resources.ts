@@ -1,12 +1,12 @@
 /** Finds the resources outside `commonKinds`. */
-import { customResourceDefinitions } from '../../api/apiextensions/custom-resource-definition.ts'
-import { apiServices } from '../../api/apiregistration/api-service.ts'
-import { commonKinds } from '../../api/catalog.ts'
-import type { Resource } from '../../api/kind.ts'
-import { isConditionTrue } from '../../api/meta/conditions.ts'
-import { isArray, isObject, valueAt } from '../../api/meta/json.ts'
-import type { APIService } from '../../api/types.ts'
-import { type ApiClient, type ApiObject, keyOf, listAll } from '../../client/index.ts'
+import { customResourceDefinitions } from '../../lib/api/apiextensions/custom-resource-definition.ts'
+import { apiServices } from '../../lib/api/apiregistration/api-service.ts'
+import { commonKinds } from '../../lib/api/catalog.ts'
+import type { Resource } from '../../lib/api/kind.ts'
+import { isConditionTrue } from '../../lib/api/meta/conditions.ts'
+import { isArray, isObject, valueAt } from '../../lib/api/meta/json.ts'
+import type { APIService } from '../../lib/api/types.ts'
+import { type ApiClient, type ApiObject, keyOf, listAll } from '../../lib/client/index.ts'
 import { ignoreNotFound } from './errors.ts'
 
 export interface DiscoveredResource extends Resource {

@@ -1,7 +1,7 @@
 /** The DisruptionTarget condition, which tells a pod's owner why the pod is about to be deleted. */
-import { setCondition } from '../../api/meta/conditions.ts'
-import type { Pod } from '../../api/persisted.ts'
-import type { PodCondition } from '../../api/types.ts'
+import { setCondition } from '../../lib/api/meta/conditions.ts'
+import type { Pod } from '../../lib/api/persisted.ts'
+import type { PodCondition } from '../../lib/api/types.ts'
 import type { ControllerContext } from './controller.ts'
 
 export function withDisruptionTarget(

@@ -1,5 +1,5 @@
 /** Error handling that several controllers share. */
-import { ApiError, isAlreadyExists, isNamespaceTerminating, isNotFound } from '../../api/meta/status.ts'
+import { ApiError, isAlreadyExists, isNamespaceTerminating, isNotFound } from '../../lib/api/meta/status.ts'
 
 /**
  * Throws `error` unless it is undefined. For callers that finish all work before reporting the first error.

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { SimWorld } from '../../platform/sim/index.ts'
+import { SimWorld } from '../../lib/platform/sim/index.ts'
 import { Expectations, expectationsTimeoutMs, uncertainGraceMs } from './expectations.ts'
 
 function fresh() {

@@ -13,8 +13,8 @@
  * Source: Kubernetes pkg/controller/controller_utils.go (ControllerExpectations,
  * UIDTrackingControllerExpectations).
  */
-import type { Clock } from '../../platform/clock.ts'
-import { sometimes } from '../../platform/coverage.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
+import { sometimes } from '../../lib/platform/coverage.ts'
 
 /** Upstream's ExpectationsTimeout. */
 export const expectationsTimeoutMs = 300_000

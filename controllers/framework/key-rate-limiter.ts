@@ -3,8 +3,8 @@
  * other's writes run as fast as the API responds: for example, one that has not seen an owner's deletion yet,
  * and the garbage collector. Kubernetes limits each controller's requests, which also slows useful work.
  */
-import { TokenBucket } from '../../client/index.ts'
-import type { Clock } from '../../platform/clock.ts'
+import { TokenBucket } from '../../lib/client/index.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
 
 const limit = { perSecond: 20, burst: 30 }
 /** All buckets are dropped this often, so that none is kept for a key that has gone. */

@@ -1,6 +1,6 @@
 /** Node predicates that several controllers share. */
-import { findCondition } from '../../api/meta/conditions.ts'
-import type { Node } from '../../api/persisted.ts'
+import { findCondition } from '../../lib/api/meta/conditions.ts'
+import type { Node } from '../../lib/api/persisted.ts'
 
 export function isNodeReady(node: Node): boolean {
   return findCondition(node.status?.conditions, 'Ready')?.status === 'True'

@@ -6,10 +6,10 @@
  *
  * Source: Kubernetes pkg/controller/replicaset (addPod, updatePod, deletePod), and its equivalents.
  */
-import { controllerOf } from '../../api/meta/owner.ts'
-import { matchesLabels, type Selector } from '../../api/meta/selector.ts'
-import type { Persisted } from '../../api/persisted.ts'
-import { type ApiObject, type Informer, keyOf, type WorkQueue } from '../../client/index.ts'
+import { controllerOf } from '../../lib/api/meta/owner.ts'
+import { matchesLabels, type Selector } from '../../lib/api/meta/selector.ts'
+import type { Persisted } from '../../lib/api/persisted.ts'
+import { type ApiObject, type Informer, keyOf, type WorkQueue } from '../../lib/client/index.ts'
 import type { Expectations } from './expectations.ts'
 
 export interface OwnedHandlerOptions<O extends ApiObject, T extends Persisted<ApiObject>> {

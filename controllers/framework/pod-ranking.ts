@@ -9,9 +9,9 @@
  * uid comes last.
  * Source: Kubernetes pkg/controller/controller_utils.go (ActivePodsWithRanks).
  */
-import { isPodReady, podCondition } from '../../api/core/pod-conditions.ts'
-import { parseTime } from '../../api/meta/time.ts'
-import type { Pod } from '../../api/persisted.ts'
+import { isPodReady, podCondition } from '../../lib/api/core/pod-conditions.ts'
+import { parseTime } from '../../lib/api/meta/time.ts'
+import type { Pod } from '../../lib/api/persisted.ts'
 import { compareTexts } from './adoption.ts'
 
 const deletionCostAnnotation = 'controller.kubernetes.io/pod-deletion-cost'

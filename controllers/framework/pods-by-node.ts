@@ -1,5 +1,5 @@
 /** An index of pods by node. */
-import { pods as podResource } from '../../api/core/pod.ts'
+import { pods as podResource } from '../../lib/api/core/pod.ts'
 import type { ControllerContext } from './controller.ts'
 
 export const nodeNameIndex = 'node-name'

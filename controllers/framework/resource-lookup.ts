@@ -2,12 +2,12 @@
  * Maps an apiVersion and kind to a resource, first among the built-in kinds and then through discovery. Only
  * the group and kind must match, so references to older versions still resolve.
  */
-import { commonKinds } from '../../api/catalog.ts'
-import type { Resource } from '../../api/kind.ts'
-import { isArray, valueAt } from '../../api/meta/json.ts'
-import { parseApiVersion } from '../../api/meta/owner.ts'
-import { isNotFound } from '../../api/meta/status.ts'
-import type { ApiClient } from '../../client/index.ts'
+import { commonKinds } from '../../lib/api/catalog.ts'
+import type { Resource } from '../../lib/api/kind.ts'
+import { isArray, valueAt } from '../../lib/api/meta/json.ts'
+import { parseApiVersion } from '../../lib/api/meta/owner.ts'
+import { isNotFound } from '../../lib/api/meta/status.ts'
+import type { ApiClient } from '../../lib/client/index.ts'
 
 /** Undefined when the server has no such kind. @throws ApiError, NetworkError */
 export async function findResource(

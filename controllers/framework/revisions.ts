@@ -3,15 +3,15 @@
  * patch, is named after its hash, and is reused on rollback.
  * Source: Kubernetes pkg/controller/history/controller_history.go.
  */
-import { controllerRevisions } from '../../api/apps/controller-revision.ts'
-import type { Features } from '../../api/features.ts'
-import type { Resource } from '../../api/kind.ts'
-import { fnv32, hashOf, safeEncode } from '../../api/meta/hash.ts'
-import { stringifyJson } from '../../api/meta/json-text.ts'
-import { deepEqual, escapeJson } from '../../api/meta/json.ts'
-import { controllerOf, apiVersionOf, ownerReferenceFor } from '../../api/meta/owner.ts'
-import { labelSelectorFrom } from '../../api/meta/selector.ts'
-import { isAlreadyExists } from '../../api/meta/status.ts'
+import { controllerRevisions } from '../../lib/api/apps/controller-revision.ts'
+import type { Features } from '../../lib/api/features.ts'
+import type { Resource } from '../../lib/api/kind.ts'
+import { fnv32, hashOf, safeEncode } from '../../lib/api/meta/hash.ts'
+import { stringifyJson } from '../../lib/api/meta/json-text.ts'
+import { deepEqual, escapeJson } from '../../lib/api/meta/json.ts'
+import { controllerOf, apiVersionOf, ownerReferenceFor } from '../../lib/api/meta/owner.ts'
+import { labelSelectorFrom } from '../../lib/api/meta/selector.ts'
+import { isAlreadyExists } from '../../lib/api/meta/status.ts'
 import type {
   ControllerRevision,
   DaemonSet,
@@ -19,10 +19,10 @@ import type {
   Persisted,
   StatefulSet,
   Unsaved,
-} from '../../api/persisted.ts'
-import type { PodTemplateSpec } from '../../api/types.ts'
-import { type ApiClient, type ApiObject, objectKey, type WorkQueue } from '../../client/index.ts'
-import { sometimes } from '../../platform/coverage.ts'
+} from '../../lib/api/persisted.ts'
+import type { PodTemplateSpec } from '../../lib/api/types.ts'
+import { type ApiClient, type ApiObject, objectKey, type WorkQueue } from '../../lib/client/index.ts'
+import { sometimes } from '../../lib/platform/coverage.ts'
 import { adoptAndRelease, candidatesFor, compareTexts } from './adoption.ts'
 import type { ControllerContext } from './controller.ts'
 import { ignoreNotFound } from './errors.ts'

@@ -1,5 +1,5 @@
 /** Decides whether a status needs a write. */
-import { deepEqual, isArray, isObject } from '../../api/meta/json.ts'
+import { deepEqual, isArray, isObject } from '../../lib/api/meta/json.ts'
 
 /** The apiserver omits most counts that are zero and all empty lists, so these equal an absent field. */
 export function isSameStatus(planned: unknown, stored: unknown): boolean {

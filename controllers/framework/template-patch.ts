@@ -8,8 +8,8 @@
  * maps, and sorts keys. Before 1.34 it also emits `"creationTimestamp":null`.
  * Source: Kubernetes pkg/controller/daemon/update.go, pkg/controller/statefulset (getPatch).
  */
-import { isArray, isObject, type JsonObject, trusted, valueAt } from '../../api/meta/json.ts'
-import type { ControllerRevision, PodTemplateSpec } from '../../api/types.ts'
+import { isArray, isObject, type JsonObject, trusted, valueAt } from '../../lib/api/meta/json.ts'
+import type { ControllerRevision, PodTemplateSpec } from '../../lib/api/types.ts'
 
 const mapFields: ReadonlySet<string> = new Set([
   'annotations',

@@ -11,18 +11,18 @@
  * every kind has been listed.
  * Source: Kubernetes pkg/controller/garbagecollector.
  */
-import { customResourceDefinitions } from '../../api/apiextensions/custom-resource-definition.ts'
-import { apiServices } from '../../api/apiregistration/api-service.ts'
-import { commonKinds, findKindByGvk } from '../../api/catalog.ts'
-import { configMaps } from '../../api/core/config-map.ts'
-import type { KubeObject, Resource } from '../../api/kind.ts'
-import { parseApiVersion } from '../../api/meta/owner.ts'
-import { ApiError, isConflict } from '../../api/meta/status.ts'
-import type { Persisted } from '../../api/persisted.ts'
-import type { OwnerReference } from '../../api/types.ts'
-import { type ApiObject, coalesceReads, keyOf, objectKey, type WorkQueue } from '../../client/index.ts'
-import { assert, unreachable } from '../../platform/assert.ts'
-import { sometimes } from '../../platform/coverage.ts'
+import { customResourceDefinitions } from '../../lib/api/apiextensions/custom-resource-definition.ts'
+import { apiServices } from '../../lib/api/apiregistration/api-service.ts'
+import { commonKinds, findKindByGvk } from '../../lib/api/catalog.ts'
+import { configMaps } from '../../lib/api/core/config-map.ts'
+import type { KubeObject, Resource } from '../../lib/api/kind.ts'
+import { parseApiVersion } from '../../lib/api/meta/owner.ts'
+import { ApiError, isConflict } from '../../lib/api/meta/status.ts'
+import type { Persisted } from '../../lib/api/persisted.ts'
+import type { OwnerReference } from '../../lib/api/types.ts'
+import { type ApiObject, coalesceReads, keyOf, objectKey, type WorkQueue } from '../../lib/client/index.ts'
+import { assert, unreachable } from '../../lib/platform/assert.ts'
+import { sometimes } from '../../lib/platform/coverage.ts'
 import {
   afterCacheMiss,
   type Controller,

@@ -9,9 +9,9 @@
  * An object with any solid or orphaning owner is never deleted.
  * Source: Kubernetes pkg/controller/garbagecollector/garbagecollector.go (attemptToDeleteItem).
  */
-import type { OwnerReference } from '../../api/types.ts'
-import type { ApiObject } from '../../client/index.ts'
-import { sometimes } from '../../platform/coverage.ts'
+import type { OwnerReference } from '../../lib/api/types.ts'
+import type { ApiObject } from '../../lib/client/index.ts'
+import { sometimes } from '../../lib/platform/coverage.ts'
 import { foregroundFinalizer, type GraphNode, orphanFinalizer } from './graph.ts'
 
 /** The result of a live read of an owner. `unknown` means that its kind cannot be resolved. */

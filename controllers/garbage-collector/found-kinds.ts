@@ -6,13 +6,13 @@
  *
  * A removed kind is remembered, so that its objects count as deleted instead of being unresolvable forever.
  */
-import { customResourceDefinitions } from '../../api/apiextensions/custom-resource-definition.ts'
-import { apiServices } from '../../api/apiregistration/api-service.ts'
-import type { Resource } from '../../api/kind.ts'
-import { parseApiVersion } from '../../api/meta/owner.ts'
-import type { Persisted } from '../../api/persisted.ts'
-import { type ApiObject, coalesceReads, type ReflectorTarget, runReflector } from '../../client/index.ts'
-import { withAnySignal } from '../../platform/signals.ts'
+import { customResourceDefinitions } from '../../lib/api/apiextensions/custom-resource-definition.ts'
+import { apiServices } from '../../lib/api/apiregistration/api-service.ts'
+import type { Resource } from '../../lib/api/kind.ts'
+import { parseApiVersion } from '../../lib/api/meta/owner.ts'
+import type { Persisted } from '../../lib/api/persisted.ts'
+import { type ApiObject, coalesceReads, type ReflectorTarget, runReflector } from '../../lib/client/index.ts'
+import { withAnySignal } from '../../lib/platform/signals.ts'
 import type { ControllerContext } from '../framework/controller.ts'
 import { discoverStoredResources } from '../framework/discovered-resources.ts'
 import type { Identity } from './graph.ts'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { ObjectMeta } from '../../api/types.ts'
+import type { ObjectMeta } from '../../lib/api/types.ts'
 import { foregroundFinalizer, OwnerGraph, orphanFinalizer } from './graph.ts'
 
 const objectOf = (name: string, metadata: ObjectMeta) => ({

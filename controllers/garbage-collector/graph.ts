@@ -7,10 +7,10 @@
  * shows that it does not exist. The graph alone never justifies a deletion (see `decide.ts`).
  * Source: Kubernetes pkg/controller/garbagecollector/graph_builder.go.
  */
-import { deepEqual } from '../../api/meta/json.ts'
-import type { Identified } from '../../api/persisted.ts'
-import type { OwnerReference } from '../../api/types.ts'
-import type { ApiObject } from '../../client/index.ts'
+import { deepEqual } from '../../lib/api/meta/json.ts'
+import type { Identified } from '../../lib/api/persisted.ts'
+import type { OwnerReference } from '../../lib/api/types.ts'
+import type { ApiObject } from '../../lib/client/index.ts'
 
 export const foregroundFinalizer = 'foregroundDeletion'
 export const orphanFinalizer = 'orphan'

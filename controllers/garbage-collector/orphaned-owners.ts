@@ -6,12 +6,12 @@
  * A uid is added before its owner disappears, and removed after all references to it. The collector reads a
  * dependent, its owner and this record in that order, and deletes only the version that it has read.
  */
-import { configMaps } from '../../api/core/config-map.ts'
-import { pods } from '../../api/core/pod.ts'
-import { serviceUnavailable } from '../../api/meta/status.ts'
-import type { ConfigMap, Pod } from '../../api/persisted.ts'
-import { coalesceReads } from '../../client/index.ts'
-import { Semaphore } from '../../platform/semaphore.ts'
+import { configMaps } from '../../lib/api/core/config-map.ts'
+import { pods } from '../../lib/api/core/pod.ts'
+import { serviceUnavailable } from '../../lib/api/meta/status.ts'
+import type { ConfigMap, Pod } from '../../lib/api/persisted.ts'
+import { coalesceReads } from '../../lib/client/index.ts'
+import { Semaphore } from '../../lib/platform/semaphore.ts'
 import type { ControllerContext } from '../framework/controller.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
 

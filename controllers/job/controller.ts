@@ -3,14 +3,14 @@
  * Exactly-once counting depends on this order (see `plan.ts`).
  * Source: Kubernetes pkg/controller/job/job_controller.go.
  */
-import { jobs } from '../../api/batch/job.ts'
-import { pods as podResource } from '../../api/core/pod.ts'
-import { controllerOf } from '../../api/meta/owner.ts'
-import { labelSelectorFrom } from '../../api/meta/selector.ts'
-import { failedValidation, isNotFound } from '../../api/meta/status.ts'
-import type { Job, Pod } from '../../api/persisted.ts'
-import { keyOf, splitKey, type WorkQueue } from '../../client/index.ts'
-import { sometimes } from '../../platform/coverage.ts'
+import { jobs } from '../../lib/api/batch/job.ts'
+import { pods as podResource } from '../../lib/api/core/pod.ts'
+import { controllerOf } from '../../lib/api/meta/owner.ts'
+import { labelSelectorFrom } from '../../lib/api/meta/selector.ts'
+import { failedValidation, isNotFound } from '../../lib/api/meta/status.ts'
+import type { Job, Pod } from '../../lib/api/persisted.ts'
+import { keyOf, splitKey, type WorkQueue } from '../../lib/client/index.ts'
+import { sometimes } from '../../lib/platform/coverage.ts'
 import { addOwnerIndexes, adoptAndRelease, candidatesFor } from '../framework/adoption.ts'
 import {
   afterCacheMiss,

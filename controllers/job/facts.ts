@@ -2,8 +2,8 @@
  * Classifies and counts a Job's pods. Pure.
  * Source: Kubernetes pkg/controller/job/job_controller.go (syncJob).
  */
-import { isPodActive } from '../../api/core/pod-conditions.ts'
-import type { Job, Pod } from '../../api/persisted.ts'
+import { isPodActive } from '../../lib/api/core/pod-conditions.ts'
+import type { Job, Pod } from '../../lib/api/persisted.ts'
 import { failureActionOf } from './failure-policy.ts'
 import { awaitingSuccessor, hasLimitPerIndex, lostIndexes } from './index-failures.ts'
 import { parseIndexes } from './indexes.ts'

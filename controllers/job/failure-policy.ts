@@ -3,12 +3,12 @@
  * default a failure is counted. Pure.
  * Source: KEP-3329; Kubernetes pkg/controller/job/pod_failure_policy.go.
  */
-import type { Job, Pod } from '../../api/persisted.ts'
+import type { Job, Pod } from '../../lib/api/persisted.ts'
 import type {
   ContainerStatus,
   PodFailurePolicyOnExitCodesRequirement,
   PodFailurePolicyRule,
-} from '../../api/types.ts'
+} from '../../lib/api/types.ts'
 
 export interface FailureAction {
   /** Counts towards the back-off limits. */

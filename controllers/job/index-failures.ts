@@ -6,7 +6,7 @@
  *
  * Source: KEP-3850; Kubernetes pkg/controller/job/indexed_job_utils.go.
  */
-import type { Job, Pod } from '../../api/persisted.ts'
+import type { Job, Pod } from '../../lib/api/persisted.ts'
 import { failureActionOf } from './failure-policy.ts'
 import { parseIndexes } from './indexes.ts'
 import { finishedMs, indexOf, isFailed } from './job-pods.ts'

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { runs } from '../../platform/testing/runs.ts'
+import { runs } from '../../lib/platform/testing/runs.ts'
 import { formatIndexes, parseIndexes } from './indexes.ts'
 
 t.test('three in a row become a range, fewer do not', (t) => {

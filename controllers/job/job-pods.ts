@@ -1,9 +1,9 @@
 /** Builds a Job's pods and reads their state. */
-import { jobs } from '../../api/batch/job.ts'
-import { isPodTerminal, isPodTerminating, podCondition } from '../../api/core/pod-conditions.ts'
-import { parseTime } from '../../api/meta/time.ts'
-import type { Job, Pod, Unsaved } from '../../api/persisted.ts'
-import type { Container, PodSpec } from '../../api/types.ts'
+import { jobs } from '../../lib/api/batch/job.ts'
+import { isPodTerminal, isPodTerminating, podCondition } from '../../lib/api/core/pod-conditions.ts'
+import { parseTime } from '../../lib/api/meta/time.ts'
+import type { Job, Pod, Unsaved } from '../../lib/api/persisted.ts'
+import type { Container, PodSpec } from '../../lib/api/types.ts'
 import { podFromTemplate } from '../framework/pod-control.ts'
 
 export const trackingFinalizer = 'batch.kubernetes.io/job-tracking'

@@ -3,9 +3,9 @@
  * the status takes precedence, then failure, then success. Pure.
  * Source: Kubernetes pkg/controller/job/job_controller.go (syncJob).
  */
-import { findCondition } from '../../api/meta/conditions.ts'
-import { formatTime, parseTime } from '../../api/meta/time.ts'
-import type { Job } from '../../api/persisted.ts'
+import { findCondition } from '../../lib/api/meta/conditions.ts'
+import { formatTime, parseTime } from '../../lib/api/meta/time.ts'
+import type { Job } from '../../lib/api/persisted.ts'
 import type { JobFacts, ObservedJob } from './facts.ts'
 import { failureActionOf } from './failure-policy.ts'
 import { isFailed, isIndexed } from './job-pods.ts'

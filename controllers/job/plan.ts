@@ -12,12 +12,12 @@
  * `facts.ts` classifies the pods, and `outcome.ts` decides whether the Job has finished.
  * Source: KEP-2307; Kubernetes pkg/controller/job/job_controller.go.
  */
-import { backoffMs } from '../../platform/liveness.ts'
-import { isPodReady, isPodTerminating } from '../../api/core/pod-conditions.ts'
-import { findCondition, isConditionTrue } from '../../api/meta/conditions.ts'
-import { formatTime, parseTime, remainingWaitMs } from '../../api/meta/time.ts'
-import type { Job, Pod } from '../../api/persisted.ts'
-import type { JobCondition, JobStatus } from '../../api/types.ts'
+import { backoffMs } from '../../lib/platform/liveness.ts'
+import { isPodReady, isPodTerminating } from '../../lib/api/core/pod-conditions.ts'
+import { findCondition, isConditionTrue } from '../../lib/api/meta/conditions.ts'
+import { formatTime, parseTime, remainingWaitMs } from '../../lib/api/meta/time.ts'
+import type { Job, Pod } from '../../lib/api/persisted.ts'
+import type { JobCondition, JobStatus } from '../../lib/api/types.ts'
 import { rankForDeletion } from '../framework/pod-ranking.ts'
 import { podBurstMax } from '../framework/pod-control.ts'
 import { factsOf, hasValidIndex, type JobFacts, type ObservedJob, uidOf } from './facts.ts'

@@ -2,7 +2,7 @@
  * Evaluates a Job's successPolicy, which lets it complete before all indexes have succeeded. Pure.
  * Source: KEP-3998; Kubernetes pkg/controller/job/success_policy.go.
  */
-import type { Job } from '../../api/persisted.ts'
+import type { Job } from '../../lib/api/persisted.ts'
 import { parseIndexes } from './indexes.ts'
 
 /** Returns a message that identifies the satisfied rule, if any. */

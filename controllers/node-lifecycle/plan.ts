@@ -8,11 +8,11 @@
  * The node's timestamps are only compared for equality, so clock skew has no effect.
  * Source: Kubernetes pkg/controller/nodelifecycle/node_lifecycle_controller.go.
  */
-import { findCondition } from '../../api/meta/conditions.ts'
-import { isSameTaint } from '../../api/core/taints.ts'
-import type { Node } from '../../api/persisted.ts'
-import type { Lease, NodeCondition, Taint } from '../../api/types.ts'
-import { stretchMs } from '../../platform/slowdown.ts'
+import { findCondition } from '../../lib/api/meta/conditions.ts'
+import { isSameTaint } from '../../lib/api/core/taints.ts'
+import type { Node } from '../../lib/api/persisted.ts'
+import type { Lease, NodeCondition, Taint } from '../../lib/api/types.ts'
+import { stretchMs } from '../../lib/platform/slowdown.ts'
 import { isNodeReady } from '../framework/node-state.ts'
 
 export const graceMs = 50_000

@@ -1,8 +1,8 @@
 import fc from 'fast-check'
 import t from 'tap'
-import type { ResourceQuota } from '../../api/persisted.ts'
-import { persistedMeta } from '../../api/testing/persisted-meta.ts'
-import { runs } from '../../platform/testing/runs.ts'
+import type { ResourceQuota } from '../../lib/api/persisted.ts'
+import { persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
+import { runs } from '../../lib/platform/testing/runs.ts'
 import { epochMs, podOf } from '../testing/objects.ts'
 import { type CountedObject, QuotaAccount } from './account.ts'
 

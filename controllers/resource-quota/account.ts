@@ -13,11 +13,11 @@
  * quiet period.
  * Source: Kubernetes pkg/controller/resourcequota, which always recounts.
  */
-import { addResources, type Resources } from '../../api/core/pod-resources.ts'
-import { holdsResources } from '../../api/core/quota/usage.ts'
-import { measureQuota, type QuotaObject } from '../../api/core/quota/quota.ts'
-import type { KubeObject } from '../../api/kind.ts'
-import { asKind } from '../../api/meta/as-kind.ts'
+import { addResources, type Resources } from '../../lib/api/core/pod-resources.ts'
+import { holdsResources } from '../../lib/api/core/quota/usage.ts'
+import { measureQuota, type QuotaObject } from '../../lib/api/core/quota/quota.ts'
+import type { KubeObject } from '../../lib/api/kind.ts'
+import { asKind } from '../../lib/api/meta/as-kind.ts'
 import {
   compareQuantities,
   formatQuantity,
@@ -26,9 +26,9 @@ import {
   subtractQuantities,
   tryParseQuantity,
   zeroQuantity,
-} from '../../api/meta/quantity.ts'
-import type { Persisted, ResourceQuota } from '../../api/persisted.ts'
-import type { ResourceQuotaStatus } from '../../api/types.ts'
+} from '../../lib/api/meta/quantity.ts'
+import type { Persisted, ResourceQuota } from '../../lib/api/persisted.ts'
+import type { ResourceQuotaStatus } from '../../lib/api/types.ts'
 
 /** A stored object that may count towards a quota. */
 export type CountedObject = QuotaObject & { readonly object: Persisted<KubeObject> }

@@ -1,8 +1,8 @@
 import t from 'tap'
-import { configMaps } from '../../api/core/config-map.ts'
-import { pods } from '../../api/core/pod.ts'
-import { resourceQuotas } from '../../api/core/resource-quota.ts'
-import type { ResourceQuota } from '../../api/types.ts'
+import { configMaps } from '../../lib/api/core/config-map.ts'
+import { pods } from '../../lib/api/core/pod.ts'
+import { resourceQuotas } from '../../lib/api/core/resource-quota.ts'
+import type { ResourceQuota } from '../../lib/api/types.ts'
 import { ClusterWorld } from '../testing/cluster-world.ts'
 import { podOf } from '../testing/objects.ts'
 

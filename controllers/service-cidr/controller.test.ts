@@ -1,8 +1,8 @@
 import t from 'tap'
-import { services } from '../../api/core/service.ts'
-import { ipAddresses } from '../../api/networking/ip-address.ts'
-import { serviceCIDRs } from '../../api/networking/service-cidr.ts'
-import type { Service, ServiceCIDR } from '../../api/types.ts'
+import { services } from '../../lib/api/core/service.ts'
+import { ipAddresses } from '../../lib/api/networking/ip-address.ts'
+import { serviceCIDRs } from '../../lib/api/networking/service-cidr.ts'
+import type { Service, ServiceCIDR } from '../../lib/api/types.ts'
 import { serviceCidrFinalizer } from './controller.ts'
 import { ClusterWorld } from '../testing/cluster-world.ts'
 

@@ -2,11 +2,11 @@
  * Maintains an IPAddress object for each Service IP. They only reflect allocations, which the apiservers make
  * with their own store keys. IPAddresses of other managers are ignored.
  */
-import { services } from '../../api/core/service.ts'
-import { parseIpAddress } from '../../api/meta/ip-address.ts'
-import { ipAddresses, isOfService, serviceAllocatorLabels } from '../../api/networking/ip-address.ts'
-import type { IPAddress, Service, Unsaved } from '../../api/persisted.ts'
-import { keyOf, objectKey } from '../../client/index.ts'
+import { services } from '../../lib/api/core/service.ts'
+import { parseIpAddress } from '../../lib/api/meta/ip-address.ts'
+import { ipAddresses, isOfService, serviceAllocatorLabels } from '../../lib/api/networking/ip-address.ts'
+import type { IPAddress, Service, Unsaved } from '../../lib/api/persisted.ts'
+import { keyOf, objectKey } from '../../lib/client/index.ts'
 import type { ControllerContext } from '../framework/controller.ts'
 import { createOnce, ignoreNotFound } from '../framework/errors.ts'
 

@@ -1,10 +1,10 @@
 /** kube-controller-manager's `--cloud-provider` and `--cloud-config`. */
 import { type Command, Option } from 'commander'
-import { type CloudController, cloudControllers, createLocalCloud } from '../../cloud/index.ts'
-import { CliError } from '../../component/cli-error.ts'
-import { readFlagFile } from '../../component/flag-file.ts'
-import { quoted } from '../../platform/shell-words.ts'
-import type { Platform } from '../../platform/platform.ts'
+import { type CloudController, cloudControllers, createLocalCloud } from '../cloud/index.ts'
+import { CliError } from '../../lib/component/cli-error.ts'
+import { readFlagFile } from '../../lib/component/flag-file.ts'
+import { quoted } from '../../lib/platform/shell-words.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 
 export interface CloudFlags {
   readonly cloudProvider: 'external' | 'local'

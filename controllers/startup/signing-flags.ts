@@ -1,10 +1,10 @@
 /** kube-controller-manager's flags for signing CertificateSigningRequests. */
 import type { Command } from 'commander'
-import { CliError } from '../../component/cli-error.ts'
-import { readFlagFile } from '../../component/flag-file.ts'
-import type { CertificateSigner } from '../../platform/crypto.ts'
-import { parseDurationFlag } from '../../component/component-flags.ts'
-import type { Files } from '../../platform/files.ts'
+import { CliError } from '../../lib/component/cli-error.ts'
+import { readFlagFile } from '../../lib/component/flag-file.ts'
+import type { CertificateSigner } from '../../lib/platform/crypto.ts'
+import { parseDurationFlag } from '../../lib/component/component-flags.ts'
+import type { Files } from '../../lib/platform/files.ts'
 
 export interface SigningFlags {
   readonly clusterSigningCertFile?: string
@@ -52,7 +52,7 @@ export function signingFrom(
   const certificateSigner: CertificateSigner = {
     sign: async (options) => {
       // Loaded on demand, because the library is large and rarely needed.
-      const { createCertificateSigner } = await import('../../platform/node/certificate-signer.ts')
+      const { createCertificateSigner } = await import('../../lib/platform/node/certificate-signer.ts')
       return await createCertificateSigner(ca).sign(options)
     },
   }

@@ -7,14 +7,14 @@
  *
  * Source: KEP-1847; Kubernetes pkg/controller/statefulset/stateful_set_utils.go.
  */
-import { statefulSets } from '../../api/apps/stateful-set.ts'
-import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.ts'
-import { pods } from '../../api/core/pod.ts'
-import { deepEqual } from '../../api/meta/json.ts'
-import { controllerOf, ownerReferenceFor } from '../../api/meta/owner.ts'
-import type { Named, Pod, StatefulSet } from '../../api/persisted.ts'
-import type { OwnerReference, PersistentVolumeClaim } from '../../api/types.ts'
-import { keyOf, type WorkQueue } from '../../client/index.ts'
+import { statefulSets } from '../../lib/api/apps/stateful-set.ts'
+import { persistentVolumeClaims } from '../../lib/api/core/persistent-volume-claim.ts'
+import { pods } from '../../lib/api/core/pod.ts'
+import { deepEqual } from '../../lib/api/meta/json.ts'
+import { controllerOf, ownerReferenceFor } from '../../lib/api/meta/owner.ts'
+import type { Named, Pod, StatefulSet } from '../../lib/api/persisted.ts'
+import type { OwnerReference, PersistentVolumeClaim } from '../../lib/api/types.ts'
+import { keyOf, type WorkQueue } from '../../lib/client/index.ts'
 import type { ControllerContext } from '../framework/controller.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
 import { reported } from './events.ts'

@@ -3,13 +3,13 @@
  * deterministic and a stale cache cannot cause duplicates.
  * Source: Kubernetes pkg/controller/statefulset.
  */
-import { controllerRevisions } from '../../api/apps/controller-revision.ts'
-import { statefulSets } from '../../api/apps/stateful-set.ts'
-import { isPodTerminal } from '../../api/core/pod-conditions.ts'
-import { pods as podResource } from '../../api/core/pod.ts'
-import { labelSelectorFrom } from '../../api/meta/selector.ts'
-import type { ControllerRevision, Pod, StatefulSet } from '../../api/persisted.ts'
-import { keyOf, splitKey } from '../../client/index.ts'
+import { controllerRevisions } from '../../lib/api/apps/controller-revision.ts'
+import { statefulSets } from '../../lib/api/apps/stateful-set.ts'
+import { isPodTerminal } from '../../lib/api/core/pod-conditions.ts'
+import { pods as podResource } from '../../lib/api/core/pod.ts'
+import { labelSelectorFrom } from '../../lib/api/meta/selector.ts'
+import type { ControllerRevision, Pod, StatefulSet } from '../../lib/api/persisted.ts'
+import { keyOf, splitKey } from '../../lib/client/index.ts'
 import { addOwnerIndexes, adoptAndRelease, candidatesFor, controllerIndex } from '../framework/adoption.ts'
 import {
   afterCreate,
@@ -28,7 +28,7 @@ import {
   syncHistory,
   requeueOnRevisionChange,
 } from '../framework/revisions.ts'
-import { conflict } from '../../api/meta/status.ts'
+import { conflict } from '../../lib/api/meta/status.ts'
 import { slowStart } from '../framework/slow-start.ts'
 import { templateOf } from '../framework/template-patch.ts'
 import { isSameStatus } from '../framework/status.ts'

@@ -1,9 +1,9 @@
 /** The Events that report a StatefulSet's writes, in the words of Kubernetes. */
-import { pods } from '../../api/core/pod.ts'
-import { isAlreadyExists, isConflict, isNotFound } from '../../api/meta/status.ts'
-import type { StatefulSet } from '../../api/persisted.ts'
-import { messageOf } from '../../platform/assert.ts'
-import { sometimes } from '../../platform/coverage.ts'
+import { pods } from '../../lib/api/core/pod.ts'
+import { isAlreadyExists, isConflict, isNotFound } from '../../lib/api/meta/status.ts'
+import type { StatefulSet } from '../../lib/api/persisted.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { sometimes } from '../../lib/platform/coverage.ts'
 import type { ControllerContext } from '../framework/controller.ts'
 
 interface Write {

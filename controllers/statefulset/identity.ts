@@ -3,9 +3,9 @@
  * the apiserver rejects a duplicate create.
  * Source: Kubernetes pkg/controller/statefulset/stateful_set_utils.go.
  */
-import { statefulSets } from '../../api/apps/stateful-set.ts'
-import type { Named, Pod, StatefulSet, Unsaved } from '../../api/persisted.ts'
-import type { PersistentVolumeClaim, PodSpec, PodTemplateSpec, Volume } from '../../api/types.ts'
+import { statefulSets } from '../../lib/api/apps/stateful-set.ts'
+import type { Named, Pod, StatefulSet, Unsaved } from '../../lib/api/persisted.ts'
+import type { PersistentVolumeClaim, PodSpec, PodTemplateSpec, Volume } from '../../lib/api/types.ts'
 import { podFromTemplate } from '../framework/pod-control.ts'
 import { revisionHashLabel } from '../framework/revisions.ts'
 

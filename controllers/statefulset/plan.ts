@@ -15,10 +15,10 @@ import {
   isPodReady,
   isPodTerminal,
   isPodTerminating,
-} from '../../api/core/pod-conditions.ts'
-import { resolveIntOrPercent } from '../../api/meta/int-or-string.ts'
-import type { Pod, StatefulSet } from '../../api/persisted.ts'
-import type { StatefulSetStatus } from '../../api/types.ts'
+} from '../../lib/api/core/pod-conditions.ts'
+import { resolveIntOrPercent } from '../../lib/api/meta/int-or-string.ts'
+import type { Pod, StatefulSet } from '../../lib/api/persisted.ts'
+import type { StatefulSetStatus } from '../../lib/api/types.ts'
 import { revisionHashLabel } from '../framework/revisions.ts'
 import { firstOrdinal, ordinalOf, type Revision, wantedReplicas } from './identity.ts'
 

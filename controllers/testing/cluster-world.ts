@@ -2,20 +2,20 @@
  * A simulated cluster for controller tests: controller-managers, fake apiservers, and a stand-in for the
  * scheduler and kubelets that binds, runs and terminates pods.
  */
-import { deployments } from '../../api/apps/deployment.ts'
-import { replicaSets } from '../../api/apps/replica-set.ts'
-import { jobs } from '../../api/batch/job.ts'
-import { leases } from '../../api/coordination/lease.ts'
-import { namespaces } from '../../api/core/namespace.ts'
-import { nodes } from '../../api/core/node.ts'
-import { pods } from '../../api/core/pod.ts'
-import { formatTime } from '../../api/meta/time.ts'
-import type { Deployment, Job, Namespace, Node, Pod, Unsaved } from '../../api/persisted.ts'
+import { deployments } from '../../lib/api/apps/deployment.ts'
+import { replicaSets } from '../../lib/api/apps/replica-set.ts'
+import { jobs } from '../../lib/api/batch/job.ts'
+import { leases } from '../../lib/api/coordination/lease.ts'
+import { namespaces } from '../../lib/api/core/namespace.ts'
+import { nodes } from '../../lib/api/core/node.ts'
+import { pods } from '../../lib/api/core/pod.ts'
+import { formatTime } from '../../lib/api/meta/time.ts'
+import type { Deployment, Job, Namespace, Node, Pod, Unsaved } from '../../lib/api/persisted.ts'
 import { type ControllerManager, startControllerManager } from '../manager.ts'
 import { isNodeReady } from '../framework/node-state.ts'
-import { TestWorld } from '../../client/testing/world.ts'
-import type { SimProcess } from '../../platform/sim/index.ts'
-import { simTokenKey } from '../../platform/sim/index.ts'
+import { TestWorld } from '../../lib/client/testing/world.ts'
+import type { SimProcess } from '../../lib/platform/sim/index.ts'
+import { simTokenKey } from '../../lib/platform/sim/index.ts'
 import { nodeOf } from './objects.ts'
 
 /** Shorter than the defaults, to speed up leader changes. */

@@ -1,5 +1,5 @@
 /** The Events that controllers record. */
-import { events } from '../../api/core/event.ts'
+import { events } from '../../lib/api/core/event.ts'
 import type { ClusterWorld } from './cluster-world.ts'
 
 /** Waits for an Event whose `type reason: message` starts with `text`. */

@@ -1,12 +1,12 @@
 /** Small objects for tests. */
-import { configMaps } from '../../api/core/config-map.ts'
-import { anyKind } from '../../api/meta/kind-definition.ts'
-import { ownerReferenceFor } from '../../api/meta/owner.ts'
-import { formatTime } from '../../api/meta/time.ts'
-import type { Deployment, Identified, Node, Pod, StatefulSet } from '../../api/persisted.ts'
-import type { DeploymentSpec, PodSpec } from '../../api/types.ts'
-import type { Kind, Resource } from '../../api/kind.ts'
-import type { ApiObject } from '../../client/index.ts'
+import { configMaps } from '../../lib/api/core/config-map.ts'
+import { anyKind } from '../../lib/api/meta/kind-definition.ts'
+import { ownerReferenceFor } from '../../lib/api/meta/owner.ts'
+import { formatTime } from '../../lib/api/meta/time.ts'
+import type { Deployment, Identified, Node, Pod, StatefulSet } from '../../lib/api/persisted.ts'
+import type { DeploymentSpec, PodSpec } from '../../lib/api/types.ts'
+import type { Kind, Resource } from '../../lib/api/kind.ts'
+import type { ApiObject } from '../../lib/client/index.ts'
 
 /** A custom resource kind. */
 export const widgets: Kind = {

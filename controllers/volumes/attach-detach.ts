@@ -5,19 +5,19 @@
  *
  * Source: Kubernetes pkg/controller/volume/attachdetach; external-attacher `pkg/controller`.
  */
-import { nodes } from '../../api/core/node.ts'
-import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.ts'
-import { persistentVolumes } from '../../api/core/persistent-volume.ts'
-import { pods as podResource } from '../../api/core/pod.ts'
-import { deepEqual } from '../../api/meta/json.ts'
-import { csiDrivers } from '../../api/storage/csi-driver.ts'
-import { attachmentNameOf } from '../../api/storage/csi-volumes.ts'
-import { volumeAttachments } from '../../api/storage/volume-attachment.ts'
-import type { Named, PersistentVolume, Pod, Unsaved, VolumeAttachment } from '../../api/persisted.ts'
-import type { CSIDriver } from '../../api/types.ts'
-import { keyOf, objectKey, splitKey, type WorkQueue } from '../../client/index.ts'
-import { sometimes } from '../../platform/coverage.ts'
-import { toHex } from '../../platform/hex.ts'
+import { nodes } from '../../lib/api/core/node.ts'
+import { persistentVolumeClaims } from '../../lib/api/core/persistent-volume-claim.ts'
+import { persistentVolumes } from '../../lib/api/core/persistent-volume.ts'
+import { pods as podResource } from '../../lib/api/core/pod.ts'
+import { deepEqual } from '../../lib/api/meta/json.ts'
+import { csiDrivers } from '../../lib/api/storage/csi-driver.ts'
+import { attachmentNameOf } from '../../lib/api/storage/csi-volumes.ts'
+import { volumeAttachments } from '../../lib/api/storage/volume-attachment.ts'
+import type { Named, PersistentVolume, Pod, Unsaved, VolumeAttachment } from '../../lib/api/persisted.ts'
+import type { CSIDriver } from '../../lib/api/types.ts'
+import { keyOf, objectKey, splitKey, type WorkQueue } from '../../lib/client/index.ts'
+import { sometimes } from '../../lib/platform/coverage.ts'
+import { toHex } from '../../lib/platform/hex.ts'
 import {
   afterCreate,
   type Controller,

@@ -2,14 +2,14 @@
  * Maintains `status.volumesAttached` of Nodes.
  * Source: Kubernetes pkg/controller/volume/attachdetach/statusupdater.
  */
-import { nodes } from '../../api/core/node.ts'
-import { persistentVolumes } from '../../api/core/persistent-volume.ts'
-import { deepEqual } from '../../api/meta/json.ts'
-import { managedAttachAnnotation, uniqueVolumeName } from '../../api/storage/csi-volumes.ts'
-import { volumeAttachments } from '../../api/storage/volume-attachment.ts'
-import type { Node, PersistentVolume, VolumeAttachment } from '../../api/persisted.ts'
-import type { AttachedVolume } from '../../api/types.ts'
-import { keyOf, type WorkQueue } from '../../client/index.ts'
+import { nodes } from '../../lib/api/core/node.ts'
+import { persistentVolumes } from '../../lib/api/core/persistent-volume.ts'
+import { deepEqual } from '../../lib/api/meta/json.ts'
+import { managedAttachAnnotation, uniqueVolumeName } from '../../lib/api/storage/csi-volumes.ts'
+import { volumeAttachments } from '../../lib/api/storage/volume-attachment.ts'
+import type { Node, PersistentVolume, VolumeAttachment } from '../../lib/api/persisted.ts'
+import type { AttachedVolume } from '../../lib/api/types.ts'
+import { keyOf, type WorkQueue } from '../../lib/client/index.ts'
 import type { ControllerContext } from '../framework/controller.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
 

@@ -1,10 +1,10 @@
 /** Tells the pods that wait for a VolumeAttachment that it has succeeded, failed or timed out. */
-import { persistentVolumes } from '../../api/core/persistent-volume.ts'
-import { pods } from '../../api/core/pod.ts'
-import { parseTime } from '../../api/meta/time.ts'
-import type { VolumeAttachment } from '../../api/persisted.ts'
-import { volumeAttachments } from '../../api/storage/volume-attachment.ts'
-import { keyOf, objectKey } from '../../client/index.ts'
+import { persistentVolumes } from '../../lib/api/core/persistent-volume.ts'
+import { pods } from '../../lib/api/core/pod.ts'
+import { parseTime } from '../../lib/api/meta/time.ts'
+import type { VolumeAttachment } from '../../lib/api/persisted.ts'
+import { volumeAttachments } from '../../lib/api/storage/volume-attachment.ts'
+import { keyOf, objectKey } from '../../lib/client/index.ts'
 import type { ControllerContext } from '../framework/controller.ts'
 import { podsUsing } from './claim-pods.ts'
 

@@ -7,9 +7,9 @@
  *
  * Source: Kubernetes pkg/controller/volume/attachdetach/reconciler.
  */
-import { uniqueVolumeName } from '../../api/storage/csi-volumes.ts'
-import type { Node, PersistentVolume, Pod, VolumeAttachment } from '../../api/persisted.ts'
-import { isPodTerminal } from '../../api/core/pod-conditions.ts'
+import { uniqueVolumeName } from '../../lib/api/storage/csi-volumes.ts'
+import type { Node, PersistentVolume, Pod, VolumeAttachment } from '../../lib/api/persisted.ts'
+import { isPodTerminal } from '../../lib/api/core/pod-conditions.ts'
 import { isNodeReady, isOutOfService } from '../framework/node-state.ts'
 
 const unmountWaitMaxMs = 360_000

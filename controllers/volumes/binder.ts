@@ -5,18 +5,18 @@
  *
  * Source: Kubernetes pkg/controller/volume/persistentvolume.
  */
-import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.ts'
-import { persistentVolumes } from '../../api/core/persistent-volume.ts'
-import { isPodActive, isPodScheduled } from '../../api/core/pod-conditions.ts'
-import { pods as podResource } from '../../api/core/pod.ts'
-import { nodes } from '../../api/core/node.ts'
-import { claimClassOf, volumeClassOf, unboundVolume } from '../../api/core/volume-binding.ts'
-import { isConflict, isNotFound } from '../../api/meta/status.ts'
-import { defaultStorageClassOf, storageClasses } from '../../api/storage/storage-class.ts'
-import type { PersistentVolume, PersistentVolumeClaim } from '../../api/persisted.ts'
-import { keyOf, objectKey, splitKey, type WorkQueue } from '../../client/index.ts'
-import { sometimes } from '../../platform/coverage.ts'
-import { messageOf, unreachable } from '../../platform/assert.ts'
+import { persistentVolumeClaims } from '../../lib/api/core/persistent-volume-claim.ts'
+import { persistentVolumes } from '../../lib/api/core/persistent-volume.ts'
+import { isPodActive, isPodScheduled } from '../../lib/api/core/pod-conditions.ts'
+import { pods as podResource } from '../../lib/api/core/pod.ts'
+import { nodes } from '../../lib/api/core/node.ts'
+import { claimClassOf, volumeClassOf, unboundVolume } from '../../lib/api/core/volume-binding.ts'
+import { isConflict, isNotFound } from '../../lib/api/meta/status.ts'
+import { defaultStorageClassOf, storageClasses } from '../../lib/api/storage/storage-class.ts'
+import type { PersistentVolume, PersistentVolumeClaim } from '../../lib/api/persisted.ts'
+import { keyOf, objectKey, splitKey, type WorkQueue } from '../../lib/client/index.ts'
+import { sometimes } from '../../lib/platform/coverage.ts'
+import { messageOf, unreachable } from '../../lib/platform/assert.ts'
 import {
   afterCacheMiss,
   type Controller,

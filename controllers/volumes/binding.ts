@@ -2,12 +2,12 @@
  * Writes the binding between a PVC and a PV, and their phases. Every write has a resourceVersion
  * precondition.
  */
-import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.ts'
-import { persistentVolumes } from '../../api/core/persistent-volume.ts'
-import { claimBoundTo, volumeBoundTo } from '../../api/core/volume-binding.ts'
-import { deepEqual, withFields } from '../../api/meta/json.ts'
-import type { PersistentVolume, PersistentVolumeClaim } from '../../api/persisted.ts'
-import type { PersistentVolumeClaimStatus } from '../../api/types.ts'
+import { persistentVolumeClaims } from '../../lib/api/core/persistent-volume-claim.ts'
+import { persistentVolumes } from '../../lib/api/core/persistent-volume.ts'
+import { claimBoundTo, volumeBoundTo } from '../../lib/api/core/volume-binding.ts'
+import { deepEqual, withFields } from '../../lib/api/meta/json.ts'
+import type { PersistentVolume, PersistentVolumeClaim } from '../../lib/api/persisted.ts'
+import type { PersistentVolumeClaimStatus } from '../../lib/api/types.ts'
 import type { ControllerContext } from '../framework/controller.ts'
 
 export interface VolumePhase {

@@ -19,8 +19,8 @@ import {
   mismatchOf,
   selectedNodeAnnotation,
   waitsForConsumer,
-} from '../../api/core/volume-binding.ts'
-import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../../api/persisted.ts'
+} from '../../lib/api/core/volume-binding.ts'
+import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../../lib/api/persisted.ts'
 
 export interface EventText {
   readonly type: 'Normal' | 'Warning'

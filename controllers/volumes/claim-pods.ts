@@ -1,7 +1,7 @@
 /** An index of pods by PVC. */
-import { claimNamesOf } from '../../api/core/volume-claims.ts'
-import type { Pod } from '../../api/persisted.ts'
-import { type Informer, objectKey } from '../../client/index.ts'
+import { claimNamesOf } from '../../lib/api/core/volume-claims.ts'
+import type { Pod } from '../../lib/api/persisted.ts'
+import { type Informer, objectKey } from '../../lib/client/index.ts'
 
 const claimIndex = 'claims'
 

@@ -6,16 +6,20 @@
  * Source: external-provisioner `pkg/controller` and external-resizer, including their StorageClass
  * parameters.
  */
-import { secrets } from '../../api/core/secret.ts'
-import { requestedStorage, volumeClassOf } from '../../api/core/volume-binding.ts'
-import { formatQuantity, quantityOf, toWhole } from '../../api/meta/quantity.ts'
-import { type CreateVolumeRequest, type CsiTopology, isDriverFailure } from '../../api/storage/csi-calls.ts'
-import { csiNodes } from '../../api/storage/csi-node.ts'
-import { volumeCapabilityOf } from '../../api/storage/csi-volumes.ts'
-import { storageClasses } from '../../api/storage/storage-class.ts'
-import type { Node, PersistentVolumeClaim, Unsaved } from '../../api/persisted.ts'
-import { volumeAttributesClasses } from '../../api/storage/volume-attributes-class.ts'
-import type { SecretReference, VolumeNodeAffinity } from '../../api/types.ts'
+import { secrets } from '../../lib/api/core/secret.ts'
+import { requestedStorage, volumeClassOf } from '../../lib/api/core/volume-binding.ts'
+import { formatQuantity, quantityOf, toWhole } from '../../lib/api/meta/quantity.ts'
+import {
+  type CreateVolumeRequest,
+  type CsiTopology,
+  isDriverFailure,
+} from '../../lib/api/storage/csi-calls.ts'
+import { csiNodes } from '../../lib/api/storage/csi-node.ts'
+import { volumeCapabilityOf } from '../../lib/api/storage/csi-volumes.ts'
+import { storageClasses } from '../../lib/api/storage/storage-class.ts'
+import type { Node, PersistentVolumeClaim, Unsaved } from '../../lib/api/persisted.ts'
+import { volumeAttributesClasses } from '../../lib/api/storage/volume-attributes-class.ts'
+import type { SecretReference, VolumeNodeAffinity } from '../../lib/api/types.ts'
 import type { ControllerContext } from '../framework/controller.ts'
 import {
   callAnywhere,

@@ -1,5 +1,5 @@
 /** Selects the storage driver for a StorageClass. */
-import { localPathDriver } from '../../api/storage/csi-calls.ts'
+import { localPathDriver } from '../../lib/api/storage/csi-calls.ts'
 import type { ControllerContext } from '../framework/controller.ts'
 import { csiStorageDriver } from './csi-driver.ts'
 import { nodesWithDriver, type StorageDriver } from './drivers.ts'

@@ -1,18 +1,18 @@
 /**
  * The storage driver interface. Drivers run on nodes and are called through the kubelet
- * (`api/storage/csi-calls.ts`), so the controller-manager needs no direct connection to them.
+ * (`lib/api/storage/csi-calls.ts`), so the controller-manager needs no direct connection to them.
  */
-import { nodes } from '../../api/core/node.ts'
-import { isPodActive } from '../../api/core/pod-conditions.ts'
-import { pods } from '../../api/core/pod.ts'
-import { trusted } from '../../api/meta/json.ts'
-import { isNotFound } from '../../api/meta/status.ts'
-import { type CsiCall, type CsiCalls, type CsiMethod, storagePath } from '../../api/storage/csi-calls.ts'
-import { csiNodes } from '../../api/storage/csi-node.ts'
-import type { Node, PersistentVolume, PersistentVolumeClaim, StorageClass } from '../../api/persisted.ts'
-import type { PersistentVolumeSpec } from '../../api/types.ts'
-import type { ApiClient } from '../../client/index.ts'
-import { NetworkError } from '../../platform/network.ts'
+import { nodes } from '../../lib/api/core/node.ts'
+import { isPodActive } from '../../lib/api/core/pod-conditions.ts'
+import { pods } from '../../lib/api/core/pod.ts'
+import { trusted } from '../../lib/api/meta/json.ts'
+import { isNotFound } from '../../lib/api/meta/status.ts'
+import { type CsiCall, type CsiCalls, type CsiMethod, storagePath } from '../../lib/api/storage/csi-calls.ts'
+import { csiNodes } from '../../lib/api/storage/csi-node.ts'
+import type { Node, PersistentVolume, PersistentVolumeClaim, StorageClass } from '../../lib/api/persisted.ts'
+import type { PersistentVolumeSpec } from '../../lib/api/types.ts'
+import type { ApiClient } from '../../lib/client/index.ts'
+import { NetworkError } from '../../lib/platform/network.ts'
 import type { ControllerContext } from '../framework/controller.ts'
 
 export interface ProvisionRequest {

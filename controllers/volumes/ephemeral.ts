@@ -5,14 +5,14 @@
  *
  * Source: KEP-1698; Kubernetes pkg/controller/volume/ephemeral.
  */
-import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.ts'
-import { pods as podResource } from '../../api/core/pod.ts'
-import { ephemeralClaimName, foreignClaimProblem } from '../../api/core/volume-claims.ts'
-import { ownerReferenceFor } from '../../api/meta/owner.ts'
-import type { Named, Pod } from '../../api/persisted.ts'
-import type { PersistentVolumeClaim } from '../../api/types.ts'
-import { keyOf, splitKey } from '../../client/index.ts'
-import { messageOf } from '../../platform/assert.ts'
+import { persistentVolumeClaims } from '../../lib/api/core/persistent-volume-claim.ts'
+import { pods as podResource } from '../../lib/api/core/pod.ts'
+import { ephemeralClaimName, foreignClaimProblem } from '../../lib/api/core/volume-claims.ts'
+import { ownerReferenceFor } from '../../lib/api/meta/owner.ts'
+import type { Named, Pod } from '../../lib/api/persisted.ts'
+import type { PersistentVolumeClaim } from '../../lib/api/types.ts'
+import { keyOf, splitKey } from '../../lib/client/index.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
 import {
   afterCreate,
   type Controller,

@@ -1,7 +1,7 @@
 /** Minimal PVs, PVCs and StorageClasses for tests. */
-import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../../api/persisted.ts'
-import { persistedMeta } from '../../api/testing/persisted-meta.ts'
-import type { PersistentVolumeClaimSpec, PersistentVolumeSpec } from '../../api/types.ts'
+import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../../lib/api/persisted.ts'
+import { persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
+import type { PersistentVolumeClaimSpec, PersistentVolumeSpec } from '../../lib/api/types.ts'
 
 export function volumeOf(
   name: string,

@@ -4,7 +4,7 @@ import {
   boundByControllerAnnotation,
   provisionedByAnnotation,
   selectedNodeAnnotation,
-} from '../../api/core/volume-binding.ts'
+} from '../../lib/api/core/volume-binding.ts'
 import { type ObservedClaim, planClaim } from './claim-plan.ts'
 import { claimOf, classOf, volumeOf } from './objects.fixture.ts'
 import { planVolume } from './volume-plan.ts'

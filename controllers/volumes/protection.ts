@@ -4,20 +4,20 @@
  *
  * Source: Kubernetes pkg/controller/volume/{pvcprotection,pvprotection}.
  */
-import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.ts'
-import { persistentVolumes } from '../../api/core/persistent-volume.ts'
-import { isPodScheduled } from '../../api/core/pod-conditions.ts'
-import { pods as podResource } from '../../api/core/pod.ts'
-import { claimNameOf } from '../../api/core/volume-claims.ts'
-import { claimProtection, volumeProtection } from '../../api/core/volume-protection.ts'
-import type { PersistentVolume, PersistentVolumeClaim, Pod } from '../../api/persisted.ts'
+import { persistentVolumeClaims } from '../../lib/api/core/persistent-volume-claim.ts'
+import { persistentVolumes } from '../../lib/api/core/persistent-volume.ts'
+import { isPodScheduled } from '../../lib/api/core/pod-conditions.ts'
+import { pods as podResource } from '../../lib/api/core/pod.ts'
+import { claimNameOf } from '../../lib/api/core/volume-claims.ts'
+import { claimProtection, volumeProtection } from '../../lib/api/core/volume-protection.ts'
+import type { PersistentVolume, PersistentVolumeClaim, Pod } from '../../lib/api/persisted.ts'
 import {
   attributesClassFinalizer,
   volumeAttributesClasses,
-} from '../../api/storage/volume-attributes-class.ts'
-import type { ObjectMeta, Volume } from '../../api/types.ts'
-import { keyOf, listAll, splitKey } from '../../client/index.ts'
-import { sometimes } from '../../platform/coverage.ts'
+} from '../../lib/api/storage/volume-attributes-class.ts'
+import type { ObjectMeta, Volume } from '../../lib/api/types.ts'
+import { keyOf, listAll, splitKey } from '../../lib/client/index.ts'
+import { sometimes } from '../../lib/platform/coverage.ts'
 import {
   afterCacheMiss,
   type Controller,

@@ -4,9 +4,9 @@
  *
  * Source: Kubernetes pkg/controller/volume/persistentvolume/pv_controller.go (provisionClaimOperation).
  */
-import { nodes } from '../../api/core/node.ts'
-import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.ts'
-import { persistentVolumes } from '../../api/core/persistent-volume.ts'
+import { nodes } from '../../lib/api/core/node.ts'
+import { persistentVolumeClaims } from '../../lib/api/core/persistent-volume-claim.ts'
+import { persistentVolumes } from '../../lib/api/core/persistent-volume.ts'
 import {
   boundByControllerAnnotation,
   claimClassOf,
@@ -17,13 +17,18 @@ import {
   selectedNodeAnnotation,
   waitsForConsumer,
   withAnnotation,
-} from '../../api/core/volume-binding.ts'
-import { withFields } from '../../api/meta/json.ts'
-import { storageClasses } from '../../api/storage/storage-class.ts'
-import type { PersistentVolume, PersistentVolumeClaim, StorageClass, Unsaved } from '../../api/persisted.ts'
-import { splitKey } from '../../client/index.ts'
-import { sometimes } from '../../platform/coverage.ts'
-import { messageOf } from '../../platform/assert.ts'
+} from '../../lib/api/core/volume-binding.ts'
+import { withFields } from '../../lib/api/meta/json.ts'
+import { storageClasses } from '../../lib/api/storage/storage-class.ts'
+import type {
+  PersistentVolume,
+  PersistentVolumeClaim,
+  StorageClass,
+  Unsaved,
+} from '../../lib/api/persisted.ts'
+import { splitKey } from '../../lib/client/index.ts'
+import { sometimes } from '../../lib/platform/coverage.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
 import type { ControllerContext } from '../framework/controller.ts'
 import { createOnce, ignoreNotFound } from '../framework/errors.ts'
 import { driverFor } from './driver-choice.ts'

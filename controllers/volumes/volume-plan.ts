@@ -11,8 +11,8 @@ import {
   hasAnnotation,
   isVolumeModeDifferent,
   provisionedByAnnotation,
-} from '../../api/core/volume-binding.ts'
-import type { PersistentVolume, PersistentVolumeClaim } from '../../api/persisted.ts'
+} from '../../lib/api/core/volume-binding.ts'
+import type { PersistentVolume, PersistentVolumeClaim } from '../../lib/api/persisted.ts'
 
 export interface ObservedVolume {
   readonly volume: PersistentVolume

@@ -1,6 +1,6 @@
 import t from 'tap'
-import { trusted } from '../../api/meta/json.ts'
-import { seededRandom } from '../../platform/random.ts'
+import { trusted } from '../../lib/api/meta/json.ts'
+import { seededRandom } from '../../lib/platform/random.ts'
 import type { ModelOperation } from '../history/model-operation.ts'
 import { exactText } from '../history/values.ts'
 import { checkAgainstModel } from './check-model.ts'

@@ -2,7 +2,7 @@
  * Checks a user's history against a model. Each key goes to the model's own procedure, and to the search if
  * that does not decide it. An order is verified before it counts, and a violation is reduced to a conflict.
  */
-import { AssertionFailed, assert, defined, messageOf } from '../../platform/assert.ts'
+import { AssertionFailed, assert, defined, messageOf } from '../../lib/platform/assert.ts'
 import {
   type Exchange,
   invalidOperation,

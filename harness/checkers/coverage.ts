@@ -1,9 +1,9 @@
 /** What a run of an application has tested: who succeeded when, and what its faults could not reveal. */
-import type { Injection } from '../../faults/fault.ts'
-import type { TraceEvent } from '../../trace/events.ts'
-import type { Span } from '../../trace/trace.ts'
-import { byName, duration, patternOf } from '../../trace/wording.ts'
-import { hasCutNoDisk } from '../../faults/misses.ts'
+import type { Injection } from '../../lib/faults/fault.ts'
+import type { TraceEvent } from '../../lib/trace/events.ts'
+import type { Span } from '../../lib/trace/trace.ts'
+import { byName, duration, patternOf } from '../../lib/trace/wording.ts'
+import { hasCutNoDisk } from '../../lib/faults/misses.ts'
 
 /** A write, or an operation of the user's model. While it is pending, it is `unknown` and has no error. */
 export interface Attempt {

@@ -2,7 +2,7 @@
  * A long, correct history of 100 clients on eight keys. One write in twenty has an unknown outcome, and
  * unrelated writers consume revisions.
  */
-import { seededRandom } from '../../platform/random.ts'
+import { seededRandom } from '../../lib/platform/random.ts'
 import { steps, type Transaction } from '../history/history.ts'
 import { get, put, Script } from './scripted-history.fixture.ts'
 

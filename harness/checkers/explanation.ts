@@ -1,6 +1,6 @@
 /** Explains why a history violates a model, with a bounded amount of further work. */
-import { defined } from '../../platform/assert.ts'
-import type { Linearization } from '../../trace/trace.ts'
+import { defined } from '../../lib/platform/assert.ts'
+import type { Linearization } from '../../lib/trace/trace.ts'
 import { byReturn, isCompleted, isPending, shortText } from '../history/model-operation.ts'
 import type { Budget, Task } from './engine/budget.ts'
 import { findConflict } from './engine/conflict.ts'

@@ -1,5 +1,5 @@
 /** Checks that the injected faults took effect. Otherwise the run is inconclusive. */
-import type { FaultKind, Injection } from '../../faults/fault.ts'
+import type { FaultKind, Injection } from '../../lib/faults/fault.ts'
 import { type Verdict, verdictOf } from './verdict.ts'
 
 /** `unknown` unless each of `kinds` was seen to take effect at least once. */

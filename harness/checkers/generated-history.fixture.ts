@@ -1,5 +1,5 @@
 /** Valid histories of objects whose implementations share no code with their models. */
-import { pick, type Random } from '../../platform/random.ts'
+import { pick, type Random } from '../../lib/platform/random.ts'
 import type { ModelOperation } from '../history/model-operation.ts'
 
 export type Generated = ModelOperation<unknown, unknown>

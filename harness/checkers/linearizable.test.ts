@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { runs } from '../../platform/testing/runs.ts'
+import { runs } from '../../lib/platform/testing/runs.ts'
 import { type Guard, type History, type Operation, type Step, steps } from '../history/history.ts'
 import { crowd } from './crowd.fixture.ts'
 import { checkLinearizable } from './linearizable.ts'

@@ -3,7 +3,7 @@
  * agrees with real time and in which a single copy of the data produces every response? Watches and the log
  * are not used.
  */
-import { assert, defined } from '../../platform/assert.ts'
+import { assert, defined } from '../../lib/platform/assert.ts'
 import { describeEntries } from '../history/describe.ts'
 import type { Entry, Keys, Operation } from '../history/history.ts'
 import {

@@ -1,5 +1,5 @@
 /** Describes how far a history of the store can be linearized before one operation, for its report. */
-import type { Linearization } from '../../trace/trace.ts'
+import type { Linearization } from '../../lib/trace/trace.ts'
 import { describeEntries } from '../history/describe.ts'
 import { type Operation, rankOf } from '../history/history.ts'
 import { Budget } from './engine/budget.ts'

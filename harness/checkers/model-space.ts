@@ -1,5 +1,5 @@
 /** Presents a model to the search: numbers its states, and checks that it keeps its contract. */
-import { defined, messageOf } from '../../platform/assert.ts'
+import { defined, messageOf } from '../../lib/platform/assert.ts'
 import { type Exchange, shortText } from '../history/model-operation.ts'
 import { exactText, valueText } from '../history/values.ts'
 import { type Budget, LimitReached } from './engine/budget.ts'

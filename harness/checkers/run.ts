@@ -1,9 +1,9 @@
 /** The record of one simulated or real run, as saved in a run directory and shown in a report. */
 import type { CheckOptions } from './check-history.ts'
 import { mergeVerdicts, type Verdict, verdictOf } from './verdict.ts'
-import type { Injection } from '../../faults/fault.ts'
-import type { Miss } from '../../faults/misses.ts'
-import type { Call, EventRecord, Linearization } from '../../trace/trace.ts'
+import type { Injection } from '../../lib/faults/fault.ts'
+import type { Miss } from '../../lib/faults/misses.ts'
+import type { Call, EventRecord, Linearization } from '../../lib/trace/trace.ts'
 import type { Coverage } from './coverage.ts'
 import type { History } from '../history/history.ts'
 

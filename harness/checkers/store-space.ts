@@ -1,5 +1,5 @@
 /** Presents the store's transactions on one group of keys to the search. */
-import { defined } from '../../platform/assert.ts'
+import { defined } from '../../lib/platform/assert.ts'
 import { type Entry, hasWritten, type OkOperation, type OkOutcome, rankOf } from '../history/history.ts'
 import type { Budget } from './engine/budget.ts'
 import { type Candidate, illegal, type Space } from './engine/space.ts'

@@ -1,7 +1,7 @@
 /** Checks a history that a user has recorded, and gives the result as text or as a run with a report. */
-import { trusted } from '../../api/meta/json.ts'
-import { defined } from '../../platform/assert.ts'
-import { createNodeClock } from '../../platform/node/clock.ts'
+import { trusted } from '../../lib/api/meta/json.ts'
+import { defined } from '../../lib/platform/assert.ts'
+import { createNodeClock } from '../../lib/platform/node/clock.ts'
 import { callOf, type ModelOperation } from '../history/model-operation.ts'
 import { asTransaction, parseRegisterOperation, type RegisterHistory } from '../history/register-history.ts'
 import type { Run } from './run.ts'

@@ -5,7 +5,7 @@ import {
   keyOf,
   type Resource,
   resources,
-} from '../../exports/index.ts'
+} from '../../cli/exports/index.ts'
 import { boatDefinition } from './project/project.fixture.ts'
 
 interface Boat {

@@ -1,7 +1,7 @@
 /** The condition of a `*.wait.yaml` file: each of its objects exists and has at least the given fields. */
-import { fieldOf, isArray, isObject } from '../../api/meta/json.ts'
-import type { ClusterState } from '../../library/clients/types.ts'
-import type { NamedObject } from '../../library/manifests.ts'
+import { fieldOf, isArray, isObject } from '../../lib/api/meta/json.ts'
+import type { ClusterState } from '../../cluster/library/clients/types.ts'
+import type { NamedObject } from '../../cluster/library/manifests.ts'
 import { isSecret } from '../report/object-events.ts'
 
 /** Describes the first difference, or returns undefined if the condition holds. */

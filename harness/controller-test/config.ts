@@ -1,6 +1,6 @@
 /** Validates the options of a controller test and loads its files, before anything is started. */
-import { type Settings, settingsOf } from '../../library/settings.ts'
-import type { NamedObject } from '../../library/manifests.ts'
+import { type Settings, settingsOf } from '../../cluster/library/settings.ts'
+import type { NamedObject } from '../../cluster/library/manifests.ts'
 import { parsePerturbation, perturbationKinds } from './perturbation.ts'
 import { combinePodRules, readPodRules } from './pod-rules.ts'
 import { missingNamespaces, type Project, projectOf } from './project/project.ts'

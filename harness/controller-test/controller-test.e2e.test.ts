@@ -6,7 +6,7 @@ import {
   prepareControllerTest,
   resources,
   testController,
-} from '../../exports/index.ts'
+} from '../../cli/exports/index.ts'
 import { exampleBugs, exampleCommand, exampleTest, runInExample } from './example.fixture.ts'
 
 const timeout = 600_000

@@ -1,7 +1,7 @@
 /** The whole search with default settings, on real programs in three languages. */
 import { spawnSync } from 'node:child_process'
 import t from 'tap'
-import { skip } from '../../platform/testing/skip.ts'
+import { skip } from '../../lib/platform/testing/skip.ts'
 import { exampleBugs, exampleCommand, runInExample } from './example.fixture.ts'
 
 const timeout = 3_600_000

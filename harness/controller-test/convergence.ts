@@ -2,7 +2,7 @@
  * Checks that a step's outcome does not depend on the steps before it, by comparing it with the same step on
  * a fresh cluster. After a bad value, this tests recovery. Both checks follow Acto (Gu et al., SOSP 2023).
  */
-import { deepEqual } from '../../api/meta/json.ts'
+import { deepEqual } from '../../lib/api/meta/json.ts'
 import { type Baseline, seeds, snapshotsOf, throwIfStepFailed } from './baseline.ts'
 import { haveCommonProblem } from './problems.ts'
 import type { Oracle, TrialResult } from './trial.ts'

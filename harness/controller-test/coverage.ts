@@ -1,5 +1,5 @@
 /** Says what a test did not examine, and why. */
-import { writeVerbs } from '../../library/clients/fault-proxy.ts'
+import { writeVerbs } from '../../cluster/library/clients/fault-proxy.ts'
 import type { Baseline } from './baseline.ts'
 import { notComparedAcrossPaths } from './convergence.ts'
 import { type Perturbation, perturbationKinds } from './perturbation.ts'

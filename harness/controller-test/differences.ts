@@ -2,7 +2,7 @@
  * Lists every way in which a state departs from its references, without judging any of them. Objects with
  * generated or random names are compared as a group.
  */
-import { deepEqual } from '../../api/meta/json.ts'
+import { deepEqual } from '../../lib/api/meta/json.ts'
 import type { Snapshot, SnapshotObject } from './snapshot.ts'
 
 export type Group = readonly SnapshotObject[]

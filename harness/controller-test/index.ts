@@ -1,5 +1,5 @@
 /** Tests a user's controller under faults. See docs/guides/test-controller.md. */
-import { createNodeClock } from '../../platform/node/clock.ts'
+import { createNodeClock } from '../../lib/platform/node/clock.ts'
 import { Baseline } from './baseline.ts'
 import { configOf } from './config.ts'
 import { parsePerturbation } from './perturbation.ts'

@@ -2,7 +2,7 @@
  * Turns a failing run into a finding: it is reproduced, compared with one more fault-free run, and then
  * shrunk. A failure that does not survive the first two makes the result inconclusive.
  */
-import type { Write } from '../../library/clients/fault-proxy.ts'
+import type { Write } from '../../cluster/library/clients/fault-proxy.ts'
 import type { Baseline } from './baseline.ts'
 import { groupOf, parsePerturbation, type Perturbation } from './perturbation.ts'
 import { haveCommonProblem } from './problems.ts'

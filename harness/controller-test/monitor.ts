@@ -5,21 +5,21 @@
  * the real one advanced, no request was in flight, and the controller was not waiting for a CPU. An
  * overloaded machine therefore makes a run slower instead of cutting it short.
  */
-import { isPodReady } from '../../api/core/pod-conditions.ts'
-import { deepEqual, trusted, valueAt } from '../../api/meta/json.ts'
-import { keyOf } from '../../client/index.ts'
+import { isPodReady } from '../../lib/api/core/pod-conditions.ts'
+import { deepEqual, trusted, valueAt } from '../../lib/api/meta/json.ts'
+import { keyOf } from '../../lib/client/index.ts'
 import type { Pod } from '../../kubelet/pod.ts'
 import type { DefaultAnnotations } from '../../kubelet/runtime/fake/pod-script.ts'
-import type { Clock } from '../../platform/clock.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
 import {
   acceptsStaleData,
   type FaultProxy,
   isBookkeeping,
   writeVerbs,
-} from '../../library/clients/fault-proxy.ts'
-import type { ManagedController } from '../../library/clients/managed-controller.ts'
-import type { Change, StateObserver } from '../../library/clients/state-observer.ts'
-import type { ClientRequest } from '../../library/clients/types.ts'
+} from '../../cluster/library/clients/fault-proxy.ts'
+import type { ManagedController } from '../../cluster/library/clients/managed-controller.ts'
+import type { Change, StateObserver } from '../../cluster/library/clients/state-observer.ts'
+import type { ClientRequest } from '../../cluster/library/clients/types.ts'
 import type { StepActivity } from './perturbation.ts'
 import { scriptOf } from './pod-rules.ts'
 import { idOf, isCustom, isLock, type Normalizer, type Snapshot } from './snapshot.ts'

@@ -11,7 +11,7 @@
  * Crashes, stale views and skipped states follow Sieve (Sun et al., OSDI 2022).
  */
 import { createHash } from 'node:crypto'
-import { type Write, type WriteFaultKind, writeVerbs } from '../../library/clients/fault-proxy.ts'
+import { type Write, type WriteFaultKind, writeVerbs } from '../../cluster/library/clients/fault-proxy.ts'
 import type { Snapshot } from './snapshot.ts'
 import type { ControllerTestOptions, PerturbationKind, ScenarioStep } from './types.ts'
 

@@ -1,9 +1,9 @@
 /** Scripts the pods that a controller creates, which a test has no other way to annotate. */
 import { readFileSync } from 'node:fs'
-import { isArray, isObject, trusted } from '../../api/meta/json.ts'
-import { matchesLabels, parseLabelSelector } from '../../api/meta/selector.ts'
-import { parseYaml } from '../../api/meta/yaml.ts'
-import type { Container } from '../../api/types.ts'
+import { isArray, isObject, trusted } from '../../lib/api/meta/json.ts'
+import { matchesLabels, parseLabelSelector } from '../../lib/api/meta/selector.ts'
+import { parseYaml } from '../../lib/api/meta/yaml.ts'
+import type { Container } from '../../lib/api/types.ts'
 import type { Pod } from '../../kubelet/pod.ts'
 import {
   type ContainerScript,
@@ -11,8 +11,8 @@ import {
   type DefaultAnnotations,
   prefix,
 } from '../../kubelet/runtime/fake/pod-script.ts'
-import { messageOf } from '../../platform/assert.ts'
-import { decodeText } from '../../platform/text-encoding.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { decodeText } from '../../lib/platform/text-encoding.ts'
 import type { ControllerTestOptions } from './types.ts'
 
 const nestingMax = 10

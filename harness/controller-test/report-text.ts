@@ -1,7 +1,7 @@
 /** Findings as plain text, for the terminal and for error messages. */
-import { quoted } from '../../platform/shell-words.ts'
-import { isBookkeeping, writeVerbs } from '../../library/clients/fault-proxy.ts'
-import type { ClientRequest } from '../../library/clients/types.ts'
+import { quoted } from '../../lib/platform/shell-words.ts'
+import { isBookkeeping, writeVerbs } from '../../cluster/library/clients/fault-proxy.ts'
+import type { ClientRequest } from '../../cluster/library/clients/types.ts'
 import type { ControllerTestReport, Finding, PerturbationKind, Problem, TraceEntry } from './types.ts'
 
 const shownMax = { causes: 6, problems: 6, details: 6, trace: 10, columns: 160, context: 30 }

@@ -1,6 +1,6 @@
 /** Puts a controller test into the player's page, with a run for each finding and one without faults. */
-import { type Change, changesIn, involvedObjects } from '../../trace/objects.ts'
-import { emptyTrace, type Report, type Trace } from '../../trace/trace.ts'
+import { type Change, changesIn, involvedObjects } from '../../lib/trace/objects.ts'
+import { emptyTrace, type Report, type Trace } from '../../lib/trace/trace.ts'
 import { logsOf, pageOf } from '../report/report-page.ts'
 import { faultCounts, gapLines } from './coverage.ts'
 import {

@@ -1,5 +1,5 @@
 /** Describes what the controller does without faults, and what in that would weaken the test. */
-import type { ClientRequest } from '../../library/clients/types.ts'
+import type { ClientRequest } from '../../cluster/library/clients/types.ts'
 import type { Baseline } from './baseline.ts'
 import { tally } from './report-text.ts'
 import { variationsOf } from './verdict.ts'

@@ -3,16 +3,16 @@ import { readdirSync, statSync } from 'node:fs'
 import { basename, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { DefaultAnnotations } from '../../kubelet/runtime/fake/pod-script.ts'
-import { startCommand } from '../../library/clients/program.ts'
-import type { ClusterState } from '../../library/clients/types.ts'
+import { startCommand } from '../../cluster/library/clients/program.ts'
+import type { ClusterState } from '../../cluster/library/clients/types.ts'
 import {
   deleteObjects,
   isFirst,
   type NamedObject,
   parseManifests,
   readManifests,
-} from '../../library/manifests.ts'
-import type { Cluster } from '../../library/types.ts'
+} from '../../cluster/library/manifests.ts'
+import type { Cluster } from '../../cluster/library/types.ts'
 import { unmetCondition } from './condition.ts'
 import { parsePodRules, readPodRules } from './pod-rules.ts'
 import type { ScenarioStep } from './types.ts'

@@ -1,14 +1,14 @@
 import t from 'tap'
-import { trusted } from '../../api/meta/json.ts'
-import { nightly } from '../../platform/testing/skip.ts'
-import { lockAnnotation } from '../../library/clients/fault-proxy.ts'
+import { trusted } from '../../lib/api/meta/json.ts'
+import { nightly } from '../../lib/platform/testing/skip.ts'
+import { lockAnnotation } from '../../cluster/library/clients/fault-proxy.ts'
 import {
   type ApiObject,
   type ControllerProgram,
   type ControllerTestProgress,
   resources,
   testController,
-} from '../../exports/index.ts'
+} from '../../cli/exports/index.ts'
 import { boats, common, create, onBoats, putMap, sample } from './boats.fixture.ts'
 import { gapLines } from './coverage.ts'
 import { databaseDefinition } from './known-bugs/database.fixture.ts'

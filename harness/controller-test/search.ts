@@ -5,9 +5,9 @@
  * 2. Two fault-free runs of all steps, a crash after each other write, and stale views before deletions.
  * 3. The checks without faults, the other faults, and shrinking.
  */
-import { messageOf } from '../../platform/assert.ts'
-import type { Clock } from '../../platform/clock.ts'
-import { Semaphore } from '../../platform/semaphore.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
+import { Semaphore } from '../../lib/platform/semaphore.ts'
 import { Baseline, throwIfUnfinished } from './baseline.ts'
 import { type Config, withStartup } from './config.ts'
 import { Convergence } from './convergence.ts'

@@ -1,7 +1,7 @@
 /** Mistakes of small public operators, which a test must report even if it has little time. */
 import t from 'tap'
-import { createNodeClock } from '../../platform/node/clock.ts'
-import { type ControllerProgram, resources, startCluster, testController } from '../../exports/index.ts'
+import { createNodeClock } from '../../lib/platform/node/clock.ts'
+import { type ControllerProgram, resources, startCluster, testController } from '../../cli/exports/index.ts'
 import { boats, common, create, onBoats, putMap, sample, setStatus } from './boats.fixture.ts'
 import { configOf } from './config.ts'
 import { boatDefinition } from './project/project.fixture.ts'

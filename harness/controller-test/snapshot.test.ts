@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { ApiObject } from '../../client/index.ts'
+import type { ApiObject } from '../../lib/client/index.ts'
 import { Normalizer } from './snapshot.ts'
 
 function objectOf(apiVersion: string, kind: string, fields: object = {}, metadata: object = {}): ApiObject {

@@ -1,12 +1,12 @@
 /** Reduces objects to the fields that should not depend on timing, so that runs can be compared. */
 import { createHash } from 'node:crypto'
-import { isPodReady } from '../../api/core/pod-conditions.ts'
-import { canonicalJson, fieldOf, isArray, isObject, trusted } from '../../api/meta/json.ts'
-import { parseQuantity, toNumber } from '../../api/meta/quantity.ts'
-import type { Pod } from '../../api/types.ts'
+import { isPodReady } from '../../lib/api/core/pod-conditions.ts'
+import { canonicalJson, fieldOf, isArray, isObject, trusted } from '../../lib/api/meta/json.ts'
+import { parseQuantity, toNumber } from '../../lib/api/meta/quantity.ts'
+import type { Pod } from '../../lib/api/types.ts'
 import { localPortAnnotation } from '../../apiserver/webhooks/service-address.ts'
-import { type ApiObject, objectKey } from '../../client/index.ts'
-import { conflictAnnotation, lockAnnotation } from '../../library/clients/fault-proxy.ts'
+import { type ApiObject, objectKey } from '../../lib/client/index.ts'
+import { conflictAnnotation, lockAnnotation } from '../../cluster/library/clients/fault-proxy.ts'
 
 /** JSON text by field path. */
 type Fields = Readonly<Record<string, string>>

@@ -1,5 +1,5 @@
 /** The time limit of a test, and an estimate of the time that a crash after each write will have taken. */
-import type { Clock } from '../../platform/clock.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
 
 /** The part of a time limit that is kept for shrinking, once there is a finding. */
 const shrinkingShare = 0.25

@@ -1,8 +1,8 @@
 /** One run of the scenario on a fresh cluster, with or without perturbations. */
-import { messageOf } from '../../platform/assert.ts'
-import { InvariantViolation } from '../../library/clients/state-observer.ts'
-import type { ArmedFault } from '../../library/clients/types.ts'
-import type { Cluster } from '../../library/types.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { InvariantViolation } from '../../cluster/library/clients/state-observer.ts'
+import type { ArmedFault } from '../../cluster/library/clients/types.ts'
+import type { Cluster } from '../../cluster/library/types.ts'
 import type { Config } from './config.ts'
 import { Monitor, type MonitorParts, type StepRecord } from './monitor.ts'
 import { deletionsOf, type Perturbation, type StepActivity } from './perturbation.ts'

@@ -4,8 +4,8 @@ import type {
   ClusterState,
   ControllerProgram,
   Invariant,
-} from '../../library/clients/types.ts'
-import type { Cluster, ClusterOptions, Manifest } from '../../library/types.ts'
+} from '../../cluster/library/clients/types.ts'
+import type { Cluster, ClusterOptions, Manifest } from '../../cluster/library/types.ts'
 
 export type PerturbationKind = 'crash' | 'lose' | 'conflict' | 'delay' | 'expire' | 'skip' | 'stale'
 

@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { ApiObject } from '../../client/index.ts'
+import type { ApiObject } from '../../lib/client/index.ts'
 import type { Exemption } from './exemptions.ts'
 import { Normalizer, type Snapshot } from './snapshot.ts'
 import { type Evidence, racesOf, variationsOf, verdictOf } from './verdict.ts'

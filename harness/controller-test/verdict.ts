@@ -1,8 +1,8 @@
 /**
  * Judges the state after one step, as a pure function of recorded runs: its differences, less the exemptions.
  */
-import { trusted } from '../../api/meta/json.ts'
-import { partsOf } from '../../trace/objects.ts'
+import { trusted } from '../../lib/api/meta/json.ts'
+import { partsOf } from '../../lib/trace/objects.ts'
 import { isSecret } from '../report/object-events.ts'
 import {
   allEqual,

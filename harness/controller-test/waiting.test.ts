@@ -1,15 +1,15 @@
 /** How long the search waits for a controller, and what it concludes when that was not long enough. */
 import t from 'tap'
-import { isPodReady } from '../../api/core/pod-conditions.ts'
-import { trusted } from '../../api/meta/json.ts'
-import { createNodeClock } from '../../platform/node/clock.ts'
+import { isPodReady } from '../../lib/api/core/pod-conditions.ts'
+import { trusted } from '../../lib/api/meta/json.ts'
+import { createNodeClock } from '../../lib/platform/node/clock.ts'
 import {
   type ControllerContext,
   type ControllerProgram,
   type ControllerTestProgress,
   resources,
   testController,
-} from '../../exports/index.ts'
+} from '../../cli/exports/index.ts'
 import { boats, common, create, onBoats, putMap, sample, setStatus } from './boats.fixture.ts'
 import { configOf } from './config.ts'
 import { boatDefinition } from './project/project.fixture.ts'

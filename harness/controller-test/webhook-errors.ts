@@ -1,5 +1,5 @@
 /** Tells a webhook that could not answer from one that has denied a request, with whatever message. */
-import { AdmissionFailed } from '../../api/admissionregistration/admission-failure.ts'
+import { AdmissionFailed } from '../../lib/api/admissionregistration/admission-failure.ts'
 
 export function isWebhookFailure(error: unknown): boolean {
   if (error instanceof AdmissionFailed) return error.failure.code.startsWith('webhook-')

@@ -1,6 +1,6 @@
 /** Formats parts of a history for verdicts, replays and reports. */
-import { unreachable } from '../../platform/assert.ts'
-import type { Call } from '../../trace/trace.ts'
+import { unreachable } from '../../lib/platform/assert.ts'
+import type { Call } from '../../lib/trace/trace.ts'
 import {
   type Change,
   type Entry,

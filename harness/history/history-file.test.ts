@@ -1,5 +1,5 @@
 import t from 'tap'
-import { checkDamagedInput, slowestRepetition } from '../../platform/testing/damage.ts'
+import { checkDamagedInput, slowestRepetition } from '../../lib/platform/testing/damage.ts'
 import { checkAgainstModel } from '../checkers/check-model.ts'
 import { models } from '../checkers/models/catalog.ts'
 import { parseHistory } from './history-file.ts'

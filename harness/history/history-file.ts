@@ -1,6 +1,6 @@
 /** Reads a history that another program has saved. `docs/guides/checking.md` describes the formats. */
-import { trusted } from '../../api/meta/json.ts'
-import type { Files } from '../../platform/files.ts'
+import { trusted } from '../../lib/api/meta/json.ts'
+import type { Files } from '../../lib/platform/files.ts'
 import { EdnReader } from './edn.ts'
 import { eventTypes, type Fields, JepsenEvents } from './jepsen-events.ts'
 import { invalidOperation, type ModelOperation, problemOfOperation, shortText } from './model-operation.ts'

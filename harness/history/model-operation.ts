@@ -1,6 +1,6 @@
 /** An operation on any kind of object, as a user records it and as the checker reads it. */
-import { showValue } from '../../platform/show-value.ts'
-import type { Call } from '../../trace/trace.ts'
+import { showValue } from '../../lib/platform/show-value.ts'
+import type { Call } from '../../lib/trace/trace.ts'
 import { misspellingIn } from './misspelling.ts'
 
 /** Omit operations that definitely had no effect. */

@@ -3,7 +3,7 @@
  * sent, and a return after it is decoded.
  * Timestamps are unique, so events stay ordered even when virtual time does not advance.
  */
-import type { Clock } from '../../platform/clock.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
 import { StoreError, type StoreErrorCode } from '../../store/client/index.ts'
 import {
   type Delivery,

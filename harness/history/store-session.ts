@@ -1,5 +1,5 @@
 /** Sends a history's requests to a `StoreClient` under one prefix, and converts the responses. */
-import { unreachable } from '../../platform/assert.ts'
+import { unreachable } from '../../lib/platform/assert.ts'
 import {
   type CallOptions,
   type Compare,

@@ -1,8 +1,8 @@
 /** The store as a user's task sees it. It takes strings, and records each request for the report. */
-import { trusted } from '../../api/meta/json.ts'
-import { messageOf } from '../../platform/assert.ts'
-import type { Clock } from '../../platform/clock.ts'
-import { showValue } from '../../platform/show-value.ts'
+import { trusted } from '../../lib/api/meta/json.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
+import { showValue } from '../../lib/platform/show-value.ts'
 import {
   type CallOptions,
   type Compare,
@@ -17,7 +17,7 @@ import {
   type Watch,
   type WatchRequest,
 } from '../../store/client/store-client.ts'
-import type { Call } from '../../trace/trace.ts'
+import type { Call } from '../../lib/trace/trace.ts'
 import { uncertain } from './recorder.ts'
 
 type Text = string | Uint8Array

@@ -2,7 +2,7 @@
  * The requests that workload clients send. Every value is written once per run, so it identifies its writer.
  * Each kind of traffic has its own keys: `r/` registers, `a/` append-only lists, `l/` leased keys.
  */
-import { pick, type Random } from '../../platform/random.ts'
+import { pick, type Random } from '../../lib/platform/random.ts'
 import {
   type Entry,
   type Get,

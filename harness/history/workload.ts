@@ -5,10 +5,10 @@
  * watches all keys on each member. Together the witnesses capture the store's log, which has no gaps because
  * compaction never passes the most advanced one.
  */
-import { defined } from '../../platform/assert.ts'
-import { type Clock, sleep } from '../../platform/clock.ts'
-import { pick, type Random } from '../../platform/random.ts'
-import { TaskGroup } from '../../platform/tasks.ts'
+import { defined } from '../../lib/platform/assert.ts'
+import { type Clock, sleep } from '../../lib/platform/clock.ts'
+import { pick, type Random } from '../../lib/platform/random.ts'
+import { TaskGroup } from '../../lib/platform/tasks.ts'
 import { type StoreClient, StoreError } from '../../store/client/index.ts'
 import { type History, type OkOutcome, type ReadMode, type Request, steps } from './history.ts'
 import { type RecordedWatch, Recorder } from './recorder.ts'

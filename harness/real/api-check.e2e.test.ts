@@ -1,7 +1,7 @@
 /** `skedia check --target api` against real processes. */
 import { readFileSync, writeFileSync } from 'node:fs'
 import t from 'tap'
-import { skip } from '../../platform/testing/skip.ts'
+import { skip } from '../../lib/platform/testing/skip.ts'
 import { prefixEnd } from '../../store/client/index.ts'
 import { E2eCluster, parsed, testTimeoutMs } from '../../test/e2e/cluster.ts'
 import { hasKubectl } from '../../test/e2e/user.ts'

@@ -2,13 +2,13 @@
  * Records the requests for ConfigMaps as a history of registers, so that it can be saved and checked like
  * that of a store. An object's value is its resourceVersion.
  */
-import { configMaps } from '../../api/core/config-map.ts'
-import { valueAt } from '../../api/meta/json.ts'
-import { isNotFound } from '../../api/meta/status.ts'
-import type { ConfigMap } from '../../api/types.ts'
-import type { ApiBackend, Collection, Write } from '../../client/model/api-backend.ts'
-import type { ObjectChange, ObjectLog } from '../../client/model/object-log.ts'
-import type { Clock } from '../../platform/clock.ts'
+import { configMaps } from '../../lib/api/core/config-map.ts'
+import { valueAt } from '../../lib/api/meta/json.ts'
+import { isNotFound } from '../../lib/api/meta/status.ts'
+import type { ConfigMap } from '../../lib/api/types.ts'
+import type { ApiBackend, Collection, Write } from '../../lib/client/model/api-backend.ts'
+import type { ObjectChange, ObjectLog } from '../../lib/client/model/object-log.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
 import { type Entry, type Operation, steps, type Transaction } from '../history/history.ts'
 
 type Call = Pick<Operation, 'client' | 'callMs' | 'returnMs'>

@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { closeSync, existsSync, mkdirSync, openSync, readFileSync } from 'node:fs'
 import { connect, createServer } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
-import { messageOf } from '../../platform/assert.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
 
 const ticksPerSecond = 100
 

@@ -1,5 +1,5 @@
 /** Shifts the wall clock of a whole process with libfaketime, which affects Node, OpenSSL and LevelDB. */
-import type { Files } from '../../platform/files.ts'
+import type { Files } from '../../lib/platform/files.ts'
 
 /** The library's path, if it is installed. */
 export function findFakeTime(files: Files): string | undefined {

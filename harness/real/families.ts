@@ -1,5 +1,5 @@
 /** The values of `--faults`. */
-import type { FaultKind } from '../../faults/fault.ts'
+import type { FaultKind } from '../../lib/faults/fault.ts'
 
 /** A run is conclusive only if the first kind of each family took effect. */
 export const kindsOf = {

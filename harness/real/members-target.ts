@@ -2,9 +2,9 @@
  * The `Target` of store members that are seen only through their client API, so it also works for etcd.
  * Network faults affect only the links between members, and clients still reach each of them.
  */
-import { injectByAction } from '../../faults/actions.ts'
-import { impairmentOf } from '../../faults/impairments/impairment.ts'
-import { type Target, UnsupportedFault } from '../../faults/target.ts'
+import { injectByAction } from '../../lib/faults/actions.ts'
+import { impairmentOf } from '../../lib/faults/impairments/impairment.ts'
+import { type Target, UnsupportedFault } from '../../lib/faults/target.ts'
 import type { Sampler } from './sampler.ts'
 import type { Subject } from './subject.ts'
 

@@ -5,9 +5,9 @@
  *     host .254 ── bridge ──┬── m1 .1        in 198.18.x.0/24, part of RFC 2544's benchmarking range
  *                           └── m2 .2
  */
-import type { Link } from '../../faults/links.ts'
-import type { Platform } from '../../platform/platform.ts'
-import type { Undo } from '../../faults/target.ts'
+import type { Link } from '../../lib/faults/links.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
+import type { Undo } from '../../lib/faults/target.ts'
 
 const timeoutMs = 30_000
 

@@ -1,7 +1,7 @@
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import t from 'tap'
-import { createNodeProcesses } from '../../platform/node/processes.ts'
+import { createNodeProcesses } from '../../lib/platform/node/processes.ts'
 import { diskFamilies, faultFamilies } from './families.ts'
 
 const timeout = 300_000

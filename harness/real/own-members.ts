@@ -4,26 +4,26 @@
  * fault port otherwise.
  */
 
-import type { Action } from '../../faults/actions.ts'
-import { type MemberFaults, memberFaults } from '../../faults/active/member-faults.ts'
+import type { Action } from '../../lib/faults/actions.ts'
+import { type MemberFaults, memberFaults } from '../../lib/faults/active/member-faults.ts'
 import { v8Flags } from '../../cluster/definition/memory-settings.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { lastFailure } from '../../cluster/supervisor/log-files.ts'
-import { type Impairment, impairThrough } from '../../faults/impairments/impairment.ts'
-import { defined } from '../../platform/assert.ts'
-import { toHex } from '../../platform/hex.ts'
-import { LoopDisk } from '../../platform/loop-disk.ts'
-import { formatAddress } from '../../platform/network.ts'
-import { createFileRecorder } from '../../platform/node/recorder.ts'
-import type { Recorder } from '../../platform/recorder.ts'
-import type { Platform } from '../../platform/platform.ts'
+import { type Impairment, impairThrough } from '../../lib/faults/impairments/impairment.ts'
+import { defined } from '../../lib/platform/assert.ts'
+import { toHex } from '../../lib/platform/hex.ts'
+import { LoopDisk } from '../../lib/platform/loop-disk.ts'
+import { formatAddress } from '../../lib/platform/network.ts'
+import { createFileRecorder } from '../../lib/platform/node/recorder.ts'
+import type { Recorder } from '../../lib/platform/recorder.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 import { createEtcdClient, createStoreClient, type StoreClient } from '../../store/client/index.ts'
 import { StoreCluster } from './store-cluster.ts'
 import { FakeTime, findFakeTime } from './fake-time.ts'
 import { Namespaces } from './namespaces.ts'
 import { diskFamilies, type FaultFamily } from './families.ts'
 import { logLimits, type Subject } from './subject.ts'
-import type { Undo } from '../../faults/target.ts'
+import type { Undo } from '../../lib/faults/target.ts'
 
 interface OwnMembersOptions {
   readonly shell: Pick<Shell, 'env' | 'nodePath' | 'entry'>

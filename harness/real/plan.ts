@@ -4,8 +4,8 @@
  * they have any target and may overlap.
  */
 import fc from 'fast-check'
-import { singleFaults } from '../../faults/arbitraries.ts'
-import type { FaultEffect, FaultKind, Schedule } from '../../faults/fault.ts'
+import { singleFaults } from '../../lib/faults/arbitraries.ts'
+import type { FaultEffect, FaultKind, Schedule } from '../../lib/faults/fault.ts'
 import { type FaultFamily, kindsOf } from './families.ts'
 import type { Sequence } from './sequence-run.ts'
 import { sequences as allSequences } from './sequences.ts'

@@ -5,9 +5,9 @@
 
 import type { ConsistencyCheck, StoreClients } from '../../cluster/observer/consistency-check.ts'
 import { numberMax, ScratchKeys } from '../../cluster/observer/scratch-keys.ts'
-import type { Verdict } from '../../dashboard/index.ts'
-import { sleep } from '../../platform/clock.ts'
-import type { Platform } from '../../platform/platform.ts'
+import type { Verdict } from '../../cluster/dashboard/index.ts'
+import { sleep } from '../../lib/platform/clock.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 import { checkLinearizable } from '../checkers/linearizable.ts'
 import { steps } from '../history/history.ts'
 import { Recorder } from '../history/recorder.ts'

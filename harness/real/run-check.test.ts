@@ -1,6 +1,6 @@
 import t from 'tap'
-import { sleep } from '../../platform/clock.ts'
-import type { Platform } from '../../platform/platform.ts'
+import { sleep } from '../../lib/platform/clock.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 import type { MemberStatus } from '../../store/client/index.ts'
 import { verdictOf } from '../checkers/verdict.ts'
 import { verdictText } from '../report/run-text.ts'

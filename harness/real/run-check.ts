@@ -1,14 +1,14 @@
 /**
  * Runs one check on real processes: starts the clients, injects and removes faults, then runs the checkers.
  */
-import { CliError } from '../../component/cli-error.ts'
+import { CliError } from '../../lib/component/cli-error.ts'
 import { lastLines } from '../../cluster/supervisor/log-files.ts'
-import type { Injection } from '../../faults/fault.ts'
-import { type Clock, sleep } from '../../platform/clock.ts'
-import type { Platform } from '../../platform/platform.ts'
-import { seededRandom, uuid } from '../../platform/random.ts'
+import type { Injection } from '../../lib/faults/fault.ts'
+import { type Clock, sleep } from '../../lib/platform/clock.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
+import { seededRandom, uuid } from '../../lib/platform/random.ts'
 import { StoreError } from '../../store/client/index.ts'
-import { eventsSince, readRecords } from '../../trace/records.ts'
+import { eventsSince, readRecords } from '../../lib/trace/records.ts'
 import { checkHistory, showsViolation } from '../checkers/check-history.ts'
 import { checkFaultEffects } from '../checkers/fault-effects.ts'
 import { mergeVerdicts, verdictOf } from '../checkers/verdict.ts'

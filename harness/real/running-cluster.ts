@@ -1,15 +1,15 @@
 /** The store of a cluster that `skedia up` runs. Its supervisor injects the faults. */
-import { CliError } from '../../component/cli-error.ts'
+import { CliError } from '../../lib/component/cli-error.ts'
 import { clusterPaths, portOf, processesOfKind } from '../../cluster/definition/cluster-file.ts'
 import { nameFlag } from '../../cluster/messages/hints.ts'
 import type { FoundCluster } from '../../cluster/directory/location.ts'
 import { clusterIdentity } from '../../cluster/pki/identities.ts'
 import type { ClusterStatus, ProcessRow } from '../../cluster/supervisor/cluster-status.ts'
 import { requireControl } from '../../cluster/supervisor/control-client.ts'
-import type { Platform } from '../../platform/platform.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 import { createEtcdClient, createStoreClient } from '../../store/client/index.ts'
 import type { Subject } from './subject.ts'
-import { impairThrough } from '../../faults/impairments/impairment.ts'
+import { impairThrough } from '../../lib/faults/impairments/impairment.ts'
 
 /** @throws CliError if the cluster is not running, or a member is already killed, paused or isolated */
 export async function openRunningCluster(platform: Platform, found: FoundCluster): Promise<Subject> {

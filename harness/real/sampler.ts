@@ -2,8 +2,8 @@
  * Polls each member's status ten times a second through the client API, and finds the violations that clients
  * may not notice: two leaders in one term, and a member that reports a fork or other corruption.
  */
-import { defined } from '../../platform/assert.ts'
-import { type Clock, sleep } from '../../platform/clock.ts'
+import { defined } from '../../lib/platform/assert.ts'
+import { type Clock, sleep } from '../../lib/platform/clock.ts'
 import type { MemberStatus, StoreClient } from '../../store/client/index.ts'
 import type { Violation } from '../checkers/verdict.ts'
 import type { MemberSample } from '../checkers/run.ts'

@@ -3,7 +3,7 @@
  * step waits for a state of the members instead of a time, so the order also holds on a busy machine.
  * Sections are those of the Raft paper.
  */
-import type { UntimedFault } from '../../faults/fault.ts'
+import type { UntimedFault } from '../../lib/faults/fault.ts'
 import type { Roles, Sequence, SequenceRun } from './sequence-run.ts'
 
 export const sequences: readonly Sequence[] = [

@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process'
 import fc from 'fast-check'
 import t from 'tap'
-import { faults, linearizable, loadCheck, simulate } from '../../exports/testing.ts'
+import { faults, linearizable, loadCheck, simulate } from '../../cli/exports/testing.ts'
 
 t.setTimeout(300_000)
 

@@ -1,9 +1,9 @@
 /** One cluster of store members, Skedia's or etcd's, as child processes, for tests, benchmarks and checks. */
 import type { ChildProcess } from 'node:child_process'
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import type { Action } from '../../faults/actions.ts'
-import { defined } from '../../platform/assert.ts'
-import { type Address, formatAddress } from '../../platform/network.ts'
+import type { Action } from '../../lib/faults/actions.ts'
+import { defined } from '../../lib/platform/assert.ts'
+import { type Address, formatAddress } from '../../lib/platform/network.ts'
 import { end, start, untilListening } from './children.ts'
 
 const faultPortTimeoutMs = 5_000

@@ -1,9 +1,9 @@
 /**
  * Follows the store of a running cluster, to give a check of the API a reference that no apiserver supplies.
  */
-import { ObjectLog } from '../../client/model/object-log.ts'
-import { messageOf } from '../../platform/assert.ts'
-import { type Clock, sleep } from '../../platform/clock.ts'
+import { ObjectLog } from '../../lib/client/model/object-log.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { type Clock, sleep } from '../../lib/platform/clock.ts'
 import { prefixEnd, type StoreClient } from '../../store/client/index.ts'
 
 const root = new TextEncoder().encode('/registry/')

@@ -1,7 +1,7 @@
 /** The interface of the store under test. */
-import type { Actor } from '../../faults/actions.ts'
-import type { Impairment } from '../../faults/impairments/impairment.ts'
-import type { Undo } from '../../faults/target.ts'
+import type { Actor } from '../../lib/faults/actions.ts'
+import type { Impairment } from '../../lib/faults/impairments/impairment.ts'
+import type { Undo } from '../../lib/faults/target.ts'
 import type { StoreClient } from '../../store/client/index.ts'
 
 /** With so short a log, a member that returns often needs a snapshot. */

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { resolve } from 'node:path'
 import { buildSync } from 'esbuild'
 import t from 'tap'
-import { skipFile } from '../../platform/testing/skip.ts'
+import { skipFile } from '../../lib/platform/testing/skip.ts'
 import { buildRelease, release020 } from '../../test/e2e/earlier-release.ts'
 
 t.setTimeout(1_800_000)

@@ -1,9 +1,9 @@
 /** Describes the changes of API objects for a trace, and finds those that a violation concerns. */
-import { fieldOf, isArray, isObject, valueAt } from '../../api/meta/json.ts'
-import type { FieldChange, ObjectEvent } from '../../trace/events.ts'
-import { type Change, involvedObjects, partsOf } from '../../trace/objects.ts'
-import type { Finding } from '../../trace/trace.ts'
-import { clipped } from '../../trace/wording.ts'
+import { fieldOf, isArray, isObject, valueAt } from '../../lib/api/meta/json.ts'
+import type { FieldChange, ObjectEvent } from '../../lib/trace/events.ts'
+import { type Change, involvedObjects, partsOf } from '../../lib/trace/objects.ts'
+import type { Finding } from '../../lib/trace/trace.ts'
+import { clipped } from '../../lib/trace/wording.ts'
 import type { Violation } from '../checkers/verdict.ts'
 
 const fieldsMax = 200

@@ -1,5 +1,5 @@
 /** Shows the progress of a long run: one updating line on a terminal, otherwise a line every few seconds. */
-import type { Clock } from '../../platform/clock.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
 
 interface Output {
   readonly isTty: boolean

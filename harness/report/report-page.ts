@@ -1,9 +1,9 @@
 /** Puts a run into the player's page: one file that loads nothing, so that it opens from disk or from CI. */
-import { fieldOf } from '../../api/meta/json.ts'
-import { html } from '../../platform/markup.ts'
-import page from '../../trace/browser/report.html' with { type: 'text' }
-import { encodeReport, type Report, type Trace } from '../../trace/trace.ts'
-import { byName, moment } from '../../trace/wording.ts'
+import { fieldOf } from '../../lib/api/meta/json.ts'
+import { html } from '../../lib/platform/markup.ts'
+import page from '../../lib/trace/browser/report.html' with { type: 'text' }
+import { encodeReport, type Report, type Trace } from '../../lib/trace/trace.ts'
+import { byName, moment } from '../../lib/trace/wording.ts'
 import type { Run } from '../checkers/run.ts'
 import { clientTable, coverageNotes, headlineOf, summaryOf, verdictText } from './run-text.ts'
 import { linearizationOf, stepsText, traceOf } from './run-trace.ts'

@@ -8,9 +8,9 @@
  *     history.edn        the operations in Jepsen's format
  *     report.html
  */
-import { quoted } from '../../platform/shell-words.ts'
-import { messageOf } from '../../platform/assert.ts'
-import type { Files } from '../../platform/files.ts'
+import { quoted } from '../../lib/platform/shell-words.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import type { Files } from '../../lib/platform/files.ts'
 import { judgedOperations } from '../checkers/serializable-reads.ts'
 import type { Run } from '../checkers/run.ts'
 import { jepsenHistory } from './jepsen-history.ts'

@@ -1,12 +1,12 @@
 /** Formats a run as text, for the terminal and the report. */
-import { describeLoss, lossesOf } from '../../trace/losses.ts'
-import { duration, moment } from '../../trace/wording.ts'
+import { describeLoss, lossesOf } from '../../lib/trace/losses.ts'
+import { duration, moment } from '../../lib/trace/wording.ts'
 import { periods } from '../checkers/coverage.ts'
 import type { Verdict } from '../checkers/verdict.ts'
 import { callOf, describeOperation } from '../history/describe.ts'
 import type { History, Operation, Outcome } from '../history/history.ts'
 import type { Run } from '../checkers/run.ts'
-import type { Injection } from '../../faults/fault.ts'
+import type { Injection } from '../../lib/faults/fault.ts'
 import { titleOf } from './rules.ts'
 
 const lossesPerClientMax = 3

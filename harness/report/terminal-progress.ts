@@ -1,6 +1,6 @@
 /** Keeps the long calls of `skedia/testing` from being silent. */
-import { createNodeClock } from '../../platform/node/clock.ts'
-import { standardError } from '../../platform/node/warnings.ts'
+import { createNodeClock } from '../../lib/platform/node/clock.ts'
+import { standardError } from '../../lib/platform/node/warnings.ts'
 import { Progress } from './progress.ts'
 
 const quietMs = 1_000

@@ -1,8 +1,8 @@
 /** The scenario of a layer that consists of user actions, faults and settings with a few values each. */
 import fc from 'fast-check'
-import { pick, type Random } from '../../platform/random.ts'
-import { type ScheduleOptions, schedules } from '../../faults/arbitraries.ts'
-import type { Schedule } from '../../faults/fault.ts'
+import { pick, type Random } from '../../lib/platform/random.ts'
+import { type ScheduleOptions, schedules } from '../../lib/faults/arbitraries.ts'
+import type { Schedule } from '../../lib/faults/fault.ts'
 import { type Action, actionsRule, describeAction, simplerActions } from '../workloads/actions.ts'
 import { describeRates, type RequestFaultRates, ratesRule, simplerRates } from './faults/request-faults.ts'
 import type { BaseScenario, Layer } from './layer.ts'

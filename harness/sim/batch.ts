@@ -1,5 +1,5 @@
 /** Runs a batch of scenarios in a worker process and collects their outcomes. */
-import type { Processes, ProcessExit } from '../../platform/processes.ts'
+import type { Processes, ProcessExit } from '../../lib/platform/processes.ts'
 import type { Verdict } from '../checkers/verdict.ts'
 import type { BaseScenario, Layer, SimResult } from './layer.ts'
 

@@ -1,5 +1,5 @@
 /** The search of `--time`, which always continues with the layer that is furthest below its share. */
-import { defined } from '../../platform/assert.ts'
+import { defined } from '../../lib/platform/assert.ts'
 import type { Aims } from './aims.ts'
 import type { Search, Strategy } from './batch.ts'
 import { layerNamed } from './layers/catalog.ts'

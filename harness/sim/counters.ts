@@ -1,5 +1,5 @@
-/** Finds the coverage counters (`platform/coverage.ts`) in the source, including those that never run. */
-import type { Files } from '../../platform/files.ts'
+/** Finds the coverage counters (`lib/platform/coverage.ts`) in the source, including those that never run. */
+import type { Files } from '../../lib/platform/files.ts'
 
 export interface Counter {
   readonly name: string

@@ -1,7 +1,7 @@
 /** Collects what the processes of a simulation record, and keeps all of it only near the violation. */
-import { isElectionMessage, type MemberState, type TraceEvent } from '../../trace/events.ts'
-import { merged } from '../../trace/records.ts'
-import type { EventRecord } from '../../trace/trace.ts'
+import { isElectionMessage, type MemberState, type TraceEvent } from '../../lib/trace/events.ts'
+import { merged } from '../../lib/trace/records.ts'
+import type { EventRecord } from '../../lib/trace/trace.ts'
 import { countBefore } from '../checkers/sorted.ts'
 
 /** A checker of histories can find a violation long after it happened. */

@@ -3,7 +3,7 @@
  * layers only through this interface and `layers/catalog.ts`.
  */
 import type { Run } from '../checkers/run.ts'
-import type { Schedule } from '../../faults/fault.ts'
+import type { Schedule } from '../../lib/faults/fault.ts'
 
 /** What the scenarios of all layers have in common. A scenario is plain JSON and determines a run. */
 export interface BaseScenario {

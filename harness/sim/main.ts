@@ -2,13 +2,13 @@
  * `npm run sim`: distributes seeds over worker processes. With `--seeds`, every twentieth is repeated in
  * another process to check determinism. Exit codes: 0 passed, 1 violation, 2 inconclusive, 64 usage.
  */
-import { quoted } from '../../platform/shell-words.ts'
-import { messageOf } from '../../platform/assert.ts'
-import { createNodePlatform } from '../../platform/node/platform.ts'
+import { quoted } from '../../lib/platform/shell-words.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { Progress } from '../report/progress.ts'
 import { writeRun } from '../report/run-directory.ts'
 import { findingsText } from '../report/run-text.ts'
-import { describeFault } from '../../faults/fault.ts'
+import { describeFault } from '../../lib/faults/fault.ts'
 import { type Batch, type SeedResult, runBatch } from './batch.ts'
 import { declaredCounters } from './counters.ts'
 import type { FocusedBuild } from './focus/focused-build.ts'

@@ -2,10 +2,10 @@
  * Carries calls and watch events between a process and a model of its server, without encoding them. It obeys
  * the network faults of the schedule, and injects the faults of single requests.
  */
-import { sleep } from '../../platform/clock.ts'
-import { pick } from '../../platform/random.ts'
-import { untilAborted } from '../../platform/signals.ts'
-import type { SimProcess } from '../../platform/sim/index.ts'
+import { sleep } from '../../lib/platform/clock.ts'
+import { pick } from '../../lib/platform/random.ts'
+import { untilAborted } from '../../lib/platform/signals.ts'
+import type { SimProcess } from '../../lib/platform/sim/index.ts'
 import type { RequestFaults } from './faults/request-faults.ts'
 import type { Simulation } from './simulation.ts'
 

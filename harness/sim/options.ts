@@ -1,7 +1,7 @@
 /** The command line of `npm run sim`. */
-import { messageOf } from '../../platform/assert.ts'
-import { parseDuration } from '../../platform/duration.ts'
-import type { Files } from '../../platform/files.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { parseDuration } from '../../lib/platform/duration.ts'
+import type { Files } from '../../lib/platform/files.ts'
 import type { Item } from './batch.ts'
 import { layerNamed, layers, loadScenario } from './layers/catalog.ts'
 

@@ -2,12 +2,12 @@
  * What all layers above the store share: users who perform the scenario's actions, the invariants on the log,
  * and the wait for convergence.
  */
-import type { ApiClient } from '../../client/index.ts'
-import type { ObjectLog } from '../../client/model/object-log.ts'
-import type { Log } from '../../platform/log.ts'
-import type { Platform } from '../../platform/platform.ts'
-import { TaskGroup } from '../../platform/tasks.ts'
-import { describeChange } from '../../trace/objects.ts'
+import type { ApiClient } from '../../lib/client/index.ts'
+import type { ObjectLog } from '../../lib/client/model/object-log.ts'
+import type { Log } from '../../lib/platform/log.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
+import { TaskGroup } from '../../lib/platform/tasks.ts'
+import { describeChange } from '../../lib/trace/objects.ts'
 import { findWork, monitorInvariants } from '../checkers/invariants/monitor.ts'
 import { seconds } from '../report/run-text.ts'
 import type { Action } from '../workloads/actions.ts'

@@ -1,7 +1,7 @@
 /** Scenarios that are a list of actions, for layers whose faults are actions too instead of a schedule. */
-import { messageOf } from '../../platform/assert.ts'
-import { pick, type Random, seededRandom } from '../../platform/random.ts'
-import { shorterLists } from '../../faults/arbitraries.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { pick, type Random, seededRandom } from '../../lib/platform/random.ts'
+import { shorterLists } from '../../lib/faults/arbitraries.ts'
 import type { BaseScenario, Layer } from './layer.ts'
 import { between, checkScenario, listOf, oneOf, record } from '../workloads/scenario-rules.ts'
 import { Simulation } from './simulation.ts'

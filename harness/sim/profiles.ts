@@ -3,10 +3,10 @@
  * only if leaders are isolated while appending, and a snapshot would hide the divergence. A uniform mix
  * rarely reaches such states. A choice that is listed twice is twice as likely.
  */
-import { defined } from '../../platform/assert.ts'
+import { defined } from '../../lib/platform/assert.ts'
 import type { RaftTuning } from '../../raft/index.ts'
-import type { ScheduleOptions } from '../../faults/arbitraries.ts'
-import type { FaultKind, Schedule, Trigger } from '../../faults/fault.ts'
+import type { ScheduleOptions } from '../../lib/faults/arbitraries.ts'
+import type { FaultKind, Schedule, Trigger } from '../../lib/faults/fault.ts'
 import { planeNames, type Scope, type Settings } from './scenario.ts'
 
 interface Profile {

@@ -1,5 +1,5 @@
 /** Replays a saved run. */
-import { messageOf } from '../../platform/assert.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
 import { checkHistory, historyCheckers } from '../checkers/check-history.ts'
 import { checkLinearizable } from '../checkers/linearizable.ts'
 import { verdictOf } from '../checkers/verdict.ts'

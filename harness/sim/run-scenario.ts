@@ -5,9 +5,9 @@
  *                                   └ faultsEndMs                 convergence (plane)  │
  *     the oracles check every event, and the first violation ends the run ─────────────┘
  */
-import type { Nemesis } from '../../faults/nemesis.ts'
-import { unreachable } from '../../platform/assert.ts'
-import type { Clock } from '../../platform/clock.ts'
+import type { Nemesis } from '../../lib/faults/nemesis.ts'
+import { unreachable } from '../../lib/platform/assert.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
 import type { StoreClient } from '../../store/client/index.ts'
 import { checkHistory } from '../checkers/check-history.ts'
 import { mergeVerdicts, verdictOf } from '../checkers/verdict.ts'

@@ -1,6 +1,6 @@
 import t from 'tap'
-import { sleep } from '../../platform/clock.ts'
-import type { Fault } from '../../faults/fault.ts'
+import { sleep } from '../../lib/platform/clock.ts'
+import type { Fault } from '../../lib/faults/fault.ts'
 import { Overrides } from './faults/overrides.ts'
 import { parseScenario, runScenario, scenarioOf } from './index.ts'
 import { storeLayer } from './layers/stack.ts'

@@ -2,7 +2,7 @@
 import type { RaftTuning } from '../../raft/index.ts'
 import type { ReadMode } from '../history/history.ts'
 import type { TrafficKind } from '../history/traffic.ts'
-import type { Schedule, UntimedFault } from '../../faults/fault.ts'
+import type { Schedule, UntimedFault } from '../../lib/faults/fault.ts'
 import type { Action } from '../workloads/actions.ts'
 
 /** The last fault of a run; see `store/endings.ts`. */
@@ -53,7 +53,7 @@ export interface Settings {
   readonly faultsEndMs: number
   /** Used only in the `store` scope. */
   readonly ending: Ending
-  /** Whether to lower some of the limits in `platform/tunable.ts`. */
+  /** Whether to lower some of the limits in `lib/platform/tunable.ts`. */
   readonly hasSmallLimits?: boolean
   /** Adds clients that are checked against a model instead of being recorded. */
   readonly extraClients?: (typeof extraClientKinds)[number]

@@ -1,6 +1,6 @@
 /** Shrinks a failing scenario of any layer. The seed is fixed, and the same checker must fail. */
 import type { Violation } from '../checkers/verdict.ts'
-import { simplerSchedules } from '../../faults/arbitraries.ts'
+import { simplerSchedules } from '../../lib/faults/arbitraries.ts'
 import type { BaseScenario, Layer, LayerRunOptions, SimResult } from './layer.ts'
 
 /** A simpler scenario must fail at most this long after the original did, which keeps attempts short. */

@@ -1,9 +1,9 @@
 /**
  * One supervised process of a simulated cluster. It restarts after every exit unless a fault keeps it down.
  */
-import { messageOf } from '../../platform/assert.ts'
-import type { Component } from '../../platform/platform.ts'
-import type { SimMachine, SimProcess, SimWorld } from '../../platform/sim/index.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import type { Component } from '../../lib/platform/platform.ts'
+import type { SimMachine, SimProcess, SimWorld } from '../../lib/platform/sim/index.ts'
 
 const restartDelayMs = 300
 

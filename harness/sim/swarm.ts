@@ -3,9 +3,9 @@
  * that snapshots, segment rotation, full windows and compactions occur within seconds.
  */
 import fc from 'fast-check'
-import { pick, seededRandom } from '../../platform/random.ts'
-import { type ScheduleOptions, schedules } from '../../faults/arbitraries.ts'
-import type { Schedule } from '../../faults/fault.ts'
+import { pick, seededRandom } from '../../lib/platform/random.ts'
+import { type ScheduleOptions, schedules } from '../../lib/faults/arbitraries.ts'
+import type { Schedule } from '../../lib/faults/fault.ts'
 import { profileOf } from './profiles.ts'
 import {
   type Ending,

@@ -3,8 +3,8 @@
  *
  *     node dist/harness/sim/worker.js <a Batch as JSON>
  */
-import { startCounting } from '../../platform/coverage.ts'
-import { watchParent } from '../../platform/node/parent.ts'
+import { startCounting } from '../../lib/platform/coverage.ts'
+import { watchParent } from '../../lib/platform/node/parent.ts'
 import { missesText } from '../report/run-text.ts'
 import { Aims } from './aims.ts'
 import type { Batch, Item, SeedResult, Strategy } from './batch.ts'

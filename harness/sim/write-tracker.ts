@@ -2,20 +2,25 @@
  * Notes what each component knew when it sent a write, and turns the object log into the events of a report.
  * It only listens to promises that its callers get unchanged, so that recording does not reorder a run.
  */
-import { parseFencedPath, termRecordOf } from '../../api/coordination/leader-term.ts'
-import { leases } from '../../api/coordination/lease.ts'
-import { valueAt } from '../../api/meta/json.ts'
-import { objectKey } from '../../client/index.ts'
-import { type ApiBackend, describeWrite, type Origin, type Write } from '../../client/model/api-backend.ts'
-import { type ObjectChange, type ObjectLog, revisionOf } from '../../client/model/object-log.ts'
-import { resourcePath } from '../../client/resource-client.ts'
-import { messageOf } from '../../platform/assert.ts'
-import type { HttpClient } from '../../platform/network.ts'
-import type { Platform } from '../../platform/platform.ts'
-import type { SimProcess } from '../../platform/sim/index.ts'
-import type { WriteRequest } from '../../trace/events.ts'
-import type { Change } from '../../trace/objects.ts'
-import { counted } from '../../trace/wording.ts'
+import { parseFencedPath, termRecordOf } from '../../lib/api/coordination/leader-term.ts'
+import { leases } from '../../lib/api/coordination/lease.ts'
+import { valueAt } from '../../lib/api/meta/json.ts'
+import { objectKey } from '../../lib/client/index.ts'
+import {
+  type ApiBackend,
+  describeWrite,
+  type Origin,
+  type Write,
+} from '../../lib/client/model/api-backend.ts'
+import { type ObjectChange, type ObjectLog, revisionOf } from '../../lib/client/model/object-log.ts'
+import { resourcePath } from '../../lib/client/resource-client.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import type { HttpClient } from '../../lib/platform/network.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
+import type { SimProcess } from '../../lib/platform/sim/index.ts'
+import type { WriteRequest } from '../../lib/trace/events.ts'
+import type { Change } from '../../lib/trace/objects.ts'
+import { counted } from '../../lib/trace/wording.ts'
 import { differenceOf, preconditionsOf } from '../report/object-events.ts'
 import type { Simulation } from './simulation.ts'
 

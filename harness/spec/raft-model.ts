@@ -6,7 +6,7 @@
  * server may act on anything that another has ever done, which covers loss, delay, duplication and
  * reordering. Timeouts and pre-votes only choose among enabled actions, and are omitted.
  */
-import { unreachable } from '../../platform/assert.ts'
+import { unreachable } from '../../lib/platform/assert.ts'
 import { emptyLog, extend, isUpToDate, type Log, prefix, termAt } from './log.ts'
 
 type ByTerm<T> = Readonly<Record<number, T>>

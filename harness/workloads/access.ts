@@ -1,11 +1,11 @@
 /** Workloads for authorization and for certificate signing requests. */
-import { certificateSigningRequests } from '../../api/certificates/certificate-signing-request.ts'
-import { configMaps } from '../../api/core/config-map.ts'
-import { ApiError } from '../../api/meta/status.ts'
-import { roles } from '../../api/rbac/role.ts'
-import { roleBindings } from '../../api/rbac/role-binding.ts'
-import { certificateRequest } from '../../api/testing/certificate-requests.ts'
-import { type ApiClient, objectKey } from '../../client/index.ts'
+import { certificateSigningRequests } from '../../lib/api/certificates/certificate-signing-request.ts'
+import { configMaps } from '../../lib/api/core/config-map.ts'
+import { ApiError } from '../../lib/api/meta/status.ts'
+import { roles } from '../../lib/api/rbac/role.ts'
+import { roleBindings } from '../../lib/api/rbac/role-binding.ts'
+import { certificateRequest } from '../../lib/api/testing/certificate-requests.ts'
+import { type ApiClient, objectKey } from '../../lib/client/index.ts'
 import { guestName, type User } from './user.ts'
 import { verb, type Workload } from './workload.ts'
 

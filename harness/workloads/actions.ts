@@ -1,8 +1,8 @@
 /** User actions as plain data, which fast-check generates and shrinks. */
 import fc from 'fast-check'
-import { defined } from '../../platform/assert.ts'
-import { shorterLists } from '../../faults/arbitraries.ts'
-import { seededRandom } from '../../platform/random.ts'
+import { defined } from '../../lib/platform/assert.ts'
+import { shorterLists } from '../../lib/faults/arbitraries.ts'
+import { seededRandom } from '../../lib/platform/random.ts'
 import { between, listOf, oneOf, optional, type Rule, record, time } from './scenario-rules.ts'
 import { workloads } from './catalog.ts'
 import { type Variant, type VariantGroup, variantSampler } from './variants/variant.ts'

@@ -1,9 +1,15 @@
 /** An informer that must never skip, repeat or reorder a change, and must catch up in the end. */
-import type { Kind } from '../../api/kind.ts'
-import { deepEqual } from '../../api/meta/json.ts'
-import { Cache, keyOf, type ReflectorTarget, runReflector, type SelectorOptions } from '../../client/index.ts'
-import { revisionOf, type Stored } from '../../client/model/object-log.ts'
-import { Selection } from '../../client/model/read-model.ts'
+import type { Kind } from '../../lib/api/kind.ts'
+import { deepEqual } from '../../lib/api/meta/json.ts'
+import {
+  Cache,
+  keyOf,
+  type ReflectorTarget,
+  runReflector,
+  type SelectorOptions,
+} from '../../lib/client/index.ts'
+import { revisionOf, type Stored } from '../../lib/client/model/object-log.ts'
+import { Selection } from '../../lib/client/model/read-model.ts'
 import { describeObject, listProblem, WatchCheck } from '../checkers/audit/read-checks.ts'
 import type { User } from './user.ts'
 

@@ -2,10 +2,10 @@
  * Provisions, attaches, expands and deletes volumes of the model API's CSI driver. Its pods are assigned to
  * nodes without a kubelet, because the simulated kubelet cannot mount such volumes.
  */
-import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.ts'
-import { pods } from '../../api/core/pod.ts'
-import { csiNodes } from '../../api/storage/csi-node.ts'
-import { storageClasses } from '../../api/storage/storage-class.ts'
+import { persistentVolumeClaims } from '../../lib/api/core/persistent-volume-claim.ts'
+import { pods } from '../../lib/api/core/pod.ts'
+import { csiNodes } from '../../lib/api/storage/csi-node.ts'
+import { storageClasses } from '../../lib/api/storage/storage-class.ts'
 import { csiClass } from '../checkers/invariants/workload-names.ts'
 import { indexes } from './applications.ts'
 import { claimSpec, templateOf } from './manifests.ts'

@@ -2,11 +2,11 @@
  * Custom resources as owners and dependents. The garbage collector learns of their kind through discovery,
  * and so later than of a built-in object that owns them.
  */
-import { customResourceDefinitions } from '../../api/apiextensions/custom-resource-definition.ts'
-import { configMaps } from '../../api/core/config-map.ts'
-import { anyKind } from '../../api/meta/kind-definition.ts'
-import type { OwnerReference } from '../../api/types.ts'
-import { widgetDefinition, widgets } from '../../client/model/widgets.ts'
+import { customResourceDefinitions } from '../../lib/api/apiextensions/custom-resource-definition.ts'
+import { configMaps } from '../../lib/api/core/config-map.ts'
+import { anyKind } from '../../lib/api/meta/kind-definition.ts'
+import type { OwnerReference } from '../../lib/api/types.ts'
+import { widgetDefinition, widgets } from '../../lib/client/model/widgets.ts'
 import { collector } from './applications.ts'
 import { hold } from './manifests.ts'
 import type { User } from './user.ts'

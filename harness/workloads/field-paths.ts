@@ -2,8 +2,8 @@
  * Edits an object by paths such as `spec.replicas`. `pod.` stands for the pod spec of any workload, and
  * `container.` for its first container. `metadata.` is optional before labels, annotations and the like.
  */
-import type { KubeObject } from '../../api/kind.ts'
-import { fieldOf, isArray, type JsonObject, trusted, withValueAt } from '../../api/meta/json.ts'
+import type { KubeObject } from '../../lib/api/kind.ts'
+import { fieldOf, isArray, type JsonObject, trusted, withValueAt } from '../../lib/api/meta/json.ts'
 
 /** Sets each field. `null` removes one. */
 export function edited(object: KubeObject, fields: JsonObject): KubeObject {

@@ -1,5 +1,5 @@
 /** Parts of the objects that workloads create. */
-import type { PodSpec, PodTemplateSpec } from '../../api/types.ts'
+import type { PodSpec, PodTemplateSpec } from '../../lib/api/types.ts'
 
 /** The finalizer that users add. Every run removes it after the faults. */
 export const hold = 'example.com/hold'

@@ -1,6 +1,6 @@
 /** NetworkPolicies, and pods that follow them so closely that a kubelet can see the pod first. */
-import { pods } from '../../api/core/pod.ts'
-import { networkPolicies } from '../../api/networking/network-policy.ts'
+import { pods } from '../../lib/api/core/pod.ts'
+import { networkPolicies } from '../../lib/api/networking/network-policy.ts'
 import { deletePod, killContainer } from './applications.ts'
 import { templateOf } from './manifests.ts'
 import { verb, type Workload } from './workload.ts'

@@ -1,6 +1,6 @@
 /** Nodes that register and never send a heartbeat, with pods that no kubelet will finish. */
-import { nodes } from '../../api/core/node.ts'
-import { pods } from '../../api/core/pod.ts'
+import { nodes } from '../../lib/api/core/node.ts'
+import { pods } from '../../lib/api/core/pod.ts'
 import { outOfServiceTaint, silentZone, zoneLabel } from '../checkers/invariants/workload-names.ts'
 import { deletePod } from './applications.ts'
 import { templateOf } from './manifests.ts'

@@ -1,8 +1,8 @@
 /** One full node, on which a pod of high priority has a choice of victims, and a budget protects some. */
-import { pods } from '../../api/core/pod.ts'
-import { podDisruptionBudgets } from '../../api/policy/pod-disruption-budget.ts'
-import { priorityClasses } from '../../api/scheduling/priority-class.ts'
-import type { PodSpec } from '../../api/types.ts'
+import { pods } from '../../lib/api/core/pod.ts'
+import { podDisruptionBudgets } from '../../lib/api/policy/pod-disruption-budget.ts'
+import { priorityClasses } from '../../lib/api/scheduling/priority-class.ts'
+import type { PodSpec } from '../../lib/api/types.ts'
 import { protectedApp } from '../checkers/invariants/workload-names.ts'
 import { deletePod } from './applications.ts'
 import { imageOf, templateOf } from './manifests.ts'

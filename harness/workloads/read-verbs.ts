@@ -1,7 +1,7 @@
 /** Gets, lists, watches and informers on any kind. The audit checks what they receive. */
-import type { Kind } from '../../api/kind.ts'
-import { anyKind } from '../../api/meta/kind-definition.ts'
-import type { ApiObject, ListOptions, SelectorOptions } from '../../client/index.ts'
+import type { Kind } from '../../lib/api/kind.ts'
+import { anyKind } from '../../lib/api/meta/kind-definition.ts'
+import type { ApiObject, ListOptions, SelectorOptions } from '../../lib/client/index.ts'
 import { inform } from './checked-informer.ts'
 import type { User } from './user.ts'
 import { flag, rarely, type Verb, verb } from './workload.ts'

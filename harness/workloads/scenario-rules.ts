@@ -6,7 +6,7 @@ import {
   processOrRole,
   triggers,
   wholeNumber,
-} from '../../faults/fault.ts'
+} from '../../lib/faults/fault.ts'
 
 /** @throws RangeError that names `path` */
 export type Rule = (value: unknown, path: string) => void

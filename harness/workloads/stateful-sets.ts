@@ -1,6 +1,6 @@
 /** What the simulation does to StatefulSets, beyond the verbs that also run on real clusters. */
-import { statefulSets } from '../../api/apps/stateful-set.ts'
-import { pods } from '../../api/core/pod.ts'
+import { statefulSets } from '../../lib/api/apps/stateful-set.ts'
+import { pods } from '../../lib/api/core/pod.ts'
 import { collector, deletePod, remove, scale } from './applications.ts'
 import { claimSpec, replicated, templateOf } from './manifests.ts'
 import { withVariants } from './variants/variant.ts'

@@ -1,10 +1,10 @@
 /** What an action has to work with: a client, a namespace, and the log, which lets it aim at boundaries. */
-import type { Kind, KubeObject } from '../../api/kind.ts'
-import { anyKind } from '../../api/meta/kind-definition.ts'
-import { apiVersionOf } from '../../api/meta/owner.ts'
-import { isAlreadyExists } from '../../api/meta/status.ts'
-import type { Persisted } from '../../api/persisted.ts'
-import type { ObjectMeta, Pod } from '../../api/types.ts'
+import type { Kind, KubeObject } from '../../lib/api/kind.ts'
+import { anyKind } from '../../lib/api/meta/kind-definition.ts'
+import { apiVersionOf } from '../../lib/api/meta/owner.ts'
+import { isAlreadyExists } from '../../lib/api/meta/status.ts'
+import type { Persisted } from '../../lib/api/persisted.ts'
+import type { ObjectMeta, Pod } from '../../lib/api/types.ts'
 import {
   type ApiClient,
   type ApiObject,
@@ -12,10 +12,10 @@ import {
   objectKey,
   type ResourceClient,
   type WriteOptions,
-} from '../../client/index.ts'
-import type { ObjectLog, Stored } from '../../client/model/object-log.ts'
-import { sleep } from '../../platform/clock.ts'
-import type { Platform } from '../../platform/platform.ts'
+} from '../../lib/client/index.ts'
+import type { ObjectLog, Stored } from '../../lib/client/model/object-log.ts'
+import { sleep } from '../../lib/platform/clock.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 import type { Problem } from '../checkers/audit/read-checks.ts'
 import { type Variant, withVariants } from './variants/variant.ts'
 

@@ -3,8 +3,8 @@
  * on the host sees the real path. The driver's endpoint reveals which applies, and paths are translated
  * accordingly.
  */
-import { trusted } from '../../api/meta/json.ts'
-import type { Network } from '../../platform/network.ts'
+import { trusted } from '../../lib/api/meta/json.ts'
+import type { Network } from '../../lib/platform/network.ts'
 import type { Method } from '../rpc/method.ts'
 import { type MethodName, methods } from './messages.ts'
 import { RpcClient } from '../rpc/socket-rpc.ts'

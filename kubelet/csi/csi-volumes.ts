@@ -8,24 +8,24 @@
  *
  * Source: kubelet `volume/csi` (csi_attacher.go, csi_mounter.go).
  */
-import { secrets } from '../../api/core/secret.ts'
-import { type CsiCall, isControllerMethod } from '../../api/storage/csi-calls.ts'
-import { csiDrivers } from '../../api/storage/csi-driver.ts'
-import { attachmentNameOf, uniqueVolumeName, volumeCapabilityOf } from '../../api/storage/csi-volumes.ts'
-import { volumeAttachments } from '../../api/storage/volume-attachment.ts'
-import { badRequest, isNotFound, notFound } from '../../api/meta/status.ts'
+import { secrets } from '../../lib/api/core/secret.ts'
+import { type CsiCall, isControllerMethod } from '../../lib/api/storage/csi-calls.ts'
+import { csiDrivers } from '../../lib/api/storage/csi-driver.ts'
+import { attachmentNameOf, uniqueVolumeName, volumeCapabilityOf } from '../../lib/api/storage/csi-volumes.ts'
+import { volumeAttachments } from '../../lib/api/storage/volume-attachment.ts'
+import { badRequest, isNotFound, notFound } from '../../lib/api/meta/status.ts'
 import type {
   CSIDriverSpec,
   CSIPersistentVolumeSource,
   PersistentVolumeSpec,
   SecretReference,
-} from '../../api/types.ts'
-import type { ApiClient } from '../../client/index.ts'
-import { messageOf } from '../../platform/assert.ts'
-import { sleep } from '../../platform/clock.ts'
-import { grpcCodes } from '../../platform/grpc.ts'
-import { toHex } from '../../platform/hex.ts'
-import type { TaskGroup } from '../../platform/tasks.ts'
+} from '../../lib/api/types.ts'
+import type { ApiClient } from '../../lib/client/index.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { sleep } from '../../lib/platform/clock.ts'
+import { grpcCodes } from '../../lib/platform/grpc.ts'
+import { toHex } from '../../lib/platform/hex.ts'
+import type { TaskGroup } from '../../lib/platform/tasks.ts'
 import type { KubeletPlatform } from '../platform.ts'
 import type { Pod } from '../pod.ts'
 import { requestPodToken } from '../volumes/pod-token.ts'

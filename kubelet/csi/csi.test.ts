@@ -1,14 +1,14 @@
 import { mkdtempSync } from 'node:fs'
 import t from 'tap'
-import { nodes } from '../../api/core/node.ts'
-import { csiDrivers } from '../../api/storage/csi-driver.ts'
-import { csiNodes } from '../../api/storage/csi-node.ts'
-import { attachmentNameOf } from '../../api/storage/csi-volumes.ts'
-import { volumeAttachments } from '../../api/storage/volume-attachment.ts'
-import { TestApi } from '../../client/testing/test-api.ts'
-import { toHex } from '../../platform/hex.ts'
-import { createNodePlatform } from '../../platform/node/platform.ts'
-import { enumField, flag, int, repeated, text } from '../../platform/protobuf/field.ts'
+import { nodes } from '../../lib/api/core/node.ts'
+import { csiDrivers } from '../../lib/api/storage/csi-driver.ts'
+import { csiNodes } from '../../lib/api/storage/csi-node.ts'
+import { attachmentNameOf } from '../../lib/api/storage/csi-volumes.ts'
+import { volumeAttachments } from '../../lib/api/storage/volume-attachment.ts'
+import { TestApi } from '../../lib/client/testing/test-api.ts'
+import { toHex } from '../../lib/platform/hex.ts'
+import { createNodePlatform } from '../../lib/platform/node/platform.ts'
+import { enumField, flag, int, repeated, text } from '../../lib/platform/protobuf/field.ts'
 import {
   decodeMessage,
   encodeMessage,
@@ -16,8 +16,8 @@ import {
   map,
   type MessageTable,
   one,
-} from '../../platform/protobuf/sparse.ts'
-import { TaskGroup } from '../../platform/tasks.ts'
+} from '../../lib/platform/protobuf/sparse.ts'
+import { TaskGroup } from '../../lib/platform/tasks.ts'
 import { DraPlugins } from '../devices/dra-plugins.ts'
 import { CsiTestDriver, type TestDriverOptions } from '../testing/csi-test-driver.ts'
 import { podOf } from '../testing/pod-fixtures.ts'

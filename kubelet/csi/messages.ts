@@ -1,10 +1,10 @@
 /**
  * Protobuf tables for CSI and plugin registration. Fields have their proto3 JSON names, as in
- * `api/storage/csi-calls.ts`.
+ * `lib/api/storage/csi-calls.ts`.
  * Source: container-storage-interface/spec 1.x, csi.proto; k8s.io/kubelet pluginregistration/v1.
  */
-import { enumField, flag, int, repeated, text } from '../../platform/protobuf/field.ts'
-import { many, map, type MessageTable, one } from '../../platform/protobuf/sparse.ts'
+import { enumField, flag, int, repeated, text } from '../../lib/platform/protobuf/field.ts'
+import { many, map, type MessageTable, one } from '../../lib/platform/protobuf/sparse.ts'
 import { method } from '../rpc/method.ts'
 
 const nothing: MessageTable = {}

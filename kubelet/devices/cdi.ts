@@ -1,8 +1,8 @@
 /** Resolves Container Device Interface names for the built-in runtime. A CRI runtime does that itself. */
 import { parse } from 'yaml'
-import { trusted } from '../../api/meta/json.ts'
-import { messageOf } from '../../platform/assert.ts'
-import type { Files } from '../../platform/files.ts'
+import { trusted } from '../../lib/api/meta/json.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import type { Files } from '../../lib/platform/files.ts'
 import type { DeviceGrant } from './messages.ts'
 
 interface Edits {

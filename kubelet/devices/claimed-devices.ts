@@ -2,13 +2,13 @@
  * Has DRA drivers prepare a pod's ResourceClaims before it starts, and release each claim when the last pod
  * on this node is done with it. A claim is recorded before its driver is called, so a crash leaks nothing.
  */
-import { claimNameOf } from '../../api/resource/pod-claims.ts'
-import { resourceClaims } from '../../api/resource/resource-claim.ts'
-import type { Container } from '../../api/types.ts'
-import type { ApiClient } from '../../client/index.ts'
-import { messageOf } from '../../platform/assert.ts'
-import type { Files } from '../../platform/files.ts'
-import { Semaphore } from '../../platform/semaphore.ts'
+import { claimNameOf } from '../../lib/api/resource/pod-claims.ts'
+import { resourceClaims } from '../../lib/api/resource/resource-claim.ts'
+import type { Container } from '../../lib/api/types.ts'
+import type { ApiClient } from '../../lib/client/index.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import type { Files } from '../../lib/platform/files.ts'
+import { Semaphore } from '../../lib/platform/semaphore.ts'
 import type { Pod } from '../pod.ts'
 import { readState, writeDurableState } from '../state-files.ts'
 import type { DeviceGrant, PreparedDevice } from './messages.ts'

@@ -1,5 +1,5 @@
 /** Shows the health of a container's devices in its `allocatedResourcesStatus` (KEP-4680). */
-import type { Container, PodStatus, ResourceStatus } from '../../api/types.ts'
+import type { Container, PodStatus, ResourceStatus } from '../../lib/api/types.ts'
 import type { Pod } from '../pod.ts'
 import type { WorkerContext } from '../worker-context.ts'
 

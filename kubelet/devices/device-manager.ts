@@ -2,10 +2,10 @@
  * Allocates devices to containers. A device stays allocated until its pod finishes, across container and
  * kubelet restarts: each allocation is checkpointed before the container is created.
  */
-import { parseQuantity, toWhole } from '../../api/meta/quantity.ts'
-import type { Container } from '../../api/types.ts'
-import { messageOf } from '../../platform/assert.ts'
-import type { TaskGroup } from '../../platform/tasks.ts'
+import { parseQuantity, toWhole } from '../../lib/api/meta/quantity.ts'
+import type { Container } from '../../lib/api/types.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import type { TaskGroup } from '../../lib/platform/tasks.ts'
 import { ContainerConfigError } from '../environment.ts'
 import type { DeviceCounts } from '../node/node-object.ts'
 import { initContainersOf, isSidecar } from '../pod-model.ts'

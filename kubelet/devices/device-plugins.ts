@@ -4,12 +4,12 @@
  * there, which signals the plugins to register again.
  * Source: kubelet `cm/devicemanager`.
  */
-import { qualifiedNameProblems } from '../../api/meta/names.ts'
-import { messageOf } from '../../platform/assert.ts'
-import { grpcCodes, type GrpcServerCall } from '../../platform/grpc.ts'
-import type { Listener } from '../../platform/network.ts'
-import { decodeMessage } from '../../platform/protobuf/sparse.ts'
-import type { TaskGroup } from '../../platform/tasks.ts'
+import { qualifiedNameProblems } from '../../lib/api/meta/names.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { grpcCodes, type GrpcServerCall } from '../../lib/platform/grpc.ts'
+import type { Listener } from '../../lib/platform/network.ts'
+import { decodeMessage } from '../../lib/platform/protobuf/sparse.ts'
+import type { TaskGroup } from '../../lib/platform/tasks.ts'
 import { isExtendedResource } from '../node/node-object.ts'
 import { listenRpc, RpcClient } from '../rpc/socket-rpc.ts'
 import type { KubeletPlatform } from '../platform.ts'

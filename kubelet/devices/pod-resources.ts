@@ -3,11 +3,17 @@
  * Containers have no exclusive CPUs or memory here, so those lists are empty.
  * Source: k8s.io/kubelet, podresources/v1/api.proto.
  */
-import { messageOf } from '../../platform/assert.ts'
-import { grpcCodes, type GrpcServerCall } from '../../platform/grpc.ts'
-import type { Listener } from '../../platform/network.ts'
-import { repeated, text } from '../../platform/protobuf/field.ts'
-import { decodeMessage, encodeMessage, many, type MessageOf, one } from '../../platform/protobuf/sparse.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { grpcCodes, type GrpcServerCall } from '../../lib/platform/grpc.ts'
+import type { Listener } from '../../lib/platform/network.ts'
+import { repeated, text } from '../../lib/platform/protobuf/field.ts'
+import {
+  decodeMessage,
+  encodeMessage,
+  many,
+  type MessageOf,
+  one,
+} from '../../lib/platform/protobuf/sparse.ts'
 import type { PodManager } from '../pod-manager.ts'
 import { initContainersOf, isSidecar, mainContainersOf } from '../pod-model.ts'
 import type { Pod } from '../pod.ts'

@@ -1,9 +1,9 @@
 /** The devices of a simulated node, which an annotation on the Node asks for. */
-import { deepEqual } from '../../api/meta/json.ts'
-import type { Node } from '../../api/persisted.ts'
-import { resourceSlices } from '../../api/resource/resource-slice.ts'
-import type { ResourceSlice } from '../../api/types.ts'
-import type { ApiClient } from '../../client/index.ts'
+import { deepEqual } from '../../lib/api/meta/json.ts'
+import type { Node } from '../../lib/api/persisted.ts'
+import { resourceSlices } from '../../lib/api/resource/resource-slice.ts'
+import type { ResourceSlice } from '../../lib/api/types.ts'
+import type { ApiClient } from '../../lib/client/index.ts'
 import type { DeviceDriver } from './claimed-devices.ts'
 
 /** For example `gpu.example.com=4,nic.example.com=1`. */

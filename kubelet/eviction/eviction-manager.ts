@@ -4,8 +4,8 @@
  * pods are never evicted.
  * Source: kubelet `eviction/eviction_manager.go`.
  */
-import { messageOf } from '../../platform/assert.ts'
-import { pollingClock, sleep } from '../../platform/clock.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { pollingClock, sleep } from '../../lib/platform/clock.ts'
 import { removeUnusedImages } from '../images/image-gc.ts'
 import type { PodManager } from '../pod-manager.ts'
 import { isCriticalPod } from '../pod-model.ts'

@@ -2,14 +2,14 @@
  * Checks ephemeral storage limits. Pure.
  * Source: kubelet `eviction/eviction_manager.go` (localStorageEviction), including its messages.
  */
-import { podLimits } from '../../api/core/pod-resources.ts'
+import { podLimits } from '../../lib/api/core/pod-resources.ts'
 import {
   compareQuantities,
   formatQuantity,
   parseQuantity,
   type Quantity,
   toWhole,
-} from '../../api/meta/quantity.ts'
+} from '../../lib/api/meta/quantity.ts'
 import { mainContainersOf } from '../pod-model.ts'
 import type { Pod } from '../pod.ts'
 

@@ -3,8 +3,8 @@
  * of the excess. Pure.
  * Source: kubelet `eviction/helpers.go` (rankMemoryPressure, rankDiskPressureFunc, evictionMessage).
  */
-import { podRequests } from '../../api/core/pod-resources.ts'
-import { toWhole } from '../../api/meta/quantity.ts'
+import { podRequests } from '../../lib/api/core/pod-resources.ts'
+import { toWhole } from '../../lib/api/meta/quantity.ts'
 import type { Pod } from '../pod.ts'
 import type { Shortage } from './thresholds.ts'
 import { isCriticalPod } from '../pod-model.ts'

@@ -2,7 +2,7 @@
  * Parses and evaluates `--eviction-hard`, such as `memory.available<100Mi,nodefs.available<10%`. Pure.
  * Source: kubelet `eviction/helpers.go`, `eviction/types.go`; the defaults are KubeletConfiguration's.
  */
-import { parseQuantity, toWhole } from '../../api/meta/quantity.ts'
+import { parseQuantity, toWhole } from '../../lib/api/meta/quantity.ts'
 import type { MachineUsage } from '../node-host.ts'
 
 export type Pressure = 'Memory' | 'Disk' | 'PID'

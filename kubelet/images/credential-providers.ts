@@ -2,12 +2,12 @@
  * Asks programs for the credentials of an image (KEP-2133), and caches their responses.
  * Source: k8s.io/kubelet pkg/apis/credentialprovider/v1/types.go.
  */
-import { serviceAccounts } from '../../api/core/service-account.ts'
-import { fieldOf } from '../../api/meta/json.ts'
-import type { ApiClient } from '../../client/index.ts'
-import { messageOf } from '../../platform/assert.ts'
-import { parseDuration } from '../../platform/duration.ts'
-import type { Platform } from '../../platform/platform.ts'
+import { serviceAccounts } from '../../lib/api/core/service-account.ts'
+import { fieldOf } from '../../lib/api/meta/json.ts'
+import type { ApiClient } from '../../lib/client/index.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { parseDuration } from '../../lib/platform/duration.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 import type { Pod } from '../pod.ts'
 import { requestPodToken } from '../volumes/pod-token.ts'
 import type { CredentialProvider } from './credential-provider-config.ts'

@@ -5,7 +5,7 @@
  * matches within one DNS label, ports must be equal, and the key's path must be a prefix of the image's.
  * Source: kubelet `pkg/credentialprovider/keyring.go`, `config.go`.
  */
-import type { Secret } from '../../api/types.ts'
+import type { Secret } from '../../lib/api/types.ts'
 import type { RegistryCredentials } from './image-service.ts'
 import type { ImageReference } from './reference.ts'
 

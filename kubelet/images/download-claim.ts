@@ -2,8 +2,8 @@
  * Lets the kubelets that share an image store take turns at a layer, so that only the first downloads it. A
  * claim is the file `<owner>-<hex>.claim`. Claims only save work: two downloads of a layer do no harm.
  */
-import { sleep } from '../../platform/clock.ts'
-import type { Platform } from '../../platform/platform.ts'
+import { sleep } from '../../lib/platform/clock.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 import { isAbandoned, ownPrefix } from './temporaries.ts'
 
 type ClaimPlatform = Pick<Platform, 'clock' | 'files' | 'processes'>

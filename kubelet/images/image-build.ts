@@ -3,8 +3,8 @@
  * Source: OCI image-spec layer.md, image-layout.md.
  */
 import { pack } from 'tar-stream'
-import type { Crypto } from '../../platform/crypto.ts'
-import type { Files } from '../../platform/files.ts'
+import type { Crypto } from '../../lib/platform/crypto.ts'
+import type { Files } from '../../lib/platform/files.ts'
 import { digestOf } from './blob.ts'
 import { packed } from './layers.ts'
 import { mediaTypes } from './manifest.ts'

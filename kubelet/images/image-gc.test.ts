@@ -1,5 +1,5 @@
 import t from 'tap'
-import { silentLog } from '../../platform/log.ts'
+import { silentLog } from '../../lib/platform/log.ts'
 import { recordOf } from '../testing/pod-fixtures.ts'
 import { ImageCollector } from './image-gc.ts'
 import type { Image } from './image-service.ts'

@@ -6,9 +6,9 @@
  * is then not the node's, so collection starts only at three times that threshold.
  * Source: kubelet `images/image_gc_manager.go`.
  */
-import { messageOf } from '../../platform/assert.ts'
-import { type Clock, pollingClock, sleep } from '../../platform/clock.ts'
-import type { Log } from '../../platform/log.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { type Clock, pollingClock, sleep } from '../../lib/platform/clock.ts'
+import type { Log } from '../../lib/platform/log.ts'
 import { parseThresholds, thresholdsDefault } from '../eviction/thresholds.ts'
 import type { MachineUsage, NodeHost } from '../node-host.ts'
 import type { ImageSummary } from './image-service.ts'

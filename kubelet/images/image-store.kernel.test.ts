@@ -1,7 +1,7 @@
 /** Tests the image store on a real disk. Needs root, because unpacking preserves ownership. */
 import { gzipSync } from 'node:zlib'
 import t from 'tap'
-import { createNodePlatform } from '../../platform/node/platform.ts'
+import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { digestOf } from './blob.ts'
 import { layerOf, type RootfsEntry, writeLayout } from './image-build.ts'
 import { type ImageStoreConfig, loadImages, openImageStore } from './index.ts'

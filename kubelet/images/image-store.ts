@@ -14,13 +14,13 @@
  * on the disk when `add` returns. Releases before 0.6.0 synced nothing, so their layers can be damaged:
  * loading an image again replaces them.
  */
-import { assert, messageOf } from '../../platform/assert.ts'
-import type { Clock } from '../../platform/clock.ts'
-import type { Crypto } from '../../platform/crypto.ts'
-import type { Files } from '../../platform/files.ts'
-import type { Log } from '../../platform/log.ts'
-import type { Processes } from '../../platform/processes.ts'
-import { Semaphore } from '../../platform/semaphore.ts'
+import { assert, messageOf } from '../../lib/platform/assert.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
+import type { Crypto } from '../../lib/platform/crypto.ts'
+import type { Files } from '../../lib/platform/files.ts'
+import type { Log } from '../../lib/platform/log.ts'
+import type { Processes } from '../../lib/platform/processes.ts'
+import { Semaphore } from '../../lib/platform/semaphore.ts'
 import { removeLargeTree } from '../large-trees.ts'
 import { readState, writeDurableState } from '../state-files.ts'
 import { digestOf, type LayerArchive } from './blob.ts'

@@ -10,9 +10,9 @@
  *
  * Source: containerd `pkg/archive/tar.go` (mkparent).
  */
-import { canonicalPath } from '../../platform/canonical-path.ts'
-import { type Clock, sleep } from '../../platform/clock.ts'
-import { type Files, FilesError, type FileStat } from '../../platform/files.ts'
+import { canonicalPath } from '../../lib/platform/canonical-path.ts'
+import { type Clock, sleep } from '../../lib/platform/clock.ts'
+import { type Files, FilesError, type FileStat } from '../../lib/platform/files.ts'
 
 /** How many directories are handled between two turns of the event loop. */
 const batchSize = 200

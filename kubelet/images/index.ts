@@ -1,5 +1,5 @@
 /** The image API for the CLI: open a store, load archives and build the sample images. */
-import type { Platform } from '../../platform/platform.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 import { loadArchive, type LoadOptions } from './archive.ts'
 import { writeLayout } from './image-build.ts'
 import type { Image } from './image-service.ts'

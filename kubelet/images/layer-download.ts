@@ -2,10 +2,10 @@
  * Downloads a layer to a file. An interrupted download resumes, even in a later pull. There is no overall
  * timeout, only a timeout for lack of progress.
  */
-import { type Clock, DeadlineExceeded, sleep } from '../../platform/clock.ts'
-import type { Files } from '../../platform/files.ts'
-import { type HttpClientResponse, NetworkError } from '../../platform/network.ts'
-import { withAnySignal } from '../../platform/signals.ts'
+import { type Clock, DeadlineExceeded, sleep } from '../../lib/platform/clock.ts'
+import type { Files } from '../../lib/platform/files.ts'
+import { type HttpClientResponse, NetworkError } from '../../lib/platform/network.ts'
+import { withAnySignal } from '../../lib/platform/signals.ts'
 import { joined } from './layers.ts'
 
 export interface LayerDownload {

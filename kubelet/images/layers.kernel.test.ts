@@ -2,8 +2,8 @@
 import { gzipSync } from 'node:zlib'
 import t from 'tap'
 import { type Pack, pack } from 'tar-stream'
-import { createNodePlatform } from '../../platform/node/platform.ts'
-import type { Processes } from '../../platform/processes.ts'
+import { createNodePlatform } from '../../lib/platform/node/platform.ts'
+import type { Processes } from '../../lib/platform/processes.ts'
 import { packed, unpackLayer } from './layers.ts'
 
 const platform = createNodePlatform({ component: 'test', logLevel: 'error' })

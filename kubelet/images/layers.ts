@@ -1,8 +1,8 @@
 /** Unpacks a layer in a child process, into the form that overlayfs reads. */
 import type { Pack } from 'tar-stream'
-import type { Files } from '../../platform/files.ts'
-import type { Processes } from '../../platform/processes.ts'
-import { isInUserNamespace } from '../../platform/user-namespace.ts'
+import type { Files } from '../../lib/platform/files.ts'
+import type { Processes } from '../../lib/platform/processes.ts'
+import { isInUserNamespace } from '../../lib/platform/user-namespace.ts'
 import unpackProgram from './unpack.pl' with { type: 'text' }
 
 const unpackTimeoutMs = 3_600_000

@@ -1,7 +1,7 @@
 /**
  * Chooses the proxy for a URL from HTTP_PROXY, HTTPS_PROXY and NO_PROXY, by the rules of Go's `httpproxy`.
  */
-import { isInBlock, parseIpAddress, parseIpBlock } from '../../api/meta/ip-address.ts'
+import { isInBlock, parseIpAddress, parseIpBlock } from '../../lib/api/meta/ip-address.ts'
 
 export type Environment = Readonly<Record<string, string | undefined>>
 

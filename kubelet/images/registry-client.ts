@@ -2,8 +2,8 @@
  * The HTTP client that all pulls share. Parsing the system's CAs blocks the process for a tenth of a second,
  * so that happens only for HTTPS, and again only when they change.
  */
-import type { Files } from '../../platform/files.ts'
-import type { HttpClient, HttpClientResponse, Network } from '../../platform/network.ts'
+import type { Files } from '../../lib/platform/files.ts'
+import type { HttpClient, HttpClientResponse, Network } from '../../lib/platform/network.ts'
 import { type Environment, proxyFor } from './proxy-rules.ts'
 
 export interface RegistryClientOptions {

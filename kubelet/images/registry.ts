@@ -6,14 +6,14 @@
  * host's is tried after it. A registry on loopback that refuses plain HTTP is asked again with TLS.
  * Source: OCI distribution-spec "Pull"; Docker token authentication.
  */
-import { isObject } from '../../api/meta/json.ts'
-import { codeOf, messageOf } from '../../platform/assert.ts'
-import type { Clock } from '../../platform/clock.ts'
-import { sleep, withDeadline } from '../../platform/clock.ts'
-import type { Crypto } from '../../platform/crypto.ts'
-import type { Log } from '../../platform/log.ts'
-import type { HttpClientResponse } from '../../platform/network.ts'
-import { readAll, readAllText } from '../../platform/read-all.ts'
+import { isObject } from '../../lib/api/meta/json.ts'
+import { codeOf, messageOf } from '../../lib/platform/assert.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
+import { sleep, withDeadline } from '../../lib/platform/clock.ts'
+import type { Crypto } from '../../lib/platform/crypto.ts'
+import type { Log } from '../../lib/platform/log.ts'
+import type { HttpClientResponse } from '../../lib/platform/network.ts'
+import { readAll, readAllText } from '../../lib/platform/read-all.ts'
 import { toBase64 } from '../streaming/base64.ts'
 import { ImageError, type RegistryCredentials } from './image-service.ts'
 import { digestOf, type LayerArchive } from './blob.ts'

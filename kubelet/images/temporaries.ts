@@ -2,7 +2,7 @@
  * Each name in the image store's tmp/ begins with its owner: `<pid>-<start time>-<rest>`. A pid alone would
  * belong to another process after a reboot. Releases before 0.6.0 wrote `<pid>-<rest>`.
  */
-import type { Processes } from '../../platform/processes.ts'
+import type { Processes } from '../../lib/platform/processes.ts'
 
 /** The beginning of this process's names. */
 export function ownPrefix(processes: Processes): string {

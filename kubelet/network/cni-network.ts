@@ -8,13 +8,13 @@
  *
  * Source: CNI spec 1.0.0; plugins `bridge`, `host-local`, `portmap`.
  */
-import { messageOf } from '../../platform/assert.ts'
-import { canonicalPath } from '../../platform/canonical-path.ts'
-import type { Clock } from '../../platform/clock.ts'
-import type { Files } from '../../platform/files.ts'
-import { isMountPoint, mountPointsUnder, unmountUnder } from '../../platform/mounts.ts'
-import { type Network, NetworkError } from '../../platform/network.ts'
-import { ProcessError, type Processes } from '../../platform/processes.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { canonicalPath } from '../../lib/platform/canonical-path.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
+import type { Files } from '../../lib/platform/files.ts'
+import { isMountPoint, mountPointsUnder, unmountUnder } from '../../lib/platform/mounts.ts'
+import { type Network, NetworkError } from '../../lib/platform/network.ts'
+import { ProcessError, type Processes } from '../../lib/platform/processes.ts'
 import { isContainerId } from '../ids.ts'
 import { allocateHostId, createUserNamespace } from '../runtime/oci/user-namespace.ts'
 import { readState } from '../state-files.ts'

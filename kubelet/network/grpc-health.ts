@@ -2,9 +2,9 @@
  * A client for the gRPC health checking protocol, used by probes.
  * Source: grpc/doc/health-checking.md; the messages follow kubelet `pkg/probe/grpc/grpc.go`.
  */
-import { messageOf } from '../../platform/assert.ts'
-import { GrpcError, grpcCodes } from '../../platform/grpc.ts'
-import type { Network } from '../../platform/network.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { GrpcError, grpcCodes } from '../../lib/platform/grpc.ts'
+import type { Network } from '../../lib/platform/network.ts'
 
 export interface HealthRequest {
   readonly host: string

@@ -2,10 +2,10 @@
  * The HTTP GET of probes and hooks. It follows same-host redirects and does not verify certificates. The
  * status alone decides, so it reads a body only for the warning about a redirect to another host.
  */
-import { messageOf } from '../../platform/assert.ts'
-import { type Clock, withDeadline } from '../../platform/clock.ts'
-import type { HttpClient, Network } from '../../platform/network.ts'
-import { readAllText } from '../../platform/read-all.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { type Clock, withDeadline } from '../../lib/platform/clock.ts'
+import type { HttpClient, Network } from '../../lib/platform/network.ts'
+import { readAllText } from '../../lib/platform/read-all.ts'
 import type { PodHttpRequest, PodHttpResponse } from './pod-network.ts'
 
 const redirectsMax = 10

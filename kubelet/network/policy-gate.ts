@@ -1,23 +1,23 @@
 /**
  * Holds back the first container of a sandbox until the node's proxy enforces the pod's NetworkPolicies. The
  * kubelet watches the policies itself, so a pod that none selects needs no proxy, and a policy that a stopped
- * proxy has never seen still counts. The other end is `proxy/policy-port.ts`.
+ * proxy has never seen still counts. The other end is `addons/proxy/policy-port.ts`.
  *
  * Pods and policies arrive through different watches, so a pod can overtake an older policy. The cache of
  * policies must therefore catch up once after the pod has arrived.
  *
  * Source: "Pod lifecycle" in Kubernetes' documentation of NetworkPolicies.
  */
-import { ApiError } from '../../api/meta/status.ts'
-import { selectingPolicies } from '../../api/networking/selecting-policies.ts'
-import { messageOf } from '../../platform/assert.ts'
-import { sleep, withDeadline } from '../../platform/clock.ts'
-import { sometimes } from '../../platform/coverage.ts'
-import { readText } from '../../platform/http-text.ts'
-import { deadlinesMs } from '../../platform/liveness.ts'
-import { type Address, formatAddress } from '../../platform/network.ts'
-import { untilAborted } from '../../platform/signals.ts'
-import { stretched } from '../../platform/slowdown.ts'
+import { ApiError } from '../../lib/api/meta/status.ts'
+import { selectingPolicies } from '../../lib/api/networking/selecting-policies.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { sleep, withDeadline } from '../../lib/platform/clock.ts'
+import { sometimes } from '../../lib/platform/coverage.ts'
+import { readText } from '../../lib/platform/http-text.ts'
+import { deadlinesMs } from '../../lib/platform/liveness.ts'
+import { type Address, formatAddress } from '../../lib/platform/network.ts'
+import { untilAborted } from '../../lib/platform/signals.ts'
+import { stretched } from '../../lib/platform/slowdown.ts'
 import { referenceTo } from '../pod-events.ts'
 import type { Pod } from '../pod.ts'
 import { isStaticPod } from '../static/local-pod.ts'

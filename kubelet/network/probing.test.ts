@@ -1,7 +1,7 @@
 import t from 'tap'
-import { grpcCodes } from '../../platform/grpc.ts'
-import { createCa, issueCertificate } from '../../platform/node/certificates.ts'
-import { createNodePlatform } from '../../platform/node/platform.ts'
+import { grpcCodes } from '../../lib/platform/grpc.ts'
+import { createCa, issueCertificate } from '../../lib/platform/node/certificates.ts'
+import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { checkHealth } from './grpc-health.ts'
 import { httpGet } from './http-get.ts'
 

@@ -1,8 +1,8 @@
 import t from 'tap'
-import { deepEqual } from '../../api/meta/json.ts'
-import { TestApi } from '../../client/testing/test-api.ts'
-import { simIdentity } from '../../platform/sim/index.ts'
-import { SimWorld } from '../../platform/sim/index.ts'
+import { deepEqual } from '../../lib/api/meta/json.ts'
+import { TestApi } from '../../lib/client/testing/test-api.ts'
+import { simIdentity } from '../../lib/platform/sim/index.ts'
+import { SimWorld } from '../../lib/platform/sim/index.ts'
 import {
   allocatableOf,
   capacityOf,

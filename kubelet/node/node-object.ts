@@ -2,19 +2,19 @@
  * Builds the Node object and its status. Pure.
  * Source: kubelet `nodestatus/setters.go`; well-known labels.
  */
-import { declaredFeaturesOf } from '../../api/core/declared-features.ts'
-import { defaultFeatures, gitVersionOf } from '../../api/features.ts'
-import { setCondition } from '../../api/meta/conditions.ts'
+import { declaredFeaturesOf } from '../../lib/api/core/declared-features.ts'
+import { defaultFeatures, gitVersionOf } from '../../lib/api/features.ts'
+import { setCondition } from '../../lib/api/meta/conditions.ts'
 import {
   formatQuantity,
   parseQuantity,
   subtractQuantities,
   zeroQuantity,
   compareQuantities,
-} from '../../api/meta/quantity.ts'
-import { managedAttachAnnotation } from '../../api/storage/csi-volumes.ts'
-import type { ContainerImage, Node, NodeCondition } from '../../api/types.ts'
-import { formatTime } from '../../platform/clock.ts'
+} from '../../lib/api/meta/quantity.ts'
+import { managedAttachAnnotation } from '../../lib/api/storage/csi-volumes.ts'
+import type { ContainerImage, Node, NodeCondition } from '../../lib/api/types.ts'
+import { formatTime } from '../../lib/platform/clock.ts'
 import type { Pressure } from '../eviction/thresholds.ts'
 import type { ImageSummary } from '../images/image-service.ts'
 import type { KubeletConfig } from '../kubelet-config.ts'

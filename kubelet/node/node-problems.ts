@@ -1,7 +1,7 @@
 /** What keeps a node from running a new pod, or from cleaning up, in the form that `skedia status` shows. */
-import type { Node } from '../../api/types.ts'
-import { FilesError } from '../../platform/files.ts'
-import { quoted } from '../../platform/shell-words.ts'
+import type { Node } from '../../lib/api/types.ts'
+import { FilesError } from '../../lib/platform/files.ts'
+import { quoted } from '../../lib/platform/shell-words.ts'
 import type { PressureState } from '../eviction/eviction-manager.ts'
 import type { WorkerContext } from '../worker-context.ts'
 

@@ -6,9 +6,9 @@
  * reports failures; `pod-plan.ts` decides to kill the container.
  * Source: kubelet `prober/worker.go`.
  */
-import type { Container, Probe } from '../../api/types.ts'
-import { messageOf } from '../../platform/assert.ts'
-import type { Timer } from '../../platform/clock.ts'
+import type { Container, Probe } from '../../lib/api/types.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import type { Timer } from '../../lib/platform/clock.ts'
 import type { ProbeState } from '../pod-model.ts'
 import type { WorkerContext } from '../worker-context.ts'
 import { type ProbeResult, runProbe } from './run-probe.ts'

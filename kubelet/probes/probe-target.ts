@@ -1,6 +1,6 @@
 /** The port and the HTTP request of a probe or hook. Pure. */
-import type { Container, HTTPGetAction } from '../../api/types.ts'
-import { formatAddress } from '../../platform/network.ts'
+import type { Container, HTTPGetAction } from '../../lib/api/types.ts'
+import { formatAddress } from '../../lib/platform/network.ts'
 import { ContainerConfigError } from '../environment.ts'
 import type { PodHttpRequest } from '../network/pod-network.ts'
 

@@ -3,9 +3,9 @@
  * SERVING.
  * Source: kubelet `prober/prober.go`.
  */
-import type { Container, Probe } from '../../api/types.ts'
-import { messageOf } from '../../platform/assert.ts'
-import { DeadlineExceeded } from '../../platform/clock.ts'
+import type { Container, Probe } from '../../lib/api/types.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { DeadlineExceeded } from '../../lib/platform/clock.ts'
 import { ContainerConfigError, expander } from '../environment.ts'
 import type { NodeHost } from '../node-host.ts'
 import { RuntimeError } from '../runtime/oci-runtime.ts'

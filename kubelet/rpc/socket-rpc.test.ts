@@ -1,7 +1,7 @@
 import { mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs'
 import t from 'tap'
-import { createNodePlatform } from '../../platform/node/platform.ts'
-import { skip } from '../../platform/testing/skip.ts'
+import { createNodePlatform } from '../../lib/platform/node/platform.ts'
+import { skip } from '../../lib/platform/testing/skip.ts'
 import { method } from './method.ts'
 import { listenRpc, RpcClient } from './socket-rpc.ts'
 

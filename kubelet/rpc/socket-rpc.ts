@@ -5,14 +5,14 @@ import {
   GrpcError,
   type GrpcHandler,
   type GrpcStatus,
-} from '../../platform/grpc.ts'
-import type { Listener, Network } from '../../platform/network.ts'
+} from '../../lib/platform/grpc.ts'
+import type { Listener, Network } from '../../lib/platform/network.ts'
 import {
   decodeMessage,
   encodeMessage,
   type MessageOf,
   type MessageTable,
-} from '../../platform/protobuf/sparse.ts'
+} from '../../lib/platform/protobuf/sparse.ts'
 import type { Method } from './method.ts'
 
 const connectTimeoutMs = 5000

@@ -1,7 +1,7 @@
 import t, { type Test } from 'tap'
-import { silentLog } from '../../platform/log.ts'
-import { createNodeDisk } from '../../platform/node/disk.ts'
-import { createNodeFiles } from '../../platform/node/files.ts'
+import { silentLog } from '../../lib/platform/log.ts'
+import { createNodeDisk } from '../../lib/platform/node/disk.ts'
+import { createNodeFiles } from '../../lib/platform/node/files.ts'
 import { type LogReader, LogSource } from '../streaming/logs.ts'
 import { openLogFiles } from './log-files.ts'
 

@@ -3,9 +3,9 @@
  * reader holds descriptors: it opens each file when it appears, and reads it to the end under whatever name.
  * Source: kubelet `kuberuntime/logs` (ReadLogs).
  */
-import { messageOf } from '../../platform/assert.ts'
-import { type Files, FilesError, type OpenFile } from '../../platform/files.ts'
-import type { Log } from '../../platform/log.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { type Files, FilesError, type OpenFile } from '../../lib/platform/files.ts'
+import type { Log } from '../../lib/platform/log.ts'
 
 /** A sequence of files, of which one is being read. */
 export interface OpenLog {

@@ -1,8 +1,8 @@
 /** Reports when the certificates that a kubelet has loaded expire, and how often their renewal has failed. */
 import { type CertificateUse, readRenewalErrors } from './renewal-errors.ts'
-import type { TlsIdentity } from '../../platform/network.ts'
-import { inspectCertificate } from '../../platform/node/certificate-check.ts'
-import type { Platform } from '../../platform/platform.ts'
+import type { TlsIdentity } from '../../lib/platform/network.ts'
+import { inspectCertificate } from '../../lib/platform/node/certificate-check.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 
 const errorMetrics = {
   client: 'kubelet_certificate_manager_client_expiration_renew_errors',

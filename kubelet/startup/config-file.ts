@@ -2,8 +2,8 @@
  * Translates a KubeletConfiguration file (`--config`) into flag values. Tuning fields that Skedia lacks are
  * ignored with a warning. Any other unsupported field is an error, because it might affect security.
  */
-import { isArray, isObject, type JsonObject } from '../../api/meta/json.ts'
-import { parseYaml } from '../../api/meta/yaml.ts'
+import { isArray, isObject, type JsonObject } from '../../lib/api/meta/json.ts'
+import { parseYaml } from '../../lib/api/meta/yaml.ts'
 
 interface KubeletConfigFile {
   /** Flag arguments by flag name. */

@@ -3,16 +3,21 @@
  * CertificateSigningRequest: first with the bootstrap credentials, later with the certificate that it has.
  * Certificate and key are stored in `<root-dir>/pki/kubelet-client-current.pem`, where kubeadm expects them.
  */
-import { certificateSigningRequests } from '../../api/certificates/certificate-signing-request.ts'
-import { ApiError } from '../../api/meta/status.ts'
-import type { ApiClient, PooledApiClient } from '../../client/index.ts'
-import { messageOf } from '../../platform/assert.ts'
-import { sleep } from '../../platform/clock.ts'
-import { type HttpClient, NetworkError } from '../../platform/network.ts'
-import { createSigningRequest, expiryMs, notBeforeMs } from '../../platform/node/certificates.ts'
-import type { Platform } from '../../platform/platform.ts'
-import { TaskGroup } from '../../platform/tasks.ts'
-import { type ApiAccess, type ApiAccessFlags, clientOf, readApiAccess } from '../../component/api-access.ts'
+import { certificateSigningRequests } from '../../lib/api/certificates/certificate-signing-request.ts'
+import { ApiError } from '../../lib/api/meta/status.ts'
+import type { ApiClient, PooledApiClient } from '../../lib/client/index.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { sleep } from '../../lib/platform/clock.ts'
+import { type HttpClient, NetworkError } from '../../lib/platform/network.ts'
+import { createSigningRequest, expiryMs, notBeforeMs } from '../../lib/platform/node/certificates.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
+import { TaskGroup } from '../../lib/platform/tasks.ts'
+import {
+  type ApiAccess,
+  type ApiAccessFlags,
+  clientOf,
+  readApiAccess,
+} from '../../lib/component/api-access.ts'
 
 interface CredentialFlags extends ApiAccessFlags {
   readonly hostnameOverride: string

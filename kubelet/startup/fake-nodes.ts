@@ -5,15 +5,15 @@
  *   impersonate their own users. Certificates and handshakes would otherwise take half of their start time.
  * - Without, node N has `fake-N.kubeconfig`, `fake-N-server.crt` and a connection of its own.
  */
-import { createInformers } from '../../client/index.ts'
+import { createInformers } from '../../lib/client/index.ts'
 import { createFakeNodeHost, type KubeletConfig, startKubelet } from '../index.ts'
-import { coalescingClock, sleep } from '../../platform/clock.ts'
-import { deadlinesMs } from '../../platform/liveness.ts'
-import type { HttpClient, TlsIdentity } from '../../platform/network.ts'
-import type { Component, Platform } from '../../platform/platform.ts'
-import { Semaphore } from '../../platform/semaphore.ts'
-import { TaskGroup } from '../../platform/tasks.ts'
-import { type ApiAccess, clientOf, readApiAccess } from '../../component/api-access.ts'
+import { coalescingClock, sleep } from '../../lib/platform/clock.ts'
+import { deadlinesMs } from '../../lib/platform/liveness.ts'
+import type { HttpClient, TlsIdentity } from '../../lib/platform/network.ts'
+import type { Component, Platform } from '../../lib/platform/platform.ts'
+import { Semaphore } from '../../lib/platform/semaphore.ts'
+import { TaskGroup } from '../../lib/platform/tasks.ts'
+import { type ApiAccess, clientOf, readApiAccess } from '../../lib/component/api-access.ts'
 import type { KubeletFlags } from './flags.ts'
 
 /** Hundreds of simultaneous starts in one process would all time out. */

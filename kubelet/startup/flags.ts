@@ -1,13 +1,13 @@
 /** The flags of `skedia kubelet`, and how they are merged with `--config`. */
 import { type Command, InvalidArgumentError, Option } from 'commander'
-import { CliError } from '../../component/cli-error.ts'
-import { readFlagFile } from '../../component/flag-file.ts'
+import { CliError } from '../../lib/component/cli-error.ts'
+import { readFlagFile } from '../../lib/component/flag-file.ts'
 import { addNodeSettingsFlags, type NodeSettings } from './node-settings.ts'
 import type { KubeletConfig } from '../index.ts'
-import { messageOf } from '../../platform/assert.ts'
-import { readDefaultAddress, readHostname } from '../../platform/node/hostname.ts'
-import { integer } from '../../component/integer-flag.ts'
-import { type ApiAccessFlags, addApiAccessFlags } from '../../component/api-access.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { readDefaultAddress, readHostname } from '../../lib/platform/node/hostname.ts'
+import { integer } from '../../lib/component/integer-flag.ts'
+import { type ApiAccessFlags, addApiAccessFlags } from '../../lib/component/api-access.ts'
 import {
   addComponentFlags,
   type ComponentFlags,
@@ -15,12 +15,12 @@ import {
   parseDurationFlag,
   parseAddress,
   parsePort,
-} from '../../component/component-flags.ts'
-import type { Address } from '../../platform/network.ts'
-import { addDnsFlags, type DnsFlags } from '../../dns/startup/flags.ts'
-import { addFeatureFlags, type FeatureFlags, featuresOf } from '../../component/feature-flags.ts'
-import type { Files } from '../../platform/files.ts'
-import type { ComponentPlatform } from '../../component/entry-point.ts'
+} from '../../lib/component/component-flags.ts'
+import type { Address } from '../../lib/platform/network.ts'
+import { addDnsFlags, type DnsFlags } from '../../addons/dns/startup/flags.ts'
+import { addFeatureFlags, type FeatureFlags, featuresOf } from '../../lib/component/feature-flags.ts'
+import type { Files } from '../../lib/platform/files.ts'
+import type { ComponentPlatform } from '../../lib/component/entry-point.ts'
 
 export interface KubeletFlags extends ComponentFlags, FeatureFlags, ApiAccessFlags, DnsFlags, NodeSettings {
   readonly hostnameOverride: string

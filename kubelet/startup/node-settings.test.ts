@@ -1,6 +1,6 @@
 import { Command } from 'commander'
 import t from 'tap'
-import { createNodeFiles } from '../../platform/node/files.ts'
+import { createNodeFiles } from '../../lib/platform/node/files.ts'
 import {
   addNodeSettingsFlags,
   type NodeSettings,

@@ -3,9 +3,9 @@
  * node.
  */
 import { type Command, InvalidArgumentError, Option } from 'commander'
-import { messageOf } from '../../platform/assert.ts'
-import type { Files } from '../../platform/files.ts'
-import { CliError } from '../../component/cli-error.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import type { Files } from '../../lib/platform/files.ts'
+import { CliError } from '../../lib/component/cli-error.ts'
 
 export type Pairs = readonly (readonly [key: string, value: string])[]
 

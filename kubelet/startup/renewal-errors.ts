@@ -2,7 +2,7 @@
  * The supervisor renews a node's certificates, but alerts expect the kubelet to count the failures. The
  * counts pass through a file for each certificate in the kubelet's root directory.
  */
-import type { Files } from '../../platform/files.ts'
+import type { Files } from '../../lib/platform/files.ts'
 
 export type CertificateUse = 'client' | 'server'
 

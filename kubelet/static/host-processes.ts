@@ -2,10 +2,10 @@
  * Publishes host processes, namely the control plane of `skedia up`, as mirror pods in kube-system and serves
  * their logs. The supervisor lists them in a JSON file. The kubelet never starts or stops them.
  */
-import { setCondition } from '../../api/meta/conditions.ts'
-import { trusted } from '../../api/meta/json.ts'
-import type { ContainerState, PodCondition, PodStatus } from '../../api/types.ts'
-import { formatTime } from '../../platform/clock.ts'
+import { setCondition } from '../../lib/api/meta/conditions.ts'
+import { trusted } from '../../lib/api/meta/json.ts'
+import type { ContainerState, PodCondition, PodStatus } from '../../lib/api/types.ts'
+import { formatTime } from '../../lib/platform/clock.ts'
 import type { Pod } from '../pod.ts'
 import { type OpenLog, openLogFiles } from '../runtime/log-files.ts'
 import type { LogReader } from '../streaming/logs.ts'

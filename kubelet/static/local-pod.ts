@@ -2,11 +2,11 @@
  * Builds pods that are defined in local files, and their mirror pods. Pure.
  * Source: kubelet `config/common.go` (applyDefaults), `pod/mirror_client.go`.
  */
-import { mirrorAnnotation } from '../../api/core/pod-conditions.ts'
-import type * as api from '../../api/types.ts'
-import type { Node } from '../../api/persisted.ts'
-import type { Crypto } from '../../platform/crypto.ts'
-import { toHex } from '../../platform/hex.ts'
+import { mirrorAnnotation } from '../../lib/api/core/pod-conditions.ts'
+import type * as api from '../../lib/api/types.ts'
+import type { Node } from '../../lib/api/persisted.ts'
+import type { Crypto } from '../../lib/platform/crypto.ts'
+import { toHex } from '../../lib/platform/hex.ts'
 import type { Pod } from '../pod.ts'
 
 const fileAnnotation = 'skedia.dev/config.file'

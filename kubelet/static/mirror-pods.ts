@@ -2,12 +2,12 @@
  * Maintains a mirror pod, with its status, for each local pod. A deleted mirror is recreated, and the local
  * pod is not affected.
  */
-import { pods } from '../../api/core/pod.ts'
-import { isMirrorPod, isPodTerminal, mirrorAnnotation } from '../../api/core/pod-conditions.ts'
-import type { Node } from '../../api/persisted.ts'
-import type { PodStatus } from '../../api/types.ts'
-import { type ApiClient, keyOf, type SharedInformer } from '../../client/index.ts'
-import { messageOf } from '../../platform/assert.ts'
+import { pods } from '../../lib/api/core/pod.ts'
+import { isMirrorPod, isPodTerminal, mirrorAnnotation } from '../../lib/api/core/pod-conditions.ts'
+import type { Node } from '../../lib/api/persisted.ts'
+import type { PodStatus } from '../../lib/api/types.ts'
+import { type ApiClient, keyOf, type SharedInformer } from '../../lib/client/index.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
 import type { Pod } from '../pod.ts'
 import type { StatusManager } from '../status-manager.ts'
 import type { KubeletPlatform } from '../platform.ts'

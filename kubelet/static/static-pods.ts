@@ -5,8 +5,8 @@
  * same host port. A file that becomes unreadable or invalid keeps its last valid pod.
  * Source: kubelet `config/file.go`.
  */
-import { keyOf } from '../../client/index.ts'
-import { messageOf } from '../../platform/assert.ts'
+import { keyOf } from '../../lib/client/index.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
 import type { PodManager } from '../pod-manager.ts'
 import type { Pod } from '../pod.ts'
 import type { WorkerContext } from '../worker-context.ts'

@@ -3,7 +3,7 @@
  * runtime does not report is omitted. Pure.
  * Source: kubelet `metrics/collectors`; cAdvisor `metrics/prometheus.go`.
  */
-import type { Labels } from '../../platform/metrics.ts'
+import type { Labels } from '../../lib/platform/metrics.ts'
 import { podGroupPath } from '../control-groups.ts'
 import type { Pod } from '../pod.ts'
 import type { FilesystemStats } from '../volumes/volume-host.ts'

@@ -1,6 +1,6 @@
 import t from 'tap'
-import type { ContainerStatus } from '../../api/types.ts'
-import { createNodePlatform } from '../../platform/node/platform.ts'
+import type { ContainerStatus } from '../../lib/api/types.ts'
+import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { KubeletMetrics } from './kubelet-metrics.ts'
 
 t.test('each termination is counted once, whether it is the state or the last state', async (t) => {

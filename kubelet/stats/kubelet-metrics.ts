@@ -2,9 +2,9 @@
  * The kubelet's operation metrics, under upstream's names. Each kubelet has its own registry, because one
  * process can run many simulated nodes.
  */
-import type { PodStatus } from '../../api/types.ts'
-import type { Clock } from '../../platform/clock.ts'
-import type { Counter, Histogram, Metrics } from '../../platform/metrics.ts'
+import type { PodStatus } from '../../lib/api/types.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
+import type { Counter, Histogram, Metrics } from '../../lib/platform/metrics.ts'
 import type { KubeletPlatform } from '../platform.ts'
 
 const buckets = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 120, 300, 600] as const

@@ -1,8 +1,8 @@
 /** Samples resource usage every ten seconds, so that rates are available, and serves stats and metrics. */
-import { claimNameOf } from '../../api/core/volume-claims.ts'
-import { messageOf } from '../../platform/assert.ts'
-import { formatTime, pollingClock, sleep } from '../../platform/clock.ts'
-import type { HttpResponse } from '../../platform/network.ts'
+import { claimNameOf } from '../../lib/api/core/volume-claims.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { formatTime, pollingClock, sleep } from '../../lib/platform/clock.ts'
+import type { HttpResponse } from '../../lib/platform/network.ts'
 import type { PodManager } from '../pod-manager.ts'
 import type { Pod } from '../pod.ts'
 import type { WorkerContext } from '../worker-context.ts'

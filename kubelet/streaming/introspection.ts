@@ -1,7 +1,7 @@
 /** The kubelet's read-only debugging endpoints: `/configz`, `/runningpods/` and `/logs/`. */
-import { canonicalPath } from '../../platform/canonical-path.ts'
-import type { Files } from '../../platform/files.ts'
-import type { HttpResponse } from '../../platform/network.ts'
+import { canonicalPath } from '../../lib/platform/canonical-path.ts'
+import type { Files } from '../../lib/platform/files.ts'
+import type { HttpResponse } from '../../lib/platform/network.ts'
 import { parseThresholds, thresholdsDefault } from '../eviction/thresholds.ts'
 import type { KubeletConfig } from '../kubelet-config.ts'
 import type { ContainerRecord } from '../runtime/oci-runtime.ts'

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { security } from '../runtime/security.fixture.ts'
-import { SimWorld } from '../../platform/sim/index.ts'
+import { SimWorld } from '../../lib/platform/sim/index.ts'
 import { FakeRuntime } from '../runtime/fake/fake-runtime.ts'
 import { formatRecord, type LogOptions, LogSource, splitRecords, tailPosition } from './logs.ts'
 

@@ -4,8 +4,8 @@
  * A record is `<RFC 3339 time> <stdout|stderr> <F|P> <text>`, where P marks a partial line.
  * Source: CRI log format (KEP cri-log-format); kubelet `kuberuntime/logs`.
  */
-import { parseTime } from '../../platform/clock.ts'
-import type { ByteSource } from '../../platform/network.ts'
+import { parseTime } from '../../lib/platform/clock.ts'
+import type { ByteSource } from '../../lib/platform/network.ts'
 import type { OpenLog } from '../runtime/log-files.ts'
 import type { ContainerRecord, OciRuntime } from '../runtime/oci-runtime.ts'
 

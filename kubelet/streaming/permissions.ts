@@ -1,6 +1,6 @@
 /** Maps a request to the kubelet's server to RBAC permissions. Source: kubelet `server/auth.go`, KEP-2862. */
-import { storagePath } from '../../api/storage/csi-calls.ts'
-import type { AccessAttributes } from '../../client/index.ts'
+import { storagePath } from '../../lib/api/storage/csi-calls.ts'
+import type { AccessAttributes } from '../../lib/client/index.ts'
 
 const verbs: ReadonlyMap<string, string> = new Map([
   ['GET', 'get'],

@@ -5,9 +5,9 @@
  * the server resets, or that it refuses while it restarts.
  * Source: KEP-4006; kubelet `portforward/httpstream.go`.
  */
-import { messageOf } from '../../platform/assert.ts'
-import type { Clock } from '../../platform/clock.ts'
-import type { TaskGroup } from '../../platform/tasks.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
+import type { TaskGroup } from '../../lib/platform/tasks.ts'
 import type { PodConnection } from '../network/pod-network.ts'
 import type { SpdyEvent, SpdySession } from './spdy-session.ts'
 

@@ -2,9 +2,9 @@
  * Proxies exec, attach and port-forward to a CRI runtime's streaming server, by forwarding the upgrade
  * request and splicing the connections. If the runtime rejects the protocol, kubectl falls back to SPDY.
  */
-import { messageOf } from '../../platform/assert.ts'
-import { joinConnections } from '../../platform/join-connections.ts'
-import type { HttpRequest, HttpUpgrade, Network } from '../../platform/network.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { joinConnections } from '../../lib/platform/join-connections.ts'
+import type { HttpRequest, HttpUpgrade, Network } from '../../lib/platform/network.ts'
 import type { RemoteRuntime, StreamRequest } from '../runtime/oci-runtime.ts'
 import type { Refusal } from './upgrades.ts'
 

@@ -1,5 +1,5 @@
 /** Connects a process's streams to a client for exec and attach, independently of the protocol. */
-import { messageOf } from '../../platform/assert.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
 import type { ExecSession, OciRuntime } from '../runtime/oci-runtime.ts'
 import type { CommandStreams, WantedStreams } from './command-streams.ts'
 import type { LogSource } from './logs.ts'

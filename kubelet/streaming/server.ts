@@ -2,14 +2,14 @@
  * The kubelet's HTTPS server: logs, exec, attach, port-forward, metrics and health. Every request is
  * authenticated and authorized through the apiserver, except for the apiserver's own.
  */
-import { pods } from '../../api/core/pod.ts'
-import { stringifyJson } from '../../api/meta/json-text.ts'
-import { storagePath } from '../../api/storage/csi-calls.ts'
-import { createZPages, type ZPages } from '../../api/z-pages.ts'
-import { DelegatedAuth } from '../../client/index.ts'
-import { parseTime } from '../../platform/clock.ts'
-import type { HttpRequest, HttpResponse, HttpUpgrade, Listener } from '../../platform/network.ts'
-import type { TaskGroup } from '../../platform/tasks.ts'
+import { pods } from '../../lib/api/core/pod.ts'
+import { stringifyJson } from '../../lib/api/meta/json-text.ts'
+import { storagePath } from '../../lib/api/storage/csi-calls.ts'
+import { createZPages, type ZPages } from '../../lib/api/z-pages.ts'
+import { DelegatedAuth } from '../../lib/client/index.ts'
+import { parseTime } from '../../lib/platform/clock.ts'
+import type { HttpRequest, HttpResponse, HttpUpgrade, Listener } from '../../lib/platform/network.ts'
+import type { TaskGroup } from '../../lib/platform/tasks.ts'
 import { containerIdText } from '../container-status.ts'
 import type { PodConnection } from '../network/pod-network.ts'
 import type { PodManager } from '../pod-manager.ts'

@@ -2,7 +2,7 @@
  * The server side of a SPDY/3.1 session. It carries exec, attach and port-forward for clients that do not use
  * WebSocket, and port-forward tunneled through a WebSocket.
  */
-import type { ByteConnection } from '../../platform/network.ts'
+import type { ByteConnection } from '../../lib/platform/network.ts'
 import { type SpdyFrame, SpdyParser, SpdyWriter } from './spdy.ts'
 
 /** An upgraded connection or a WebSocket. */

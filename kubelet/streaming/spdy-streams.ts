@@ -3,8 +3,8 @@
  * opens one stream each for error, stdin, stdout, stderr and resize, identified by the `streamType` header.
  * Source: kubelet `remotecommand/httpstream.go`.
  */
-import type { Clock } from '../../platform/clock.ts'
-import { withDeadline } from '../../platform/clock.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
+import { withDeadline } from '../../lib/platform/clock.ts'
 import {
   type CommandResult,
   type CommandInput,

@@ -1,7 +1,7 @@
 import { constants, createDeflateRaw, deflateRawSync, inflateSync } from 'node:zlib'
 import t from 'tap'
-import { Inflater } from '../../platform/inflate.ts'
-import { checkDamagedInput } from '../../platform/testing/damage.ts'
+import { Inflater } from '../../lib/platform/inflate.ts'
+import { checkDamagedInput } from '../../lib/platform/testing/damage.ts'
 import { headerDictionary, SpdyParser, SpdyWriter } from './spdy.ts'
 import { synStream } from './stream-client.fixture.ts'
 

@@ -3,8 +3,8 @@
  * control (the client's spdystream has none either), no priorities and no server push.
  * Source: SPDY protocol draft 3.1; header blocks use zlib (RFC 1950) with the draft's dictionary.
  */
-import { messageOf } from '../../platform/assert.ts'
-import { Inflater } from '../../platform/inflate.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { Inflater } from '../../lib/platform/inflate.ts'
 
 const names = [
   'options',

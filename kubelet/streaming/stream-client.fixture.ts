@@ -1,8 +1,8 @@
 /** Client-side test helpers: SPDY frames, masked WebSocket frames and a scripted connection. */
 import { constants, deflateRawSync, deflateSync } from 'node:zlib'
-import type { ByteConnection } from '../../platform/network.ts'
+import type { ByteConnection } from '../../lib/platform/network.ts'
 import { headerDictionary } from './spdy.ts'
-import { formatFrame } from '../../platform/web-socket.ts'
+import { formatFrame } from '../../lib/platform/web-socket.ts'
 
 function word(value: number): readonly number[] {
   return [(value >>> 24) & 255, (value >>> 16) & 255, (value >>> 8) & 255, value & 255]

@@ -1,8 +1,8 @@
 /** Tests exec, port-forward and logs over each streaming protocol. */
 import t from 'tap'
-import type { HttpRequest, HttpUpgrade } from '../../platform/network.ts'
-import { createNodeClock } from '../../platform/node/clock.ts'
-import { TaskGroup } from '../../platform/tasks.ts'
+import type { HttpRequest, HttpUpgrade } from '../../lib/platform/network.ts'
+import { createNodeClock } from '../../lib/platform/node/clock.ts'
+import { TaskGroup } from '../../lib/platform/tasks.ts'
 import type { PodConnection } from '../network/pod-network.ts'
 import type { ExecSession } from '../runtime/oci-runtime.ts'
 import { wantedStreams } from './command-streams.ts'

@@ -2,8 +2,8 @@
  * Negotiates the protocol, SPDY/3.1 or WebSocket, for exec, attach, port-forward and logs. The protocols are
  * implemented in the other files of this directory.
  */
-import type { Clock } from '../../platform/clock.ts'
-import type { ByteSource, HttpRequest, HttpUpgrade } from '../../platform/network.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
+import type { ByteSource, HttpRequest, HttpUpgrade } from '../../lib/platform/network.ts'
 import { toBase64 } from './base64.ts'
 import { type CommandStreams, wantedStreams } from './command-streams.ts'
 import { portChannelProtocols, portsOf, servePortChannels } from './port-channels.ts'
@@ -15,7 +15,7 @@ import {
 } from './port-forward.ts'
 import { connectionTransport, SpdySession } from './spdy-session.ts'
 import { spdyCommandProtocols, SpdyStreams } from './spdy-streams.ts'
-import { acceptHeaders, WebSocket } from '../../platform/web-socket.ts'
+import { acceptHeaders, WebSocket } from '../../lib/platform/web-socket.ts'
 import { chooseProtocol, commandProtocols, WebSocketStreams } from './web-socket-streams.ts'
 
 export interface Refusal {

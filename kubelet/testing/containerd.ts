@@ -1,7 +1,7 @@
 /**
  * A private containerd for tests. Its root, state, socket and CNI config are in the test node's directory.
  */
-import type { ChildProcess } from '../../platform/processes.ts'
+import type { ChildProcess } from '../../lib/platform/processes.ts'
 import { writeLayout } from '../images/image-build.ts'
 import { webImages } from '../images/web-image.ts'
 import { machineArchitecture } from '../index.ts'

@@ -2,11 +2,11 @@
  * A CSI driver for tests. Volumes are directories, and calls are recorded. It registers through a socket like
  * a real driver, and returns the errors that the specification requires.
  */
-import { trusted, valueAt } from '../../api/meta/json.ts'
-import { type GrpcServerCall, grpcCodes } from '../../platform/grpc.ts'
-import type { Listener } from '../../platform/network.ts'
-import type { Platform } from '../../platform/platform.ts'
-import { decodeMessage, encodeMessage } from '../../platform/protobuf/sparse.ts'
+import { trusted, valueAt } from '../../lib/api/meta/json.ts'
+import { type GrpcServerCall, grpcCodes } from '../../lib/platform/grpc.ts'
+import type { Listener } from '../../lib/platform/network.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
+import { decodeMessage, encodeMessage } from '../../lib/platform/protobuf/sparse.ts'
 import { defaultKubeletRoot } from '../csi/csi-driver.ts'
 import { type MethodName, methods } from '../csi/messages.ts'
 import { listenRpc } from '../rpc/socket-rpc.ts'

@@ -1,5 +1,5 @@
 /** Small pods, records and observations for the kubelet's tests. */
-import type { Container, PodSpec } from '../../api/types.ts'
+import type { Container, PodSpec } from '../../lib/api/types.ts'
 import type { Sandbox } from '../network/pod-network.ts'
 import type { PodObservation } from '../pod-model.ts'
 import type { Pod } from '../pod.ts'

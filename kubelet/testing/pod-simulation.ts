@@ -2,7 +2,7 @@
  * A model of a pod for the property tests of `pod-plan.ts` and `pod-state.ts`. It applies actions and
  * external events, and asserts the lifecycle invariants.
  */
-import { assert } from '../../platform/assert.ts'
+import { assert } from '../../lib/platform/assert.ts'
 import { nextBackoff } from '../backoff.ts'
 import type { Sandbox } from '../network/pod-network.ts'
 import {
@@ -16,7 +16,7 @@ import {
 import { type PodAction, planPod } from '../pod-plan.ts'
 import { newPodState, observe, type PodStateEvent, step } from '../pod-state.ts'
 import { podStatusOf } from '../pod-status.ts'
-import type { PodStatus } from '../../api/types.ts'
+import type { PodStatus } from '../../lib/api/types.ts'
 import type { Pod } from '../pod.ts'
 import type { ContainerRecord } from '../runtime/oci-runtime.ts'
 import { nowMs as startMs, recordOf, sandboxOf } from './pod-fixtures.ts'

@@ -1,9 +1,9 @@
 /** A kubelet on a fake machine, for tests. */
-import { pods } from '../../api/core/pod.ts'
-import type { Pod, PodSpec } from '../../api/types.ts'
-import { TestWorld } from '../../client/testing/world.ts'
-import type { Files } from '../../platform/files.ts'
-import { simIdentity } from '../../platform/sim/index.ts'
+import { pods } from '../../lib/api/core/pod.ts'
+import type { Pod, PodSpec } from '../../lib/api/types.ts'
+import { TestWorld } from '../../lib/client/testing/world.ts'
+import type { Files } from '../../lib/platform/files.ts'
+import { simIdentity } from '../../lib/platform/sim/index.ts'
 import {
   createFakeNodeHost,
   type FakeNodeHost,

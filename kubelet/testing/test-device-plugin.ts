@@ -1,12 +1,12 @@
 /** A device plugin for tests. Its preferred allocation is the last available devices. */
-import type { GrpcServerCall } from '../../platform/grpc.ts'
-import type { Listener, Network } from '../../platform/network.ts'
+import type { GrpcServerCall } from '../../lib/platform/grpc.ts'
+import type { Listener, Network } from '../../lib/platform/network.ts'
 import {
   decodeMessage,
   encodeMessage,
   type MessageOf,
   type MessageTable,
-} from '../../platform/protobuf/sparse.ts'
+} from '../../lib/platform/protobuf/sparse.ts'
 import { type DeviceGrant, deviceMethods, pluginVersion } from '../devices/messages.ts'
 import { listenRpc, RpcClient } from '../rpc/socket-rpc.ts'
 import type { Method } from '../rpc/method.ts'

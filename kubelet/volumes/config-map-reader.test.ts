@@ -1,7 +1,7 @@
 import t from 'tap'
-import { configMaps } from '../../api/core/config-map.ts'
-import { TestApi } from '../../client/testing/test-api.ts'
-import { SimWorld } from '../../platform/sim/index.ts'
+import { configMaps } from '../../lib/api/core/config-map.ts'
+import { TestApi } from '../../lib/client/testing/test-api.ts'
+import { SimWorld } from '../../lib/platform/sim/index.ts'
 import { createConfigMapReader } from './config-map-reader.ts'
 
 t.test('caches only the root CA, for less than a minute, and never a failure', async (t) => {

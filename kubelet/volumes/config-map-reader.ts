@@ -2,11 +2,11 @@
  * Reads the ConfigMaps of a node's pods. Nearly every pod mounts `kube-root-ca.crt` and refreshes it once a
  * minute, so the pods of a namespace share one read of it. Other ConfigMaps are always read from the API.
  */
-import { configMaps } from '../../api/core/config-map.ts'
-import type { ConfigMap } from '../../api/types.ts'
-import type { ApiClient } from '../../client/index.ts'
-import type { Clock } from '../../platform/clock.ts'
-import { untilAborted } from '../../platform/signals.ts'
+import { configMaps } from '../../lib/api/core/config-map.ts'
+import type { ConfigMap } from '../../lib/api/types.ts'
+import type { ApiClient } from '../../lib/client/index.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
+import { untilAborted } from '../../lib/platform/signals.ts'
 
 /** @throws ApiError, NetworkError; the signal's reason */
 export type ConfigMapReader = (

@@ -1,16 +1,16 @@
 /**
  * `POST /storage` lets the controller-manager call a storage driver on this node
- * (`api/storage/csi-calls.ts`). The response is the driver's, or a Status on failure.
+ * (`lib/api/storage/csi-calls.ts`). The response is the driver's, or a Status on failure.
  */
-import { fieldOf, isObject, trusted } from '../../api/meta/json.ts'
-import { ApiError, badRequest, internalError, notFound } from '../../api/meta/status.ts'
-import { type AnyCsiCall, driverFailure, localPathDriver } from '../../api/storage/csi-calls.ts'
-import { csiDrivers } from '../../api/storage/csi-driver.ts'
-import { messageOf } from '../../platform/assert.ts'
-import type { ByteSource, HttpRequest, HttpResponse } from '../../platform/network.ts'
-import { readAllText } from '../../platform/read-all.ts'
+import { fieldOf, isObject, trusted } from '../../lib/api/meta/json.ts'
+import { ApiError, badRequest, internalError, notFound } from '../../lib/api/meta/status.ts'
+import { type AnyCsiCall, driverFailure, localPathDriver } from '../../lib/api/storage/csi-calls.ts'
+import { csiDrivers } from '../../lib/api/storage/csi-driver.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import type { ByteSource, HttpRequest, HttpResponse } from '../../lib/platform/network.ts'
+import { readAllText } from '../../lib/platform/read-all.ts'
 import { RpcError } from '../rpc/socket-rpc.ts'
-import { unfinishedSuffix } from '../../platform/loop-disk.ts'
+import { unfinishedSuffix } from '../../lib/platform/loop-disk.ts'
 import type { StorageHost } from './storage-host.ts'
 
 const bodyBytesMax = 1 << 20

@@ -5,14 +5,14 @@
  * A PersistentVolume has the path at which it was created. Only the end of that path counts, because the
  * cluster's directory may have been moved or restored elsewhere since.
  */
-import { messageOf } from '../../platform/assert.ts'
-import { canonicalPath, kindAt } from '../../platform/canonical-path.ts'
-import type { Files } from '../../platform/files.ts'
-import type { LoopDisk } from '../../platform/loop-disk.ts'
-import { isMountPoint } from '../../platform/mounts.ts'
-import type { Processes } from '../../platform/processes.ts'
-import { Semaphore } from '../../platform/semaphore.ts'
-import { isInUserNamespace } from '../../platform/user-namespace.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { canonicalPath, kindAt } from '../../lib/platform/canonical-path.ts'
+import type { Files } from '../../lib/platform/files.ts'
+import type { LoopDisk } from '../../lib/platform/loop-disk.ts'
+import { isMountPoint } from '../../lib/platform/mounts.ts'
+import type { Processes } from '../../lib/platform/processes.ts'
+import { Semaphore } from '../../lib/platform/semaphore.ts'
+import { isInUserNamespace } from '../../lib/platform/user-namespace.ts'
 import { removeLargeTree } from '../large-trees.ts'
 import { type DeviceMount, LostVolumeError, type StorageHost } from './storage-host.ts'
 import { volumeDisk } from './volume-disks.ts'

@@ -5,14 +5,14 @@
  * the visible names link through `..data`. An update writes a new directory and swaps that one link.
  * Source: kubelet `volume/util/atomic_writer.go`, `volume/emptydir`, `subpath`.
  */
-import { fieldOf } from '../../api/meta/json.ts'
-import { formatTime } from '../../api/meta/time.ts'
-import { type FileKind, kindAt } from '../../platform/canonical-path.ts'
-import type { Clock } from '../../platform/clock.ts'
-import { type Files, FilesError } from '../../platform/files.ts'
-import { isMountPoint, unmountUnder } from '../../platform/mounts.ts'
-import type { Processes } from '../../platform/processes.ts'
-import { treePath } from '../../platform/tree-path.ts'
+import { fieldOf } from '../../lib/api/meta/json.ts'
+import { formatTime } from '../../lib/api/meta/time.ts'
+import { type FileKind, kindAt } from '../../lib/platform/canonical-path.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
+import { type Files, FilesError } from '../../lib/platform/files.ts'
+import { isMountPoint, unmountUnder } from '../../lib/platform/mounts.ts'
+import type { Processes } from '../../lib/platform/processes.ts'
+import { treePath } from '../../lib/platform/tree-path.ts'
 import { isPodUid } from '../ids.ts'
 import { removeLargeTree } from '../large-trees.ts'
 import { type OwnState, resolveHostPath } from '../own-state.ts'

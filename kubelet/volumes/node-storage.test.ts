@@ -1,25 +1,25 @@
 import { statSync } from 'node:fs'
 import t from 'tap'
-import { nodes } from '../../api/core/node.ts'
-import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.ts'
-import { persistentVolumes } from '../../api/core/persistent-volume.ts'
-import { claimBoundTo, provisionedByAnnotation, volumeBoundTo } from '../../api/core/volume-binding.ts'
-import type { Named } from '../../api/persisted.ts'
+import { nodes } from '../../lib/api/core/node.ts'
+import { persistentVolumeClaims } from '../../lib/api/core/persistent-volume-claim.ts'
+import { persistentVolumes } from '../../lib/api/core/persistent-volume.ts'
+import { claimBoundTo, provisionedByAnnotation, volumeBoundTo } from '../../lib/api/core/volume-binding.ts'
+import type { Named } from '../../lib/api/persisted.ts'
 import type {
   PersistentVolume,
   PersistentVolumeClaim,
   PersistentVolumeSpec,
   PodSecurityContext,
   Volume,
-} from '../../api/types.ts'
-import { TestApi } from '../../client/testing/test-api.ts'
-import { createNodePlatform } from '../../platform/node/platform.ts'
+} from '../../lib/api/types.ts'
+import { TestApi } from '../../lib/client/testing/test-api.ts'
+import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { podOf } from '../testing/pod-fixtures.ts'
 import { LinuxStorageHost } from './linux-storage-host.ts'
 import { LinuxVolumeHost } from './linux-volume-host.ts'
 import { NodeStorage } from './node-storage.ts'
-import { missingPrograms } from '../../platform/programs.ts'
-import { skip, skipFile } from '../../platform/testing/skip.ts'
+import { missingPrograms } from '../../lib/platform/programs.ts'
+import { skip, skipFile } from '../../lib/platform/testing/skip.ts'
 
 if (process.platform !== 'linux') skipFile(t, 'needs Linux')
 

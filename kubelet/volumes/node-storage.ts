@@ -5,26 +5,26 @@
  *
  * Source: kubelet `volumemanager/populator`, `volume/local`, `volume/hostpath`.
  */
-import { nodes } from '../../api/core/node.ts'
-import { expansionStatus, waitsForNode } from '../../api/core/claim-expansion.ts'
-import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.ts'
-import { persistentVolumes, sourcesOf } from '../../api/core/persistent-volume.ts'
+import { nodes } from '../../lib/api/core/node.ts'
+import { expansionStatus, waitsForNode } from '../../lib/api/core/claim-expansion.ts'
+import { persistentVolumeClaims } from '../../lib/api/core/persistent-volume-claim.ts'
+import { persistentVolumes, sourcesOf } from '../../lib/api/core/persistent-volume.ts'
 import {
   isClaimBound,
   isVolumeReachable,
   provisionedByAnnotation,
   requestedStorage,
-} from '../../api/core/volume-binding.ts'
-import { claimNameOf, foreignClaimProblem } from '../../api/core/volume-claims.ts'
-import type { PersistentVolume } from '../../api/persisted.ts'
-import type { CSIVolumeSource, PersistentVolumeClaim, Volume } from '../../api/types.ts'
-import { formatQuantity, quantityOf, toWhole } from '../../api/meta/quantity.ts'
-import { type AnyCsiCall, localPathDriver } from '../../api/storage/csi-calls.ts'
-import type { ApiClient } from '../../client/index.ts'
-import { messageOf } from '../../platform/assert.ts'
-import { type Clock, formatTime } from '../../platform/clock.ts'
-import type { Crypto } from '../../platform/crypto.ts'
-import { toHex } from '../../platform/hex.ts'
+} from '../../lib/api/core/volume-binding.ts'
+import { claimNameOf, foreignClaimProblem } from '../../lib/api/core/volume-claims.ts'
+import type { PersistentVolume } from '../../lib/api/persisted.ts'
+import type { CSIVolumeSource, PersistentVolumeClaim, Volume } from '../../lib/api/types.ts'
+import { formatQuantity, quantityOf, toWhole } from '../../lib/api/meta/quantity.ts'
+import { type AnyCsiCall, localPathDriver } from '../../lib/api/storage/csi-calls.ts'
+import type { ApiClient } from '../../lib/client/index.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { type Clock, formatTime } from '../../lib/platform/clock.ts'
+import type { Crypto } from '../../lib/platform/crypto.ts'
+import { toHex } from '../../lib/platform/hex.ts'
 import { defaultKubeletRoot } from '../csi/csi-driver.ts'
 import type { CsiMount, CsiVolumes } from '../csi/csi-volumes.ts'
 import type { Pod } from '../pod.ts'

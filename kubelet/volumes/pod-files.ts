@@ -2,7 +2,7 @@
  * The files that every container gets: /etc/hosts, /etc/resolv.conf, its hostname. Pure.
  * Source: kubelet `kubelet_pods.go` (ensureHostsFile, GeneratePodHostNameAndDomain), `network/dns`.
  */
-import { isLoopback } from '../../platform/resolver-file.ts'
+import { isLoopback } from '../../lib/platform/resolver-file.ts'
 import type { Pod } from '../pod.ts'
 
 /** At most 63 characters, not ending in `-` or `.`. */

@@ -1,7 +1,7 @@
 /** Requests pod-bound ServiceAccount tokens for projected volumes and CSI drivers. */
-import { serviceAccounts } from '../../api/core/service-account.ts'
-import { trusted } from '../../api/meta/json.ts'
-import type { ApiClient } from '../../client/index.ts'
+import { serviceAccounts } from '../../lib/api/core/service-account.ts'
+import { trusted } from '../../lib/api/meta/json.ts'
+import type { ApiClient } from '../../lib/client/index.ts'
 import type { Pod } from '../pod.ts'
 import { VolumeError } from './volume-content.ts'
 

@@ -2,14 +2,14 @@
  * Sets up a pod's volumes and resolves each container's mounts. `refresh` picks up changes to ConfigMaps and
  * Secrets, and renews tokens after 80% of their lifetime.
  */
-import { secrets } from '../../api/core/secret.ts'
-import { parseQuantity, toWhole } from '../../api/meta/quantity.ts'
-import { isNotFound } from '../../api/meta/status.ts'
-import type { ConfigMap, Container, Secret, Volume, VolumeMount } from '../../api/types.ts'
-import type { ApiClient } from '../../client/index.ts'
-import { messageOf } from '../../platform/assert.ts'
-import { type Clock, parseTime } from '../../platform/clock.ts'
-import { NetworkError } from '../../platform/network.ts'
+import { secrets } from '../../lib/api/core/secret.ts'
+import { parseQuantity, toWhole } from '../../lib/api/meta/quantity.ts'
+import { isNotFound } from '../../lib/api/meta/status.ts'
+import type { ConfigMap, Container, Secret, Volume, VolumeMount } from '../../lib/api/types.ts'
+import type { ApiClient } from '../../lib/client/index.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { type Clock, parseTime } from '../../lib/platform/clock.ts'
+import { NetworkError } from '../../lib/platform/network.ts'
 import { cleanPath } from '../container-path.ts'
 import { podGroup } from '../control-groups.ts'
 import { ContainerConfigError, expander, type EnvVariable, type PodFacts } from '../environment.ts'

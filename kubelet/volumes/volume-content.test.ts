@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { Volume } from '../../api/types.ts'
+import type { Volume } from '../../lib/api/types.ts'
 import { podOf } from '../testing/pod-fixtures.ts'
 import { volumeContent, VolumeError, type VolumeSources } from './volume-content.ts'
 

@@ -11,7 +11,7 @@ import type {
   SecretProjection,
   Volume,
   VolumeProjection,
-} from '../../api/types.ts'
+} from '../../lib/api/types.ts'
 import { cleanPath } from '../container-path.ts'
 import { type PodFacts, fieldValue, resourceValue } from '../environment.ts'
 import { initContainersOf, mainContainersOf } from '../pod-model.ts'

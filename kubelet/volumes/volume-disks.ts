@@ -3,9 +3,9 @@
  * of a directory, so it is moved and backed up with the other volumes. It is mounted at
  * `<rootDir>/disks/<name>` when a pod first needs it. These functions need no running kubelet.
  */
-import type { Files } from '../../platform/files.ts'
-import { LoopDisk, type LoopDiskHost, unfinishedSuffix } from '../../platform/loop-disk.ts'
-import { mountPointsUnder, unmountUnder } from '../../platform/mounts.ts'
+import type { Files } from '../../lib/platform/files.ts'
+import { LoopDisk, type LoopDiskHost, unfinishedSuffix } from '../../lib/platform/loop-disk.ts'
+import { mountPointsUnder, unmountUnder } from '../../lib/platform/mounts.ts'
 
 export interface StoredVolume {
   readonly name: string

@@ -2,13 +2,13 @@
  * Decides when a pod's volumes are set up and refreshed. It does not know whether this kubelet started the
  * pod or adopted it: volumes that this process has not set up yet are simply due.
  */
-import { ApiError } from '../../api/meta/status.ts'
-import { NetworkError } from '../../platform/network.ts'
-import { messageOf } from '../../platform/assert.ts'
-import { pollingClock, type Timer } from '../../platform/clock.ts'
-import { backoffMs } from '../../platform/liveness.ts'
-import { withAnySignal } from '../../platform/signals.ts'
-import type { TaskGroup } from '../../platform/tasks.ts'
+import { ApiError } from '../../lib/api/meta/status.ts'
+import { NetworkError } from '../../lib/platform/network.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { pollingClock, type Timer } from '../../lib/platform/clock.ts'
+import { backoffMs } from '../../lib/platform/liveness.ts'
+import { withAnySignal } from '../../lib/platform/signals.ts'
+import type { TaskGroup } from '../../lib/platform/tasks.ts'
 import type { WorkerContext } from '../worker-context.ts'
 import type { PodVolumes } from './pod-volumes.ts'
 import { LostVolumeError } from './storage-host.ts'

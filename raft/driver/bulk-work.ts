@@ -3,7 +3,7 @@
  * slices, but any slice may wait a second for a saturated disk or for a full garbage collection. Heartbeats
  * carry the slowdown, so the peers know it before the first long pause.
  */
-import type { Clock } from '../../platform/clock.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
 
 /** The shortest election timeout is then about 2 s. */
 const bulkSlowdown = 8

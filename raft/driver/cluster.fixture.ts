@@ -1,10 +1,10 @@
 /**
  * A simulated cluster of complete members (core, WAL, transport, driver) that tracks acknowledged commands.
  */
-import { assert } from '../../platform/assert.ts'
-import type { Random } from '../../platform/random.ts'
-import { pick } from '../../platform/random.ts'
-import { type SimMachine, type SimProcess, SimWorld, simIdentity } from '../../platform/sim/index.ts'
+import { assert } from '../../lib/platform/assert.ts'
+import type { Random } from '../../lib/platform/random.ts'
+import { pick } from '../../lib/platform/random.ts'
+import { type SimMachine, type SimProcess, SimWorld, simIdentity } from '../../lib/platform/sim/index.ts'
 import type { AppliedEntry } from '../state-machine.ts'
 import type { LeadershipChange, RaftMember, RaftNode } from '../raft-node.ts'
 import type { Term } from '../types.ts'

@@ -10,13 +10,13 @@
  *
  * A bug or a disk failure is reported to `fatal` and stops the member.
  */
-import { asError, defined, messageOf } from '../../platform/assert.ts'
-import type { Timer } from '../../platform/clock.ts'
-import { sometimes } from '../../platform/coverage.ts'
-import type { Platform } from '../../platform/platform.ts'
-import { sliceBytes, type Sliced } from '../../platform/slices.ts'
-import { stretchMs } from '../../platform/slowdown.ts'
-import { TaskGroup } from '../../platform/tasks.ts'
+import { asError, defined, messageOf } from '../../lib/platform/assert.ts'
+import type { Timer } from '../../lib/platform/clock.ts'
+import { sometimes } from '../../lib/platform/coverage.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
+import { sliceBytes, type Sliced } from '../../lib/platform/slices.ts'
+import { stretchMs } from '../../lib/platform/slowdown.ts'
+import { TaskGroup } from '../../lib/platform/tasks.ts'
 import type { ConfChange } from '../conf-change.ts'
 import type { WireMessage } from '../message.ts'
 import type {

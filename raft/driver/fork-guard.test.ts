@@ -1,7 +1,7 @@
 /** The guard's verdicts on single frames. `store/fork.test.ts` has whole clusters. */
 import t from 'tap'
-import { silentLog } from '../../platform/log.ts'
-import { seededRandom } from '../../platform/random.ts'
+import { silentLog } from '../../lib/platform/log.ts'
+import { seededRandom } from '../../lib/platform/random.ts'
 import { initialConfState } from '../conf-change.ts'
 import type { WireMessage } from '../message.ts'
 import { initialState, RawNode } from '../raw-node.ts'

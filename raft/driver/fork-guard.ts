@@ -13,8 +13,8 @@
  *
  * A member halts only on proof, so no crash, delay or partition can cause a false alarm.
  */
-import { sometimes } from '../../platform/coverage.ts'
-import type { Log } from '../../platform/log.ts'
+import { sometimes } from '../../lib/platform/coverage.ts'
+import type { Log } from '../../lib/platform/log.ts'
 import { extendLineage, findFork, firstDifference, type History, lineageFrom } from '../lineage.ts'
 import type { AppendRequest, DriverMessage, HistoryAnnouncement, Message, WireMessage } from '../message.ts'
 import type { Fork } from '../raft-node.ts'

@@ -8,9 +8,9 @@
  * sent. If no response arrives, the outcome is unknown and the caller gets `timeout`. Commands wait in a
  * bounded queue while there is no leader or leadership is being transferred.
  */
-import type { Clock } from '../../platform/clock.ts'
-import { sometimes } from '../../platform/coverage.ts'
-import { tunable } from '../../platform/tunable.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
+import { sometimes } from '../../lib/platform/coverage.ts'
+import { tunable } from '../../lib/platform/tunable.ts'
 import type { Forward, Forwarded } from '../message.ts'
 import type { ForwardResult, ProposeResult } from '../raft-node.ts'
 import type { MemberId, Term } from '../types.ts'

@@ -1,8 +1,8 @@
 import t from 'tap'
-import type { Disk } from '../../platform/disk.ts'
-import { FilesError } from '../../platform/files.ts'
-import { seededRandom } from '../../platform/random.ts'
-import { SimWorld } from '../../platform/sim/index.ts'
+import type { Disk } from '../../lib/platform/disk.ts'
+import { FilesError } from '../../lib/platform/files.ts'
+import { seededRandom } from '../../lib/platform/random.ts'
+import { SimWorld } from '../../lib/platform/sim/index.ts'
 import { toMemberId } from '../types.ts'
 import { Identity } from './identity.ts'
 

@@ -3,10 +3,10 @@
  * UUID. The UUID is generated once per directory. A member that returns with a different UUID has lost its
  * votes and acknowledged entries (see `transport/handshake.ts`).
  */
-import { type Disk, readIfPresent } from '../../platform/disk.ts'
-import type { Random } from '../../platform/random.ts'
-import { uuid } from '../../platform/random.ts'
-import { openSealedJson, sealJson } from '../../platform/sealed-json.ts'
+import { type Disk, readIfPresent } from '../../lib/platform/disk.ts'
+import type { Random } from '../../lib/platform/random.ts'
+import { uuid } from '../../lib/platform/random.ts'
+import { openSealedJson, sealJson } from '../../lib/platform/sealed-json.ts'
 import type { Fork } from '../raft-node.ts'
 import type { MemberId } from '../types.ts'
 import { toLogIndex, toMemberId } from '../types.ts'

@@ -1,6 +1,6 @@
 /** Tests complete members for disk, snapshot and network bugs of other implementations (store/README.md). */
 import t from 'tap'
-import { seededRandom } from '../../platform/random.ts'
+import { seededRandom } from '../../lib/platform/random.ts'
 import { SimCluster, type SimMember } from './cluster.fixture.ts'
 
 // Cluster simulations can be slow on a busy machine.

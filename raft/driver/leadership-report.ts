@@ -1,5 +1,5 @@
 /** Reports every change of role, term or leader in logs, metrics and status. */
-import type { Platform } from '../../platform/platform.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 import type { LeadershipChange, TimedChange } from '../raft-node.ts'
 import type { RaftMetrics } from './metrics.ts'
 

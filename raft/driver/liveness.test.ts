@@ -1,8 +1,8 @@
 /** Scenarios that do not threaten safety but could stall a cluster indefinitely. */
 import t from 'tap'
-import { defined } from '../../platform/assert.ts'
-import type { Clock } from '../../platform/clock.ts'
-import type { FrameConnection } from '../../platform/network.ts'
+import { defined } from '../../lib/platform/assert.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
+import type { FrameConnection } from '../../lib/platform/network.ts'
 import { RawCluster } from '../raw-cluster.fixture.ts'
 import { toMemberId } from '../types.ts'
 import { SimCluster, type SimMember } from './cluster.fixture.ts'

@@ -1,5 +1,5 @@
 /** Prometheus metrics for Raft. */
-import type { Counter, Gauge, Histogram, Metrics } from '../../platform/metrics.ts'
+import type { Counter, Gauge, Histogram, Metrics } from '../../lib/platform/metrics.ts'
 
 export interface RaftMetrics {
   readonly leadershipChanges: Counter

@@ -11,7 +11,7 @@
  * of the old cluster keeps running. Source: `--force-new-cluster` in etcd's server.go. Unlike etcd, this
  * keeps entries after the commit index.
  */
-import { assert } from '../../platform/assert.ts'
+import { assert } from '../../lib/platform/assert.ts'
 import type { ConfChange, SingleChange } from '../conf-change.ts'
 import { changeMembership, decodeConfChange, encodeConfChange } from '../conf-change.ts'
 import * as joint from '../quorum/joint.ts'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { seededRandom } from '../../platform/random.ts'
+import { seededRandom } from '../../lib/platform/random.ts'
 import type { ReadIndexResult } from '../raft-node.ts'
 import { SimCluster } from './cluster.fixture.ts'
 import { FakeDisk } from './state-machine.fixture.ts'

@@ -1,6 +1,6 @@
 /** Builds a Raft node from a platform and a data directory. */
-import { deferred } from '../../platform/deferred.ts'
-import type { Address, TlsIdentity } from '../../platform/network.ts'
+import { deferred } from '../../lib/platform/deferred.ts'
+import type { Address, TlsIdentity } from '../../lib/platform/network.ts'
 import { drawIncarnation } from '../lineage.ts'
 import type { RaftMember, RaftNode } from '../raft-node.ts'
 import { RawNode } from '../raw-node.ts'

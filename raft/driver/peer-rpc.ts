@@ -2,8 +2,8 @@
  * Driver-to-driver RPCs that bypass the core: forwarded commands and peer requests. Outgoing messages are
  * queued here and sent in the driver's next turn.
  */
-import type { Clock } from '../../platform/clock.ts'
-import type { Random } from '../../platform/random.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
+import type { Random } from '../../lib/platform/random.ts'
 import type { DriverMessage, Forward, PeerRequest, WireMessage } from '../message.ts'
 import type { ForwardResult, ProposeResult } from '../raft-node.ts'
 import type { LogIndex, MemberId, Term } from '../types.ts'

@@ -3,7 +3,7 @@
  * operation or a leader collecting hashes. Payloads are opaque to Raft. On timeout the response is
  * `undefined`, and the request may or may not have arrived.
  */
-import type { Clock } from '../../platform/clock.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
 import type { PeerResponse, PeerRequest } from '../message.ts'
 import type { MemberId, Term } from '../types.ts'
 

@@ -2,8 +2,8 @@
  * Batches read index requests. All requests that arrive between two driver turns share one context and one
  * heartbeat round. Each callback is called exactly once, asynchronously.
  */
-import type { Clock } from '../../platform/clock.ts'
-import { sometimes } from '../../platform/coverage.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
+import { sometimes } from '../../lib/platform/coverage.ts'
 import type { ReadIndexResult } from '../raft-node.ts'
 import type { LogIndex } from '../types.ts'
 

@@ -8,13 +8,13 @@
  * A refusal ends the transfer. The receiver refuses if it is busy with another snapshot, has discarded this
  * one, or finds a corrupt chunk.
  */
-import type { Clock } from '../../platform/clock.ts'
-import { messageOf } from '../../platform/assert.ts'
-import { sleep, withDeadline } from '../../platform/clock.ts'
-import type { Log } from '../../platform/log.ts'
-import type { FrameConnection } from '../../platform/network.ts'
-import { BoundedQueue } from '../../platform/queue.ts'
-import { stretched } from '../../platform/slowdown.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { sleep, withDeadline } from '../../lib/platform/clock.ts'
+import type { Log } from '../../lib/platform/log.ts'
+import type { FrameConnection } from '../../lib/platform/network.ts'
+import { BoundedQueue } from '../../lib/platform/queue.ts'
+import { stretched } from '../../lib/platform/slowdown.ts'
 import type { SnapshotReader } from '../state-machine.ts'
 import type { SnapshotFrame } from './snapshot-frames.ts'
 import {

@@ -9,12 +9,12 @@
  * A crash before the switch leaves the old state intact. After the switch, recovery relies on the marker (see
  * `boot.ts`).
  */
-import { messageOf } from '../../platform/assert.ts'
-import type { Clock, Timer } from '../../platform/clock.ts'
-import { sometimes } from '../../platform/coverage.ts'
-import type { Log } from '../../platform/log.ts'
-import type { FrameConnection } from '../../platform/network.ts'
-import { stretched } from '../../platform/slowdown.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import type { Clock, Timer } from '../../lib/platform/clock.ts'
+import { sometimes } from '../../lib/platform/coverage.ts'
+import type { Log } from '../../lib/platform/log.ts'
+import type { FrameConnection } from '../../lib/platform/network.ts'
+import { stretched } from '../../lib/platform/slowdown.ts'
 import type { SnapshotMeta, SnapshotWriter } from '../state-machine.ts'
 import type { MemberId, Term } from '../types.ts'
 import type { SnapshotFrame } from './snapshot-frames.ts'

@@ -2,9 +2,9 @@
  * Handles the snapshot fields of a Ready: sends snapshots to peers and installs received ones.
  * `snapshot-sender.ts` and `snapshot-receiver.ts` transfer the chunks.
  */
-import type { FrameConnection } from '../../platform/network.ts'
-import type { Platform } from '../../platform/platform.ts'
-import type { TaskGroup } from '../../platform/tasks.ts'
+import type { FrameConnection } from '../../lib/platform/network.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
+import type { TaskGroup } from '../../lib/platform/tasks.ts'
 import type { RawNode } from '../raw-node.ts'
 import type { SnapshotMeta, StateMachine } from '../state-machine.ts'
 import type { Transport } from '../transport/transport.ts'

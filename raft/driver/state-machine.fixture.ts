@@ -2,9 +2,9 @@
  * A state machine for Raft's tests: a list of strings on a fake disk that loses unsynced state in a crash. It
  * asserts Raft's guarantees: entries are applied once, consecutively, and never during a snapshot install.
  */
-import { assert } from '../../platform/assert.ts'
-import type { Clock } from '../../platform/clock.ts'
-import type { Sliced } from '../../platform/slices.ts'
+import { assert } from '../../lib/platform/assert.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
+import type { Sliced } from '../../lib/platform/slices.ts'
 import { type Lineage, lineageFrom } from '../lineage.ts'
 import type {
   AppliedEntry,

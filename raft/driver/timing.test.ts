@@ -1,7 +1,7 @@
 /** Complete members that are idle, starved, distant, or beside members of an earlier release. */
 import t from 'tap'
-import { defined } from '../../platform/assert.ts'
-import type { FrameConnection } from '../../platform/network.ts'
+import { defined } from '../../lib/platform/assert.ts'
+import type { FrameConnection } from '../../lib/platform/network.ts'
 import { list, pack, unpack } from '../transport/codec.ts'
 import { SimCluster, type SimMember } from './cluster.fixture.ts'
 

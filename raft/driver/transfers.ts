@@ -1,6 +1,6 @@
 /** Tracks callers that are waiting for a leadership transfer. */
-import type { Clock, Timer } from '../../platform/clock.ts'
-import { DeadlineExceeded } from '../../platform/clock.ts'
+import type { Clock, Timer } from '../../lib/platform/clock.ts'
+import { DeadlineExceeded } from '../../lib/platform/clock.ts'
 import type { MemberId } from '../types.ts'
 
 interface Waiter {

@@ -1,11 +1,11 @@
 /** What real members record, and what the player makes of it. */
 import t from 'tap'
-import { arrowsOf } from '../../trace/arrows.ts'
-import { beliefsAt } from '../../trace/beliefs.ts'
-import type { TraceEvent } from '../../trace/events.ts'
-import { failoversOf } from '../../trace/failovers.ts'
-import { stepsOf } from '../../trace/steps.ts'
-import { emptyTrace } from '../../trace/trace.ts'
+import { arrowsOf } from '../../lib/trace/arrows.ts'
+import { beliefsAt } from '../../lib/trace/beliefs.ts'
+import type { TraceEvent } from '../../lib/trace/events.ts'
+import { failoversOf } from '../../lib/trace/failovers.ts'
+import { stepsOf } from '../../lib/trace/steps.ts'
+import { emptyTrace } from '../../lib/trace/trace.ts'
 import { SimCluster } from './cluster.fixture.ts'
 import { turnsMax } from './turn-recorder.ts'
 

@@ -1,9 +1,9 @@
 /**
- * Records a member's turns for the player (`trace/`). In production it records only elections: from the first
+ * Records a member's turns for the player (`lib/trace/`). In production it records only elections: from the first
  * change or vote until the new term has committed a write. Any other turn costs a few comparisons.
  */
-import type { Recorder } from '../../platform/recorder.ts'
-import { isElectionMessage, type MemberState, type Message, type RaftTurn } from '../../trace/events.ts'
+import type { Recorder } from '../../lib/platform/recorder.ts'
+import { isElectionMessage, type MemberState, type Message, type RaftTurn } from '../../lib/trace/events.ts'
 import type { RaftLog } from '../log.ts'
 import type { WireMessage } from '../message.ts'
 import type { RawNode, Ready } from '../raw-node.ts'

@@ -1,5 +1,5 @@
 /** A model of one member's WAL and state machine checkpoint: what the Raft core may assume about storage. */
-import { assert } from '../../platform/assert.ts'
+import { assert } from '../../lib/platform/assert.ts'
 import { type DiskWrite, initialState, type Restored } from '../raw-node.ts'
 import type { SnapshotMeta } from '../state-machine.ts'
 import { type ConfState, type Entry, type HardState, type LogPosition, toLogIndex } from '../types.ts'

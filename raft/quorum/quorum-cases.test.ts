@@ -7,7 +7,7 @@
  */
 import fc from 'fast-check'
 import t from 'tap'
-import { runs } from '../../platform/testing/runs.ts'
+import { runs } from '../../lib/platform/testing/runs.ts'
 import { initialConfState } from '../conf-change.ts'
 import type { ConfState, MemberId } from '../types.ts'
 import { toLogIndex, toMemberId } from '../types.ts'

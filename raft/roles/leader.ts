@@ -2,8 +2,8 @@
  * The leader role: heartbeats, responses and membership changes. A leader steps down voluntarily if it loses
  * contact with a quorum, its disk stalls, or it is removed.
  */
-import { assert, unreachable } from '../../platform/assert.ts'
-import { sometimes } from '../../platform/coverage.ts'
+import { assert, unreachable } from '../../lib/platform/assert.ts'
+import { sometimes } from '../../lib/platform/coverage.ts'
 import type { ConfChange } from '../conf-change.ts'
 import { type ChangeRefusal, changeMembership, encodeConfChange } from '../conf-change.ts'
 import { becomeFollower, newProgress } from '../election.ts'

@@ -2,7 +2,7 @@
  * Tracks unacknowledged appends to one follower, bounded by count and size. Indexes only increase, so an ack
  * also covers all earlier appends.
  */
-import { assert } from '../../platform/assert.ts'
+import { assert } from '../../lib/platform/assert.ts'
 import type { LogIndex } from '../types.ts'
 
 export interface InflightLimits {

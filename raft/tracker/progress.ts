@@ -23,8 +23,8 @@
  *
  * Source: Raft paper 5.3; the states are etcd-io/raft's (tracker/progress.go).
  */
-import { assert } from '../../platform/assert.ts'
-import { sometimes } from '../../platform/coverage.ts'
+import { assert } from '../../lib/platform/assert.ts'
+import { sometimes } from '../../lib/platform/coverage.ts'
 import { PeerTiming } from '../timing.ts'
 import type { LogIndex } from '../types.ts'
 import { toLogIndex } from '../types.ts'

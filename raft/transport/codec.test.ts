@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import t from 'tap'
-import { runs } from '../../platform/testing/runs.ts'
+import { runs } from '../../lib/platform/testing/runs.ts'
 import type { Message, WireMessage } from '../message.ts'
 import type { Entry } from '../types.ts'
 import { toLogIndex, toMemberId, toTerm } from '../types.ts'

@@ -2,10 +2,10 @@
  * Lets a joining member fetch the member list from a peer port before it has an identity. It finds its own id
  * in the response, which is opaque to Raft.
  */
-import type { Clock } from '../../platform/clock.ts'
-import { withDeadline } from '../../platform/clock.ts'
-import type { Address, Network, TlsIdentity } from '../../platform/network.ts'
-import { formatAddress } from '../../platform/network.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
+import { withDeadline } from '../../lib/platform/clock.ts'
+import type { Address, Network, TlsIdentity } from '../../lib/platform/network.ts'
+import { formatAddress } from '../../lib/platform/network.ts'
 import { bytes, FrameError, list, pack, unpack } from './codec.ts'
 import { frameBytesMax, nextFrame } from './frames.ts'
 

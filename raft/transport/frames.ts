@@ -1,6 +1,6 @@
 /** The frame size limit, and a helper to await a single frame. */
-import type { FrameConnection } from '../../platform/network.ts'
-import { NetworkError } from '../../platform/network.ts'
+import type { FrameConnection } from '../../lib/platform/network.ts'
+import { NetworkError } from '../../lib/platform/network.ts'
 
 /** A larger frame closes the connection. The largest valid append is much smaller. */
 export const frameBytesMax = 64 * 1024 * 1024

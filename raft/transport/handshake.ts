@@ -6,7 +6,7 @@
  * A member that returns under its old id with a wiped disk has lost its votes and acknowledged entries, so
  * peers reject it (etcd #10166, #20269).
  */
-import type { Address } from '../../platform/network.ts'
+import type { Address } from '../../lib/platform/network.ts'
 import type { MemberId } from '../types.ts'
 import { toMemberId } from '../types.ts'
 import { list, number, pack, text, unpack } from './codec.ts'

@@ -1,5 +1,5 @@
 /** Raft traffic per peer, under etcd's metric names. Snapshots are not included. */
-import type { Metrics } from '../../platform/metrics.ts'
+import type { Metrics } from '../../lib/platform/metrics.ts'
 
 export type TrafficMetrics = Readonly<
   Record<'sent' | 'received' | 'failed', (peer: string, amount: number) => void>

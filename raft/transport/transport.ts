@@ -3,11 +3,11 @@
  * direction between two members has its own connection. Snapshots use additional connections so that they
  * never delay heartbeats.
  */
-import type { Timer } from '../../platform/clock.ts'
-import { DialTimeouts, handshakeMsMax } from '../../platform/dial-timeouts.ts'
-import type { FrameConnection, Listener } from '../../platform/network.ts'
-import { stretched, stretchMs } from '../../platform/slowdown.ts'
-import { TaskGroup } from '../../platform/tasks.ts'
+import type { Timer } from '../../lib/platform/clock.ts'
+import { DialTimeouts, handshakeMsMax } from '../../lib/platform/dial-timeouts.ts'
+import type { FrameConnection, Listener } from '../../lib/platform/network.ts'
+import { stretched, stretchMs } from '../../lib/platform/slowdown.ts'
+import { TaskGroup } from '../../lib/platform/tasks.ts'
 import type { WireMessage } from '../message.ts'
 import type { RaftMember } from '../raft-node.ts'
 import type { MemberId } from '../types.ts'

@@ -10,8 +10,8 @@
  * Entries replace any existing entries from their first index on. Integers are stored as doubles, exact to
  * 2^53. `RecordWriter` reuses one buffer to avoid allocating per entry.
  */
-import { assert } from '../../platform/assert.ts'
-import { tunable } from '../../platform/tunable.ts'
+import { assert } from '../../lib/platform/assert.ts'
+import { tunable } from '../../lib/platform/tunable.ts'
 import type { Entry, EntryKind, HardState, LogPosition, Term } from '../types.ts'
 import { toLogIndex, toMemberId, toTerm } from '../types.ts'
 import { frameHeaderBytes, viewOf } from './frame.ts'

@@ -10,10 +10,10 @@
  * system's journal. A new salt invalidates their old frames. Only the writes to the page cache block the
  * calling thread.
  */
-import type { Disk, DiskFile } from '../../platform/disk.ts'
-import type { FilesError } from '../../platform/files.ts'
-import type { Random } from '../../platform/random.ts'
-import { tunable } from '../../platform/tunable.ts'
+import type { Disk, DiskFile } from '../../lib/platform/disk.ts'
+import type { FilesError } from '../../lib/platform/files.ts'
+import type { Random } from '../../lib/platform/random.ts'
+import { tunable } from '../../lib/platform/tunable.ts'
 import type { SegmentHeader } from './frame.ts'
 import { encodeSegmentHeader, segmentHeaderBytes, sizeUnitBytes } from './frame.ts'
 import { segmentPath } from './recovery.ts'

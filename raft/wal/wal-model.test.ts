@@ -1,9 +1,9 @@
 /** Checks thousands of seeded sequences of WAL operations and crashes against a model. */
 import fc from 'fast-check'
 import t from 'tap'
-import { assert } from '../../platform/assert.ts'
-import { type Random, seededRandom } from '../../platform/random.ts'
-import { runs } from '../../platform/testing/runs.ts'
+import { assert } from '../../lib/platform/assert.ts'
+import { type Random, seededRandom } from '../../lib/platform/random.ts'
+import { runs } from '../../lib/platform/testing/runs.ts'
 import type { Entry, HardState } from '../types.ts'
 import { toLogIndex } from '../types.ts'
 import type { RecoveredWal } from './recovery.ts'

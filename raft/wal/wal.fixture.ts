@@ -1,7 +1,7 @@
 /** A WAL on a simulated disk, and entry builders. */
-import { crc32c } from '../../platform/crc32c.ts'
-import type { Disk } from '../../platform/disk.ts'
-import { type SimMachine, type SimProcess, SimWorld } from '../../platform/sim/index.ts'
+import { crc32c } from '../../lib/platform/crc32c.ts'
+import type { Disk } from '../../lib/platform/disk.ts'
+import { type SimMachine, type SimProcess, SimWorld } from '../../lib/platform/sim/index.ts'
 import type { Entry, HardState } from '../types.ts'
 import { toLogIndex, toMemberId, toTerm } from '../types.ts'
 import type { RecoveredWal } from './recovery.ts'

@@ -11,13 +11,13 @@
  * A failed write or sync is fatal (`onError`) and never retried, because the kernel may have dropped the
  * dirty pages and report success the next time.
  */
-import { assert, defined, messageOf } from '../../platform/assert.ts'
-import type { Clock } from '../../platform/clock.ts'
-import { sometimes } from '../../platform/coverage.ts'
-import { crc32c } from '../../platform/crc32c.ts'
-import type { Disk } from '../../platform/disk.ts'
-import type { Random } from '../../platform/random.ts'
-import { tunable } from '../../platform/tunable.ts'
+import { assert, defined, messageOf } from '../../lib/platform/assert.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
+import { sometimes } from '../../lib/platform/coverage.ts'
+import { crc32c } from '../../lib/platform/crc32c.ts'
+import type { Disk } from '../../lib/platform/disk.ts'
+import type { Random } from '../../lib/platform/random.ts'
+import { tunable } from '../../lib/platform/tunable.ts'
 import type { DiskWrite } from '../raw-node.ts'
 import type { Entry, HardState, LogIndex, LogPosition } from '../types.ts'
 import { toLogIndex, toTerm } from '../types.ts'

@@ -10,9 +10,9 @@ import {
   type Requirement,
   type Selector,
   SelectorError,
-} from '../../api/meta/selector.ts'
-import type { Pod } from '../../api/persisted.ts'
-import type { LabelSelector, PodAffinityTerm } from '../../api/types.ts'
+} from '../../lib/api/meta/selector.ts'
+import type { Pod } from '../../lib/api/persisted.ts'
+import type { LabelSelector, PodAffinityTerm } from '../../lib/api/types.ts'
 
 export interface AffinityTerm {
   readonly topologyKey: string

@@ -1,13 +1,18 @@
 /**
  * Resource amounts as plain numbers for hot loops: millicores for CPU, and whole units for everything else.
- * Sums are exact below 2^53. A pod's effective requests are computed in `api/core/pod-resources.ts`.
+ * Sums are exact below 2^53. A pod's effective requests are computed in `lib/api/core/pod-resources.ts`.
  */
-import { maxResources, parseResources, podRequests, type Resources } from '../../api/core/pod-resources.ts'
-import { findCondition } from '../../api/meta/conditions.ts'
-import { deepEqual } from '../../api/meta/json.ts'
-import { formatQuantity, toMilli, toWhole } from '../../api/meta/quantity.ts'
-import type { Pod } from '../../api/persisted.ts'
-import type { Container, PodSpec } from '../../api/types.ts'
+import {
+  maxResources,
+  parseResources,
+  podRequests,
+  type Resources,
+} from '../../lib/api/core/pod-resources.ts'
+import { findCondition } from '../../lib/api/meta/conditions.ts'
+import { deepEqual } from '../../lib/api/meta/json.ts'
+import { formatQuantity, toMilli, toWhole } from '../../lib/api/meta/quantity.ts'
+import type { Pod } from '../../lib/api/persisted.ts'
+import type { Container, PodSpec } from '../../lib/api/types.ts'
 
 export interface Amounts {
   readonly milliCpu: number

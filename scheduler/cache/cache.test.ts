@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { runs } from '../../platform/testing/runs.ts'
+import { runs } from '../../lib/platform/testing/runs.ts'
 import { ManualClock } from '../testing/manual-clock.ts'
 import { nodeOf, podOf } from '../testing/objects.ts'
 import { assumedPodExpiryMs, SchedulerCache } from './cache.ts'

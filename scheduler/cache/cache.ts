@@ -15,8 +15,8 @@
  *
  * Source: `pkg/scheduler/backend/cache`.
  */
-import type { Clock } from '../../platform/clock.ts'
-import type { Node, Pod } from '../../api/persisted.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
+import type { Node, Pod } from '../../lib/api/persisted.ts'
 import { LabelIndex } from './label-index.ts'
 import { type NodeInfo, nodeInfoOf, withNode, withoutPod, withPod, zoneOf } from './node-info.ts'
 import { type PodInfo, podInfoOf } from './pod-info.ts'

@@ -5,7 +5,7 @@
  * A pod is indexed under each of its labels (`app=web`). A pod with affinity terms is also indexed under the
  * labels that those terms require, or under `anyLabel` if a term requires no particular value.
  */
-import type { Requirement, Selector } from '../../api/meta/selector.ts'
+import type { Requirement, Selector } from '../../lib/api/meta/selector.ts'
 import type { PodInfo } from './pod-info.ts'
 
 /** Label → node → entry count. */

@@ -2,7 +2,7 @@
  * A node with its pods and their totals. It is immutable, so scheduling cycles can share it and preemption
  * can simulate changes on copies.
  */
-import type { Node } from '../../api/persisted.ts'
+import type { Node } from '../../lib/api/persisted.ts'
 import { noTerms } from './affinity-terms.ts'
 import { type Amounts, amountsOf, combine, noAmounts } from './amounts.ts'
 import type { HostPort, PodInfo } from './pod-info.ts'

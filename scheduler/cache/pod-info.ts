@@ -2,9 +2,9 @@
  * A pod with precomputed values for scheduling.
  * Source: kube-scheduler framework `PodInfo`; non-zero requests as in `pkg/scheduler/util/pod_resources.go`.
  */
-import { claimNamesOf } from '../../api/core/volume-claims.ts'
-import type { Pod } from '../../api/persisted.ts'
-import type { ContainerPort } from '../../api/types.ts'
+import { claimNamesOf } from '../../lib/api/core/volume-claims.ts'
+import type { Pod } from '../../lib/api/persisted.ts'
+import type { ContainerPort } from '../../lib/api/types.ts'
 import { type AffinityTerms, affinityTermsOf } from './affinity-terms.ts'
 import { type Amounts, podAmounts, scoredPodAmounts } from './amounts.ts'
 

@@ -1,5 +1,5 @@
 /** An immutable view of the cluster for one scheduling cycle. */
-import type { Selector } from '../../api/meta/selector.ts'
+import type { Selector } from '../../lib/api/meta/selector.ts'
 import type { NodeInfo } from './node-info.ts'
 import type { PodInfo } from './pod-info.ts'
 

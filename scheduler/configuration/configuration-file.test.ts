@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import t from 'tap'
-import { trusted } from '../../api/meta/json.ts'
+import { trusted } from '../../lib/api/meta/json.ts'
 import { extensionPoints } from '../framework/extension-points.ts'
 import { catalog } from '../plugins/catalog.ts'
 import { configurationOf } from '../testing/configured-cluster.ts'

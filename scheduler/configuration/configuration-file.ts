@@ -2,9 +2,9 @@
  * Parses a KubeSchedulerConfiguration (kubescheduler.config.k8s.io/v1). An unknown field, plugin or value is
  * an error that includes the field's path.
  */
-import { parseYaml } from '../../api/meta/yaml.ts'
-import { type LeaderElectionTimings, type RateLimit } from '../../client/index.ts'
-import type { Files } from '../../platform/files.ts'
+import { parseYaml } from '../../lib/api/meta/yaml.ts'
+import { type LeaderElectionTimings, type RateLimit } from '../../lib/client/index.ts'
+import type { Files } from '../../lib/platform/files.ts'
 import { type ExtensionPoint, extensionPoints } from '../framework/extension-points.ts'
 import { readExtenders } from './extender-settings.ts'
 import { readPluginArguments } from './plugin-arguments.ts'

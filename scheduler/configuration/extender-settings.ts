@@ -1,7 +1,7 @@
 /** Reads `extenders` of a KubeSchedulerConfiguration. */
-import { messageOf } from '../../platform/assert.ts'
-import type { Files } from '../../platform/files.ts'
-import type { TlsIdentity } from '../../platform/network.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import type { Files } from '../../lib/platform/files.ts'
+import type { TlsIdentity } from '../../lib/platform/network.ts'
 import type { Section } from './section.ts'
 import type { ExtenderSettings } from './settings.ts'
 

@@ -1,11 +1,11 @@
 /** Reads a profile's `pluginConfig`. Source: the `…Args` types of kubescheduler.config.k8s.io/v1. */
-import { validateNodeAffinity, validateTopologySpread } from '../../api/core/scheduling-validation.ts'
-import { defaultFeatures } from '../../api/features.ts'
-import { decodePart } from '../../api/meta/field-decoding.ts'
-import { textAt } from '../../api/meta/file-fields.ts'
-import { isObject, trusted } from '../../api/meta/json.ts'
-import { definitionOf } from '../../api/meta/schema.ts'
-import type { NodeAffinity, TopologySpreadConstraint } from '../../api/types.ts'
+import { validateNodeAffinity, validateTopologySpread } from '../../lib/api/core/scheduling-validation.ts'
+import { defaultFeatures } from '../../lib/api/features.ts'
+import { decodePart } from '../../lib/api/meta/field-decoding.ts'
+import { textAt } from '../../lib/api/meta/file-fields.ts'
+import { isObject, trusted } from '../../lib/api/meta/json.ts'
+import { definitionOf } from '../../lib/api/meta/schema.ts'
+import type { NodeAffinity, TopologySpreadConstraint } from '../../lib/api/types.ts'
 import { checkValid, Section } from './section.ts'
 import {
   defaultArguments as defaults,

@@ -1,8 +1,8 @@
 /** Reads typed fields from one object of a configuration file. Every error starts with the field's path. */
-import type { FieldError } from '../../api/meta/field-error.ts'
-import { listAt, objectAt, textAt } from '../../api/meta/file-fields.ts'
-import type { JsonObject } from '../../api/meta/json.ts'
-import { parseDuration } from '../../api/meta/time.ts'
+import type { FieldError } from '../../lib/api/meta/field-error.ts'
+import { listAt, objectAt, textAt } from '../../lib/api/meta/file-fields.ts'
+import type { JsonObject } from '../../lib/api/meta/json.ts'
+import { parseDuration } from '../../lib/api/meta/time.ts'
 
 /** An absent, null or empty field reads as undefined. Each method throws an Error for an invalid value. */
 export class Section<Field extends string> {

@@ -1,7 +1,7 @@
 /** The settings of a KubeSchedulerConfiguration, with kube-scheduler's defaults. */
-import type { Pod } from '../../api/persisted.ts'
-import type { NodeAffinity, TopologySpreadConstraint } from '../../api/types.ts'
-import type { TlsIdentity } from '../../platform/network.ts'
+import type { Pod } from '../../lib/api/persisted.ts'
+import type { NodeAffinity, TopologySpreadConstraint } from '../../lib/api/types.ts'
+import type { TlsIdentity } from '../../lib/platform/network.ts'
 import type { ExtensionPoint } from '../framework/extension-points.ts'
 
 export interface SchedulerSettings {

@@ -1,7 +1,7 @@
 /** Writes down a claim's chosen devices as its `status.allocation`. */
-import { deepEqual } from '../../api/meta/json.ts'
-import type { AllocationResult, DeviceAllocationConfiguration, NodeSelector } from '../../api/types.ts'
-import { type Random, uuid } from '../../platform/random.ts'
+import { deepEqual } from '../../lib/api/meta/json.ts'
+import type { AllocationResult, DeviceAllocationConfiguration, NodeSelector } from '../../lib/api/types.ts'
+import { type Random, uuid } from '../../lib/platform/random.ts'
 import { type Choice, covers, type DeviceSupply, type WantedClaim } from './allocator.ts'
 
 export function allocationOf(

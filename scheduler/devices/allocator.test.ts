@@ -1,11 +1,11 @@
 import t from 'tap'
-import { trusted } from '../../api/meta/json.ts'
+import { trusted } from '../../lib/api/meta/json.ts'
 import type {
   Device,
   DeviceClaim,
   DeviceRequestAllocationResult,
   ResourceSliceSpec,
-} from '../../api/types.ts'
+} from '../../lib/api/types.ts'
 import { allocate } from './allocator.ts'
 import { Inventory } from './inventory.ts'
 import { Ledger } from './ledger.ts'

@@ -5,11 +5,17 @@
  * be met, so the search finds an allocation if one exists within its budget.
  * Source: KEP-4381, KEP-4816; k8s.io/dynamic-resource-allocation structured.
  */
-import { isTaintTolerated } from '../../api/core/taints.ts'
-import { canonicalJson } from '../../api/meta/json.ts'
-import { claimDevicesMax } from '../../api/resource/claim-spec.ts'
-import { qualify } from '../../api/resource/names.ts'
-import type { DeviceClaim, DeviceClass, DeviceRequest, ExactDeviceRequest, Node } from '../../api/types.ts'
+import { isTaintTolerated } from '../../lib/api/core/taints.ts'
+import { canonicalJson } from '../../lib/api/meta/json.ts'
+import { claimDevicesMax } from '../../lib/api/resource/claim-spec.ts'
+import { qualify } from '../../lib/api/resource/names.ts'
+import type {
+  DeviceClaim,
+  DeviceClass,
+  DeviceRequest,
+  ExactDeviceRequest,
+  Node,
+} from '../../lib/api/types.ts'
 import type { Inventory, Offer } from './inventory.ts'
 import { consumptionOf, Ledger } from './ledger.ts'
 import { canAssignDistinct } from './matching.ts'

@@ -3,13 +3,13 @@
  * the finalizer therefore changes the claim's resourceVersion even if no allocation is stored yet, which
  * makes any status write that is still in flight fail.
  */
-import { deepEqual } from '../../api/meta/json.ts'
-import { ApiError, isConflict } from '../../api/meta/status.ts'
-import type { ResourceClaim } from '../../api/persisted.ts'
-import { claimFinalizer, deviceIdOf } from '../../api/resource/names.ts'
-import { resourceClaims } from '../../api/resource/resource-claim.ts'
-import { type ApiClient, keyOf, listAll } from '../../client/index.ts'
-import { sometimes } from '../../platform/coverage.ts'
+import { deepEqual } from '../../lib/api/meta/json.ts'
+import { ApiError, isConflict } from '../../lib/api/meta/status.ts'
+import type { ResourceClaim } from '../../lib/api/persisted.ts'
+import { claimFinalizer, deviceIdOf } from '../../lib/api/resource/names.ts'
+import { resourceClaims } from '../../lib/api/resource/resource-claim.ts'
+import { type ApiClient, keyOf, listAll } from '../../lib/client/index.ts'
+import { sometimes } from '../../lib/platform/coverage.ts'
 import type { PodInfo } from '../cache/pod-info.ts'
 import type { DeviceView } from './device-view.ts'
 

@@ -5,11 +5,11 @@
  * view therefore keeps its own version of such a claim until the cache has a newer one. Every write carries
  * the resourceVersion of that version, so by then it has either landed or never will.
  */
-import type { DeviceClass, ResourceClaim, ResourceSlice } from '../../api/persisted.ts'
-import { deviceClasses } from '../../api/resource/device-class.ts'
-import { resourceClaims } from '../../api/resource/resource-claim.ts'
-import { resourceSlices } from '../../api/resource/resource-slice.ts'
-import { type Informer, type Informers, keyOf, objectKey } from '../../client/index.ts'
+import type { DeviceClass, ResourceClaim, ResourceSlice } from '../../lib/api/persisted.ts'
+import { deviceClasses } from '../../lib/api/resource/device-class.ts'
+import { resourceClaims } from '../../lib/api/resource/resource-claim.ts'
+import { resourceSlices } from '../../lib/api/resource/resource-slice.ts'
+import { type Informer, type Informers, keyOf, objectKey } from '../../lib/client/index.ts'
 import type { DeviceSupply } from './allocator.ts'
 import { Inventory } from './inventory.ts'
 import { Ledger } from './ledger.ts'

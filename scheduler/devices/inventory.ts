@@ -2,13 +2,13 @@
  * The devices that ResourceSlices offer. A pool counts only once all slices of its newest generation have
  * arrived, because a device may be moving from one slice to another.
  */
-import { CelError } from '../../api/cel/errors.ts'
-import type { Program } from '../../api/cel/program.ts'
-import { matchesNodeSelector } from '../../api/core/node-affinity.ts'
-import { messageOf } from '../../platform/assert.ts'
-import { compileSelector, deviceVariable } from '../../api/resource/device-selector.ts'
-import { deviceIdOf, type DeviceName } from '../../api/resource/names.ts'
-import type { CounterSet, Device, Node, ResourceSlice, ResourceSliceSpec } from '../../api/types.ts'
+import { CelError } from '../../lib/api/cel/errors.ts'
+import type { Program } from '../../lib/api/cel/program.ts'
+import { matchesNodeSelector } from '../../lib/api/core/node-affinity.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { compileSelector, deviceVariable } from '../../lib/api/resource/device-selector.ts'
+import { deviceIdOf, type DeviceName } from '../../lib/api/resource/names.ts'
+import type { CounterSet, Device, Node, ResourceSlice, ResourceSliceSpec } from '../../lib/api/types.ts'
 
 export interface Offer extends DeviceName {
   readonly id: string

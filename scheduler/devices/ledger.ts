@@ -2,9 +2,13 @@
  * Accounts for what allocations use up: a whole device, a part of a shared device's capacity (KEP-5075), and
  * the counters that the partitions of one piece of hardware have in common (KEP-4815).
  */
-import { formatQuantity, parseQuantity, type Quantity } from '../../api/meta/quantity.ts'
-import { deviceIdOf, qualify } from '../../api/resource/names.ts'
-import type { DeviceCapacity, DeviceRequestAllocationResult, ExactDeviceRequest } from '../../api/types.ts'
+import { formatQuantity, parseQuantity, type Quantity } from '../../lib/api/meta/quantity.ts'
+import { deviceIdOf, qualify } from '../../lib/api/resource/names.ts'
+import type {
+  DeviceCapacity,
+  DeviceRequestAllocationResult,
+  ExactDeviceRequest,
+} from '../../lib/api/types.ts'
 import type { Offer } from './inventory.ts'
 
 type Amounts = Readonly<Record<string, string | number>>

@@ -2,8 +2,8 @@
  * Calls the extenders and handles their failures. A failed `filter` or `preempt` fails the scheduling
  * attempt, unless the extender is ignorable. A failed `prioritize` only contributes no scores.
  */
-import { messageOf } from '../../platform/assert.ts'
-import type { Log } from '../../platform/log.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import type { Log } from '../../lib/platform/log.ts'
 import type { NodeInfo } from '../cache/node-info.ts'
 import type { PodInfo } from '../cache/pod-info.ts'
 import type { QueueingHint } from '../framework/cluster-change.ts'

@@ -4,13 +4,13 @@
  *
  * Source: k8s.io/kube-scheduler/extender/v1.
  */
-import { stringifyJson } from '../../api/meta/json-text.ts'
-import { isArray, isObject } from '../../api/meta/json.ts'
-import { messageOf } from '../../platform/assert.ts'
-import { type Clock, withDeadline } from '../../platform/clock.ts'
-import type { HttpClient } from '../../platform/network.ts'
-import type { Platform } from '../../platform/platform.ts'
-import { readAll } from '../../platform/read-all.ts'
+import { stringifyJson } from '../../lib/api/meta/json-text.ts'
+import { isArray, isObject } from '../../lib/api/meta/json.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { type Clock, withDeadline } from '../../lib/platform/clock.ts'
+import type { HttpClient } from '../../lib/platform/network.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
+import { readAll } from '../../lib/platform/read-all.ts'
 import type { NodeInfo } from '../cache/node-info.ts'
 import type { PodInfo } from '../cache/pod-info.ts'
 import type { Snapshot } from '../cache/snapshot.ts'

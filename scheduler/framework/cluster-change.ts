@@ -4,7 +4,7 @@
  *
  * Source: KEP-4247 (per-plugin queueing hints).
  */
-import type { Node, PersistentVolumeClaim, Pod, ResourceClaim } from '../../api/persisted.ts'
+import type { Node, PersistentVolumeClaim, Pod, ResourceClaim } from '../../lib/api/persisted.ts'
 import type { PodInfo } from '../cache/pod-info.ts'
 
 export type NodeAction =

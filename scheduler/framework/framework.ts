@@ -6,8 +6,8 @@
  *
  * Source: `pkg/scheduler/framework/runtime/framework.go`.
  */
-import { assert } from '../../platform/assert.ts'
-import { type Clock, DeadlineExceeded, withDeadline } from '../../platform/clock.ts'
+import { assert } from '../../lib/platform/assert.ts'
+import { type Clock, DeadlineExceeded, withDeadline } from '../../lib/platform/clock.ts'
 import { type NodeInfo, withPod } from '../cache/node-info.ts'
 import type { PodInfo } from '../cache/pod-info.ts'
 import type { Nominator } from '../queue/nominator.ts'

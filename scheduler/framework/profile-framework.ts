@@ -1,5 +1,5 @@
 /** Builds the plugins that a profile enables, one instance for all of a plugin's extension points. */
-import { assert } from '../../platform/assert.ts'
+import { assert } from '../../lib/platform/assert.ts'
 import type { Profile } from '../configuration/settings.ts'
 import { catalog } from '../plugins/catalog.ts'
 import { type FilterRunner, Framework } from './framework.ts'

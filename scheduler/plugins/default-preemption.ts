@@ -5,9 +5,9 @@
  *
  * Source: KEP-4832 (asynchronous preemption).
  */
-import { isNotFound } from '../../api/meta/status.ts'
-import { messageOf } from '../../platform/assert.ts'
-import { formatTime, sleep } from '../../platform/clock.ts'
+import { isNotFound } from '../../lib/api/meta/status.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { formatTime, sleep } from '../../lib/platform/clock.ts'
 import type { NodeInfo } from '../cache/node-info.ts'
 import type { PodInfo } from '../cache/pod-info.ts'
 import { schedulerNameOf } from '../configuration/settings.ts'

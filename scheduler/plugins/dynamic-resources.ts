@@ -8,15 +8,15 @@
  *
  * Source: KEP-4381, KEP-4816, KEP-5007.
  */
-import { matchesNodeSelector } from '../../api/core/node-affinity.ts'
-import { isConditionTrue } from '../../api/meta/conditions.ts'
-import { controllerOf } from '../../api/meta/owner.ts'
-import { parseTime } from '../../api/meta/time.ts'
-import type { Node, ResourceClaim } from '../../api/persisted.ts'
-import { claimNameOf, claimNamesOf } from '../../api/resource/pod-claims.ts'
-import { consumersMax, shareIdOf } from '../../api/resource/resource-claim.ts'
-import { formatTime, sleep } from '../../platform/clock.ts'
-import { sometimes } from '../../platform/coverage.ts'
+import { matchesNodeSelector } from '../../lib/api/core/node-affinity.ts'
+import { isConditionTrue } from '../../lib/api/meta/conditions.ts'
+import { controllerOf } from '../../lib/api/meta/owner.ts'
+import { parseTime } from '../../lib/api/meta/time.ts'
+import type { Node, ResourceClaim } from '../../lib/api/persisted.ts'
+import { claimNameOf, claimNamesOf } from '../../lib/api/resource/pod-claims.ts'
+import { consumersMax, shareIdOf } from '../../lib/api/resource/resource-claim.ts'
+import { formatTime, sleep } from '../../lib/platform/clock.ts'
+import { sometimes } from '../../lib/platform/coverage.ts'
 import type { PodInfo } from '../cache/pod-info.ts'
 import { allocationOf } from '../devices/allocation-result.ts'
 import {

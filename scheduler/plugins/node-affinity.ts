@@ -8,8 +8,8 @@ import {
   matchesNodeSelector,
   matchesRequiredNodeAffinity,
   preferredNodeWeight,
-} from '../../api/core/node-affinity.ts'
-import type { NodeSelectorTerm } from '../../api/types.ts'
+} from '../../lib/api/core/node-affinity.ts'
+import type { NodeSelectorTerm } from '../../lib/api/types.ts'
 import type { PodInfo } from '../cache/pod-info.ts'
 import type { Plugin } from '../framework/extension-points.ts'
 import type { Handle } from '../framework/handle.ts'

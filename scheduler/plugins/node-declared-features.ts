@@ -1,5 +1,5 @@
 /** NodeDeclaredFeatures keeps a pod off the nodes whose kubelet lacks a feature that it needs (KEP-5328). */
-import { undeclaredFeatures } from '../../api/core/declared-features.ts'
+import { undeclaredFeatures } from '../../lib/api/core/declared-features.ts'
 import type { Plugin } from '../framework/extension-points.ts'
 import type { Handle } from '../framework/handle.ts'
 import { unresolvable } from '../framework/rejection.ts'

@@ -1,6 +1,6 @@
 /** Keeps pods off cordoned nodes (`spec.unschedulable`), unless they tolerate the unschedulable taint. */
-import { isTaintTolerated } from '../../api/core/taints.ts'
-import type { Node } from '../../api/persisted.ts'
+import { isTaintTolerated } from '../../lib/api/core/taints.ts'
+import type { Node } from '../../lib/api/persisted.ts'
 import type { PodInfo } from '../cache/pod-info.ts'
 import type { Plugin } from '../framework/extension-points.ts'
 import { unresolvable } from '../framework/rejection.ts'

@@ -4,7 +4,7 @@
  *
  * Source: pkg/scheduler/framework/plugins/nodevolumelimits/csi.go.
  */
-import { claimClassOf } from '../../api/core/volume-binding.ts'
+import { claimClassOf } from '../../lib/api/core/volume-binding.ts'
 import type { PodInfo } from '../cache/pod-info.ts'
 import type { Plugin } from '../framework/extension-points.ts'
 import type { Handle } from '../framework/handle.ts'

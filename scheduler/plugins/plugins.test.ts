@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { PodSpec, Taint, TopologySpreadConstraint } from '../../api/types.ts'
+import type { PodSpec, Taint, TopologySpreadConstraint } from '../../lib/api/types.ts'
 import { nodeInfoOf, type NodeInfo } from '../cache/node-info.ts'
 import { type PodInfo, podInfoOf } from '../cache/pod-info.ts'
 import { snapshotOf } from '../cache/snapshot.ts'
@@ -21,7 +21,7 @@ import { nodeUnschedulable } from './node-unschedulable.ts'
 import { podTopologySpread } from './pod-topology-spread.ts'
 import { taintToleration } from './taint-toleration.ts'
 import type { Plugin } from '../framework/extension-points.ts'
-import { labelSelectorFrom } from '../../api/meta/selector.ts'
+import { labelSelectorFrom } from '../../lib/api/meta/selector.ts'
 
 type Create = (handle: Handle) => Plugin
 

@@ -7,7 +7,7 @@
  *
  * Source: KEP-895, KEP-3022 (minDomains), KEP-3094 (node inclusion policies), KEP-3243 (matchLabelKeys).
  */
-import { matchesLabels } from '../../api/meta/selector.ts'
+import { matchesLabels } from '../../lib/api/meta/selector.ts'
 import type { NodeInfo } from '../cache/node-info.ts'
 import type { PodInfo } from '../cache/pod-info.ts'
 import type { Snapshot } from '../cache/snapshot.ts'

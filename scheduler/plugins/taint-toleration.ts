@@ -1,8 +1,8 @@
 /**
  * Rejects nodes with untolerated taints, and prefers nodes with fewer untolerated PreferNoSchedule taints.
  */
-import { findUntoleratedTaint, isTaintTolerated } from '../../api/core/taints.ts'
-import type { Toleration } from '../../api/types.ts'
+import { findUntoleratedTaint, isTaintTolerated } from '../../lib/api/core/taints.ts'
+import type { Toleration } from '../../lib/api/types.ts'
 import { StateSlot } from '../framework/cycle-state.ts'
 import type { Plugin } from '../framework/extension-points.ts'
 import { unresolvable } from '../framework/rejection.ts'

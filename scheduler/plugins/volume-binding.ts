@@ -14,10 +14,10 @@ import {
   selectedNodeAnnotation,
   volumeBoundTo,
   withAnnotation,
-} from '../../api/core/volume-binding.ts'
-import type { Node, PersistentVolume, PersistentVolumeClaim } from '../../api/persisted.ts'
-import { messageOf } from '../../platform/assert.ts'
-import { sleep, withDeadline } from '../../platform/clock.ts'
+} from '../../lib/api/core/volume-binding.ts'
+import type { Node, PersistentVolume, PersistentVolumeClaim } from '../../lib/api/persisted.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { sleep, withDeadline } from '../../lib/platform/clock.ts'
 import type { PodInfo } from '../cache/pod-info.ts'
 import type { ClusterChange } from '../framework/cluster-change.ts'
 import { StateSlot } from '../framework/cycle-state.ts'

@@ -3,7 +3,7 @@
  *
  * Source: pkg/scheduler/framework/plugins/volumezone.
  */
-import type { Node, PersistentVolume } from '../../api/persisted.ts'
+import type { Node, PersistentVolume } from '../../lib/api/persisted.ts'
 import type { PodInfo } from '../cache/pod-info.ts'
 import type { Plugin } from '../framework/extension-points.ts'
 import type { Handle } from '../framework/handle.ts'

@@ -1,18 +1,18 @@
 import t, { type Test } from 'tap'
-import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.ts'
-import { persistentVolumes } from '../../api/core/persistent-volume.ts'
+import { persistentVolumeClaims } from '../../lib/api/core/persistent-volume-claim.ts'
+import { persistentVolumes } from '../../lib/api/core/persistent-volume.ts'
 import {
   bindCompletedAnnotation,
   claimBoundTo,
   selectedNodeAnnotation,
   volumeBoundTo,
   withAnnotation,
-} from '../../api/core/volume-binding.ts'
-import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../../api/persisted.ts'
-import { csiNodes } from '../../api/storage/csi-node.ts'
-import { storageClasses } from '../../api/storage/storage-class.ts'
-import { persistedMeta } from '../../api/testing/persisted-meta.ts'
-import type { PersistentVolumeSpec } from '../../api/types.ts'
+} from '../../lib/api/core/volume-binding.ts'
+import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../../lib/api/persisted.ts'
+import { csiNodes } from '../../lib/api/storage/csi-node.ts'
+import { storageClasses } from '../../lib/api/storage/storage-class.ts'
+import { persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
+import type { PersistentVolumeSpec } from '../../lib/api/types.ts'
 import { configuredCluster } from '../testing/configured-cluster.ts'
 import type { CoreCluster } from '../testing/core-cluster.ts'
 import { nodeOf, podOf } from '../testing/objects.ts'

@@ -2,8 +2,8 @@
  * Classifies the pod and node updates that can affect pending pods.
  * Source: `pkg/scheduler/framework/events.go`.
  */
-import { deepEqual } from '../../api/meta/json.ts'
-import type { Node, Pod } from '../../api/persisted.ts'
+import { deepEqual } from '../../lib/api/meta/json.ts'
+import type { Node, Pod } from '../../lib/api/persisted.ts'
 import { type Amounts, podAmounts } from '../cache/amounts.ts'
 import type { ClusterChange, NodeAction } from '../framework/cluster-change.ts'
 

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { runs } from '../../platform/testing/runs.ts'
+import { runs } from '../../lib/platform/testing/runs.ts'
 import { type PodInfo, podInfoOf } from '../cache/pod-info.ts'
 import type { ClusterChange, QueueingHint } from '../framework/cluster-change.ts'
 import type { Rejection } from '../framework/rejection.ts'

@@ -18,8 +18,8 @@
  *
  * Source: `pkg/scheduler/backend/queue`, KEP-4247.
  */
-import { backoffMs } from '../../platform/liveness.ts'
-import type { Clock, Timer } from '../../platform/clock.ts'
+import { backoffMs } from '../../lib/platform/liveness.ts'
+import type { Clock, Timer } from '../../lib/platform/clock.ts'
 import { type PodInfo } from '../cache/pod-info.ts'
 import { type ClusterChange, hintCovers, type QueueingHint } from '../framework/cluster-change.ts'
 import type { Orderable } from '../framework/extension-points.ts'

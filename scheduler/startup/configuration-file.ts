@@ -1,9 +1,9 @@
 /** Reads the KubeSchedulerConfiguration that a flag names. */
-import { messageOf } from '../../platform/assert.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
 import type { SchedulerConfiguration } from '../index.ts'
-import { CliError } from '../../component/cli-error.ts'
-import { quoted } from '../../platform/shell-words.ts'
-import type { Files } from '../../platform/files.ts'
+import { CliError } from '../../lib/component/cli-error.ts'
+import { quoted } from '../../lib/platform/shell-words.ts'
+import type { Files } from '../../lib/platform/files.ts'
 
 /**
  * Loads the scheduler lazily, to keep `skedia up` fast.

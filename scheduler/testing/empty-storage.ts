@@ -6,8 +6,8 @@ import type {
   PersistentVolume,
   PersistentVolumeClaim,
   StorageClass,
-} from '../../api/persisted.ts'
-import { Cache } from '../../client/index.ts'
+} from '../../lib/api/persisted.ts'
+import { Cache } from '../../lib/client/index.ts'
 
 export function emptyStorage() {
   return {

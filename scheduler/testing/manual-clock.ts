@@ -1,5 +1,5 @@
 /** A manually advanced clock. */
-import type { Clock, Timer } from '../../platform/clock.ts'
+import type { Clock, Timer } from '../../lib/platform/clock.ts'
 
 export class ManualClock implements Clock {
   #nowMs = 0

@@ -1,7 +1,7 @@
 /** Minimal pod and node fixtures. */
-import type { Node, Pod } from '../../api/persisted.ts'
-import { persistedMeta } from '../../api/testing/persisted-meta.ts'
-import type { PodSpec, Taint } from '../../api/types.ts'
+import type { Node, Pod } from '../../lib/api/persisted.ts'
+import { persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
+import type { PodSpec, Taint } from '../../lib/api/types.ts'
 
 export interface PodShape {
   readonly name: string

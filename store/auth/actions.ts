@@ -3,8 +3,8 @@
  * random salt and apply must be deterministic. Each action is encoded as a list that starts with its command
  * number (31–59 in `command.ts`; 30 wraps a command with its caller).
  */
-import { unreachable } from '../../platform/assert.ts'
-import { showValue } from '../../platform/msgpack.ts'
+import { unreachable } from '../../lib/platform/assert.ts'
+import { showValue } from '../../lib/platform/msgpack.ts'
 import { Refusal } from '../errors.ts'
 import { fromKeyText, toKeyText } from '../mvcc/key.ts'
 import { parseBytes, parseCount, parseList, parseOptionalText, parseText } from '../parse.ts'

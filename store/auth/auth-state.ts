@@ -8,7 +8,7 @@
  *
  * Source: etcd server/auth/store.go, including the rules for `root`.
  */
-import { unreachable } from '../../platform/assert.ts'
+import { unreachable } from '../../lib/platform/assert.ts'
 import { Refusal } from '../errors.ts'
 import type { KeyRange } from '../mvcc/key.ts'
 import type { AuthAction, Caller, Permission, PermissionType } from './actions.ts'

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { runs } from '../../platform/testing/runs.ts'
+import { runs } from '../../lib/platform/testing/runs.ts'
 import type { Compare, Operation, TxnRequest } from '../client/store-client.ts'
 import { bytes } from '../cluster.fixture.ts'
 import { type KeyRange, toKeyRange } from '../mvcc/key.ts'

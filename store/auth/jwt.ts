@@ -5,8 +5,8 @@
  *
  * Source: etcd server/auth/jwt.go, RFC 7519.
  */
-import type { Crypto, SignMethod } from '../../platform/crypto.ts'
-import { signJwt, verifyJwt } from '../../platform/jwt.ts'
+import type { Crypto, SignMethod } from '../../lib/platform/crypto.ts'
+import { signJwt, verifyJwt } from '../../lib/platform/jwt.ts'
 import { StoreError } from '../client/store-client.ts'
 import type { Caller } from './actions.ts'
 

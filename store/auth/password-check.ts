@@ -3,7 +3,7 @@
  * instead of a bcrypt run (etcd 9615). The cache holds digests keyed with a per-process secret, never
  * passwords.
  */
-import type { Crypto, PasswordError } from '../../platform/crypto.ts'
+import type { Crypto, PasswordError } from '../../lib/platform/crypto.ts'
 
 const capacity = 1_000
 

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { seededRandom } from '../../platform/random.ts'
+import { seededRandom } from '../../lib/platform/random.ts'
 import { indexOfToken, newTokenPrefix, SimpleTokens, tokenOf, tokenTtlMs } from './tokens.ts'
 
 function make() {

@@ -1,6 +1,6 @@
 /** Conformance tests that every backend implementation must pass. */
 import t from 'tap'
-import { defined } from '../../platform/assert.ts'
+import { defined } from '../../lib/platform/assert.ts'
 import { BackendError } from '../errors.ts'
 import type { Backend, BackendEntry, BackendHost, BackendWrite } from './backend.ts'
 

@@ -3,11 +3,11 @@
  * has been sent is retried only if a member confirms that nothing was written. Otherwise its outcome is
  * unknown and the caller must read to find out.
  */
-import { asError, assert } from '../../platform/assert.ts'
-import type { Clock, Timer } from '../../platform/clock.ts'
-import { sometimes } from '../../platform/coverage.ts'
-import { RecentMap } from '../../platform/recent-map.ts'
-import { stretched, stretchMs } from '../../platform/slowdown.ts'
+import { asError, assert } from '../../lib/platform/assert.ts'
+import type { Clock, Timer } from '../../lib/platform/clock.ts'
+import { sometimes } from '../../lib/platform/coverage.ts'
+import { RecentMap } from '../../lib/platform/recent-map.ts'
+import { stretched, stretchMs } from '../../lib/platform/slowdown.ts'
 import { type Message, parseError, wrapForwarded } from '../native-protocol.ts'
 import type { Endpoint } from './endpoint.ts'
 import { StoreError } from './store-client.ts'

@@ -3,19 +3,19 @@
  * network partition produces no error. Messages from one event-loop iteration share a frame; sending the
  * first one immediately would cost the member two syncs instead of one.
  */
-import { messageOf } from '../../platform/assert.ts'
-import { type Clock, DeadlineExceeded, type Timer } from '../../platform/clock.ts'
-import { DialTimeouts } from '../../platform/dial-timeouts.ts'
-import { Backoff, backoffs, deadlinesMs, FailureDetector, silencesMs } from '../../platform/liveness.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { type Clock, DeadlineExceeded, type Timer } from '../../lib/platform/clock.ts'
+import { DialTimeouts } from '../../lib/platform/dial-timeouts.ts'
+import { Backoff, backoffs, deadlinesMs, FailureDetector, silencesMs } from '../../lib/platform/liveness.ts'
 import {
   type Address,
   type FrameConnection,
   formatAddress,
   type Network,
   type TlsIdentity,
-} from '../../platform/network.ts'
-import { RoundTrip } from '../../platform/round-trip.ts'
-import { toSlowdown } from '../../platform/slowdown.ts'
+} from '../../lib/platform/network.ts'
+import { RoundTrip } from '../../lib/platform/round-trip.ts'
+import { toSlowdown } from '../../lib/platform/slowdown.ts'
 import {
   responseFrameBytesMax,
   decodeMessages,
@@ -119,7 +119,7 @@ export class Endpoint {
     return this.#lastError
   }
 
-  /** How much longer than usual this member may take to respond; see `platform/slowdown.ts`. */
+  /** How much longer than usual this member may take to respond; see `lib/platform/slowdown.ts`. */
   get slowdown(): number {
     const network = this.#roundTrip.slowdownFor(deadlinesMs.ping)
     return Math.max(this.#platform.clock.slowdown(), this.#memberSlowdown, network)

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { defined } from '../../platform/assert.ts'
+import { defined } from '../../lib/platform/assert.ts'
 import { bytes, ClusterFixture, putOf, text } from '../cluster.fixture.ts'
 import { rangeConformance } from './conformance/range.conformance.ts'
 import type { StoreUnderTest } from './conformance/store-under-test.fixture.ts'

@@ -5,12 +5,12 @@
  * Watches follow the leader too. It has each change first, and an idle client then depends on one connection,
  * whose traffic makes most pings unnecessary.
  */
-import { defined } from '../../platform/assert.ts'
-import { type Clock, type Timer, withLivenessClock } from '../../platform/clock.ts'
-import { deadlinesMs, type silencesMs } from '../../platform/liveness.ts'
-import { type Address, formatAddress, type Network, type TlsIdentity } from '../../platform/network.ts'
-import { stretchMs } from '../../platform/slowdown.ts'
-import { TrafficGauge } from '../../platform/traffic-gauge.ts'
+import { defined } from '../../lib/platform/assert.ts'
+import { type Clock, type Timer, withLivenessClock } from '../../lib/platform/clock.ts'
+import { deadlinesMs, type silencesMs } from '../../lib/platform/liveness.ts'
+import { type Address, formatAddress, type Network, type TlsIdentity } from '../../lib/platform/network.ts'
+import { stretchMs } from '../../lib/platform/slowdown.ts'
+import { TrafficGauge } from '../../lib/platform/traffic-gauge.ts'
 import { toKeyText, fromKeyText } from '../mvcc/key.ts'
 import { recordKeyText, toKeyValue } from '../mvcc/record.ts'
 import { type LeaderHint, type MemberEndpoint, type Message, parseStatus } from '../native-protocol.ts'

@@ -4,8 +4,8 @@
  * revisions at a time: of all records on request, and of the affected range after many removals. Only one run
  * is active; requests that arrive during it share the next run.
  */
-import type { Clock } from '../../platform/clock.ts'
-import type { Log } from '../../platform/log.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
+import type { Log } from '../../lib/platform/log.ts'
 import { StoreError } from '../client/store-client.ts'
 import type { BackendError } from '../errors.ts'
 import type { StoreMachine } from '../machine/state-machine.ts'

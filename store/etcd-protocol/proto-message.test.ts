@@ -1,11 +1,11 @@
 import protobuf from 'protobufjs'
 import t from 'tap'
-import { seededRandom } from '../../platform/random.ts'
+import { seededRandom } from '../../lib/platform/random.ts'
 import * as kv from './kv.ts'
 import { LeaseGrantResponse } from './lease.ts'
 import { StatusResponse } from './maintenance.ts'
 import { etcdMethods } from './methods.ts'
-import { ProtoError } from '../../platform/protobuf/reader.ts'
+import { ProtoError } from '../../lib/platform/protobuf/reader.ts'
 import { WatchRequest, WatchResponse } from './watch.ts'
 
 const hex = (bytes: Uint8Array) => Buffer.from(bytes).toString('hex')

@@ -4,7 +4,7 @@
  *
  * Source: etcd `api/v3rpc/rpctypes/error.go`, 3.4 to 3.7.
  */
-import { grpcCodes, type GrpcStatus } from '../../platform/grpc.ts'
+import { grpcCodes, type GrpcStatus } from '../../lib/platform/grpc.ts'
 import type { StoreErrorCode } from '../client/store-client.ts'
 
 type Code = keyof typeof grpcCodes

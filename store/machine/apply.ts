@@ -6,9 +6,9 @@
  * A `Refusal` is deterministic, so the entry still counts as applied. Any other exception is a local failure
  * and halts the member.
  */
-import { unreachable } from '../../platform/assert.ts'
-import { sometimes } from '../../platform/coverage.ts'
-import { Slice, type Sliced } from '../../platform/slices.ts'
+import { unreachable } from '../../lib/platform/assert.ts'
+import { sometimes } from '../../lib/platform/coverage.ts'
+import { Slice, type Sliced } from '../../lib/platform/slices.ts'
 import { extendLineage, type Lineage } from '../../raft/lineage.ts'
 import type { AppliedEntry } from '../../raft/state-machine.ts'
 import { type ConfState, type LogIndex, type Term, toLogIndex, toTerm } from '../../raft/types.ts'

@@ -1,6 +1,6 @@
 import t from 'tap'
-import type { Disk } from '../../platform/disk.ts'
-import { SimWorld } from '../../platform/sim/index.ts'
+import type { Disk } from '../../lib/platform/disk.ts'
+import { SimWorld } from '../../lib/platform/sim/index.ts'
 import { readCheckpointFile, writeCheckpointFile, writeCheckpointFileSoon } from './checkpoint-file.ts'
 
 const old = { database: 'db-1', index: 3, metadata: Uint8Array.of(1) }

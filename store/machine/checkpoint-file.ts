@@ -6,10 +6,10 @@
  * The metadata is kept out of LevelDB on purpose. A frequently rewritten key far from the newest records
  * would make every table overlap all others, forcing LevelDB to merge tables instead of moving them.
  */
-import { messageOf } from '../../platform/assert.ts'
-import { type Disk, readIfPresent } from '../../platform/disk.ts'
-import { FilesError } from '../../platform/files.ts'
-import { openSealedJson, sealJson } from '../../platform/sealed-json.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { type Disk, readIfPresent } from '../../lib/platform/disk.ts'
+import { FilesError } from '../../lib/platform/files.ts'
+import { openSealedJson, sealJson } from '../../lib/platform/sealed-json.ts'
 import { BackendError } from '../errors.ts'
 
 export interface CheckpointFile {

@@ -4,8 +4,8 @@
  *
  * Format 1 (msgpack without the record extension): [1, leaseClockMs, [command, …]].
  */
-import { unreachable } from '../../platform/assert.ts'
-import { showValue } from '../../platform/msgpack.ts'
+import { unreachable } from '../../lib/platform/assert.ts'
+import { showValue } from '../../lib/platform/msgpack.ts'
 import type { Alarm } from '../alarm/alarm-table.ts'
 import {
   actionCells,

@@ -11,7 +11,7 @@
  * Each write replaces a value with an equivalent one. Any subset of the writes may therefore survive a crash,
  * and the next start converts the rest.
  */
-import type { Disk } from '../../platform/disk.ts'
+import type { Disk } from '../../lib/platform/disk.ts'
 import type { Backend, BackendEntry, BackendWrite } from '../backend/backend.ts'
 import { BackendError } from '../errors.ts'
 import { checkRecord, recordIdOf } from '../mvcc/record.ts'

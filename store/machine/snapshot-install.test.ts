@@ -1,7 +1,7 @@
 /** Streams snapshots from one state machine and installs them in another. */
 import t from 'tap'
-import type { Disk } from '../../platform/disk.ts'
-import { FilesError } from '../../platform/files.ts'
+import type { Disk } from '../../lib/platform/disk.ts'
+import { FilesError } from '../../lib/platform/files.ts'
 import type { SnapshotMeta } from '../../raft/index.ts'
 import { openStoreMachine } from './boot.ts'
 import type { StoreMachine } from './state-machine.ts'

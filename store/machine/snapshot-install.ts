@@ -3,8 +3,8 @@
  * checkpoint file points to the new one. Nothing is modified in place, so a crash at any point leaves either
  * the old state or the new one.
  */
-import { asError, assert, defined } from '../../platform/assert.ts'
-import { sometimes } from '../../platform/coverage.ts'
+import { asError, assert, defined } from '../../lib/platform/assert.ts'
+import { sometimes } from '../../lib/platform/coverage.ts'
 import type { SnapshotMeta, SnapshotWriter } from '../../raft/state-machine.ts'
 import type { Backend } from '../backend/backend.ts'
 import { BackendError } from '../errors.ts'

@@ -3,7 +3,7 @@
  * index up front. Their contents are read in chunks from a backend snapshot, so writes and compaction can
  * continue.
  */
-import { assert } from '../../platform/assert.ts'
+import { assert } from '../../lib/platform/assert.ts'
 import type { SnapshotReader } from '../../raft/state-machine.ts'
 import { readRecord, type RecordSnapshot } from '../records/record-source.ts'
 import type { StoreState } from './apply.ts'

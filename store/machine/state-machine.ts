@@ -10,11 +10,11 @@
  *
  *   checkpoint: backend.checkpoint (flush) → checkpoint file, with the metadata → durableIndex
  */
-import { asError, assert, messageOf } from '../../platform/assert.ts'
-import { sometimes } from '../../platform/coverage.ts'
-import type { Platform } from '../../platform/platform.ts'
-import { Slice, type Sliced } from '../../platform/slices.ts'
-import { tunable } from '../../platform/tunable.ts'
+import { asError, assert, messageOf } from '../../lib/platform/assert.ts'
+import { sometimes } from '../../lib/platform/coverage.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
+import { Slice, type Sliced } from '../../lib/platform/slices.ts'
+import { tunable } from '../../lib/platform/tunable.ts'
 import type { Lineage } from '../../raft/lineage.ts'
 import type {
   AppliedEntry,

@@ -3,8 +3,8 @@
  * are ordinary entries. `add`, `remove`, `promote` and `swap` are carried as the context of a Raft membership
  * change and are applied atomically with it.
  */
-import { unreachable } from '../../platform/assert.ts'
-import { showValue } from '../../platform/msgpack.ts'
+import { unreachable } from '../../lib/platform/assert.ts'
+import { showValue } from '../../lib/platform/msgpack.ts'
 import { Refusal } from '../errors.ts'
 import { parseCount, parseList, parseOptionalText, parseText } from '../parse.ts'
 

@@ -1,5 +1,5 @@
 /** A client of etcd's Cluster service, on a channel to one member. Every call can throw GrpcError. */
-import type { GrpcChannel } from '../../platform/grpc.ts'
+import type { GrpcChannel } from '../../lib/platform/grpc.ts'
 import {
   MemberAddRequest,
   MemberIdRequest,

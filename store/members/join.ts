@@ -5,11 +5,11 @@
  *
  * Source: etcd etcdserver/cluster_util.go (GetClusterFromRemotePeers, ValidateClusterAndAssignIDs).
  */
-import { messageOf } from '../../platform/assert.ts'
-import type { Clock } from '../../platform/clock.ts'
-import { sleep } from '../../platform/clock.ts'
-import type { Log } from '../../platform/log.ts'
-import { type Address, formatAddress } from '../../platform/network.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
+import { sleep } from '../../lib/platform/clock.ts'
+import type { Log } from '../../lib/platform/log.ts'
+import { type Address, formatAddress } from '../../lib/platform/network.ts'
 import { packCells, unpackCells } from '../cells.ts'
 import { parseList, parseText } from '../parse.ts'
 import { type MemberRecord, memberCells, parseMemberRecord } from './actions.ts'

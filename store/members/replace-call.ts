@@ -2,7 +2,7 @@
  * Requests a member replacement over etcd's gRPC API, as a `MemberAdd` with a Skedia-specific metadata key.
  * etcd would ignore the key and only add a learner.
  */
-import { GrpcError, type GrpcChannel, grpcCodes } from '../../platform/grpc.ts'
+import { GrpcError, type GrpcChannel, grpcCodes } from '../../lib/platform/grpc.ts'
 import { MemberAddRequest, MemberAddResponse } from '../etcd-protocol/cluster.ts'
 import { authenticate, type SnapshotUser } from '../snapshot-file/snapshot-fetch.ts'
 

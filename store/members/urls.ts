@@ -1,5 +1,5 @@
 /** Member URLs. As in etcd, they consist of only a scheme, host and port. */
-import { type Address, formatAddress } from '../../platform/network.ts'
+import { type Address, formatAddress } from '../../lib/platform/network.ts'
 
 export interface MemberUrl {
   readonly address: Address

@@ -1,5 +1,5 @@
 /** A model of the store's replicated state, with its whole history: the expected outcome of each command. */
-import { defined } from '../../platform/assert.ts'
+import { defined } from '../../lib/platform/assert.ts'
 import type { Caller } from '../auth/actions.ts'
 import type { KeyValue, TxnRequest, WatchEvent } from '../client/index.ts'
 import type { PlainCommand } from '../machine/command.ts'

@@ -1,7 +1,7 @@
 import { equal } from 'node:assert/strict'
 import fc from 'fast-check'
 import t from 'tap'
-import { runs } from '../../platform/testing/runs.ts'
+import { runs } from '../../lib/platform/testing/runs.ts'
 import { GarbageQueue } from './garbage-queue.ts'
 import { Mvcc } from './mvcc.ts'
 

@@ -5,8 +5,8 @@
  * Each item carries a prefix sum of the hashes, so a compaction can update the key space hash with one
  * subtraction, however many records it covers.
  */
-import { assert, defined } from '../../platform/assert.ts'
-import { tunable } from '../../platform/tunable.ts'
+import { assert, defined } from '../../lib/platform/assert.ts'
+import { tunable } from '../../lib/platform/tunable.ts'
 import type { RecordId } from './record.ts'
 
 export interface QueuedRecord extends RecordId {

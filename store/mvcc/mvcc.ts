@@ -12,7 +12,7 @@
  * Source: etcd server/storage/mvcc. Unlike in etcd, `count` is O(log n), and compaction does not scan all
  * keys, because superseded records are queued in the order in which they become garbage.
  */
-import { assert, defined } from '../../platform/assert.ts'
+import { assert, defined } from '../../lib/platform/assert.ts'
 import { CreationLog } from './creation-log.ts'
 import { Garbage } from './garbage.ts'
 import { isInRange, type KeyRange } from './key.ts'

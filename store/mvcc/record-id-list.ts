@@ -1,5 +1,5 @@
 /** A compact list of record ids. Filling it is cheap, because that cannot yield. */
-import { assert } from '../../platform/assert.ts'
+import { assert } from '../../lib/platform/assert.ts'
 import type { RecordId } from './record.ts'
 
 export class RecordIdList {

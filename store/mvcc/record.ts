@@ -12,8 +12,8 @@
  * Fields are big-endian, and f64 holds integers below 2^53. The sub-revision is not stored in the record, but
  * it seeds the checksum, so a record found under the wrong id is rejected as corrupt.
  */
-import { assert } from '../../platform/assert.ts'
-import { crc32c } from '../../platform/crc32c.ts'
+import { assert } from '../../lib/platform/assert.ts'
+import { crc32c } from '../../lib/platform/crc32c.ts'
 import type { KeyValue } from '../client/store-client.ts'
 import { asBuffer, fromKeyText, toKeyText } from './key.ts'
 

@@ -5,8 +5,8 @@
  * A key's history, if it has one, is a flat array, oldest first: main, sub, main, sub, … A tombstone's
  * sub-revision is stored as `-1 - sub`.
  */
-import { assert, AssertionFailed, defined } from '../../platform/assert.ts'
-import { tunable } from '../../platform/tunable.ts'
+import { assert, AssertionFailed, defined } from '../../lib/platform/assert.ts'
+import { tunable } from '../../lib/platform/tunable.ts'
 import type { RecordWithId, RecordFields, RecordId } from './record.ts'
 
 export interface KeyVersion extends RecordId {

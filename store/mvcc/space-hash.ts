@@ -11,7 +11,7 @@
  *
  * Sums for recent revisions are cached. For older ones, the caller must subtract the records.
  */
-import { assert, AssertionFailed } from '../../platform/assert.ts'
+import { assert, AssertionFailed } from '../../lib/platform/assert.ts'
 
 /** Number of recent revisions whose sums are cached. Must be a power of two. */
 const recentCount = 65_536

@@ -3,8 +3,8 @@
  * per block, so a million blocks need only five buffers. Blocks are added in order, and empty rows remain
  * until `closeGaps`.
  */
-import { assert } from '../../platform/assert.ts'
-import { tunable } from '../../platform/tunable.ts'
+import { assert } from '../../lib/platform/assert.ts'
+import { tunable } from '../../lib/platform/tunable.ts'
 import type { RecordId } from '../mvcc/record.ts'
 import { type BlockSpan, positionIn } from './block.ts'
 

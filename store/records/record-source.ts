@@ -1,5 +1,5 @@
 /** Reads recent records from the change log, and older ones from the backend with verification. */
-import { asError } from '../../platform/assert.ts'
+import { asError } from '../../lib/platform/assert.ts'
 import { BackendError } from '../errors.ts'
 import type { RecordSource } from '../mvcc/mvcc.ts'
 import { checkRecord, type RecordId } from '../mvcc/record.ts'

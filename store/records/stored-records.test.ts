@@ -1,8 +1,8 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { createNodeClock } from '../../platform/node/clock.ts'
-import { seededRandom } from '../../platform/random.ts'
-import { runs } from '../../platform/testing/runs.ts'
+import { createNodeClock } from '../../lib/platform/node/clock.ts'
+import { seededRandom } from '../../lib/platform/random.ts'
+import { runs } from '../../lib/platform/testing/runs.ts'
 import type { Backend, BackendWrite } from '../backend/backend.ts'
 import { MemoryBackendHost } from '../backend/memory/memory-backend.ts'
 import {

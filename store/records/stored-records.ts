@@ -11,9 +11,9 @@
  * the same garbage again. Startup also deletes all blocks after the checkpoint, because replay may pack the
  * same records into different blocks.
  */
-import { assert } from '../../platform/assert.ts'
-import { crc32c } from '../../platform/crc32c.ts'
-import { tunable } from '../../platform/tunable.ts'
+import { assert } from '../../lib/platform/assert.ts'
+import { crc32c } from '../../lib/platform/crc32c.ts'
+import { tunable } from '../../lib/platform/tunable.ts'
 import type { Backend, BackendEntry, BackendWrite } from '../backend/backend.ts'
 import { type RecordWithId, backendKeyOf, recordIdOf, type RecordId } from '../mvcc/record.ts'
 import { type Block, decodeBlock, encodeBlock, packBlocks, positionIn } from './block.ts'

@@ -3,9 +3,9 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
-import { signMethods } from '../../platform/crypto.ts'
-import { createNodeCrypto } from '../../platform/node/crypto.ts'
-import { createNodeFiles } from '../../platform/node/files.ts'
+import { signMethods } from '../../lib/platform/crypto.ts'
+import { createNodeCrypto } from '../../lib/platform/node/crypto.ts'
+import { createNodeFiles } from '../../lib/platform/node/files.ts'
 import { openTokens } from './auth-token.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'tokens-'))

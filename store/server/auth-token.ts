@@ -1,6 +1,6 @@
 /** Loads the keys named in `--auth-token` at startup. */
-import type { Platform } from '../../platform/platform.ts'
-import { messageOf } from '../../platform/assert.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
 import { Jwt } from '../auth/jwt.ts'
 import { parseTokenOptions } from '../auth/token-options.ts'
 

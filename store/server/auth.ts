@@ -9,8 +9,8 @@
  *
  * Source: etcd etcdserver/v3_server.go, server/auth/store.go.
  */
-import { type Clock, exactClock } from '../../platform/clock.ts'
-import { type Crypto, PasswordError } from '../../platform/crypto.ts'
+import { type Clock, exactClock } from '../../lib/platform/clock.ts'
+import { type Crypto, PasswordError } from '../../lib/platform/crypto.ts'
 import type { AuthAction, Caller, Permission } from '../auth/actions.ts'
 import { root } from '../auth/auth-state.ts'
 import { checkRead } from '../auth/check.ts'

@@ -1,7 +1,7 @@
 import t from 'tap'
-import type { TlsIdentity } from '../../platform/network.ts'
-import { createCa, issueCertificate } from '../../platform/node/certificates.ts'
-import { createNodeNetwork } from '../../platform/node/network/index.ts'
+import type { TlsIdentity } from '../../lib/platform/network.ts'
+import { createCa, issueCertificate } from '../../lib/platform/node/certificates.ts'
+import { createNodeNetwork } from '../../lib/platform/node/network/index.ts'
 import { openClientPorts } from './client-ports.ts'
 
 void t.test(

@@ -2,7 +2,12 @@
  * A member's listeners. Every client address serves the native protocol, etcd's gRPC and HTTP. Metrics
  * addresses serve only health and metrics.
  */
-import { grpcCodes, type GrpcHandler, type GrpcObserver, type GrpcServerCall } from '../../platform/grpc.ts'
+import {
+  grpcCodes,
+  type GrpcHandler,
+  type GrpcObserver,
+  type GrpcServerCall,
+} from '../../lib/platform/grpc.ts'
 import {
   type Address,
   asServerTls,
@@ -14,7 +19,7 @@ import {
   type Network,
   type ServerTls,
   type TlsIdentity,
-} from '../../platform/network.ts'
+} from '../../lib/platform/network.ts'
 import { requestFrameBytesMax } from '../native-protocol.ts'
 
 /** Allowance for gRPC overhead on top of the request size limit (etcd `grpcOverheadBytes`). */

@@ -1,6 +1,6 @@
 /** Tests that the store ignores wall-clock jumps and tolerates process stalls. */
 import t from 'tap'
-import { defined } from '../../platform/assert.ts'
+import { defined } from '../../lib/platform/assert.ts'
 import { bytes, ClusterFixture, putOf } from '../cluster.fixture.ts'
 import type { LeaseGranted } from './leases.ts'
 

@@ -1,7 +1,7 @@
 /** The compact and defragment operations, and the timer that runs the garbage collector. */
-import { asError } from '../../platform/assert.ts'
-import type { Timer } from '../../platform/clock.ts'
-import type { Platform } from '../../platform/platform.ts'
+import { asError } from '../../lib/platform/assert.ts'
+import type { Timer } from '../../lib/platform/clock.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 import { StoreError } from '../client/store-client.ts'
 import { type AutoCompaction, AutoCompactor } from '../compaction/auto-compaction.ts'
 import { type CollectorState, GarbageCollector } from '../compaction/collector.ts'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { defined } from '../../platform/assert.ts'
+import { defined } from '../../lib/platform/assert.ts'
 import { ClusterFixture, type FixtureMember, putOf } from '../cluster.fixture.ts'
 import { SpaceHash } from '../mvcc/space-hash.ts'
 import type { Responder } from './responder.ts'

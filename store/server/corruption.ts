@@ -9,9 +9,9 @@
  *
  * Source: etcd `corrupt.go`. In etcd the checks are off by default, and an alarm always stops the cluster.
  */
-import { messageOf } from '../../platform/assert.ts'
-import type { Clock } from '../../platform/clock.ts'
-import type { Log } from '../../platform/log.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
+import type { Log } from '../../lib/platform/log.ts'
 import type { MemberId } from '../../raft/types.ts'
 import { anyMember } from '../alarm/alarm-table.ts'
 import { digestOf } from '../machine/recent-digests.ts'

@@ -3,10 +3,10 @@
  * space. If a quorum has, it hands over its leadership and raises no alarm; it follows until its reserve is
  * used up, and then halts. Otherwise, as on a shared disk, the alarm stops puts so that deletes fit.
  */
-import { messageOf } from '../../platform/assert.ts'
-import { deadlinesMs } from '../../platform/liveness.ts'
-import type { Log } from '../../platform/log.ts'
-import { stretchMs } from '../../platform/slowdown.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { deadlinesMs } from '../../lib/platform/liveness.ts'
+import type { Log } from '../../lib/platform/log.ts'
+import { stretchMs } from '../../lib/platform/slowdown.ts'
 import type { MemberId } from '../../raft/types.ts'
 import type { PeerRequests } from './peer-requests.ts'
 import type { Replica } from './replica.ts'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { defined } from '../../platform/assert.ts'
+import { defined } from '../../lib/platform/assert.ts'
 import { Mvcc, type RevisionChanges } from '../mvcc/mvcc.ts'
 import { HashOperations } from './hashes.ts'
 

@@ -2,9 +2,9 @@
  * Hashes of the local state, for comparison with peers. The key space hash is maintained incrementally
  * (`mvcc/space-hash.ts`), so recent revisions need no reads. Older revisions are computed in small steps.
  */
-import type { Clock } from '../../platform/clock.ts'
-import { crc32c } from '../../platform/crc32c.ts'
-import { Slice, type Sliced } from '../../platform/slices.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
+import { crc32c } from '../../lib/platform/crc32c.ts'
+import { Slice, type Sliced } from '../../lib/platform/slices.ts'
 import { StoreError } from '../client/store-client.ts'
 import { encodeMetadata } from '../machine/metadata.ts'
 import { recordChecksum } from '../mvcc/record.ts'

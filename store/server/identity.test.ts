@@ -1,6 +1,6 @@
 import t from 'tap'
-import { defined } from '../../platform/assert.ts'
-import { SimWorld } from '../../platform/sim/index.ts'
+import { defined } from '../../lib/platform/assert.ts'
+import { SimWorld } from '../../lib/platform/sim/index.ts'
 import { clusterIdOf, createIdentity, findIdentity, lockDirectory, memberIdOf } from './identity.ts'
 
 function platform() {

@@ -3,12 +3,12 @@
  * start. A directory with a different identity, or with files but no identity, is rejected. Wiped directories
  * are detected separately, by the store UUID in the Raft handshake.
  */
-import { messageOf } from '../../platform/assert.ts'
-import type { Crypto } from '../../platform/crypto.ts'
-import { type Disk, readIfPresent } from '../../platform/disk.ts'
-import { FilesError } from '../../platform/files.ts'
-import { toHex } from '../../platform/hex.ts'
-import { openSealedJson, sealJson } from '../../platform/sealed-json.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import type { Crypto } from '../../lib/platform/crypto.ts'
+import { type Disk, readIfPresent } from '../../lib/platform/disk.ts'
+import { FilesError } from '../../lib/platform/files.ts'
+import { toHex } from '../../lib/platform/hex.ts'
+import { openSealedJson, sealJson } from '../../lib/platform/sealed-json.ts'
 import { type MemberId, toMemberId } from '../../raft/types.ts'
 import { type MemberRecord, parseUrls } from '../members/actions.ts'
 import { parseList, parseText } from '../parse.ts'

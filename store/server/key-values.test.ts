@@ -1,5 +1,5 @@
 import t from 'tap'
-import { SimWorld } from '../../platform/sim/index.ts'
+import { SimWorld } from '../../lib/platform/sim/index.ts'
 import { MemoryBackendHost } from '../backend/memory/memory-backend.ts'
 import type { TxnRequest } from '../client/store-client.ts'
 import { bytes, deleteOf, putOf } from '../cluster.fixture.ts'

@@ -2,9 +2,9 @@
  * Ranges and transactions. A single page is read synchronously. An unpaginated range is read page by page at
  * one revision, yielding in between, so that a large range does not block the event loop.
  */
-import type { Clock } from '../../platform/clock.ts'
-import { sometimes } from '../../platform/coverage.ts'
-import { runSliced, sliceBytes, type Sliced } from '../../platform/slices.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
+import { sometimes } from '../../lib/platform/coverage.ts'
+import { runSliced, sliceBytes, type Sliced } from '../../lib/platform/slices.ts'
 import type { RaftNode } from '../../raft/raft-node.ts'
 import type { Caller } from '../auth/actions.ts'
 import { StoreError, type TxnRequest } from '../client/store-client.ts'

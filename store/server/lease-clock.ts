@@ -3,7 +3,7 @@
  * applied entry of its term, plus the monotonic time since. Until then, and on followers, it is the
  * replicated time.
  */
-import type { Clock } from '../../platform/clock.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
 import type { Term } from '../../raft/types.ts'
 
 export class LeaseClock {

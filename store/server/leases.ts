@@ -2,10 +2,10 @@
  * Lease operations, available on any member. Renewals go through the log, so they are ordered with
  * revocations and can never succeed after a lease has ended. Source: etcd v3rpc/lease.go, lease/lessor.go.
  */
-import { type Clock, type Timer } from '../../platform/clock.ts'
-import { toHex } from '../../platform/hex.ts'
-import type { Random } from '../../platform/random.ts'
-import { tunable } from '../../platform/tunable.ts'
+import { type Clock, type Timer } from '../../lib/platform/clock.ts'
+import { toHex } from '../../lib/platform/hex.ts'
+import type { Random } from '../../lib/platform/random.ts'
+import { tunable } from '../../lib/platform/tunable.ts'
 import type { Caller } from '../auth/actions.ts'
 import { StoreError } from '../client/store-client.ts'
 import { commandAs } from '../machine/command.ts'

@@ -1,6 +1,6 @@
 import t from 'tap'
-import { defined } from '../../platform/assert.ts'
-import { silentLog } from '../../platform/log.ts'
+import { defined } from '../../lib/platform/assert.ts'
+import { silentLog } from '../../lib/platform/log.ts'
 import { RangeRequest, RangeResponse } from '../etcd-protocol/kv.ts'
 import { bytes, EtcdWorld, text } from './etcd/etcd-world.fixture.ts'
 

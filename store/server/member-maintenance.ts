@@ -3,7 +3,7 @@
  * cluster's initial members, swaps in a replacement that has caught up, and raises the cluster level. All of
  * this is driven by replicated state, so any leader can continue it.
  */
-import type { Log } from '../../platform/log.ts'
+import type { Log } from '../../lib/platform/log.ts'
 import { toMemberId } from '../../raft/types.ts'
 import { levelOfRelease, levelToRaise } from '../machine/cluster-level.ts'
 import type { MemberRecord } from '../members/actions.ts'

@@ -6,9 +6,9 @@
  *
  * While another change is pending or there is no leader, a request is retried until its deadline.
  */
-import type { Clock } from '../../platform/clock.ts'
-import { toHex } from '../../platform/hex.ts'
-import type { Random } from '../../platform/random.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
+import { toHex } from '../../lib/platform/hex.ts'
+import type { Random } from '../../lib/platform/random.ts'
 import type { ConfChange } from '../../raft/conf-change.ts'
 import { toMemberId } from '../../raft/types.ts'
 import type { Caller } from '../auth/actions.ts'

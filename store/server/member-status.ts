@@ -1,6 +1,6 @@
 /** Builds a member's status report. */
-import { formatTime } from '../../platform/clock.ts'
-import { version } from '../../platform/version.ts'
+import { formatTime } from '../../lib/platform/clock.ts'
+import { version } from '../../lib/platform/version.ts'
 import type { MemberStatus } from '../client/store-client.ts'
 import type { Replica } from './replica.ts'
 

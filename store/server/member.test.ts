@@ -1,5 +1,5 @@
 import t from 'tap'
-import { defined } from '../../platform/assert.ts'
+import { defined } from '../../lib/platform/assert.ts'
 import { type StoreClient, StoreError } from '../client/index.ts'
 import { bytes, ClusterFixture, deleteOf, putOf, text } from '../cluster.fixture.ts'
 

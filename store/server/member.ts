@@ -3,11 +3,11 @@
  *
  *   lock → identity → roll back to the checkpoint → Raft replays its WAL → open client ports
  */
-import { withLivenessClock } from '../../platform/clock.ts'
-import { deferred } from '../../platform/deferred.ts'
-import type { GrpcHandler, GrpcObserver } from '../../platform/grpc.ts'
-import type { Address } from '../../platform/network.ts'
-import type { Component, Platform } from '../../platform/platform.ts'
+import { withLivenessClock } from '../../lib/platform/clock.ts'
+import { deferred } from '../../lib/platform/deferred.ts'
+import type { GrpcHandler, GrpcObserver } from '../../lib/platform/grpc.ts'
+import type { Address } from '../../lib/platform/network.ts'
+import type { Component, Platform } from '../../lib/platform/platform.ts'
 import { defaultTuning, openRaftNode, type RaftNode } from '../../raft/index.ts'
 import type { RaftHandlers } from '../../raft/raft-node.ts'
 import type { MemberId } from '../../raft/types.ts'

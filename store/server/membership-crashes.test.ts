@@ -3,7 +3,7 @@
  * removal.
  */
 import t from 'tap'
-import { defined } from '../../platform/assert.ts'
+import { defined } from '../../lib/platform/assert.ts'
 import type { FixtureMember } from '../cluster.fixture.ts'
 import { MembershipWorld } from './membership.fixture.ts'
 

@@ -1,6 +1,6 @@
 /** Adds, removes and replaces members under load, with random crashes, partitions and leader changes. */
 import t from 'tap'
-import { pick, type Random, seededRandom } from '../../platform/random.ts'
+import { pick, type Random, seededRandom } from '../../lib/platform/random.ts'
 import { StoreError } from '../client/index.ts'
 import type { FixtureMember } from '../cluster.fixture.ts'
 import { MembershipWorld } from './membership.fixture.ts'

@@ -2,8 +2,8 @@
  * Determines a member's identity and initial peers from its data directory, its flags or the cluster it
  * joins.
  */
-import type { Address, TlsIdentity } from '../../platform/network.ts'
-import type { Platform } from '../../platform/platform.ts'
+import type { Address, TlsIdentity } from '../../lib/platform/network.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 import { discoverMembers, type RaftMember } from '../../raft/index.ts'
 import { type MemberId, toMemberId } from '../../raft/types.ts'
 import type { StoreMachine } from '../machine/state-machine.ts'

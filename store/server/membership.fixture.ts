@@ -1,5 +1,5 @@
 /** A simulated cluster for membership changes, with a background writer that tracks acknowledged writes. */
-import { defined } from '../../platform/assert.ts'
+import { defined } from '../../lib/platform/assert.ts'
 import { type StoreClient, StoreError } from '../client/index.ts'
 import {
   bytes,

@@ -1,6 +1,6 @@
 /** Tests membership changes on complete simulated members. */
 import t from 'tap'
-import { defined } from '../../platform/assert.ts'
+import { defined } from '../../lib/platform/assert.ts'
 import { MembershipWorld } from './membership.fixture.ts'
 
 // Cluster simulations can be slow on a busy machine.

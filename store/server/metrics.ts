@@ -1,5 +1,5 @@
 /** Prometheus metrics for a member, using etcd's names where they exist. */
-import type { Metrics } from '../../platform/metrics.ts'
+import type { Metrics } from '../../lib/platform/metrics.ts'
 import type { MemberStatus } from '../client/store-client.ts'
 import type { RevisionChanges } from '../mvcc/mvcc.ts'
 import { isTombstone } from '../mvcc/record.ts'

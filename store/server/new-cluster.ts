@@ -3,7 +3,7 @@
  * will be kept and dropped before making any change. The other members' ids are removed permanently, so they
  * cannot return with conflicting data.
  */
-import type { Log } from '../../platform/log.ts'
+import type { Log } from '../../lib/platform/log.ts'
 import type { NewClusterOptions, NewClusterPlan } from '../../raft/index.ts'
 import { encodeFrame } from '../machine/command.ts'
 import type { StoreMachine } from '../machine/state-machine.ts'

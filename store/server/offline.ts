@@ -2,10 +2,10 @@
  * Opens a data directory with no network, to read what it holds without a quorum. No peer or client can reach
  * the member, and it reaches none. Opening changes the directory, so pass a copy.
  */
-import { sleep } from '../../platform/clock.ts'
-import { deferred } from '../../platform/deferred.ts'
-import { type Address, type Listener, NetworkError } from '../../platform/network.ts'
-import type { Platform } from '../../platform/platform.ts'
+import { sleep } from '../../lib/platform/clock.ts'
+import { deferred } from '../../lib/platform/deferred.ts'
+import { type Address, type Listener, NetworkError } from '../../lib/platform/network.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 import { StoreError } from '../client/store-client.ts'
 import type { SnapshotFile } from '../snapshot-file/snapshot-writer.ts'
 import type { StoreMemberConfig } from './config.ts'

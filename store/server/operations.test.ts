@@ -1,5 +1,5 @@
 import t from 'tap'
-import { defined } from '../../platform/assert.ts'
+import { defined } from '../../lib/platform/assert.ts'
 import type { StoreError } from '../client/index.ts'
 import { bytes, ClusterFixture, deleteOf, type FixtureMember, putOf, text } from '../cluster.fixture.ts'
 import { toKeyValue } from '../mvcc/record.ts'

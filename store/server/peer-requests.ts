@@ -2,8 +2,8 @@
  * Named requests between members that bypass the log. They are msgpack lists sent over Raft's connections
  * (`RaftNode.requestPeer`), so they need no extra connection, identity or address.
  */
-import { messageOf } from '../../platform/assert.ts'
-import type { Log } from '../../platform/log.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import type { Log } from '../../lib/platform/log.ts'
 import type { RaftNode } from '../../raft/raft-node.ts'
 import type { MemberId } from '../../raft/types.ts'
 import { packCells, unpackCells } from '../cells.ts'

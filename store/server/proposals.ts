@@ -8,8 +8,8 @@
  * Proposals from different terms can wait at the same index. Either may win, so both are kept until an entry
  * is applied there.
  */
-import { assert } from '../../platform/assert.ts'
-import { sometimes } from '../../platform/coverage.ts'
+import { assert } from '../../lib/platform/assert.ts'
+import { sometimes } from '../../lib/platform/coverage.ts'
 import type { LogIndex, Term } from '../../raft/types.ts'
 import { StoreError } from '../client/store-client.ts'
 import type { CommandOutcome, EntryOutcome } from '../machine/apply.ts'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { Clock } from '../../platform/clock.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
 import type { ReadIndexResult } from '../../raft/raft-node.ts'
 import { toLogIndex } from '../../raft/types.ts'
 import { Reads } from './reads.ts'

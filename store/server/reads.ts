@@ -7,9 +7,9 @@
  *
  * Yielding between slices keeps a burst of large lists from delaying the leader's heartbeats.
  */
-import type { Clock, Timer } from '../../platform/clock.ts'
-import { sometimes } from '../../platform/coverage.ts'
-import { tunable } from '../../platform/tunable.ts'
+import type { Clock, Timer } from '../../lib/platform/clock.ts'
+import { sometimes } from '../../lib/platform/coverage.ts'
+import { tunable } from '../../lib/platform/tunable.ts'
 import type { RaftNode, ReadIndexResult } from '../../raft/raft-node.ts'
 import { StoreError } from '../client/store-client.ts'
 

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { defined } from '../../platform/assert.ts'
+import { defined } from '../../lib/platform/assert.ts'
 import type { ForwardResult } from '../../raft/raft-node.ts'
 import { ClusterFixture } from '../cluster.fixture.ts'
 

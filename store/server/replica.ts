@@ -3,11 +3,11 @@
  * through the log from any member, and `read` runs once the local state is fresh enough. Results are
  * delivered by callback. Requests beyond the proposal and read limits are rejected, not queued.
  */
-import { asError } from '../../platform/assert.ts'
-import { exactClock } from '../../platform/clock.ts'
-import { sometimes } from '../../platform/coverage.ts'
-import type { Platform } from '../../platform/platform.ts'
-import { stretchMs } from '../../platform/slowdown.ts'
+import { asError } from '../../lib/platform/assert.ts'
+import { exactClock } from '../../lib/platform/clock.ts'
+import { sometimes } from '../../lib/platform/coverage.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
+import { stretchMs } from '../../lib/platform/slowdown.ts'
 import type { ChangeRefusal, ConfChange } from '../../raft/conf-change.ts'
 import type { RaftNode } from '../../raft/raft-node.ts'
 import { type Alarm, anyMember } from '../alarm/alarm-table.ts'

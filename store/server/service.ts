@@ -2,8 +2,8 @@
  * A member's protocol-independent operations, grouped as in `service.kv.txn` and `service.leases.grant`. Each
  * group has a file in this directory and is built on `replica.ts`.
  */
-import { exactClock } from '../../platform/clock.ts'
-import type { Platform } from '../../platform/platform.ts'
+import { exactClock } from '../../lib/platform/clock.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 import type { RaftNode } from '../../raft/raft-node.ts'
 import type { Caller } from '../auth/actions.ts'
 import type { MemberStatus } from '../client/store-client.ts'

@@ -3,8 +3,8 @@
  * does. Tools rely on a member that responds being listed. Metrics, liveness and the native protocol stay
  * available, so that a member without a quorum can still be diagnosed.
  */
-import { type GrpcHandler, type GrpcServerCall, grpcCodes } from '../../platform/grpc.ts'
-import type { HttpHandler } from '../../platform/network.ts'
+import { type GrpcHandler, type GrpcServerCall, grpcCodes } from '../../lib/platform/grpc.ts'
+import type { HttpHandler } from '../../lib/platform/network.ts'
 
 interface HeldCall {
   readonly handler: GrpcHandler

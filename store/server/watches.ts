@@ -2,8 +2,8 @@
  * Drives a member's watch hub. It catches up lagging watchers and sends progress to idle ones. If the member
  * cannot serve watches, it ends them so that clients move to another member.
  */
-import type { Clock, Timer } from '../../platform/clock.ts'
-import { stretchMs } from '../../platform/slowdown.ts'
+import type { Clock, Timer } from '../../lib/platform/clock.ts'
+import { stretchMs } from '../../lib/platform/slowdown.ts'
 import { StoreError } from '../client/store-client.ts'
 import type { RevisionChanges } from '../mvcc/mvcc.ts'
 import { WatchHub, type WatchSource } from '../watch/watch-hub.ts'

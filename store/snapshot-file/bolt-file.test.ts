@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { runs } from '../../platform/testing/runs.ts'
+import { runs } from '../../lib/platform/testing/runs.ts'
 import type { LeafItem } from './bolt-layout.ts'
 import { BoltReader, type ByteSource } from './bolt-reader.ts'
 import { BoltWriter, type ByteSink } from './bolt-writer.ts'

@@ -6,7 +6,7 @@
  *   key 61 … 120 ▶ leaf 4 ─┼─▶ branch 9 ─┐
  *   …                      ┘             ├─▶ root
  */
-import { assert } from '../../platform/assert.ts'
+import { assert } from '../../lib/platform/assert.ts'
 import {
   type BranchItem,
   bucketFlag,

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { gunzipSync } from 'node:zlib'
 import t from 'tap'
-import { checkDamagedInput } from '../../platform/testing/damage.ts'
+import { checkDamagedInput } from '../../lib/platform/testing/damage.ts'
 import { Real } from '../mvcc/real.fixture.ts'
 import { BoltReader, type ByteSource } from './bolt-reader.ts'
 import { readFacts } from './etcd-schema.ts'

@@ -1,6 +1,6 @@
 /** Fetches a snapshot from a running Skedia or etcd member with Maintenance.Snapshot. */
-import { asError } from '../../platform/assert.ts'
-import { type GrpcChannel, grpcCodes } from '../../platform/grpc.ts'
+import { asError } from '../../lib/platform/assert.ts'
+import { type GrpcChannel, grpcCodes } from '../../lib/platform/grpc.ts'
 import { AuthenticateRequest, AuthenticateResponse } from '../etcd-protocol/auth.ts'
 import { Empty } from '../etcd-protocol/header.ts'
 import { SnapshotResponse } from '../etcd-protocol/maintenance.ts'

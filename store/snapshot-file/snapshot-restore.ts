@@ -11,8 +11,8 @@
  *
  * The `identity` file is written last, so a member cannot start from an interrupted restore.
  */
-import type { Platform } from '../../platform/platform.ts'
-import { complete } from '../../platform/slices.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
+import { complete } from '../../lib/platform/slices.ts'
 import { initialConfState } from '../../raft/conf-change.ts'
 import { beginWal } from '../../raft/index.ts'
 import { toLogIndex, toTerm } from '../../raft/types.ts'

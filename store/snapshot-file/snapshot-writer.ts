@@ -7,12 +7,12 @@
  * streamed directly. It is first written to the member's disk in small slices, then read back once while the
  * digest is computed.
  */
-import { messageOf } from '../../platform/assert.ts'
-import type { Clock, Timer } from '../../platform/clock.ts'
-import type { Crypto } from '../../platform/crypto.ts'
-import type { Disk, DiskFile } from '../../platform/disk.ts'
-import { FilesError } from '../../platform/files.ts'
-import type { Log } from '../../platform/log.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import type { Clock, Timer } from '../../lib/platform/clock.ts'
+import type { Crypto } from '../../lib/platform/crypto.ts'
+import type { Disk, DiskFile } from '../../lib/platform/disk.ts'
+import { FilesError } from '../../lib/platform/files.ts'
+import type { Log } from '../../lib/platform/log.ts'
 import { StoreError } from '../client/store-client.ts'
 import { BackendError } from '../errors.ts'
 import { KeyValue } from '../etcd-protocol/kv.ts'

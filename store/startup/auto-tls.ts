@@ -1,6 +1,6 @@
 /** Self-signed certificates for `--auto-tls` and `--peer-auto-tls`. They encrypt but do not authenticate. */
-import type { Files } from '../../platform/files.ts'
-import type { IdentityFiles } from '../../component/live-identity.ts'
+import type { Files } from '../../lib/platform/files.ts'
+import type { IdentityFiles } from '../../lib/component/live-identity.ts'
 
 const dayMs = 86_400_000
 const validDays = 365
@@ -22,7 +22,7 @@ export async function ensureSelfSigned(
     key: `${directory}/${side}.key`,
     ca: `${directory}/${side}.crt`,
   }
-  const certificates = await import('../../platform/node/certificates.ts')
+  const certificates = await import('../../lib/platform/node/certificates.ts')
   const exists = files.exists(paths.certificate) && files.exists(paths.key)
   if (exists && certificates.expiryMs(files.readText(paths.certificate)) - nowMs > renewBeforeMs) return paths
   files.makeDirectory(directory, { mode: 0o700 })

@@ -1,14 +1,14 @@
 /** The flags of `skedia store`: etcd's, plus those shared by all components. */
 import { type Command, InvalidArgumentError, Option } from 'commander'
-import type { Address } from '../../platform/network.ts'
+import type { Address } from '../../lib/platform/network.ts'
 import { etcdVersion } from '../index.ts'
-import { integer } from '../../component/integer-flag.ts'
+import { integer } from '../../lib/component/integer-flag.ts'
 import {
   addComponentFlags,
   type ComponentFlags,
   parseAddress,
   parseBoolean,
-} from '../../component/component-flags.ts'
+} from '../../lib/component/component-flags.ts'
 import { addIgnoredFlags } from './ignored-flags.ts'
 
 const positive = integer(1)

@@ -3,8 +3,8 @@
  * two of them would show only at the next election. Probes have no timer: each request for the member's
  * status sends them, and reports what has become of the earlier ones.
  */
-import { type Clock, livenessClock } from '../../platform/clock.ts'
-import { stretchMs } from '../../platform/slowdown.ts'
+import { type Clock, livenessClock } from '../../lib/platform/clock.ts'
+import { stretchMs } from '../../lib/platform/slowdown.ts'
 import type { MemberId, RaftNode } from '../../raft/index.ts'
 import { packCells } from '../cells.ts'
 

@@ -1,5 +1,5 @@
 /** The usage error of `skedia store`. */
-import { CliError } from '../../component/cli-error.ts'
+import { CliError } from '../../lib/component/cli-error.ts'
 
 /** Reports invalid or conflicting flags, with exit code 64. */
 export function refuse(message: string, fix?: string): CliError {

@@ -1,6 +1,6 @@
 import { Command, CommanderError } from 'commander'
 import t from 'tap'
-import { CliError } from '../../component/cli-error.ts'
+import { CliError } from '../../lib/component/cli-error.ts'
 import { defineFlags, type StoreFlags } from './flags.ts'
 import { ignoredFlagWarnings } from './ignored-flags.ts'
 import { type StoreSettings, settingsOf } from './settings.ts'

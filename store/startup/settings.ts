@@ -2,12 +2,12 @@
  * Validates the flags of `skedia store` and applies defaults, without I/O. It rejects what etcd rejects, with
  * the same messages, and also cases in which etcd would advertise an unreachable address.
  */
-import { type Address, formatAddress, type TlsRules } from '../../platform/network.ts'
+import { type Address, formatAddress, type TlsRules } from '../../lib/platform/network.ts'
 import { requestBytesLargest, type StoreMemberConfig } from '../index.ts'
 import type { StoreFlags, StoreUrl } from './flags.ts'
 import { refuse } from './refusal.ts'
 import { clientChecksOf, peerChecksOf, protocolFlagsOf, protocolRulesOf } from './tls-rules.ts'
-import { parseDuration } from '../../platform/duration.ts'
+import { parseDuration } from '../../lib/platform/duration.ts'
 
 /** The source of the client-facing or peer certificates. */
 export type TlsSource =

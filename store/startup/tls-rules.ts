@@ -3,7 +3,7 @@
  * never silently ignored. Source: etcd server/embed/config.go (Validate),
  * client/pkg/tlsutil/cipher_suites.go, client/pkg/transport/listener.go (baseConfig).
  */
-import type { TlsRules, TlsVersion } from '../../platform/network.ts'
+import type { TlsRules, TlsVersion } from '../../lib/platform/network.ts'
 import type { StoreFlags } from './flags.ts'
 import { refuse } from './refusal.ts'
 

@@ -2,8 +2,8 @@
  * Evaluates a transaction's compares to choose its branches. All compares, including nested ones, see the
  * state before the transaction. Source: etcd apply.go `compareToPath`, `applyCompare`.
  */
-import { unreachable } from '../../platform/assert.ts'
-import { Slice, type Sliced } from '../../platform/slices.ts'
+import { unreachable } from '../../lib/platform/assert.ts'
+import { Slice, type Sliced } from '../../lib/platform/slices.ts'
 import type { Compare, Operation, TxnRequest } from '../client/store-client.ts'
 import { toKeyRange, toKeyText } from '../mvcc/key.ts'
 import type { KeyHead, Mvcc } from '../mvcc/mvcc.ts'

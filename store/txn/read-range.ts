@@ -1,5 +1,12 @@
 /** Reads a range from the key space, with etcd's revision checks, sorting and filters (apply.go `Range`). */
-import { complete, itemBytes, Slice, sliceBytes, type Sliced, sortInSlices } from '../../platform/slices.ts'
+import {
+  complete,
+  itemBytes,
+  Slice,
+  sliceBytes,
+  type Sliced,
+  sortInSlices,
+} from '../../lib/platform/slices.ts'
 import type { RangeSort } from '../client/store-client.ts'
 import { Refusal } from '../errors.ts'
 import { fromKeyText, toKeyRange } from '../mvcc/key.ts'

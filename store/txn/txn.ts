@@ -3,8 +3,8 @@
  * nested transactions, run before the first change, so a transaction is never partly applied. In etcd 18667,
  * a branch that read a compacted revision was partly applied on some members.
  */
-import { defined, unreachable } from '../../platform/assert.ts'
-import { complete, itemBytes, Slice, type Sliced } from '../../platform/slices.ts'
+import { defined, unreachable } from '../../lib/platform/assert.ts'
+import { complete, itemBytes, Slice, type Sliced } from '../../lib/platform/slices.ts'
 import type { Operation, TxnRequest } from '../client/store-client.ts'
 import { Refusal } from '../errors.ts'
 import { toKeyRange, toKeyText } from '../mvcc/key.ts'

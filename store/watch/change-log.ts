@@ -5,8 +5,8 @@
  * Changes that have not been submitted to the backend are kept regardless of size, because the next command
  * may read them.
  */
-import { AssertionFailed } from '../../platform/assert.ts'
-import { tunable } from '../../platform/tunable.ts'
+import { AssertionFailed } from '../../lib/platform/assert.ts'
+import { tunable } from '../../lib/platform/tunable.ts'
 import type { RevisionChanges } from '../mvcc/mvcc.ts'
 import type { RecordId } from '../mvcc/record.ts'
 

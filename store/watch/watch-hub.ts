@@ -15,10 +15,10 @@
  *               ▲                            │
  *               └──── connection is full ────┘
  */
-import { AssertionFailed } from '../../platform/assert.ts'
-import { sometimes } from '../../platform/coverage.ts'
-import { itemBytes, Slice, type Sliced } from '../../platform/slices.ts'
-import { tunable } from '../../platform/tunable.ts'
+import { AssertionFailed } from '../../lib/platform/assert.ts'
+import { sometimes } from '../../lib/platform/coverage.ts'
+import { itemBytes, Slice, type Sliced } from '../../lib/platform/slices.ts'
+import { tunable } from '../../lib/platform/tunable.ts'
 import { StoreError } from '../client/store-client.ts'
 import { isInRange, type KeyRange } from '../mvcc/key.ts'
 import type { Change, RevisionChanges } from '../mvcc/mvcc.ts'

@@ -1,13 +1,13 @@
 /** The cost of each failure: the longest gap in any of the four kinds of progress. */
 import { readFileSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
-import type { FaultEffect } from '../../faults/fault.ts'
-import { httpProbeClient } from '../../faults/progress/probe-client.ts'
-import { ProgressProbe } from '../../faults/progress/progress-probe.ts'
-import { progressKinds } from '../../faults/progress/progress-record.ts'
+import type { FaultEffect } from '../../lib/faults/fault.ts'
+import { httpProbeClient } from '../../lib/faults/progress/probe-client.ts'
+import { ProgressProbe } from '../../lib/faults/progress/progress-probe.ts'
+import { progressKinds } from '../../lib/faults/progress/progress-record.ts'
 import { numberOf } from '../../cluster/definition/cluster-file.ts'
 import { clusterIdentity } from '../../cluster/pki/identities.ts'
-import { defined } from '../../platform/assert.ts'
+import { defined } from '../../lib/platform/assert.ts'
 import type { E2eCluster } from '../e2e/cluster.ts'
 import { FailureTrials } from '../e2e/failures/trials.ts'
 import { Lan, type Machine } from '../e2e/machines.ts'
@@ -15,7 +15,7 @@ import {
   progressBoundMs,
   type ProgressVerdict,
   watchProgress,
-} from '../../faults/progress/progress-oracle.ts'
+} from '../../lib/faults/progress/progress-oracle.ts'
 import { end, requirePrograms, start, until } from '../../harness/real/children.ts'
 import { upstreamLeaderFlags } from '../processes/upstream-plane.ts'
 import { Workload } from './cluster/workload.ts'

@@ -1,9 +1,9 @@
 /** What the record of elections costs a store, and how long the report of a large history takes to open. */
 import { mkdtempSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { launchPage } from '../../dashboard/testing/chromium.ts'
-import { cpuStacks, weightOf } from '../../platform/node/profiling/stacks.ts'
-import { keep, type RegisterOperation } from '../../exports/testing.ts'
+import { launchPage } from '../../cluster/dashboard/testing/chromium.ts'
+import { cpuStacks, weightOf } from '../../lib/platform/node/profiling/stacks.ts'
+import { keep, type RegisterOperation } from '../../cli/exports/testing.ts'
 import { printHeading, printRow, withCleanup } from './driver.ts'
 import { spread } from './statistics.ts'
 import { closedLoop } from './store/closed-loop.ts'

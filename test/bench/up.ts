@@ -1,7 +1,7 @@
 /** `npm run bench -- up`: restarts, pod starts, elections under load and memory of one cluster, as JSON. */
 import { writeFileSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
-import { configMaps } from '../../api/core/config-map.ts'
+import { configMaps } from '../../lib/api/core/config-map.ts'
 import type { E2eCluster } from '../e2e/cluster.ts'
 import type { User } from '../e2e/user.ts'
 import { withCluster } from './driver.ts'

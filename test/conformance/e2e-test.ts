@@ -1,6 +1,6 @@
 /** Runs Kubernetes' `e2e.test` binary, and reads Ginkgo's JSON reports. */
-import type { Platform } from '../../platform/platform.ts'
-import { ProcessError } from '../../platform/processes.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
+import { ProcessError } from '../../lib/platform/processes.ts'
 import type { Result, Verdict } from './results.ts'
 
 export interface E2eTest {

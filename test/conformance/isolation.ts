@@ -6,7 +6,7 @@
 import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { kill } from 'node:process'
-import type { Files } from '../../platform/files.ts'
+import type { Files } from '../../lib/platform/files.ts'
 
 const resolverAddress = '127.0.0.53'
 /** Where the nodes, which have namespaces of their own, reach the run's. */

@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import { createReadStream, existsSync, readFileSync } from 'node:fs'
 import { createServer } from 'node:http'
-import { trusted, valueAt } from '../../api/meta/json.ts'
+import { trusted, valueAt } from '../../lib/api/meta/json.ts'
 import { runAddress } from './isolation.ts'
 
 interface Descriptor {

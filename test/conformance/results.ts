@@ -1,5 +1,5 @@
 /** The result list: `# key: value` lines that describe the run, then one tab-separated line per test. */
-import type { Files } from '../../platform/files.ts'
+import type { Files } from '../../lib/platform/files.ts'
 
 /** `passed-alone` failed at first, and passed when it was run again with nothing else on its cluster. */
 export const verdicts = ['passed', 'passed-alone', 'skipped', 'failed'] as const

@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import t from 'tap'
-import { nightly } from '../../platform/testing/skip.ts'
+import { nightly } from '../../lib/platform/testing/skip.ts'
 import { parseResults } from './results.ts'
 
 const timeout = 300_000

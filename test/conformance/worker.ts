@@ -1,7 +1,7 @@
 /** The process inside the namespaces. Its argument is the `RunOptions` as JSON. */
 import { setMaxListeners } from 'node:events'
-import { messageOf } from '../../platform/assert.ts'
-import { createNodePlatform } from '../../platform/node/platform.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { startStubResolver } from './isolation.ts'
 import { runConformance } from './run.ts'
 

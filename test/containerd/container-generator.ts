@@ -1,6 +1,6 @@
 /** Generates pods whose containers vary in their user, groups, capabilities, privileges and mounts. */
 import fc from 'fast-check'
-import type { Container, PodSpec, SecurityContext } from '../../api/types.ts'
+import type { Container, PodSpec, SecurityContext } from '../../lib/api/types.ts'
 
 /** The `USER` of each image. Its /etc/passwd has only root and app (1000). */
 export const imageUsers = ['', 'app', '1000', 'app:staff', '1000:2000', '4242'] as const

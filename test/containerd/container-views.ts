@@ -2,8 +2,8 @@
  * Runs pods on the built-in runtime or on a private containerd, and collects what each process sees of
  * itself.
  */
-import { isPodTerminal } from '../../api/core/pod-conditions.ts'
-import type { PodSpec } from '../../api/types.ts'
+import { isPodTerminal } from '../../lib/api/core/pod-conditions.ts'
+import type { PodSpec } from '../../lib/api/types.ts'
 import {
   createCriNodeHost,
   createLinuxNodeHost,

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import t from 'tap'
-import type { PodSpec } from '../../api/types.ts'
+import type { PodSpec } from '../../lib/api/types.ts'
 import { differencesOf, portable, type View, viewsOf } from './container-views.ts'
 import type { Layers } from './generator.ts'
 import { type Tree, Unpackers } from './unpackers.ts'

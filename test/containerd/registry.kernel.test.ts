@@ -6,9 +6,9 @@ import { gzipSync } from 'node:zlib'
 import t from 'tap'
 import { type ImageStoreConfig, openImageStore } from '../../kubelet/images/index.ts'
 import { mediaTypes } from '../../kubelet/images/manifest.ts'
-import { assert } from '../../platform/assert.ts'
-import { createCa, issueCertificate } from '../../platform/node/certificates.ts'
-import { createNodePlatform } from '../../platform/node/platform.ts'
+import { assert } from '../../lib/platform/assert.ts'
+import { createCa, issueCertificate } from '../../lib/platform/node/certificates.ts'
+import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { archiveOf, writeImage } from './layer-archive.ts'
 
 const platform = createNodePlatform({ component: 'test', logLevel: 'error' })

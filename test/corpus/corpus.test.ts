@@ -1,5 +1,5 @@
 import t from 'tap'
-import { createNodePlatform } from '../../platform/node/platform.ts'
+import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { type SeedResult, runBatch } from '../../harness/sim/batch.ts'
 import { readCorpus } from './corpus.ts'
 

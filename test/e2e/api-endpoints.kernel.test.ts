@@ -1,7 +1,7 @@
 /** A client that uses the Endpoints `kubernetes` survives the loss of any apiserver. */
 import { existsSync } from 'node:fs'
 import t from 'tap'
-import { nightly, skipFile } from '../../platform/testing/skip.ts'
+import { nightly, skipFile } from '../../lib/platform/testing/skip.ts'
 import { apiSubsets, reachableFrom, startClientPod } from './api-endpoints.ts'
 import { E2eCluster, testTimeoutMs } from './cluster.ts'
 import { hasKubectl } from './user.ts'

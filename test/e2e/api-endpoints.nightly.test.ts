@@ -2,7 +2,7 @@
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import t from 'tap'
-import { skip, skipFile } from '../../platform/testing/skip.ts'
+import { skip, skipFile } from '../../lib/platform/testing/skip.ts'
 import { apiSubsets, reachableFrom, startClientPod } from './api-endpoints.ts'
 import { E2eCluster, testTimeoutMs } from './cluster.ts'
 import { buildRelease, release060 } from './earlier-release.ts'

@@ -1,6 +1,6 @@
 /** Pods that use the endpoints of the `kubernetes` Service directly, as Patroni does. They need curl. */
 import { existsSync, writeFileSync } from 'node:fs'
-import type { Endpoints } from '../../api/types.ts'
+import type { Endpoints } from '../../lib/api/types.ts'
 import { type E2eCluster, parsed } from './cluster.ts'
 import { User } from './user.ts'
 

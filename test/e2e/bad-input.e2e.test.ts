@@ -2,9 +2,9 @@
 import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import t, { type Test } from 'tap'
-import { type ApiClient, createApiClient } from '../../client/index.ts'
-import { issueCertificate } from '../../platform/node/certificates.ts'
-import { nightly } from '../../platform/testing/skip.ts'
+import { type ApiClient, createApiClient } from '../../lib/client/index.ts'
+import { issueCertificate } from '../../lib/platform/node/certificates.ts'
+import { nightly } from '../../lib/platform/testing/skip.ts'
 import { type CommandResult, E2eCluster, parsed, testTimeoutMs } from './cluster.ts'
 import { User } from './user.ts'
 

@@ -11,7 +11,7 @@ import * as k8s from '@kubernetes/client-node'
 import t, { type Test } from 'tap'
 import { WebSocket } from 'ws'
 import { E2eCluster, testTimeoutMs } from './cluster.ts'
-import { skip, skipFile } from '../../platform/testing/skip.ts'
+import { skip, skipFile } from '../../lib/platform/testing/skip.ts'
 import { hasKubectl } from './user.ts'
 
 if (!hasKubectl()) skipFile(t, 'needs kubectl')

@@ -1,6 +1,6 @@
 /** Reads clinic's reports as a user sees them, with their default filters. */
 import { pathToFileURL } from 'node:url'
-import { launchPage } from '../../dashboard/testing/chromium.ts'
+import { launchPage } from '../../cluster/dashboard/testing/chromium.ts'
 
 const rankedCount = 20
 

@@ -5,11 +5,11 @@
 import { existsSync, mkdirSync, readFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { openStoreOf } from '../../cluster/store/open-store.ts'
-import type { Problem } from '../../component/problem.ts'
-import { sleep } from '../../platform/clock.ts'
-import { createNodePlatform } from '../../platform/node/platform.ts'
-import type { Platform } from '../../platform/platform.ts'
-import type { ChildProcess } from '../../platform/processes.ts'
+import type { Problem } from '../../lib/component/problem.ts'
+import { sleep } from '../../lib/platform/clock.ts'
+import { createNodePlatform } from '../../lib/platform/node/platform.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
+import type { ChildProcess } from '../../lib/platform/processes.ts'
 import type { StoreClient } from '../../store/client/index.ts'
 
 export interface CommandResult {

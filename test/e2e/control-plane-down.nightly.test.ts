@@ -3,7 +3,7 @@
  */
 import { readFileSync } from 'node:fs'
 import t from 'tap'
-import { sleep } from '../../platform/clock.ts'
+import { sleep } from '../../lib/platform/clock.ts'
 import { E2eCluster, testTimeoutMs } from './cluster.ts'
 import { requestFromNode, runningContainers, User } from './user.ts'
 

@@ -1,9 +1,9 @@
 /** Opens the dashboard link, takes the tour, inspects pods and exports a bug report. */
 import { readFileSync } from 'node:fs'
 import t from 'tap'
-import { openPage, requireChromium } from '../../dashboard/testing/browser.ts'
+import { openPage, requireChromium } from '../../cluster/dashboard/testing/browser.ts'
 import { E2eCluster, testTimeoutMs as timeout } from './cluster.ts'
-import { skipFile } from '../../platform/testing/skip.ts'
+import { skipFile } from '../../lib/platform/testing/skip.ts'
 import { hasKubectl } from './user.ts'
 
 if (!hasKubectl()) skipFile(t, 'needs kubectl')

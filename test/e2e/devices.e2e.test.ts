@@ -1,7 +1,7 @@
 /** Runs the example in docs/guides/devices.md on a cluster of real processes. */
 import { readFileSync, writeFileSync } from 'node:fs'
 import t from 'tap'
-import { skipFile } from '../../platform/testing/skip.ts'
+import { skipFile } from '../../lib/platform/testing/skip.ts'
 import { E2eCluster, testTimeoutMs } from './cluster.ts'
 import { hasKubectl } from './user.ts'
 

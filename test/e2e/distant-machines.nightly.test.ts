@@ -1,7 +1,7 @@
 /** Three control-plane machines with 100 ms of latency and 5 % loss between them, in each direction. */
 import { existsSync } from 'node:fs'
 import t from 'tap'
-import { skip } from '../../platform/testing/skip.ts'
+import { skip } from '../../lib/platform/testing/skip.ts'
 import { testTimeoutMs } from './cluster.ts'
 import { describeWrites, endure, enduranceMs } from './endurance.ts'
 import { Lan } from './machines.ts'

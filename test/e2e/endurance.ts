@@ -1,9 +1,9 @@
 /** Writes to a cluster for ten minutes without any fault, and reports what should not have happened. */
 import { readdirSync, readFileSync } from 'node:fs'
-import { configMaps } from '../../api/core/config-map.ts'
-import { messageOf } from '../../platform/assert.ts'
-import { sleep } from '../../platform/clock.ts'
-import { fieldOf } from '../../api/meta/json.ts'
+import { configMaps } from '../../lib/api/core/config-map.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { sleep } from '../../lib/platform/clock.ts'
+import { fieldOf } from '../../lib/api/meta/json.ts'
 import type { E2eCluster } from './cluster.ts'
 import { User } from './user.ts'
 

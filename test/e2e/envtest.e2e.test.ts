@@ -9,11 +9,11 @@ import t from 'tap'
 import { definitionOf } from '../../apiserver/custom-resources/definitions.fixture.ts'
 import { largeDefinition } from '../../apiserver/custom-resources/operators.fixture.ts'
 import { readBody } from '../../apiserver/pipeline/read-body.ts'
-import { createCa, issueCertificate } from '../../platform/node/certificates.ts'
-import { createTokenKey } from '../../platform/node/token-key.ts'
-import { createNodePlatform } from '../../platform/node/platform.ts'
+import { createCa, issueCertificate } from '../../lib/platform/node/certificates.ts'
+import { createTokenKey } from '../../lib/platform/node/token-key.ts'
+import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { end } from '../../harness/real/children.ts'
-import { nightly, skip } from '../../platform/testing/skip.ts'
+import { nightly, skip } from '../../lib/platform/testing/skip.ts'
 
 const dir = mkdtempSync(`${tmpdir()}/skedia-envtest-`)
 const [etcdUrl, port] = ['http://127.0.0.1:11471', 11_472]

@@ -6,16 +6,16 @@
 import { rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import t from 'tap'
-import { defined } from '../../platform/assert.ts'
-import { sleep } from '../../platform/clock.ts'
-import { type GrpcChannel, GrpcError } from '../../platform/grpc.ts'
-import { createNodePlatform } from '../../platform/node/platform.ts'
-import { pick, type Random, seededRandom } from '../../platform/random.ts'
+import { defined } from '../../lib/platform/assert.ts'
+import { sleep } from '../../lib/platform/clock.ts'
+import { type GrpcChannel, GrpcError } from '../../lib/platform/grpc.ts'
+import { createNodePlatform } from '../../lib/platform/node/platform.ts'
+import { pick, type Random, seededRandom } from '../../lib/platform/random.ts'
 import { etcdMethods } from '../../store/etcd-protocol/methods.ts'
 import { startStoreMember } from '../../store/index.ts'
 import { StoreCluster } from '../../harness/real/store-cluster.ts'
 import { hasEtcd } from '../processes/store-tools.ts'
-import { skip } from '../../platform/testing/skip.ts'
+import { skip } from '../../lib/platform/testing/skip.ts'
 
 t.setTimeout(300_000)
 

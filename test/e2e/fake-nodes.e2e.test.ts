@@ -1,7 +1,7 @@
 /** Many simulated nodes in one process, with shared credentials and with their own. */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import t from 'tap'
-import { issueCertificate } from '../../platform/node/certificates.ts'
+import { issueCertificate } from '../../lib/platform/node/certificates.ts'
 import { E2eCluster, testTimeoutMs } from './cluster.ts'
 import { User } from './user.ts'
 

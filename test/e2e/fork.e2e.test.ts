@@ -1,8 +1,8 @@
 /** Forks the store's history twice, and follows each piece of advice that `skedia status` gives. */
 import { cpSync, renameSync, rmSync } from 'node:fs'
 import t from 'tap'
-import type { Problem } from '../../component/problem.ts'
-import { skipFile } from '../../platform/testing/skip.ts'
+import type { Problem } from '../../lib/component/problem.ts'
+import { skipFile } from '../../lib/platform/testing/skip.ts'
 import { E2eCluster, testTimeoutMs } from './cluster.ts'
 import { hasKubectl } from './user.ts'
 

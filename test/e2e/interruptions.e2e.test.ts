@@ -4,7 +4,7 @@
 import t from 'tap'
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { configMaps } from '../../api/core/config-map.ts'
+import { configMaps } from '../../lib/api/core/config-map.ts'
 import { E2eCluster, testTimeoutMs } from './cluster.ts'
 import { RealSite } from './real-site.ts'
 import { StepKiller } from './step-killer.ts'

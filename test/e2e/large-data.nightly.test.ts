@@ -7,8 +7,8 @@ import { readClusterFile } from '../../cluster/definition/cluster-file.ts'
 import { openStoreOf } from '../../cluster/store/open-store.ts'
 import { clusterIdentity } from '../../cluster/pki/identities.ts'
 import { openLoadApi } from '../../cluster/profiling/load-api.ts'
-import { defined } from '../../platform/assert.ts'
-import { skipFile } from '../../platform/testing/skip.ts'
+import { defined } from '../../lib/platform/assert.ts'
+import { skipFile } from '../../lib/platform/testing/skip.ts'
 import { E2eCluster, testTimeoutMs } from './cluster.ts'
 
 if (spawnSync('etcdctl', ['version']).error) skipFile(t, 'needs etcdctl')

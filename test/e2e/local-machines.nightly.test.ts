@@ -1,7 +1,7 @@
 /** Every operation on local machines. The steps share a cluster, so the first failure ends the run. */
 import t, { type Test } from 'tap'
-import { serviceAccounts } from '../../api/core/service-account.ts'
-import { startCluster } from '../../exports/index.ts'
+import { serviceAccounts } from '../../lib/api/core/service-account.ts'
+import { startCluster } from '../../cli/exports/index.ts'
 import { E2eCluster, testTimeoutMs as timeout } from './cluster.ts'
 import { controlPlaneLayout, loseEachMachine, tolerantLayout } from './local-machines.ts'
 

@@ -4,7 +4,7 @@ import { connect } from 'node:net'
 import type { Test } from 'tap'
 import { processNamed, readClusterFile } from '../../cluster/definition/cluster-file.ts'
 import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
-import { defined } from '../../platform/assert.ts'
+import { defined } from '../../lib/platform/assert.ts'
 import { type E2eCluster, parsed, testTimeoutMs } from './cluster.ts'
 import { FailureTrials } from './failures/trials.ts'
 

@@ -6,10 +6,10 @@ import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_pr
 import { createHash } from 'node:crypto'
 import { existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs'
 import { dirname } from 'node:path'
-import { pods } from '../../api/core/pod.ts'
-import { services } from '../../api/core/service.ts'
+import { pods } from '../../lib/api/core/pod.ts'
+import { services } from '../../lib/api/core/service.ts'
 import { clusterPaths, type MachineRole } from '../../cluster/definition/cluster-file.ts'
-import type { Trace } from '../../trace/trace.ts'
+import type { Trace } from '../../lib/trace/trace.ts'
 import { type CommandResult, E2eCluster } from './cluster.ts'
 import { User } from './user.ts'
 

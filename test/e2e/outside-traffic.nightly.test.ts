@@ -1,8 +1,8 @@
 /** Machines that are created from one configuration file serve outside traffic while one of them is lost. */
 import { writeFileSync } from 'node:fs'
 import t from 'tap'
-import { fetchText } from '../../platform/http-text.ts'
-import { skipFile } from '../../platform/testing/skip.ts'
+import { fetchText } from '../../lib/platform/http-text.ts'
+import { skipFile } from '../../lib/platform/testing/skip.ts'
 import { testTimeoutMs } from './cluster.ts'
 import { Lan, type Machine } from './machines.ts'
 

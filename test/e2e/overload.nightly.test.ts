@@ -1,6 +1,6 @@
 /** Needs two otherwise idle cores. */
 import t, { type Test } from 'tap'
-import { sleep } from '../../platform/clock.ts'
+import { sleep } from '../../lib/platform/clock.ts'
 import { Workload } from '../bench/cluster/workload.ts'
 import { memoryOf } from '../bench/memory.ts'
 import { E2eCluster } from './cluster.ts'

@@ -4,12 +4,12 @@
  */
 import { tmpdir } from 'node:os'
 import t from 'tap'
-import { sleep } from '../../platform/clock.ts'
-import { createNodePlatform } from '../../platform/node/platform.ts'
+import { sleep } from '../../lib/platform/clock.ts'
+import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { StoreCluster } from '../../harness/real/store-cluster.ts'
 import { findKubeApiserver, KubeApiserver } from './kube-apiserver.ts'
 import { hasKubectl } from './user.ts'
-import { skip } from '../../platform/testing/skip.ts'
+import { skip } from '../../lib/platform/testing/skip.ts'
 
 t.setTimeout(600_000)
 

@@ -1,7 +1,7 @@
 /** Real clusters as the operator of `operator/advice.ts` reaches them: through the `skedia` command alone. */
-import type { Fix } from '../../component/cli-error.ts'
+import type { Fix } from '../../lib/component/cli-error.ts'
 import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
-import { actions } from '../../faults/actions.ts'
+import { actions } from '../../lib/faults/actions.ts'
 import { type CommandReply, type Site, tendOnce } from '../../harness/workloads/life/advice.ts'
 import { type CommandResult, type E2eCluster, parsed } from './cluster.ts'
 

@@ -1,9 +1,9 @@
 /** A cluster that runs an earlier release's own code is upgraded under writes. */
 import t, { type Test } from 'tap'
-import { termRecordOf } from '../../api/coordination/leader-term.ts'
-import { leases } from '../../api/coordination/lease.ts'
-import { pods } from '../../api/core/pod.ts'
-import { nightly, skip } from '../../platform/testing/skip.ts'
+import { termRecordOf } from '../../lib/api/coordination/leader-term.ts'
+import { leases } from '../../lib/api/coordination/lease.ts'
+import { pods } from '../../lib/api/core/pod.ts'
+import { nightly, skip } from '../../lib/platform/testing/skip.ts'
 import { testTimeoutMs } from './cluster.ts'
 import { buildRelease, release040, release070 } from './earlier-release.ts'
 import { Lan, serveFrom } from './machines.ts'

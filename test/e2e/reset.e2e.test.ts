@@ -1,8 +1,8 @@
 /** `skedia reset` with the wrong file. */
 import { readdirSync, rmSync, writeFileSync } from 'node:fs'
 import t from 'tap'
-import { startCluster } from '../../exports/index.ts'
-import { skipFile } from '../../platform/testing/skip.ts'
+import { startCluster } from '../../cli/exports/index.ts'
+import { skipFile } from '../../lib/platform/testing/skip.ts'
 import { E2eCluster, testTimeoutMs } from './cluster.ts'
 import { hasKubectl } from './user.ts'
 

@@ -2,7 +2,7 @@
 import t from 'tap'
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { nightly, skipFile } from '../../platform/testing/skip.ts'
+import { nightly, skipFile } from '../../lib/platform/testing/skip.ts'
 import { E2eCluster, testTimeoutMs } from './cluster.ts'
 import { RealSite } from './real-site.ts'
 import { StepKiller } from './step-killer.ts'

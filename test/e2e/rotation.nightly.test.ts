@@ -1,13 +1,13 @@
 /** The keys of three control-plane machines and a worker are replaced under load. Needs root and curl. */
 import { cpSync, readFileSync } from 'node:fs'
 import t from 'tap'
-import { pods } from '../../api/core/pod.ts'
-import { secrets } from '../../api/core/secret.ts'
-import { createApiClient } from '../../client/index.ts'
+import { pods } from '../../lib/api/core/pod.ts'
+import { secrets } from '../../lib/api/core/secret.ts'
+import { createApiClient } from '../../lib/client/index.ts'
 import { portOf, readClusterFile } from '../../cluster/definition/cluster-file.ts'
 import { renewingIdentity } from '../../cluster/pki/identities.ts'
-import { defined } from '../../platform/assert.ts'
-import { readText } from '../../platform/http-text.ts'
+import { defined } from '../../lib/platform/assert.ts'
+import { readText } from '../../lib/platform/http-text.ts'
 import { Lan } from './machines.ts'
 import { WriteLoad } from './write-load.ts'
 

@@ -3,7 +3,7 @@
  * records it. It works by a preloaded script, so Skedia has no test hook for it.
  */
 import { existsSync, rmSync, writeFileSync } from 'node:fs'
-import { ProcessError } from '../../platform/processes.ts'
+import { ProcessError } from '../../lib/platform/processes.ts'
 
 const script = `const fs = require('node:fs'), rename = fs.renameSync, armed = __dirname + '/armed'
 fs.renameSync = (from, to) => {

@@ -2,13 +2,13 @@ import { generateKeyPairSync } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import t from 'tap'
-import { sleep } from '../../platform/clock.ts'
-import { createNodePlatform } from '../../platform/node/platform.ts'
+import { sleep } from '../../lib/platform/clock.ts'
+import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import * as auth from '../../store/etcd-protocol/auth.ts'
 import * as kv from '../../store/etcd-protocol/kv.ts'
 import { StoreCluster } from '../../harness/real/store-cluster.ts'
 import { etcdctl, hasEtcd, untilCapable } from '../processes/store-tools.ts'
-import { skip } from '../../platform/testing/skip.ts'
+import { skip } from '../../lib/platform/testing/skip.ts'
 
 t.setTimeout(300_000)
 

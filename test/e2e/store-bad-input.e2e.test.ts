@@ -10,12 +10,12 @@ import { type ClientHttp2Session, connect as connectHttp2 } from 'node:http2'
 import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import t from 'tap'
-import type { Address } from '../../platform/network.ts'
-import { createNodePlatform } from '../../platform/node/platform.ts'
+import type { Address } from '../../lib/platform/network.ts'
+import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { createEtcdClient, type StoreClient } from '../../store/client/index.ts'
 import { until } from '../../harness/real/children.ts'
 import { StoreCluster } from '../../harness/real/store-cluster.ts'
-import { skip } from '../../platform/testing/skip.ts'
+import { skip } from '../../lib/platform/testing/skip.ts'
 
 t.setTimeout(300_000)
 

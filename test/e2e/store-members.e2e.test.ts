@@ -5,7 +5,7 @@
 import { execFile } from 'node:child_process'
 import { tmpdir } from 'node:os'
 import t from 'tap'
-import { createNodePlatform } from '../../platform/node/platform.ts'
+import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { createStoreClient } from '../../store/client/index.ts'
 import { until } from '../../harness/real/children.ts'
 import { StoreCluster } from '../../harness/real/store-cluster.ts'

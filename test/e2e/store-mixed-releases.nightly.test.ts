@@ -2,10 +2,10 @@
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import t from 'tap'
-import { sleep } from '../../platform/clock.ts'
-import { createNodePlatform } from '../../platform/node/platform.ts'
-import type { ChildProcess } from '../../platform/processes.ts'
-import { skip } from '../../platform/testing/skip.ts'
+import { sleep } from '../../lib/platform/clock.ts'
+import { createNodePlatform } from '../../lib/platform/node/platform.ts'
+import type { ChildProcess } from '../../lib/platform/processes.ts'
+import { skip } from '../../lib/platform/testing/skip.ts'
 import {
   buildRelease,
   release010,

@@ -1,9 +1,9 @@
 import { tmpdir } from 'node:os'
 import t from 'tap'
-import { createNodePlatform } from '../../platform/node/platform.ts'
+import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { StoreCluster } from '../../harness/real/store-cluster.ts'
 import { etcdctl, etcdutl, hasEtcd, keysAt, skedia, untilCapable } from '../processes/store-tools.ts'
-import { skip } from '../../platform/testing/skip.ts'
+import { skip } from '../../lib/platform/testing/skip.ts'
 
 t.setTimeout(300_000)
 

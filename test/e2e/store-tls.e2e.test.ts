@@ -1,13 +1,13 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import t from 'tap'
-import { sleep } from '../../platform/clock.ts'
-import type { TlsIdentity } from '../../platform/network.ts'
-import { createCa, issueCertificate } from '../../platform/node/certificates.ts'
-import { createNodePlatform } from '../../platform/node/platform.ts'
+import { sleep } from '../../lib/platform/clock.ts'
+import type { TlsIdentity } from '../../lib/platform/network.ts'
+import { createCa, issueCertificate } from '../../lib/platform/node/certificates.ts'
+import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { StoreCluster } from '../../harness/real/store-cluster.ts'
 import { etcdctl, hasEtcd, skedia } from '../processes/store-tools.ts'
-import { skip } from '../../platform/testing/skip.ts'
+import { skip } from '../../lib/platform/testing/skip.ts'
 
 t.setTimeout(120_000)
 

@@ -6,8 +6,8 @@ import { execFileSync } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import t from 'tap'
-import { sleep } from '../../platform/clock.ts'
-import { createNodePlatform } from '../../platform/node/platform.ts'
+import { sleep } from '../../lib/platform/clock.ts'
+import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 
 t.setTimeout(120_000)
 

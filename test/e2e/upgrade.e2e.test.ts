@@ -7,7 +7,7 @@ import { execFileSync } from 'node:child_process'
 import { mkdirSync } from 'node:fs'
 import t from 'tap'
 import { E2eCluster, testTimeoutMs } from './cluster.ts'
-import { skipFile } from '../../platform/testing/skip.ts'
+import { skipFile } from '../../lib/platform/testing/skip.ts'
 import { hasKubectl } from './user.ts'
 
 if (!hasKubectl()) skipFile(t, 'needs kubectl')

@@ -1,12 +1,12 @@
 /** User actions on a cluster, through kubectl if it is installed and Skedia's own client otherwise. */
 import { existsSync, readFileSync } from 'node:fs'
-import { deployments } from '../../api/apps/deployment.ts'
-import { nodes } from '../../api/core/node.ts'
-import { pods } from '../../api/core/pod.ts'
-import { isPodReady } from '../../api/core/pod-conditions.ts'
-import { services } from '../../api/core/service.ts'
-import type { Deployment, Pod } from '../../api/types.ts'
-import { type ApiClient, createApiClient } from '../../client/index.ts'
+import { deployments } from '../../lib/api/apps/deployment.ts'
+import { nodes } from '../../lib/api/core/node.ts'
+import { pods } from '../../lib/api/core/pod.ts'
+import { isPodReady } from '../../lib/api/core/pod-conditions.ts'
+import { services } from '../../lib/api/core/service.ts'
+import type { Deployment, Pod } from '../../lib/api/types.ts'
+import { type ApiClient, createApiClient } from '../../lib/client/index.ts'
 import type { E2eCluster } from './cluster.ts'
 
 const rolloutTimeoutMs = 60_000

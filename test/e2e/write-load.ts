@@ -1,6 +1,6 @@
 /** Creates ConfigMaps continuously, and records which writes were acknowledged and when. */
-import { configMaps } from '../../api/core/config-map.ts'
-import type { ApiClient } from '../../client/index.ts'
+import { configMaps } from '../../lib/api/core/config-map.ts'
+import type { ApiClient } from '../../lib/client/index.ts'
 
 const intervalMs = 100
 const inFlightMax = 50

@@ -1,6 +1,6 @@
 /** Lives with the events that depend most on the real kernel, and commands in the wrong order. */
 import t from 'tap'
-import { nightly } from '../../platform/testing/skip.ts'
+import { nightly } from '../../lib/platform/testing/skip.ts'
 import { podTarget } from '../../harness/workloads/life/pod-claims.ts'
 import { liveThrough } from './live.ts'
 

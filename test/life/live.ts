@@ -1,8 +1,8 @@
 /** Runs a cluster's life on real processes, as a test. */
 import type { Test } from 'tap'
-import type { Fault } from '../../faults/fault.ts'
-import { messageOf } from '../../platform/assert.ts'
-import { seededRandom } from '../../platform/random.ts'
+import type { Fault } from '../../lib/faults/fault.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { seededRandom } from '../../lib/platform/random.ts'
 import { roundsOf } from '../../harness/workloads/life/events.ts'
 import { Life } from '../../harness/workloads/life/life.ts'
 import { RealLifeMachine } from './machine.ts'

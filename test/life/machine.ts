@@ -1,5 +1,5 @@
 /** A machine with real processes, containers and system calls. */
-import { type ApiClient, createApiClient } from '../../client/index.ts'
+import { type ApiClient, createApiClient } from '../../lib/client/index.ts'
 import {
   type ClusterFile,
   portOf,
@@ -9,11 +9,11 @@ import {
 import { defaultBasePort } from '../../cluster/host/ports.ts'
 import { clusterIdentity } from '../../cluster/pki/identities.ts'
 import { readState } from '../../kubelet/state-files.ts'
-import type { TlsIdentity } from '../../platform/network.ts'
-import { withTunnel } from '../../platform/node/network/tunnel.ts'
-import { createNodePlatform } from '../../platform/node/platform.ts'
-import type { Platform } from '../../platform/platform.ts'
-import { ProcessError } from '../../platform/processes.ts'
+import type { TlsIdentity } from '../../lib/platform/network.ts'
+import { withTunnel } from '../../lib/platform/node/network/tunnel.ts'
+import { createNodePlatform } from '../../lib/platform/node/platform.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
+import { ProcessError } from '../../lib/platform/processes.ts'
 import { machineFlagsOf, outcomeOf } from '../e2e/real-site.ts'
 import type { CommandReply } from '../../harness/workloads/life/advice.ts'
 import {

@@ -3,10 +3,10 @@
  * and a wall clock of its own. It has no route to the outside. Needs root.
  */
 import { mkdtempSync, writeFileSync } from 'node:fs'
-import { defined } from '../../platform/assert.ts'
-import { sleep } from '../../platform/clock.ts'
-import type { Platform } from '../../platform/platform.ts'
-import type { ChildProcess, ProcessResult } from '../../platform/processes.ts'
+import { defined } from '../../lib/platform/assert.ts'
+import { sleep } from '../../lib/platform/clock.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
+import type { ChildProcess, ProcessResult } from '../../lib/platform/processes.ts'
 import { diskDirectory, registryDirectory, userDirectory } from '../../harness/workloads/life/machine.ts'
 
 /** Process 1. It first reads its pid from the host's /proc. */

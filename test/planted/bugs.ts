@@ -24,7 +24,7 @@ function layersOf({ file }: Patch): readonly string[] {
   if (file.startsWith('raft/')) return ['raft']
   if (file.startsWith('store/')) return ['machine', 'store']
   if (file.startsWith('apiserver/leadership/')) return ['components']
-  if (file.startsWith('client/leadership/')) return ['controllers', 'components']
+  if (file.startsWith('lib/client/leadership/')) return ['controllers', 'components']
   if (file.startsWith('apiserver/')) return ['api']
-  return file.startsWith('client/') ? ['api', 'controllers'] : ['controllers']
+  return file.startsWith('lib/client/') ? ['api', 'controllers'] : ['controllers']
 }

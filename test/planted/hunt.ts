@@ -1,8 +1,8 @@
 /** Plants one bug and runs consecutive seeds until one fails or the time runs out. */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { createNodePlatform } from '../../platform/node/platform.ts'
-import { quoted } from '../../platform/shell-words.ts'
+import { createNodePlatform } from '../../lib/platform/node/platform.ts'
+import { quoted } from '../../lib/platform/shell-words.ts'
 import { writeRun } from '../../harness/report/run-directory.ts'
 import { type Batch, type SeedResult, runBatch } from '../../harness/sim/batch.ts'
 import { type Bug, buildMutant } from '../../harness/sim/patch.ts'

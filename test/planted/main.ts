@@ -2,8 +2,8 @@
  * Mutation testing. Exit codes: 0 all bugs caught, 1 a bug survived or a patch no longer applies, 64 usage.
  */
 import { parseArgs } from 'node:util'
-import { messageOf } from '../../platform/assert.ts'
-import { createNodePlatform } from '../../platform/node/platform.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { addToCorpus } from '../corpus/corpus.ts'
 import { bugs } from './bugs.ts'
 import { hunt } from './hunt.ts'

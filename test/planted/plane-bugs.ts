@@ -22,7 +22,7 @@ export const planeBugs: readonly Patch[] = [
   },
   {
     name: 'a-resumed-watch-repeats-an-event',
-    file: 'client/reflector.ts',
+    file: 'lib/client/reflector.ts',
     find: 'resourceVersion: from,',
     replace: 'resourceVersion: String(Math.max(1, Number(from) - 1)),',
   },
@@ -34,7 +34,7 @@ export const planeBugs: readonly Patch[] = [
   },
   {
     name: 'a-reflector-continues-after-410',
-    file: 'client/reflector.ts',
+    file: 'lib/client/reflector.ts',
     find: 'if (isGone(error)) resourceVersion = undefined',
     replace: "if (isGone(error)) resourceVersion = '0'",
   },
@@ -53,7 +53,7 @@ export const planeBugs: readonly Patch[] = [
   },
   {
     name: 'a-leader-ignores-its-lease-expiry',
-    file: 'client/leadership/leader-election.ts',
+    file: 'lib/client/leadership/leader-election.ts',
     find: 'role.expiresMs - clock.monotonicMs()',
     replace: 'role.expiresMs + 9 * this.#config.renewDeadlineMs - clock.monotonicMs()',
   },

@@ -107,7 +107,7 @@ export const raceBugs: readonly Patch[] = [
   },
   {
     name: 'a-new-leader-trusts-its-warm-caches',
-    file: 'client/leadership/replica.ts',
+    file: 'lib/client/leadership/replica.ts',
     find: 'this.informers.catchUp()',
     replace: '',
   },

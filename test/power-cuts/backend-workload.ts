@@ -4,9 +4,9 @@
  * each later one survives completely or not at all.
  */
 import { promisify } from 'node:util'
-import { sleep } from '../../platform/clock.ts'
-import { createNodeClock } from '../../platform/node/clock.ts'
-import { pick, seededRandom } from '../../platform/random.ts'
+import { sleep } from '../../lib/platform/clock.ts'
+import { createNodeClock } from '../../lib/platform/node/clock.ts'
+import { pick, seededRandom } from '../../lib/platform/random.ts'
 import type { Backend, BackendWrite } from '../../store/backend/backend.ts'
 import { createLevelHost } from '../../store/backend/level/level-backend.ts'
 import { fromKeyText, toKeyText } from '../../store/mvcc/key.ts'

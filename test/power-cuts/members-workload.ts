@@ -3,12 +3,12 @@
  * through checkpoints, recycled segments, compactions and a restart, which in a cluster needs a snapshot.
  */
 import { readdirSync } from 'node:fs'
-import { assert, defined, messageOf } from '../../platform/assert.ts'
-import { sleep } from '../../platform/clock.ts'
-import { deferred } from '../../platform/deferred.ts'
-import { createNodePlatform } from '../../platform/node/platform.ts'
-import type { Platform } from '../../platform/platform.ts'
-import { seededRandom } from '../../platform/random.ts'
+import { assert, defined, messageOf } from '../../lib/platform/assert.ts'
+import { sleep } from '../../lib/platform/clock.ts'
+import { deferred } from '../../lib/platform/deferred.ts'
+import { createNodePlatform } from '../../lib/platform/node/platform.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
+import { seededRandom } from '../../lib/platform/random.ts'
 import { createStoreClient, type StoreClient } from '../../store/client/index.ts'
 import { type StoreMember, startStoreMember } from '../../store/index.ts'
 import { fromKeyText, toKeyText } from '../../store/mvcc/key.ts'

@@ -11,8 +11,8 @@
  */
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { basename, dirname } from 'node:path'
-import { assert, defined, unreachable } from '../../platform/assert.ts'
-import type { Random } from '../../platform/random.ts'
+import { assert, defined, unreachable } from '../../lib/platform/assert.ts'
+import type { Random } from '../../lib/platform/random.ts'
 import type { FileEvent } from './trace.ts'
 
 const sectorBytes = 512

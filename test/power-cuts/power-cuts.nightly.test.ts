@@ -1,5 +1,5 @@
 import t from 'tap'
-import { skipFile } from '../../platform/testing/skip.ts'
+import { skipFile } from '../../lib/platform/testing/skip.ts'
 import { canTrace, PowerCuts } from './power-cuts.ts'
 
 const timeout = 3_000_000

@@ -1,6 +1,6 @@
 /** The traced process. Arguments: the workload's name, its directory and its seed. */
 import { writeSync } from 'node:fs'
-import { defined } from '../../platform/assert.ts'
+import { defined } from '../../lib/platform/assert.ts'
 import { workloads } from './workloads.ts'
 
 const [name, directory = '', seed = ''] = process.argv.slice(2)

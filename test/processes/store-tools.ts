@@ -1,8 +1,8 @@
 /** Runs etcdctl, etcdutl and the `skedia` command for a test of the store. */
 import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
-import type { Address } from '../../platform/network.ts'
-import type { Platform } from '../../platform/platform.ts'
+import type { Address } from '../../lib/platform/network.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 import { until } from '../../harness/real/children.ts'
 
 const commandTimeoutMs = 60_000

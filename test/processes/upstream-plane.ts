@@ -1,9 +1,9 @@
 /** Kubernetes' own control plane on loopback: etcd, apiservers, and on request the other two programs. */
 import type { ChildProcess } from 'node:child_process'
 import { dirname } from 'node:path'
-import { defined } from '../../platform/assert.ts'
-import { issueCertificate } from '../../platform/node/certificates.ts'
-import type { Platform } from '../../platform/platform.ts'
+import { defined } from '../../lib/platform/assert.ts'
+import { issueCertificate } from '../../lib/platform/node/certificates.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 import { createServerKeys, KubeApiserver, type ServerKeys } from '../e2e/kube-apiserver.ts'
 import { end, pidOf, requirePrograms, start, until } from '../../harness/real/children.ts'
 import { StoreCluster } from '../../harness/real/store-cluster.ts'

@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
-import { messageOf } from '../../platform/assert.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
 import { type Check, checks, type CheckResult } from './checks.ts'
 
 const usage = `Usage: npm run spec -- --tla2tools FILE [options] [PATTERN…]

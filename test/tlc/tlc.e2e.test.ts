@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import t from 'tap'
-import { skipFile } from '../../platform/testing/skip.ts'
+import { skipFile } from '../../lib/platform/testing/skip.ts'
 
 const jar = process.env['SKEDIA_TLA2TOOLS']
 

@@ -5,10 +5,10 @@
 import { tmpdir } from 'node:os'
 import { resolve } from 'node:path'
 import t from 'tap'
-import { createNodePlatform } from '../../platform/node/platform.ts'
+import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { findKubeApiserver, KubeApiserver } from '../e2e/kube-apiserver.ts'
 import { StoreCluster } from '../../harness/real/store-cluster.ts'
-import { skip } from '../../platform/testing/skip.ts'
+import { skip } from '../../lib/platform/testing/skip.ts'
 
 const upstream = findKubeApiserver()
 const dir = `${tmpdir()}/skedia-encryption`

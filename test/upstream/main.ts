@@ -1,8 +1,8 @@
 /** Records what Kubernetes does, or searches for differences from it. See `README.md`. */
 import { writeFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'
-import { isKubernetesVersion, type KubernetesVersion, latestVersion } from '../../api/features.ts'
-import { stringifyJson } from '../../api/meta/json-text.ts'
+import { isKubernetesVersion, type KubernetesVersion, latestVersion } from '../../lib/api/features.ts'
+import { stringifyJson } from '../../lib/api/meta/json-text.ts'
 import { generateScenarios } from './cluster/generator.ts'
 import { findDifferences, formatFinding, record, shrink } from './cluster/search.ts'
 import { readScenarios, topics, transcriptPath } from './cluster/topics.ts'

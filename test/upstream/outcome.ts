@@ -3,7 +3,7 @@
  * error names the varied field. For an accepted object, it has the warnings and the fields that the server
  * set or dropped.
  */
-import { fieldOf, isArray, valueAt } from '../../api/meta/json.ts'
+import { fieldOf, isArray, valueAt } from '../../lib/api/meta/json.ts'
 import type { Trial } from './trials.ts'
 
 /** The suffix for a rejection that names the varied field. */

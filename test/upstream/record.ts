@@ -1,6 +1,6 @@
 /** Records `test/upstream/outcomes/` from a real kube-apiserver. See `test/upstream/README.md`. */
 import { writeFileSync } from 'node:fs'
-import { type KubernetesVersion, oldestVersion } from '../../api/features.ts'
+import { type KubernetesVersion, oldestVersion } from '../../lib/api/features.ts'
 import { formatOutcomes } from './outcome-file.ts'
 import { outcomeOf } from './outcome.ts'
 import { requestOutcomes } from './requests.ts'

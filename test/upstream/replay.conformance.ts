@@ -3,7 +3,7 @@
  */
 import { readFileSync } from 'node:fs'
 import type { Test } from 'tap'
-import type { Features } from '../../api/features.ts'
+import type { Features } from '../../lib/api/features.ts'
 import { parseOutcomes } from './outcome-file.ts'
 import { atField, outcomeOf } from './outcome.ts'
 import { requestOutcomes } from './requests.ts'

@@ -3,7 +3,7 @@
  */
 import { readFileSync } from 'node:fs'
 import { parse } from 'yaml'
-import { canonicalJson, fieldOf, isArray, trusted } from '../../api/meta/json.ts'
+import { canonicalJson, fieldOf, isArray, trusted } from '../../lib/api/meta/json.ts'
 import type { Reply, Send } from './trials.ts'
 
 interface Step {

@@ -4,19 +4,19 @@
  */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import t from 'tap'
-import { nodes } from '../../api/core/node.ts'
-import { pods } from '../../api/core/pod.ts'
-import { services } from '../../api/core/service.ts'
-import { serviceAccounts } from '../../api/core/service-account.ts'
-import type { Node, Pod, PodSpec } from '../../api/types.ts'
-import { seededRandom } from '../../platform/random.ts'
+import { nodes } from '../../lib/api/core/node.ts'
+import { pods } from '../../lib/api/core/pod.ts'
+import { services } from '../../lib/api/core/service.ts'
+import { serviceAccounts } from '../../lib/api/core/service-account.ts'
+import type { Node, Pod, PodSpec } from '../../lib/api/types.ts'
+import { seededRandom } from '../../lib/platform/random.ts'
 import { decideAgain, type Explanation, readSchedulerConfiguration } from '../../scheduler/index.ts'
 import { nodeOf, podOf } from '../../scheduler/testing/objects.ts'
 import { E2eCluster } from '../e2e/cluster.ts'
 import { findKubeApiserver } from '../e2e/kube-apiserver.ts'
 import { User } from '../e2e/user.ts'
 import { end, start } from '../../harness/real/children.ts'
-import { skip } from '../../platform/testing/skip.ts'
+import { skip } from '../../lib/platform/testing/skip.ts'
 
 const binary = findKubeApiserver()?.replace(/kube-apiserver$/, 'kube-scheduler')
 const timeout = 900_000

@@ -1,11 +1,16 @@
 /** The two servers that are compared: Skedia's apiserver in virtual time, and a real kube-apiserver. */
 import { tmpdir } from 'node:os'
-import { type Features, type KubernetesVersion, latestVersion, resolveFeatures } from '../../api/features.ts'
+import {
+  type Features,
+  type KubernetesVersion,
+  latestVersion,
+  resolveFeatures,
+} from '../../lib/api/features.ts'
 import { ServerWorld } from '../../apiserver/server.fixture.ts'
-import { sleep } from '../../platform/clock.ts'
-import type { HttpHandler, Listener } from '../../platform/network.ts'
-import { createSelfSigned } from '../../platform/node/certificates.ts'
-import { createNodePlatform } from '../../platform/node/platform.ts'
+import { sleep } from '../../lib/platform/clock.ts'
+import type { HttpHandler, Listener } from '../../lib/platform/network.ts'
+import { createSelfSigned } from '../../lib/platform/node/certificates.ts'
+import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { findKubeApiserver } from '../e2e/kube-apiserver.ts'
 import { hasEtcd } from '../processes/store-tools.ts'
 import { UpstreamPlane } from '../processes/upstream-plane.ts'

@@ -1,9 +1,9 @@
 /** Loads the test objects from `objects/*.yaml`. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { parse } from 'yaml'
-import { type KubernetesVersion, latestVersion, oldestVersion } from '../../api/features.ts'
-import type { KubeObject } from '../../api/kind.ts'
-import { trusted } from '../../api/meta/json.ts'
+import { type KubernetesVersion, latestVersion, oldestVersion } from '../../lib/api/features.ts'
+import type { KubeObject } from '../../lib/api/kind.ts'
+import { trusted } from '../../lib/api/meta/json.ts'
 import { parseOutcomes } from './outcome-file.ts'
 
 /** A valid object and the variations to try. Paths are dotted: `spec.containers.0.name`. */

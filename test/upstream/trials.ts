@@ -1,8 +1,8 @@
 /** Sends every variation of a subject to an API server as a dry-run create, update or status update. */
-import { catalog, prereleaseKinds } from '../../api/catalog.ts'
-import type { Kind, KubeObject } from '../../api/kind.ts'
-import { fieldOf, withValueAt } from '../../api/meta/json.ts'
-import { apiVersionOf } from '../../api/meta/owner.ts'
+import { catalog, prereleaseKinds } from '../../lib/api/catalog.ts'
+import type { Kind, KubeObject } from '../../lib/api/kind.ts'
+import { fieldOf, withValueAt } from '../../lib/api/meta/json.ts'
+import { apiVersionOf } from '../../lib/api/meta/owner.ts'
 import type { Subject } from './subjects.ts'
 import { type Variation, variationsOf, varied } from './variations.ts'
 

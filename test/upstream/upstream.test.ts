@@ -1,9 +1,9 @@
 /** Compares the latest release with responses recorded from kube-apiserver. */
 import t from 'tap'
-import { servedKinds } from '../../api/catalog.ts'
-import { latestVersion } from '../../api/features.ts'
-import { withValueAt } from '../../api/meta/json.ts'
-import { apiVersionOf } from '../../api/meta/owner.ts'
+import { servedKinds } from '../../lib/api/catalog.ts'
+import { latestVersion } from '../../lib/api/features.ts'
+import { withValueAt } from '../../lib/api/meta/json.ts'
+import { apiVersionOf } from '../../lib/api/meta/owner.ts'
 import { replayConformance } from './replay.conformance.ts'
 import { featuresOf, runtimeConfig, startSkedia } from './servers.ts'
 import { subjectsOf, topics } from './subjects.ts'

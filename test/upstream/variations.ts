@@ -1,5 +1,5 @@
 /** Generates variations of a valid object, each differing in one field. */
-import { deepEqual, fieldOf, isArray, isObject, withValueAt } from '../../api/meta/json.ts'
+import { deepEqual, fieldOf, isArray, isObject, withValueAt } from '../../lib/api/meta/json.ts'
 import type { Subject } from './subjects.ts'
 
 export interface Variation {

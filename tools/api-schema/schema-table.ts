@@ -1,6 +1,6 @@
 /**
  * Builds the compact table of all served types that drives decoding, patches, apply, protobuf and OpenAPI.
- * `api/meta/schema.ts` documents its format.
+ * `lib/api/meta/schema.ts` documents its format.
  *
  * Upstream's files do not say which Go fields are pointers, that is, whether zero or '' means "absent". The
  * lists below supply that; check them against `types.go` when a field is added.
@@ -263,7 +263,7 @@ function render(
 
 export function renderTable(table: Table): string {
   return (
-    `/** The table as JSON text, read by api/meta/schema.ts on first use. */\n` +
+    `/** The table as JSON text, read by lib/api/meta/schema.ts on first use. */\n` +
     `export const schemaText =\n  ${JSON.stringify(JSON.stringify(table)).replaceAll("'", "\\'").replaceAll('\\"', '"').replace(/^"|"$/g, "'")}\n`
   )
 }

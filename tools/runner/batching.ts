@@ -1,5 +1,6 @@
 /** Combines unit test files into jobs that share a process. `batch.ts` runs each of them. */
 import { readFileSync } from 'node:fs'
+import { moduleOf } from '../sources.ts'
 import type { Job } from './jobs.ts'
 
 /** Batches do not depend on the machine or on timing, so that a failure can be repeated. */
@@ -20,7 +21,7 @@ export function batched(jobs: readonly Job[]): readonly Job[] {
   const groups: Job[][] = []
   const open = new Map<string, Job[]>()
   for (const job of jobs) {
-    const key = job.step === 'unit' && canShare(job) ? job.name.slice(0, job.name.indexOf('/')) : job.name
+    const key = job.step === 'unit' && canShare(job) ? moduleOf(job.name) : job.name
     const group = open.get(key) ?? []
     if (group.push(job) === 1) groups.push(group)
     if (group.length < filesMax) open.set(key, group)

@@ -2,8 +2,8 @@
 import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { type LayerEntry, layers } from '../../harness/sim/layers/catalog.ts'
-import { createNodeFiles } from '../../platform/node/files.ts'
-import { hasProgram, missingPrograms } from '../../platform/programs.ts'
+import { createNodeFiles } from '../../lib/platform/node/files.ts'
+import { hasProgram, missingPrograms } from '../../lib/platform/programs.ts'
 import { moduleNames, sourcePaths } from '../sources.ts'
 import { isAffected } from './imports.ts'
 import type { PoolJob } from './pool.ts'
@@ -31,7 +31,7 @@ const slowTests = new Set([
   'cluster/pki/certificate-store.test.ts',
   'controllers/garbage-collector/unseen-dependents.test.ts',
   'controllers/manager.test.ts',
-  'dashboard/page.test.ts',
+  'cluster/dashboard/page.test.ts',
   'harness/real/application/application-run.test.ts',
   'test/corpus/corpus.test.ts',
   'harness/real/run-check.test.ts',
@@ -40,23 +40,23 @@ const slowTests = new Set([
   'harness/sim/progress/large-data.test.ts',
   'harness/sim/search.test.ts',
   'harness/sim/slow-cluster.test.ts',
-  'exports/testing.test.ts',
+  'cli/exports/testing.test.ts',
   'test/upstream/cluster/replay.test.ts',
   'test/upstream/oldest.test.ts',
   'test/upstream/upstream.test.ts',
   'kubelet/perl.test.ts',
-  'library/clock-step.test.ts',
+  'cluster/library/clock-step.test.ts',
   'harness/controller-test/known-bugs/known-bugs.test.ts',
   'harness/controller-test/report-trace.test.ts',
   'harness/controller-test/search.test.ts',
   'harness/controller-test/small-operators.test.ts',
   'harness/controller-test/waiting.test.ts',
-  'library/machine-faults.test.ts',
-  'library/memory.test.ts',
-  'library/overlapping-faults.test.ts',
+  'cluster/library/machine-faults.test.ts',
+  'cluster/library/memory.test.ts',
+  'cluster/library/overlapping-faults.test.ts',
   'harness/sim/life/lost-machine.test.ts',
-  'library/time-skip.test.ts',
-  'platform/web-socket.test.ts',
+  'cluster/library/time-skip.test.ts',
+  'lib/platform/web-socket.test.ts',
   'store/backend/level/table-check.test.ts',
   'store/client/etcd/etcd-client.test.ts',
   'store/client/native-client.test.ts',
@@ -67,8 +67,8 @@ const slowTests = new Set([
 /** These mostly wait for timers, so they reserve no core. */
 const idleTests = new Set([
   'harness/controller-test/waiting.test.ts',
-  'platform/node/network/living-peers.kernel.test.ts',
-  'platform/node/network/silent-peers.kernel.test.ts',
+  'lib/platform/node/network/living-peers.kernel.test.ts',
+  'lib/platform/node/network/silent-peers.kernel.test.ts',
 ])
 /** One seed of these layers takes as long as a slow test. */
 const slowLayers = new Set(['progress', 'operations', 'life'])
@@ -78,7 +78,7 @@ const failoverTest = 'test/e2e/leader-kills.e2e.test.ts'
 const machineLane = { cores: 1, lane: 'machine', timeoutSeconds: 900 }
 /** These start no cluster, and use no fixed port or address. */
 const portlessTests =
-  /^(platform\/node\/network|kubelet\/(images|runtime\/oci)|test\/(containerd|power-cuts|upstream\/node))\//
+  /^(lib\/platform\/node\/network|kubelet\/(images|runtime\/oci)|test\/(containerd|power-cuts|upstream\/node))\//
 /** These install npm packages, so they need the host's network. */
 const onlineTests = /\/(latency|package|profile)\.e2e\.|\/acceptance\/|\.nightly\./
 /** Node 20 parses these CAs at every start, which then takes three times as long. */
@@ -136,7 +136,7 @@ function changedPaths(): readonly string[] {
 const quietTests = /^test\/e2e\/(overload|starved)\./
 /** These share no ports or addresses with other tests. */
 const independentTests =
-  /^(library|harness\/(checkers|controller-test|report)|test\/(containerd|planted|power-cuts|tlc))\//
+  /^(cluster\/library|harness\/(checkers|controller-test|report)|test\/(containerd|planted|power-cuts|tlc))\//
 /** These take about half an hour each. They start early, so that no core is idle at the end. */
 const longTests = /\/(controller-test|planted)\.nightly\./
 
@@ -170,7 +170,7 @@ function staticChecks(): readonly Job[] {
     check('lint', 'node_modules/.bin/oxlint', '--type-aware'),
     check('types', 'node_modules/typescript7/bin/tsc', '-p', '.', '--noEmit'),
     {
-      ...check('types', 'node_modules/typescript7/bin/tsc', '-p', 'dashboard/browser'),
+      ...check('types', 'node_modules/typescript7/bin/tsc', '-p', 'cluster/dashboard/browser'),
       name: 'browser-types',
     },
     { ...check('dependencies', 'node_modules/.bin/depcruise', ...moduleNames()), read: readModuleCount },

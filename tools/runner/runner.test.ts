@@ -34,7 +34,7 @@ t.test('a command that ignores SIGTERM is killed at its deadline', async (t) => 
 })
 
 function runTap(body: string) {
-  const script = `import t from 'tap'; import { skip, skipFile } from './dist/platform/testing/skip.js'; ${body}`
+  const script = `import t from 'tap'; import { skip, skipFile } from './dist/lib/platform/testing/skip.js'; ${body}`
   return spawnSync(process.execPath, ['--input-type=module', '-e', script], { encoding: 'utf8', env: {} })
     .stdout
 }
@@ -172,7 +172,12 @@ t.test('what CI leaves out of a file runs in npm run nightly, and when the file 
 
 t.test('a test is selected by what it imports, and by the data beside that', async (t) => {
   const test = 'test/upstream/upstream.test.ts'
-  const changes = ['api/core/pod.ts', 'test/upstream/outcomes/core.tsv', 'proxy/index.ts', 'api/README.md']
+  const changes = [
+    'lib/api/core/pod.ts',
+    'test/upstream/outcomes/core.tsv',
+    'addons/proxy/index.ts',
+    'lib/api/README.md',
+  ]
   t.same(
     changes.map((path) => isAffected(test, [path])),
     [true, true, false, false],

@@ -4,8 +4,8 @@
  * Source: k8s.io/api admission/v1/types.go; k8s.io/apiserver
  * pkg/admission/plugin/webhook/request/admissionreview.go.
  */
-import type { Kind, KubeObject } from '../../../api/kind.ts'
-import type { JsonObject } from '../../../api/meta/json.ts'
+import type { Kind, KubeObject } from '../../../lib/api/kind.ts'
+import type { JsonObject } from '../../../lib/api/meta/json.ts'
 import type { User } from '../../authn/user.ts'
 import type { Attributes, Operation } from '../plugin.ts'
 

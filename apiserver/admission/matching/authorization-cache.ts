@@ -3,8 +3,8 @@
  * uncached check aborts the evaluation, which restarts once the decision is cached. This terminates because
  * expressions are deterministic and the cost limit allows two checks per expression.
  */
-import type { AccessDecision, AccessCheck, CheckAccess } from '../../../api/cel/library/authorizer.ts'
-import { messageOf } from '../../../platform/assert.ts'
+import type { AccessDecision, AccessCheck, CheckAccess } from '../../../lib/api/cel/library/authorizer.ts'
+import { messageOf } from '../../../lib/platform/assert.ts'
 import { serviceAccountUserName, type User } from '../../authn/user.ts'
 import type { Authorizer } from '../../authz/authorizer.ts'
 

@@ -2,7 +2,7 @@
  * Kinds are equivalent if they share storage: the versions of a resource, in every group that serves it. Used
  * for `matchPolicy: Equivalent`.
  */
-import type { Kind, KubeObject } from '../../../api/kind.ts'
+import type { Kind, KubeObject } from '../../../lib/api/kind.ts'
 import type { KindRegistry } from '../../kind-registry.ts'
 import { convertBetween } from '../../registry/conversion.ts'
 import type { EquivalentKinds } from './rules.ts'

@@ -4,8 +4,8 @@
  * Source: k8s.io/apiserver pkg/admission/plugin/webhook/predicates/rules/rules.go,
  * pkg/admission/plugin/policy/matching/matching.go.
  */
-import type { Kind } from '../../../api/kind.ts'
-import type { NamedRuleWithOperations, RuleWithOperations } from '../../../api/types.ts'
+import type { Kind } from '../../../lib/api/kind.ts'
+import type { NamedRuleWithOperations, RuleWithOperations } from '../../../lib/api/types.ts'
 import type { Attributes } from '../plugin.ts'
 
 /** Admission configuration is exempt, so that a broken webhook or policy cannot block its own repair. */

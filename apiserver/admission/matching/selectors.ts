@@ -3,11 +3,11 @@
  *
  * Source: k8s.io/apiserver pkg/admission/plugin/webhook/predicates/{namespace,object}/matcher.go.
  */
-import { namespaces } from '../../../api/core/namespace.ts'
-import type { KubeObject } from '../../../api/kind.ts'
-import { anyKind } from '../../../api/meta/kind-definition.ts'
-import { labelSelectorFrom, matchesLabels } from '../../../api/meta/selector.ts'
-import type { LabelSelector } from '../../../api/types.ts'
+import { namespaces } from '../../../lib/api/core/namespace.ts'
+import type { KubeObject } from '../../../lib/api/kind.ts'
+import { anyKind } from '../../../lib/api/meta/kind-definition.ts'
+import { labelSelectorFrom, matchesLabels } from '../../../lib/api/meta/selector.ts'
+import type { LabelSelector } from '../../../lib/api/types.ts'
 import { findObject, type Lookup } from '../lookup.ts'
 import type { Attributes } from '../plugin.ts'
 

@@ -12,7 +12,7 @@ import type {
   PodSecurityContext,
   PodSpec,
   SecurityContext,
-} from '../../../api/types.ts'
+} from '../../../lib/api/types.ts'
 import type { Level, LevelVersion } from './policy.ts'
 
 /** A pod or a pod template. */

@@ -1,7 +1,7 @@
 /** Tests the Pod Security Standards controls and their enforcement. */
 import t from 'tap'
-import type { PodSpec } from '../../../api/types.ts'
-import { trusted } from '../../../api/meta/json.ts'
+import type { PodSpec } from '../../../lib/api/types.ts'
+import { trusted } from '../../../lib/api/meta/json.ts'
 import { type Reply, ServerWorld } from '../../server.fixture.ts'
 import { violationsOf, violationText } from './checks.ts'
 import { type Level, policyOf } from './policy.ts'

@@ -5,9 +5,9 @@
  *     pod-security.kubernetes.io/warn: baseline               warns about pods and workloads
  *     pod-security.kubernetes.io/enforce-version: v1.33       or latest
  *
- * Source: k8s.io/pod-security-admission api/{constants,helpers}.go.
+ * Source: k8s.io/pod-security-admission lib/api/{constants,helpers}.go.
  */
-import type { Labels } from '../../../api/meta/selector.ts'
+import type { Labels } from '../../../lib/api/meta/selector.ts'
 
 export type Level = 'privileged' | 'baseline' | 'restricted'
 export type Mode = 'enforce' | 'audit' | 'warn'

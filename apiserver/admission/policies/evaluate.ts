@@ -9,12 +9,12 @@ import type {
   PolicyPreamble,
   PolicyProgram,
   ValidationProgram,
-} from '../../../api/admissionregistration/policy-program.ts'
-import { CelError, CostError } from '../../../api/cel/errors.ts'
-import { CostMeter, type Variables } from '../../../api/cel/evaluator.ts'
-import { costPerCallMax, costPerObjectMax, type Program } from '../../../api/cel/program.ts'
-import { CelMap, type CelValue, toJson } from '../../../api/cel/values.ts'
-import type { CostListener } from '../../../api/kind.ts'
+} from '../../../lib/api/admissionregistration/policy-program.ts'
+import { CelError, CostError } from '../../../lib/api/cel/errors.ts'
+import { CostMeter, type Variables } from '../../../lib/api/cel/evaluator.ts'
+import { costPerCallMax, costPerObjectMax, type Program } from '../../../lib/api/cel/program.ts'
+import { CelMap, type CelValue, toJson } from '../../../lib/api/cel/values.ts'
+import type { CostListener } from '../../../lib/api/kind.ts'
 
 const messageBytesMax = 5 * 1024
 const outOfBudgetMessage =

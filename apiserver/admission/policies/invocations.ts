@@ -3,16 +3,22 @@
  * object of each binding, provided that both the policy and the binding match.
  * Source: k8s.io/apiserver pkg/admission/plugin/policy/generic/policy_dispatcher.go.
  */
-import { AdmissionFailed, type PolicyFailure } from '../../../api/admissionregistration/admission-failure.ts'
-import { namespaceType } from '../../../api/admissionregistration/expressions.ts'
-import type { AdmissionPolicy, PolicyBinding } from '../../../api/admissionregistration/policy-validation.ts'
-import type { Variables } from '../../../api/cel/evaluator.ts'
-import { fromJson } from '../../../api/cel/values.ts'
-import type { Kind, KubeObject } from '../../../api/kind.ts'
-import { ApiError, forbidden } from '../../../api/meta/status.ts'
-import type { Named } from '../../../api/persisted.ts'
-import type { MatchResources } from '../../../api/types.ts'
-import type { Log } from '../../../platform/log.ts'
+import {
+  AdmissionFailed,
+  type PolicyFailure,
+} from '../../../lib/api/admissionregistration/admission-failure.ts'
+import { namespaceType } from '../../../lib/api/admissionregistration/expressions.ts'
+import type {
+  AdmissionPolicy,
+  PolicyBinding,
+} from '../../../lib/api/admissionregistration/policy-validation.ts'
+import type { Variables } from '../../../lib/api/cel/evaluator.ts'
+import { fromJson } from '../../../lib/api/cel/values.ts'
+import type { Kind, KubeObject } from '../../../lib/api/kind.ts'
+import { ApiError, forbidden } from '../../../lib/api/meta/status.ts'
+import type { Named } from '../../../lib/api/persisted.ts'
+import type { MatchResources } from '../../../lib/api/types.ts'
+import type { Log } from '../../../lib/platform/log.ts'
 import type { Authorizer } from '../../authz/authorizer.ts'
 import type { KindRegistry } from '../../kind-registry.ts'
 import type { Lookup } from '../lookup.ts'

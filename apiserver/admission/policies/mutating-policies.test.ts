@@ -1,6 +1,6 @@
 /** Tests MutatingAdmissionPolicy through the API: mutations, ordering and failure handling. */
 import t from 'tap'
-import { resolveFeatures } from '../../../api/features.ts'
+import { resolveFeatures } from '../../../lib/api/features.ts'
 import { type Reply, ServerWorld } from '../../server.fixture.ts'
 
 const group = '/apis/admissionregistration.k8s.io/v1'

@@ -3,30 +3,33 @@
  * the object is defaulted after each one.
  * Source: KEP-3962; k8s.io/apiserver pkg/admission/plugin/policy/mutating.
  */
-import { mutatingAdmissionPolicyBindings } from '../../../api/admissionregistration/mutating-admission-policy-binding.ts'
-import { mutatingAdmissionPolicies } from '../../../api/admissionregistration/mutating-admission-policy.ts'
+import { mutatingAdmissionPolicyBindings } from '../../../lib/api/admissionregistration/mutating-admission-policy-binding.ts'
+import { mutatingAdmissionPolicies } from '../../../lib/api/admissionregistration/mutating-admission-policy.ts'
 import {
   compileMutatingPolicy,
   type MutatingProgram,
   type MutationProgram,
-} from '../../../api/admissionregistration/mutation-program.ts'
-import type { AdmissionPolicy, PolicyBinding } from '../../../api/admissionregistration/policy-validation.ts'
-import { CelError } from '../../../api/cel/errors.ts'
-import type { Kind, KubeObject } from '../../../api/kind.ts'
-import { decodeValue } from '../../../api/meta/codec.ts'
-import { deepClone, deepEqual } from '../../../api/meta/json.ts'
-import { parseApiVersion } from '../../../api/meta/owner.ts'
-import { applyJsonPatch, PatchTestFailed } from '../../../api/meta/patch/json-patch.ts'
-import { definitionByGvk } from '../../../api/meta/schema.ts'
-import { ApiError, badRequest } from '../../../api/meta/status.ts'
+} from '../../../lib/api/admissionregistration/mutation-program.ts'
+import type {
+  AdmissionPolicy,
+  PolicyBinding,
+} from '../../../lib/api/admissionregistration/policy-validation.ts'
+import { CelError } from '../../../lib/api/cel/errors.ts'
+import type { Kind, KubeObject } from '../../../lib/api/kind.ts'
+import { decodeValue } from '../../../lib/api/meta/codec.ts'
+import { deepClone, deepEqual } from '../../../lib/api/meta/json.ts'
+import { parseApiVersion } from '../../../lib/api/meta/owner.ts'
+import { applyJsonPatch, PatchTestFailed } from '../../../lib/api/meta/patch/json-patch.ts'
+import { definitionByGvk } from '../../../lib/api/meta/schema.ts'
+import { ApiError, badRequest } from '../../../lib/api/meta/status.ts'
 import {
   ambiguities,
   atomicParts,
   mergeValues,
   type Typed,
   typedRoot,
-} from '../../../api/meta/typed-value.ts'
-import type { Named } from '../../../api/persisted.ts'
+} from '../../../lib/api/meta/typed-value.ts'
+import type { Named } from '../../../lib/api/persisted.ts'
 import { AuthorizationCache } from '../matching/authorization-cache.ts'
 import { evaluateConditions } from '../matching/match-conditions.ts'
 import { isExempt } from '../matching/rules.ts'

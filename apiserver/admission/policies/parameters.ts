@@ -3,9 +3,9 @@
  *
  * Source: k8s.io/apiserver pkg/admission/plugin/policy/generic/policy_dispatcher.go (CollectParams).
  */
-import type { Kind, KubeObject } from '../../../api/kind.ts'
-import { labelSelectorFrom, matchesLabels } from '../../../api/meta/selector.ts'
-import type { ParamKind, ParamRef } from '../../../api/types.ts'
+import type { Kind, KubeObject } from '../../../lib/api/kind.ts'
+import { labelSelectorFrom, matchesLabels } from '../../../lib/api/meta/selector.ts'
+import type { ParamKind, ParamRef } from '../../../lib/api/types.ts'
 import type { KindRegistry } from '../../kind-registry.ts'
 import { fromStorage, prepare, readStored } from '../../registry/conversion.ts'
 import { collectionPrefix, objectKey } from '../../storage/keys.ts'

@@ -1,6 +1,6 @@
 /** Tests ValidatingAdmissionPolicy through the API. */
 import t from 'tap'
-import { certificateRequest } from '../../../api/testing/certificate-requests.ts'
+import { certificateRequest } from '../../../lib/api/testing/certificate-requests.ts'
 import { definitionOf } from '../../custom-resources/definitions.fixture.ts'
 import { type Reply, ServerWorld } from '../../server.fixture.ts'
 

@@ -1,8 +1,11 @@
 /** Reads policies and their bindings from the watch cache, sorted by name. Compiled policies are cached. */
-import type { AdmissionPolicy, PolicyBinding } from '../../../api/admissionregistration/policy-validation.ts'
-import { CompileError } from '../../../api/cel/errors.ts'
-import type { Kind } from '../../../api/kind.ts'
-import type { Named } from '../../../api/persisted.ts'
+import type {
+  AdmissionPolicy,
+  PolicyBinding,
+} from '../../../lib/api/admissionregistration/policy-validation.ts'
+import { CompileError } from '../../../lib/api/cel/errors.ts'
+import type { Kind } from '../../../lib/api/kind.ts'
+import type { Named } from '../../../lib/api/persisted.ts'
 import { listObjectsOf, type Lookup } from '../lookup.ts'
 
 export interface BoundPolicy<P extends AdmissionPolicy, B extends PolicyBinding, Compiled> {

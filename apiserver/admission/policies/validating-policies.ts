@@ -3,12 +3,12 @@
  * whether a failure is denied, returned as a warning or audited.
  * Source: k8s.io/apiserver pkg/admission/plugin/policy/validating/dispatcher.go.
  */
-import { compilePolicy, type PolicyProgram } from '../../../api/admissionregistration/policy-program.ts'
-import type { AdmissionPolicy } from '../../../api/admissionregistration/policy-validation.ts'
-import { validatingAdmissionPolicyBindings } from '../../../api/admissionregistration/validating-admission-policy-binding.ts'
-import { validatingAdmissionPolicies } from '../../../api/admissionregistration/validating-admission-policy.ts'
-import type { Named } from '../../../api/persisted.ts'
-import type { ValidatingAdmissionPolicyBinding } from '../../../api/types.ts'
+import { compilePolicy, type PolicyProgram } from '../../../lib/api/admissionregistration/policy-program.ts'
+import type { AdmissionPolicy } from '../../../lib/api/admissionregistration/policy-validation.ts'
+import { validatingAdmissionPolicyBindings } from '../../../lib/api/admissionregistration/validating-admission-policy-binding.ts'
+import { validatingAdmissionPolicies } from '../../../lib/api/admissionregistration/validating-admission-policy.ts'
+import type { Named } from '../../../lib/api/persisted.ts'
+import type { ValidatingAdmissionPolicyBinding } from '../../../lib/api/types.ts'
 import { AuthorizationCache } from '../matching/authorization-cache.ts'
 import { evaluateConditions } from '../matching/match-conditions.ts'
 import { isExempt } from '../matching/rules.ts'

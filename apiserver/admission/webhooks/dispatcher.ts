@@ -4,14 +4,14 @@
  * Source: k8s.io/apiserver pkg/admission/plugin/webhook/generic/webhook.go (ShouldCallHook),
  * pkg/admission/plugin/webhook/{mutating,validating}/dispatcher.go.
  */
-import { AdmissionFailed } from '../../../api/admissionregistration/admission-failure.ts'
-import type { Kind, KubeObject } from '../../../api/kind.ts'
-import { badRequest, forbidden, internalError } from '../../../api/meta/status.ts'
-import { messageOf } from '../../../platform/assert.ts'
-import type { Clock } from '../../../platform/clock.ts'
-import type { Log } from '../../../platform/log.ts'
-import type { Metrics } from '../../../platform/metrics.ts'
-import { uuid, type Random } from '../../../platform/random.ts'
+import { AdmissionFailed } from '../../../lib/api/admissionregistration/admission-failure.ts'
+import type { Kind, KubeObject } from '../../../lib/api/kind.ts'
+import { badRequest, forbidden, internalError } from '../../../lib/api/meta/status.ts'
+import { messageOf } from '../../../lib/platform/assert.ts'
+import type { Clock } from '../../../lib/platform/clock.ts'
+import type { Log } from '../../../lib/platform/log.ts'
+import type { Metrics } from '../../../lib/platform/metrics.ts'
+import { uuid, type Random } from '../../../lib/platform/random.ts'
 import type { Authorizer } from '../../authz/authorizer.ts'
 import { type WebhookClient, WebhookFailure } from '../../webhooks/webhook-client.ts'
 import type { Lookup } from '../lookup.ts'

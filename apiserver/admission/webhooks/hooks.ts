@@ -2,13 +2,13 @@
  * Lists the configured webhooks in call order: by configuration name, then by position. Each configuration is
  * compiled once.
  */
-import { compileCondition } from '../../../api/admissionregistration/expressions.ts'
-import { mutatingWebhookConfigurations } from '../../../api/admissionregistration/mutating-webhook-configuration.ts'
-import { validatingWebhookConfigurations } from '../../../api/admissionregistration/validating-webhook-configuration.ts'
-import { CompileError } from '../../../api/cel/errors.ts'
-import type { Persisted } from '../../../api/persisted.ts'
-import type { MutatingWebhook, MutatingWebhookConfiguration } from '../../../api/types.ts'
-import type { Metrics } from '../../../platform/metrics.ts'
+import { compileCondition } from '../../../lib/api/admissionregistration/expressions.ts'
+import { mutatingWebhookConfigurations } from '../../../lib/api/admissionregistration/mutating-webhook-configuration.ts'
+import { validatingWebhookConfigurations } from '../../../lib/api/admissionregistration/validating-webhook-configuration.ts'
+import { CompileError } from '../../../lib/api/cel/errors.ts'
+import type { Persisted } from '../../../lib/api/persisted.ts'
+import type { MutatingWebhook, MutatingWebhookConfiguration } from '../../../lib/api/types.ts'
+import type { Metrics } from '../../../lib/platform/metrics.ts'
 import { kindPrefix } from '../../storage/keys.ts'
 import type { StoredObject } from '../../storage/stored-object.ts'
 import type { Lookup } from '../lookup.ts'

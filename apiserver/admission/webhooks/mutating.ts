@@ -3,12 +3,12 @@
  * patch.
  * Source: k8s.io/apiserver pkg/admission/plugin/webhook/mutating/dispatcher.go.
  */
-import type { KubeObject } from '../../../api/kind.ts'
-import { decodeValue } from '../../../api/meta/codec.ts'
-import { deepClone, deepEqual } from '../../../api/meta/json.ts'
-import { applyJsonPatch } from '../../../api/meta/patch/json-patch.ts'
-import { internalError } from '../../../api/meta/status.ts'
-import { messageOf } from '../../../platform/assert.ts'
+import type { KubeObject } from '../../../lib/api/kind.ts'
+import { decodeValue } from '../../../lib/api/meta/codec.ts'
+import { deepClone, deepEqual } from '../../../lib/api/meta/json.ts'
+import { applyJsonPatch } from '../../../lib/api/meta/patch/json-patch.ts'
+import { internalError } from '../../../lib/api/meta/status.ts'
+import { messageOf } from '../../../lib/platform/assert.ts'
 import { isExempt } from '../matching/rules.ts'
 import type { AdmissionPlugin, Attributes } from '../plugin.ts'
 import { runMutators, type Mutator } from '../reinvocation.ts'

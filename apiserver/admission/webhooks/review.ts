@@ -4,12 +4,12 @@
  * Source: k8s.io/apiserver pkg/admission/plugin/webhook/request/admissionreview.go (VerifyAdmissionResponse),
  * pkg/admission/plugin/webhook/errors/statuserror.go.
  */
-import type { Kind, KubeObject } from '../../../api/kind.ts'
-import { parseJsonText } from '../../../api/meta/json-text.ts'
-import { fieldOf, isArray, isObject, trusted } from '../../../api/meta/json.ts'
-import type { JsonObject } from '../../../api/meta/json.ts'
-import { ApiError } from '../../../api/meta/status.ts'
-import type { Status } from '../../../api/types.ts'
+import type { Kind, KubeObject } from '../../../lib/api/kind.ts'
+import { parseJsonText } from '../../../lib/api/meta/json-text.ts'
+import { fieldOf, isArray, isObject, trusted } from '../../../lib/api/meta/json.ts'
+import type { JsonObject } from '../../../lib/api/meta/json.ts'
+import { ApiError } from '../../../lib/api/meta/status.ts'
+import type { Status } from '../../../lib/api/types.ts'
 import { admissionRequest } from '../matching/admission-request.ts'
 import type { Attributes } from '../plugin.ts'
 

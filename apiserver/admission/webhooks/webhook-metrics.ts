@@ -1,5 +1,5 @@
 /** Admission webhook metrics. The names match k8s.io/apiserver pkg/admission/metrics. */
-import type { Metrics } from '../../../platform/metrics.ts'
+import type { Metrics } from '../../../lib/platform/metrics.ts'
 import type { Operation } from '../plugin.ts'
 
 export interface WebhookCall {

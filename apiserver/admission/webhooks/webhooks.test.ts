@@ -1,6 +1,6 @@
 /** Tests admission webhooks through the API, against a test webhook server. */
 import t from 'tap'
-import { createNodeMetrics } from '../../../platform/node/metrics.ts'
+import { createNodeMetrics } from '../../../lib/platform/node/metrics.ts'
 import { readBody } from '../../pipeline/read-body.ts'
 import { definitionOf } from '../../custom-resources/definitions.fixture.ts'
 import { type Reply, type Body, ServerWorld } from '../../server.fixture.ts'

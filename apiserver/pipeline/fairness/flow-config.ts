@@ -8,13 +8,13 @@
  *
  * Source: Kubernetes docs, "API Priority and Fairness"; KEP-1040.
  */
-import type { Named } from '../../../api/persisted.ts'
-import type { FlowSchema, PriorityLevelConfiguration, QueuingConfiguration } from '../../../api/types.ts'
+import type { Named } from '../../../lib/api/persisted.ts'
+import type { FlowSchema, PriorityLevelConfiguration, QueuingConfiguration } from '../../../lib/api/types.ts'
 import {
   flowSchemaObjects,
   mandatoryNames,
   priorityLevelObjects,
-} from '../../../api/flowcontrol/bootstrap-objects.ts'
+} from '../../../lib/api/flowcontrol/bootstrap-objects.ts'
 
 const precedenceDefault = 1000
 

@@ -1,7 +1,7 @@
 /** Test-only: flow control with the objects of a fresh cluster. */
-import { flowSchemaObjects, priorityLevelObjects } from '../../../api/flowcontrol/bootstrap-objects.ts'
-import type { Clock } from '../../../platform/clock.ts'
-import { type Metrics, silentMetrics } from '../../../platform/metrics.ts'
+import { flowSchemaObjects, priorityLevelObjects } from '../../../lib/api/flowcontrol/bootstrap-objects.ts'
+import type { Clock } from '../../../lib/platform/clock.ts'
+import { type Metrics, silentMetrics } from '../../../lib/platform/metrics.ts'
 import { flowConfigOf } from './flow-config.ts'
 import { FlowControl, type FlowControlOptions } from './flow-control.ts'
 import { observeFlows } from './flow-metrics.ts'

@@ -10,9 +10,9 @@
  * Source: Kubernetes docs, "API Priority and Fairness"; KEP-1040. Upstream reassigns seats every ten seconds;
  * Skedia does so on each request.
  */
-import { tooManyRequests } from '../../../api/meta/status.ts'
-import type { Clock } from '../../../platform/clock.ts'
-import { extend } from '../../../platform/extend.ts'
+import { tooManyRequests } from '../../../lib/api/meta/status.ts'
+import type { Clock } from '../../../lib/platform/clock.ts'
+import { extend } from '../../../lib/platform/extend.ts'
 import type { User } from '../../authn/user.ts'
 import type { RequestInfo } from '../request-info.ts'
 import type { FlowConfig, LevelConfig } from './flow-config.ts'

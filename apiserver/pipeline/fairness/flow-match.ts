@@ -8,7 +8,7 @@ import type {
   PolicyRulesWithSubjects,
   ResourcePolicyRule,
   Subject,
-} from '../../../api/types.ts'
+} from '../../../lib/api/types.ts'
 import { parseServiceAccountUserName, type User } from '../../authn/user.ts'
 import type { RequestInfo } from '../request-info.ts'
 

@@ -1,7 +1,7 @@
 /** Flow control metrics, with upstream's names (k8s.io/apiserver/pkg/util/flowcontrol/metrics). */
-import type { Clock } from '../../../platform/clock.ts'
-import { extend } from '../../../platform/extend.ts'
-import type { Metrics } from '../../../platform/metrics.ts'
+import type { Clock } from '../../../lib/platform/clock.ts'
+import { extend } from '../../../lib/platform/extend.ts'
+import type { Metrics } from '../../../lib/platform/metrics.ts'
 import type { LevelConfig } from './flow-config.ts'
 
 export type RejectReason = 'queue-full' | 'concurrency-limit' | 'time-out' | 'cancelled'

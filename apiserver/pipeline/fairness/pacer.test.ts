@@ -1,6 +1,6 @@
 import t from 'tap'
-import type { Clock } from '../../../platform/clock.ts'
-import { SimWorld } from '../../../platform/sim/index.ts'
+import type { Clock } from '../../../lib/platform/clock.ts'
+import { SimWorld } from '../../../lib/platform/sim/index.ts'
 import { parseRequestInfo } from '../request-info.ts'
 import { flowOf } from './flow-control.fixture.ts'
 import { costPerIteration, Pacer } from './pacer.ts'

@@ -10,7 +10,7 @@
  * because they run on the same thread. Work is estimated (`work-estimate.ts`), so a simulation behaves like a
  * real server. See docs/guides/overload.md.
  */
-import type { Clock, Timer } from '../../../platform/clock.ts'
+import type { Clock, Timer } from '../../../lib/platform/clock.ts'
 
 /** A unit of cost is one small request, about a millisecond. */
 export const costPerIteration = 16

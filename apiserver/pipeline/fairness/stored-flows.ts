@@ -1,8 +1,8 @@
 /** Reads flow control's configuration from the watch caches. */
-import { flowSchemaObjects, priorityLevelObjects } from '../../../api/flowcontrol/bootstrap-objects.ts'
-import { flowSchemas } from '../../../api/flowcontrol/flow-schema.ts'
-import { priorityLevelConfigurations } from '../../../api/flowcontrol/priority-level-configuration.ts'
-import { anyKind } from '../../../api/meta/kind-definition.ts'
+import { flowSchemaObjects, priorityLevelObjects } from '../../../lib/api/flowcontrol/bootstrap-objects.ts'
+import { flowSchemas } from '../../../lib/api/flowcontrol/flow-schema.ts'
+import { priorityLevelConfigurations } from '../../../lib/api/flowcontrol/priority-level-configuration.ts'
+import { anyKind } from '../../../lib/api/meta/kind-definition.ts'
 import type { CacherSet } from '../../cacher/cacher-set.ts'
 import { type FlowConfig, flowConfigOf } from './flow-config.ts'
 

@@ -2,7 +2,7 @@
 import type { ListedMember } from '../../../store/index.ts'
 import type { ClusterFile, MachineRecord } from '../../definition/cluster-file.ts'
 import type { PlanOptions } from '../../definition/cluster-plan.ts'
-import { CliError } from '../../../component/cli-error.ts'
+import { CliError } from '../../../lib/component/cli-error.ts'
 import type { ClusterStatus } from '../../supervisor/cluster-status.ts'
 import { memberStatusOf, type Observation } from '../../supervisor/observation.ts'
 import { failuresMax } from '../../host/supervised-process.ts'

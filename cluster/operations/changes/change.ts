@@ -1,5 +1,5 @@
 /** The operation that changes a running cluster: it observes for the plans, and performs their steps. */
-import { messageOf, unreachable } from '../../../platform/assert.ts'
+import { messageOf, unreachable } from '../../../lib/platform/assert.ts'
 import { affecting, obstaclesIn, requireNoObstacle } from '../obstacles.ts'
 import type { ClusterCalls } from '../../../store/index.ts'
 import { writeConfiguration } from '../../definition/configuration.ts'

@@ -1,5 +1,5 @@
 /** Plans the addition, removal and replacement of this machine's store members. Pure. */
-import { formatAddress } from '../../../platform/network.ts'
+import { formatAddress } from '../../../lib/platform/network.ts'
 import type { ListedMember } from '../../../store/index.ts'
 import { type Membership, numberOf, numbersOfKind } from '../../definition/cluster-file.ts'
 import { foundedMembership, memberAddressOf, membersOf } from '../../store/store-members.ts'

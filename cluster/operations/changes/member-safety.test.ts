@@ -1,6 +1,6 @@
 import t from 'tap'
-import { messageOf } from '../../../platform/assert.ts'
-import { SimWorld } from '../../../platform/sim/index.ts'
+import { messageOf } from '../../../lib/platform/assert.ts'
+import { SimWorld } from '../../../lib/platform/sim/index.ts'
 import type { MemberRow } from '../../supervisor/cluster-status.ts'
 import { requireSafe } from './member-safety.ts'
 

@@ -1,7 +1,7 @@
 /** Refuses membership changes that would endanger the quorum, and names the safe step. */
-import { type Clock, sleep } from '../../../platform/clock.ts'
+import { type Clock, sleep } from '../../../lib/platform/clock.ts'
 import { returnOf } from '../obstacles.ts'
-import { CliError, type ErrorCode, type Fix } from '../../../component/cli-error.ts'
+import { CliError, type ErrorCode, type Fix } from '../../../lib/component/cli-error.ts'
 import { membersMax } from '../../definition/cluster-plan.ts'
 import type { ClusterStatus, MemberRow } from '../../supervisor/cluster-status.ts'
 

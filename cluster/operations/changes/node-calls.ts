@@ -1,9 +1,9 @@
 /** The requests to the API that node operations make. Each is safe to repeat. */
-import { nodes } from '../../../api/core/node.ts'
-import { pods } from '../../../api/core/pod.ts'
-import { isNotFound } from '../../../api/meta/status.ts'
-import type { Pod } from '../../../api/types.ts'
-import type { ApiClient } from '../../../client/index.ts'
+import { nodes } from '../../../lib/api/core/node.ts'
+import { pods } from '../../../lib/api/core/pod.ts'
+import { isNotFound } from '../../../lib/api/meta/status.ts'
+import type { Pod } from '../../../lib/api/types.ts'
+import type { ApiClient } from '../../../lib/client/index.ts'
 import { namesOfReadyNodes } from '../../supervisor/readiness.ts'
 
 /**

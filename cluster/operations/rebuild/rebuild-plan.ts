@@ -5,7 +5,7 @@
  *     stop ─ (copy ─ salvage) ─ build each member ─ stage ═ commit ═ set aside ─ install files ─
  *     (dismiss) ─ install members ─ start ─ clean up
  */
-import { CliError } from '../../../component/cli-error.ts'
+import { CliError } from '../../../lib/component/cli-error.ts'
 import { holdsMembers, installMembersName, type Progress } from '../../directory/journal.ts'
 import { once, type Step } from '../step.ts'
 

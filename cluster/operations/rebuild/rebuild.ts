@@ -5,13 +5,13 @@
  *                     members/m1 …            the new data directories
  *                     files/…, cluster.json   the new keys, static pods and definition
  */
-import { isMember } from '../../../faults/active/fault-target.ts'
-import { defined, unreachable } from '../../../platform/assert.ts'
-import { processesUnder } from '../../../faults/active/active-fault.ts'
-import { sometimes } from '../../../platform/coverage.ts'
-import { stretchMs } from '../../../platform/slowdown.ts'
-import { complete } from '../../../platform/slices.ts'
-import { treePath } from '../../../platform/tree-path.ts'
+import { isMember } from '../../../lib/faults/active/fault-target.ts'
+import { defined, unreachable } from '../../../lib/platform/assert.ts'
+import { processesUnder } from '../../../lib/faults/active/active-fault.ts'
+import { sometimes } from '../../../lib/platform/coverage.ts'
+import { stretchMs } from '../../../lib/platform/slowdown.ts'
+import { complete } from '../../../lib/platform/slices.ts'
+import { treePath } from '../../../lib/platform/tree-path.ts'
 import {
   type ByteSource,
   defaultBumpRevision,
@@ -33,7 +33,7 @@ import { replan } from '../../definition/cluster-plan.ts'
 import type { ClusterPlatform } from '../../host/cluster-platform.ts'
 import { machineClientOf } from '../../machines/machine-client.ts'
 import { controlPlaneOf } from '../../definition/machine-list.ts'
-import { CliError, describeError } from '../../../component/cli-error.ts'
+import { CliError, describeError } from '../../../lib/component/cli-error.ts'
 import {
   copyMember,
   createPrivateFile,

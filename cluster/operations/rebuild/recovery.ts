@@ -2,12 +2,12 @@
  * `skedia recover`: rebuilds the store from one surviving member after a majority is lost. The new store has
  * a new cluster id, which locks out old members, and higher revisions, which makes every watcher list again.
  */
-import { stretchMs } from '../../../platform/slowdown.ts'
+import { stretchMs } from '../../../lib/platform/slowdown.ts'
 import { affecting, obstaclesIn, requireNoObstacle } from '../obstacles.ts'
 import { type ClusterFile, numberOf } from '../../definition/cluster-file.ts'
 import { replan } from '../../definition/cluster-plan.ts'
 import { machineOf, registryAfterReset, removedError } from '../../definition/machine-list.ts'
-import { CliError, type Fix } from '../../../component/cli-error.ts'
+import { CliError, type Fix } from '../../../lib/component/cli-error.ts'
 import { hasMemberData, newAsidePath } from '../../store/member-data.ts'
 import { byNewestLog, foundedMembership } from '../../store/store-members.ts'
 import { newToken } from '../../directory/control-file.ts'

@@ -1,8 +1,8 @@
 /** `skedia up --restore`: creates a cluster from a backup, or resets a stopped one to it. */
-import { processKindOf } from '../../../faults/active/fault-target.ts'
-import { nodes } from '../../../api/core/node.ts'
-import { defined, messageOf } from '../../../platform/assert.ts'
-import type { Platform } from '../../../platform/platform.ts'
+import { processKindOf } from '../../../lib/faults/active/fault-target.ts'
+import { nodes } from '../../../lib/api/core/node.ts'
+import { defined, messageOf } from '../../../lib/platform/assert.ts'
+import type { Platform } from '../../../lib/platform/platform.ts'
 import type { Backup } from '../../backup/backup-file.ts'
 import {
   type ClusterFile,
@@ -21,7 +21,7 @@ import { machineConflictOf } from '../../options/shape.ts'
 import type { UpOptions } from '../../options/up-options.ts'
 import type { ClusterPlatform } from '../../host/cluster-platform.ts'
 import { registryAfterReset, withRevocationsOf } from '../../definition/machine-list.ts'
-import { CliError } from '../../../component/cli-error.ts'
+import { CliError } from '../../../lib/component/cli-error.ts'
 import { openEtcdEngine } from '../../store/etcd-engine.ts'
 import { newAsidePath } from '../../store/member-data.ts'
 import { registryPrefix } from '../../../apiserver/startup/store-connection.ts'

@@ -1,13 +1,13 @@
 /** The API objects that hold something which the cluster's keys have signed. */
-import { certificateSigningRequests } from '../../../api/certificates/certificate-signing-request.ts'
-import { configMaps } from '../../../api/core/config-map.ts'
-import { namespaces } from '../../../api/core/namespace.ts'
-import { isPodTerminal } from '../../../api/core/pod-conditions.ts'
-import { pods } from '../../../api/core/pod.ts'
-import { secrets } from '../../../api/core/secret.ts'
-import { isNotFound } from '../../../api/meta/status.ts'
-import type { Pod, Secret } from '../../../api/persisted.ts'
-import { type ApiClient, keyOf, listAll } from '../../../client/index.ts'
+import { certificateSigningRequests } from '../../../lib/api/certificates/certificate-signing-request.ts'
+import { configMaps } from '../../../lib/api/core/config-map.ts'
+import { namespaces } from '../../../lib/api/core/namespace.ts'
+import { isPodTerminal } from '../../../lib/api/core/pod-conditions.ts'
+import { pods } from '../../../lib/api/core/pod.ts'
+import { secrets } from '../../../lib/api/core/secret.ts'
+import { isNotFound } from '../../../lib/api/meta/status.ts'
+import type { Pod, Secret } from '../../../lib/api/persisted.ts'
+import { type ApiClient, keyOf, listAll } from '../../../lib/client/index.ts'
 
 /** As `namespace/name`. */
 export interface KeyUsers {

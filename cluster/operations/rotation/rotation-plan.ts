@@ -3,7 +3,7 @@
  * the control-plane machines take the stage one at a time, and the workers last. Any control-plane machine
  * then announces the next one, so a rotation outlives the machine that began it.
  */
-import { valueAt } from '../../../api/meta/json.ts'
+import { valueAt } from '../../../lib/api/meta/json.ts'
 import {
   type ClusterFile,
   isWorker,
@@ -22,7 +22,7 @@ import {
 } from '../../definition/rotation-goal.ts'
 import type { Rotation } from '../../directory/intent.ts'
 import type { Progress } from '../../directory/journal.ts'
-import type { Fix } from '../../../component/cli-error.ts'
+import type { Fix } from '../../../lib/component/cli-error.ts'
 import { type ChangeStep, type Facts, planReady } from '../changes/change-step.ts'
 import { defaultStepTimeoutMs, once, type Step, type Wait, waitFor } from '../step.ts'
 

@@ -1,8 +1,8 @@
 /** The operation that replaces keys: it admits the command, observes for the plan, and performs its steps. */
-import { defined, unreachable } from '../../../platform/assert.ts'
+import { defined, unreachable } from '../../../lib/platform/assert.ts'
 import { obstaclesIn, requireNoObstacle, returnOf } from '../obstacles.ts'
-import { sleep } from '../../../platform/clock.ts'
-import { toHex } from '../../../platform/hex.ts'
+import { sleep } from '../../../lib/platform/clock.ts'
+import { toHex } from '../../../lib/platform/hex.ts'
 import { isWorker, type Registry } from '../../definition/cluster-file.ts'
 import { digestOf, withRotation } from '../../definition/machine-list.ts'
 import {
@@ -13,7 +13,7 @@ import {
 } from '../../definition/rotation-goal.ts'
 import type { Rotation } from '../../directory/intent.ts'
 import { type Entry, newEntry } from '../../directory/journal.ts'
-import { CliError } from '../../../component/cli-error.ts'
+import { CliError } from '../../../lib/component/cli-error.ts'
 import { createRoots, entriesOf, type NewRoot, readRotation, writeRotation } from '../../pki/rotation-file.ts'
 import { withApi } from '../../store/admin-clients.ts'
 import { version } from '../../version.ts'

@@ -7,7 +7,7 @@
  */
 import type { ProcessKind, ProcessSpec } from '../../definition/cluster-file.ts'
 import { type Obstacle, requireNoObstacle } from '../obstacles.ts'
-import { CliError } from '../../../component/cli-error.ts'
+import { CliError } from '../../../lib/component/cli-error.ts'
 import type { ClusterStatus } from '../../supervisor/cluster-status.ts'
 import type { Observation } from '../../supervisor/observation.ts'
 import { planReady, processOf } from '../changes/change-step.ts'

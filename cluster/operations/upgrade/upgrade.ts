@@ -2,15 +2,15 @@
  * Performs the steps of `upgrade-plan.ts` in the new supervisor, with only control routes that every release
  * has.
  */
-import { messageOf, unreachable } from '../../../platform/assert.ts'
-import { describeRow } from '../../../faults/active/commands.ts'
-import { isPowerLoss } from '../../../faults/active/active-fault.ts'
+import { messageOf, unreachable } from '../../../lib/platform/assert.ts'
+import { describeRow } from '../../../lib/faults/active/commands.ts'
+import { isPowerLoss } from '../../../lib/faults/active/active-fault.ts'
 import { replicasOf } from '../../supervisor/roles.ts'
-import { describeImpairment } from '../../../faults/impairments/impairment.ts'
+import { describeImpairment } from '../../../lib/faults/impairments/impairment.ts'
 import type { ClusterStatus } from '../../supervisor/cluster-status.ts'
 import { affecting, obstaclesIn } from '../obstacles.ts'
-import { sleep } from '../../../platform/clock.ts'
-import type { Platform } from '../../../platform/platform.ts'
+import { sleep } from '../../../lib/platform/clock.ts'
+import type { Platform } from '../../../lib/platform/platform.ts'
 import type { StoreClient } from '../../../store/client/index.ts'
 import { takeBackup } from '../../backup/backup.ts'
 import { type ClusterFile, isWorker, readClusterFile } from '../../definition/cluster-file.ts'

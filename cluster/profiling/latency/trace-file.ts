@@ -1,5 +1,5 @@
 /** Writes spans in the JSON form of Chrome's Trace Event Format, which Perfetto and DevTools open. */
-import type { Span } from '../../../platform/timeline.ts'
+import type { Span } from '../../../lib/platform/timeline.ts'
 import type { TracedWrite } from './write-stages.ts'
 
 export interface TraceSpan extends Span {

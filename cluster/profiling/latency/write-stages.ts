@@ -6,7 +6,7 @@
  *
  * Each stage begins where the one before it ends, so the stages of a write add up to its duration.
  */
-import type { Mark, RequestStage, TimelineEvents } from '../../../platform/timeline.ts'
+import type { Mark, RequestStage, TimelineEvents } from '../../../lib/platform/timeline.ts'
 
 /** In the order of a write. `store` replaces the four after it if the store could not be recorded. */
 export const stages = [

@@ -7,9 +7,9 @@
  *
  * It also attributes changes to requests, so register it with the log before anything that reads `causes`.
  */
-import type { KubeObject } from '../../../api/kind.ts'
-import { deepEqual, trusted, valueAt } from '../../../api/meta/json.ts'
-import { ApiError, isNotFound } from '../../../api/meta/status.ts'
+import type { KubeObject } from '../../../lib/api/kind.ts'
+import { deepEqual, trusted, valueAt } from '../../../lib/api/meta/json.ts'
+import { ApiError, isNotFound } from '../../../lib/api/meta/status.ts'
 import {
   type ApiClient,
   keyOf,
@@ -18,7 +18,7 @@ import {
   objectKey,
   type WatchOptions,
   type WatchStream,
-} from '../../../client/index.ts'
+} from '../../../lib/client/index.ts'
 import {
   type ApiBackend,
   backendOf,
@@ -28,10 +28,10 @@ import {
   isRefusal,
   type Origin,
   type Write,
-} from '../../../client/model/api-backend.ts'
-import { isLogged, type ObjectChange, type ObjectLog } from '../../../client/model/object-log.ts'
-import { Selection } from '../../../client/model/read-model.ts'
-import { isAboutToBeRemoved } from '../../../client/model/write-model.ts'
+} from '../../../lib/client/model/api-backend.ts'
+import { isLogged, type ObjectChange, type ObjectLog } from '../../../lib/client/model/object-log.ts'
+import { Selection } from '../../../lib/client/model/read-model.ts'
+import { isAboutToBeRemoved } from '../../../lib/client/model/write-model.ts'
 import {
   describeObject,
   listProblem,

@@ -2,17 +2,17 @@
  * Compares gets, lists and watches with the log. A response must be the state at one revision, and as fresh
  * as the request demands. A watch must deliver every selected change once and in order.
  */
-import type { KubeObject } from '../../../api/kind.ts'
-import { deepEqual } from '../../../api/meta/json.ts'
+import type { KubeObject } from '../../../lib/api/kind.ts'
+import { deepEqual } from '../../../lib/api/meta/json.ts'
 import {
   keyOf,
   type ListOptions,
   type ListResult,
   type WatchEvent,
   type WatchOptions,
-} from '../../../client/index.ts'
-import { revisionOf } from '../../../client/model/object-log.ts'
-import type { Selection } from '../../../client/model/read-model.ts'
+} from '../../../lib/client/index.ts'
+import { revisionOf } from '../../../lib/client/model/object-log.ts'
+import type { Selection } from '../../../lib/client/model/read-model.ts'
 
 /** A description of what is wrong, or undefined. */
 export type Problem = string | undefined

@@ -1,5 +1,5 @@
 /** The limits of one check, and how its independent parts share them. */
-import { assert } from '../../../platform/assert.ts'
+import { assert } from '../../../lib/platform/assert.ts'
 
 /** A check that reaches a limit is inconclusive. */
 export interface SearchLimits {

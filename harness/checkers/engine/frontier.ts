@@ -2,7 +2,7 @@
  * The completed operations that may be next in an order: those that are not in it yet, and were called before
  * any other such operation returned. Equal times count as concurrent.
  */
-import { assert, defined } from '../../../platform/assert.ts'
+import { assert, defined } from '../../../lib/platform/assert.ts'
 import { byCall, byReturn } from '../../history/model-operation.ts'
 import type { Candidate } from './space.ts'
 

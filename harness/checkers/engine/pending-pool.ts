@@ -2,7 +2,7 @@
  * Tracks which pending operations an order has used. A pending operation never returned, so it may take
  * effect at any time after its call, or never. Those of one kind are used in the order of their calls.
  */
-import { assert } from '../../../platform/assert.ts'
+import { assert } from '../../../lib/platform/assert.ts'
 import { byCall } from '../../history/model-operation.ts'
 import { addTo } from '../sorted.ts'
 import type { Budget } from './budget.ts'

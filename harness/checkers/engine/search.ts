@@ -8,7 +8,7 @@
  * - A position is not visited again with more pending operations used. Those need never be used, so they are
  *   tried last, and shorter sequences of them before longer ones.
  */
-import { assert, defined } from '../../../platform/assert.ts'
+import { assert, defined } from '../../../lib/platform/assert.ts'
 import { isCompleted, isPending } from '../../history/model-operation.ts'
 import { type Budget, type Task, turnSteps } from './budget.ts'
 import { byDue, Frontier, type Link } from './frontier.ts'

@@ -1,14 +1,14 @@
 /** Rules that the apiserver must enforce, whoever writes. */
-import { configMaps } from '../../../api/core/config-map.ts'
-import { namespaces } from '../../../api/core/namespace.ts'
-import { isPodReady, isPodTerminal } from '../../../api/core/pod-conditions.ts'
-import { pods } from '../../../api/core/pod.ts'
-import { resourceQuotas } from '../../../api/core/resource-quota.ts'
-import { services } from '../../../api/core/service.ts'
-import { labelSelectorFrom, matchesLabels } from '../../../api/meta/selector.ts'
-import { podDisruptionBudgets } from '../../../api/policy/pod-disruption-budget.ts'
-import type { PodDisruptionBudget, ResourceQuota, Service } from '../../../api/types.ts'
-import type { ObjectChange, ObjectLog } from '../../../client/model/object-log.ts'
+import { configMaps } from '../../../lib/api/core/config-map.ts'
+import { namespaces } from '../../../lib/api/core/namespace.ts'
+import { isPodReady, isPodTerminal } from '../../../lib/api/core/pod-conditions.ts'
+import { pods } from '../../../lib/api/core/pod.ts'
+import { resourceQuotas } from '../../../lib/api/core/resource-quota.ts'
+import { services } from '../../../lib/api/core/service.ts'
+import { labelSelectorFrom, matchesLabels } from '../../../lib/api/meta/selector.ts'
+import { podDisruptionBudgets } from '../../../lib/api/policy/pod-disruption-budget.ts'
+import type { PodDisruptionBudget, ResourceQuota, Service } from '../../../lib/api/types.ts'
+import type { ObjectChange, ObjectLog } from '../../../lib/client/model/object-log.ts'
 import {
   firstProblem,
   isLive,

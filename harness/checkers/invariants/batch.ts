@@ -1,13 +1,13 @@
 /** The invariants of Jobs and CronJobs. */
-import { cronJobs } from '../../../api/batch/cron-job.ts'
-import { jobs } from '../../../api/batch/job.ts'
-import { isPodActive, isPodTerminal } from '../../../api/core/pod-conditions.ts'
-import { pods } from '../../../api/core/pod.ts'
-import { isConditionTrue } from '../../../api/meta/conditions.ts'
-import { controllerOf, isControlledBy } from '../../../api/meta/owner.ts'
-import { parseTime } from '../../../api/meta/time.ts'
-import type { CronJob, Job, Pod } from '../../../api/types.ts'
-import { keyOf } from '../../../client/index.ts'
+import { cronJobs } from '../../../lib/api/batch/cron-job.ts'
+import { jobs } from '../../../lib/api/batch/job.ts'
+import { isPodActive, isPodTerminal } from '../../../lib/api/core/pod-conditions.ts'
+import { pods } from '../../../lib/api/core/pod.ts'
+import { isConditionTrue } from '../../../lib/api/meta/conditions.ts'
+import { controllerOf, isControlledBy } from '../../../lib/api/meta/owner.ts'
+import { parseTime } from '../../../lib/api/meta/time.ts'
+import type { CronJob, Job, Pod } from '../../../lib/api/types.ts'
+import { keyOf } from '../../../lib/client/index.ts'
 import {
   countUids,
   firstProblem,

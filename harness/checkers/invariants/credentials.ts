@@ -1,22 +1,22 @@
 /** The invariants of the controllers of tokens, certificates, roles and policies. */
-import { validatingAdmissionPolicies } from '../../../api/admissionregistration/validating-admission-policy.ts'
-import { certificateSigningRequests } from '../../../api/certificates/certificate-signing-request.ts'
-import { configMaps } from '../../../api/core/config-map.ts'
-import { secrets } from '../../../api/core/secret.ts'
-import { serviceAccounts } from '../../../api/core/service-account.ts'
-import { isConditionTrue } from '../../../api/meta/conditions.ts'
-import { canonicalJson, deepEqual } from '../../../api/meta/json.ts'
-import { labelSelectorFrom, matchesLabels } from '../../../api/meta/selector.ts'
-import { parseTime } from '../../../api/meta/time.ts'
-import { clusterRoles } from '../../../api/rbac/cluster-role.ts'
+import { validatingAdmissionPolicies } from '../../../lib/api/admissionregistration/validating-admission-policy.ts'
+import { certificateSigningRequests } from '../../../lib/api/certificates/certificate-signing-request.ts'
+import { configMaps } from '../../../lib/api/core/config-map.ts'
+import { secrets } from '../../../lib/api/core/secret.ts'
+import { serviceAccounts } from '../../../lib/api/core/service-account.ts'
+import { isConditionTrue } from '../../../lib/api/meta/conditions.ts'
+import { canonicalJson, deepEqual } from '../../../lib/api/meta/json.ts'
+import { labelSelectorFrom, matchesLabels } from '../../../lib/api/meta/selector.ts'
+import { parseTime } from '../../../lib/api/meta/time.ts'
+import { clusterRoles } from '../../../lib/api/rbac/cluster-role.ts'
 import type {
   CertificateSigningRequest,
   ClusterRole,
   ConfigMap,
   Secret,
   ServiceAccount,
-} from '../../../api/types.ts'
-import type { ApiObject } from '../../../client/index.ts'
+} from '../../../lib/api/types.ts'
+import type { ApiObject } from '../../../lib/client/index.ts'
 import { firstProblem, type Invariant, on, onDelete, onUpdate, unless } from './invariant.ts'
 
 const hourMs = 3_600_000

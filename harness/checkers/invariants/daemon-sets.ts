@@ -1,15 +1,15 @@
 /** The invariant of DaemonSets. */
-import { controllerRevisions } from '../../../api/apps/controller-revision.ts'
-import { daemonSets, templateGeneration } from '../../../api/apps/daemon-set.ts'
-import { matchesRequiredNodeAffinity } from '../../../api/core/node-affinity.ts'
-import { nodes } from '../../../api/core/node.ts'
-import { isPodActive, isPodReady, isPodTerminal } from '../../../api/core/pod-conditions.ts'
-import { pods } from '../../../api/core/pod.ts'
-import { findUntoleratedTaint } from '../../../api/core/taints.ts'
-import { deepEqual, valueAt } from '../../../api/meta/json.ts'
-import { controllerOf } from '../../../api/meta/owner.ts'
-import type { DaemonSet, Node, Pod } from '../../../api/types.ts'
-import { keyOf } from '../../../client/index.ts'
+import { controllerRevisions } from '../../../lib/api/apps/controller-revision.ts'
+import { daemonSets, templateGeneration } from '../../../lib/api/apps/daemon-set.ts'
+import { matchesRequiredNodeAffinity } from '../../../lib/api/core/node-affinity.ts'
+import { nodes } from '../../../lib/api/core/node.ts'
+import { isPodActive, isPodReady, isPodTerminal } from '../../../lib/api/core/pod-conditions.ts'
+import { pods } from '../../../lib/api/core/pod.ts'
+import { findUntoleratedTaint } from '../../../lib/api/core/taints.ts'
+import { deepEqual, valueAt } from '../../../lib/api/meta/json.ts'
+import { controllerOf } from '../../../lib/api/meta/owner.ts'
+import type { DaemonSet, Node, Pod } from '../../../lib/api/types.ts'
+import { keyOf } from '../../../lib/client/index.ts'
 import {
   countUids,
   firstProblem,

@@ -1,14 +1,14 @@
 /** The invariants of Deployments and of the autoscaler. */
-import { deployments } from '../../../api/apps/deployment.ts'
-import { replicaSets } from '../../../api/apps/replica-set.ts'
-import { horizontalPodAutoscalers } from '../../../api/autoscaling/horizontal-pod-autoscaler.ts'
-import { pods } from '../../../api/core/pod.ts'
-import { isPodActive, isPodTerminal } from '../../../api/core/pod-conditions.ts'
-import { findCondition } from '../../../api/meta/conditions.ts'
-import { resolveIntOrPercent } from '../../../api/meta/int-or-string.ts'
-import { controllerOf } from '../../../api/meta/owner.ts'
-import { parseTime } from '../../../api/meta/time.ts'
-import type { Deployment, ReplicaSet } from '../../../api/types.ts'
+import { deployments } from '../../../lib/api/apps/deployment.ts'
+import { replicaSets } from '../../../lib/api/apps/replica-set.ts'
+import { horizontalPodAutoscalers } from '../../../lib/api/autoscaling/horizontal-pod-autoscaler.ts'
+import { pods } from '../../../lib/api/core/pod.ts'
+import { isPodActive, isPodTerminal } from '../../../lib/api/core/pod-conditions.ts'
+import { findCondition } from '../../../lib/api/meta/conditions.ts'
+import { resolveIntOrPercent } from '../../../lib/api/meta/int-or-string.ts'
+import { controllerOf } from '../../../lib/api/meta/owner.ts'
+import { parseTime } from '../../../lib/api/meta/time.ts'
+import type { Deployment, ReplicaSet } from '../../../lib/api/types.ts'
 import {
   firstProblem,
   type Invariant,

@@ -1,10 +1,10 @@
 /** Invariants of dynamic resource allocation. The workload's devices are all exclusive. */
-import { pods } from '../../../api/core/pod.ts'
-import { isPodTerminal } from '../../../api/core/pod-conditions.ts'
-import { claimNamesOf } from '../../../api/resource/pod-claims.ts'
-import { resourceClaims } from '../../../api/resource/resource-claim.ts'
-import { resourceSlices } from '../../../api/resource/resource-slice.ts'
-import type { Pod, ResourceV1ResourceClaim as Claim } from '../../../api/types.ts'
+import { pods } from '../../../lib/api/core/pod.ts'
+import { isPodTerminal } from '../../../lib/api/core/pod-conditions.ts'
+import { claimNamesOf } from '../../../lib/api/resource/pod-claims.ts'
+import { resourceClaims } from '../../../lib/api/resource/resource-claim.ts'
+import { resourceSlices } from '../../../lib/api/resource/resource-slice.ts'
+import type { Pod, ResourceV1ResourceClaim as Claim } from '../../../lib/api/types.ts'
 import {
   firstProblem,
   type Invariant,

@@ -3,13 +3,13 @@
  * fits the current state. They demand that it fits a *recent* one: a state since the `horizon`, before which
  * everything has reached every cache. Without faults the horizon is a fraction of a second ago.
  */
-import type { Kind } from '../../../api/kind.ts'
-import { trusted } from '../../../api/meta/json.ts'
-import { controllerOf } from '../../../api/meta/owner.ts'
-import type { Identified } from '../../../api/persisted.ts'
-import { type ApiObject, keyOf, objectKey } from '../../../client/index.ts'
-import type { ObservedTerm } from '../../../client/model/api-backend.ts'
-import type { ObjectChange, ObjectLog, Storage, Stored } from '../../../client/model/object-log.ts'
+import type { Kind } from '../../../lib/api/kind.ts'
+import { trusted } from '../../../lib/api/meta/json.ts'
+import { controllerOf } from '../../../lib/api/meta/owner.ts'
+import type { Identified } from '../../../lib/api/persisted.ts'
+import { type ApiObject, keyOf, objectKey } from '../../../lib/client/index.ts'
+import type { ObservedTerm } from '../../../lib/client/model/api-backend.ts'
+import type { ObjectChange, ObjectLog, Storage, Stored } from '../../../lib/client/model/object-log.ts'
 import type { Problem } from '../audit/read-checks.ts'
 
 export type { Problem }

@@ -1,7 +1,7 @@
 /** When a Job must end, and when it must not: its limits, its pod failure policy and its success policy. */
-import { isConditionTrue } from '../../../api/meta/conditions.ts'
-import { parseTime } from '../../../api/meta/time.ts'
-import type { Job, Pod } from '../../../api/types.ts'
+import { isConditionTrue } from '../../../lib/api/meta/conditions.ts'
+import { parseTime } from '../../../lib/api/meta/time.ts'
+import type { Job, Pod } from '../../../lib/api/types.ts'
 import { countUids, isLive, type Problem, unless } from './invariant.ts'
 
 export function totalOf({ status }: Job, outcome: 'succeeded' | 'failed'): number {

@@ -1,12 +1,12 @@
 /** The invariant of the kubelet's writes. */
-import { matchesRequiredNodeAffinity } from '../../../api/core/node-affinity.ts'
-import { nodes } from '../../../api/core/node.ts'
-import { isPodReady, isPodTerminal } from '../../../api/core/pod-conditions.ts'
-import { pods } from '../../../api/core/pod.ts'
-import { parseTime } from '../../../api/meta/time.ts'
-import type { Persisted } from '../../../api/persisted.ts'
-import type { Pod, Probe } from '../../../api/types.ts'
-import { keyOf } from '../../../client/index.ts'
+import { matchesRequiredNodeAffinity } from '../../../lib/api/core/node-affinity.ts'
+import { nodes } from '../../../lib/api/core/node.ts'
+import { isPodReady, isPodTerminal } from '../../../lib/api/core/pod-conditions.ts'
+import { pods } from '../../../lib/api/core/pod.ts'
+import { parseTime } from '../../../lib/api/meta/time.ts'
+import type { Persisted } from '../../../lib/api/persisted.ts'
+import type { Pod, Probe } from '../../../lib/api/types.ts'
+import { keyOf } from '../../../lib/client/index.ts'
 import {
   firstProblem,
   type Invariant,

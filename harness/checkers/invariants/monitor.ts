@@ -1,7 +1,7 @@
 /** Checks each change in the log against the API's rules and the invariants of the component that made it. */
-import { valueAt } from '../../../api/meta/json.ts'
-import type { Write } from '../../../client/model/api-backend.ts'
-import type { ObjectChange, ObjectLog } from '../../../client/model/object-log.ts'
+import { valueAt } from '../../../lib/api/meta/json.ts'
+import type { Write } from '../../../lib/client/model/api-backend.ts'
+import type { ObjectChange, ObjectLog } from '../../../lib/client/model/object-log.ts'
 import { accountOf } from '../../../controllers/accounts.ts'
 import { apiRules } from './api-rules.ts'
 import { invariants } from './catalog.ts'

@@ -1,9 +1,15 @@
 /** Where a pod may run among other pods. It shares no code with the scheduler or the kubelet's admission. */
-import { matchesRequiredNodeAffinity } from '../../../api/core/node-affinity.ts'
-import { findUntoleratedTaint } from '../../../api/core/taints.ts'
-import { parseQuantity, toMilli } from '../../../api/meta/quantity.ts'
-import { labelSelectorFrom, matchesLabels } from '../../../api/meta/selector.ts'
-import type { Container, Node, Pod, PodAffinityTerm, TopologySpreadConstraint } from '../../../api/types.ts'
+import { matchesRequiredNodeAffinity } from '../../../lib/api/core/node-affinity.ts'
+import { findUntoleratedTaint } from '../../../lib/api/core/taints.ts'
+import { parseQuantity, toMilli } from '../../../lib/api/meta/quantity.ts'
+import { labelSelectorFrom, matchesLabels } from '../../../lib/api/meta/selector.ts'
+import type {
+  Container,
+  Node,
+  Pod,
+  PodAffinityTerm,
+  TopologySpreadConstraint,
+} from '../../../lib/api/types.ts'
 import { countUids, isLive, type Problem, unless } from './invariant.ts'
 
 /** Bounds on what the scheduler sees. They are equal in a cluster at rest. */

@@ -1,15 +1,15 @@
 /** The invariants of the controllers of Services. */
-import { endpoints } from '../../../api/core/endpoints.ts'
-import { isPodReady, isPodTerminal } from '../../../api/core/pod-conditions.ts'
-import { pods } from '../../../api/core/pod.ts'
-import { services } from '../../../api/core/service.ts'
-import { endpointSlices } from '../../../api/discovery/endpoint-slice.ts'
-import { isInBlock, parseIpAddress, parseIpBlock } from '../../../api/meta/ip-address.ts'
-import { matchesLabels, selectorFromLabels } from '../../../api/meta/selector.ts'
-import { serviceCIDRs } from '../../../api/networking/service-cidr.ts'
-import type { EndpointSlice, Endpoints, Pod, Service, ServiceCIDR } from '../../../api/types.ts'
-import { type ApiObject, keyOf, splitKey } from '../../../client/index.ts'
-import type { ObjectLog } from '../../../client/model/object-log.ts'
+import { endpoints } from '../../../lib/api/core/endpoints.ts'
+import { isPodReady, isPodTerminal } from '../../../lib/api/core/pod-conditions.ts'
+import { pods } from '../../../lib/api/core/pod.ts'
+import { services } from '../../../lib/api/core/service.ts'
+import { endpointSlices } from '../../../lib/api/discovery/endpoint-slice.ts'
+import { isInBlock, parseIpAddress, parseIpBlock } from '../../../lib/api/meta/ip-address.ts'
+import { matchesLabels, selectorFromLabels } from '../../../lib/api/meta/selector.ts'
+import { serviceCIDRs } from '../../../lib/api/networking/service-cidr.ts'
+import type { EndpointSlice, Endpoints, Pod, Service, ServiceCIDR } from '../../../lib/api/types.ts'
+import { type ApiObject, keyOf, splitKey } from '../../../lib/client/index.ts'
+import type { ObjectLog } from '../../../lib/client/model/object-log.ts'
 import {
   firstProblem,
   type Invariant,

@@ -1,16 +1,16 @@
 /** The invariant of StatefulSets. */
-import { controllerRevisions } from '../../../api/apps/controller-revision.ts'
-import { statefulSets } from '../../../api/apps/stateful-set.ts'
-import { persistentVolumeClaims } from '../../../api/core/persistent-volume-claim.ts'
-import { isPodReady, isPodTerminal } from '../../../api/core/pod-conditions.ts'
-import { pods } from '../../../api/core/pod.ts'
-import { claimNamesOf } from '../../../api/core/volume-claims.ts'
-import { deepEqual } from '../../../api/meta/json.ts'
-import { controllerOf } from '../../../api/meta/owner.ts'
-import type { Persisted } from '../../../api/persisted.ts'
-import type { ControllerRevision, Pod, StatefulSet } from '../../../api/types.ts'
-import { type ApiObject, objectKey } from '../../../client/index.ts'
-import { type ObjectChange, type ObjectLog, revisionOf } from '../../../client/model/object-log.ts'
+import { controllerRevisions } from '../../../lib/api/apps/controller-revision.ts'
+import { statefulSets } from '../../../lib/api/apps/stateful-set.ts'
+import { persistentVolumeClaims } from '../../../lib/api/core/persistent-volume-claim.ts'
+import { isPodReady, isPodTerminal } from '../../../lib/api/core/pod-conditions.ts'
+import { pods } from '../../../lib/api/core/pod.ts'
+import { claimNamesOf } from '../../../lib/api/core/volume-claims.ts'
+import { deepEqual } from '../../../lib/api/meta/json.ts'
+import { controllerOf } from '../../../lib/api/meta/owner.ts'
+import type { Persisted } from '../../../lib/api/persisted.ts'
+import type { ControllerRevision, Pod, StatefulSet } from '../../../lib/api/types.ts'
+import { type ApiObject, objectKey } from '../../../lib/client/index.ts'
+import { type ObjectChange, type ObjectLog, revisionOf } from '../../../lib/client/model/object-log.ts'
 import {
   firstProblem,
   type Invariant,

@@ -8,7 +8,7 @@
  * that nobody received. The earlier such a value's enqueue returned, the sooner it must go, so the values get
  * the pending dequeues in that order.
  */
-import { defined } from '../../../platform/assert.ts'
+import { defined } from '../../../lib/platform/assert.ts'
 import {
   byCall,
   byReturn,

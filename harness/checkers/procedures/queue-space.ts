@@ -10,7 +10,7 @@
  * - A pending enqueue is used only if there is no other, and directly before its dequeue.
  * - A pending dequeue claims the enqueue that returns first, once that can delay another operation.
  */
-import { defined } from '../../../platform/assert.ts'
+import { defined } from '../../../lib/platform/assert.ts'
 import { byCall, byReturn, isCompleted, isPending, type Timed } from '../../history/model-operation.ts'
 import type { ValueKey } from '../../history/values.ts'
 import type { Budget } from '../engine/budget.ts'

@@ -1,5 +1,5 @@
 /** The published bugs on which docs/guides/test-controller.md measures the search, by class. */
-import { resources } from '../../../exports/index.ts'
+import { resources } from '../../../cli/exports/index.ts'
 import type { KnownBug } from './known-bug.fixture.ts'
 import type { Pass } from './operator.fixture.ts'
 

@@ -1,5 +1,5 @@
 /** The custom resource of the small operators. */
-import type { ApiObject, Resource } from '../../../exports/index.ts'
+import type { ApiObject, Resource } from '../../../cli/exports/index.ts'
 
 type Labels = Readonly<Record<string, string>>
 

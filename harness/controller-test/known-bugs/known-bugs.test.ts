@@ -4,7 +4,7 @@
  */
 import t from 'tap'
 import { controllerCatalog } from '../../../controllers/index.ts'
-import { defined } from '../../../platform/assert.ts'
+import { defined } from '../../../lib/platform/assert.ts'
 import { snapshotsOf } from '../baseline.ts'
 import { configOf, withStartup } from '../config.ts'
 import { planPerturbations } from '../perturbation.ts'

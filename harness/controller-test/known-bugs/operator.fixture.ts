@@ -1,8 +1,13 @@
 /** What the small operators share: one custom resource, cached reads, and writes that are safe by default. */
-import { trusted } from '../../../api/meta/json.ts'
-import { ApiError } from '../../../api/meta/status.ts'
-import type { Informer } from '../../../client/informer.ts'
-import { type ApiObject, type ControllerContext, type Resource, resources } from '../../../exports/index.ts'
+import { trusted } from '../../../lib/api/meta/json.ts'
+import { ApiError } from '../../../lib/api/meta/status.ts'
+import type { Informer } from '../../../lib/client/informer.ts'
+import {
+  type ApiObject,
+  type ControllerContext,
+  type Resource,
+  resources,
+} from '../../../cli/exports/index.ts'
 import { type Database, databases } from './database.fixture.ts'
 
 export type Kind = Resource<ApiObject>

@@ -2,10 +2,10 @@
  * Runs many trials side by side, each in a namespace of its own, because starting a cluster costs more than a
  * trial.
  */
-import { openConnection } from '../../../library/clients/connection.ts'
-import { ManagedController } from '../../../library/clients/managed-controller.ts'
-import { StateObserver } from '../../../library/clients/state-observer.ts'
-import { openCluster } from '../../../library/start-cluster.ts'
+import { openConnection } from '../../../cluster/library/clients/connection.ts'
+import { ManagedController } from '../../../cluster/library/clients/managed-controller.ts'
+import { StateObserver } from '../../../cluster/library/clients/state-observer.ts'
+import { openCluster } from '../../../cluster/library/start-cluster.ts'
 import type { Config } from '../config.ts'
 import type { MonitorParts } from '../monitor.ts'
 import { Normalizer } from '../snapshot.ts'

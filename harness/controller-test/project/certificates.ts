@@ -1,7 +1,7 @@
 /** Does the work of cert-manager or a certificate Job: issues serving certificates and injects the CA. */
-import { deepClone, trusted, valueAt } from '../../../api/meta/json.ts'
-import { createCa, issueCertificate } from '../../../platform/node/certificates.ts'
-import type { NamedObject } from '../../../library/manifests.ts'
+import { deepClone, trusted, valueAt } from '../../../lib/api/meta/json.ts'
+import { createCa, issueCertificate } from '../../../lib/platform/node/certificates.ts'
+import type { NamedObject } from '../../../cluster/library/manifests.ts'
 import { callTargetsOf, type Route, routeOf } from './webhooks.ts'
 import type { Workload } from './workload.ts'
 

@@ -1,5 +1,5 @@
 /** Recognizes, in a controller's output, what it needs and the test does not provide. */
-import type { Service } from '../../../api/types.ts'
+import type { Service } from '../../../lib/api/types.ts'
 import type { Unreachable } from '../sandbox/sandbox-agent.ts'
 
 const patterns: readonly (readonly [RegExp, (found: RegExpExecArray) => string])[] = [

@@ -1,9 +1,9 @@
 /** Keeps the files of the container's volumes up to date in a directory, as the kubelet does. */
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join, normalize } from 'node:path'
-import type { Volume } from '../../../api/types.ts'
+import type { Volume } from '../../../lib/api/types.ts'
 import { volumeContent, type VolumeSources } from '../../../kubelet/volumes/volume-content.ts'
-import { removeTree } from '../../../platform/node/remove-tree.ts'
+import { removeTree } from '../../../lib/platform/node/remove-tree.ts'
 import type { MountPoint } from '../sandbox/root-script.ts'
 import type { Project } from './project.ts'
 

@@ -8,8 +8,8 @@ import { createServer } from 'node:https'
 import { env } from 'node:process'
 import { json } from 'node:stream/consumers'
 import { parseArgs, promisify } from 'node:util'
-import { trusted } from '../../../api/meta/json.ts'
-import { connectController, keyOf, resources } from '../../../exports/index.ts'
+import { trusted } from '../../../lib/api/meta/json.ts'
+import { connectController, keyOf, resources } from '../../../cli/exports/index.ts'
 
 const flag = { type: 'string' } as const
 const { values } = parseArgs({ options: { config: flag, port: flag, 'leader-elect': { type: 'boolean' } } })

@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process'
 import { chmodSync } from 'node:fs'
 import t from 'tap'
-import { skip } from '../../../platform/testing/skip.ts'
+import { skip } from '../../../lib/platform/testing/skip.ts'
 import { exampleCommand, runInExample } from '../example.fixture.ts'
 import { operatorCommand, operatorManifests, operatorSteps, runTestController } from './project.fixture.ts'
 import { render } from './render.ts'

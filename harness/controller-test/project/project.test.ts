@@ -1,6 +1,6 @@
 import t from 'tap'
-import { trusted, valueAt } from '../../../api/meta/json.ts'
-import { parseManifests } from '../../../library/manifests.ts'
+import { trusted, valueAt } from '../../../lib/api/meta/json.ts'
+import { parseManifests } from '../../../cluster/library/manifests.ts'
 import { missingThings, unreachableText } from './missing-things.ts'
 import { operatorManifests } from './project.fixture.ts'
 import { projectOf } from './project.ts'

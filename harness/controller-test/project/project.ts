@@ -1,6 +1,6 @@
 /** Turns a project's manifests into what a run applies, with the program in place of the Deployment. */
-import { valueAt } from '../../../api/meta/json.ts'
-import type { NamedObject } from '../../../library/manifests.ts'
+import { valueAt } from '../../../lib/api/meta/json.ts'
+import type { NamedObject } from '../../../cluster/library/manifests.ts'
 import { certify } from './certificates.ts'
 import { callTargetsOf, type Route, routeOf, routesTo } from './webhooks.ts'
 import { placeholderOf, type Workload } from './workload.ts'

@@ -2,12 +2,12 @@
 import { existsSync } from 'node:fs'
 import { basename, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { latestVersion } from '../../../api/features.ts'
-import { messageOf } from '../../../platform/assert.ts'
-import { createNodeProcesses } from '../../../platform/node/processes.ts'
-import { ProcessError } from '../../../platform/processes.ts'
-import { type NamedObject, parseManifests, readManifests } from '../../../library/manifests.ts'
-import type { Manifest } from '../../../library/types.ts'
+import { latestVersion } from '../../../lib/api/features.ts'
+import { messageOf } from '../../../lib/platform/assert.ts'
+import { createNodeProcesses } from '../../../lib/platform/node/processes.ts'
+import { ProcessError } from '../../../lib/platform/processes.ts'
+import { type NamedObject, parseManifests, readManifests } from '../../../cluster/library/manifests.ts'
+import type { Manifest } from '../../../cluster/library/types.ts'
 import type { ControllerTestOptions } from '../types.ts'
 
 export interface Rendered {

@@ -1,8 +1,8 @@
 /** Reads a manifest as the apiserver does, so that the test and the cluster agree on what it means. */
-import { findKindByGvk } from '../../../api/catalog.ts'
-import { decodeValue } from '../../../api/meta/codec.ts'
-import { trusted } from '../../../api/meta/json.ts'
-import type { NamedObject } from '../../../library/manifests.ts'
+import { findKindByGvk } from '../../../lib/api/catalog.ts'
+import { decodeValue } from '../../../lib/api/meta/codec.ts'
+import { trusted } from '../../../lib/api/meta/json.ts'
+import type { NamedObject } from '../../../cluster/library/manifests.ts'
 
 /**
  * A copy without null and empty fields, and with defaults and aliases filled in. A custom resource is

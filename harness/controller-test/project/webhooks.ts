@@ -1,7 +1,7 @@
 /** Finds the admission webhooks, conversion webhooks and APIServices that the controller's pod serves. */
-import { isArray, trusted, valueAt } from '../../../api/meta/json.ts'
-import type { Service } from '../../../api/types.ts'
-import type { NamedObject } from '../../../library/manifests.ts'
+import { isArray, trusted, valueAt } from '../../../lib/api/meta/json.ts'
+import type { Service } from '../../../lib/api/types.ts'
+import type { NamedObject } from '../../../cluster/library/manifests.ts'
 import { storedFormOf } from './stored-form.ts'
 import type { Workload } from './workload.ts'
 

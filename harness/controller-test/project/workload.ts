@@ -1,9 +1,9 @@
 /** Finds the Deployment and container whose place the program takes, and derives its command line. */
 import { basename } from 'node:path'
-import { trusted } from '../../../api/meta/json.ts'
-import type { Container, Deployment, PodTemplateSpec } from '../../../api/types.ts'
+import { trusted } from '../../../lib/api/meta/json.ts'
+import type { Container, Deployment, PodTemplateSpec } from '../../../lib/api/types.ts'
 import { prefix } from '../../../kubelet/runtime/fake/pod-script.ts'
-import type { NamedObject } from '../../../library/manifests.ts'
+import type { NamedObject } from '../../../cluster/library/manifests.ts'
 import { storedFormOf } from './stored-form.ts'
 
 export interface Workload {

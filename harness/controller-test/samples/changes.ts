@@ -1,7 +1,7 @@
 /** Proposes changes to a custom resource from its CRD's schema. Some of them may be invalid. */
-import { fieldOf, isArray, isObject, setField } from '../../../api/meta/json.ts'
-import type { JSONSchemaProps } from '../../../api/types.ts'
-import { pick, type Random } from '../../../platform/random.ts'
+import { fieldOf, isArray, isObject, setField } from '../../../lib/api/meta/json.ts'
+import type { JSONSchemaProps } from '../../../lib/api/types.ts'
+import { pick, type Random } from '../../../lib/platform/random.ts'
 
 export interface Change {
   readonly path: readonly (string | number)[]

@@ -1,6 +1,6 @@
 /** A generated scenario: its samples and changes, its step files, and its smaller versions. */
-import { formatYaml } from '../../../api/meta/yaml.ts'
-import type { NamedObject } from '../../../library/manifests.ts'
+import { formatYaml } from '../../../lib/api/meta/yaml.ts'
+import type { NamedObject } from '../../../cluster/library/manifests.ts'
 import { type Change, describeChange, markOf, withChange } from './changes.ts'
 
 export interface SampleChange extends Change {

@@ -9,8 +9,8 @@ import { readFileSync } from 'node:fs'
 import { setTimeout as pause } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import dnsPacket from 'dns-packet'
-import { trusted } from '../../../api/meta/json.ts'
-import { watchParent } from '../../../platform/node/parent.ts'
+import { trusted } from '../../../lib/api/meta/json.ts'
+import { watchParent } from '../../../lib/platform/node/parent.ts'
 import { type Endpoint, openRelay } from './relay.ts'
 
 export interface AgentConfig {

@@ -3,10 +3,10 @@ import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import fc from 'fast-check'
 import t, { type Test } from 'tap'
-import { resources, startCluster } from '../../../exports/index.ts'
-import { createNodeFiles } from '../../../platform/node/files.ts'
+import { resources, startCluster } from '../../../cli/exports/index.ts'
+import { createNodeFiles } from '../../../lib/platform/node/files.ts'
 import { readRun } from '../../report/run-directory.ts'
-import { warningsOf } from '../../../platform/testing/warnings.ts'
+import { warningsOf } from '../../../lib/platform/testing/warnings.ts'
 import { jepsenHistory } from '../../report/jepsen-history.ts'
 import { replayRun } from '../../sim/replay.ts'
 import {
@@ -17,7 +17,7 @@ import {
   models,
   noLostWrites,
   recorder,
-} from '../../../exports/testing.ts'
+} from '../../../cli/exports/testing.ts'
 
 const cluster = await startCluster({ isolation: 'sim', machines: 3 })
 const runsDir = mkdtempSync(`${tmpdir()}/skedia-applications-`)

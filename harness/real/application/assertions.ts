@@ -1,7 +1,7 @@
 /** The assertions of `skedia/testing`, which turn a verdict into what a test runner and fast-check expect. */
 import fc from 'fast-check'
-import { trusted } from '../../../api/meta/json.ts'
-import { warn, warnOfUnknownOptions } from '../../../platform/node/warnings.ts'
+import { trusted } from '../../../lib/api/meta/json.ts'
+import { warn, warnOfUnknownOptions } from '../../../lib/platform/node/warnings.ts'
 import type { SearchLimits } from '../../checkers/engine/budget.ts'
 import type { AnyModel, Model } from '../../checkers/models/model.ts'
 import { findingsOfHistory } from '../../checkers/user-run.ts'

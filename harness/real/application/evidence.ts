@@ -1,7 +1,7 @@
 /** Saves a run that did not hold, also if its cluster or its program ends before anybody asks for it. */
-import { messageOf } from '../../../platform/assert.ts'
-import { createNodeFiles } from '../../../platform/node/files.ts'
-import { beforeProcessEnds, printNow } from '../../../platform/node/process-end.ts'
+import { messageOf } from '../../../lib/platform/assert.ts'
+import { createNodeFiles } from '../../../lib/platform/node/files.ts'
+import { beforeProcessEnds, printNow } from '../../../lib/platform/node/process-end.ts'
 import { writeRun } from '../../report/run-directory.ts'
 import { headlineOf } from '../../report/run-text.ts'
 import type { Run } from '../../checkers/run.ts'

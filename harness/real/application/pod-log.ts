@@ -1,6 +1,6 @@
 /** The bounded log of one pod, across its containers and their restarts. */
-import type { TraceEvent } from '../../../trace/events.ts'
-import { clipped, counted, patternOf } from '../../../trace/wording.ts'
+import type { TraceEvent } from '../../../lib/trace/events.ts'
+import { clipped, counted, patternOf } from '../../../lib/trace/wording.ts'
 
 export const lineLengthMax = 500
 const linesMax = 2_000

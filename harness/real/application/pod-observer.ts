@@ -2,19 +2,19 @@
  * Records the states, Events and logs of a cluster's pods. It collects them as they happen, because a kubelet
  * keeps the log of only one ended container, and because a program that is exiting can fetch nothing.
  */
-import { events } from '../../../api/core/event.ts'
-import { podStatusText } from '../../../api/core/pod-columns.ts'
-import { isPodReady, podCondition } from '../../../api/core/pod-conditions.ts'
-import { pods } from '../../../api/core/pod.ts'
-import type { ContainerStatus, Event, Pod } from '../../../api/types.ts'
-import type { ApiClient } from '../../../client/index.ts'
-import { clientOver } from '../../../library/clients/connection.ts'
-import type { ClusterInternals } from '../../../library/internals.ts'
-import { messageOf } from '../../../platform/assert.ts'
-import { sleep, withDeadline } from '../../../platform/clock.ts'
-import { withAnySignal } from '../../../platform/signals.ts'
-import type { PodState, TraceEvent } from '../../../trace/events.ts'
-import { describePod } from '../../../trace/pod-sentences.ts'
+import { events } from '../../../lib/api/core/event.ts'
+import { podStatusText } from '../../../lib/api/core/pod-columns.ts'
+import { isPodReady, podCondition } from '../../../lib/api/core/pod-conditions.ts'
+import { pods } from '../../../lib/api/core/pod.ts'
+import type { ContainerStatus, Event, Pod } from '../../../lib/api/types.ts'
+import type { ApiClient } from '../../../lib/client/index.ts'
+import { clientOver } from '../../../cluster/library/clients/connection.ts'
+import type { ClusterInternals } from '../../../cluster/library/internals.ts'
+import { messageOf } from '../../../lib/platform/assert.ts'
+import { sleep, withDeadline } from '../../../lib/platform/clock.ts'
+import { withAnySignal } from '../../../lib/platform/signals.ts'
+import type { PodState, TraceEvent } from '../../../lib/trace/events.ts'
+import { describePod } from '../../../lib/trace/pod-sentences.ts'
 import { lineLengthMax, PodLog } from './pod-log.ts'
 
 const pollMs = 500

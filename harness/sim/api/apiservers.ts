@@ -1,15 +1,15 @@
 /** Supervised apiservers, and audited clients of them. */
 import type { ApiserverConfig } from '../../../apiserver/index.ts'
-import type { ApiClient } from '../../../client/index.ts'
-import type { ApiBackend } from '../../../client/model/api-backend.ts'
-import type { ObjectLog } from '../../../client/model/object-log.ts'
+import type { ApiClient } from '../../../lib/client/index.ts'
+import type { ApiBackend } from '../../../lib/client/model/api-backend.ts'
+import type { ObjectLog } from '../../../lib/client/model/object-log.ts'
 import {
   adminIdentity,
   simApiClient,
   startSimApiserver,
   userIdentity,
 } from '../../../cluster/simulated/components.ts'
-import type { SimProcess } from '../../../platform/sim/index.ts'
+import type { SimProcess } from '../../../lib/platform/sim/index.ts'
 import { Audit } from '../../checkers/audit/audit.ts'
 import { guestName } from '../../workloads/user.ts'
 import { failingOnErrors, namespacePrefix } from '../playback.ts'

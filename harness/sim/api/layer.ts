@@ -2,13 +2,13 @@
  * Two apiservers on a model store. Users race each other through both, and the audit checks every response
  * and every change of the store.
  */
-import { services } from '../../../api/core/service.ts'
-import type { ApiClient } from '../../../client/index.ts'
-import { ObjectLog } from '../../../client/model/object-log.ts'
-import { isOfKind } from '../../../faults/active/fault-target.ts'
-import type { Nemesis } from '../../../faults/nemesis.ts'
-import { messageOf } from '../../../platform/assert.ts'
-import { pick, seededRandom } from '../../../platform/random.ts'
+import { services } from '../../../lib/api/core/service.ts'
+import type { ApiClient } from '../../../lib/client/index.ts'
+import { ObjectLog } from '../../../lib/client/model/object-log.ts'
+import { isOfKind } from '../../../lib/faults/active/fault-target.ts'
+import type { Nemesis } from '../../../lib/faults/nemesis.ts'
+import { messageOf } from '../../../lib/platform/assert.ts'
+import { pick, seededRandom } from '../../../lib/platform/random.ts'
 import { ModelStore } from '../../../store/model/model-store.ts'
 import { sampleActions } from '../../workloads/actions.ts'
 import { requestWorkloads } from '../../workloads/catalog.ts'

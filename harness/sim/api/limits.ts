@@ -1,8 +1,8 @@
 /** Buffers, windows and timeouts above the store. Small values make fallback paths run within seconds. */
 import { defaultRingLimits } from '../../../apiserver/cacher/event-ring.ts'
 import type { ApiserverConfig } from '../../../apiserver/index.ts'
-import { pageLimit } from '../../../client/index.ts'
-import type { ApiBackend } from '../../../client/model/api-backend.ts'
+import { pageLimit } from '../../../lib/client/index.ts'
+import type { ApiBackend } from '../../../lib/client/model/api-backend.ts'
 
 export const limitChoices = {
   /** The changes that a watch can resume from. */

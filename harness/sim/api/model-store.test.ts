@@ -2,7 +2,7 @@
 import fc from 'fast-check'
 import t from 'tap'
 import { storageConformance } from '../../../apiserver/storage/storage.conformance.ts'
-import { deepClone } from '../../../api/meta/json.ts'
+import { deepClone } from '../../../lib/api/meta/json.ts'
 import { type KeyValue, prefixEnd, type StoreClient, StoreError } from '../../../store/client/index.ts'
 import { ModelStore } from '../../../store/model/model-store.ts'
 import { ClusterFixture } from '../../../store/cluster.fixture.ts'

@@ -2,12 +2,12 @@
  * Controller-managers, schedulers and kubelets, with users and invariants. The same cluster runs on the model
  * API and on real apiservers.
  */
-import { leases } from '../../../api/coordination/lease.ts'
-import { resourceQuotas } from '../../../api/core/resource-quota.ts'
-import { fieldOf, isArray } from '../../../api/meta/json.ts'
-import type { ApiClient } from '../../../client/index.ts'
-import type { ApiBackend, Origin } from '../../../client/model/api-backend.ts'
-import type { ObjectChange, ObjectLog } from '../../../client/model/object-log.ts'
+import { leases } from '../../../lib/api/coordination/lease.ts'
+import { resourceQuotas } from '../../../lib/api/core/resource-quota.ts'
+import { fieldOf, isArray } from '../../../lib/api/meta/json.ts'
+import type { ApiClient } from '../../../lib/client/index.ts'
+import type { ApiBackend, Origin } from '../../../lib/client/model/api-backend.ts'
+import type { ObjectChange, ObjectLog } from '../../../lib/client/model/object-log.ts'
 import {
   type Placement,
   startSimControllers,
@@ -15,10 +15,10 @@ import {
   startSimScheduler,
 } from '../../../cluster/simulated/components.ts'
 import { controllerManagerLeaseName } from '../../../controllers/index.ts'
-import { defined } from '../../../platform/assert.ts'
-import type { Component, Platform } from '../../../platform/platform.ts'
-import { type SimProcess, simTokenKey } from '../../../platform/sim/index.ts'
-import { guardService } from '../../../platform/sim/zombie-guard.ts'
+import { defined } from '../../../lib/platform/assert.ts'
+import type { Component, Platform } from '../../../lib/platform/platform.ts'
+import { type SimProcess, simTokenKey } from '../../../lib/platform/sim/index.ts'
+import { guardService } from '../../../lib/platform/sim/zombie-guard.ts'
 import { describeDifference, isAlike } from '../../checkers/audit/write-checks.ts'
 import { type Action, workloadsOf } from '../../workloads/actions.ts'
 import { collector } from '../../workloads/applications.ts'

@@ -1,6 +1,6 @@
 /** Finds a write that is repeated without a pause. If it changes nothing, no invariant sees it. */
-import { objectKey } from '../../../client/index.ts'
-import type { ApiBackend } from '../../../client/model/api-backend.ts'
+import { objectKey } from '../../../lib/client/index.ts'
+import type { ApiBackend } from '../../../lib/client/model/api-backend.ts'
 import type { Simulation } from '../simulation.ts'
 
 const periodMs = 2000

@@ -6,15 +6,15 @@
  * A holder that promises to fence its writes may be replaced without knowing it. Its rules have no exemption:
  * it sends no unfenced write, and none of its writes is applied outside its term.
  */
-import { parseFencedPath, termRecordOf } from '../../../api/coordination/leader-term.ts'
-import { leases } from '../../../api/coordination/lease.ts'
-import type { Lease } from '../../../api/types.ts'
-import type { ObservedTerm, Write } from '../../../client/model/api-backend.ts'
-import type { ObjectChange, ObjectLog } from '../../../client/model/object-log.ts'
-import type { Metrics } from '../../../platform/metrics.ts'
-import type { HttpClient } from '../../../platform/network.ts'
-import type { Platform } from '../../../platform/platform.ts'
-import type { SimProcess } from '../../../platform/sim/index.ts'
+import { parseFencedPath, termRecordOf } from '../../../lib/api/coordination/leader-term.ts'
+import { leases } from '../../../lib/api/coordination/lease.ts'
+import type { Lease } from '../../../lib/api/types.ts'
+import type { ObservedTerm, Write } from '../../../lib/client/model/api-backend.ts'
+import type { ObjectChange, ObjectLog } from '../../../lib/client/model/object-log.ts'
+import type { Metrics } from '../../../lib/platform/metrics.ts'
+import type { HttpClient } from '../../../lib/platform/network.ts'
+import type { Platform } from '../../../lib/platform/platform.ts'
+import type { SimProcess } from '../../../lib/platform/sim/index.ts'
 import type { Simulation } from '../simulation.ts'
 
 const wakeUpMs = 50

@@ -1,6 +1,12 @@
 /** A client of the model API, with the failures that the real client can report. */
-import type { KubeObject } from '../../../api/kind.ts'
-import { ApiError, expired, serviceUnavailable, timeout, tooManyRequests } from '../../../api/meta/status.ts'
+import type { KubeObject } from '../../../lib/api/kind.ts'
+import {
+  ApiError,
+  expired,
+  serviceUnavailable,
+  timeout,
+  tooManyRequests,
+} from '../../../lib/api/meta/status.ts'
 import {
   type ApiClient,
   type CallOptions,
@@ -8,15 +14,15 @@ import {
   type WatchEvent,
   type WatchOptions,
   type WatchStream,
-} from '../../../client/index.ts'
-import type { ApiBackend, Collection } from '../../../client/model/api-backend.ts'
-import type { ModelApi } from '../../../client/model/model-api.ts'
-import { isLogged } from '../../../client/model/object-log.ts'
-import { Selection } from '../../../client/model/read-model.ts'
-import { assert } from '../../../platform/assert.ts'
-import { type Clock, sleep } from '../../../platform/clock.ts'
-import { NetworkError } from '../../../platform/network.ts'
-import { pick } from '../../../platform/random.ts'
+} from '../../../lib/client/index.ts'
+import type { ApiBackend, Collection } from '../../../lib/client/model/api-backend.ts'
+import type { ModelApi } from '../../../lib/client/model/model-api.ts'
+import { isLogged } from '../../../lib/client/model/object-log.ts'
+import { Selection } from '../../../lib/client/model/read-model.ts'
+import { assert } from '../../../lib/platform/assert.ts'
+import { type Clock, sleep } from '../../../lib/platform/clock.ts'
+import { NetworkError } from '../../../lib/platform/network.ts'
+import { pick } from '../../../lib/platform/random.ts'
 import { type ModelLink, Notifier } from '../model-link.ts'
 
 const timeoutMsDefault = 10_000

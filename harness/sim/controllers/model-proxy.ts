@@ -1,14 +1,14 @@
 /** A node's proxy as its kubelet sees it: it enforces each change of a NetworkPolicy after a fixed delay. */
-import { isPodTerminal } from '../../../api/core/pod-conditions.ts'
-import { pods } from '../../../api/core/pod.ts'
-import { networkPolicies } from '../../../api/networking/network-policy.ts'
-import { selectingPolicies } from '../../../api/networking/selecting-policies.ts'
-import type { NetworkPolicy } from '../../../api/types.ts'
-import { keyOf, objectKey } from '../../../client/index.ts'
-import type { ObjectLog } from '../../../client/model/object-log.ts'
+import { isPodTerminal } from '../../../lib/api/core/pod-conditions.ts'
+import { pods } from '../../../lib/api/core/pod.ts'
+import { networkPolicies } from '../../../lib/api/networking/network-policy.ts'
+import { selectingPolicies } from '../../../lib/api/networking/selecting-policies.ts'
+import type { NetworkPolicy } from '../../../lib/api/types.ts'
+import { keyOf, objectKey } from '../../../lib/client/index.ts'
+import type { ObjectLog } from '../../../lib/client/model/object-log.ts'
 import type { ContainerOwner } from '../../../kubelet/runtime/oci-runtime.ts'
-import type { Address } from '../../../platform/network.ts'
-import { listenForKubelet } from '../../../proxy/policy-port.ts'
+import type { Address } from '../../../lib/platform/network.ts'
+import { listenForKubelet } from '../../../addons/proxy/policy-port.ts'
 import type { Problem, Simulation } from '../simulation.ts'
 
 /** Longer than a pod takes to start. */

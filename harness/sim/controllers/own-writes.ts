@@ -1,6 +1,6 @@
 /** A kubelet knows the result of its own writes, so it never sends one that must conflict with them. */
-import { valueAt } from '../../../api/meta/json.ts'
-import type { ApiBackend } from '../../../client/model/api-backend.ts'
+import { valueAt } from '../../../lib/api/meta/json.ts'
+import type { ApiBackend } from '../../../lib/client/model/api-backend.ts'
 import type { Simulation } from '../simulation.ts'
 
 const versionOf = (object: unknown): number => Number(valueAt(object, ['metadata', 'resourceVersion']))

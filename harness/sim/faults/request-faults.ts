@@ -2,9 +2,9 @@
  * Faults of single requests and watch events, between a process and a model of its server. They complement
  * the schedule, whose faults affect whole processes and links.
  */
-import { isOfKind } from '../../../faults/active/fault-target.ts'
-import { pick, type Random } from '../../../platform/random.ts'
-import type { Injection } from '../../../faults/fault.ts'
+import { isOfKind } from '../../../lib/faults/active/fault-target.ts'
+import { pick, type Random } from '../../../lib/platform/random.ts'
+import type { Injection } from '../../../lib/faults/fault.ts'
 import { between, optional, type Rule, record } from '../../workloads/scenario-rules.ts'
 import type { Simulation } from '../simulation.ts'
 

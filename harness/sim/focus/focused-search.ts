@@ -9,7 +9,7 @@
  * Of an arm's runs, half are new scenarios. The others repeat the scenario that hit the rarest probe with
  * other timing, or are aimed at the files' counters and at races around their requests.
  */
-import { defined } from '../../../platform/assert.ts'
+import { defined } from '../../../lib/platform/assert.ts'
 import type { Aims } from '../aims.ts'
 import type { Focus, Item, Search, Strategy } from '../batch.ts'
 import type { BaseScenario, Layer } from '../layer.ts'

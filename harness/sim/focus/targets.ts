@@ -1,5 +1,5 @@
 /** The files and lines on which a search is focused. */
-import type { Platform } from '../../../platform/platform.ts'
+import type { Platform } from '../../../lib/platform/platform.ts'
 
 export interface Target {
   /** Relative to the project root. */

@@ -3,9 +3,9 @@
  */
 import type { X509 } from '../../../cluster/host/cluster-platform.ts'
 import { entriesOf } from '../../../cluster/pki/rotation-file.ts'
-import { toHex } from '../../../platform/hex.ts'
-import type { Platform } from '../../../platform/platform.ts'
-import { simKeyIn } from '../../../platform/sim/crypto.ts'
+import { toHex } from '../../../lib/platform/hex.ts'
+import type { Platform } from '../../../lib/platform/platform.ts'
+import { simKeyIn } from '../../../lib/platform/sim/crypto.ts'
 
 interface Parsed {
   readonly key: string

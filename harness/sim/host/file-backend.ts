@@ -2,8 +2,8 @@
  * The memory backend, with each checkpoint saved as a file in the member's directory. The state then moves
  * with the directory when an operation copies, renames or deletes it, as LevelDB's does.
  */
-import { messageOf } from '../../../platform/assert.ts'
-import type { Platform } from '../../../platform/platform.ts'
+import { messageOf } from '../../../lib/platform/assert.ts'
+import type { Platform } from '../../../lib/platform/platform.ts'
 import type { Backend, BackendHost, BackendWrite } from '../../../store/backend/backend.ts'
 import { BackendError, MemoryBackendHost } from '../../../store/index.ts'
 

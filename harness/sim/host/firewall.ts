@@ -1,5 +1,5 @@
 /** A firewall between the members of a simulated machine. */
-import { type Network, NetworkError } from '../../../platform/network.ts'
+import { type Network, NetworkError } from '../../../lib/platform/network.ts'
 
 export interface FirewallRule {
   /** The name of the process that dials. */

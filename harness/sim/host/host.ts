@@ -4,27 +4,27 @@
  */
 import type { ClusterPlatform } from '../../../cluster/host/cluster-platform.ts'
 import type { Shell } from '../../../cluster/host/shell.ts'
-import { isMember } from '../../../faults/active/fault-target.ts'
-import { codeOf, messageOf } from '../../../platform/assert.ts'
-import { type Deferred, deferred } from '../../../platform/deferred.ts'
-import type { Files } from '../../../platform/files.ts'
-import type { Log } from '../../../platform/log.ts'
-import type { Address } from '../../../platform/network.ts'
+import { isMember } from '../../../lib/faults/active/fault-target.ts'
+import { codeOf, messageOf } from '../../../lib/platform/assert.ts'
+import { type Deferred, deferred } from '../../../lib/platform/deferred.ts'
+import type { Files } from '../../../lib/platform/files.ts'
+import type { Log } from '../../../lib/platform/log.ts'
+import type { Address } from '../../../lib/platform/network.ts'
 import {
   type ChildProcess,
   ProcessError,
   type Processes,
   type ProcessExit,
   type SpawnOptions,
-} from '../../../platform/processes.ts'
-import type { SimMachine, SimProcess, SimWorld } from '../../../platform/sim/index.ts'
+} from '../../../lib/platform/processes.ts'
+import type { SimMachine, SimProcess, SimWorld } from '../../../lib/platform/sim/index.ts'
 import { simX509 } from './certificates.ts'
 import { fileBackendHost } from './file-backend.ts'
 import { behindFirewall, type FirewallRule } from './firewall.ts'
 import type { Lan } from './lan.ts'
 import { watchedDisk, watchedFiles } from './watched-disk.ts'
 import { nodeNetwork } from './node-network.ts'
-import { CliError } from '../../../component/cli-error.ts'
+import { CliError } from '../../../lib/component/cli-error.ts'
 
 export interface HostProcess {
   readonly pid: number

@@ -3,8 +3,8 @@
  * machine a loopback of its own and an address that can change.
  */
 import { defaultBasePort } from '../../../cluster/host/ports.ts'
-import type { Address, HttpClient, Listener, Network } from '../../../platform/network.ts'
-import type { SimWorld } from '../../../platform/sim/index.ts'
+import type { Address, HttpClient, Listener, Network } from '../../../lib/platform/network.ts'
+import type { SimWorld } from '../../../lib/platform/sim/index.ts'
 
 const nowhere = 'nowhere'
 

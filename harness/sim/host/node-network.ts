@@ -1,5 +1,5 @@
 /** The network namespace of a simulated node, in which its kubelet and its proxy run. */
-import type { Address, HttpRequest, Network } from '../../../platform/network.ts'
+import type { Address, HttpRequest, Network } from '../../../lib/platform/network.ts'
 
 /**
  * Every node has the same loopback and DNS addresses, so a node's sockets are bound to its own address.

@@ -1,6 +1,6 @@
 /** Views of a simulated disk that call back before every change, so that a fault can come between any two. */
-import type { Disk } from '../../../platform/disk.ts'
-import type { Files } from '../../../platform/files.ts'
+import type { Disk } from '../../../lib/platform/disk.ts'
+import type { Files } from '../../../lib/platform/files.ts'
 
 function watching(beforeChange: () => void) {
   return <Args extends unknown[], Result>(change: (...args: Args) => Result) =>

@@ -2,7 +2,7 @@
  * The store's state machine without Raft. Two replicas apply one generated log at their own pace, through
  * checkpoints, crashes, snapshots and compactions. Every response and watch event is compared with a model.
  */
-import { pick, type Random } from '../../../platform/random.ts'
+import { pick, type Random } from '../../../lib/platform/random.ts'
 import { type PlayerScenario, playerLayer, type Player } from '../player-layer.ts'
 import type { Layer } from '../layer.ts'
 import { CommandLog, commandKinds } from '../machine/log.ts'

@@ -3,7 +3,7 @@
  *
  *     requests and faults ── recovery ── idle period ── final fault ── recovery
  */
-import type { Nemesis } from '../../../faults/nemesis.ts'
+import type { Nemesis } from '../../../lib/faults/nemesis.ts'
 import { createNemesis } from '../faults/sim-target.ts'
 import type { Layer, LayerRunOptions, SimResult } from '../layer.ts'
 import { CoreCluster } from '../raft/cluster.ts'

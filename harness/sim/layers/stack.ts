@@ -1,6 +1,6 @@
 /** The two layers that run real store members: the store alone, and the whole control plane on top of it. */
 import { trafficKinds } from '../../history/traffic.ts'
-import { shorterLists } from '../../../faults/arbitraries.ts'
+import { shorterLists } from '../../../lib/faults/arbitraries.ts'
 import type { Layer } from '../layer.ts'
 import { parseScenario } from '../parse-scenario.ts'
 import { runScenario } from '../run-scenario.ts'

@@ -2,9 +2,9 @@
  * The write-ahead log alone, on a simulated disk. Every restart must find the last durable state or a later
  * one. At the end a file is damaged, and the next start must either refuse or lose nothing.
  */
-import { defined } from '../../../platform/assert.ts'
-import { pick, type Random } from '../../../platform/random.ts'
-import type { SimProcess } from '../../../platform/sim/index.ts'
+import { defined } from '../../../lib/platform/assert.ts'
+import { pick, type Random } from '../../../lib/platform/random.ts'
+import type { SimProcess } from '../../../lib/platform/sim/index.ts'
 import { reconcile } from '../../../raft/driver/boot.ts'
 import { type LogPosition, toLogIndex, toMemberId, toTerm } from '../../../raft/types.ts'
 import { WalError } from '../../../raft/wal/recovery.ts'

@@ -1,7 +1,7 @@
 /** Models runc, the shim, and the programs of the workload. A container sees its files through its mounts. */
 import { readState } from '../../../kubelet/state-files.ts'
-import { defined } from '../../../platform/assert.ts'
-import { type Files, FilesError } from '../../../platform/files.ts'
+import { defined } from '../../../lib/platform/assert.ts'
+import { type Files, FilesError } from '../../../lib/platform/files.ts'
 import type { Host, HostProcess } from '../host/host.ts'
 import type { ContainerShell } from '../../workloads/life/machine.ts'
 import { programs } from '../../workloads/life/workload.ts'

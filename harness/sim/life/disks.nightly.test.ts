@@ -1,6 +1,6 @@
 /** Each lasting fault of the disk, with each kind of restart during it. A search draws these pairs rarely. */
 import t from 'tap'
-import type { Fault } from '../../../faults/fault.ts'
+import type { Fault } from '../../../lib/faults/fault.ts'
 import { layerNamed } from '../layers/catalog.ts'
 
 const timing = { target: 'machine', atMs: 500, durationMs: 2000 }

@@ -1,8 +1,8 @@
 /** A cluster's life as a layer of the simulation. Its name selects the components and the events. */
-import { trusted } from '../../../api/meta/json.ts'
-import { type Fault, operationNames } from '../../../faults/fault.ts'
-import { messageOf } from '../../../platform/assert.ts'
-import { pick, seededRandom } from '../../../platform/random.ts'
+import { trusted } from '../../../lib/api/meta/json.ts'
+import { type Fault, operationNames } from '../../../lib/faults/fault.ts'
+import { messageOf } from '../../../lib/platform/assert.ts'
+import { pick, seededRandom } from '../../../lib/platform/random.ts'
 import type { BaseScenario, Layer } from '../layer.ts'
 import {
   between,

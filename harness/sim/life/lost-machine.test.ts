@@ -3,8 +3,8 @@
  * its advice. If it ends the fault, it says so.
  */
 import t from 'tap'
-import { assert, defined, messageOf } from '../../../platform/assert.ts'
-import { nightly } from '../../../platform/testing/skip.ts'
+import { assert, defined, messageOf } from '../../../lib/platform/assert.ts'
+import { nightly } from '../../../lib/platform/testing/skip.ts'
 import { follow } from '../../workloads/life/advice.ts'
 import { hourMs } from '../../workloads/scenario-rules.ts'
 import { Simulation } from '../simulation.ts'

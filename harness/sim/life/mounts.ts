@@ -1,8 +1,8 @@
 /** The mount table of a simulated machine, and the file systems that live in its memory. */
-import { type Files, FilesError } from '../../../platform/files.ts'
-import { mountInfoPath } from '../../../platform/mounts.ts'
-import type { EventOwner } from '../../../platform/sim/event-loop.ts'
-import type { SimMachine } from '../../../platform/sim/index.ts'
+import { type Files, FilesError } from '../../../lib/platform/files.ts'
+import { mountInfoPath } from '../../../lib/platform/mounts.ts'
+import type { EventOwner } from '../../../lib/platform/sim/event-loop.ts'
+import type { SimMachine } from '../../../lib/platform/sim/index.ts'
 
 export interface Mount {
   /** A tmpfs covers its mount point with a directory in memory. */

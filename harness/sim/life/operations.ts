@@ -4,10 +4,10 @@
  */
 import type { MachineRole } from '../../../cluster/definition/cluster-file.ts'
 import { entriesOf } from '../../../cluster/pki/rotation-file.ts'
-import { defined } from '../../../platform/assert.ts'
-import { pick, type Random, seededRandom } from '../../../platform/random.ts'
+import { defined } from '../../../lib/platform/assert.ts'
+import { pick, type Random, seededRandom } from '../../../lib/platform/random.ts'
 import { follow, type CommandReply, tendOnce } from '../../workloads/life/advice.ts'
-import type { FaultEffect, FaultKind } from '../../../faults/fault.ts'
+import type { FaultEffect, FaultKind } from '../../../lib/faults/fault.ts'
 import type { Observer } from '../../workloads/life/observer.ts'
 import type { Operator } from '../../workloads/life/operator.ts'
 import type { SimLifeMachine } from './machine.ts'

@@ -3,13 +3,13 @@
  * and syncs no more than it. A model that throws stands for exit code 1.
  */
 import unpackProgram from '../../../kubelet/images/unpack.pl' with { type: 'text' }
-import { defined } from '../../../platform/assert.ts'
-import type { Crypto } from '../../../platform/crypto.ts'
-import type { Files } from '../../../platform/files.ts'
-import { toHex } from '../../../platform/hex.ts'
-import type { Processes } from '../../../platform/processes.ts'
-import type { SimDisk } from '../../../platform/sim/disk.ts'
-import type { EventOwner } from '../../../platform/sim/event-loop.ts'
+import { defined } from '../../../lib/platform/assert.ts'
+import type { Crypto } from '../../../lib/platform/crypto.ts'
+import type { Files } from '../../../lib/platform/files.ts'
+import { toHex } from '../../../lib/platform/hex.ts'
+import type { Processes } from '../../../lib/platform/processes.ts'
+import type { SimDisk } from '../../../lib/platform/sim/disk.ts'
+import type { EventOwner } from '../../../lib/platform/sim/event-loop.ts'
 import type { Containers } from './containers.ts'
 import type { Mounts } from './mounts.ts'
 

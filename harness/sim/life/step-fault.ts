@@ -2,10 +2,10 @@
  * One fault, which hits a machine at a chosen step of an operation, or between two of that step's disk
  * changes.
  */
-import { isOfKind } from '../../../faults/active/fault-target.ts'
-import { describeUntimed, type FaultKind, type UntimedFault } from '../../../faults/fault.ts'
-import { sometimes } from '../../../platform/coverage.ts'
-import { pick, type Random } from '../../../platform/random.ts'
+import { isOfKind } from '../../../lib/faults/active/fault-target.ts'
+import { describeUntimed, type FaultKind, type UntimedFault } from '../../../lib/faults/fault.ts'
+import { sometimes } from '../../../lib/platform/coverage.ts'
+import { pick, type Random } from '../../../lib/platform/random.ts'
 import type { HostProcess } from '../host/host.ts'
 import type { Life } from '../../workloads/life/life.ts'
 import type { SimLifeMachine } from './machine.ts'

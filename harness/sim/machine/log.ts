@@ -1,5 +1,5 @@
 /** The committed log of the machine layer: generated entries, each with what the model expects of it. */
-import { pick, type Random } from '../../../platform/random.ts'
+import { pick, type Random } from '../../../lib/platform/random.ts'
 import { initialConfState } from '../../../raft/conf-change.ts'
 import { type AppliedEntry, toLogIndex, toMemberId, toTerm } from '../../../raft/index.ts'
 import type { AuthAction, Caller } from '../../../store/auth/actions.ts'

@@ -1,10 +1,10 @@
 /**
  * The store's state machine with its collector and watch hub, fed from the log and compared with the model.
  */
-import { defined } from '../../../platform/assert.ts'
-import { crc32c } from '../../../platform/crc32c.ts'
-import { pick, type Random } from '../../../platform/random.ts'
-import type { SimProcess } from '../../../platform/sim/index.ts'
+import { defined } from '../../../lib/platform/assert.ts'
+import { crc32c } from '../../../lib/platform/crc32c.ts'
+import { pick, type Random } from '../../../lib/platform/random.ts'
+import type { SimProcess } from '../../../lib/platform/sim/index.ts'
 import { type CollectorState, GarbageCollector } from '../../../store/compaction/collector.ts'
 import { BackendError, Refusal } from '../../../store/errors.ts'
 import { MemoryBackendHost } from '../../../store/index.ts'

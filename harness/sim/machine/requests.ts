@@ -1,7 +1,7 @@
 /**
  * Generates key-value requests with every option. Values are aimed at the boundaries of the current state.
  */
-import { pick, type Random } from '../../../platform/random.ts'
+import { pick, type Random } from '../../../lib/platform/random.ts'
 import type { Compare, KeyValue, Operation, RangeRequest, TxnRequest } from '../../../store/client/index.ts'
 import { bytesOf, type Keys, type Span, textOf } from '../../../store/model/key-space.ts'
 

@@ -1,5 +1,5 @@
 /** Copies a snapshot between two replicas in steps, so that both keep working in between. */
-import { pick, type Random } from '../../../platform/random.ts'
+import { pick, type Random } from '../../../lib/platform/random.ts'
 import { type SnapshotReader, type SnapshotWriter, toTerm } from '../../../raft/index.ts'
 import type { StoreMachine } from '../../../store/machine/state-machine.ts'
 import type { Simulation } from '../simulation.ts'

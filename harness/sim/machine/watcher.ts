@@ -1,5 +1,5 @@
 /** A watcher of one replica that compares every batch with the model, and whose connection can be full. */
-import { pick } from '../../../platform/random.ts'
+import { pick } from '../../../lib/platform/random.ts'
 import type { WatchEvent } from '../../../store/client/index.ts'
 import { toKeyRange } from '../../../store/mvcc/key.ts'
 import { isTombstone, toKeyValue } from '../../../store/mvcc/record.ts'

@@ -2,7 +2,7 @@
  * What a member's disk would hold after a worst-case power loss: the synced WAL frames, read as they become
  * durable. It shares only the frame format with the WAL, and keeps records that the member compacts.
  */
-import type { SimDisk } from '../../../platform/sim/index.ts'
+import type { SimDisk } from '../../../lib/platform/sim/index.ts'
 import {
   decodeSegmentHeader,
   frameAt,

@@ -3,8 +3,8 @@
  * races, without the faults of the store and the network, from which a cluster takes half a minute to
  * recover.
  */
-import type { Nemesis } from '../../../faults/nemesis.ts'
-import { pick, seededRandom } from '../../../platform/random.ts'
+import type { Nemesis } from '../../../lib/faults/nemesis.ts'
+import { pick, seededRandom } from '../../../lib/platform/random.ts'
 import { ModelStore } from '../../../store/model/model-store.ts'
 import { sampleActions } from '../../workloads/actions.ts'
 import { clusterWorkloads } from '../../workloads/catalog.ts'

@@ -2,12 +2,12 @@
  * The whole control plane on a simulated store. It has the users, invariants and audit of the two layers that
  * it combines, and also audits the requests of every component.
  */
-import type { ApiBackend } from '../../../client/model/api-backend.ts'
-import { ObjectLog } from '../../../client/model/object-log.ts'
-import { pick, seededRandom } from '../../../platform/random.ts'
-import type { SimProcess } from '../../../platform/sim/index.ts'
+import type { ApiBackend } from '../../../lib/client/model/api-backend.ts'
+import { ObjectLog } from '../../../lib/client/model/object-log.ts'
+import { pick, seededRandom } from '../../../lib/platform/random.ts'
+import type { SimProcess } from '../../../lib/platform/sim/index.ts'
 import type { KeyValue, StoreClient } from '../../../store/client/index.ts'
-import type { Injection } from '../../../faults/fault.ts'
+import type { Injection } from '../../../lib/faults/fault.ts'
 import { type Action, sampleActions } from '../../workloads/actions.ts'
 import { clusterWorkloads } from '../../workloads/catalog.ts'
 import { objectsWorkload } from '../../workloads/requests.ts'

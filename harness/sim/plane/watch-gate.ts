@@ -1,6 +1,6 @@
 /** Makes an apiserver stale: its watch caches fall behind while its reads and writes reach the store. */
-import { sleep } from '../../../platform/clock.ts'
-import type { Platform } from '../../../platform/platform.ts'
+import { sleep } from '../../../lib/platform/clock.ts'
+import type { Platform } from '../../../lib/platform/platform.ts'
 import type { StoreClient } from '../../../store/client/index.ts'
 
 const pollMs = 100

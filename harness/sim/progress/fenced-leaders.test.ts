@@ -1,8 +1,8 @@
 /** Real candidates on real apiservers. The rules are those of `harness/spec/tla/Terms.tla`. */
 import t from 'tap'
-import { termRecordOf } from '../../../api/coordination/leader-term.ts'
-import { leases } from '../../../api/coordination/lease.ts'
-import { configMaps } from '../../../api/core/config-map.ts'
+import { termRecordOf } from '../../../lib/api/coordination/leader-term.ts'
+import { leases } from '../../../lib/api/coordination/lease.ts'
+import { configMaps } from '../../../lib/api/core/config-map.ts'
 import { ServerWorld } from '../../../apiserver/server.fixture.ts'
 import {
   type ApiClient,
@@ -11,16 +11,16 @@ import {
   type LeaderElectionOptions,
   runLeaderElection,
   type LeaderTerm,
-} from '../../../client/index.ts'
+} from '../../../lib/client/index.ts'
 import { adminIdentity, apiserverUrl, userIdentity } from '../../../cluster/simulated/components.ts'
-import { defined } from '../../../platform/assert.ts'
-import { formatMicroTime, sleep } from '../../../platform/clock.ts'
-import { deferred } from '../../../platform/deferred.ts'
-import { type HttpClient, NetworkError } from '../../../platform/network.ts'
-import { SimWorld } from '../../../platform/sim/index.ts'
-import type { TraceEvent } from '../../../trace/events.ts'
-import { stepsOf } from '../../../trace/steps.ts'
-import { emptyTrace } from '../../../trace/trace.ts'
+import { defined } from '../../../lib/platform/assert.ts'
+import { formatMicroTime, sleep } from '../../../lib/platform/clock.ts'
+import { deferred } from '../../../lib/platform/deferred.ts'
+import { type HttpClient, NetworkError } from '../../../lib/platform/network.ts'
+import { SimWorld } from '../../../lib/platform/sim/index.ts'
+import type { TraceEvent } from '../../../lib/trace/events.ts'
+import { stepsOf } from '../../../lib/trace/steps.ts'
+import { emptyTrace } from '../../../lib/trace/trace.ts'
 
 t.setTimeout(600_000)
 

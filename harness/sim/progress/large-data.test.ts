@@ -1,15 +1,15 @@
 /** Controllers beside data that is large, or that cannot be listed at all. */
 import t from 'tap'
-import { deployments } from '../../../api/apps/deployment.ts'
-import { pods } from '../../../api/core/pod.ts'
-import { secrets } from '../../../api/core/secret.ts'
+import { deployments } from '../../../lib/api/apps/deployment.ts'
+import { pods } from '../../../lib/api/core/pod.ts'
+import { secrets } from '../../../lib/api/core/secret.ts'
 import { ServerWorld } from '../../../apiserver/server.fixture.ts'
-import { listAll } from '../../../client/index.ts'
+import { listAll } from '../../../lib/client/index.ts'
 import { adminIdentity, simApiClient, startSimControllers } from '../../../cluster/simulated/components.ts'
 import type { ControllerManager } from '../../../controllers/index.ts'
-import { sleep } from '../../../platform/clock.ts'
-import { type HttpClient, NetworkError } from '../../../platform/network.ts'
-import { SimWorld, simTokenKey } from '../../../platform/sim/index.ts'
+import { sleep } from '../../../lib/platform/clock.ts'
+import { type HttpClient, NetworkError } from '../../../lib/platform/network.ts'
+import { SimWorld, simTokenKey } from '../../../lib/platform/sim/index.ts'
 
 t.setTimeout(600_000)
 

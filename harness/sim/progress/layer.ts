@@ -3,9 +3,9 @@
  * probe must succeed within a bound: before, during and after the failures. Work that meets the beginning or
  * the end of a failure gets the whole bound from then on.
  */
-import { isGone } from '../../../api/meta/status.ts'
+import { isGone } from '../../../lib/api/meta/status.ts'
 import { defaultRingLimits } from '../../../apiserver/cacher/event-ring.ts'
-import type { ApiClient } from '../../../client/index.ts'
+import type { ApiClient } from '../../../lib/client/index.ts'
 import {
   createSimNodeHost,
   type Placement,
@@ -13,11 +13,11 @@ import {
   startSimKubelet,
   startSimScheduler,
 } from '../../../cluster/simulated/components.ts'
-import { ProgressProbe } from '../../../faults/progress/progress-probe.ts'
-import { describeGap, type ProgressKind } from '../../../faults/progress/progress-record.ts'
-import type { Component } from '../../../platform/platform.ts'
-import { seededRandom } from '../../../platform/random.ts'
-import type { Schedule } from '../../../faults/fault.ts'
+import { ProgressProbe } from '../../../lib/faults/progress/progress-probe.ts'
+import { describeGap, type ProgressKind } from '../../../lib/faults/progress/progress-record.ts'
+import type { Component } from '../../../lib/platform/platform.ts'
+import { seededRandom } from '../../../lib/platform/random.ts'
+import type { Schedule } from '../../../lib/faults/fault.ts'
 import { addApiservers } from '../api/apiservers.ts'
 import { createNemesis } from '../faults/sim-target.ts'
 import type { BaseScenario, Layer, LayerRunOptions, SimResult } from '../layer.ts'

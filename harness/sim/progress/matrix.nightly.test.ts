@@ -1,5 +1,5 @@
 import t from 'tap'
-import { describeFault } from '../../../faults/fault.ts'
+import { describeFault } from '../../../lib/faults/fault.ts'
 import { median } from '../../../test/bench/statistics.ts'
 import { progressLayer } from './layer.ts'
 import { rowOf, rows } from './matrix.ts'

@@ -1,9 +1,9 @@
 /** What the `progress` layer does to the control plane: one failure, two in a row, or an outage. */
-import { isOfKind } from '../../../faults/active/fault-target.ts'
-import type { ProcessOrRole, Schedule, UntimedFault } from '../../../faults/fault.ts'
-import { singleFailures } from '../../../faults/matrix.ts'
-import { defined } from '../../../platform/assert.ts'
-import { pick, type Random } from '../../../platform/random.ts'
+import { isOfKind } from '../../../lib/faults/active/fault-target.ts'
+import type { ProcessOrRole, Schedule, UntimedFault } from '../../../lib/faults/fault.ts'
+import { singleFailures } from '../../../lib/faults/matrix.ts'
+import { defined } from '../../../lib/platform/assert.ts'
+import { pick, type Random } from '../../../lib/platform/random.ts'
 import { isSimulated } from '../faults/sim-target.ts'
 
 export interface Row {

@@ -2,11 +2,11 @@
  * The progress probe's client in the simulation, which has no load balancer. An eager client stands in for
  * client-go behind one: both leave a failed apiserver within about two seconds.
  */
-import { configMaps } from '../../../api/core/config-map.ts'
+import { configMaps } from '../../../lib/api/core/config-map.ts'
 import { adminIdentity, simApiClient } from '../../../cluster/simulated/components.ts'
-import type { ProbeClient } from '../../../faults/progress/probe-client.ts'
-import { readText } from '../../../platform/http-text.ts'
-import type { Platform } from '../../../platform/platform.ts'
+import type { ProbeClient } from '../../../lib/faults/progress/probe-client.ts'
+import { readText } from '../../../lib/platform/http-text.ts'
+import type { Platform } from '../../../lib/platform/platform.ts'
 import { planeNames } from '../scenario.ts'
 
 export function simProbeClient(platform: Platform): ProbeClient {

@@ -3,16 +3,16 @@
  * controllers: it finds the relatives of an object by owner references and namespaces, and creates an object
  * again by repeating the request that created it.
  */
-import type { Kind, KubeObject } from '../../../api/kind.ts'
-import { trusted, valueAt } from '../../../api/meta/json.ts'
-import { ApiError } from '../../../api/meta/status.ts'
-import { type ApiClient, type DeleteCallOptions, splitKey } from '../../../client/index.ts'
-import type { Write } from '../../../client/model/api-backend.ts'
-import type { ObjectChange, ObjectLog, Stored } from '../../../client/model/object-log.ts'
-import { type Clock, sleep } from '../../../platform/clock.ts'
-import { NetworkError } from '../../../platform/network.ts'
-import type { Platform } from '../../../platform/platform.ts'
-import { pick, type Random } from '../../../platform/random.ts'
+import type { Kind, KubeObject } from '../../../lib/api/kind.ts'
+import { trusted, valueAt } from '../../../lib/api/meta/json.ts'
+import { ApiError } from '../../../lib/api/meta/status.ts'
+import { type ApiClient, type DeleteCallOptions, splitKey } from '../../../lib/client/index.ts'
+import type { Write } from '../../../lib/client/model/api-backend.ts'
+import type { ObjectChange, ObjectLog, Stored } from '../../../lib/client/model/object-log.ts'
+import { type Clock, sleep } from '../../../lib/platform/clock.ts'
+import { NetworkError } from '../../../lib/platform/network.ts'
+import type { Platform } from '../../../lib/platform/platform.ts'
+import { pick, type Random } from '../../../lib/platform/random.ts'
 import { namespacePrefix } from '../playback.ts'
 
 /** The name of an object, which need not exist. */

@@ -1,5 +1,5 @@
 /** The members of the Raft layer, the requests that they receive, and the oracles that watch them. */
-import { pick, type Random } from '../../../platform/random.ts'
+import { pick, type Random } from '../../../lib/platform/random.ts'
 import { type ConfChange, initialConfState, type SingleChange } from '../../../raft/conf-change.ts'
 import type { RawNode } from '../../../raft/raw-node.ts'
 import { type ConfState, type MemberId, toMemberId } from '../../../raft/types.ts'

@@ -2,8 +2,8 @@
  * Checks what the Raft core promises its driver, and the rules that make membership changes safe. A client
  * would see a broken rule only after further, unlikely faults.
  */
-import { crc32c } from '../../../platform/crc32c.ts'
-import { stretchMs } from '../../../platform/slowdown.ts'
+import { crc32c } from '../../../lib/platform/crc32c.ts'
+import { stretchMs } from '../../../lib/platform/slowdown.ts'
 import { type ConfChange, decodeConfChange, type SingleChange } from '../../../raft/conf-change.ts'
 import type { RaftLog } from '../../../raft/log.ts'
 import type { Message } from '../../../raft/message.ts'

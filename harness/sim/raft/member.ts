@@ -2,8 +2,8 @@
  * One Raft core with a model of its driver. The model uses all the freedom that the contract of `Ready`
  * leaves, such as several inputs per turn and partial syncs, so it covers more orders than the real driver.
  */
-import { pick, type Random } from '../../../platform/random.ts'
-import type { SimProcess } from '../../../platform/sim/index.ts'
+import { pick, type Random } from '../../../lib/platform/random.ts'
+import type { SimProcess } from '../../../lib/platform/sim/index.ts'
 import { TurnRecorder } from '../../../raft/driver/turn-recorder.ts'
 import type { Message } from '../../../raft/message.ts'
 import { RawNode, type Ready } from '../../../raft/raw-node.ts'

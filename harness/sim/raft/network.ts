@@ -3,9 +3,9 @@
  * which Raft must tolerate at any time. That reaches in one step what would otherwise need a message to be
  * delayed across several elections.
  */
-import { pick, type Random } from '../../../platform/random.ts'
-import type { SimProcess } from '../../../platform/sim/index.ts'
-import type { StreamEnd } from '../../../platform/sim/network/links.ts'
+import { pick, type Random } from '../../../lib/platform/random.ts'
+import type { SimProcess } from '../../../lib/platform/sim/index.ts'
+import type { StreamEnd } from '../../../lib/platform/sim/network/links.ts'
 import type { Message } from '../../../raft/message.ts'
 import type { Simulation } from '../simulation.ts'
 import { type FrameFaults, latenessesMs } from '../store/peer-tap.ts'

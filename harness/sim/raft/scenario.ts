@@ -1,7 +1,7 @@
 /** The scenarios of the Raft layer. They use the store's fault profiles, without the faults of real disks. */
-import { pick, seededRandom } from '../../../platform/random.ts'
+import { pick, seededRandom } from '../../../lib/platform/random.ts'
 import type { CoreOptions } from '../../../raft/state.ts'
-import type { FaultKind, UntimedFault } from '../../../faults/fault.ts'
+import type { FaultKind, UntimedFault } from '../../../lib/faults/fault.ts'
 import type { BaseScenario } from '../layer.ts'
 import { profileOf } from '../profiles.ts'
 import { between, checkScenario, oneOf, optional, record, time } from '../../workloads/scenario-rules.ts'

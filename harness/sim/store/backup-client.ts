@@ -3,9 +3,9 @@
  * those that the cluster had at the file's revision, as must a streamed read, and all members must
  * report the same hash for it.
  */
-import { sometimes } from '../../../platform/coverage.ts'
-import { type GrpcChannel, GrpcError, grpcCodes } from '../../../platform/grpc.ts'
-import { pick, type Random } from '../../../platform/random.ts'
+import { sometimes } from '../../../lib/platform/coverage.ts'
+import { type GrpcChannel, GrpcError, grpcCodes } from '../../../lib/platform/grpc.ts'
+import { pick, type Random } from '../../../lib/platform/random.ts'
 import { type KeyValue, type StoreClient, StoreError } from '../../../store/client/index.ts'
 import { RangeRequest, RangeStreamResponse } from '../../../store/etcd-protocol/kv.ts'
 import { HashKvRequest, HashKvResponse } from '../../../store/etcd-protocol/maintenance.ts'

@@ -2,10 +2,10 @@
  * Campaigns in one election through etcd's Election service, and observes it. Every response is compared with
  * a read of the candidates' keys at the response's revision: the leader is the oldest of them.
  */
-import { defined } from '../../../platform/assert.ts'
-import { sometimes } from '../../../platform/coverage.ts'
-import { GrpcError } from '../../../platform/grpc.ts'
-import { pick, type Random } from '../../../platform/random.ts'
+import { defined } from '../../../lib/platform/assert.ts'
+import { sometimes } from '../../../lib/platform/coverage.ts'
+import { GrpcError } from '../../../lib/platform/grpc.ts'
+import { pick, type Random } from '../../../lib/platform/random.ts'
 import { type KeyValue, prefixEnd, type StoreClient, StoreError } from '../../../store/client/index.ts'
 import {
   CampaignRequest,

@@ -3,8 +3,8 @@
  * progress would hide a cluster that works only when fully healthy (TigerBeetle's liveness mode), so this
  * fault stays active until the store has served requests.
  */
-import type { Nemesis } from '../../../faults/nemesis.ts'
-import { messageOf } from '../../../platform/assert.ts'
+import type { Nemesis } from '../../../lib/faults/nemesis.ts'
+import { messageOf } from '../../../lib/platform/assert.ts'
 import { defaultTuning, type MemberId } from '../../../raft/index.ts'
 import type { StoreClient, TxnRequest } from '../../../store/client/index.ts'
 import { type Ending, endings, isHarmless } from '../scenario.ts'

@@ -4,7 +4,7 @@
  * the model, starting from a read of the revision before it. That needs no state, so unknown outcomes and
  * concurrent clients do not matter.
  */
-import { pick, type Random } from '../../../platform/random.ts'
+import { pick, type Random } from '../../../lib/platform/random.ts'
 import {
   type StoreClient,
   StoreError,

@@ -1,11 +1,11 @@
 /** Sends a gRPC client's unary calls through the store's JSON gateway. Streams still use gRPC. */
-import { defined, messageOf } from '../../../platform/assert.ts'
-import { withDeadline } from '../../../platform/clock.ts'
-import { sometimes } from '../../../platform/coverage.ts'
-import { type GrpcChannel, GrpcError, grpcCodes } from '../../../platform/grpc.ts'
-import { formatAddress, type Network } from '../../../platform/network.ts'
-import type { Platform } from '../../../platform/platform.ts'
-import { readAllText } from '../../../platform/read-all.ts'
+import { defined, messageOf } from '../../../lib/platform/assert.ts'
+import { withDeadline } from '../../../lib/platform/clock.ts'
+import { sometimes } from '../../../lib/platform/coverage.ts'
+import { type GrpcChannel, GrpcError, grpcCodes } from '../../../lib/platform/grpc.ts'
+import { formatAddress, type Network } from '../../../lib/platform/network.ts'
+import type { Platform } from '../../../lib/platform/platform.ts'
+import { readAllText } from '../../../lib/platform/read-all.ts'
 import { etcdMethods } from '../../../store/etcd-protocol/methods.ts'
 
 export function throughGateway({ network, clock }: Platform): Network {

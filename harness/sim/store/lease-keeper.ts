@@ -2,8 +2,8 @@
  * Renews a lease through different members. An acknowledged renewal must restore the full TTL, even across a
  * leader change.
  */
-import { GrpcError } from '../../../platform/grpc.ts'
-import { pick } from '../../../platform/random.ts'
+import { GrpcError } from '../../../lib/platform/grpc.ts'
+import { pick } from '../../../lib/platform/random.ts'
 import {
   LeaseGrantRequest,
   LeaseGrantResponse,

@@ -1,9 +1,9 @@
 /**
  * Contends for one lock through etcd's Lock service. A holder's key must be the oldest under the lock's name.
  */
-import { sometimes } from '../../../platform/coverage.ts'
-import { GrpcError } from '../../../platform/grpc.ts'
-import { pick, type Random } from '../../../platform/random.ts'
+import { sometimes } from '../../../lib/platform/coverage.ts'
+import { GrpcError } from '../../../lib/platform/grpc.ts'
+import { pick, type Random } from '../../../lib/platform/random.ts'
 import { prefixEnd, StoreError } from '../../../store/client/index.ts'
 import { LockRequest, LockResponse, UnlockRequest } from '../../../store/etcd-protocol/concurrency.ts'
 import { bytesOf, textOf } from '../../../store/model/key-space.ts'

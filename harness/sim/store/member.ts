@@ -1,11 +1,11 @@
 /**
  * One simulated store member: production code on its own machine, checked by the oracles after each event.
  */
-import { defined, messageOf } from '../../../platform/assert.ts'
-import type { Clock } from '../../../platform/clock.ts'
-import { sometimes } from '../../../platform/coverage.ts'
-import type { Address } from '../../../platform/network.ts'
-import type { SimProcess } from '../../../platform/sim/index.ts'
+import { defined, messageOf } from '../../../lib/platform/assert.ts'
+import type { Clock } from '../../../lib/platform/clock.ts'
+import { sometimes } from '../../../lib/platform/coverage.ts'
+import type { Address } from '../../../lib/platform/network.ts'
+import type { SimProcess } from '../../../lib/platform/sim/index.ts'
 import { type RaftStatus, WalError } from '../../../raft/index.ts'
 import type { WireMessage } from '../../../raft/message.ts'
 import {

@@ -1,7 +1,7 @@
 /** Performs administrative operations through etcd's API during faults. The store may reject any of them. */
-import { type GrpcChannel, GrpcError } from '../../../platform/grpc.ts'
-import { formatAddress } from '../../../platform/network.ts'
-import { pick, type Random } from '../../../platform/random.ts'
+import { type GrpcChannel, GrpcError } from '../../../lib/platform/grpc.ts'
+import { formatAddress } from '../../../lib/platform/network.ts'
+import { pick, type Random } from '../../../lib/platform/random.ts'
 import {
   MemberAddRequest,
   MemberIdRequest,

@@ -2,9 +2,9 @@
  * Intercepts a member's peer connections. It passes every outgoing Raft message to the oracles, and drops,
  * duplicates and reorders frames. The simulated TCP never does that, but Raft must tolerate it.
  */
-import type { FrameConnection, Network } from '../../../platform/network.ts'
-import type { Platform } from '../../../platform/platform.ts'
-import { pick } from '../../../platform/random.ts'
+import type { FrameConnection, Network } from '../../../lib/platform/network.ts'
+import type { Platform } from '../../../lib/platform/platform.ts'
+import { pick } from '../../../lib/platform/random.ts'
 import type { Entry } from '../../../raft/index.ts'
 import type { WireMessage } from '../../../raft/message.ts'
 import { decodeMessages } from '../../../raft/transport/codec.ts'

@@ -1,6 +1,6 @@
 /** Checks automatic compaction: recent history stays readable, and older history is compacted. */
-import { sometimes } from '../../../platform/coverage.ts'
-import type { Random } from '../../../platform/random.ts'
+import { sometimes } from '../../../lib/platform/coverage.ts'
+import type { Random } from '../../../lib/platform/random.ts'
 import { type StoreClient, StoreError } from '../../../store/client/index.ts'
 import { bytesOf } from '../../../store/model/key-space.ts'
 import type { Simulation } from '../simulation.ts'

@@ -2,8 +2,8 @@
  * A member throttles a watcher with a megabyte of unread data, which is more than a whole run writes. To test
  * that, native connections report such a backlog for part of each second, so their watchers lag and catch up.
  */
-import type { Clock } from '../../../platform/clock.ts'
-import type { Network } from '../../../platform/network.ts'
+import type { Clock } from '../../../lib/platform/clock.ts'
+import type { Network } from '../../../lib/platform/network.ts'
 
 const backlogBytes = 2 * 1024 * 1024
 const slowMsPerSecond = 250

@@ -2,9 +2,9 @@
  * Enables auth during the faults, and then keeps adding users who log in. A new token must work on all
  * members. Once a user is deleted or has a new password, no member may accept the old token or password.
  */
-import { sometimes } from '../../../platform/coverage.ts'
-import { GrpcError, grpcCodes } from '../../../platform/grpc.ts'
-import { pick, type Random } from '../../../platform/random.ts'
+import { sometimes } from '../../../lib/platform/coverage.ts'
+import { GrpcError, grpcCodes } from '../../../lib/platform/grpc.ts'
+import { pick, type Random } from '../../../lib/platform/random.ts'
 import * as auth from '../../../store/etcd-protocol/auth.ts'
 import { PutRequest, RangeRequest } from '../../../store/etcd-protocol/kv.ts'
 import { bytesOf } from '../../../store/model/key-space.ts'

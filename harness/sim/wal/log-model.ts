@@ -1,6 +1,6 @@
 /** What a WAL must contain: its state after the last durable write, and after each later one. */
-import { defined } from '../../../platform/assert.ts'
-import { pick, type Random } from '../../../platform/random.ts'
+import { defined } from '../../../lib/platform/assert.ts'
+import { pick, type Random } from '../../../lib/platform/random.ts'
 import type { DiskWrite, Restored } from '../../../raft/raw-node.ts'
 import {
   type Entry,

@@ -1,6 +1,6 @@
 ------------------------------- MODULE Terms -------------------------------
 (***************************************************************************)
-(* Fenced leaders: client/leadership/ and apiserver/leadership/.           *)
+(* Fenced leaders: lib/client/leadership/ and apiserver/leadership/.           *)
 (* See docs/decisions/fenced-leaders.md.                                   *)
 (*                                                                         *)
 (* Each acquisition of the Lease begins a term. A leader may be paused for *)

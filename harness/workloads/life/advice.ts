@@ -3,7 +3,7 @@
  * simulation and the tests with real processes share it. It reads the same words as a person: a command, and
  * a remark that may name a machine or a condition.
  */
-import type { Fix } from '../../../component/cli-error.ts'
+import type { Fix } from '../../../lib/component/cli-error.ts'
 import type { ClusterStatus } from '../../../cluster/supervisor/cluster-status.ts'
 
 export interface CommandReply {

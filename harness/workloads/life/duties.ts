@@ -2,14 +2,14 @@
  * The oracle "no difference": the duties of the kubelet, the proxy and the controllers towards a live pod,
  * each probed on the pod that has lived through everything so far.
  */
-import { tokenReviews } from '../../../api/authentication/token-review.ts'
-import { configMaps } from '../../../api/core/config-map.ts'
-import { isPodReady } from '../../../api/core/pod-conditions.ts'
-import { pods } from '../../../api/core/pod.ts'
-import { secrets } from '../../../api/core/secret.ts'
-import { endpointSlices } from '../../../api/discovery/endpoint-slice.ts'
-import { readText } from '../../../platform/http-text.ts'
-import type { Random } from '../../../platform/random.ts'
+import { tokenReviews } from '../../../lib/api/authentication/token-review.ts'
+import { configMaps } from '../../../lib/api/core/config-map.ts'
+import { isPodReady } from '../../../lib/api/core/pod-conditions.ts'
+import { pods } from '../../../lib/api/core/pod.ts'
+import { secrets } from '../../../lib/api/core/secret.ts'
+import { endpointSlices } from '../../../lib/api/discovery/endpoint-slice.ts'
+import { readText } from '../../../lib/platform/http-text.ts'
+import type { Random } from '../../../lib/platform/random.ts'
 import { runningContainers } from './leftovers.ts'
 import { differs, LifeViolation, type Observer } from './observer.ts'
 import { keysOf, settingsOf, survivor } from './workload.ts'

@@ -1,7 +1,7 @@
-/** Generates the events of a cluster's life, which are faults of `faults/fault.ts`, in rounds. */
+/** Generates the events of a cluster's life, which are faults of `lib/faults/fault.ts`, in rounds. */
 import fc from 'fast-check'
-import { singleFaults } from '../../../faults/arbitraries.ts'
-import type { Fault, FaultKind } from '../../../faults/fault.ts'
+import { singleFaults } from '../../../lib/faults/arbitraries.ts'
+import type { Fault, FaultKind } from '../../../lib/faults/fault.ts'
 import { probeEveryMs } from '../../../store/startup/peer-probes.ts'
 import { podTarget } from './pod-claims.ts'
 

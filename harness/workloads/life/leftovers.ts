@@ -2,13 +2,13 @@
  * The oracle "nothing is left over": each address, mount, file, cgroup and rule has an owner that exists. No
  * cleanup may take the address of a running pod, which the next pod would then get too.
  */
-import { persistentVolumes } from '../../../api/core/persistent-volume.ts'
-import { isPodTerminal } from '../../../api/core/pod-conditions.ts'
-import { pods } from '../../../api/core/pod.ts'
-import type { Pod } from '../../../api/persisted.ts'
+import { persistentVolumes } from '../../../lib/api/core/persistent-volume.ts'
+import { isPodTerminal } from '../../../lib/api/core/pod-conditions.ts'
+import { pods } from '../../../lib/api/core/pod.ts'
+import type { Pod } from '../../../lib/api/persisted.ts'
 import { readContainer } from '../../../kubelet/index.ts'
 import { readState } from '../../../kubelet/state-files.ts'
-import { FilesError } from '../../../platform/files.ts'
+import { FilesError } from '../../../lib/platform/files.ts'
 import type { Observer } from './observer.ts'
 
 const uidPattern = /[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}/

@@ -1,7 +1,7 @@
 /** The machine on which a cluster lives: a simulated one (`sim/`), or namespaces on a loop file (`real/`). */
-import type { ApiClient } from '../../../client/index.ts'
-import type { TlsIdentity } from '../../../platform/network.ts'
-import type { Platform } from '../../../platform/platform.ts'
+import type { ApiClient } from '../../../lib/client/index.ts'
+import type { TlsIdentity } from '../../../lib/platform/network.ts'
+import type { Platform } from '../../../lib/platform/platform.ts'
 import type { StoreClient } from '../../../store/client/index.ts'
 import type { CommandReply } from './advice.ts'
 

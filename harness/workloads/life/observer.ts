@@ -1,12 +1,12 @@
 /** How the oracles look at a cluster, and wait for it. */
-import { pods } from '../../../api/core/pod.ts'
-import type { Resource } from '../../../api/kind.ts'
-import { isAlreadyExists } from '../../../api/meta/status.ts'
-import type { Persisted, Pod } from '../../../api/persisted.ts'
-import type { ApiObject, ResourceClient } from '../../../client/index.ts'
+import { pods } from '../../../lib/api/core/pod.ts'
+import type { Resource } from '../../../lib/api/kind.ts'
+import { isAlreadyExists } from '../../../lib/api/meta/status.ts'
+import type { Persisted, Pod } from '../../../lib/api/persisted.ts'
+import type { ApiObject, ResourceClient } from '../../../lib/client/index.ts'
 import { type ClusterFile, readClusterFile } from '../../../cluster/definition/cluster-file.ts'
-import { defined, messageOf } from '../../../platform/assert.ts'
-import { sleep } from '../../../platform/clock.ts'
+import { defined, messageOf } from '../../../lib/platform/assert.ts'
+import { sleep } from '../../../lib/platform/clock.ts'
 import type { ContainerShell, Machine, Site } from './machine.ts'
 
 export type Oracle =

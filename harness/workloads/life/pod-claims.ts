@@ -1,5 +1,5 @@
 /** What the fault commands and `status` say about a pod, against the processes in its cgroups. */
-import { isOfKind } from '../../../faults/active/fault-target.ts'
+import { isOfKind } from '../../../lib/faults/active/fault-target.ts'
 import { containerPids } from './leftovers.ts'
 import { LifeViolation, type Observer } from './observer.ts'
 import { survivor } from './workload.ts'

@@ -1,10 +1,10 @@
 /** The event `rotate`, and its own oracle: the old certificate and the old token are refused afterwards. */
-import { tokenReviews } from '../../../api/authentication/token-review.ts'
-import { nodes } from '../../../api/core/node.ts'
+import { tokenReviews } from '../../../lib/api/authentication/token-review.ts'
+import { nodes } from '../../../lib/api/core/node.ts'
 import { clusterIdentity } from '../../../cluster/pki/identities.ts'
-import type { FaultEffect } from '../../../faults/fault.ts'
-import type { Undo } from '../../../faults/target.ts'
-import { messageOf } from '../../../platform/assert.ts'
+import type { FaultEffect } from '../../../lib/faults/fault.ts'
+import type { Undo } from '../../../lib/faults/target.ts'
+import { messageOf } from '../../../lib/platform/assert.ts'
 import { differs, LifeViolation, type Observer } from './observer.ts'
 import { survivor, tokenPath } from './workload.ts'
 

@@ -1,8 +1,8 @@
 /** Checks "can lose N" by freezing each set of N members, and each set of N machines, in turn. */
-import { jobs } from '../../../api/batch/job.ts'
+import { jobs } from '../../../lib/api/batch/job.ts'
 import { machinesOf } from '../../../cluster/definition/machines.ts'
 import type { ClusterStatus } from '../../../cluster/supervisor/cluster-status.ts'
-import { sometimes } from '../../../platform/coverage.ts'
+import { sometimes } from '../../../lib/platform/coverage.ts'
 import type { Ledger } from './ledger.ts'
 import type { Observer } from './observer.ts'
 import { jobOutside } from './workload.ts'

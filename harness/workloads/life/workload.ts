@@ -9,11 +9,11 @@ import type {
   Secret,
   Service,
   StatefulSet,
-} from '../../../api/types.ts'
+} from '../../../lib/api/types.ts'
 import { type ImageDescription, writeLayout } from '../../../kubelet/images/image-build.ts'
 import { webImages } from '../../../kubelet/images/web-image.ts'
 import { machineArchitecture } from '../../../kubelet/index.ts'
-import { defined } from '../../../platform/assert.ts'
+import { defined } from '../../../lib/platform/assert.ts'
 import { type Machine, registryDirectory, userDirectory } from './machine.ts'
 
 /** Shell scripts. The simulation has a model of each. */

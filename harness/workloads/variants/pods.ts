@@ -1,5 +1,5 @@
 /** The variants of pods: what the scheduler reads, and what the kubelet's admission and pod plan read. */
-import type { JsonObject } from '../../../api/meta/json.ts'
+import type { JsonObject } from '../../../lib/api/meta/json.ts'
 import { imageOf } from '../manifests.ts'
 import type { VariantTable } from './variant.ts'
 

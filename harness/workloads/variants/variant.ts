@@ -2,9 +2,9 @@
  * A verb creates a plain object, and variants set its other fields. An action names its variants, so a saved
  * scenario keeps its meaning when a table grows. Never change a variant that has been released.
  */
-import type { KubeObject } from '../../../api/kind.ts'
-import type { JsonObject } from '../../../api/meta/json.ts'
-import { pick, type Random } from '../../../platform/random.ts'
+import type { KubeObject } from '../../../lib/api/kind.ts'
+import type { JsonObject } from '../../../lib/api/meta/json.ts'
+import { pick, type Random } from '../../../lib/platform/random.ts'
 import { edited } from '../field-paths.ts'
 
 /** Values by path, as in `field-paths.ts`. */

@@ -3,7 +3,7 @@
  * from which a restarted kubelet recovers it.
  * Source: kubelet `kuberuntime_sandbox.go`, `kuberuntime_container.go`, `security_context.go`.
  */
-import { trusted } from '../../../api/meta/json.ts'
+import { trusted } from '../../../lib/api/meta/json.ts'
 import type { SandboxRequest } from '../../network/pod-network.ts'
 import { maskedPaths, readonlyPaths } from '../oci/config-json.ts'
 import type { ContainerResources, ContainerSpec } from '../oci-runtime.ts'

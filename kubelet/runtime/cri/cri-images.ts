@@ -1,6 +1,6 @@
 /** The image service of a CRI runtime. */
-import { isObject } from '../../../api/meta/json.ts'
-import { messageOf } from '../../../platform/assert.ts'
+import { isObject } from '../../../lib/api/meta/json.ts'
+import { messageOf } from '../../../lib/platform/assert.ts'
 import { type Image, ImageError, type ImageService, type ImageSummary } from '../../images/image-service.ts'
 import { parseConfigFile } from '../../images/manifest.ts'
 import { formatReference, parseReference } from '../../images/reference.ts'

@@ -3,11 +3,11 @@
  * after each call and by relisting every second, like upstream's PLEG. While the runtime is unreachable, the
  * cache is kept and the node is NotReady.
  */
-import { messageOf } from '../../../platform/assert.ts'
-import { type Clock, sleep } from '../../../platform/clock.ts'
-import type { Files } from '../../../platform/files.ts'
-import type { Log } from '../../../platform/log.ts'
-import { TaskGroup } from '../../../platform/tasks.ts'
+import { messageOf } from '../../../lib/platform/assert.ts'
+import { type Clock, sleep } from '../../../lib/platform/clock.ts'
+import type { Files } from '../../../lib/platform/files.ts'
+import type { Log } from '../../../lib/platform/log.ts'
+import { TaskGroup } from '../../../lib/platform/tasks.ts'
 import { possibleGroupPaths } from '../../control-groups.ts'
 import { type RpcClient, unlessNotFound } from '../../rpc/socket-rpc.ts'
 import type { OpenLog } from '../log-files.ts'

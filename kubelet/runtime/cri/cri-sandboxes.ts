@@ -4,9 +4,9 @@
  * Removing a sandbox also removes its containers, whose exit codes and logs are still needed. `tearDown`
  * therefore only stops a sandbox that has containers; it is removed with its pod.
  */
-import { messageOf } from '../../../platform/assert.ts'
-import type { Clock } from '../../../platform/clock.ts'
-import type { Network } from '../../../platform/network.ts'
+import { messageOf } from '../../../lib/platform/assert.ts'
+import type { Clock } from '../../../lib/platform/clock.ts'
+import type { Network } from '../../../lib/platform/network.ts'
 import { checkHealth, type HealthRequest } from '../../network/grpc-health.ts'
 import { httpGet } from '../../network/http-get.ts'
 import type {

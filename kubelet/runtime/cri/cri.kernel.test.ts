@@ -1,7 +1,7 @@
 /** Tests the kubelet with a real containerd. */
 import t from 'tap'
-import { isPodReady } from '../../../api/core/pod-conditions.ts'
-import { encodeMessage } from '../../../platform/protobuf/sparse.ts'
+import { isPodReady } from '../../../lib/api/core/pod-conditions.ts'
+import { encodeMessage } from '../../../lib/platform/protobuf/sparse.ts'
 import { createCriNodeHost } from '../../index.ts'
 import { listenRpc } from '../../rpc/socket-rpc.ts'
 import { runtimeHandlerOf } from '../../runtime-handler.ts'

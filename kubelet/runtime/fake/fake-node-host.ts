@@ -2,8 +2,8 @@
  * An in-memory `NodeHost`, for `--fake-nodes`, for machines that cannot run containers, and for the
  * simulation. It runs no processes, and it outlives the kubelets that use it.
  */
-import type { Clock } from '../../../platform/clock.ts'
-import { NetworkError } from '../../../platform/network.ts'
+import type { Clock } from '../../../lib/platform/clock.ts'
+import { NetworkError } from '../../../lib/platform/network.ts'
 import { type Image, ImageError, type ImageService } from '../../images/image-service.ts'
 import { formatReference, parseReference } from '../../images/reference.ts'
 import type { PodConnection, PodNetwork, Sandbox, SandboxRequest } from '../../network/pod-network.ts'

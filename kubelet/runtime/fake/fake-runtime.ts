@@ -2,9 +2,9 @@
  * An in-memory `OciRuntime`. It honours the interface's contract (unique ids, exit notifications, persistent
  * exit codes) and outlives kubelets, so adoption, backoff and cleanup run unchanged on top of it.
  */
-import { deepEqual } from '../../../api/meta/json.ts'
-import { messageOf } from '../../../platform/assert.ts'
-import { type Clock, formatMicroTime, sleep, type Timer } from '../../../platform/clock.ts'
+import { deepEqual } from '../../../lib/api/meta/json.ts'
+import { messageOf } from '../../../lib/platform/assert.ts'
+import { type Clock, formatMicroTime, sleep, type Timer } from '../../../lib/platform/clock.ts'
 import type { Pod } from '../../pod.ts'
 import type { OpenLog } from '../log-files.ts'
 import {

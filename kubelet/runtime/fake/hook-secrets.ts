@@ -2,7 +2,7 @@
  * Charts such as Argo CD generate passwords in a hook Job. A simulated Job creates no Secret, so the chart's
  * pods would wait forever for variables that no process reads. Pods that Helm does not manage still wait.
  */
-import type { Container, Secret } from '../../../api/types.ts'
+import type { Container, Secret } from '../../../lib/api/types.ts'
 import type { Pod } from '../../pod.ts'
 
 /** Returns the container without the variables whose Secret is missing. */

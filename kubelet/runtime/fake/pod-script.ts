@@ -2,10 +2,10 @@
  * Decides how a pod's simulated container behaves, from its command and the pod's `simulation.skedia.dev/*`
  * annotations. See docs/guides/simulated-pods.md.
  */
-import { isArray, isObject } from '../../../api/meta/json.ts'
-import { parseDuration } from '../../../api/meta/time.ts'
-import { parseYaml } from '../../../api/meta/yaml.ts'
-import { messageOf } from '../../../platform/assert.ts'
+import { isArray, isObject } from '../../../lib/api/meta/json.ts'
+import { parseDuration } from '../../../lib/api/meta/time.ts'
+import { parseYaml } from '../../../lib/api/meta/yaml.ts'
+import { messageOf } from '../../../lib/platform/assert.ts'
 import { allContainersOf } from '../../pod-model.ts'
 import type { Pod } from '../../pod.ts'
 import { type ContainerOwner, type ContainerSpec, RuntimeError } from '../oci-runtime.ts'

@@ -2,9 +2,9 @@
  * Builds a container's OCI bundle: an overlayfs root filesystem and `config.json`. The image layers are
  * read-only. Writes go to `upper`, which is deleted when the container exits.
  */
-import type { Files } from '../../../platform/files.ts'
-import type { Processes } from '../../../platform/processes.ts'
-import { isInUserNamespace } from '../../../platform/user-namespace.ts'
+import type { Files } from '../../../lib/platform/files.ts'
+import type { Processes } from '../../../lib/platform/processes.ts'
+import { isInUserNamespace } from '../../../lib/platform/user-namespace.ts'
 import type { ContainerMount, ContainerSpec, ResolvedUser } from '../oci-runtime.ts'
 import { capabilitiesOf, type NodePrivileges } from './capabilities.ts'
 import type { Cgroups } from './cgroups.ts'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { SimWorld } from '../../../platform/sim/index.ts'
+import { SimWorld } from '../../../lib/platform/sim/index.ts'
 import type { ContainerSecurity } from '../oci-runtime.ts'
 import { security } from '../security.fixture.ts'
 import { capabilitiesOf, nodePrivileges } from './capabilities.ts'

@@ -3,8 +3,8 @@
  * or a microVM often lacks some.
  * Source: capabilities(7); `names` is indexed as in linux/capability.h; the defaults are containerd's.
  */
-import type { Files } from '../../../platform/files.ts'
-import { isInUserNamespace } from '../../../platform/user-namespace.ts'
+import type { Files } from '../../../lib/platform/files.ts'
+import { isInUserNamespace } from '../../../lib/platform/user-namespace.ts'
 import type { ContainerSecurity } from '../oci-runtime.ts'
 
 const names =

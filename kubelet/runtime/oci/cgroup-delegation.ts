@@ -1,7 +1,7 @@
 /** In cgroup v2, a cgroup only has the controllers that all of its ancestors enable for their children. */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { messageOf } from '../../../platform/assert.ts'
-import type { Log } from '../../../platform/log.ts'
+import { messageOf } from '../../../lib/platform/assert.ts'
+import type { Log } from '../../../lib/platform/log.ts'
 
 /** Processes can fork while they are being moved. */
 const evacuationRoundsMax = 10

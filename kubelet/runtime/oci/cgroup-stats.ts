@@ -1,5 +1,5 @@
 /** Parses the accounting files of a cgroup, v1 or v2. The values are defined as in cAdvisor. */
-import type { Files } from '../../../platform/files.ts'
+import type { Files } from '../../../lib/platform/files.ts'
 import { pressureOf } from '../../stats/pressure.ts'
 import type { BlockDeviceStats, ContainerStats } from '../oci-runtime.ts'
 

@@ -3,9 +3,9 @@
  * cleanup.
  */
 import { existsSync, mkdirSync, readdirSync, rmdirSync, writeFileSync } from 'node:fs'
-import type { Files } from '../../../platform/files.ts'
-import type { Log } from '../../../platform/log.ts'
-import { isInUserNamespace } from '../../../platform/user-namespace.ts'
+import type { Files } from '../../../lib/platform/files.ts'
+import type { Log } from '../../../lib/platform/log.ts'
+import { isInUserNamespace } from '../../../lib/platform/user-namespace.ts'
 import type { ContainerStats, GroupResources } from '../oci-runtime.ts'
 import { limitControllers } from './config-json.ts'
 import { createControllerEnabler } from './cgroup-delegation.ts'

@@ -12,9 +12,9 @@
  *
  * Source: kubelet `kuberuntime_logs.go`, `legacy.go` (names and links).
  */
-import type { Files } from '../../../platform/files.ts'
-import { messageOf } from '../../../platform/assert.ts'
-import type { Log } from '../../../platform/log.ts'
+import type { Files } from '../../../lib/platform/files.ts'
+import { messageOf } from '../../../lib/platform/assert.ts'
+import type { Log } from '../../../lib/platform/log.ts'
 import { isPodUid } from '../../ids.ts'
 import { type OpenLog, openLogFiles } from '../log-files.ts'
 import type { ContainerOwner } from '../oci-runtime.ts'

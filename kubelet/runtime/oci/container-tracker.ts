@@ -6,11 +6,11 @@
  * filesystem is unmounted. The record and the log remain until the container is removed. An exit is reported
  * even if the disk refuses all of that, which is then tried again.
  */
-import { pollingClock } from '../../../platform/clock.ts'
-import { messageOf } from '../../../platform/assert.ts'
-import { unmountUnder } from '../../../platform/mounts.ts'
-import type { Platform } from '../../../platform/platform.ts'
-import { treePath } from '../../../platform/tree-path.ts'
+import { pollingClock } from '../../../lib/platform/clock.ts'
+import { messageOf } from '../../../lib/platform/assert.ts'
+import { unmountUnder } from '../../../lib/platform/mounts.ts'
+import type { Platform } from '../../../lib/platform/platform.ts'
+import { treePath } from '../../../lib/platform/tree-path.ts'
 import { isContainerId } from '../../ids.ts'
 import { removeLargeTree } from '../../large-trees.ts'
 import { RuntimeError } from '../oci-runtime.ts'

@@ -7,7 +7,7 @@
  * write later, so that they keep running. On SIGHUP it sends SIGHUP to the command's process group, and on
  * SIGTERM it sends SIGKILL. With a terminal, it reads each new size from descriptor 3, as a `struct winsize`.
  */
-import { systemDirectories } from '../../../platform/processes.ts'
+import { systemDirectories } from '../../../lib/platform/processes.ts'
 import program from './exec-monitor.pl' with { type: 'text' }
 import { systemCallsOf } from './shim.ts'
 

@@ -4,7 +4,7 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { readFileSync, rmSync } from 'node:fs'
 import { Writable } from 'node:stream'
-import { type Clock, withDeadline } from '../../../platform/clock.ts'
+import { type Clock, withDeadline } from '../../../lib/platform/clock.ts'
 import { type ExecResult, execOutputMax, type ExecSession, RuntimeError } from '../oci-runtime.ts'
 import { monitorArguments, type MonitorOptions } from './exec-monitor.ts'
 

@@ -1,7 +1,7 @@
 /** Non-blocking writes to a container's stdin. */
 import { closeSync, constants, openSync, writeSync } from 'node:fs'
-import { codeOf } from '../../../platform/assert.ts'
-import { type Clock, sleep } from '../../../platform/clock.ts'
+import { codeOf } from '../../../lib/platform/assert.ts'
+import { type Clock, sleep } from '../../../lib/platform/clock.ts'
 import { RuntimeError } from '../oci-runtime.ts'
 
 const retryMs = 20

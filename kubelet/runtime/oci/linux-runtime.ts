@@ -2,7 +2,7 @@
  * The built-in container runtime. It prepares bundles (`bundle.ts`), runs them with runc or crun under a shim
  * that outlives the kubelet (`shim.ts`), and leaves state and exits to `container-tracker.ts`.
  */
-import { messageOf } from '../../../platform/assert.ts'
+import { messageOf } from '../../../lib/platform/assert.ts'
 import { possibleGroupPaths } from '../../control-groups.ts'
 import type { OpenLog } from '../log-files.ts'
 import {

@@ -1,5 +1,5 @@
 /** Reads the interface counters of a process's network namespace from `/proc/<pid>/net/dev`. */
-import type { Files } from '../../../platform/files.ts'
+import type { Files } from '../../../lib/platform/files.ts'
 import type { InterfaceStats } from '../oci-runtime.ts'
 
 /** Omits loopback and veth interfaces, as cAdvisor does. Empty if the process has exited. */

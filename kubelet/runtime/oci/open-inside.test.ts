@@ -10,7 +10,7 @@ import {
 } from 'node:fs'
 import t, { type Test } from 'tap'
 import { openInside } from './open-inside.ts'
-import { skipFile } from '../../../platform/testing/skip.ts'
+import { skipFile } from '../../../lib/platform/testing/skip.ts'
 
 if (process.platform !== 'linux') skipFile(t, 'needs Linux')
 

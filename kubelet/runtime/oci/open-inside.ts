@@ -17,7 +17,7 @@ import {
   readlinkSync,
 } from 'node:fs'
 import { pid } from 'node:process'
-import { codeOf } from '../../../platform/assert.ts'
+import { codeOf } from '../../../lib/platform/assert.ts'
 
 /** Linux's O_PATH, for which Node has no constant. */
 const pathOnly = 0o10000000

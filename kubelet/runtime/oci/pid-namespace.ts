@@ -9,8 +9,8 @@
  *     pause/<pod uid>    `<pid> <start ticks>`, for a restarted kubelet
  *     pause/root         the mount point of the empty root, within the pause process's mount namespace
  */
-import type { Files } from '../../../platform/files.ts'
-import type { Processes } from '../../../platform/processes.ts'
+import type { Files } from '../../../lib/platform/files.ts'
+import type { Processes } from '../../../lib/platform/processes.ts'
 import type { SandboxNamespaces } from '../oci-runtime.ts'
 import pause from './pause.pl' with { type: 'text' }
 import program from './pid-namespace.pl' with { type: 'text' }

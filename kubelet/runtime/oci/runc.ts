@@ -1,6 +1,6 @@
 /** The command line of an OCI runtime: runc, or a compatible one such as crun. */
-import type { Platform } from '../../../platform/platform.ts'
-import type { ProcessResult } from '../../../platform/processes.ts'
+import type { Platform } from '../../../lib/platform/platform.ts'
+import type { ProcessResult } from '../../../lib/platform/processes.ts'
 
 /** An OCI runtime and its state directory (`/run/runc`). */
 export interface RuntimeProgram {

@@ -2,7 +2,7 @@
  * The files in which the OCI runtime gets a pod's commands, environment and limits. None of that text is ever
  * an argument, because a program on the way may interpret it: systemd-run expands variables, for example.
  */
-import type { Files } from '../../../platform/files.ts'
+import type { Files } from '../../../lib/platform/files.ts'
 import { readState } from '../../state-files.ts'
 import { RuntimeError } from '../oci-runtime.ts'
 import type { StoredContainer } from './container-directory.ts'

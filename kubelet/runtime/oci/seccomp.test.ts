@@ -1,5 +1,5 @@
 import t from 'tap'
-import { SimWorld } from '../../../platform/sim/index.ts'
+import { SimWorld } from '../../../lib/platform/sim/index.ts'
 import { seccompOf } from './seccomp.ts'
 
 const world = new SimWorld(1n)

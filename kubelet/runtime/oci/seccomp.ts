@@ -9,7 +9,7 @@
  *
  * Source: containerd `contrib/seccomp/seccomp_default.go`; kubelet `--seccomp-profile-root`.
  */
-import type { Files } from '../../../platform/files.ts'
+import type { Files } from '../../../lib/platform/files.ts'
 import type { ContainerSecurity } from '../oci-runtime.ts'
 
 /** The system calls that each capability unblocks. */

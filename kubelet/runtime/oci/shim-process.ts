@@ -1,7 +1,7 @@
 /** Starts and signals shims. A shim is identified by its pid and start time, because pids are reused. */
-import { sleep } from '../../../platform/clock.ts'
-import type { Platform } from '../../../platform/platform.ts'
-import type { Processes } from '../../../platform/processes.ts'
+import { sleep } from '../../../lib/platform/clock.ts'
+import type { Platform } from '../../../lib/platform/platform.ts'
+import type { Processes } from '../../../lib/platform/processes.ts'
 import { readState } from '../../state-files.ts'
 import type { StoredProcess } from './container-directory.ts'
 import { runtimeTimeoutMs } from './runc.ts'

@@ -1,6 +1,6 @@
 import t from 'tap'
-import { sleep } from '../../../platform/clock.ts'
-import { createNodePlatform } from '../../../platform/node/platform.ts'
+import { sleep } from '../../../lib/platform/clock.ts'
+import { createNodePlatform } from '../../../lib/platform/node/platform.ts'
 import { machineArchitecture } from './machine.ts'
 import shimProgram from './shim.pl' with { type: 'text' }
 import { parseExit, shimArguments, systemCallsOf } from './shim.ts'

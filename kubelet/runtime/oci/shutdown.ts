@@ -5,10 +5,10 @@
  * kills whatever remains.
  */
 import { constants } from 'node:os'
-import { messageOf } from '../../../platform/assert.ts'
-import { sleep } from '../../../platform/clock.ts'
-import type { Files } from '../../../platform/files.ts'
-import type { Platform } from '../../../platform/platform.ts'
+import { messageOf } from '../../../lib/platform/assert.ts'
+import { sleep } from '../../../lib/platform/clock.ts'
+import type { Files } from '../../../lib/platform/files.ts'
+import type { Platform } from '../../../lib/platform/platform.ts'
 import { signalText } from '../../container-kill.ts'
 import { allContainersOf, initContainersOf } from '../../pod-model.ts'
 import { graceSecondsOf } from '../../pod-plan.ts'

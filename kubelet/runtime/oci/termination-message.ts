@@ -2,7 +2,7 @@
  * A container's termination message: what it wrote to its termination file, or the tail of its log.
  * Source: Kubernetes `terminationMessagePolicy`: 4096 bytes of the file; 2048 bytes or 80 lines of log.
  */
-import type { Files } from '../../../platform/files.ts'
+import type { Files } from '../../../lib/platform/files.ts'
 import { formatRecord, splitRecords } from '../../streaming/logs.ts'
 
 const fileBytesMax = 4096

@@ -5,9 +5,9 @@
  * cannot make such mounts, and the container's root could not reach the kubelet's directory. So a launcher
  * makes them, in a mount namespace of its own, and then executes `runc create`. They end with the container.
  */
-import type { Files } from '../../../platform/files.ts'
-import type { Processes } from '../../../platform/processes.ts'
-import { isInUserNamespace } from '../../../platform/user-namespace.ts'
+import type { Files } from '../../../lib/platform/files.ts'
+import type { Processes } from '../../../lib/platform/processes.ts'
+import { isInUserNamespace } from '../../../lib/platform/user-namespace.ts'
 import type { ContainerSpec, PodUserNamespace } from '../oci-runtime.ts'
 import launcher from './launcher.pl' with { type: 'text' }
 import { withLimitsOfUserNamespace } from './rootless.ts'

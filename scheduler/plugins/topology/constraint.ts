@@ -2,15 +2,15 @@
  * A topology spread constraint with its selector parsed and defaults applied.
  * Source: `pkg/scheduler/framework/plugins/podtopologyspread/common.go`.
  */
-import { matchesRequiredNodeAffinity } from '../../../api/core/node-affinity.ts'
-import { findUntoleratedTaint } from '../../../api/core/taints.ts'
+import { matchesRequiredNodeAffinity } from '../../../lib/api/core/node-affinity.ts'
+import { findUntoleratedTaint } from '../../../lib/api/core/taints.ts'
 import {
   labelSelectorFrom,
   matchesLabels,
   type Selector,
   selectorFromLabels,
-} from '../../../api/meta/selector.ts'
-import type { TopologySpreadConstraint } from '../../../api/types.ts'
+} from '../../../lib/api/meta/selector.ts'
+import type { TopologySpreadConstraint } from '../../../lib/api/types.ts'
 import type { NodeInfo } from '../../cache/node-info.ts'
 import type { PodInfo } from '../../cache/pod-info.ts'
 import type { Handle } from '../../framework/handle.ts'

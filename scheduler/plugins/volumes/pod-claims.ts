@@ -18,12 +18,17 @@ import {
   selectedNodeAnnotation,
   storageOf,
   waitsForConsumer,
-} from '../../../api/core/volume-binding.ts'
-import { claimNameOf, foreignClaimProblem } from '../../../api/core/volume-claims.ts'
-import { compareQuantities } from '../../../api/meta/quantity.ts'
-import { labelSelectorFrom, matchesLabels } from '../../../api/meta/selector.ts'
-import type { Node, PersistentVolume, PersistentVolumeClaim, StorageClass } from '../../../api/persisted.ts'
-import type { Volume } from '../../../api/types.ts'
+} from '../../../lib/api/core/volume-binding.ts'
+import { claimNameOf, foreignClaimProblem } from '../../../lib/api/core/volume-claims.ts'
+import { compareQuantities } from '../../../lib/api/meta/quantity.ts'
+import { labelSelectorFrom, matchesLabels } from '../../../lib/api/meta/selector.ts'
+import type {
+  Node,
+  PersistentVolume,
+  PersistentVolumeClaim,
+  StorageClass,
+} from '../../../lib/api/persisted.ts'
+import type { Volume } from '../../../lib/api/types.ts'
 import type { PodInfo } from '../../cache/pod-info.ts'
 import type { StorageView } from '../../storage-view.ts'
 

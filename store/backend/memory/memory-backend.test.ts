@@ -1,6 +1,6 @@
 import t from 'tap'
-import { createNodeClock } from '../../../platform/node/clock.ts'
-import { seededRandom } from '../../../platform/random.ts'
+import { createNodeClock } from '../../../lib/platform/node/clock.ts'
+import { seededRandom } from '../../../lib/platform/random.ts'
 import { backendConformance } from '../backend.conformance.ts'
 import { MemoryBackendHost } from './memory-backend.ts'
 

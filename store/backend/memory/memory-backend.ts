@@ -3,8 +3,8 @@
  * LevelDB after power loss, `crash` can lose any batch written since the last checkpoint, not only the newest
  * ones.
  */
-import { type Clock, sleep } from '../../../platform/clock.ts'
-import type { Random } from '../../../platform/random.ts'
+import { type Clock, sleep } from '../../../lib/platform/clock.ts'
+import type { Random } from '../../../lib/platform/random.ts'
 import { BackendError } from '../../errors.ts'
 import { fromKeyText, toKeyText } from '../../mvcc/key.ts'
 import type {

@@ -1,5 +1,5 @@
 /** `StoreClient` conformance under member failures: no loss, no duplicates and no misreported outcomes. */
-import { sleep } from '../../../platform/clock.ts'
+import { sleep } from '../../../lib/platform/clock.ts'
 import { StoreError } from '../store-client.ts'
 import { conformanceTest, type CreateStore, type Subject, text } from './store-under-test.fixture.ts'
 

@@ -1,5 +1,5 @@
 /** Runs the conformance tests on three simulated members. */
-import { defined } from '../../../platform/assert.ts'
+import { defined } from '../../../lib/platform/assert.ts'
 import { ClusterFixture } from '../../cluster.fixture.ts'
 import type { StoreClient } from '../store-client.ts'
 import type { CreateStore } from './store-under-test.fixture.ts'

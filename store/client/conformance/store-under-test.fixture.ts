@@ -3,8 +3,8 @@
  * uses only its own prefix and the revisions that it has observed.
  */
 import t, { type Test } from 'tap'
-import { defined } from '../../../platform/assert.ts'
-import { type Clock, sleep } from '../../../platform/clock.ts'
+import { defined } from '../../../lib/platform/assert.ts'
+import { type Clock, sleep } from '../../../lib/platform/clock.ts'
 import {
   type KeyValue,
   type StoreClient,

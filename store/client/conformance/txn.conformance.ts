@@ -1,5 +1,5 @@
 /** `StoreClient` conformance for transactions. */
-import { defined } from '../../../platform/assert.ts'
+import { defined } from '../../../lib/platform/assert.ts'
 import type { Compare, Operation, OperationResult } from '../store-client.ts'
 import { bytes, conformanceTest, type CreateStore, text } from './store-under-test.fixture.ts'
 

@@ -1,5 +1,5 @@
 /** `StoreClient` conformance for watches: each change once, in order, with revisions never split. */
-import { defined } from '../../../platform/assert.ts'
+import { defined } from '../../../lib/platform/assert.ts'
 import type { Operation } from '../store-client.ts'
 import { bytes, conformanceTest, type CreateStore, text } from './store-under-test.fixture.ts'
 

@@ -2,12 +2,12 @@
  * Sends an etcd client's calls to one member until it fails, then to the next. Calls that are safe to retry
  * (see `etcd-errors.ts`) are retried with backoff until the caller's deadline.
  */
-import type { Clock } from '../../../platform/clock.ts'
-import { GrpcError, grpcCodes } from '../../../platform/grpc.ts'
-import { backoffMs, backoffs, deadlinesMs } from '../../../platform/liveness.ts'
-import type { Random } from '../../../platform/random.ts'
-import { defined } from '../../../platform/assert.ts'
-import { stretchMs } from '../../../platform/slowdown.ts'
+import type { Clock } from '../../../lib/platform/clock.ts'
+import { GrpcError, grpcCodes } from '../../../lib/platform/grpc.ts'
+import { backoffMs, backoffs, deadlinesMs } from '../../../lib/platform/liveness.ts'
+import type { Random } from '../../../lib/platform/random.ts'
+import { defined } from '../../../lib/platform/assert.ts'
+import { stretchMs } from '../../../lib/platform/slowdown.ts'
 import { type CallOptions, StoreError } from '../store-client.ts'
 import { type EtcdEndpoint, requireLeader } from './etcd-endpoint.ts'
 import { classifyError } from './etcd-errors.ts'

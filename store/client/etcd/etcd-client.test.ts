@@ -1,5 +1,5 @@
 import t from 'tap'
-import { simIdentity } from '../../../platform/sim/index.ts'
+import { simIdentity } from '../../../lib/platform/sim/index.ts'
 import { simulatedStores } from '../conformance/simulated-store.fixture.ts'
 import { storeClientConformance } from '../conformance/store-client.conformance.ts'
 import { createEtcdClient } from './etcd-client.ts'

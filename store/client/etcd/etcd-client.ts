@@ -4,11 +4,11 @@
  *
  * Source: etcd API reference v3 (`rpc.proto`), `clientv3`.
  */
-import { type Clock, withLivenessClock } from '../../../platform/clock.ts'
-import type { Log } from '../../../platform/log.ts'
-import type { Address, Network, TlsIdentity } from '../../../platform/network.ts'
-import type { Random } from '../../../platform/random.ts'
-import { assert, defined, messageOf } from '../../../platform/assert.ts'
+import { type Clock, withLivenessClock } from '../../../lib/platform/clock.ts'
+import type { Log } from '../../../lib/platform/log.ts'
+import type { Address, Network, TlsIdentity } from '../../../lib/platform/network.ts'
+import type { Random } from '../../../lib/platform/random.ts'
+import { assert, defined, messageOf } from '../../../lib/platform/assert.ts'
 import {
   CompactionRequest,
   RangeRequest as RangeRequestMessage,
@@ -16,8 +16,8 @@ import {
 } from '../../etcd-protocol/kv.ts'
 import { TxnRequest as TxnRequestMessage, TxnResponse as TxnResponseMessage } from '../../etcd-protocol/kv.ts'
 import { LeaseGrantRequest, LeaseGrantResponse, LeaseIdRequest } from '../../etcd-protocol/lease.ts'
-import { noId } from '../../../platform/protobuf/field.ts'
-import { tunable } from '../../../platform/tunable.ts'
+import { noId } from '../../../lib/platform/protobuf/field.ts'
+import { tunable } from '../../../lib/platform/tunable.ts'
 import { toKeyText } from '../../mvcc/key.ts'
 import { isReadOnly } from '../../txn/validate.ts'
 import {

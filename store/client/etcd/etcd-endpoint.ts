@@ -6,22 +6,22 @@
  * Some releases of etcd show the status only to root (etcd 21466). The refusal then serves as the sign of
  * life, the version counts as unknown, and the cluster is recognized by the header of each response.
  */
-import { messageOf } from '../../../platform/assert.ts'
-import { type Clock, DeadlineExceeded, withDeadline } from '../../../platform/clock.ts'
+import { messageOf } from '../../../lib/platform/assert.ts'
+import { type Clock, DeadlineExceeded, withDeadline } from '../../../lib/platform/clock.ts'
 import {
   type GrpcChannel,
   type GrpcClientStream,
   GrpcError,
   grpcCodes,
   type GrpcStatus,
-} from '../../../platform/grpc.ts'
-import { deadlinesMs, FailureDetector, silencesMs } from '../../../platform/liveness.ts'
-import { type Address, formatAddress, type Network, type TlsIdentity } from '../../../platform/network.ts'
+} from '../../../lib/platform/grpc.ts'
+import { deadlinesMs, FailureDetector, silencesMs } from '../../../lib/platform/liveness.ts'
+import { type Address, formatAddress, type Network, type TlsIdentity } from '../../../lib/platform/network.ts'
 import { Empty, HeaderOnly } from '../../etcd-protocol/header.ts'
 import { StatusResponse } from '../../etcd-protocol/maintenance.ts'
-import { noId } from '../../../platform/protobuf/field.ts'
-import type { Read } from '../../../platform/protobuf/message.ts'
-import { stretchMs } from '../../../platform/slowdown.ts'
+import { noId } from '../../../lib/platform/protobuf/field.ts'
+import type { Read } from '../../../lib/platform/protobuf/message.ts'
+import { stretchMs } from '../../../lib/platform/slowdown.ts'
 
 export type EndpointStatus = Read<typeof StatusResponse>
 

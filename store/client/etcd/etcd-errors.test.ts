@@ -1,5 +1,5 @@
 import t from 'tap'
-import { GrpcError, grpcCodes } from '../../../platform/grpc.ts'
+import { GrpcError, grpcCodes } from '../../../lib/platform/grpc.ts'
 import { statuses } from '../../etcd-protocol/statuses.ts'
 import { codeOfRefusal, classifyError } from './etcd-errors.ts'
 import { supportsProgress } from './etcd-version.ts'

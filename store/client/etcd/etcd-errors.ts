@@ -6,7 +6,7 @@
  * Source: etcd `v3rpc/interceptor.go` (errors before the handler), `etcdserver/v3_server.go` (errors after a
  * proposal), `clientv3/retry.go`.
  */
-import { GrpcError, grpcCodes } from '../../../platform/grpc.ts'
+import { GrpcError, grpcCodes } from '../../../lib/platform/grpc.ts'
 import { codeOfText } from '../../etcd-protocol/statuses.ts'
 import { StoreError, type StoreErrorCode } from '../store-client.ts'
 

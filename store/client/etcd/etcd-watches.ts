@@ -2,11 +2,11 @@
  * Multiplexes a client's watches over one stream to one member. If the stream ends, each watch resumes from
  * its own position on the next member.
  */
-import { messageOf } from '../../../platform/assert.ts'
-import type { Clock, Timer } from '../../../platform/clock.ts'
-import type { GrpcClientStream } from '../../../platform/grpc.ts'
-import type { Log } from '../../../platform/log.ts'
-import type { Written } from '../../../platform/protobuf/message.ts'
+import { messageOf } from '../../../lib/platform/assert.ts'
+import type { Clock, Timer } from '../../../lib/platform/clock.ts'
+import type { GrpcClientStream } from '../../../lib/platform/grpc.ts'
+import type { Log } from '../../../lib/platform/log.ts'
+import type { Written } from '../../../lib/platform/protobuf/message.ts'
 import { WatchRequest as WatchRequestMessage, WatchResponse } from '../../etcd-protocol/watch.ts'
 import { StoreError, type Watch, type WatchRequest } from '../store-client.ts'
 import type { EtcdCalls } from './etcd-calls.ts'

@@ -1,9 +1,9 @@
 /** Simulated etcd members with scripted responses. */
-import type { GrpcServerCall } from '../../../platform/grpc.ts'
-import { grpcCodes } from '../../../platform/grpc.ts'
-import { type SimProcess, SimWorld } from '../../../platform/sim/index.ts'
+import type { GrpcServerCall } from '../../../lib/platform/grpc.ts'
+import { grpcCodes } from '../../../lib/platform/grpc.ts'
+import { type SimProcess, SimWorld } from '../../../lib/platform/sim/index.ts'
 import { StatusResponse } from '../../etcd-protocol/maintenance.ts'
-import type { Read, Written } from '../../../platform/protobuf/message.ts'
+import type { Read, Written } from '../../../lib/platform/protobuf/message.ts'
 import { WatchRequest, WatchResponse } from '../../etcd-protocol/watch.ts'
 import type { StoreClient } from '../store-client.ts'
 import { createEtcdClient } from './etcd-client.ts'

@@ -5,12 +5,12 @@
  * With the metadata `hasleader: true` (etcd's require-leader), a call fails immediately if the member has no
  * leader, and an open stream ends after three election timeouts without one.
  */
-import type { Clock, Timer } from '../../../platform/clock.ts'
-import { type GrpcServerCall, type GrpcStatus, grpcCodes } from '../../../platform/grpc.ts'
+import type { Clock, Timer } from '../../../lib/platform/clock.ts'
+import { type GrpcServerCall, type GrpcStatus, grpcCodes } from '../../../lib/platform/grpc.ts'
 import type { Caller } from '../../auth/actions.ts'
 import { StoreError } from '../../client/store-client.ts'
-import { ProtoError, TooManyMessages } from '../../../platform/protobuf/reader.ts'
-import { stretchMs } from '../../../platform/slowdown.ts'
+import { ProtoError, TooManyMessages } from '../../../lib/platform/protobuf/reader.ts'
+import { stretchMs } from '../../../lib/platform/slowdown.ts'
 import { statuses } from '../../etcd-protocol/statuses.ts'
 import { NotLeader } from '../responder.ts'
 import type { Credentials, MethodAccess } from '../auth.ts'

@@ -2,7 +2,7 @@
  * The gRPC Election service. Each named election has one leader, which can publish a value (`proclaim`) for
  * others to watch (`observe`). Source: etcd `v3election/election.go`, `concurrency/election.go`.
  */
-import type { GrpcServerCall } from '../../../platform/grpc.ts'
+import type { GrpcServerCall } from '../../../lib/platform/grpc.ts'
 import { prefixEnd } from '../../client/store-client.ts'
 import {
   CampaignRequest,
@@ -14,7 +14,7 @@ import {
   ResignRequest,
 } from '../../etcd-protocol/concurrency.ts'
 import { HeaderOnly } from '../../etcd-protocol/header.ts'
-import type { Read } from '../../../platform/protobuf/message.ts'
+import type { Read } from '../../../lib/platform/protobuf/message.ts'
 import { isTombstone, recordFields, recordKey, recordValue, toKeyValue } from '../../mvcc/record.ts'
 import { type CallHandler, type EtcdContext, type Reply, unary } from './calls.ts'
 import { EtcdRefusal, unknownError } from './errors.ts'

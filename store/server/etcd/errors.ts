@@ -1,5 +1,5 @@
 /** gRPC statuses for store errors, and for errors specific to etcd's API. */
-import { grpcCodes, type GrpcStatus } from '../../../platform/grpc.ts'
+import { grpcCodes, type GrpcStatus } from '../../../lib/platform/grpc.ts'
 import type { StoreError } from '../../client/store-client.ts'
 import { etcdStatus, statuses } from '../../etcd-protocol/statuses.ts'
 import type { NotLeader } from '../responder.ts'

@@ -1,5 +1,5 @@
 /** The grpc.health.v1 service. As in etcd, a running member reports SERVING even without a leader. */
-import { grpcCodes } from '../../../platform/grpc.ts'
+import { grpcCodes } from '../../../lib/platform/grpc.ts'
 import { HealthCheckRequest, HealthCheckResponse, HealthListResponse } from '../../etcd-protocol/health.ts'
 import { type CallHandler, type EtcdContext, unary } from './calls.ts'
 import { EtcdRefusal } from './errors.ts'

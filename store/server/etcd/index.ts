@@ -2,9 +2,9 @@
  * Serves etcd's v3 gRPC API on top of `StoreService`, with one file per service. The messages are defined in
  * `store/etcd-protocol`.
  */
-import type { Clock } from '../../../platform/clock.ts'
-import { type GrpcHandler, grpcCodes } from '../../../platform/grpc.ts'
-import { stretched } from '../../../platform/slowdown.ts'
+import type { Clock } from '../../../lib/platform/clock.ts'
+import { type GrpcHandler, grpcCodes } from '../../../lib/platform/grpc.ts'
+import { stretched } from '../../../lib/platform/slowdown.ts'
 import type { StoreService } from '../service.ts'
 import { authMethods } from './auth.ts'
 import { type CallHandler, type EtcdContext, LeaderGuard } from './calls.ts'

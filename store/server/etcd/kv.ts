@@ -2,8 +2,8 @@
  * The gRPC KV service. Put and DeleteRange run as single-operation transactions. RangeStream sends a range in
  * pages, all at the first page's revision.
  */
-import { grpcCodes } from '../../../platform/grpc.ts'
-import { complete, runSliced, type Sliced } from '../../../platform/slices.ts'
+import { grpcCodes } from '../../../lib/platform/grpc.ts'
+import { complete, runSliced, type Sliced } from '../../../lib/platform/slices.ts'
 import { type Operation, StoreError, type TxnRequest } from '../../client/store-client.ts'
 import { HeaderOnly } from '../../etcd-protocol/header.ts'
 import * as kv from '../../etcd-protocol/kv.ts'

@@ -1,5 +1,5 @@
 /** The gRPC Lease service. Source: etcd `v3rpc/lease.go`. */
-import { type GrpcServerCall, type GrpcStatus, grpcCodes } from '../../../platform/grpc.ts'
+import { type GrpcServerCall, type GrpcStatus, grpcCodes } from '../../../lib/platform/grpc.ts'
 import type { Caller } from '../../auth/actions.ts'
 import { StoreError } from '../../client/store-client.ts'
 import { Empty, HeaderOnly } from '../../etcd-protocol/header.ts'
@@ -12,7 +12,7 @@ import {
   LeaseTimeToLiveRequest,
   LeaseTimeToLiveResponse,
 } from '../../etcd-protocol/lease.ts'
-import { noId } from '../../../platform/protobuf/field.ts'
+import { noId } from '../../../lib/platform/protobuf/field.ts'
 import { NotLeader } from '../responder.ts'
 import { type CallHandler, endIfUnread, type EtcdContext, unary, withCaller } from './calls.ts'
 import { noLeader, statusOf } from './errors.ts'

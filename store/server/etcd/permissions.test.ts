@@ -1,5 +1,5 @@
 import t from 'tap'
-import { defined } from '../../../platform/assert.ts'
+import { defined } from '../../../lib/platform/assert.ts'
 import * as table from '../../etcd-protocol/auth.ts'
 import { CampaignRequest, LockRequest, LockResponse, UnlockRequest } from '../../etcd-protocol/concurrency.ts'
 import { Empty } from '../../etcd-protocol/header.ts'

@@ -1,5 +1,5 @@
 /** Adapts an asynchronous lock or election recipe to a gRPC call. */
-import { grpcCodes } from '../../../platform/grpc.ts'
+import { grpcCodes } from '../../../lib/platform/grpc.ts'
 import { type Reply, statusOfThrown } from './calls.ts'
 import { CallGone } from './recipe.ts'
 

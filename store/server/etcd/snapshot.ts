@@ -2,9 +2,9 @@
  * Maintenance.Snapshot: streams the snapshot file in 32 KiB messages, followed by its SHA-256. A slow client
  * blocks only its own stream. Source: etcd `v3rpc/maintenance.go`.
  */
-import { messageOf } from '../../../platform/assert.ts'
-import type { Timer } from '../../../platform/clock.ts'
-import { type GrpcServerCall, type GrpcStatus, grpcCodes } from '../../../platform/grpc.ts'
+import { messageOf } from '../../../lib/platform/assert.ts'
+import type { Timer } from '../../../lib/platform/clock.ts'
+import { type GrpcServerCall, type GrpcStatus, grpcCodes } from '../../../lib/platform/grpc.ts'
 import { StoreError } from '../../client/store-client.ts'
 import { SnapshotResponse } from '../../etcd-protocol/maintenance.ts'
 import { type SnapshotFile, trailerBytes } from '../../snapshot-file/snapshot-writer.ts'

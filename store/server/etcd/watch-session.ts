@@ -7,12 +7,12 @@
  *
  * Source: etcd `v3rpc/watch.go`, `mvcc/watchable_store.go` `progressIfSync`.
  */
-import { type GrpcServerCall, type GrpcStatus, grpcCodes } from '../../../platform/grpc.ts'
-import { runSliced, type Sliced } from '../../../platform/slices.ts'
+import { type GrpcServerCall, type GrpcStatus, grpcCodes } from '../../../lib/platform/grpc.ts'
+import { runSliced, type Sliced } from '../../../lib/platform/slices.ts'
 import { StoreError } from '../../client/store-client.ts'
-import { noId } from '../../../platform/protobuf/field.ts'
-import type { Read, Written } from '../../../platform/protobuf/message.ts'
-import { tunable } from '../../../platform/tunable.ts'
+import { noId } from '../../../lib/platform/protobuf/field.ts'
+import type { Read, Written } from '../../../lib/platform/protobuf/message.ts'
+import { tunable } from '../../../lib/platform/tunable.ts'
 import { type WatchCreateRequest, WatchRequest, WatchResponse } from '../../etcd-protocol/watch.ts'
 import { toKeyRange } from '../../mvcc/key.ts'
 import type { OutgoingBatch, OutgoingEvent, Watcher, WatchOptions } from '../../watch/watch-hub.ts'

@@ -1,6 +1,6 @@
 /** An in-process gRPC call, which the gateway creates from an HTTP request and reads responses from. */
-import { type GrpcHandler, type GrpcServerCall, type GrpcStatus } from '../../../platform/grpc.ts'
-import type { Address } from '../../../platform/network.ts'
+import { type GrpcHandler, type GrpcServerCall, type GrpcStatus } from '../../../lib/platform/grpc.ts'
+import type { Address } from '../../../lib/platform/network.ts'
 
 /** A message or final status from the handler. */
 export type GatewayResponse =

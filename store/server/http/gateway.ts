@@ -5,15 +5,15 @@
  *
  * Source: grpc-gateway v1 `runtime`, as used by etcd 3.4, including its errors, headers and leniency.
  */
-import { type GrpcHandler, grpcCodes, type GrpcStatus } from '../../../platform/grpc.ts'
+import { type GrpcHandler, grpcCodes, type GrpcStatus } from '../../../lib/platform/grpc.ts'
 import {
   type ByteSource,
   type HttpRequest,
   type HttpResponse,
   NetworkError,
-} from '../../../platform/network.ts'
+} from '../../../lib/platform/network.ts'
 import { type EtcdMethod, etcdMethods } from '../../etcd-protocol/methods.ts'
-import { ProtoError } from '../../../platform/protobuf/reader.ts'
+import { ProtoError } from '../../../lib/platform/protobuf/reader.ts'
 import { type GatewayResponse, GatewayCall } from './gateway-call.ts'
 import { JsonBodyError, JsonValues } from './json-values.ts'
 

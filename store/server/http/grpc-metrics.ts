@@ -2,10 +2,10 @@
  * gRPC metrics with the names used by go-grpc-prometheus and etcd. To keep calls cheap, they are counted in
  * plain numbers and flushed to the registry on each scrape.
  */
-import { grpcCodes, type GrpcObserver } from '../../../platform/grpc.ts'
-import type { Counter, Labels, Metrics } from '../../../platform/metrics.ts'
+import { grpcCodes, type GrpcObserver } from '../../../lib/platform/grpc.ts'
+import type { Counter, Labels, Metrics } from '../../../lib/platform/metrics.ts'
 import { type EtcdMethod, etcdMethods } from '../../etcd-protocol/methods.ts'
-import type { Clock } from '../../../platform/clock.ts'
+import type { Clock } from '../../../lib/platform/clock.ts'
 
 interface Counts {
   readonly labels: Labels

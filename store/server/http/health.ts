@@ -4,8 +4,8 @@
  *
  * Source: etcd `server/etcdserver/api/etcdhttp/health.go` (3.5.11, 3.6).
  */
-import type { Metrics } from '../../../platform/metrics.ts'
-import type { HttpRequest, HttpResponse } from '../../../platform/network.ts'
+import type { Metrics } from '../../../lib/platform/metrics.ts'
+import type { HttpRequest, HttpResponse } from '../../../lib/platform/network.ts'
 import type { AlarmType } from '../../alarm/alarm-table.ts'
 import type { StoreService } from '../service.ts'
 

@@ -1,7 +1,7 @@
 import t from 'tap'
-import { defined } from '../../../platform/assert.ts'
-import { type HttpClient, NetworkError } from '../../../platform/network.ts'
-import { createNodeMetrics } from '../../../platform/node/metrics.ts'
+import { defined } from '../../../lib/platform/assert.ts'
+import { type HttpClient, NetworkError } from '../../../lib/platform/network.ts'
+import { createNodeMetrics } from '../../../lib/platform/node/metrics.ts'
 import { ClusterFixture, type FixtureOptions } from '../../cluster.fixture.ts'
 import { createGateway } from './gateway.ts'
 

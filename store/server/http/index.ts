@@ -2,9 +2,9 @@
  * A member's HTTP endpoints. Client ports serve the JSON gateway, health, version and metrics. Metrics ports
  * serve only health and metrics.
  */
-import type { GrpcHandler } from '../../../platform/grpc.ts'
-import type { Metrics } from '../../../platform/metrics.ts'
-import type { HttpHandler, HttpResponse } from '../../../platform/network.ts'
+import type { GrpcHandler } from '../../../lib/platform/grpc.ts'
+import type { Metrics } from '../../../lib/platform/metrics.ts'
+import type { HttpHandler, HttpResponse } from '../../../lib/platform/network.ts'
 import { clusterVersion, etcdVersion } from '../etcd/version.ts'
 import type { StoreService } from '../service.ts'
 import { createGateway } from './gateway.ts'

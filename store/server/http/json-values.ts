@@ -1,5 +1,5 @@
 /** Splits a stream of concatenated JSON values, like Go's `json.Decoder`. */
-import { messageOf } from '../../../platform/assert.ts'
+import { messageOf } from '../../../lib/platform/assert.ts'
 
 /** A malformed body. The error texts match Go's decoder. */
 export class JsonBodyError extends Error {

@@ -1,5 +1,5 @@
 /** Counts native requests as the gRPC calls that they correspond to, so that etcd's alerts cover them. */
-import { type GrpcObserver, grpcCodes } from '../../../platform/grpc.ts'
+import { type GrpcObserver, grpcCodes } from '../../../lib/platform/grpc.ts'
 import { StoreError } from '../../client/store-client.ts'
 import { statusOf } from '../etcd/errors.ts'
 import { NotLeader } from '../responder.ts'

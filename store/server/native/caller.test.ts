@@ -1,5 +1,5 @@
 import t from 'tap'
-import { defined } from '../../../platform/assert.ts'
+import { defined } from '../../../lib/platform/assert.ts'
 import type { AuthAction } from '../../auth/actions.ts'
 import { permit } from '../../auth/auth.fixture.ts'
 import { bytes, ClusterFixture, deleteOf, putOf } from '../../cluster.fixture.ts'

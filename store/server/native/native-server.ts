@@ -1,5 +1,5 @@
 /** Accepts native protocol clients and notifies them of leader and membership changes. */
-import type { FrameConnection } from '../../../platform/network.ts'
+import type { FrameConnection } from '../../../lib/platform/network.ts'
 import { Session, type SessionOptions } from './session.ts'
 
 /** Connections beyond this limit are closed immediately. */

@@ -3,10 +3,10 @@
  * share a frame. If the client stops reading, its watches fall behind without buffering events. If other
  * responses pile up too, the connection is closed.
  */
-import type { Clock } from '../../../platform/clock.ts'
-import { extend } from '../../../platform/extend.ts'
-import type { GrpcObserver } from '../../../platform/grpc.ts'
-import type { FrameConnection } from '../../../platform/network.ts'
+import type { Clock } from '../../../lib/platform/clock.ts'
+import { extend } from '../../../lib/platform/extend.ts'
+import type { GrpcObserver } from '../../../lib/platform/grpc.ts'
+import type { FrameConnection } from '../../../lib/platform/network.ts'
 import type { Caller } from '../../auth/actions.ts'
 import { StoreError } from '../../client/store-client.ts'
 import { toKeyRange } from '../../mvcc/key.ts'

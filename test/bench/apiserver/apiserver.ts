@@ -5,7 +5,7 @@
 import { once } from 'node:events'
 import type { Agent } from 'node:https'
 import { setTimeout as delay } from 'node:timers/promises'
-import { jsonMediaType, protobufMediaType } from '../../../api/meta/codec.ts'
+import { jsonMediaType, protobufMediaType } from '../../../lib/api/meta/codec.ts'
 import { requirePrograms } from '../../../harness/real/children.ts'
 import { bin, printHeading, printRow } from '../driver.ts'
 import { memoryOf } from '../memory.ts'

@@ -2,7 +2,7 @@
 import type { ClientHttp2Session } from 'node:http2'
 import { tmpdir } from 'node:os'
 import { componentV8Flags, mallocEnvironment } from '../../../cluster/definition/memory-settings.ts'
-import { createNodePlatform } from '../../../platform/node/platform.ts'
+import { createNodePlatform } from '../../../lib/platform/node/platform.ts'
 import { KubeApiserver } from '../../e2e/kube-apiserver.ts'
 import { StoreCluster, type StoreProgram } from '../../../harness/real/store-cluster.ts'
 

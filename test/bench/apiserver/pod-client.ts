@@ -5,8 +5,8 @@
 import { once } from 'node:events'
 import type { ClientHttp2Session, ClientHttp2Stream } from 'node:http2'
 import { type Agent, request } from 'node:https'
-import { encode } from '../../../api/meta/codec.ts'
-import { fieldOf } from '../../../api/meta/json.ts'
+import { encode } from '../../../lib/api/meta/codec.ts'
+import { fieldOf } from '../../../lib/api/meta/json.ts'
 
 const spec = {
   containers: [

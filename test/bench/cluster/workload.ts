@@ -1,8 +1,8 @@
 /** The workload of `bench cluster` and of the overload tests. It uses only the Kubernetes API. */
-import { deployments } from '../../../api/apps/deployment.ts'
-import { leases } from '../../../api/coordination/lease.ts'
-import { nodes } from '../../../api/core/node.ts'
-import { type ApiClient, createApiClient } from '../../../client/index.ts'
+import { deployments } from '../../../lib/api/apps/deployment.ts'
+import { leases } from '../../../lib/api/coordination/lease.ts'
+import { nodes } from '../../../lib/api/core/node.ts'
+import { type ApiClient, createApiClient } from '../../../lib/client/index.ts'
 import { clusterIdentity } from '../../../cluster/pki/identities.ts'
 import type { E2eCluster } from '../../e2e/cluster.ts'
 

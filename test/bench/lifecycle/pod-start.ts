@@ -1,5 +1,5 @@
 /** Measures the time from creating a Deployment until a watch reports its pod as Running. */
-import { pods } from '../../../api/core/pod.ts'
+import { pods } from '../../../lib/api/core/pod.ts'
 import type { E2eCluster } from '../../e2e/cluster.ts'
 import type { User } from '../../e2e/user.ts'
 

@@ -9,7 +9,7 @@ import {
 } from '../../../harness/checkers/generated-history.fixture.ts'
 import type { models } from '../../../harness/checkers/models/catalog.ts'
 import { parseHistory } from '../../../harness/history/history-file.ts'
-import { seededRandom } from '../../../platform/random.ts'
+import { seededRandom } from '../../../lib/platform/random.ts'
 
 export interface HistorySet {
   readonly label: string

@@ -3,7 +3,7 @@ import type { Generated } from '../../../harness/checkers/generated-history.fixt
 import { models } from '../../../harness/checkers/models/catalog.ts'
 import type { AnyModel } from '../../../harness/checkers/models/model.ts'
 import { findingsOfHistory } from '../../../harness/checkers/user-run.ts'
-import { defined } from '../../../platform/assert.ts'
+import { defined } from '../../../lib/platform/assert.ts'
 import { historySets } from './history-sets.ts'
 
 const [label, variant, root] = process.argv.slice(2)

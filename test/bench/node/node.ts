@@ -3,8 +3,8 @@
  * them outside their containers. The control plane is Skedia's for both kubelets.
  */
 import { readdirSync, readFileSync } from 'node:fs'
-import { pods } from '../../../api/core/pod.ts'
-import { assert } from '../../../platform/assert.ts'
+import { pods } from '../../../lib/api/core/pod.ts'
+import { assert } from '../../../lib/platform/assert.ts'
 import type { User } from '../../e2e/user.ts'
 import { until, requirePrograms } from '../../../harness/real/children.ts'
 import { UpstreamNode } from '../../upstream/node/upstream-node.ts'

@@ -5,12 +5,12 @@
  * observed.
  */
 import { writeFileSync } from 'node:fs'
-import { nodes } from '../../../api/core/node.ts'
-import { pods } from '../../../api/core/pod.ts'
-import { serviceAccounts } from '../../../api/core/service-account.ts'
-import { type ApiClient, createInformers } from '../../../client/index.ts'
-import type { Platform } from '../../../platform/platform.ts'
-import { TaskGroup } from '../../../platform/tasks.ts'
+import { nodes } from '../../../lib/api/core/node.ts'
+import { pods } from '../../../lib/api/core/pod.ts'
+import { serviceAccounts } from '../../../lib/api/core/service-account.ts'
+import { type ApiClient, createInformers } from '../../../lib/client/index.ts'
+import type { Platform } from '../../../lib/platform/platform.ts'
+import { TaskGroup } from '../../../lib/platform/tasks.ts'
 import type { E2eCluster } from '../../e2e/cluster.ts'
 import { type Command, cpuMicroseconds, end, pidOf, start, until } from '../../../harness/real/children.ts'
 import { bin, printHeading, printRow, withCluster } from '../driver.ts'

@@ -1,6 +1,6 @@
 /** The nodes and pods of the scheduler's benchmark. Pods come as applications of 50 replicas. */
-import type { Node, Pod } from '../../../api/persisted.ts'
-import type { LabelSelector, PodSpec } from '../../../api/types.ts'
+import type { Node, Pod } from '../../../lib/api/persisted.ts'
+import type { LabelSelector, PodSpec } from '../../../lib/api/types.ts'
 import { nodeOf, podOf } from '../../../scheduler/testing/objects.ts'
 
 export interface Workload {

@@ -1,6 +1,6 @@
 /** What the benchmark's clusters of Skedia and etcd have in common: three members of a `StoreCluster`. */
-import type { Action } from '../../../faults/actions.ts'
-import { defined } from '../../../platform/assert.ts'
+import type { Action } from '../../../lib/faults/actions.ts'
+import { defined } from '../../../lib/platform/assert.ts'
 import { until } from '../../../harness/real/children.ts'
 import {
   type MemberStart,

@@ -3,9 +3,9 @@
  * seventh of the CPU time of node:http2. Requests go to the first responsive endpoint and fail over to the
  * next.
  */
-import type { GrpcChannel, GrpcClientStream } from '../../../platform/grpc.ts'
-import { createNodeNetwork } from '../../../platform/node/network/index.ts'
-import { untilAborted } from '../../../platform/signals.ts'
+import type { GrpcChannel, GrpcClientStream } from '../../../lib/platform/grpc.ts'
+import { createNodeNetwork } from '../../../lib/platform/node/network/index.ts'
+import { untilAborted } from '../../../lib/platform/signals.ts'
 import { PutRequest, RangeRequest, TxnRequest } from '../../../store/etcd-protocol/kv.ts'
 import { WatchRequest } from '../../../store/etcd-protocol/watch.ts'
 import { bytesFields, numberField } from './reply-fields.ts'

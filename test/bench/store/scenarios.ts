@@ -3,11 +3,11 @@
  * equally.
  */
 import { setTimeout as delay } from 'node:timers/promises'
-import { type FaultAction, undoActions } from '../../../faults/actions.ts'
-import { waitForWrites, WriteProbe, writeTimeoutMs } from '../../../faults/progress/write-probe.ts'
-import { failoverStatsOf } from '../../../faults/progress/write-record.ts'
-import { defined } from '../../../platform/assert.ts'
-import { createNodeClock } from '../../../platform/node/clock.ts'
+import { type FaultAction, undoActions } from '../../../lib/faults/actions.ts'
+import { waitForWrites, WriteProbe, writeTimeoutMs } from '../../../lib/faults/progress/write-probe.ts'
+import { failoverStatsOf } from '../../../lib/faults/progress/write-record.ts'
+import { defined } from '../../../lib/platform/assert.ts'
+import { createNodeClock } from '../../../lib/platform/node/clock.ts'
 import { cpuMicroseconds, until } from '../../../harness/real/children.ts'
 import { memoryOf } from '../memory.ts'
 import { closedLoop, type LoadResult, quantile } from './closed-loop.ts'

@@ -2,7 +2,7 @@
  * A benchmark subject: a three-member cluster and a client protocol. All clusters run at once on the same
  * disk, but only one is under load at a time.
  */
-import type { Actor } from '../../../faults/actions.ts'
+import type { Actor } from '../../../lib/faults/actions.ts'
 
 /** A process of a cluster. */
 export interface MemberProcess {

@@ -5,8 +5,8 @@
  */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import t, { type Test } from 'tap'
-import { installClinic } from '../../../platform/node/profiling/clinic.ts'
-import { nightly, skipFile } from '../../../platform/testing/skip.ts'
+import { installClinic } from '../../../lib/platform/node/profiling/clinic.ts'
+import { nightly, skipFile } from '../../../lib/platform/testing/skip.ts'
 import { testTimeoutMs } from '../cluster.ts'
 import { hasKubectl } from '../user.ts'
 import { checkExec, checkPortForward, checkProbes, startRudePod } from './rude-programs.ts'

@@ -1,7 +1,7 @@
 /** The acceptance test on every supported Node version and package manager. */
 import { execFileSync, spawnSync } from 'node:child_process'
 import t from 'tap'
-import { skip } from '../../../platform/testing/skip.ts'
+import { skip } from '../../../lib/platform/testing/skip.ts'
 import { hasKubectl } from '../user.ts'
 
 const matrix = [

@@ -12,8 +12,8 @@ import { createServer } from 'node:https'
 import { createServer as createTcpServer } from 'node:net'
 import dns from 'dns-packet'
 import { writeLayout } from '../../../kubelet/images/image-build.ts'
-import { createCa, issueCertificate } from '../../../platform/node/certificates.ts'
-import { createNodePlatform } from '../../../platform/node/platform.ts'
+import { createCa, issueCertificate } from '../../../lib/platform/node/certificates.ts'
+import { createNodePlatform } from '../../../lib/platform/node/platform.ts'
 import { debianImage } from '../workloads/debian-images.ts'
 
 const registry = { name: 'registry.test', address: '198.51.100.1' }

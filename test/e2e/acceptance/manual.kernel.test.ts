@@ -3,7 +3,7 @@
  * share a cluster, so the first failure ends the run. `manual.nightly.test.ts` has the slow ones.
  */
 import t, { type Test } from 'tap'
-import { skipFile } from '../../../platform/testing/skip.ts'
+import { skipFile } from '../../../lib/platform/testing/skip.ts'
 import { testTimeoutMs } from '../cluster.ts'
 import { hasKubectl } from '../user.ts'
 import { Reader } from './reader.ts'

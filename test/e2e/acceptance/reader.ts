@@ -1,7 +1,7 @@
 /** A reader who types the manual's commands into a new terminal, exactly as they are printed. */
 import { homedir } from 'node:os'
 import type { Test } from 'tap'
-import { installClinic } from '../../../platform/node/profiling/clinic.ts'
+import { installClinic } from '../../../lib/platform/node/profiling/clinic.ts'
 import { commandsOf } from '../manual.ts'
 import { Terminal } from './terminal.ts'
 

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { dirname } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { messageOf } from '../../../platform/assert.ts'
+import { messageOf } from '../../../lib/platform/assert.ts'
 import { until } from '../../../harness/real/children.ts'
 
 const installCommands: Readonly<Record<string, string>> = {

@@ -4,7 +4,7 @@
  */
 import fc from 'fast-check'
 import t from 'tap'
-import { faults } from '../../../exports/testing.ts'
+import { faults } from '../../../cli/exports/testing.ts'
 import { etcd, nats, postgres } from './databases.ts'
 import { requireLoopDisks } from './loop-devices.ts'
 import { type Deployed, deploy, runTrial, startWithDisks } from './trial.ts'

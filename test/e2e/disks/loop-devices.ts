@@ -1,9 +1,9 @@
 /** What the tests of disks need to know about this machine's loop devices. */
 import { execFileSync } from 'node:child_process'
 import type { Test } from 'tap'
-import { loopDiskObstacle } from '../../../platform/loop-disk.ts'
-import { createNodeFiles } from '../../../platform/node/files.ts'
-import { skipFile } from '../../../platform/testing/skip.ts'
+import { loopDiskObstacle } from '../../../lib/platform/loop-disk.ts'
+import { createNodeFiles } from '../../../lib/platform/node/files.ts'
+import { skipFile } from '../../../lib/platform/testing/skip.ts'
 
 export function requireLoopDisks(t: Test): void {
   const obstacle = loopDiskObstacle(createNodeFiles(), { uid: process.getuid?.(), env: process.env })

@@ -1,11 +1,11 @@
 /** Deploys databases on claims with disks, writes to them during faults, and counts what they lose. */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import type { Schedule } from '../../../faults/fault.ts'
+import type { Schedule } from '../../../lib/faults/fault.ts'
 import { writeLayout } from '../../../kubelet/images/image-build.ts'
-import { startCluster } from '../../../library/start-cluster.ts'
-import type { Cluster } from '../../../library/types.ts'
-import { createNodePlatform } from '../../../platform/node/platform.ts'
+import { startCluster } from '../../../cluster/library/start-cluster.ts'
+import type { Cluster } from '../../../cluster/library/types.ts'
+import { createNodePlatform } from '../../../lib/platform/node/platform.ts'
 import type { Database, SetClient } from './databases.ts'
 
 export interface Deployed {

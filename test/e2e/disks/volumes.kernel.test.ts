@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import t from 'tap'
 import { parseClusterFile } from '../../../cluster/definition/cluster-file.ts'
 import { removeNodes } from '../../../cluster/network/node-cleanup.ts'
-import { nightly } from '../../../platform/testing/skip.ts'
+import { nightly } from '../../../lib/platform/testing/skip.ts'
 import { E2eCluster, testTimeoutMs as timeout } from '../cluster.ts'
 import { loopDevicesUnder, requireLoopDisks } from './loop-devices.ts'
 

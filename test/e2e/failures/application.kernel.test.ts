@@ -1,7 +1,7 @@
 /** The tutorial in docs/tutorials/applications.md, run by an ordinary user. */
 import { existsSync, readFileSync } from 'node:fs'
 import t from 'tap'
-import { nightly, skipFile } from '../../../platform/testing/skip.ts'
+import { nightly, skipFile } from '../../../lib/platform/testing/skip.ts'
 import { enterUserMachine } from '../host/user-machine.ts'
 import { commandsOf } from '../manual.ts'
 

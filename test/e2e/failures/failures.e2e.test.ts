@@ -3,10 +3,10 @@
  * end.
  */
 import t from 'tap'
-import { namespaces } from '../../../api/core/namespace.ts'
+import { namespaces } from '../../../lib/api/core/namespace.ts'
 import { portOf, processNamed, readClusterFile } from '../../../cluster/definition/cluster-file.ts'
-import { describeUntimed, type UntimedFault } from '../../../faults/fault.ts'
-import { defined } from '../../../platform/assert.ts'
+import { describeUntimed, type UntimedFault } from '../../../lib/faults/fault.ts'
+import { defined } from '../../../lib/platform/assert.ts'
 import { E2eCluster, parsed, testTimeoutMs } from '../cluster.ts'
 import { User } from '../user.ts'
 import { FailureTrials } from './trials.ts'

@@ -1,6 +1,6 @@
 /** The faults of machines and pods, for root and over IPv6. */
 import t from 'tap'
-import { skipFile } from '../../../platform/testing/skip.ts'
+import { skipFile } from '../../../lib/platform/testing/skip.ts'
 import { enterUserMachine } from '../host/user-machine.ts'
 import { checkHostFaults } from './host-faults.ts'
 

@@ -1,9 +1,9 @@
 /** Every process against every single failure, while kubectl keeps scaling a Deployment. */
 import { spawnSync } from 'node:child_process'
 import t from 'tap'
-import { describeUntimed } from '../../../faults/fault.ts'
-import { type Failure, singleFailures } from '../../../faults/matrix.ts'
-import { skipFile } from '../../../platform/testing/skip.ts'
+import { describeUntimed } from '../../../lib/faults/fault.ts'
+import { type Failure, singleFailures } from '../../../lib/faults/matrix.ts'
+import { skipFile } from '../../../lib/platform/testing/skip.ts'
 import { E2eCluster, testTimeoutMs } from '../cluster.ts'
 import { hasKubectl } from '../user.ts'
 import { FailureTrials } from './trials.ts'

@@ -4,8 +4,8 @@
  */
 import { execFileSync } from 'node:child_process'
 import { rmSync, writeFileSync } from 'node:fs'
-import type { Target } from '../../../faults/target.ts'
-import { defined } from '../../../platform/assert.ts'
+import type { Target } from '../../../lib/faults/target.ts'
+import { defined } from '../../../lib/platform/assert.ts'
 import { type E2eCluster, testTimeoutMs } from '../cluster.ts'
 
 export function outsideTarget(cluster: E2eCluster, supervisor: Target): Target {

@@ -1,6 +1,6 @@
 /** The loss of the supervisor itself. */
 import t from 'tap'
-import { nightly } from '../../../platform/testing/skip.ts'
+import { nightly } from '../../../lib/platform/testing/skip.ts'
 import { E2eCluster, testTimeoutMs } from '../cluster.ts'
 
 const cluster = new E2eCluster('supervisor', 15_600)

@@ -1,7 +1,7 @@
 /** Starts from this machine, and removes or replaces a part of it in namespaces that end with each test. */
 import { spawnSync } from 'node:child_process'
 import { mkdtempSync } from 'node:fs'
-import { createNodeFiles } from '../../../platform/node/files.ts'
+import { createNodeFiles } from '../../../lib/platform/node/files.ts'
 import { testTimeoutMs } from '../cluster.ts'
 
 /** Runs a script with the functions of `altered-host.sh` until a command fails. Returns its output. */

@@ -15,10 +15,10 @@ import type { Test } from 'tap'
 import { writeLayout } from '../../../kubelet/images/image-build.ts'
 import { webImages } from '../../../kubelet/images/web-image.ts'
 import { machineArchitecture } from '../../../kubelet/runtime/oci/machine.ts'
-import { defined } from '../../../platform/assert.ts'
-import { createSelfSigned } from '../../../platform/node/certificates.ts'
-import { createNodePlatform } from '../../../platform/node/platform.ts'
-import { skipFile } from '../../../platform/testing/skip.ts'
+import { defined } from '../../../lib/platform/assert.ts'
+import { createSelfSigned } from '../../../lib/platform/node/certificates.ts'
+import { createNodePlatform } from '../../../lib/platform/node/platform.ts'
+import { skipFile } from '../../../lib/platform/testing/skip.ts'
 
 export interface UserMachine {
   readonly home: string

@@ -3,7 +3,7 @@ import { execFileSync, spawnSync } from 'node:child_process'
 import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import t from 'tap'
-import { skipFile } from '../../../platform/testing/skip.ts'
+import { skipFile } from '../../../lib/platform/testing/skip.ts'
 import { hasKubectl } from '../user.ts'
 import { shellWith, takeTour } from './tour.ts'
 

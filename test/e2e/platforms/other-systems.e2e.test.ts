@@ -6,7 +6,7 @@ import { execFileSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import t from 'tap'
-import { nightly, skipFile } from '../../../platform/testing/skip.ts'
+import { nightly, skipFile } from '../../../lib/platform/testing/skip.ts'
 import { testTimeoutMs } from '../cluster.ts'
 import { hasKubectl } from '../user.ts'
 import { shellWith, takeTour } from './tour.ts'
@@ -51,7 +51,7 @@ await t.test('on macOS, the tests of Linux features are skipped', { ...limits, .
     'kubelet/volumes/linux-volume-host',
     'kubelet/volumes/node-storage',
     'cluster/images/image-import',
-    'platform/node/network/clients',
+    'lib/platform/node/network/clients',
   ]
   for (const file of files) t.match(await mac(`node dist/${file}.test.js`), /# SKIP needs Linux/, file)
 })

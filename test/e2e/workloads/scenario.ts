@@ -4,7 +4,7 @@ import { writeLayout } from '../../../kubelet/images/image-build.ts'
 import { E2eCluster } from '../cluster.ts'
 import { User } from '../user.ts'
 import { debianImage, type ImageName, imagePrograms } from './debian-images.ts'
-import { skip } from '../../../platform/testing/skip.ts'
+import { skip } from '../../../lib/platform/testing/skip.ts'
 
 /** The longest steps wait for the 50 s node grace period, or for the next full minute. */
 const stepTimeoutMs = 240_000

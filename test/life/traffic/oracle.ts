@@ -1,8 +1,8 @@
 /** Tells the agents what to send, collects what they and the API report, and has the model judge it. */
-import type { EndpointSlice } from '../../../api/types.ts'
-import { defined } from '../../../platform/assert.ts'
-import type { Files } from '../../../platform/files.ts'
-import { machineMs } from '../../../platform/node/clock.ts'
+import type { EndpointSlice } from '../../../lib/api/types.ts'
+import { defined } from '../../../lib/platform/assert.ts'
+import type { Files } from '../../../lib/platform/files.ts'
+import { machineMs } from '../../../lib/platform/node/clock.ts'
 import {
   connectionKey,
   type History,

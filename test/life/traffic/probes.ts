@@ -1,5 +1,5 @@
 /** Lists every way into the pods that run, for each client. Pure. */
-import type { Service } from '../../../api/persisted.ts'
+import type { Service } from '../../../lib/api/persisted.ts'
 import type { PodRun } from './model.ts'
 import type { Probe } from './records.ts'
 import { hostPorts, podPorts, protocols } from './workload.ts'

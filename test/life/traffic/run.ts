@@ -1,6 +1,6 @@
 /** Sends traffic through the events of a scenario, as a test. */
 import type { Test } from 'tap'
-import { messageOf } from '../../../platform/assert.ts'
+import { messageOf } from '../../../lib/platform/assert.ts'
 import type { UserMachine } from '../../e2e/host/user-machine.ts'
 import { cause } from './events.ts'
 import { nowMs } from './oracle.ts'

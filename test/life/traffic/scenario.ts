@@ -1,6 +1,6 @@
 /** Generates the Services, the policies and the events of a run. Pure. */
 import fc from 'fast-check'
-import { defined } from '../../../platform/assert.ts'
+import { defined } from '../../../lib/platform/assert.ts'
 
 type TrafficPolicy = 'Cluster' | 'Local'
 

@@ -1,7 +1,7 @@
 /** Searches one mutant as `npm run sim -- --changed` would, had a contributor made that edit. */
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { resolve } from 'node:path'
-import type { Processes } from '../../../platform/processes.ts'
+import type { Processes } from '../../../lib/platform/processes.ts'
 import { type SeedResult, runBatch, WorkerError } from '../../../harness/sim/batch.ts'
 import { buildFocused } from '../../../harness/sim/focus/focused-build.ts'
 import { layers } from '../../../harness/sim/layers/catalog.ts'

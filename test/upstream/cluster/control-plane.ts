@@ -1,8 +1,8 @@
 /** What scenarios need from a control plane, and the objects that they all share. */
-import type { KubeObject, Resource } from '../../../api/kind.ts'
-import type { JsonObject } from '../../../api/meta/json.ts'
-import type { ApiClient } from '../../../client/index.ts'
-import type { Platform } from '../../../platform/platform.ts'
+import type { KubeObject, Resource } from '../../../lib/api/kind.ts'
+import type { JsonObject } from '../../../lib/api/meta/json.ts'
+import type { ApiClient } from '../../../lib/client/index.ts'
+import type { Platform } from '../../../lib/platform/platform.ts'
 import { edited } from '../../../harness/workloads/field-paths.ts'
 import { customKinds, resourceOf, sampleOf } from './manifests.ts'
 

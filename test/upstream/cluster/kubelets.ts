@@ -1,9 +1,9 @@
 /** Plays the kubelets. A pod starts in the state that its image names, or else becomes ready. */
-import { pods } from '../../../api/core/pod.ts'
-import { asKind } from '../../../api/meta/as-kind.ts'
-import { isConflict, isInvalid, isNotFound } from '../../../api/meta/status.ts'
-import type { ContainerState, PodStatus } from '../../../api/types.ts'
-import { formatTime } from '../../../platform/clock.ts'
+import { pods } from '../../../lib/api/core/pod.ts'
+import { asKind } from '../../../lib/api/meta/as-kind.ts'
+import { isConflict, isInvalid, isNotFound } from '../../../lib/api/meta/status.ts'
+import type { ContainerState, PodStatus } from '../../../lib/api/types.ts'
+import { formatTime } from '../../../lib/platform/clock.ts'
 import type { ControlPlane } from './control-plane.ts'
 import type { Scope, Stored } from './scope.ts'
 

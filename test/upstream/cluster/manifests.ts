@@ -1,10 +1,10 @@
 /** The kinds that scenarios use, and the objects that their steps describe. */
 import { readFileSync } from 'node:fs'
 import { parse } from 'yaml'
-import { catalog } from '../../../api/catalog.ts'
-import type { KubeObject, Resource } from '../../../api/kind.ts'
-import type { JsonObject } from '../../../api/meta/json.ts'
-import { apiVersionOf } from '../../../api/meta/owner.ts'
+import { catalog } from '../../../lib/api/catalog.ts'
+import type { KubeObject, Resource } from '../../../lib/api/kind.ts'
+import type { JsonObject } from '../../../lib/api/meta/json.ts'
+import { apiVersionOf } from '../../../lib/api/meta/owner.ts'
 
 export const directory = 'test/upstream/cluster'
 

@@ -1,5 +1,5 @@
 /** Plays scenarios on Skedia's apiserver, controllers and scheduler, in virtual time. */
-import { resolveFeatures } from '../../../api/features.ts'
+import { resolveFeatures } from '../../../lib/api/features.ts'
 import { ServerWorld } from '../../../apiserver/server.fixture.ts'
 import {
   adminIdentity,
@@ -7,8 +7,8 @@ import {
   startSimControllers,
   userIdentity,
 } from '../../../cluster/simulated/components.ts'
-import { sleep } from '../../../platform/clock.ts'
-import { simTokenKey, SimWorld } from '../../../platform/sim/index.ts'
+import { sleep } from '../../../lib/platform/clock.ts'
+import { simTokenKey, SimWorld } from '../../../lib/platform/sim/index.ts'
 import { startScheduler } from '../../../scheduler/index.ts'
 import { createSharedObjects, nodeMonitor, recordedVersion, tickMs } from './control-plane.ts'
 import { playAll } from './player.ts'

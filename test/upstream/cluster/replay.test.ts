@@ -1,7 +1,7 @@
 /** Replays every scenario in virtual time, and compares it with what Kubernetes did. */
 import { readFileSync } from 'node:fs'
 import t from 'tap'
-import { defined } from '../../../platform/assert.ts'
+import { defined } from '../../../lib/platform/assert.ts'
 import { deliberate, unexplained } from './deliberate.ts'
 import { playOnSkedia } from './on-skedia.ts'
 import { formatScenario } from './scenario.ts'

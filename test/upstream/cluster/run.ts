@@ -1,8 +1,8 @@
 /** One run of a scenario: performs each step, waits for the cluster to settle, and takes a snapshot. */
-import type { KubeObject } from '../../../api/kind.ts'
-import type { JsonObject } from '../../../api/meta/json.ts'
-import { ApiError, isConflict } from '../../../api/meta/status.ts'
-import { unreachable } from '../../../platform/assert.ts'
+import type { KubeObject } from '../../../lib/api/kind.ts'
+import type { JsonObject } from '../../../lib/api/meta/json.ts'
+import { ApiError, isConflict } from '../../../lib/api/meta/status.ts'
+import { unreachable } from '../../../lib/platform/assert.ts'
 import { edited } from '../../../harness/workloads/field-paths.ts'
 import type { ControlPlane } from './control-plane.ts'
 import { Kubelets } from './kubelets.ts'

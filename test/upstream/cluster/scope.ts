@@ -4,10 +4,10 @@
  * Times, uids, addresses and generated names become placeholders. The objects that then share a name, such as
  * the pods of a ReplicaSet, are described together: `status.phase=Pending | 2× Running`.
  */
-import type { KubeObject } from '../../../api/kind.ts'
-import { fieldOf, isArray, isObject, trusted } from '../../../api/meta/json.ts'
-import type { Persisted } from '../../../api/persisted.ts'
-import type { Event } from '../../../api/types.ts'
+import type { KubeObject } from '../../../lib/api/kind.ts'
+import { fieldOf, isArray, isObject, trusted } from '../../../lib/api/meta/json.ts'
+import type { Persisted } from '../../../lib/api/persisted.ts'
+import type { Event } from '../../../lib/api/types.ts'
 import type { Snapshot } from './transcript.ts'
 
 export type Stored = Persisted<KubeObject>

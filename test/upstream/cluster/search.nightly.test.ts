@@ -1,6 +1,6 @@
 import { randomInt } from 'node:crypto'
 import t from 'tap'
-import { skip } from '../../../platform/testing/skip.ts'
+import { skip } from '../../../lib/platform/testing/skip.ts'
 import { recordedVersion } from './control-plane.ts'
 import { generateScenarios } from './generator.ts'
 import { findRecordedRelease } from './on-kubernetes.ts'

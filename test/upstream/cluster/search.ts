@@ -1,5 +1,5 @@
 /** Finds the scenarios on which Skedia differs from Kubernetes, and shrinks them. */
-import { defined } from '../../../platform/assert.ts'
+import { defined } from '../../../lib/platform/assert.ts'
 import { deliberate, unexplained } from './deliberate.ts'
 import { playOnKubernetes } from './on-kubernetes.ts'
 import { playOnSkedia } from './on-skedia.ts'

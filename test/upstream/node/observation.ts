@@ -1,7 +1,7 @@
 /** What can be seen of a pod, the conditions that scenarios wait for, and the compared values. Pure. */
-import { isPodReady, isPodTerminal } from '../../../api/core/pod-conditions.ts'
-import { isArray, isObject } from '../../../api/meta/json.ts'
-import type { ContainerStatus, Event, Pod } from '../../../api/types.ts'
+import { isPodReady, isPodTerminal } from '../../../lib/api/core/pod-conditions.ts'
+import { isArray, isObject } from '../../../lib/api/meta/json.ts'
+import type { ContainerStatus, Event, Pod } from '../../../lib/api/types.ts'
 
 export interface Observation {
   readonly pod: Pod

@@ -1,8 +1,8 @@
 /** Plays one scenario, which has a namespace of its own and one pod, `p`. `README.md` describes the steps. */
-import { type JsonObject, trusted } from '../../../api/meta/json.ts'
-import { defined } from '../../../platform/assert.ts'
-import { type Clock, sleep } from '../../../platform/clock.ts'
-import type { Processes } from '../../../platform/processes.ts'
+import { type JsonObject, trusted } from '../../../lib/api/meta/json.ts'
+import { defined } from '../../../lib/platform/assert.ts'
+import { type Clock, sleep } from '../../../lib/platform/clock.ts'
+import type { Processes } from '../../../lib/platform/processes.ts'
 import type { KubeApiserver } from '../../e2e/kube-apiserver.ts'
 import { unexplained } from '../cluster/deliberate.ts'
 import { parseFields } from '../cluster/manifests.ts'

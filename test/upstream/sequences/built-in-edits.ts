@@ -1,8 +1,8 @@
 /** Generates edits of a built-in object from its schema, with boundary values for every type. */
 import fc from 'fast-check'
-import { Int64, int64Max } from '../../../api/meta/int64.ts'
-import { fieldOf, isArray, isObject } from '../../../api/meta/json.ts'
-import { definitionOf, type FieldSchema, type TypeSchema } from '../../../api/meta/schema.ts'
+import { Int64, int64Max } from '../../../lib/api/meta/int64.ts'
+import { fieldOf, isArray, isObject } from '../../../lib/api/meta/json.ts'
+import { definitionOf, type FieldSchema, type TypeSchema } from '../../../lib/api/meta/schema.ts'
 import type { Edit, Path } from './sequence.ts'
 
 const int32s = [0, 1, 2, 3, -1, 100, 65_536, 2 ** 31 - 1]

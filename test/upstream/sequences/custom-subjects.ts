@@ -1,8 +1,8 @@
 /** Generates schemas of custom resources, together with values that mostly fit them. */
 import fc from 'fast-check'
-import { fieldSchema, type Schema, valueSchema } from '../../../api/apiextensions/json-schema.ts'
-import { Int64, int64Max } from '../../../api/meta/int64.ts'
-import { fieldOf, isArray, isObject } from '../../../api/meta/json.ts'
+import { fieldSchema, type Schema, valueSchema } from '../../../lib/api/apiextensions/json-schema.ts'
+import { Int64, int64Max } from '../../../lib/api/meta/int64.ts'
+import { fieldOf, isArray, isObject } from '../../../lib/api/meta/json.ts'
 import { editAt } from './built-in-edits.ts'
 import type { CustomSubject, Edit, Path } from './sequence.ts'
 

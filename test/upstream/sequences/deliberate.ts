@@ -1,5 +1,5 @@
 /** The differences from kube-apiserver that Skedia keeps on purpose. */
-import { canonicalJson } from '../../../api/meta/json.ts'
+import { canonicalJson } from '../../../lib/api/meta/json.ts'
 import type { Step } from './sequence.ts'
 
 /** One path at which the outcomes of a step differ. */

@@ -1,8 +1,8 @@
 /** What is compared of a response: its status code, and every value and owner in the returned objects. */
-import { formatPath, parseFieldSet, pathsOf } from '../../../api/meta/field-set.ts'
-import { parseJsonText } from '../../../api/meta/json-text.ts'
-import { canonicalJson, deepEqual, fieldOf, isArray, isObject } from '../../../api/meta/json.ts'
-import { findDefinition, type TypeSchema } from '../../../api/meta/schema.ts'
+import { formatPath, parseFieldSet, pathsOf } from '../../../lib/api/meta/field-set.ts'
+import { parseJsonText } from '../../../lib/api/meta/json-text.ts'
+import { canonicalJson, deepEqual, fieldOf, isArray, isObject } from '../../../lib/api/meta/json.ts'
+import { findDefinition, type TypeSchema } from '../../../lib/api/meta/schema.ts'
 import type { Reply } from '../trials.ts'
 
 /** Values by path. `code` is the status code. */

@@ -1,5 +1,5 @@
 /** Sends sequences to one server. Each gets an object with a new name, which is deleted afterwards. */
-import { fieldOf, valueAt, withValueAt } from '../../../api/meta/json.ts'
+import { fieldOf, valueAt, withValueAt } from '../../../lib/api/meta/json.ts'
 import { patchTypes } from '../requests.ts'
 import type { Server } from '../servers.ts'
 import type { Reply } from '../trials.ts'

@@ -1,9 +1,9 @@
 /** Replays the shrunk sequences on which Skedia once differed from kube-apiserver. */
 import { readFileSync } from 'node:fs'
 import t from 'tap'
-import { type KubernetesVersion, latestVersion } from '../../../api/features.ts'
-import { parseJsonText } from '../../../api/meta/json-text.ts'
-import { trusted } from '../../../api/meta/json.ts'
+import { type KubernetesVersion, latestVersion } from '../../../lib/api/features.ts'
+import { parseJsonText } from '../../../lib/api/meta/json-text.ts'
+import { trusted } from '../../../lib/api/meta/json.ts'
 import { featuresOf, startSkedia } from '../servers.ts'
 import { Player } from './player.ts'
 import { type Difference, valuesAt } from './search.ts'

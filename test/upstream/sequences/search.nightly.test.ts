@@ -1,9 +1,9 @@
 import { execFileSync } from 'node:child_process'
 import { randomInt } from 'node:crypto'
 import t from 'tap'
-import { latestVersion } from '../../../api/features.ts'
-import { stringifyJson } from '../../../api/meta/json-text.ts'
-import { skip } from '../../../platform/testing/skip.ts'
+import { latestVersion } from '../../../lib/api/features.ts'
+import { stringifyJson } from '../../../lib/api/meta/json-text.ts'
+import { skip } from '../../../lib/platform/testing/skip.ts'
 import { findKubeApiserver } from '../../e2e/kube-apiserver.ts'
 import { findDifferences } from './search.ts'
 

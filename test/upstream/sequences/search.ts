@@ -1,7 +1,7 @@
 /** Sends generated sequences to both servers, and shrinks each one on which they differ. */
 import fc from 'fast-check'
-import type { KubernetesVersion } from '../../../api/features.ts'
-import { deepEqual, fieldOf, withValueAt } from '../../../api/meta/json.ts'
+import type { KubernetesVersion } from '../../../lib/api/features.ts'
+import { deepEqual, fieldOf, withValueAt } from '../../../lib/api/meta/json.ts'
 import { featuresOf, type Server, startSkedia, startUpstream } from '../servers.ts'
 import { customSubject } from './custom-subjects.ts'
 import { deliberate } from './deliberate.ts'

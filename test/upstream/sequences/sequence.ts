@@ -1,6 +1,6 @@
 /** A sequence of requests about one object, as plain data that can be generated, shrunk and recorded. */
-import type { Schema } from '../../../api/apiextensions/json-schema.ts'
-import { fieldOf, isArray, isObject, type JsonObject } from '../../../api/meta/json.ts'
+import type { Schema } from '../../../lib/api/apiextensions/json-schema.ts'
+import { fieldOf, isArray, isObject, type JsonObject } from '../../../lib/api/meta/json.ts'
 
 export type Path = readonly (string | number)[]
 

@@ -1,6 +1,6 @@
 /** Generates request sequences for one subject. They shrink by losing steps and edits. */
 import fc from 'fast-check'
-import { definitionOf, objectMetaName } from '../../../api/meta/schema.ts'
+import { definitionOf, objectMetaName } from '../../../lib/api/meta/schema.ts'
 import { builtInEdits } from './built-in-edits.ts'
 import { customEdits } from './custom-subjects.ts'
 import type { Edit, Sequence, Step } from './sequence.ts'

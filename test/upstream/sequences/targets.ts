@@ -1,10 +1,10 @@
 /** Resolves the subject of a sequence to its object, its URL, and what must exist before it. */
-import { catalog } from '../../../api/catalog.ts'
-import type { KubernetesVersion } from '../../../api/features.ts'
-import type { KubeObject } from '../../../api/kind.ts'
-import { hashOf } from '../../../api/meta/hash.ts'
-import { apiVersionOf } from '../../../api/meta/owner.ts'
-import type { TypeSchema } from '../../../api/meta/schema.ts'
+import { catalog } from '../../../lib/api/catalog.ts'
+import type { KubernetesVersion } from '../../../lib/api/features.ts'
+import type { KubeObject } from '../../../lib/api/kind.ts'
+import { hashOf } from '../../../lib/api/meta/hash.ts'
+import { apiVersionOf } from '../../../lib/api/meta/owner.ts'
+import type { TypeSchema } from '../../../lib/api/meta/schema.ts'
 import { subjectsOf, topics } from '../subjects.ts'
 import type { CustomSubject, Sequence } from './sequence.ts'
 

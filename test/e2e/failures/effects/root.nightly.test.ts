@@ -1,6 +1,6 @@
 /** What clients see of each injected fault, in a cluster of root. */
 import t from 'tap'
-import { skipFile } from '../../../../platform/testing/skip.ts'
+import { skipFile } from '../../../../lib/platform/testing/skip.ts'
 import { enterUserMachine } from '../../host/user-machine.ts'
 import { checkInjectedFaults } from './local-machines.ts'
 

@@ -1,0 +1,32 @@
+/** Services and EndpointSlices for DNS tests. */
+import type { Named } from '../../../lib/api/persisted.ts'
+import type { Endpoint, EndpointSlice, Service, ServiceSpec } from '../../../lib/api/types.ts'
+
+export function serviceOf(name: string, spec: Partial<ServiceSpec>, namespace = 'default'): Named<Service> {
+  const clusterIPs = spec.clusterIP === undefined ? undefined : [spec.clusterIP]
+  return {
+    apiVersion: 'v1',
+    kind: 'Service',
+    metadata: { name, namespace },
+    spec: { type: 'ClusterIP', clusterIPs, ...spec },
+  }
+}
+
+export function sliceOf(
+  service: string,
+  endpoints: readonly (Partial<Endpoint> & { readonly ip: string })[],
+  namespace = 'default',
+): EndpointSlice {
+  return {
+    apiVersion: 'discovery.k8s.io/v1',
+    kind: 'EndpointSlice',
+    metadata: { name: `${service}-1`, namespace, labels: { 'kubernetes.io/service-name': service } },
+    addressType: 'IPv4',
+    ports: [{ name: 'http', protocol: 'TCP', port: 8080 }],
+    endpoints: endpoints.map(({ ip, ...rest }) => ({
+      addresses: [ip],
+      conditions: { ready: true },
+      ...rest,
+    })),
+  }
+}

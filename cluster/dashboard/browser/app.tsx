@@ -1,0 +1,151 @@
+/** The root component: selection state, dialogs and panel layout. */
+import type { VNode } from 'preact'
+import { useMemo, useState } from 'preact/hooks'
+import { type KeyBindings, useKeys } from '../../../lib/trace/browser/keys.ts'
+import { playerKeys } from '../../../lib/trace/browser/player-state.ts'
+import type { Frame, Hello } from '../protocol.ts'
+import type { Recording } from '../recording.ts'
+import { ActionBar, choicesFor, type Send } from './actions.tsx'
+import { type ConnectionState, sendCommand, useRecording } from './connection.ts'
+import { ControlPlane } from './control-plane.tsx'
+import { DetailsDialog, type Inspected } from './details.tsx'
+import { FailoverCard } from './failover.tsx'
+import { KeysDialog } from './keys.tsx'
+import { LogTails } from './log-tails.tsx'
+import { Objects } from './objects.tsx'
+import { Card } from './parts.tsx'
+import { type Playback, recentFrames, usePlayback } from './playback.ts'
+import { Problems } from './problems.tsx'
+import { Ring } from './ring.tsx'
+import { Story } from './story.tsx'
+import { Timeline } from './timeline.tsx'
+import { TopBar } from './top-bar.tsx'
+import { Tour } from './tour.tsx'
+
+const connectionTexts: Readonly<Record<ConnectionState, string>> = {
+  connecting: 'Connecting…',
+  open: 'Loading the cluster state…',
+  refused: 'This link has no valid token. Run "skedia dashboard" to get the current link.',
+  lost: 'The cluster is not responding. If it was restarted, run "skedia dashboard" to get the new link.',
+}
+
+export function App(): VNode {
+  const { recording, state } = useRecording()
+  const { hello } = recording
+  const present = recording.frames.at(-1)
+  if (hello === undefined || present === undefined)
+    return (
+      <p class="splash" role="status">
+        {connectionTexts[state]}
+      </p>
+    )
+  return (
+    <div class={state === 'open' ? '' : 'disconnected'}>
+      <Cluster hello={hello} live={recording} present={present} />
+      {state !== 'open' && (
+        <p class="notice" role="alert">
+          {connectionTexts[state]}
+        </p>
+      )}
+    </div>
+  )
+}
+
+function Cluster(props: { readonly hello: Hello; readonly live: Recording; readonly present: Frame }): VNode {
+  const { hello, live, present } = props
+  const playback = usePlayback(live, present)
+  const frame = playback.recording.frames[playback.index] ?? present
+  const [selected, select] = useState(present.leader ?? present.members[0]?.name ?? '')
+  const [inspected, inspect] = useState<Inspected>()
+  const [guide, setGuide] = useState<'tour' | 'keys'>()
+  const [commandError, setCommandError] = useState<string>()
+  const canInjectFaults = hello.store === 'skedia'
+  const canAct = canInjectFaults || present.processes.some(({ name }) => name === selected)
+  const send: Send = (command) => {
+    playback.goLive()
+    setCommandError(undefined)
+    sendCommand(command).catch((error: Error) => setCommandError(error.message))
+  }
+  const showLog = (name: string) => inspect({ process: name })
+  const actions = canAct && <ActionBar frame={present} target={selected} send={send} showLog={showLog} />
+  const closeGuide = () => setGuide(undefined)
+  useKeys({
+    ...playbackKeys(playback),
+    ...(guide === 'tour' ? {} : playerKeys(playback.player)),
+    ...(canAct ? processKeys(present, selected, select, send) : {}),
+    t: () => canInjectFaults && setGuide('tour'),
+    h: () => send({ action: 'heal-all' }),
+    '?': () => setGuide('keys'),
+  })
+  const objects = useObjects(hello, live, present, inspect)
+  const hint = canInjectFaults
+    ? 'Select a member, or drag across a link to cut it'
+    : 'External etcd, not managed by Skedia'
+  return (
+    <>
+      <TopBar hello={hello} frame={frame} playback={playback} send={send} show={setGuide} />
+      <Problems frame={frame} />
+      <main class={playback.isLive ? '' : 'frozen'}>
+        <Card id="store" title="Store" hint={hint}>
+          <Ring
+            frame={frame}
+            recent={recentFrames(playback, 4)}
+            selected={selected}
+            select={select}
+            send={send}
+          />
+          {canInjectFaults && actions}
+        </Card>
+        <FailoverCard frame={frame} send={send} />
+        <LogTails frame={frame} />
+        <Story playback={playback} frame={frame} />
+        <Timeline playback={playback} />
+        <ControlPlane frame={frame} selected={selected} select={select} actions={actions} />
+        {objects}
+      </main>
+      {guide === 'tour' && <Tour frame={present} select={select} onClose={closeGuide} />}
+      {guide === 'keys' && <KeysDialog onClose={closeGuide} />}
+      {inspected && (
+        <DetailsDialog {...props} inspected={inspected} send={send} onClose={() => inspect(undefined)} />
+      )}
+      {commandError && (
+        <p class="notice" role="alert">
+          {commandError} <button onClick={() => setCommandError(undefined)}>Dismiss</button>
+        </p>
+      )}
+    </>
+  )
+}
+
+/** Frames arrive four times a second. This avoids rendering thousands of pods again for each one. */
+function useObjects(
+  hello: Hello,
+  { objects }: Recording,
+  present: Frame,
+  inspect: (inspected: Inspected) => void,
+): VNode {
+  const isLoading = present.isLoadingObjects === true
+  const isOld =
+    present.leader === null ||
+    !present.processes.some(({ kind, state }) => kind === 'apiserver' && state === 'ready')
+  const silent = present.processes
+    .filter(({ kind, state }) => kind === 'kubelet' && ['down', 'paused', 'cut off'].includes(state))
+    .map(({ name }) => name)
+  return useMemo(
+    () => <Objects {...{ objects, hello, isLoading, isOld, silent, inspect }} />,
+    [objects, hello, isLoading, isOld, silent.join()],
+  )
+}
+
+function playbackKeys(playback: Playback): KeyBindings {
+  return { ' ': playback.toggle, ',': () => playback.step('back'), '.': () => playback.step('forward') }
+}
+
+function processKeys(frame: Frame, target: string, select: (name: string) => void, send: Send): KeyBindings {
+  const possible = choicesFor(frame, target).filter(({ isPossible }) => isPossible)
+  return {
+    ...Object.fromEntries(frame.members.map(({ name }, index) => [index + 1, () => select(name)])),
+    ...Object.fromEntries(possible.map(({ key, action }) => [key, () => send({ action, target })])),
+    l: () => select(frame.leader ?? target),
+  }
+}

@@ -1,0 +1,100 @@
+/** A dialog that polls the events and logs of one object or process. */
+import type { VNode } from 'preact'
+import { useEffect, useState } from 'preact/hooks'
+import { counted } from '../../../lib/trace/wording.ts'
+import type { Details, Frame, Hello, ObjectRow } from '../protocol.ts'
+import { ActionBar, podChoices, type Send } from './actions.tsx'
+import { fetchDetails } from './connection.ts'
+import { Dialog, Status } from './parts.tsx'
+
+export type Inspected = ObjectRow | { readonly process: string }
+
+const refreshMs = 2_000
+
+export function DetailsDialog(props: {
+  readonly inspected: Inspected
+  readonly hello: Hello
+  readonly live: { readonly objects: ReadonlyMap<string, ObjectRow> }
+  readonly present: Frame
+  readonly send: Send
+  readonly onClose: () => void
+}): VNode {
+  const { inspected, present: frame, send } = props
+  const hasRealPods = props.hello.runtime === 'runc'
+  const isObject = 'uid' in inspected
+  const { details, problem } = useDetails(isObject ? `uid=${inspected.uid}` : `process=${inspected.process}`)
+  const row = isObject ? props.live.objects.get(inspected.uid) : undefined
+  const pod = row?.kind === 'Pod' && row.node ? `pod/${row.namespace}/${row.name}` : undefined
+  return (
+    <Dialog
+      title={isObject ? `${inspected.kind} ${inspected.name}` : `Process ${inspected.process}`}
+      onClose={props.onClose}
+    >
+      {row && (
+        <p>
+          <Status tone={row.tone} text={summaryOf(row)} />
+        </p>
+      )}
+      {row?.why && <p>{row.why}</p>}
+      {pod && (
+        <ActionBar frame={frame} target={pod} send={send} choices={podChoices(frame, pod, hasRealPods)} />
+      )}
+      {problem && (
+        <p role="alert">
+          <Status tone="bad" text={problem} />
+        </p>
+      )}
+      {!details && !problem && <p class="hint">Loading…</p>}
+      {isObject && details && <h3>{details.events.length === 0 ? 'No recent events' : 'Events'}</h3>}
+      {details?.events.map(({ tone, reason, message }) => (
+        <p>
+          <Status tone={tone} text={`${reason}: ${message}`} />
+        </p>
+      ))}
+      {details?.logs.map(({ name, text }) => (
+        <>
+          <h3>Log of {name}</h3>
+          <pre tabIndex={0}>
+            <code>{text || 'The log is empty.'}</code>
+          </pre>
+        </>
+      ))}
+    </Dialog>
+  )
+}
+
+function summaryOf({ status, namespace, node, restarts }: ObjectRow): string {
+  const parts = [
+    status,
+    namespace && `in ${namespace}`,
+    node && `on ${node}`,
+    restarts && counted(restarts, 'restart'),
+  ]
+  return parts.filter(Boolean).join(' · ')
+}
+
+interface Fetched {
+  readonly details?: Details | undefined
+  readonly problem?: string
+}
+
+function useDetails(query: string): Fetched {
+  const [fetched, setFetched] = useState<Fetched>({})
+  useEffect(() => {
+    const end = new AbortController()
+    const fetchOnce = () =>
+      fetchDetails(query, end.signal).then(
+        (details) => setFetched({ details }),
+        (error: Error) => setFetched(({ details }) => ({ details, problem: error.message })),
+      )
+    const follow = async () => {
+      while (!end.signal.aborted) {
+        if (!document.hidden) await fetchOnce()
+        await new Promise((resolve) => window.setTimeout(resolve, refreshMs))
+      }
+    }
+    void follow()
+    return () => end.abort()
+  }, [query])
+  return fetched
+}

@@ -1,0 +1,61 @@
+/** Ties the panels to the player: they are live, or show the frame of its current step. */
+import { useMemo, useRef } from 'preact/hooks'
+import { type PlayerState, usePlayer } from '../../../lib/trace/browser/player-state.ts'
+import { isWithin } from '../../../lib/trace/trace.ts'
+import { liveTrace } from '../live-trace.ts'
+import type { Frame, StoryLine } from '../protocol.ts'
+import type { Recording } from '../recording.ts'
+import { useElections } from './connection.ts'
+
+export interface Playback {
+  readonly player: PlayerState
+  readonly recording: Recording
+  /** The index of the displayed frame. Before the first frame nothing was polled, so it is the present. */
+  readonly index: number
+  readonly isLive: boolean
+  /** Whether the player's step is older than every frame. */
+  readonly isBeforeFrames: boolean
+  seek(line: Omit<StoryLine, 'type'>): void
+  /** Seeks to the previous or next line of the history. */
+  step(direction: 'back' | 'forward'): void
+  toggle(): void
+  goLive(): void
+}
+
+export function usePlayback(live: Recording, present: Frame): Playback {
+  const elections = useElections(present.elections?.version)
+  const trace = useMemo(() => liveTrace(elections, live.frames), [elections, live.frames])
+  const player = usePlayer(trace, present.atMs)
+  const atMs = player.step?.atMs ?? Infinity
+  // Frames are dropped after five minutes, but not while one of them is shown.
+  const held = useRef(live)
+  if (atMs >= (live.frames[0]?.atMs ?? 0)) held.current = live
+  const found = held.current.frames.findLastIndex((frame) => frame.atMs <= atMs)
+  const [recording, index] = found < 0 ? [live, live.frames.length - 1] : [held.current, found]
+  const seek: Playback['seek'] = (line) =>
+    player.select(line, isWithin(player.view, line.atMs) ? player.view : undefined)
+  const goLive = () => player.select(undefined)
+  return {
+    ...{ player, recording, index, seek, goLive },
+    isBeforeFrames: found < 0,
+    isLive: player.step === undefined,
+    toggle: () =>
+      player.isFollowing
+        ? seek({ atMs: present.atMs, tone: 'plain', text: 'The view is frozen.' })
+        : goLive(),
+    step: (direction) => {
+      const { story } = recording
+      const line =
+        direction === 'back'
+          ? story.findLast((each) => each.atMs < atMs)
+          : story.find((each) => each.atMs > atMs)
+      if (line) seek(line)
+      else if (direction === 'forward') goLive()
+    },
+  }
+}
+
+/** The frame that is shown, and those just before it. */
+export function recentFrames({ recording, index }: Playback, count: number): readonly Frame[] {
+  return recording.frames.slice(Math.max(0, index + 1 - count), index + 1)
+}

@@ -1,0 +1,23 @@
+/** The panel of the player. */
+import type { VNode } from 'preact'
+import { useEffect } from 'preact/hooks'
+import { Player } from '../../../lib/trace/browser/player.tsx'
+import { Card } from './parts.tsx'
+import type { Playback } from './playback.ts'
+
+export function Timeline({ playback: { player, toggle } }: { readonly playback: Playback }): VNode {
+  const isAtStep = Number.isInteger(player.index)
+  useEffect(() => {
+    if (isAtStep) document.getElementById('timeline')?.scrollIntoView()
+  }, [isAtStep])
+  return (
+    <Card
+      id="timeline"
+      title="Timeline"
+      hint="Elections are recorded even while this page is closed"
+      tools={<button onClick={toggle}>{player.isFollowing ? 'Freeze' : 'Go live'}</button>}
+    >
+      <Player player={player} />
+    </Card>
+  )
+}

@@ -1,0 +1,41 @@
+/** Adds to the recorded elections what a viewer has seen since it connected. */
+import type { TraceEvent } from '../../lib/trace/events.ts'
+import type { Trace } from '../../lib/trace/trace.ts'
+import { shortNameOf } from './phrases.ts'
+import type { Frame } from './protocol.ts'
+
+/** The test writes become operations. A member that records nothing, such as etcd's, gets its polls. */
+export function liveTrace(recorded: Trace, frames: readonly Frame[]): Trace {
+  const recording = new Set(recorded.events.flatMap(({ type, process }) => (type === 'raft' ? process : [])))
+  const samples = frames.flatMap(({ atMs, members }, at) =>
+    members.flatMap(({ name, role, term, log }, index): TraceEvent | [] => {
+      const before = frames[at - 1]?.members[index]
+      if (recording.has(name) || (before?.role === role && before.term === term)) return []
+      return {
+        type: 'sample',
+        atMs,
+        process: shortNameOf(name, index),
+        role,
+        term: term ?? undefined,
+        commitIndex: log?.commitIndex,
+      }
+    }),
+  )
+  return {
+    ...recorded,
+    events:
+      samples.length === 0
+        ? recorded.events
+        : [...recorded.events, ...samples].sort((a, b) => a.atMs - b.atMs),
+    calls: frames.flatMap(({ traffic }) =>
+      traffic.writes.map(({ atMs, latencyMs, ok }) => ({
+        client: '',
+        callMs: atMs,
+        returnMs: atMs + latencyMs,
+        outcome: ok ? 'ok' : 'unknown',
+        isWrite: true,
+        text: '',
+      })),
+    ),
+  }
+}

@@ -1,0 +1,235 @@
+/**
+ * The protocol between the supervisor and its viewers (the page, `skedia top`, scripts). `GET /events` sends
+ * one `StreamEvent` per line. Every `atMs` is Unix time on the supervisor's clock. See
+ * docs/guides/dashboard.md.
+ */
+import type { Failover as RecordedFailover } from '../../lib/trace/failovers.ts'
+import type { Tone } from '../../lib/trace/wording.ts'
+
+export type StreamEvent = Hello | Frame | StoryLine | ObjectChanges
+
+/** The first line of every stream. */
+export interface Hello {
+  readonly type: 'hello'
+  readonly v: 1
+  readonly cluster: string
+  readonly version: string
+  /** Faults cannot be injected into an external etcd. */
+  readonly store: 'skedia' | 'etcd'
+  readonly runtime: 'runc' | 'fake'
+  /** The number of following lines that replay history. */
+  readonly backlog?: number
+}
+
+/** The whole control plane at one moment. */
+export interface Frame {
+  readonly type: 'frame'
+  readonly atMs: number
+  /** The member that a majority follows; null without a quorum. */
+  readonly leader: string | null
+  readonly toleratesLosing: number
+  /** As in `skedia status`, errors first. */
+  readonly problems?: readonly {
+    readonly code: string
+    readonly severity: 'error' | 'warning'
+    readonly message: string
+    readonly fixes: readonly { readonly command: string }[]
+  }[]
+  readonly toleratesLosingMachines?: number | undefined
+  /** Only with local or joined machines. */
+  readonly machines?:
+    | readonly {
+        readonly address: string
+        readonly role: string
+        readonly node: string
+        readonly state: string
+        readonly processes?: readonly string[]
+      }[]
+    | undefined
+  readonly members: readonly Member[]
+  /** Raft messages sent since the previous frame. */
+  readonly messages: readonly Messages[]
+  /** Every process that is not a member. */
+  readonly processes: readonly Process[]
+  readonly caches: readonly ApiserverCache[]
+  readonly leases: readonly LeaseHolder[]
+  /** The first lists of nodes and pods have not both arrived. */
+  readonly isLoadingObjects?: boolean
+  readonly faults: readonly Fault[]
+  readonly traffic: TrafficReport
+  readonly failover: Failover | null
+  /** What the processes have recorded, also while there was no viewer. */
+  readonly elections?: {
+    /** Changes with the response to `GET /trace`. */
+    readonly version: string
+    /** The store's last failover. */
+    readonly last?: RecordedFailover | undefined
+  }
+  readonly verdict: Verdict
+}
+
+export interface Member {
+  readonly name: string
+  readonly pid: number | null
+  /**
+   * `leader`, `follower`, `candidate`, `pre-candidate`, or why it is unresponsive: `down`, `paused`,
+   * `silent`, …
+   */
+  readonly role: string
+  /** Null while the member is unresponsive. */
+  readonly term: number | null
+  /** Entries that the leader has committed and this member has not applied. */
+  readonly lag: number | null
+  readonly fsyncP99Ms: number | null
+  /** For an unresponsive member, the last known value. */
+  readonly log: LogTail | null
+}
+
+export interface LogTail {
+  readonly commitIndex: number
+  readonly lastIndex: number
+  /** The terms of the entries up to `lastIndex`, oldest first. */
+  readonly terms: readonly number[]
+}
+
+export type MessageKind = 'entries' | 'vote' | 'snapshot' | 'other'
+
+export interface Messages {
+  readonly from: string
+  readonly to: string
+  readonly kind: MessageKind
+  readonly count: number
+}
+
+export interface Process {
+  readonly name: string
+  readonly kind: string
+  readonly pid: number | null
+  /** `ready`, `starting`, `stalled`, `cut off`, `down`, `paused`, `silent` or `restarting (…)`. */
+  readonly state: string
+}
+
+export interface ApiserverCache {
+  readonly apiserver: string
+  /** The revision of its Lease cache, or null if the apiserver is unresponsive. */
+  readonly revision: number | null
+  /** 0 if the cache had the store's newest Lease at the last poll; otherwise the time since it last did. */
+  readonly staleMs: number
+}
+
+export interface LeaseHolder {
+  readonly name: string
+  readonly holder: string | null
+  readonly renewedAtMs: number
+  readonly durationMs: number
+}
+
+/** An injected fault that is still active. */
+export type Fault =
+  | {
+      readonly kind: 'killed' | 'paused' | 'isolated' | 'slow-disk' | 'slow-links' | 'wrong-clock'
+      readonly target: string
+    }
+  | { readonly kind: 'link-cut'; readonly target: string; readonly peer: string }
+
+export interface TrafficReport {
+  readonly isOn: boolean
+  readonly acknowledged: number
+  /** Acknowledged writes that a later read did not find. */
+  readonly lost: number
+  readonly duplicated: number
+  /** How long writes have been in flight without any acknowledgement. */
+  readonly stalledMs: number
+  /** Writes completed since the previous frame. */
+  readonly writes: readonly Write[]
+}
+
+export interface Write {
+  /** When it was sent. */
+  readonly atMs: number
+  readonly latencyMs: number
+  readonly ok: boolean
+}
+
+/** A leader change as observed by a writing client. */
+export interface Failover {
+  readonly atMs: number
+  readonly from: string
+  readonly to: string
+  readonly durationMs: number
+  readonly delayed: number
+  readonly lost: number
+}
+
+export interface Verdict {
+  /** The number of operations verified as linearizable. */
+  readonly checked: number
+  /** The number of operations for which the checker ran out of budget. */
+  readonly undecided: number
+  /** Describes the first history that is not linearizable. */
+  readonly violation: string | null
+}
+
+export type { Tone }
+
+export interface StoryLine {
+  readonly type: 'story'
+  readonly atMs: number
+  readonly tone: Tone
+  readonly text: string
+}
+
+export interface ObjectChanges {
+  readonly type: 'objects'
+  readonly put: readonly ObjectRow[]
+  /** The UIDs of deleted objects. */
+  readonly removed: readonly string[]
+}
+
+/** A node, workload or pod, reduced to what a list shows. */
+export interface ObjectRow {
+  readonly uid: string
+  readonly kind: string
+  /** Empty for nodes. */
+  readonly namespace: string
+  readonly name: string
+  /** As kubectl prints it: `Running`, `NotReady`, `2/3 ready`. */
+  readonly status: string
+  readonly tone: Tone
+  /** The reason, if the object is unhealthy. */
+  readonly why?: string | undefined
+  /** Set for pods only. */
+  readonly node?: string | undefined
+  readonly restarts?: number
+}
+
+/** The response to `GET /details`. */
+export interface Details {
+  readonly events: readonly { readonly tone: Tone; readonly reason: string; readonly message: string }[]
+  readonly logs: readonly { readonly name: string; readonly text: string }[]
+}
+
+export const processActions = [
+  'kill',
+  'start',
+  'restart',
+  'pause',
+  'resume',
+  'isolate',
+  'rejoin',
+  'power-off',
+] as const
+export const memberActions = ['slow-disk', 'heal-disk'] as const
+export const linkActions = ['cut-link', 'heal-link'] as const
+export const clusterActions = ['heal-all', 'traffic-on', 'traffic-off'] as const
+
+export type TargetAction = (typeof processActions)[number] | (typeof memberActions)[number]
+
+/** The body of `POST /command`. */
+export type Command = FaultCommand | { readonly action: 'traffic-on' | 'traffic-off' }
+
+export type FaultCommand =
+  | { readonly action: TargetAction; readonly target: string }
+  | { readonly action: (typeof linkActions)[number]; readonly target: string; readonly peer: string }
+  | { readonly action: 'cut-links'; readonly links: readonly (readonly string[])[] }
+  | { readonly action: 'heal-all' }

@@ -1,0 +1,61 @@
+/** What each isolation implements. `cluster.ts` builds the public API on top of it. */
+import type { ApiClient, ClientPlatform } from '../../lib/client/index.ts'
+import type { Action } from '../../lib/faults/actions.ts'
+import type { GroupNames } from '../../lib/faults/active/partition.ts'
+import type { Target } from '../../lib/faults/target.ts'
+import type { Clock } from '../../lib/platform/clock.ts'
+import type { ByteConnection, HttpClient, HttpClientResponse } from '../../lib/platform/network.ts'
+import type { StoreClient } from '../../store/client/store-client.ts'
+import type { ProcessState } from './types.ts'
+
+/** `url` is a path and query. Without `isAdmin`, the request is authenticated by its own headers. */
+export type ApiCall = Parameters<HttpClient['request']>[0] & { readonly isAdmin: boolean }
+export type Send = (call: ApiCall) => Promise<ApiResponse>
+
+/** If the request had an `upgrade` header and the status is 101, the body is the whole connection. */
+export interface ApiResponse extends HttpClientResponse {
+  readonly connection?: ByteConnection
+}
+
+export async function sendOver(http: HttpClient, call: Omit<ApiCall, 'isAdmin'>): Promise<ApiResponse> {
+  const { headers = {} } = call
+  if (headers['upgrade'] === undefined) return http.request(call)
+  const response = await http.upgrade({ ...call, headers })
+  return 'connection' in response ? { ...response, body: response.connection } : response
+}
+
+export interface Gateway {
+  readonly kubeconfig: string
+  readonly certificateAuthority: string
+  kubeconfigPath(): string
+  close(): Promise<void>
+}
+
+export interface Backend {
+  /** For background work. In `sim`, neither these nor `send` and `store` make time pass. */
+  readonly platform: ClientPlatform
+  readonly send: Send
+  store(): StoreClient
+  /** Makes time pass until `call` settles, and rejects if the cluster stops first. */
+  track<T>(call: Promise<T>): Promise<T>
+  /** Applies `track` to every call of a client that is handed to the test. */
+  adopt(client: ApiClient): ApiClient
+  /** Serves `send` on a real port. Absent in `sim`. */
+  openGateway?(send: Send, namespace?: string): Promise<Gateway>
+  readonly client: ApiClient
+  readonly clock: Pick<Clock, 'monotonicMs'>
+  kubeconfig(): string
+  kubeconfigPath(): string
+  status(): Promise<readonly ProcessState[]>
+  /** Hits all targets at one instant. They are not roles. */
+  act(action: Action, names: readonly string[]): Promise<readonly { name: string; changed?: boolean }[]>
+  partition(groups: GroupNames): Promise<unknown>
+  /** Begins a fault of a schedule. */
+  readonly inject: Target['inject']
+  /** Ends every fault. */
+  heal(): Promise<unknown>
+  /** Only in `sim`, because a real client would keep its own clock. */
+  stepClock?(offsetMs: number): void
+  sleep(durationMs: number): Promise<void>
+  close(): Promise<void>
+}

@@ -1,0 +1,176 @@
+/** The connections, controllers and invariants that a test has added to its cluster. */
+import { ActiveFaults } from '../../../lib/faults/active/active-faults.ts'
+import { act } from '../../../lib/faults/active/commands.ts'
+import { injectorOf, scheduledIn } from '../../../lib/faults/active/injector.ts'
+import { messageOf } from '../../../lib/platform/assert.ts'
+import { warn, warnOfUnknownOptions } from '../../../lib/platform/node/warnings.ts'
+import type { Backend } from '../backend.ts'
+import type { ProcessState } from '../types.ts'
+import { type OpenConnection, openConnection } from './connection.ts'
+import { ManagedController } from './managed-controller.ts'
+import { StateObserver } from './state-observer.ts'
+import type {
+  ArmedFault,
+  ClientFaults,
+  ConnectOptions,
+  Controller,
+  ControllerProgram,
+  Invariant,
+  WriteSelector,
+} from './types.ts'
+
+const catchUpTimeoutMs = 5000
+
+export class Attachments {
+  readonly #backend: Backend
+  readonly #connections: OpenConnection[] = []
+  readonly #controllers = new Map<string, ManagedController>()
+  /** Each fault that waits for a request, with the call that armed it. */
+  readonly #armed = new Map<ArmedFault, string>()
+  #observer: StateObserver | undefined
+  #observerStarted: Promise<void> | undefined
+  #isFailureReported = false
+
+  constructor(backend: Backend) {
+    this.#backend = backend
+  }
+
+  /** The same backend, in which controllers are processes and healing includes client faults. */
+  extendedBackend(): Backend {
+    const backend = this.#backend
+    const faults = this.#controllerFaults()
+    const inject = injectorOf(backend.platform.clock, scheduledIn(faults))
+    return {
+      ...backend,
+      status: () => this.#status(),
+      act: (action, names) =>
+        names.some((name) => this.#controllers.has(name))
+          ? act(faults, action, names)
+          : backend.act(action, names),
+      inject: (fault) => (this.#controllers.has(fault.target) ? inject : backend.inject)(fault),
+      heal: async () => {
+        for (const { proxy } of this.#connections) proxy.faults.heal()
+        await backend.heal()
+        await faults.end(() => true)
+      },
+      close: () => this.#close(),
+    }
+  }
+
+  async connect(options: ConnectOptions = {}): Promise<OpenConnection> {
+    warnOfUnknownOptions('a connection', options, ['serviceAccount'])
+    const connection = await openConnection(this.#backend, options)
+    const { handle, proxy } = connection
+    const faults: ClientFaults = {
+      ...proxy.faults,
+      loseResponse: (write) => this.#expectHit('loseResponse', write, proxy.faults.loseResponse(write)),
+      conflict: (write) => this.#expectHit('conflict', write, proxy.faults.conflict(write)),
+      staleCache: (version) => this.#expectHit('staleCache', version, proxy.faults.staleCache(version)),
+    }
+    Object.assign(handle, { faults })
+    this.#connections.push(connection)
+    return connection
+  }
+
+  async runController(
+    name: string,
+    program: ControllerProgram,
+    options?: ConnectOptions,
+  ): Promise<Controller> {
+    if (name === 'leader' || (await this.#status()).some((process) => process.name === name))
+      throw new Error(`cannot run controller ${name}: the name is already in use`)
+    const connection = await this.connect(options)
+    const controller = new ManagedController(this.#backend.platform, connection, program)
+    await controller.start()
+    this.#controllers.set(name, controller)
+    const { handle, proxy } = connection
+    const faults: Controller['faults'] = {
+      ...handle.faults,
+      crashAfter: (write) => this.#expectHit('crashAfter', write, proxy.arm('crash', write)),
+    }
+    return Object.assign(handle, { faults, output: controller.output })
+  }
+
+  async addInvariant(name: string, invariant: Invariant): Promise<void> {
+    this.#observer ??= new StateObserver(this.#backend.store())
+    this.#observerStarted ??= this.#backend.track(this.#observer.start())
+    await this.#observerStarted
+    await this.#catchUp(this.#observer)
+    this.#observer.addInvariant(name, invariant)
+    this.throwIfViolated()
+  }
+
+  /** For `work` that passes through states which no client could have produced. */
+  async suspendInvariants(work: () => Promise<void>): Promise<void> {
+    const observer = this.#observer
+    if (observer === undefined) return work()
+    await this.#catchUp(observer)
+    this.throwIfViolated()
+    observer.isSuspended = true
+    try {
+      await work()
+      await this.#catchUp(observer)
+    } finally {
+      observer.isSuspended = false
+    }
+  }
+
+  throwIfViolated(): void {
+    if (this.#observer?.failure === undefined) return
+    this.#isFailureReported = true
+    throw this.#observer.failure
+  }
+
+  #expectHit(name: string, argument: WriteSelector | string | undefined, fault: ArmedFault): ArmedFault {
+    if (typeof argument === 'object') warnOfUnknownOptions(name, argument, ['verb', 'resource', 'nth'])
+    this.#armed.set(fault, `${name}(${JSON.stringify(argument) ?? ''})`)
+    return fault
+  }
+
+  async #catchUp(observer: StateObserver): Promise<void> {
+    const { clock, track, sleep } = this.#backend
+    const revision = await track(observer.storeRevision())
+    const deadlineMs = clock.monotonicMs() + catchUpTimeoutMs
+    while (observer.revision < revision && clock.monotonicMs() < deadlineMs) await sleep(5)
+    if (observer.revision < revision)
+      warn(`the invariants were checked only up to revision ${observer.revision} of ${revision}`)
+  }
+
+  async #status(): Promise<readonly ProcessState[]> {
+    const controllers = Array.from(this.#controllers, ([name, { isRunning }]) => ({
+      name,
+      state: isRunning ? 'running' : 'down',
+    }))
+    return [...(await this.#backend.status()), ...controllers]
+  }
+
+  /** The controllers run in the test's process, so no cluster's list can have their faults. */
+  #controllerFaults(): ActiveFaults {
+    return new ActiveFaults(this.#backend.platform.clock, {
+      layout: () => ({ processes: [...this.#controllers.keys()], machines: [] }),
+      admit: async (fault) => {
+        if (fault.kind === 'kill') return fault
+        throw new Error(`cannot ${fault.kind} it: a controller can only be killed and started`)
+      },
+      apply: async ({ processes }) => {
+        await Promise.all(
+          Array.from(this.#controllers, ([name, one]) => (processes.has(name) ? one.stop() : one.start())),
+        )
+      },
+    })
+  }
+
+  async #close(): Promise<void> {
+    for (const controller of this.#controllers.values()) await controller.stop()
+    for (const [{ hasFired }, call] of this.#armed) if (!hasFired) warn(`${call} hit no request`)
+    // The test may have left the store without a quorum.
+    if (this.#observer)
+      await this.#catchUp(this.#observer).catch((error: unknown) =>
+        warn(`the invariants may have missed the last writes: ${messageOf(error)}`),
+      )
+    this.#observer?.close()
+    for (const connection of this.#connections) await connection.close()
+    await this.#backend.close()
+    if (!this.#isFailureReported) this.throwIfViolated()
+  }
+}

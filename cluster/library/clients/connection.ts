@@ -1,0 +1,78 @@
+/** A client's own route to the apiserver: its identity, its fault proxy and, in real time, its kubeconfig. */
+import { serviceAccounts } from '../../../lib/api/core/service-account.ts'
+import { valueAt } from '../../../lib/api/meta/json.ts'
+import { type ApiClient, type ClientPlatform, createApiClient } from '../../../lib/client/index.ts'
+import { messageOf } from '../../../lib/platform/assert.ts'
+import type { HttpClient } from '../../../lib/platform/network.ts'
+import type { Backend, Gateway, Send } from '../backend.ts'
+import { FaultProxy } from './fault-proxy.ts'
+import { publicClient } from './object-client.ts'
+import type { Connection, ConnectOptions } from './types.ts'
+
+/** Never dialled: requests are passed to `send` directly. */
+const server = 'https://apiserver.invalid'
+
+export interface OpenConnection {
+  readonly handle: Connection
+  readonly proxy: FaultProxy
+  readonly send: Send
+  /** Absent in `sim`. */
+  readonly gateway: Gateway | undefined
+  /** The ServiceAccount's token. */
+  readonly token: string | undefined
+  close(): Promise<void>
+}
+
+export async function openConnection(
+  backend: Backend,
+  { serviceAccount }: ConnectOptions,
+): Promise<OpenConnection> {
+  const account = serviceAccount === undefined ? undefined : await logIn(backend.client, serviceAccount)
+  const proxy = new FaultProxy(backend.platform.clock, backend.send)
+  const send: Send = (call) => {
+    if (account === undefined || !call.isAdmin) return proxy.request(call)
+    const headers = { ...call.headers, authorization: `Bearer ${account.token}` }
+    return proxy.request({ ...call, headers, isAdmin: false })
+  }
+  const gateway = await backend.openGateway?.(send, account?.namespace)
+  const client = clientOver(backend.platform, send)
+  const handle: Connection = {
+    client: publicClient(backend.adopt(client)),
+    get kubeconfigPath() {
+      // A backend without gateways throws here, with the reason.
+      return (gateway ?? backend).kubeconfigPath()
+    },
+    faults: proxy.faults,
+    requests: proxy.requests,
+  }
+  const close = async (): Promise<void> => {
+    client.close()
+    proxy.watches.disconnect()
+    await gateway?.close()
+  }
+  return { handle, proxy, send, gateway, token: account?.token, close }
+}
+
+export function clientOver(platform: ClientPlatform, send: Send): ApiClient {
+  const request: HttpClient['request'] = (call) =>
+    send({ ...call, url: call.url.slice(server.length), isAdmin: true })
+  const http = { request, upgrade: request, close: () => {} }
+  return createApiClient(platform, { servers: [server], http, userAgent: 'controller' })
+}
+
+async function logIn(client: ApiClient, account: string): Promise<{ namespace: string; token: string }> {
+  const [name = '', namespace = 'default'] = account.split(/[/:]/).reverse()
+  const request = {
+    apiVersion: 'authentication.k8s.io/v1',
+    kind: 'TokenRequest',
+    spec: { expirationSeconds: 86_400 },
+  }
+  try {
+    const response = await client
+      .resource(serviceAccounts, namespace)
+      .createSubresource(name, 'token', request)
+    return { namespace, token: String(valueAt(response, ['status', 'token'])) }
+  } catch (cause) {
+    throw new Error(`cannot act as ServiceAccount ${namespace}/${name}: ${messageOf(cause)}`, { cause })
+  }
+}

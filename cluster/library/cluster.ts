@@ -1,0 +1,124 @@
+/** Implements `Cluster` on top of any backend: waiting, resolving fault targets, and idempotent closing. */
+import { readObjects } from '../backup/rewind.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
+import { warnOfUnknownOptions } from '../../lib/platform/node/warnings.ts'
+import type { Backend } from './backend.ts'
+import { Attachments } from './clients/attachments.ts'
+import { publicClient } from './clients/object-client.ts'
+import { createFaults, leaderOf } from './faults.ts'
+import { clusterInternals } from './internals.ts'
+import { applyObjects, readManifests } from './manifests.ts'
+import { resetCluster } from './reset.ts'
+import type { Settings } from './settings.ts'
+import { openSnapshot, requireCompatible, Snapshot } from './snapshot.ts'
+import type { Cluster, ProcessState } from './types.ts'
+
+const pollMs = 25
+
+export function createCluster(base: Backend, settings: Settings): Cluster {
+  const attachments = new Attachments(base)
+  const backend = attachments.extendedBackend()
+  const closed = new AbortController()
+  let closing: Promise<void> | undefined
+  const close = (): Promise<void> => {
+    settings.signal?.removeEventListener('abort', onAbort)
+    closed.abort(new Error('the cluster is closed'))
+    closing ??= backend.close()
+    return closing
+  }
+  const open = (): Backend => {
+    settings.signal?.throwIfAborted()
+    if (closing) throw new Error('the cluster is closed')
+    attachments.throwIfViolated()
+    return backend
+  }
+  const attached = (): Attachments => {
+    open()
+    return attachments
+  }
+  // A later call to `close` still rejects.
+  const onAbort = (): void => void close().catch(() => {})
+  settings.signal?.addEventListener('abort', onAbort)
+  const waitFor = createWait(open, settings)
+  const leader: Cluster['leader'] = (options = {}) => {
+    const { not, timeoutMs, signal } = warnOfUnknownOptions('leader', options, ['not', 'timeoutMs', 'signal'])
+    const what = not === undefined ? 'a leader' : `a leader other than ${not}`
+    const probe = async (): Promise<string | undefined> => {
+      const name = leaderOf(await backend.status())
+      return name === not ? undefined : name
+    }
+    return waitFor(what, probe, { timeoutMs, signal })
+  }
+  const faults = createFaults(open, waitFor, settings, closed.signal)
+  const client = publicClient(backend.client)
+  const cluster: Cluster = {
+    client,
+    get kubeconfig() {
+      return open().kubeconfig()
+    },
+    get kubeconfigPath() {
+      return open().kubeconfigPath()
+    },
+    faults,
+    apply: async (...manifests) =>
+      applyObjects({ client: publicClient(open().client), waitFor }, readManifests(manifests)),
+    snapshot: async () => new Snapshot(await backend.track(readObjects(open().store())), settings),
+    reset: async (source) => {
+      const snapshot = await openSnapshot(source)
+      requireCompatible(snapshot, settings)
+      await faults.heal()
+      await attached().suspendInvariants(() => resetCluster(base, snapshot))
+    },
+    status: async () => open().status(),
+    connect: async (options) => (await attached().connect(options)).handle,
+    runController: async (name, program, options) => attached().runController(name, program, options),
+    invariant: async (name, check) => attached().addInvariant(name, check),
+    leader,
+    waitFor,
+    nowMs: () => backend.clock.monotonicMs(),
+    sleep: async (durationMs) => open().sleep(durationMs),
+    close,
+    [Symbol.asyncDispose]: close,
+  }
+  clusterInternals.set(cluster, { ...backend, closed: closed.signal, settings })
+  return cluster
+}
+
+function createWait(open: () => Backend, settings: Settings): Cluster['waitFor'] {
+  return async (what, probe, options = {}) => {
+    warnOfUnknownOptions('waitFor', options, ['timeoutMs', 'signal'])
+    const { timeoutMs = settings.timeoutMs, signal } = options
+    const { clock } = open()
+    const deadlineMs = clock.monotonicMs() + timeoutMs
+    let lastError: unknown
+    let found: unknown
+    let isProbing = false
+    const attempt = async (): Promise<void> => {
+      isProbing = true
+      try {
+        found = await probe()
+      } catch (error) {
+        lastError = error
+      }
+      isProbing = false
+    }
+    // The probe is not awaited, so the deadline also applies to one that never settles.
+    while (clock.monotonicMs() < deadlineMs) {
+      signal?.throwIfAborted()
+      if (!isProbing) void attempt()
+      await open().sleep(pollMs)
+      if (found) return found as never // unsafe: a truthy result of `probe`
+    }
+    const lines = [
+      `timed out after ${timeoutMs} ms waiting for ${what}`,
+      ...(lastError === undefined ? [] : [`last error: ${messageOf(lastError)}`]),
+      ...(await open().status()).map(describe),
+      ...(settings.isolation === 'sim' ? [`seed: ${settings.seed}`] : []),
+    ]
+    throw new Error(lines.join('\n  '), { cause: lastError })
+  }
+}
+
+function describe({ name, state, term, commitIndex }: ProcessState): string {
+  return `${name}: ${state}${term === undefined ? '' : `, term ${term}, commit ${commitIndex}`}`
+}

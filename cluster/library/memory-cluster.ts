@@ -1,0 +1,313 @@
+/**
+ * Runs the production components on the simulated platform, for `inproc` and `sim`. The caller advances time.
+ */
+import type { Apiserver } from '../../apiserver/index.ts'
+import type { ApiClient } from '../../lib/client/index.ts'
+import { restoredOf } from '../backup/rewind-plan.ts'
+import { writeAll } from '../backup/rewind.ts'
+import { ChangeObserver } from '../simulated/changes.ts'
+import * as components from '../simulated/components.ts'
+import { guardService } from '../../lib/platform/sim/zombie-guard.ts'
+import { createFakeNodeHost } from '../../kubelet/index.ts'
+import { ActiveFaults, type FaultDriver } from '../../lib/faults/active/active-faults.ts'
+import { admitWithSimulatedPods, killSimulatedPods, lookUpUid } from '../../lib/faults/active/pods.ts'
+import type { WantedState } from '../../lib/faults/active/wanted-state.ts'
+import { FaultRefused } from '../../lib/faults/refusal.ts'
+import { localMachinesOf } from '../definition/machines.ts'
+import { defined } from '../../lib/platform/assert.ts'
+import { sleep } from '../../lib/platform/clock.ts'
+import type { HttpClient, HttpClientResponse, Network } from '../../lib/platform/network.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
+import type { SimProcess, SimWorld } from '../../lib/platform/sim/index.ts'
+import { createStoreClient, type StoreClient } from '../../store/client/index.ts'
+import { MemoryBackendHost, type StoreMember, startStoreMember } from '../../store/index.ts'
+import { type ApiCall, sendOver } from './backend.ts'
+import { featuresOf, type Settings } from './settings.ts'
+import type { ProcessState } from './types.ts'
+
+const clientPort = 2379
+const peerPort = 2380
+const connectTimeoutMs = 3000
+const kubeletPort = 10_250
+
+interface Program {
+  readonly start: (process: SimProcess) => Promise<unknown>
+  readonly onKilled?: () => void
+  /** Of a kubelet. */
+  readonly node?: { powerOff(): void; hardware(): SimProcess; killPod(pod: string): Promise<boolean> }
+}
+
+export class MemoryCluster {
+  /** The test's own platform, on a host that faults do not affect. */
+  readonly platform: Platform
+  readonly client: ApiClient
+  readonly faults: ActiveFaults
+  readonly #world: SimWorld
+  readonly #memberNames: readonly string[]
+  readonly #apiservers: readonly string[]
+  readonly #programs = new Map<string, Program>()
+  readonly #processes = new Map<string, SimProcess>()
+  readonly #members = new WeakMap<SimProcess, StoreMember>()
+  readonly #candidates = new WeakMap<SimProcess, { isLeading(): boolean }>()
+  readonly #hasMachines: boolean
+  readonly #http: { readonly admin: HttpClient; readonly anonymous: HttpClient }
+  readonly #from: Settings['from']
+  #lastApiserver: Apiserver | undefined
+
+  /** `apiserverNetwork` can give apiservers access to the real network. */
+  constructor(world: SimWorld, settings: Settings, apiserverNetwork = (inner: Network): Network => inner) {
+    const apiservers = numbered('a', settings.apiservers)
+    const features = featuresOf(settings)
+    this.#world = world
+    this.#from = settings.from
+    this.#hasMachines = settings.machines !== undefined
+    this.#memberNames = numbered('m', settings.members)
+    this.#apiservers = apiservers
+    this.platform = this.#newProcess('test').platform
+    this.client = components.simApiClient(
+      { platform: this.platform, apiservers },
+      components.adminIdentity,
+      'skedia',
+    )
+    this.faults = new ActiveFaults(this.platform.clock, this.#driver())
+    const { network } = this.platform
+    const { certificateAuthority } = components.adminIdentity
+    this.#http = {
+      admin: network.httpClient({ tls: components.adminIdentity, connectTimeoutMs }),
+      anonymous: network.httpClient({ tls: { certificateAuthority }, connectTimeoutMs }),
+    }
+    const add = (name: string, start: Program['start']): void => void this.#programs.set(name, { start })
+    const addCandidate = (name: string, start: (process: SimProcess) => Promise<{ isLeading(): boolean }>) =>
+      add(name, async (process) => this.#candidates.set(process, await start(process)))
+    const changes = new ChangeObserver(world.loop, numbered('n', settings.nodes))
+    const keyName = world.random.fork('token key').bytes(16).join()
+    for (const name of this.#memberNames) this.#programs.set(name, this.#memberProgram(name))
+    for (const name of apiservers) {
+      add(name, async ({ platform }) => {
+        const store = changes.observe(this.openStore(platform))
+        const network = apiserverNetwork(platform.network)
+        this.#lastApiserver = await components.startSimApiserver(
+          { ...platform, network },
+          { name, store, features },
+          keyName,
+        )
+      })
+    }
+    for (const name of numbered('c', settings.machines ?? 2))
+      addCandidate(name, ({ platform }) =>
+        components.startSimControllers(
+          { platform, name, apiservers, features },
+          { controllers: settings.controllers },
+        ),
+      )
+    for (const name of numbered('s', settings.machines ?? 2))
+      addCandidate(name, ({ platform }) =>
+        components.startSimScheduler({ platform, name, apiservers, features }),
+      )
+    for (const name of numbered('n', settings.nodes))
+      this.#programs.set(name, this.#nodeProgram(name, settings))
+  }
+
+  /**
+   * API clients start last. Before the RBAC roles exist, they would be rejected and back off for a second.
+   */
+  start(): void {
+    for (const name of this.#memberNames) this.#spawn(name)
+    this.#startAboveStore().catch(this.platform.fatal)
+  }
+
+  async #startAboveStore(): Promise<void> {
+    if (this.#from) {
+      const store = this.openStore(this.platform)
+      await writeAll(
+        store,
+        Array.from(restoredOf(this.#from.objects), ([key, value]) => ({ key, value })),
+      )
+      await store.close()
+    }
+    for (const name of this.#apiservers) this.#spawn(name)
+    while (!this.#lastApiserver?.isReady()) await sleep(this.platform.clock, 5)
+    for (const name of this.#programs.keys()) this.#spawn(name)
+  }
+
+  /** @throws if a component has failed, which stops the simulation */
+  throwIfFailed(): void {
+    const [violation] = this.#world.violations
+    if (violation) throw new Error(`the cluster has failed, which is a bug in Skedia: ${violation.message}`)
+  }
+
+  /** Uses the first apiserver that is not down, paused or cut off. */
+  async send({ isAdmin, url, ...call }: ApiCall): Promise<HttpClientResponse> {
+    const apiserver = this.#apiservers.find(
+      (name) =>
+        this.#processes.get(name)?.isPaused === false && this.#world.network.links.canExchange('test', name),
+    )
+    if (apiserver === undefined) throw new Error('no apiserver is running')
+    const http = isAdmin ? this.#http.admin : this.#http.anonymous
+    return sendOver(http, { ...call, url: `${components.apiserverUrl(apiserver)}${url}` })
+  }
+
+  openStore(platform: Platform): StoreClient {
+    const endpoints = this.#memberNames.map((host) => ({ host, port: clientPort }))
+    return createStoreClient(platform, { endpoints, tls: undefined })
+  }
+
+  status(): readonly ProcessState[] {
+    this.throwIfFailed()
+    const { isolated } = this.faults.wanted()
+    return [...this.#programs.keys()].map((name) => {
+      const process = this.#processes.get(name)
+      if (!process || process.isPaused) return { name, state: process ? 'paused' : 'down' }
+      const isCut = isolated.has(name)
+      if (this.#candidates.get(process)?.isLeading() && !isCut)
+        return { name, state: 'running', isLeading: true }
+      if (!this.#memberNames.includes(name)) return { name, state: 'running', ...(isCut && { isCut }) }
+      const raft = this.#members.get(process)?.status()
+      return {
+        name,
+        state: raft?.role ?? 'starting',
+        term: raft?.term,
+        commitIndex: raft?.commitIndex,
+        ...(isCut && { isCut }),
+      }
+    })
+  }
+
+  stepClock(offsetMs: number): void {
+    const names = [...this.#programs.keys()].flatMap((name) => [name, `${name}-hardware`])
+    for (const name of ['test', ...names]) this.#world.machine(name).clock.wallOffsetMs += offsetMs
+    this.#world.loop.noteDisturbance()
+  }
+
+  #driver(): FaultDriver {
+    return {
+      layout: () => {
+        const names = [...this.#programs.keys()]
+        return {
+          processes: [...names, 'supervisor'],
+          machines: this.#hasMachines ? localMachinesOf(names) : [],
+        }
+      },
+      identify: (target) =>
+        lookUpUid(this.platform.clock, target, (path, options) => this.client.read(path, options)),
+      admit: async (fault) => {
+        admitWithSimulatedPods(fault)
+        if (fault.isScheduled || !('target' in fault) || fault.target.kind !== 'process') return fault
+        if (this.#processes.has(fault.target.name)) return fault
+        throw new FaultRefused(
+          'E_NOT_RUNNING',
+          `cannot ${fault.kind} ${fault.target.name}`,
+          'it is down; start it first',
+        )
+      },
+      // No virtual time passes here, so everything happens at one instant.
+      apply: async (wanted) => {
+        this.#setLinks(wanted)
+        for (const [name, program] of this.#programs) this.#setProcess(name, program, wanted)
+      },
+      strike: (begun) =>
+        killSimulatedPods(begun, (uid) =>
+          Array.from(this.#programs.values(), async ({ node }) => node?.killPod(uid)),
+        ),
+    }
+  }
+
+  /** The test's host takes the place of the supervisor, but it also dials the members. */
+  #setLinks({ cutLinks, isolated, processes }: WantedState): void {
+    const names = this.faults.layout.processes
+    const listed = new Set(cutLinks.map((link) => link.join()))
+    const shuns = (one: string, other: string) =>
+      isolated.get(one) === 'alone' ||
+      (other === 'supervisor' && (isolated.has(one) || processes.get(one) === 'off'))
+    const hostOf = (name: string) => (name === 'supervisor' ? 'test' : name)
+    for (const from of names)
+      for (const to of names.filter((name) => name !== from)) {
+        const isCut = listed.has(`${from},${to}`) || shuns(from, to) || shuns(to, from)
+        this.#world.network.links[isCut ? 'cut' : 'heal'](hostOf(from), hostOf(to))
+      }
+  }
+
+  #setProcess(name: string, { node, onKilled }: Program, wanted: WantedState): void {
+    const state = wanted.processes.get(name)
+    const running = this.#processes.get(name)
+    const setPaused = (process: SimProcess, isPaused: boolean): void => {
+      if (process.isPaused !== isPaused) this.#world[isPaused ? 'pause' : 'resume'](process)
+    }
+    if (state === undefined || state === 'paused') setPaused(this.#spawn(name), state === 'paused')
+    else if (running) {
+      this.#processes.delete(name)
+      this.#world.kill(running)
+      onKilled?.()
+    }
+    if (wanted.nodesOff.has(name)) node?.powerOff()
+    else if (node)
+      setPaused(
+        node.hardware(),
+        wanted.frozen.some((one) => 'node' in one && one.node === name),
+      )
+  }
+
+  /** Does nothing if it runs. */
+  #spawn(name: string): SimProcess {
+    const running = this.#processes.get(name)
+    if (running) return running
+    const process = this.#newProcess(name)
+    this.#processes.set(name, process)
+    defined(this.#programs.get(name), name).start(process).catch(process.platform.fatal)
+    return process
+  }
+
+  #newProcess(name: string): SimProcess {
+    return this.#world.startProcess({ name, machine: this.#world.machine(name) })
+  }
+
+  #nodeProgram(name: string, settings: Settings): Program {
+    const boot = () => {
+      const hardware = this.#newProcess(`${name}-hardware`)
+      const options = { podCidr: components.podCidrOf(name), defaultAnnotations: settings.defaultAnnotations }
+      return { hardware, host: createFakeNodeHost(hardware.platform, options) }
+    }
+    let node = boot()
+    return {
+      start: (process) =>
+        components.startSimKubelet(
+          { platform: process.platform, name, apiservers: this.#apiservers, features: featuresOf(settings) },
+          guardService(process, node.host),
+          kubeletPort,
+        ),
+      node: {
+        hardware: () => node.hardware,
+        killPod: (pod) => node.host.killPod(pod),
+        powerOff: () => {
+          this.#world.kill(node.hardware)
+          node = boot()
+        },
+      },
+    }
+  }
+
+  #memberProgram(name: string): Program {
+    const backend = new MemoryBackendHost({ clock: this.#newProcess(`${name}-hardware`).platform.clock })
+    const start = async (process: SimProcess): Promise<void> => {
+      const member = await startStoreMember(process.platform, {
+        name,
+        dataDir: '/data',
+        initialCluster: this.#memberNames.map((host) => ({ name: host, address: { host, port: peerPort } })),
+        initialClusterToken: 'memory',
+        listenPeer: { host: name, port: peerPort },
+        listenClient: { host: name, port: clientPort },
+        tls: undefined,
+        peerTls: undefined,
+        backend,
+        // WAL segments are preallocated, and here they use memory.
+        raftTuning: { walSegmentBytes: 256 * 1024 },
+      })
+      this.#members.set(process, member)
+    }
+    return { start, onKilled: () => backend.kill() }
+  }
+}
+
+function numbered(prefix: string, count: number): readonly string[] {
+  return Array.from({ length: count }, (_, index) => `${prefix}${index + 1}`)
+}

@@ -1,0 +1,18 @@
+/** Returns a running cluster to a snapshot. */
+import { rewind } from '../backup/rewind.ts'
+import { isOfKind } from '../../lib/faults/active/fault-target.ts'
+import type { Backend } from './backend.ts'
+import type { Snapshot } from './snapshot.ts'
+
+/** The controllers and schedulers restart, so that nothing of what they remember outlives the reset. */
+export async function resetCluster(backend: Backend, { objects }: Snapshot): Promise<void> {
+  const writers = (await backend.status())
+    .map(({ name }) => name)
+    .filter((name) => isOfKind(name, 'controller-manager', 'scheduler'))
+  await backend.act('kill', writers)
+  try {
+    await backend.track(rewind(backend.platform, backend.store(), objects))
+  } finally {
+    await backend.act('start', writers)
+  }
+}

@@ -1,0 +1,84 @@
+/** Runs a schedule of faults on a cluster of any isolation. */
+import { hitsWholeTarget, needsRealPods } from '../../lib/faults/active/active-fault.ts'
+import { parseTarget, processKindOf, widened } from '../../lib/faults/active/fault-target.ts'
+import {
+  choice,
+  type Fault,
+  faultKinds,
+  flawOf,
+  type Injection,
+  type Schedule,
+  wholeNumber,
+} from '../../lib/faults/fault.ts'
+import { impairmentKinds } from '../../lib/faults/impairments/impairment.ts'
+import { missesOf } from '../../lib/faults/misses.ts'
+import { Nemesis } from '../../lib/faults/nemesis.ts'
+import { type Target, UnsupportedFault } from '../../lib/faults/target.ts'
+import { warn, warnOfUnknownOptions } from '../../lib/platform/node/warnings.ts'
+import { withAnySignal } from '../../lib/platform/signals.ts'
+import type { Backend } from './backend.ts'
+import type { Settings } from './settings.ts'
+
+interface RunOptions {
+  readonly resolve: Target['resolve']
+  readonly closed: AbortSignal
+  readonly settings: Settings
+  readonly onInjection: ((injection: Injection) => void) | undefined
+}
+
+const time = wholeNumber(0, 2 ** 31 - 1, [])
+
+/** The first fault that fails ends the others. @throws RangeError before any fault, if one is invalid */
+export async function runSchedule(
+  backend: Backend,
+  schedule: Schedule,
+  { resolve, closed, settings, onInjection }: RunOptions,
+): Promise<readonly Injection[]> {
+  if (!Array.isArray(schedule)) throw new RangeError('faults.run expects a list of faults')
+  const processes = (await backend.status()).map(({ name }) => name)
+  for (const fault of schedule) requireRunnable(settings, fault, processes)
+  const failed = new AbortController()
+  const fail = (error: unknown) => failed.abort(error)
+  const report = async (one: Injection) => one.targets.length > 0 && onInjection?.({ ...one })
+  return withAnySignal([closed, failed.signal], async (signal) => {
+    const nemesis = new Nemesis({
+      clock: backend.platform.clock,
+      target: { resolve, inject: backend.inject },
+      signal,
+      onChange: (_, injection) => void report(injection).catch(fail),
+    })
+    const dueAt = (atMs: number) => schedule.filter((fault) => fault.atMs === atMs)
+    const times = [...new Set(schedule.map(({ atMs }) => atMs))]
+    await backend.track(Promise.all(times.map((atMs) => nemesis.runTogether(atMs, dueAt(atMs)).catch(fail))))
+    signal.throwIfAborted()
+    for (const { message } of missesOf(schedule, nemesis.injections)) warn(`faults.run: ${message}`)
+    return nemesis.injections
+  })
+}
+
+function requireRunnable({ isolation, runtime }: Settings, fault: Fault, processes: readonly string[]): void {
+  const refusal = (reason: string) => new RangeError(`cannot run ${JSON.stringify(fault)}: ${reason}`)
+  if (fault?.when) throw refusal('only simulate() has triggers; faults({ targets }) generates none')
+  // A user's controller can have any name.
+  const isProcess = processes.includes(fault?.target)
+  const flaw = flawOf(fault, {
+    atMs: time,
+    durationMs: time,
+    ...(isProcess && { target: choice(processes) }),
+  })
+  if (flaw) throw refusal(flaw)
+  const fields = ['kind', ...Object.keys(faultKinds[fault.kind]), 'target', 'atMs', 'durationMs']
+  warnOfUnknownOptions<Record<string, unknown>>(`the fault ${fault.kind}`, fault, fields)
+  if (processKindOf(fault.target) && !isProcess) throw refusal(`the processes are ${processes.join(', ')}`)
+  const { kind } = fault
+  const target = widened(parseTarget(fault.target))
+  if (kind === 'partition' && fault.size > 1 && target.kind === 'pod')
+    throw refusal('pods have no order; name the group with the kind split')
+  if (kind === 'split' || kind === 'partition') return
+  const isImpairment = kind in impairmentKinds || ['isolate', 'bridge', 'ring'].includes(kind)
+  if (hitsWholeTarget(fault)) {
+    if (runtime !== 'runc' && needsRealPods(kind))
+      throw new UnsupportedFault("a cluster without runtime: 'runc'", fault)
+  } else if (isolation !== 'process' || !isImpairment || target.kind !== 'process')
+    throw new UnsupportedFault('this cluster', fault)
+}

@@ -1,0 +1,56 @@
+/**
+ * A cloud provider offers instances, routes and load balancers, each optional. It mirrors Kubernetes'
+ * `cloudprovider.Interface`. Source: k8s.io/cloud-provider cloud.go.
+ */
+import type { Node, Service } from '../../lib/api/persisted.ts'
+import type { LoadBalancerStatus, NodeAddress } from '../../lib/api/types.ts'
+import type { CloudContext } from './context.ts'
+
+export interface CloudProvider {
+  /** The value of `--cloud-provider`. */
+  readonly name: string
+  readonly instances?: Instances | undefined
+  readonly routes?: Routes | undefined
+  readonly loadBalancers?: LoadBalancers | undefined
+}
+
+/** `InstancesV2`. */
+export interface Instances {
+  /** Must return false only if the instance is permanently gone, because its Node is then deleted. */
+  exists(node: Node): Promise<boolean>
+  /** Undefined if the provider does not manage the node. */
+  metadata(node: Node): Promise<InstanceMetadata | undefined>
+}
+
+export interface InstanceMetadata {
+  /** `<provider>://<id>` */
+  readonly providerId: string
+  readonly instanceType?: string | undefined
+  readonly addresses: readonly NodeAddress[]
+  readonly zone?: string | undefined
+  readonly region?: string | undefined
+}
+
+export interface Route {
+  /** The node's pod CIDR. */
+  readonly destinationCidr: string
+  /** The next hop. */
+  readonly nodeAddress: string
+}
+
+export interface Routes {
+  list(): Promise<readonly Route[]>
+  create(route: Route): Promise<void>
+  delete(route: Route): Promise<void>
+}
+
+export interface LoadBalancers {
+  /**
+   * Called when a manager becomes the leader. Cached state from before is stale. Tasks end with the context.
+   */
+  initialize?(context: CloudContext): void
+  /** Creates or updates the load balancer. @throws Error, whose message becomes an Event */
+  ensure(service: Service, nodes: readonly Node[]): Promise<LoadBalancerStatus>
+  /** Idempotent. */
+  ensureDeleted(service: Service): Promise<void>
+}
