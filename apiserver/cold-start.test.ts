@@ -1,6 +1,6 @@
 /** An apiserver that starts in a large cluster, whose clients all list at once. */
 import t from 'tap'
-import { deferred } from '../lib/platform/deferred.ts'
+import { deferred } from '../lib/platform/async/deferred.ts'
 import { ServerWorld } from './server.fixture.ts'
 import { keyText } from './storage/keys.ts'
 

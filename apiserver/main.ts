@@ -2,6 +2,7 @@
 import { type Command, Option } from 'commander'
 import {
   type AdmissionOptions,
+  type Apiserver,
   type ApiserverConfig,
   type DescriptionTable,
   type EncryptionRule,
@@ -87,12 +88,16 @@ export interface ApiserverFlags
 interface ApiserverIo {
   readonly openStore: typeof openStore
   readonly createSideThread?: typeof createSideThread
+  /** Replaces `startApiserver`, for a caller that runs further components in this process. */
+  readonly start?: (platform: Platform, config: ApiserverConfig, flags: ApiserverFlags) => Promise<Apiserver>
 }
+
+export const processIo: ApiserverIo = { openStore, createSideThread }
 
 export async function run(
   platform: ComponentPlatform,
   argv: readonly string[],
-  io: ApiserverIo = { openStore, createSideThread },
+  io: ApiserverIo = processIo,
 ): Promise<void> {
   const { files } = platform
   const given = parseFlags(defineFlags, argv).opts<ApiserverFlags>()
@@ -120,14 +125,7 @@ export async function run(
         ...(side && { side }),
         args: argv,
       }
-      const running =
-        flags.envtestNodes === undefined
-          ? await startApiserver(platform, config)
-          : await (await import('./startup/envtest-additions.ts')).startWithAdditions(
-              platform,
-              config,
-              flags.envtestNodes,
-            )
+      const running = await (io.start ?? startApiserver)(platform, config, flags)
       return {
         isReady: () => running.isReady(),
         stall: () => running.stall(),

@@ -2,7 +2,7 @@
 import type { Features } from '../lib/api/features.ts'
 import type { HttpClient } from '../lib/platform/network.ts'
 import type { Platform } from '../lib/platform/platform.ts'
-import type { TaskGroup } from '../lib/platform/tasks.ts'
+import type { TaskGroup } from '../lib/platform/async/tasks.ts'
 import type { StoreClient } from '../store/client/store-client.ts'
 import type { Aggregator } from './aggregation/aggregator.ts'
 import type { AuthenticatorParts } from './authn/authenticator.ts'

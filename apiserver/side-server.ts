@@ -7,7 +7,7 @@
  *                                                                  └─ expensive: side server
  */
 import type { Platform } from '../lib/platform/platform.ts'
-import { TaskGroup } from '../lib/platform/tasks.ts'
+import { TaskGroup } from '../lib/platform/async/tasks.ts'
 import type { ApiserverConfig, SideRequest, SideResponse, SideServer } from './config.ts'
 import type { Parts } from './parts.ts'
 import { errorResponse, toApiError } from './pipeline/error-response.ts'

@@ -236,7 +236,7 @@ export const catalog: readonly SubcommandEntry[] = [
     name: 'apiserver',
     group: 'Single components',
     summary: "run an API server, with kube-apiserver's flags",
-    load: () => component(import('../apiserver/main.ts')),
+    load: () => component(import('./apiserver-entry.ts').then(({ apiserverEntry }) => apiserverEntry)),
   },
   {
     name: 'controller-manager',
@@ -272,13 +272,13 @@ export const catalog: readonly SubcommandEntry[] = [
     name: 'front',
     group: 'Single components',
     summary: 'run a TCP load balancer for several apiservers',
-    load: () => component(import('../cluster/load-balancer/main.ts')),
+    load: () => component(import('../cluster/network/load-balancer/main.ts')),
   },
   {
     name: 'tunnel',
     group: 'Single components',
     summary: 'forward connections into the network of a rootless cluster',
-    load: () => component(import('../cluster/tunnel/main.ts')),
+    load: () => component(import('../cluster/network/tunnel/main.ts')),
   },
 ]
 

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import t from 'tap'
 import { CliError, errorCodes, errorObject, formatError } from '../lib/component/cli-error.ts'
-import { fakeShell } from '../cluster/testing/fakes.ts'
+import { fakeShell } from '../cluster/host/testing/fakes.ts'
 import { version } from '../cluster/version.ts'
 import { catalog } from './catalog.ts'
 import { commandOf } from './command-line.ts'

@@ -4,9 +4,9 @@
  */
 import { type Command, CommanderError } from 'commander'
 import { CliError, errorObject, exitCodes, formatError } from '../lib/component/cli-error.ts'
-import { forSameCluster, programOf, withProgram } from '../cluster/messages/hints.ts'
+import { forSameCluster, programOf, withProgram } from '../cluster/host/messages/hints.ts'
 import type { Output, Shell } from '../cluster/host/shell.ts'
-import { fullDiskError } from '../cluster/messages/full-disk.ts'
+import { fullDiskError } from '../cluster/host/messages/full-disk.ts'
 import { version } from '../cluster/version.ts'
 import { codeOf, messageOf } from '../lib/platform/assert.ts'
 import { createNodeFiles } from '../lib/platform/node/files.ts'

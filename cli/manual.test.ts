@@ -2,7 +2,7 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import t from 'tap'
-import { fakeShell } from '../cluster/testing/fakes.ts'
+import { fakeShell } from '../cluster/host/testing/fakes.ts'
 import { commandsOf, manualPages } from '../test/e2e/manual.ts'
 import { catalog } from './catalog.ts'
 import { commandOf } from './command-line.ts'

@@ -6,7 +6,7 @@
 import { nodes } from '../lib/api/core/node.ts'
 import { formatIpAddress, type IpBlock, parseIpBlock, sizeOfBlock } from '../lib/api/meta/ip-address.ts'
 import { keyOf } from '../lib/client/index.ts'
-import { sometimes } from '../lib/platform/coverage.ts'
+import { sometimes } from '../lib/platform/instrumentation/coverage.ts'
 import type { Controller, ControllerContext, ControllerManagerConfig } from './framework/controller.ts'
 import { ignoreNotFound } from './framework/errors.ts'
 

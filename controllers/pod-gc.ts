@@ -8,7 +8,7 @@ import { isPodScheduled, isPodTerminal, isPodTerminating } from '../lib/api/core
 import { pods as podResource } from '../lib/api/core/pod.ts'
 import { parseTime } from '../lib/api/meta/time.ts'
 import type { Pod } from '../lib/api/persisted.ts'
-import { sometimes } from '../lib/platform/coverage.ts'
+import { sometimes } from '../lib/platform/instrumentation/coverage.ts'
 import { compareTexts } from './framework/adoption.ts'
 import type { Controller, ControllerContext } from './framework/controller.ts'
 import { trackedGeneration, withDisruptionTarget } from './framework/disruption-target.ts'

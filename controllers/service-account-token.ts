@@ -7,8 +7,8 @@ import { secrets } from '../lib/api/core/secret.ts'
 import { serviceAccounts } from '../lib/api/core/service-account.ts'
 import type { Secret, ServiceAccount } from '../lib/api/persisted.ts'
 import { keyOf, splitKey } from '../lib/client/index.ts'
-import { sometimes } from '../lib/platform/coverage.ts'
-import { accountTokenMethodOf, keyIdOf, signJwt } from '../lib/platform/jwt.ts'
+import { sometimes } from '../lib/platform/instrumentation/coverage.ts'
+import { accountTokenMethodOf, keyIdOf, signJwt } from '../lib/platform/cryptography/jwt.ts'
 import {
   afterCacheMiss,
   type Controller,

@@ -6,7 +6,7 @@ import { jobs } from '../lib/api/batch/job.ts'
 import { parseTime } from '../lib/api/meta/time.ts'
 import type { Job } from '../lib/api/persisted.ts'
 import { keyOf, splitKey } from '../lib/client/index.ts'
-import { sometimes } from '../lib/platform/coverage.ts'
+import { sometimes } from '../lib/platform/instrumentation/coverage.ts'
 import type { Controller, ControllerContext, ReconcileResult } from './framework/controller.ts'
 import { ignoreNotFound } from './framework/errors.ts'
 

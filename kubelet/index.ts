@@ -1,5 +1,5 @@
 /** The kubelet's entry point. */
-export { createCriNodeHost } from './cri-node-host.ts'
+export { createCriNodeHost } from './host/cri-node-host.ts'
 export { parseCredentialProviders } from './images/credential-provider-config.ts'
 export { CredentialProviders } from './images/credential-providers.ts'
 export {
@@ -13,8 +13,8 @@ export {
 } from './images/index.ts'
 export { type Kubelet, startKubelet } from './kubelet.ts'
 export type { KubeletConfig } from './kubelet-config.ts'
-export { createLinuxNodeHost, type LinuxNodeHostOptions } from './linux-node-host.ts'
-export type { NodeHost } from './node-host.ts'
+export { createLinuxNodeHost, type LinuxNodeHostOptions } from './host/linux-node-host.ts'
+export type { NodeHost } from './host/node-host.ts'
 export {
   createFakeNodeHost,
   type FakeNodeHost,

@@ -25,7 +25,7 @@ import { parsed } from '../lib/component/component-flags.ts'
 import { readIdentity } from '../lib/component/live-identity.ts'
 import { type ComponentPlatform, parseFlags } from '../lib/component/entry-point.ts'
 import type { Files } from '../lib/platform/files.ts'
-import type { LinuxKernel } from './linux-node-host.ts'
+import type { LinuxKernel } from './host/linux-node-host.ts'
 
 /** The defaults of upstream's kubeAPIQPS and kubeAPIBurst. */
 const rateLimit = { perSecond: 50, burst: 100 } as const

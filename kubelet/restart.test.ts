@@ -4,7 +4,7 @@ import { pods } from '../lib/api/core/pod.ts'
 import type { PodSpec } from '../lib/api/types.ts'
 import { AssertionFailed } from '../lib/platform/assert.ts'
 import { SimWorld } from '../lib/platform/sim/index.ts'
-import { createFileCheckpoints } from './linux-node-host.ts'
+import { createFileCheckpoints } from './host/linux-node-host.ts'
 import { containerOf, podOf } from './testing/pod-fixtures.ts'
 import { SimulatedNode } from './testing/simulated-node.ts'
 

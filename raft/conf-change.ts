@@ -12,7 +12,7 @@
  *
  * Source: Raft paper 6, dissertation 4; etcd-io/raft confchange.
  */
-import { toHex } from '../lib/platform/hex.ts'
+import { toHex } from '../lib/platform/encoding/hex.ts'
 import { assert } from '../lib/platform/assert.ts'
 import * as joint from './quorum/joint.ts'
 import type { ConfState, MemberId } from './types.ts'

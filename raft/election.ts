@@ -22,7 +22,7 @@
  * Source: Raft paper 5.2, 5.4.1; dissertation 3.10, 4.2.3, 9.6.
  */
 import { assert } from '../lib/platform/assert.ts'
-import { sometimes } from '../lib/platform/coverage.ts'
+import { sometimes } from '../lib/platform/instrumentation/coverage.ts'
 import type { VoteRequest, VoteResponse } from './message.ts'
 import { Pacing } from './pacing.ts'
 import * as joint from './quorum/joint.ts'

@@ -1,6 +1,6 @@
 /** The leader's heartbeats, and the contact with a quorum that their responses prove. See `timing.ts`. */
-import { sometimes } from '../lib/platform/coverage.ts'
-import { stretchMs } from '../lib/platform/slowdown.ts'
+import { sometimes } from '../lib/platform/instrumentation/coverage.ts'
+import { stretchMs } from '../lib/platform/timeouts/slowdown.ts'
 import type { HeartbeatResponse } from './message.ts'
 import * as joint from './quorum/joint.ts'
 import type { LeaderRole, RaftState } from './state.ts'

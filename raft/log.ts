@@ -23,7 +23,7 @@
  * Source: Raft paper 5.3, 5.4.2; etcd-io/raft log.go and its `async_storage_writes_append_aba_race`.
  */
 import { assert, defined } from '../lib/platform/assert.ts'
-import { sometimes } from '../lib/platform/coverage.ts'
+import { sometimes } from '../lib/platform/instrumentation/coverage.ts'
 import type { Entry, LogIndex, LogPosition, Term } from './types.ts'
 import { toLogIndex, toTerm } from './types.ts'
 

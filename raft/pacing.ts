@@ -10,7 +10,7 @@
  * Neither is deferred while a client on the peer is waiting for it. If a peer in the fastest quorum stalls,
  * another overtakes it within two delays and replaces it.
  */
-import { tunable } from '../lib/platform/tunable.ts'
+import { tunable } from '../lib/platform/instrumentation/tunable.ts'
 import * as joint from './quorum/joint.ts'
 import type { Progress } from './tracker/progress.ts'
 import type { ConfState, LogIndex, MemberId } from './types.ts'

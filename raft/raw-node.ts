@@ -9,7 +9,7 @@
  * Source: Raft paper; Ready and its contract follow etcd-io/raft's doc.go with asynchronous storage writes.
  */
 import { assert, unreachable } from '../lib/platform/assert.ts'
-import { sometimes } from '../lib/platform/coverage.ts'
+import { sometimes } from '../lib/platform/instrumentation/coverage.ts'
 import type { Random } from '../lib/platform/random.ts'
 import type { ConfChange } from './conf-change.ts'
 import { changeMembership, checkConfState, decodeConfChange } from './conf-change.ts'

@@ -12,7 +12,7 @@
  * - A follower forwards a batch of reads under a unique request id and retries with the same id. A response
  *   to any attempt is valid, because all attempts were sent after the reads arrived.
  */
-import { sometimes } from '../lib/platform/coverage.ts'
+import { sometimes } from '../lib/platform/instrumentation/coverage.ts'
 import { broadcastHeartbeat } from './heartbeat.ts'
 import * as joint from './quorum/joint.ts'
 import { hasCommittedInTerm } from './replication.ts'

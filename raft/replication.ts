@@ -7,7 +7,7 @@
  *
  * Source: Raft paper 5.3, 5.4.2; dissertation 10.2.1 (the leader writes to its disk in parallel).
  */
-import { sometimes } from '../lib/platform/coverage.ts'
+import { sometimes } from '../lib/platform/instrumentation/coverage.ts'
 import type { AppendAccepted, AppendRejected, HeartbeatResponse } from './message.ts'
 import * as joint from './quorum/joint.ts'
 import type { LeaderRole, RaftState } from './state.ts'

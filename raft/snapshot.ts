@@ -10,7 +10,7 @@
  * entries or campaign. It still handles votes and heartbeats. Source: Raft paper 7.
  */
 import { assert } from '../lib/platform/assert.ts'
-import { sometimes } from '../lib/platform/coverage.ts'
+import { sometimes } from '../lib/platform/instrumentation/coverage.ts'
 import { checkConfState } from './conf-change.ts'
 import type { SnapshotArrived } from './message.ts'
 import type { FollowerRole, RaftState } from './state.ts'

@@ -5,7 +5,7 @@
  * All calls come from one event loop and are never reentrant. The writes of `apply` may reach the disk
  * later, but must be visible to reads as soon as it has ended.
  */
-import type { Sliced } from '../lib/platform/slices.ts'
+import type { Sliced } from '../lib/platform/async/slices.ts'
 import type { Lineage } from './lineage.ts'
 import type { RaftMember } from './raft-node.ts'
 import type { ConfState, Entry, LogIndex, MemberId, Term } from './types.ts'

@@ -1,7 +1,7 @@
 /**
  * Adapts Raft's timing to the machines and the network. It cannot affect safety, which needs no timing.
  *
- * Timeouts are stretched by a *slowdown* (`lib/platform/slowdown.ts`), which is the largest of three:
+ * Timeouts are stretched by a *slowdown* (`lib/platform/timeouts/slowdown.ts`), which is the largest of three:
  * - That of this member's own machine.
  * - The one in the leader's last heartbeat. It covers the leader's machine, and the round trip between them.
  * - A backoff that doubles while terms pass without a heartbeat, as they do if nothing is measured yet.
@@ -12,9 +12,9 @@
  * Releases before 0.4.0 ignore these announcements, and their responses carry no timing. While such a member
  * is present, the leader keeps the configured interval.
  */
-import { RoundTrip } from '../lib/platform/round-trip.ts'
-import { stretchMs, toSlowdown } from '../lib/platform/slowdown.ts'
-import { TrafficGauge } from '../lib/platform/traffic-gauge.ts'
+import { RoundTrip } from '../lib/platform/timeouts/round-trip.ts'
+import { stretchMs, toSlowdown } from '../lib/platform/timeouts/slowdown.ts'
+import { TrafficGauge } from '../lib/platform/timeouts/traffic-gauge.ts'
 import type { HeartbeatResponse } from './message.ts'
 
 /** The configured times, which apply on a healthy machine. */

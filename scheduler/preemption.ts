@@ -12,7 +12,7 @@
 import { labelSelectorFrom, matchesLabels } from '../lib/api/meta/selector.ts'
 import type { PodDisruptionBudget } from '../lib/api/persisted.ts'
 import { parseTime } from '../lib/platform/clock.ts'
-import { sometimes } from '../lib/platform/coverage.ts'
+import { sometimes } from '../lib/platform/instrumentation/coverage.ts'
 import { type NodeInfo, withoutPod, withPod } from './cache/node-info.ts'
 import type { PodInfo } from './cache/pod-info.ts'
 import type { CycleState } from './framework/cycle-state.ts'

@@ -6,7 +6,7 @@
 import { isNotFound } from '../lib/api/meta/status.ts'
 import { messageOf } from '../lib/platform/assert.ts'
 import type { Log } from '../lib/platform/log.ts'
-import type { TaskGroup } from '../lib/platform/tasks.ts'
+import type { TaskGroup } from '../lib/platform/async/tasks.ts'
 import type { PodInfo } from './cache/pod-info.ts'
 import type { SchedulerApi, StatusChange } from './scheduler-api.ts'
 

@@ -1,6 +1,6 @@
 /** The store's frames, commands and states are msgpack lists, whose elements are called cells. */
 import { messageOf } from '../lib/platform/assert.ts'
-import { createPackr } from '../lib/platform/msgpack.ts'
+import { createPackr } from '../lib/platform/encoding/msgpack.ts'
 import { Refusal } from './errors.ts'
 import { parseList } from './parse.ts'
 

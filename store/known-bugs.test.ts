@@ -2,7 +2,7 @@
 import t from 'tap'
 import { defined } from '../lib/platform/assert.ts'
 import { SimWorld } from '../lib/platform/sim/index.ts'
-import { complete } from '../lib/platform/slices.ts'
+import { complete } from '../lib/platform/async/slices.ts'
 import { type ConfState, toLogIndex, toMemberId, toTerm } from '../raft/index.ts'
 import { MemoryBackendHost } from './backend/memory/memory-backend.ts'
 import { bytes, ClusterFixture, type FixtureMember, putOf } from './cluster.fixture.ts'

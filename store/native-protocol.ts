@@ -25,7 +25,7 @@
  * After the hello, a member pushes a "leader" message on every leader or membership change, so clients need
  * not poll.
  */
-import { showValue } from '../lib/platform/msgpack.ts'
+import { showValue } from '../lib/platform/encoding/msgpack.ts'
 import { packCells, unpackCells } from './cells.ts'
 import type { MemberStatus, StoreErrorCode } from './client/store-client.ts'
 import { Refusal } from './errors.ts'

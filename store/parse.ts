@@ -1,5 +1,5 @@
 /** Validators for decoded msgpack values. Each throws `invalid-argument` with the field's name. */
-import { showValue } from '../lib/platform/msgpack.ts'
+import { showValue } from '../lib/platform/encoding/msgpack.ts'
 import { Refusal } from './errors.ts'
 
 function refuse(what: string, wanted: string, value: unknown): never {

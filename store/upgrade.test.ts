@@ -3,7 +3,7 @@
  */
 import t from 'tap'
 import { defined } from '../lib/platform/assert.ts'
-import { toHex } from '../lib/platform/hex.ts'
+import { toHex } from '../lib/platform/encoding/hex.ts'
 import { silentLog } from '../lib/platform/log.ts'
 import { createNodeClock } from '../lib/platform/node/clock.ts'
 import { createNodeCrypto } from '../lib/platform/node/crypto.ts'

@@ -18,7 +18,7 @@ const external = ['level', 'classic-level', 'msgpackr', 'ws']
 export const entryPoints = ['cli/exports/index.ts', 'cli/exports/testing.ts']
 
 /** Entries and chunks share one directory, so that `new URL('./x.js', import.meta.url)` resolves. */
-const entries = [...entryPoints, 'cli/main.ts', 'apiserver/startup/side-worker.ts', 'cluster/load-balancer/balancer-worker.ts', 'lib/platform/node/password-worker.ts', 'harness/controller-test/sandbox/sandbox-agent.ts']
+const entries = [...entryPoints, 'cli/main.ts', 'apiserver/startup/side-worker.ts', 'cluster/network/load-balancer/balancer-worker.ts', 'lib/platform/node/password-worker.ts', 'harness/controller-test/sandbox/sandbox-agent.ts']
 
 /** Bundled CommonJS packages load Node's built-in modules with `require`. */
 const banner = "import { createRequire as createRequireOfBundle } from 'node:module'\nconst require = createRequireOfBundle(import.meta.url)"

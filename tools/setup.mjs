@@ -159,7 +159,7 @@ const { build } = await import('./build.mjs')
 await build(root, ['modules', 'package'].find(has) ?? 'bundle').catch((error) => fail(`the build failed: ${error.message}`))
 
 const built = (path) => import(pathToFileURL(join(root, 'dist', path)))
-const { hasProgram, missingPrograms } = await built('lib/platform/programs.js')
+const { hasProgram, missingPrograms } = await built('lib/platform/host/programs.js')
 const files = (await built('lib/platform/node/files.js')).createNodeFiles()
 if (has('system') || has('tests')) installSystemPackages()
 if (has('tests')) installPackages(testPackages.filter((entry) => !isInstalled(entry)), 'tests that need them are skipped')

@@ -18,7 +18,7 @@ import {
   type Listener,
 } from '../../lib/platform/network.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
-import { TaskGroup } from '../../lib/platform/tasks.ts'
+import { TaskGroup } from '../../lib/platform/async/tasks.ts'
 import { isReplyTo, queryFor, readReply, writeQuery } from './message.ts'
 import type { Transport } from './name-server.ts'
 import { framed, readFrames } from './stream.ts'

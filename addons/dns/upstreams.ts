@@ -3,7 +3,7 @@ import type { Clock } from '../../lib/platform/clock.ts'
 import type { Files } from '../../lib/platform/files.ts'
 import type { Log } from '../../lib/platform/log.ts'
 import type { Address } from '../../lib/platform/network.ts'
-import { isLoopback, nameServersIn, resolverText } from '../../lib/platform/resolver-file.ts'
+import { isLoopback, nameServersIn, resolverText } from '../../lib/platform/host/resolver-file.ts'
 
 /** resolv.conf changes when a laptop switches networks. */
 const rereadMs = 5_000

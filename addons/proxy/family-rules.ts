@@ -4,7 +4,7 @@
  */
 import type { IpFamily } from '../../lib/api/meta/ip-address.ts'
 import type { EndpointSlice, Node, Service } from '../../lib/api/types.ts'
-import type { LastKnown } from '../../lib/platform/last-known.ts'
+import type { LastKnown } from '../../lib/platform/host/last-known.ts'
 import type { Log } from '../../lib/platform/log.ts'
 import type { Backend } from './backends.ts'
 import type { KernelRules } from './kernel-rules.ts'

@@ -11,7 +11,7 @@ import type { Address } from '../../lib/platform/network.ts'
 import { listenForKubelet } from './policy-port.ts'
 import { readHostname } from '../../lib/platform/node/hostname.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
-import { TaskGroup } from '../../lib/platform/tasks.ts'
+import { TaskGroup } from '../../lib/platform/async/tasks.ts'
 import { createKernelRules, startNetworkPolicies, startProxy } from './index.ts'
 import { type ApiAccessFlags, addApiAccessFlags, apiClientFrom } from '../../lib/component/api-access.ts'
 import {

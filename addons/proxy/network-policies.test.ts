@@ -6,7 +6,7 @@ import { networkPolicies } from '../../lib/api/networking/network-policy.ts'
 import type { NetworkPolicy, Pod } from '../../lib/api/types.ts'
 import { createInformers } from '../../lib/client/index.ts'
 import { TestWorld } from '../../lib/client/testing/world.ts'
-import { TaskGroup } from '../../lib/platform/tasks.ts'
+import { TaskGroup } from '../../lib/platform/async/tasks.ts'
 import { createFakeKernelRules } from './kernel-rules.fixture.ts'
 import { startNetworkPolicies } from './network-policies.ts'
 

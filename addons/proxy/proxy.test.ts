@@ -4,11 +4,11 @@ import { services } from '../../lib/api/core/service.ts'
 import { endpointSlices } from '../../lib/api/discovery/endpoint-slice.ts'
 import { TestWorld } from '../../lib/client/testing/world.ts'
 import { createInformers, type Informers } from '../../lib/client/index.ts'
-import { TaskGroup } from '../../lib/platform/tasks.ts'
+import { TaskGroup } from '../../lib/platform/async/tasks.ts'
 import { createFakeKernelRules, type FakeKernelRules } from './kernel-rules.fixture.ts'
 import { type Proxy, type ProxyConfig, startProxy } from './proxy.ts'
 import { serviceOf, sliceOf } from './testing/objects.ts'
-import { deferred } from '../../lib/platform/deferred.ts'
+import { deferred } from '../../lib/platform/async/deferred.ts'
 
 interface Setup {
   readonly world: TestWorld

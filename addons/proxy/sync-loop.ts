@@ -3,8 +3,8 @@
  * per `maxIntervalMs`, however many changes there are. Failures are retried with backoff.
  */
 import { type Clock, sleep, pollingClock } from '../../lib/platform/clock.ts'
-import { deferred } from '../../lib/platform/deferred.ts'
-import { backoffMs } from '../../lib/platform/liveness.ts'
+import { deferred } from '../../lib/platform/async/deferred.ts'
+import { backoffMs } from '../../lib/platform/timeouts/liveness.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 
 export interface SyncLoopOptions {

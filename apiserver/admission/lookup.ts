@@ -1,7 +1,7 @@
 /** Object lookups for admission plugins. */
 import type { KubeObject } from '../../lib/api/kind.ts'
 import type { Persisted } from '../../lib/api/persisted.ts'
-import { sometimes } from '../../lib/platform/coverage.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import type { CacherSet } from '../cacher/cacher-set.ts'
 import { objectKey, type StoredKind } from '../storage/keys.ts'
 import type { ObjectStorage } from '../storage/object-storage.ts'

@@ -6,7 +6,7 @@
 import type { TermId } from '../../lib/api/coordination/leader-term.ts'
 import type { CostListener, Kind, KubeObject, Resource } from '../../lib/api/kind.ts'
 import type { JsonObject } from '../../lib/api/meta/json.ts'
-import { extend } from '../../lib/platform/extend.ts'
+import { extend } from '../../lib/platform/collections/extend.ts'
 import type { User } from '../authn/user.ts'
 
 export type Operation = 'CREATE' | 'UPDATE' | 'DELETE' | 'CONNECT'

@@ -14,7 +14,7 @@ import { formatTime } from '../../lib/api/meta/time.ts'
 import type { APIResourceList } from '../../lib/api/types.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { pollingClock, sleep, withDeadline } from '../../lib/platform/clock.ts'
-import { joinConnections } from '../../lib/platform/join-connections.ts'
+import { joinConnections } from '../../lib/platform/connections/join-connections.ts'
 import {
   type Address,
   formatAddress,

@@ -6,7 +6,7 @@
 import { compile, type Program } from '../../lib/api/cel/program.ts'
 import { bool, type CelType, dyn, listOf, mapOf, string } from '../../lib/api/cel/types.ts'
 import { CelList, type CelValue, fromJson } from '../../lib/api/cel/values.ts'
-import type { Claims } from '../../lib/platform/jwt.ts'
+import type { Claims } from '../../lib/platform/cryptography/jwt.ts'
 import type { User } from './user.ts'
 
 /** Either a claim name with a prefix for its value, or an expression. */

@@ -1,10 +1,10 @@
 /** Test fixture: an external signer of ServiceAccount tokens, whose keys a test rotates. */
 import { grpcCodes } from '../../lib/platform/grpc.ts'
-import { signJwt } from '../../lib/platform/jwt.ts'
+import { signJwt } from '../../lib/platform/cryptography/jwt.ts'
 import type { Listener } from '../../lib/platform/network.ts'
 import { createTokenKey } from '../../lib/platform/node/token-key.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
-import { decodeMessage, encodeMessage } from '../../lib/platform/protobuf/sparse.ts'
+import { decodeMessage, encodeMessage } from '../../lib/platform/encoding/protobuf/sparse.ts'
 import { signerMethods, signerService } from './external-signer.ts'
 
 export class TestSigner {

@@ -6,10 +6,15 @@ import { internalError } from '../../lib/api/meta/status.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { sleep } from '../../lib/platform/clock.ts'
 import type { GrpcChannel } from '../../lib/platform/grpc.ts'
-import { accountTokenMethods, type Claims, parseJwt } from '../../lib/platform/jwt.ts'
+import { accountTokenMethods, type Claims, parseJwt } from '../../lib/platform/cryptography/jwt.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
-import { bytes, flag, int, text } from '../../lib/platform/protobuf/field.ts'
-import { decodeMessage, encodeMessage, type MessageOf, many } from '../../lib/platform/protobuf/sparse.ts'
+import { bytes, flag, int, text } from '../../lib/platform/encoding/protobuf/field.ts'
+import {
+  decodeMessage,
+  encodeMessage,
+  type MessageOf,
+  many,
+} from '../../lib/platform/encoding/protobuf/sparse.ts'
 import type { TokenSigner, VerificationKey } from './token-signer.ts'
 
 export const signerService = '/v1.ExternalJWTSigner/'

@@ -6,7 +6,7 @@
 import { fieldOf, isArray, isObject } from '../../lib/api/meta/json.ts'
 import { type Clock, withDeadline } from '../../lib/platform/clock.ts'
 import type { Crypto, SignMethod } from '../../lib/platform/crypto.ts'
-import type { Jwt } from '../../lib/platform/jwt.ts'
+import type { Jwt } from '../../lib/platform/cryptography/jwt.ts'
 import type { HttpClient } from '../../lib/platform/network.ts'
 import { readBody } from '../pipeline/read-body.ts'
 

@@ -1,6 +1,6 @@
 /** Converts an RSA or ECDSA public key in SubjectPublicKeyInfo PEM to the fields of a JWK (RFC 7518). */
 import type { SignMethod } from '../../lib/platform/crypto.ts'
-import { derContents, derElements, derInside, derTags } from '../../lib/platform/der.ts'
+import { derContents, derElements, derInside, derTags } from '../../lib/platform/encoding/der.ts'
 
 const curves: Partial<Record<SignMethod, string>> = { ES256: 'P-256', ES384: 'P-384', ES512: 'P-521' }
 

@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { KubeObject } from '../../lib/api/kind.ts'
-import { keyIdOf, parseJwt, signJwt, verifyJwt } from '../../lib/platform/jwt.ts'
+import { keyIdOf, parseJwt, signJwt, verifyJwt } from '../../lib/platform/cryptography/jwt.ts'
 import { simTokenKey, SimWorld } from '../../lib/platform/sim/index.ts'
 import { ServiceAccountTokens } from './service-account-tokens.ts'
 import { localSigner } from './token-signer.ts'

@@ -1,6 +1,6 @@
 /** What signs ServiceAccount tokens, and knows the keys that verify them. */
 import type { Crypto } from '../../lib/platform/crypto.ts'
-import { accountTokenMethodOf, type Claims, keyIdOf, signJwt } from '../../lib/platform/jwt.ts'
+import { accountTokenMethodOf, type Claims, keyIdOf, signJwt } from '../../lib/platform/cryptography/jwt.ts'
 import type { ServiceAccountKey } from '../config.ts'
 
 export interface VerificationKey {

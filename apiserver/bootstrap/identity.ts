@@ -5,7 +5,7 @@
  * Source: KEP-1965; k8s.io/kubernetes pkg/controlplane/reconcilers/lease.go.
  */
 import type { Named } from '../../lib/api/persisted.ts'
-import { untilAborted } from '../../lib/platform/signals.ts'
+import { untilAborted } from '../../lib/platform/async/signals.ts'
 import { addressProblem } from '../subresources/proxyable-address.ts'
 import { leases } from '../../lib/api/coordination/lease.ts'
 import { endpoints } from '../../lib/api/core/endpoints.ts'

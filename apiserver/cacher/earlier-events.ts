@@ -3,8 +3,8 @@
  * to a minute ago. Without these changes, they would all list again when they move to a new apiserver.
  */
 import { type Clock, DeadlineExceeded } from '../../lib/platform/clock.ts'
-import { deadlinesMs } from '../../lib/platform/liveness.ts'
-import { stretchMs } from '../../lib/platform/slowdown.ts'
+import { deadlinesMs } from '../../lib/platform/timeouts/liveness.ts'
+import { stretchMs } from '../../lib/platform/timeouts/slowdown.ts'
 import { prefixEnd, type StoreClient, StoreError, type WatchEvent } from '../../store/client/store-client.ts'
 import { keyBytes, keyText } from '../storage/keys.ts'
 import { fromStore } from '../storage/stored-object.ts'

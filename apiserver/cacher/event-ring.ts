@@ -6,7 +6,7 @@
  * revision >= `oldestResumable` misses nothing.
  */
 import { defined } from '../../lib/platform/assert.ts'
-import { sometimes } from '../../lib/platform/coverage.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import type { CacheEvent } from './cache-event.ts'
 
 export interface RingLimits {

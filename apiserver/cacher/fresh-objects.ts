@@ -5,7 +5,7 @@
 import type { Kind } from '../../lib/api/kind.ts'
 import { tooLargeResourceVersion } from '../../lib/api/meta/status.ts'
 import { DeadlineExceeded } from '../../lib/platform/clock.ts'
-import { sometimes } from '../../lib/platform/coverage.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import type { ObjectStorage } from '../storage/object-storage.ts'
 import type { RevisionReader } from '../storage/revision-reader.ts'
 import { type Cacher, CannotCatchUp } from './cacher.ts'

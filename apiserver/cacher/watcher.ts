@@ -7,7 +7,7 @@
  * through the same queue, so one at revision R is read after every selected change up to R.
  */
 import { messageOf } from '../../lib/platform/assert.ts'
-import { sometimes } from '../../lib/platform/coverage.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import type { Log } from '../../lib/platform/log.ts'
 import type { StoredObject } from '../storage/stored-object.ts'
 import { type CacheEvent, viewOf, type WatcherEvent } from './cache-event.ts'

@@ -1,6 +1,6 @@
 /** The dependencies of the CRD controller and finalizer. */
 import type { Platform } from '../../lib/platform/platform.ts'
-import type { TaskGroup } from '../../lib/platform/tasks.ts'
+import type { TaskGroup } from '../../lib/platform/async/tasks.ts'
 import type { ReadSources } from '../cacher/fresh-objects.ts'
 import type { KindRegistry } from '../kind-registry.ts'
 import type { RegistryParts } from '../registry/registry-parts.ts'

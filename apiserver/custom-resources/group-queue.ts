@@ -5,7 +5,7 @@
 import { messageOf } from '../../lib/platform/assert.ts'
 import { sleep } from '../../lib/platform/clock.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
-import type { TaskGroup } from '../../lib/platform/tasks.ts'
+import type { TaskGroup } from '../../lib/platform/async/tasks.ts'
 
 const groupsMax = 16
 const retryMs = 1_000

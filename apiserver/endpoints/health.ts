@@ -8,8 +8,8 @@
 import { messageOf } from '../../lib/platform/assert.ts'
 import { withDeadline } from '../../lib/platform/clock.ts'
 import type { HttpResponse } from '../../lib/platform/network.ts'
-import { untilAborted } from '../../lib/platform/signals.ts'
-import { stretched } from '../../lib/platform/slowdown.ts'
+import { untilAborted } from '../../lib/platform/async/signals.ts'
+import { stretched } from '../../lib/platform/timeouts/slowdown.ts'
 import type { Parts } from '../parts.ts'
 import { levelKind, schemaKind } from '../pipeline/fairness/stored-flows.ts'
 

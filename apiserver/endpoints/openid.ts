@@ -1,5 +1,5 @@
 /** OpenID discovery for the ServiceAccount issuer, which lets external systems verify its tokens. */
-import { accountTokenMethodOf } from '../../lib/platform/jwt.ts'
+import { accountTokenMethodOf } from '../../lib/platform/cryptography/jwt.ts'
 import type { HttpResponse } from '../../lib/platform/network.ts'
 import { publicJwk } from '../authn/jwk.ts'
 import type { Parts } from '../parts.ts'

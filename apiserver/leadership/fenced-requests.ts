@@ -5,7 +5,7 @@ import {
   parseFencedPath,
   type TermId,
 } from '../../lib/api/coordination/leader-term.ts'
-import { extend } from '../../lib/platform/extend.ts'
+import { extend } from '../../lib/platform/collections/extend.ts'
 import type { HttpHandler, HttpRequest, HttpResponse } from '../../lib/platform/network.ts'
 import type { TermGuard } from './term-guard.ts'
 

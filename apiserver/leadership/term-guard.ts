@@ -6,7 +6,7 @@
  */
 import { type TermId, termRecordOf } from '../../lib/api/coordination/leader-term.ts'
 import { leases } from '../../lib/api/coordination/lease.ts'
-import { sometimes } from '../../lib/platform/coverage.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import { StoreError, type TxnRequest, type TxnResponse } from '../../store/client/store-client.ts'
 import { keyBytes, objectKey } from '../storage/keys.ts'
 import type { StoredObject } from '../storage/stored-object.ts'

@@ -6,7 +6,7 @@
  */
 import { stringifyJson } from '../../lib/api/meta/json-text.ts'
 import { isArray, isObject } from '../../lib/api/meta/json.ts'
-import { ProtoWriter } from '../../lib/platform/protobuf/writer.ts'
+import { ProtoWriter } from '../../lib/platform/encoding/protobuf/writer.ts'
 
 type Json = Readonly<Record<string, unknown>>
 

@@ -14,7 +14,7 @@ import {
 } from '../../lib/api/meta/status.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { DeadlineExceeded } from '../../lib/platform/clock.ts'
-import { TaskGroupClosed } from '../../lib/platform/tasks.ts'
+import { TaskGroupClosed } from '../../lib/platform/async/tasks.ts'
 import type { HttpResponse } from '../../lib/platform/network.ts'
 import { StoreError } from '../../store/client/store-client.ts'
 import { TermEnded } from '../leadership/term-guard.ts'

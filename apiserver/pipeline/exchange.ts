@@ -1,7 +1,7 @@
 /** An authenticated API request. */
 import type { CostListener } from '../../lib/api/kind.ts'
 import type { HttpRequest, HttpResponse } from '../../lib/platform/network.ts'
-import type { Lap } from '../../lib/platform/timeline.ts'
+import type { Lap } from '../../lib/platform/instrumentation/timeline.ts'
 import type { User } from '../authn/user.ts'
 import type { RequestInfo } from './request-info.ts'
 import type { StoredObject } from '../storage/stored-object.ts'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { deferred } from '../../lib/platform/deferred.ts'
+import { deferred } from '../../lib/platform/async/deferred.ts'
 import { createNodeMetrics } from '../../lib/platform/node/metrics.ts'
 import type { ByteSource, HttpRequest, HttpResponse } from '../../lib/platform/network.ts'
 import { seededRandom } from '../../lib/platform/random.ts'

@@ -5,7 +5,7 @@
  */
 import { serviceUnavailable } from '../../lib/api/meta/status.ts'
 import { livenessClock, sleep } from '../../lib/platform/clock.ts'
-import { deadlinesMs, StallRecord } from '../../lib/platform/liveness.ts'
+import { deadlinesMs, StallRecord } from '../../lib/platform/timeouts/liveness.ts'
 import type { Parts } from '../parts.ts'
 import { errorResponse } from './error-response.ts'
 import type { Route } from './exchange.ts'

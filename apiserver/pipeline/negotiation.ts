@@ -8,7 +8,7 @@
  */
 import { protobufMediaType } from '../../lib/api/meta/codec.ts'
 import { notAcceptable } from '../../lib/api/meta/status.ts'
-import { memoize } from '../../lib/platform/memoize.ts'
+import { memoize } from '../../lib/platform/collections/memoize.ts'
 
 export type MediaType = 'application/json' | 'application/yaml' | 'application/vnd.kubernetes.protobuf'
 export type Transform = 'none' | 'Table' | 'PartialObjectMetadata' | 'PartialObjectMetadataList'

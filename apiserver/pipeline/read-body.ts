@@ -1,7 +1,7 @@
 /** Reads request bodies within a size limit. */
 import { requestEntityTooLarge } from '../../lib/api/meta/status.ts'
 import type { ByteSource } from '../../lib/platform/network.ts'
-import { readAll } from '../../lib/platform/read-all.ts'
+import { readAll } from '../../lib/platform/async/read-all.ts'
 
 /** Upstream's limit of a request body. */
 export const bodyBytesMax = 3 * 1024 * 1024

@@ -5,7 +5,7 @@
  * Source: k8s.io/apiserver/pkg/endpoints/metrics/metrics.go.
  */
 import type { Clock } from '../../lib/platform/clock.ts'
-import { extend } from '../../lib/platform/extend.ts'
+import { extend } from '../../lib/platform/collections/extend.ts'
 import type { Labels, Metrics } from '../../lib/platform/metrics.ts'
 import type { HttpRequest, HttpResponse, HttpUpgrade } from '../../lib/platform/network.ts'
 import { isLongRunning } from './long-running.ts'

@@ -5,7 +5,7 @@
  * A crash between allocating a value and writing its Service leaks the key. A later allocation reclaims it
  * after checking that the owner does not use it.
  */
-import { sometimes } from '../../lib/platform/coverage.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import type { Log } from '../../lib/platform/log.ts'
 import type { Random } from '../../lib/platform/random.ts'
 import { StoreError } from '../../store/client/store-client.ts'

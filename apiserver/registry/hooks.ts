@@ -4,7 +4,7 @@
  */
 import type { KubeObject } from '../../lib/api/kind.ts'
 import type { Identified, Persisted } from '../../lib/api/persisted.ts'
-import { sometimes } from '../../lib/platform/coverage.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import { OutcomeUnknown } from '../storage/object-storage.ts'
 import type { WriteScope } from './scope.ts'
 

@@ -1,7 +1,7 @@
 /** The request context and result types shared by all registry writes. */
 import type { TermId } from '../../lib/api/coordination/leader-term.ts'
 import type { CostListener, Kind, KubeObject } from '../../lib/api/kind.ts'
-import type { Lap } from '../../lib/platform/timeline.ts'
+import type { Lap } from '../../lib/platform/instrumentation/timeline.ts'
 import type { Attributes } from '../admission/plugin.ts'
 import type { User } from '../authn/user.ts'
 import type { StoredObject } from '../storage/stored-object.ts'

@@ -1,6 +1,6 @@
 import { Command } from 'commander'
 import t from 'tap'
-import { FakeFiles } from '../../cluster/testing/fakes.ts'
+import { FakeFiles } from '../../cluster/host/testing/fakes.ts'
 import { type AccessFlags, addAccessFlags, readAccess } from './access-flags.ts'
 
 const ownIssuer = 'https://kubernetes.default.svc'

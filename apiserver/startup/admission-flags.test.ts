@@ -1,7 +1,7 @@
 import { Command } from 'commander'
 import t from 'tap'
 import { CliError } from '../../lib/component/cli-error.ts'
-import { FakeFiles } from '../../cluster/testing/fakes.ts'
+import { FakeFiles } from '../../cluster/host/testing/fakes.ts'
 import { type AdmissionFlags, addAdmissionFlags, readAdmission } from './admission-flags.ts'
 
 const standard = `

@@ -10,7 +10,7 @@
  */
 import { type Clock, pollingClock, sleep } from '../../lib/platform/clock.ts'
 import type { Log } from '../../lib/platform/log.ts'
-import type { TaskGroup } from '../../lib/platform/tasks.ts'
+import type { TaskGroup } from '../../lib/platform/async/tasks.ts'
 import { type StoreClient, StoreError } from '../../store/client/store-client.ts'
 import { keyBytes } from './keys.ts'
 

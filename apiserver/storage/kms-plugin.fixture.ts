@@ -3,8 +3,8 @@ import { defined } from '../../lib/platform/assert.ts'
 import { grpcCodes } from '../../lib/platform/grpc.ts'
 import type { Listener } from '../../lib/platform/network.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
-import { bytes, text } from '../../lib/platform/protobuf/field.ts'
-import { decodeMessage, encodeMessage } from '../../lib/platform/protobuf/sparse.ts'
+import { bytes, text } from '../../lib/platform/encoding/protobuf/field.ts'
+import { decodeMessage, encodeMessage } from '../../lib/platform/encoding/protobuf/sparse.ts'
 import { kmsMethods, kmsService } from './kms-messages.ts'
 
 const annotation = encodeMessage(

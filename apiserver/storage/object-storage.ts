@@ -9,10 +9,10 @@
 import type { TermId } from '../../lib/api/coordination/leader-term.ts'
 import { assert } from '../../lib/platform/assert.ts'
 import { type Clock, sleep } from '../../lib/platform/clock.ts'
-import { sometimes } from '../../lib/platform/coverage.ts'
-import { backoffMs, backoffs, deadlinesMs } from '../../lib/platform/liveness.ts'
-import { stretchMs } from '../../lib/platform/slowdown.ts'
-import type { Lap } from '../../lib/platform/timeline.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
+import { backoffMs, backoffs, deadlinesMs } from '../../lib/platform/timeouts/liveness.ts'
+import { stretchMs } from '../../lib/platform/timeouts/slowdown.ts'
+import type { Lap } from '../../lib/platform/instrumentation/timeline.ts'
 import {
   type KeyValue,
   prefixEnd,

@@ -2,7 +2,7 @@
  * Batches linearizable reads of the store's revision. Callers that arrive during a read share the next one,
  * because the read in flight could miss a write committed just before they arrived.
  */
-import { sometimes } from '../../lib/platform/coverage.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import { type StoreClient, StoreError } from '../../store/client/store-client.ts'
 import { keyBytes } from './keys.ts'
 

@@ -24,7 +24,7 @@ import { podDisruptionBudgets } from '../../lib/api/policy/pod-disruption-budget
 import { anyKind } from '../../lib/api/meta/kind-definition.ts'
 import type { Pod, PodCondition, PodDisruptionBudget } from '../../lib/api/types.ts'
 import { formatTime } from '../../lib/platform/clock.ts'
-import { sometimes } from '../../lib/platform/coverage.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import type { HttpResponse } from '../../lib/platform/network.ts'
 import type { Parts } from '../parts.ts'
 import { readBody } from '../pipeline/read-body.ts'

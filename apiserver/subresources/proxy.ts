@@ -4,7 +4,7 @@
  * Source: k8s.io/apimachinery pkg/util/proxy.
  */
 import { pageNotFound, serviceUnavailable } from '../../lib/api/meta/status.ts'
-import { joinConnections } from '../../lib/platform/join-connections.ts'
+import { joinConnections } from '../../lib/platform/connections/join-connections.ts'
 import {
   type HttpClientResponse,
   type HttpResponse,

@@ -3,7 +3,7 @@
  * copied in both directions without parsing WebSocket or SPDY frames.
  */
 import { badRequest, methodNotSupported, pageNotFound } from '../../lib/api/meta/status.ts'
-import { joinConnections } from '../../lib/platform/join-connections.ts'
+import { joinConnections } from '../../lib/platform/connections/join-connections.ts'
 import type { HttpResponse, HttpUpgrade } from '../../lib/platform/network.ts'
 import { admitConnect } from '../admission/connect.ts'
 import type { Parts } from '../parts.ts'

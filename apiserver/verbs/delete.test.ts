@@ -1,5 +1,5 @@
 import t from 'tap'
-import { deferred } from '../../lib/platform/deferred.ts'
+import { deferred } from '../../lib/platform/async/deferred.ts'
 import { ServerWorld } from '../server.fixture.ts'
 
 const collection = '/api/v1/namespaces/default/configmaps'

@@ -17,7 +17,7 @@ import { envelopeEnd, listItemHeader, listStart } from '../../lib/api/meta/proto
 import { notAcceptable } from '../../lib/api/meta/status.ts'
 import type { Clock } from '../../lib/platform/clock.ts'
 import type { ByteSource, HttpResponse } from '../../lib/platform/network.ts'
-import { concatBytes } from '../../lib/platform/read-all.ts'
+import { concatBytes } from '../../lib/platform/async/read-all.ts'
 import { Slicer } from '../pipeline/slicer.ts'
 import { fromStorage, jsonFromStorage } from '../registry/conversion.ts'
 import { apiVersionOf } from '../storage/keys.ts'

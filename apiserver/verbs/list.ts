@@ -14,7 +14,7 @@
  */
 import { badRequest, expired, expiredContinue, tooLargeResourceVersion } from '../../lib/api/meta/status.ts'
 import type { Kind } from '../../lib/api/kind.ts'
-import { sometimes } from '../../lib/platform/coverage.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import { StoreError } from '../../store/client/store-client.ts'
 import type { Cacher } from '../cacher/cacher.ts'
 import { freshObjects, type ReadSources } from '../cacher/fresh-objects.ts'

@@ -2,7 +2,7 @@
 import { decode } from '../../lib/api/meta/codec.ts'
 import { badRequest, forbidden } from '../../lib/api/meta/status.ts'
 import type { KubeObject } from '../../lib/api/kind.ts'
-import { extend } from '../../lib/platform/extend.ts'
+import { extend } from '../../lib/platform/collections/extend.ts'
 import type { HttpResponse } from '../../lib/platform/network.ts'
 import { forbiddenText } from '../authz/authorizer.ts'
 import { termOf } from '../leadership/fenced-requests.ts'

@@ -1,7 +1,7 @@
 /** `skedia backup FILE`: saves a running or stopped cluster for `skedia up --restore` or `skedia reset`. */
-import { takeBackup } from '../../cluster/backup/backup.ts'
+import { takeBackup } from '../../cluster/state/backup/backup.ts'
 import { exitCodes } from '../../lib/component/cli-error.ts'
-import { absolute } from '../../cluster/directory/location.ts'
+import { absolute } from '../../cluster/state/directory/location.ts'
 import { connectControl } from '../../cluster/supervisor/control-client.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { openCluster } from './cluster-flags.ts'

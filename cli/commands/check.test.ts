@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import t from 'tap'
-import { fakeShell } from '../../cluster/testing/fakes.ts'
+import { fakeShell } from '../../cluster/host/testing/fakes.ts'
 import { verdictOf } from '../../harness/checkers/verdict.ts'
 import { writeRun } from '../../harness/report/index.ts'
 import { staleRun } from '../../harness/report/stale-run.fixture.ts'

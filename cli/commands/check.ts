@@ -4,7 +4,7 @@
  */
 import { InvalidArgumentError, Option } from 'commander'
 import { CliError, exitCodes } from '../../lib/component/cli-error.ts'
-import { absolute } from '../../cluster/directory/location.ts'
+import { absolute } from '../../cluster/state/directory/location.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import {
   faultFamilies,

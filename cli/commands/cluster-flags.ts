@@ -2,7 +2,7 @@
 import type { Command } from 'commander'
 import { CliError } from '../../lib/component/cli-error.ts'
 import { isWorker } from '../../cluster/definition/cluster-file.ts'
-import { findCluster, type FoundCluster } from '../../cluster/directory/location.ts'
+import { findCluster, type FoundCluster } from '../../cluster/state/directory/location.ts'
 import { type ClusterPlatform, createClusterPlatform } from '../../cluster/host/cluster-platform.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 

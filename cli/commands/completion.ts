@@ -4,7 +4,7 @@
  */
 import type { Command } from 'commander'
 import { exitCodes } from '../../lib/component/cli-error.ts'
-import { allClusters } from '../../cluster/directory/location.ts'
+import { allClusters } from '../../cluster/state/directory/location.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { createNodeFiles } from '../../lib/platform/node/files.ts'
 import { commandOf } from '../command-line.ts'

@@ -2,7 +2,7 @@
 import { exitCodes } from '../../lib/component/cli-error.ts'
 import { clusterPaths } from '../../cluster/definition/cluster-file.ts'
 import { notRunning } from '../../cluster/supervisor/control-client.ts'
-import { dashboardLink, readControlFile } from '../../cluster/directory/control-file.ts'
+import { dashboardLink, readControlFile } from '../../cluster/state/directory/control-file.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { addClusterFlags, type ClusterFlags, openCluster } from './cluster-flags.ts'
 

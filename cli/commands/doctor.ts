@@ -1,6 +1,6 @@
 /** `skedia doctor`: checks this machine and prints a fix for each problem. Exits with 1 if a check fails. */
 import { exitCodes } from '../../lib/component/cli-error.ts'
-import { findStaticBusybox } from '../../lib/platform/programs.ts'
+import { findStaticBusybox } from '../../lib/platform/host/programs.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { canRunContainers, checkMachine, renderFindings } from '../diagnosis/machine-checks.ts'

@@ -4,17 +4,17 @@
  */
 
 import { CliError, describeError, exitCodes } from '../../lib/component/cli-error.ts'
-import { removeUnusedDirectory } from '../../cluster/directory/directory.ts'
+import { removeUnusedDirectory } from '../../cluster/state/directory/directory.ts'
 import {
   allClusters,
   dirForUp,
   type FoundCluster,
   requireAccess,
   stateHome,
-} from '../../cluster/directory/location.ts'
+} from '../../cluster/state/directory/location.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { purge, stopCluster } from '../../cluster/lifecycle/teardown.ts'
-import { nameFlag, withClusterFlag } from '../../cluster/messages/hints.ts'
+import { nameFlag, withClusterFlag } from '../../cluster/host/messages/hints.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import type { Subcommand } from '../subcommand.ts'

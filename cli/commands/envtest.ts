@@ -3,7 +3,7 @@
  * `kube-apiserver` and `etcd` are wrappers around Skedia; `kubectl` is the installed one.
  */
 
-import { quoted } from '../../lib/platform/shell-words.ts'
+import { quoted } from '../../lib/platform/encoding/shell-words.ts'
 import type { KubernetesVersion, Switches } from '../../lib/api/features.ts'
 import { nodesMax } from '../../cluster/definition/cluster-plan.ts'
 import { exitCodes } from '../../lib/component/cli-error.ts'

@@ -1,9 +1,9 @@
 /** `skedia join`: adds this machine to a cluster, then continues as `skedia up`. */
 import { Option } from 'commander'
 import { machineApiPort } from '../../cluster/definition/cluster-plan.ts'
-import { defaultName, dirForUp, requireAccess } from '../../cluster/directory/location.ts'
+import { defaultName, dirForUp, requireAccess } from '../../cluster/state/directory/location.ts'
 import { createClusterPlatform } from '../../cluster/host/cluster-platform.ts'
-import { enroll } from '../../cluster/machine-api/join.ts'
+import { enroll } from '../../cluster/lifecycle/machine-api/join.ts'
 import { parseJoinToken } from '../../cluster/machines/join-token.ts'
 import { defaultBasePort } from '../../cluster/host/ports.ts'
 import type { Address } from '../../lib/platform/network.ts'

@@ -2,7 +2,7 @@
 
 import { CliError, exitCodes } from '../../lib/component/cli-error.ts'
 import { clusterPaths, processNamed } from '../../cluster/definition/cluster-file.ts'
-import type { FoundCluster } from '../../cluster/directory/location.ts'
+import type { FoundCluster } from '../../cluster/state/directory/location.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { lastLines, parseLogLine, renderLogLine } from '../../cluster/supervisor/log-files.ts'
 import { requireControl } from '../../cluster/supervisor/control-client.ts'

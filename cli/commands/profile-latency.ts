@@ -6,10 +6,14 @@ import {
   measureWrites,
   observeWrites,
   type WriteProfile,
-} from '../../cluster/profiling/latency/latency-run.ts'
-import { spanOfWrite, type TraceSpan, traceFileOf } from '../../cluster/profiling/latency/trace-file.ts'
-import { openLoadApi } from '../../cluster/profiling/load-api.ts'
-import { withNodeAccess } from '../../cluster/rootless/node-tunnel.ts'
+} from '../../cluster/observer/profiling/latency/latency-run.ts'
+import {
+  spanOfWrite,
+  type TraceSpan,
+  traceFileOf,
+} from '../../cluster/observer/profiling/latency/trace-file.ts'
+import { openLoadApi } from '../../cluster/observer/profiling/load-api.ts'
+import { withNodeAccess } from '../../cluster/network/rootless/node-tunnel.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { renderMilestones, renderStages } from '../output/latency-text.ts'
 import { isUp, profilingToken, reportStem, type Session, statusOf } from './profile-session.ts'

@@ -1,7 +1,7 @@
 /** What the tools of `skedia profile` share. */
 import { clusterPaths } from '../../cluster/definition/cluster-file.ts'
-import type { FoundCluster } from '../../cluster/directory/location.ts'
-import type { StoreScenario } from '../../cluster/profiling/store-workloads.ts'
+import type { FoundCluster } from '../../cluster/state/directory/location.ts'
+import type { StoreScenario } from '../../cluster/observer/profiling/store-workloads.ts'
 import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
 import { requireControl } from '../../cluster/supervisor/control-client.ts'
 import { formatTime } from '../../lib/platform/clock.ts'

@@ -3,14 +3,14 @@
  */
 
 import { CliError } from '../../lib/component/cli-error.ts'
-import { absolute } from '../../cluster/directory/location.ts'
+import { absolute } from '../../cluster/state/directory/location.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { RunDirectoryError, readRun, stepsText } from '../../harness/report/index.ts'
-import { changeOfVerdict, replayRun } from '../../harness/sim/replay.ts'
+import { changeOfVerdict, replayRun } from '../../harness/sim/run/replay.ts'
 import { createNodeFiles } from '../../lib/platform/node/files.ts'
 import { installFatalHandlers } from '../../lib/platform/node/platform.ts'
 import { codeOf } from '../../lib/platform/assert.ts'
-import { quoted } from '../../lib/platform/shell-words.ts'
+import { quoted } from '../../lib/platform/encoding/shell-words.ts'
 import { checkHistoryFile, modelNames } from '../faults/history-check.ts'
 import { concludeRun } from '../faults/run-outcome.ts'
 import type { Subcommand } from '../subcommand.ts'

@@ -1,5 +1,5 @@
 /** `skedia reset FILE`: returns the running cluster to a backup. */
-import { absolute } from '../../cluster/directory/location.ts'
+import { absolute } from '../../cluster/state/directory/location.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { addWaitingFlags, operate, type OperationFlags } from './operation.ts'
 

@@ -1,7 +1,7 @@
 /** `skedia service install`: writes a systemd unit that starts the cluster at boot. */
 import { CliError, exitCodes } from '../../lib/component/cli-error.ts'
-import { nameFlag } from '../../cluster/messages/hints.ts'
-import { absolute } from '../../cluster/directory/location.ts'
+import { nameFlag } from '../../cluster/host/messages/hints.ts'
+import { absolute } from '../../cluster/state/directory/location.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { systemctlOf, systemdUnit, unitNameOf } from '../../cluster/lifecycle/systemd-unit.ts'
 import { messageOf } from '../../lib/platform/assert.ts'

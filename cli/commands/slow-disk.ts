@@ -1,5 +1,5 @@
 /** `skedia slow-disk`: delays each sync of store members, until `skedia heal`. */
-import { nameFlag } from '../../cluster/messages/hints.ts'
+import { nameFlag } from '../../cluster/host/messages/hints.ts'
 import { isMember } from '../../lib/faults/active/fault-target.ts'
 import { layoutOf } from '../../cluster/definition/machines.ts'
 import { requireControl } from '../../cluster/supervisor/control-client.ts'

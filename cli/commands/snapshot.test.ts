@@ -1,7 +1,7 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { gunzipSync } from 'node:zlib'
 import t from 'tap'
-import { fakeShell } from '../../cluster/testing/fakes.ts'
+import { fakeShell } from '../../cluster/host/testing/fakes.ts'
 import { main } from '../main.ts'
 
 /** A snapshot written by etcd 3.4; see `store/snapshot-file/etcd-file.test.ts`. */

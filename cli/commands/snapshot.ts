@@ -2,13 +2,13 @@
 import { type Command, Option } from 'commander'
 import { CliError, exitCodes, type Fix } from '../../lib/component/cli-error.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
-import { quoted } from '../../lib/platform/shell-words.ts'
+import { quoted } from '../../lib/platform/encoding/shell-words.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import type { DiskFile } from '../../lib/platform/disk.ts'
 import { GrpcError } from '../../lib/platform/grpc.ts'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
-import { complete } from '../../lib/platform/slices.ts'
+import { complete } from '../../lib/platform/async/slices.ts'
 import {
   type ByteSource,
   DataDirectoryError,

@@ -8,15 +8,15 @@ import { connectControl, notRunning } from '../../cluster/supervisor/control-cli
 import { renderStatus } from '../output/status-text.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { addClusterFlags, type ClusterFlags, openCluster } from './cluster-flags.ts'
-import type { FoundCluster } from '../../cluster/directory/location.ts'
+import type { FoundCluster } from '../../cluster/state/directory/location.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
-import { readControlFile } from '../../cluster/directory/control-file.ts'
+import { readControlFile } from '../../cluster/state/directory/control-file.ts'
 import { findChildren, watchdogName } from '../../cluster/host/orphans.ts'
 import { sleep } from '../../lib/platform/clock.ts'
-import { backoffs, deadlinesMs } from '../../lib/platform/liveness.ts'
+import { backoffs, deadlinesMs } from '../../lib/platform/timeouts/liveness.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
-import { stretchMs } from '../../lib/platform/slowdown.ts'
+import { stretchMs } from '../../lib/platform/timeouts/slowdown.ts'
 
 export const status: Subcommand = {
   define: (command, choose) => {

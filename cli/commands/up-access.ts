@@ -2,9 +2,13 @@
  * Gives the user of `skedia up` access to the cluster: a client copy under sudo, and a kubeconfig context.
  */
 import { clusterPaths } from '../../cluster/definition/cluster-file.ts'
-import type { FoundCluster } from '../../cluster/directory/location.ts'
+import type { FoundCluster } from '../../cluster/state/directory/location.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
-import { type ClientCopy, readClientFiles, writeClientCopy } from '../../cluster/kubeconfig/client-copy.ts'
+import {
+  type ClientCopy,
+  readClientFiles,
+  writeClientCopy,
+} from '../../cluster/state/kubeconfig/client-copy.ts'
 import { sudoUserOf, untrustedAncestorOf } from '../../cluster/host/sudo-user.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import type { Files } from '../../lib/platform/files.ts'
@@ -26,7 +30,9 @@ export async function grantAccess(options: AccessOptions, found: FoundCluster): 
   const { mergedInto } = clusterPaths(dir)
   // A context that was requested once is updated at every start, because the port may have changed.
   if (flags.mergeKubeconfig || files.exists(mergedInto)) {
-    const { mergeContext, userKubeconfigPath } = await import('../../cluster/kubeconfig/user-kubeconfig.ts')
+    const { mergeContext, userKubeconfigPath } = await import(
+      '../../cluster/state/kubeconfig/user-kubeconfig.ts'
+    )
     const path = flags.mergeKubeconfig
       ? userKubeconfigPath({ ...shell, env: { ...shell.env, HOME: home } }, files)
       : files.readText(mergedInto)

@@ -5,9 +5,9 @@
 
 import { CliError, type ErrorCode, exitCodes, type Fix } from '../../lib/component/cli-error.ts'
 import { clusterPaths } from '../../cluster/definition/cluster-file.ts'
-import { lockDirectory, nameAt, prepareDirectory } from '../../cluster/directory/directory.ts'
+import { lockDirectory, nameAt, prepareDirectory } from '../../cluster/state/directory/directory.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
-import { quoted } from '../../lib/platform/shell-words.ts'
+import { quoted } from '../../lib/platform/encoding/shell-words.ts'
 import { type Step } from '../../cluster/lifecycle/bring-up.ts'
 import { version } from '../../cluster/version.ts'
 import { sleep } from '../../lib/platform/clock.ts'

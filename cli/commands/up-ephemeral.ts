@@ -2,7 +2,7 @@
 import { Option } from 'commander'
 import { CliError } from '../../lib/component/cli-error.ts'
 import { readClusterFile } from '../../cluster/definition/cluster-file.ts'
-import { lockDirectory } from '../../cluster/directory/directory.ts'
+import { lockDirectory } from '../../cluster/state/directory/directory.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { purge } from '../../cluster/lifecycle/teardown.ts'

@@ -6,7 +6,7 @@
  * `up`. A second Ctrl-C kills the processes immediately.
  */
 import { type Command, InvalidArgumentError, Option } from 'commander'
-import type { Backup } from '../../cluster/backup/backup-file.ts'
+import type { Backup } from '../../cluster/state/backup/backup-file.ts'
 import { parseIpAddress } from '../../lib/api/meta/ip-address.ts'
 import { CliError, exitCodes } from '../../lib/component/cli-error.ts'
 import { clusterPaths, type EtcdEngine } from '../../cluster/definition/cluster-file.ts'
@@ -17,7 +17,7 @@ import {
   dirForUp,
   requireAccess,
   requireMountedDisk,
-} from '../../cluster/directory/location.ts'
+} from '../../cluster/state/directory/location.ts'
 import { addNodeSettingsFlags, type NodeSettings } from '../../kubelet/startup/node-settings.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import type { StoreServers } from '../../apiserver/startup/store-connection.ts'
@@ -25,7 +25,7 @@ import { bringUp, type BringUpOptions, type RunningCluster } from '../../cluster
 import { awaitSupervisorExit, keepWatchdog } from '../../cluster/supervisor/watchdog.ts'
 import { requireMachineLayout } from '../../cluster/options/shape.ts'
 import type { UpOptions } from '../../cluster/options/up-options.ts'
-import { startBalancerThread } from '../../cluster/load-balancer/balancer-thread.ts'
+import { startBalancerThread } from '../../cluster/network/load-balancer/balancer-thread.ts'
 import { createClusterPlatform } from '../../cluster/host/cluster-platform.ts'
 import { version } from '../../cluster/version.ts'
 import { type Address, formatAddress } from '../../lib/platform/network.ts'
@@ -202,7 +202,7 @@ function collectSans(text: string, before: readonly string[] = []): readonly str
 
 async function backupOf(shell: Shell, { restore }: UpFlags): Promise<Backup | undefined> {
   if (restore === undefined) return undefined
-  const { readBackup } = await import('../../cluster/backup/backup-file.ts')
+  const { readBackup } = await import('../../cluster/state/backup/backup-file.ts')
   return readBackup(createNodePlatform({ component: 'cli', logLevel: 'silent' }), absolute(shell, restore))
 }
 

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { decodeText } from '../../lib/platform/text-encoding.ts'
+import { decodeText } from '../../lib/platform/encoding/text-encoding.ts'
 import { up } from '../commands/up.ts'
 import { parseConfigFile } from './config-file.ts'
 

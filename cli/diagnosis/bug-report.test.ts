@@ -1,6 +1,6 @@
 import t from 'tap'
 import { planCluster } from '../../cluster/definition/cluster-plan.ts'
-import { FakeFiles, FakeProcesses, fakeShell } from '../../cluster/testing/fakes.ts'
+import { FakeFiles, FakeProcesses, fakeShell } from '../../cluster/host/testing/fakes.ts'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { collectReport } from './bug-report.ts'
 

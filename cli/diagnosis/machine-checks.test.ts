@@ -1,5 +1,5 @@
 import t from 'tap'
-import { FakeFiles, fakeShell } from '../../cluster/testing/fakes.ts'
+import { FakeFiles, fakeShell } from '../../cluster/host/testing/fakes.ts'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { checkMachine, renderFindings } from './machine-checks.ts'
 

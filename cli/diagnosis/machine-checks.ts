@@ -1,12 +1,12 @@
 /** The prerequisite checks of `skedia doctor`. They leave nothing behind and use no network. */
-import { stateHome } from '../../cluster/directory/location.ts'
+import { stateHome } from '../../cluster/state/directory/location.ts'
 import { findMissingFeatures, findObstacles } from '../../cluster/host/prerequisites.ts'
 import { tryTool } from '../../cluster/host/network-tools.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { sudoCommand, sudoUserOf } from '../../cluster/host/sudo-user.ts'
 import { version } from '../../cluster/version.ts'
 import { spaceAt } from '../../lib/platform/node/free-space.ts'
-import { raiseOpenFilesCommand } from '../../lib/platform/open-files.ts'
+import { raiseOpenFilesCommand } from '../../lib/platform/connections/open-files.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import { renderTable } from '../output/table.ts'
 

@@ -7,7 +7,7 @@ import { createNodeFiles } from '../../lib/platform/node/files.ts'
 import { warningsOf } from '../../lib/platform/testing/warnings.ts'
 import { layerNamed } from '../../harness/sim/layers/catalog.ts'
 import { readRun } from '../../harness/report/index.ts'
-import { changeOfVerdict, replayRun } from '../../harness/sim/replay.ts'
+import { changeOfVerdict, replayRun } from '../../harness/sim/run/replay.ts'
 import {
   faults,
   keep,

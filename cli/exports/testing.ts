@@ -29,8 +29,8 @@ import { countingSimulation, withTerminalProgress } from '../../harness/report/t
 import { schedules, shrinkable, targetedSchedules } from '../../lib/faults/arbitraries.ts'
 import type { Fault, FaultKind, Schedule } from '../../lib/faults/fault.ts'
 import { parseScenario, runScenario, scenarioOf } from '../../harness/sim/index.ts'
-import { storeKinds, storeTriggers } from '../../harness/sim/profiles.ts'
-import { memberNames } from '../../harness/sim/scenario.ts'
+import { storeKinds, storeTriggers } from '../../harness/sim/scenarios/profiles.ts'
+import { memberNames } from '../../harness/sim/scenarios/scenario.ts'
 import { isSimulated } from '../../harness/sim/faults/sim-target.ts'
 
 export { type StoreClient, StoreError } from '../../store/client/store-client.ts'

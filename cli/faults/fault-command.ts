@@ -5,7 +5,7 @@ import { type ClusterFile, isWorker } from '../../cluster/definition/cluster-fil
 import { nodeNameOf } from '../../cluster/definition/node-identity.ts'
 import { rethrowRefusal, targetsOf } from '../../cluster/supervisor/roles.ts'
 import { addTargets, givenTargets, type TargetFlags } from './target-arguments.ts'
-import type { WorkMeasurement } from '../../cluster/faults/measured-work.ts'
+import type { WorkMeasurement } from '../../cluster/observer/faults/measured-work.ts'
 import { isPowerLoss, targetOf } from '../../lib/faults/active/active-fault.ts'
 import {
   isMember,
@@ -16,7 +16,7 @@ import {
 } from '../../lib/faults/active/fault-target.ts'
 import { wholeLayoutOf } from '../../cluster/definition/machines.ts'
 import { type ProgressKind, progressKinds } from '../../lib/faults/progress/progress-record.ts'
-import { nameFlag } from '../../cluster/messages/hints.ts'
+import { nameFlag } from '../../cluster/host/messages/hints.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
 import { type ControlClient, requireControl } from '../../cluster/supervisor/control-client.ts'
@@ -225,7 +225,7 @@ async function measure(
   fault: { run: FaultRun; reach: Reach; before: ClusterStatus; inject: () => Promise<FaultResult> },
 ): Promise<FaultResult> {
   const { run, reach, before } = fault
-  const { measureFault } = await import('../../cluster/faults/measured-fault.ts')
+  const { measureFault } = await import('../../cluster/observer/faults/measured-fault.ts')
   const { from = [] } = run.flags
   const words = [
     isPowerLoss(run.action) ? `kill --${run.action}` : run.action,
@@ -245,7 +245,7 @@ async function measure(
   const { kinds, nodes } = workOf(before, reach)
   // A worker has no credentials for a measurement.
   if (isWorker(found.cluster) || kinds.length + nodes.length === 0) return inject()
-  const { measureMove, measureWork } = await import('../../cluster/faults/measured-work.ts')
+  const { measureMove, measureWork } = await import('../../cluster/observer/faults/measured-work.ts')
   const interrupt = new AbortController()
   const interrupted = new CliError({
     code: 'E_OPERATION',

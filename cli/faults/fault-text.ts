@@ -1,7 +1,7 @@
 /** The timeline that `kill`, `pause` and `cut` print. Pure. */
-import type { FaultReport } from '../../cluster/faults/measured-fault.ts'
+import type { FaultReport } from '../../cluster/observer/faults/measured-fault.ts'
 import { isMember, processKindOf } from '../../lib/faults/active/fault-target.ts'
-import type { Forecast, Resumed } from '../../cluster/faults/measured-work.ts'
+import type { Forecast, Resumed } from '../../cluster/observer/faults/measured-work.ts'
 import { progressKinds, progressNames } from '../../lib/faults/progress/progress-record.ts'
 import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
 import type { Acted } from '../../cluster/supervisor/supervisor.ts'

@@ -1,5 +1,5 @@
 /** `skedia replay FILE --model NAME`: checks a history that another program has saved. */
-import { absolute } from '../../cluster/directory/location.ts'
+import { absolute } from '../../cluster/state/directory/location.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { CliError } from '../../lib/component/cli-error.ts'
 import {
@@ -14,7 +14,7 @@ import { messageOf } from '../../lib/platform/assert.ts'
 import { formatTime } from '../../lib/platform/clock.ts'
 import { FilesError } from '../../lib/platform/files.ts'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
-import { quoted } from '../../lib/platform/shell-words.ts'
+import { quoted } from '../../lib/platform/encoding/shell-words.ts'
 import { fileUrl } from '../output/file-url.ts'
 import { concludeRun } from './run-outcome.ts'
 

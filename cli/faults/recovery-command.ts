@@ -4,7 +4,7 @@
 
 import { CliError, exitCodes } from '../../lib/component/cli-error.ts'
 import { type ClusterFile, clusterPaths } from '../../cluster/definition/cluster-file.ts'
-import { nameFlag } from '../../cluster/messages/hints.ts'
+import { nameFlag } from '../../cluster/host/messages/hints.ts'
 import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { KernelFaults } from '../../cluster/network/kernel-faults.ts'

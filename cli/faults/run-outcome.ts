@@ -1,7 +1,7 @@
 /** Reports the result of `skedia check` and `skedia replay`. */
 
 import { exitCodes } from '../../lib/component/cli-error.ts'
-import { quoted } from '../../lib/platform/shell-words.ts'
+import { quoted } from '../../lib/platform/encoding/shell-words.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { countOutcomes, type Run, verdictText } from '../../harness/report/index.ts'
 import { FilesError } from '../../lib/platform/files.ts'

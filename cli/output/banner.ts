@@ -7,10 +7,10 @@ import {
   type RuntimeChoice,
 } from '../../cluster/definition/cluster-file.ts'
 import { endpointOf } from '../../cluster/definition/configuration.ts'
-import { quoted } from '../../lib/platform/shell-words.ts'
-import { clusterFlag } from '../../cluster/messages/hints.ts'
+import { quoted } from '../../lib/platform/encoding/shell-words.ts'
+import { clusterFlag } from '../../cluster/host/messages/hints.ts'
 import type { Problem } from '../../lib/component/problem.ts'
-import { membersOf } from '../../cluster/store/store-members.ts'
+import { membersOf } from '../../cluster/state/store/store-members.ts'
 import type { RunningCluster } from '../../cluster/lifecycle/bring-up.ts'
 import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
 import { renderProblems } from './status-text.ts'

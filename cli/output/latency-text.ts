@@ -1,6 +1,6 @@
 /** The tables of `skedia profile --tool latency`. */
-import type { DeploymentProfile, WriteProfile } from '../../cluster/profiling/latency/latency-run.ts'
-import { stages, syncTimes } from '../../cluster/profiling/latency/write-stages.ts'
+import type { DeploymentProfile, WriteProfile } from '../../cluster/observer/profiling/latency/latency-run.ts'
+import { stages, syncTimes } from '../../cluster/observer/profiling/latency/write-stages.ts'
 
 const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0)
 

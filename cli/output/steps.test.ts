@@ -1,6 +1,6 @@
 import t from 'tap'
 import { planCluster } from '../../cluster/definition/cluster-plan.ts'
-import { fakeShell } from '../../cluster/testing/fakes.ts'
+import { fakeShell } from '../../cluster/host/testing/fakes.ts'
 import { readyEvent, renderBanner } from './banner.ts'
 import { outputForm, renderStep } from './steps.ts'
 import { formatAge, renderTable } from './table.ts'

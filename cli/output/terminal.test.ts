@@ -1,5 +1,5 @@
 import t from 'tap'
-import { fakeShell } from '../../cluster/testing/fakes.ts'
+import { fakeShell } from '../../cluster/host/testing/fakes.ts'
 import { main } from '../main.ts'
 import { paint } from './steps.ts'
 import { escapeOutput } from './terminal.ts'

@@ -4,7 +4,7 @@
  */
 import type { Clock, Timer } from '../../lib/platform/clock.ts'
 import type { ByteSource } from '../../lib/platform/network.ts'
-import { PullSource } from '../../lib/platform/pull-source.ts'
+import { PullSource } from '../../lib/platform/async/pull-source.ts'
 import type { Details, ObjectRow, StreamEvent } from './protocol.ts'
 import { emptyRecording, eventsOf, record } from './recording.ts'
 

@@ -14,7 +14,7 @@ import type { Event, Lease } from '../../lib/api/types.ts'
 import type { ApiClient, ApiObject, Informer, Informers } from '../../lib/client/index.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { parseTime } from '../../lib/platform/clock.ts'
-import { readAllText } from '../../lib/platform/read-all.ts'
+import { readAllText } from '../../lib/platform/async/read-all.ts'
 import {
   daemonSetHealth,
   deploymentHealth,

@@ -7,7 +7,7 @@ import type { ProcessKind } from '../../lib/faults/active/fault-target.ts'
 import { defined, messageOf } from '../../lib/platform/assert.ts'
 import type { Files } from '../../lib/platform/files.ts'
 import { CliError } from '../../lib/component/cli-error.ts'
-import { quoted } from '../../lib/platform/shell-words.ts'
+import { quoted } from '../../lib/platform/encoding/shell-words.ts'
 import type { NodeSettings, Pairs } from '../../kubelet/startup/node-settings.ts'
 import type { RotationGoal } from './rotation-goal.ts'
 

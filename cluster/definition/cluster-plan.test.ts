@@ -1,5 +1,5 @@
 import t from 'tap'
-import { planCertificates } from '../pki/certificate-plan.ts'
+import { planCertificates } from '../state/pki/certificate-plan.ts'
 import { clusterPaths } from './cluster-file.ts'
 import { hostPorts, type PlanOptions, planCluster, portBlockSize } from './cluster-plan.ts'
 import { commandLineOf } from '../supervisor/process-arguments.ts'

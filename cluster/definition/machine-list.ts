@@ -3,7 +3,7 @@
  * in `cluster.json`, so it can start before the others.
  */
 import type { Crypto } from '../../lib/platform/crypto.ts'
-import { toHex } from '../../lib/platform/hex.ts'
+import { toHex } from '../../lib/platform/encoding/hex.ts'
 import type { StoreClient } from '../../store/client/index.ts'
 import { CliError } from '../../lib/component/cli-error.ts'
 import {

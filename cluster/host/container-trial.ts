@@ -3,9 +3,9 @@
  * exists says little: a capability, a kernel module or a writable /proc/sys may still be missing.
  */
 import { CliError } from '../../lib/component/cli-error.ts'
-import { findCniPlugin, hasProgram } from '../../lib/platform/programs.ts'
-import { quoted } from '../../lib/platform/shell-words.ts'
-import { isInUserNamespace } from '../../lib/platform/user-namespace.ts'
+import { findCniPlugin, hasProgram } from '../../lib/platform/host/programs.ts'
+import { quoted } from '../../lib/platform/encoding/shell-words.ts'
+import { isInUserNamespace } from '../../lib/platform/host/user-namespace.ts'
 import { type Command, runTool, tryTool } from './network-tools.ts'
 import type { Shell } from './shell.ts'
 import { type NamespacePlatform, runInUserNamespace } from './user-namespace.ts'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { FakeClock, FakeFiles, FakeProcesses } from '../testing/fakes.ts'
+import { FakeClock, FakeFiles, FakeProcesses } from './testing/fakes.ts'
 import { killOrphans, recordChildren } from './orphans.ts'
 
 const path = '/c/run/processes.json'

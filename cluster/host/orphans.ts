@@ -7,7 +7,7 @@ import type { Clock } from '../../lib/platform/clock.ts'
 import { sleep } from '../../lib/platform/clock.ts'
 import type { Files } from '../../lib/platform/files.ts'
 import type { Processes } from '../../lib/platform/processes.ts'
-import { stretchMs } from '../../lib/platform/slowdown.ts'
+import { stretchMs } from '../../lib/platform/timeouts/slowdown.ts'
 import { CliError } from '../../lib/component/cli-error.ts'
 
 /** An entry of `run/processes.json`. */

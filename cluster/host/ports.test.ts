@@ -3,7 +3,7 @@ import { type ByteConnection, type Network, NetworkError } from '../../lib/platf
 import { portBlockSize } from '../definition/cluster-plan.ts'
 import { CliError } from '../../lib/component/cli-error.ts'
 import { chooseBasePort, defaultBasePort } from './ports.ts'
-import { FakeProcesses } from '../testing/fakes.ts'
+import { FakeProcesses } from './testing/fakes.ts'
 
 /** A fake loopback on which some ports are in use. */
 function platformWith(taken: readonly number[]) {

@@ -4,10 +4,10 @@ import { ProcessError, type Processes } from '../../lib/platform/processes.ts'
 import type { ClusterFile, RuntimeChoice } from '../definition/cluster-file.ts'
 import { planCluster } from '../definition/cluster-plan.ts'
 import { limitationsOf } from '../lifecycle/limitations.ts'
-import { isStaticExecutable } from '../../lib/platform/programs.ts'
+import { isStaticExecutable } from '../../lib/platform/host/programs.ts'
 import { chooseRuntime } from './prerequisites.ts'
 import type { NamespacePlatform } from './user-namespace.ts'
-import { FakeFiles, fakeShell } from '../testing/fakes.ts'
+import { FakeFiles, fakeShell } from './testing/fakes.ts'
 
 const real = createNodePlatform({ component: 'test', logLevel: 'silent' })
 const user = fakeShell({ uid: 1000, env: { USER: 'ada' } })

@@ -1,6 +1,6 @@
 /** Decides whether pods are real containers, as root or rootless, or simulated. */
 import type { Files } from '../../lib/platform/files.ts'
-import { openFilesLimit, raiseOpenFilesCommand } from '../../lib/platform/open-files.ts'
+import { openFilesLimit, raiseOpenFilesCommand } from '../../lib/platform/connections/open-files.ts'
 import {
   findStaticBusybox,
   hasHttpd,
@@ -8,7 +8,7 @@ import {
   missingPrograms,
   type Program,
   programs,
-} from '../../lib/platform/programs.ts'
+} from '../../lib/platform/host/programs.ts'
 import { CliError } from '../../lib/component/cli-error.ts'
 import { type ClusterFile, clusterPaths, type RuntimeChoice } from '../definition/cluster-file.ts'
 import { type NetworkPlatform, tryTool } from './network-tools.ts'

@@ -1,7 +1,7 @@
 /** A deadline for a process to become ready that also suits a machine which is short of CPU. */
 import type { Clock } from '../../lib/platform/clock.ts'
 import { isBusy, type Processes } from '../../lib/platform/processes.ts'
-import { stretchMs } from '../../lib/platform/slowdown.ts'
+import { stretchMs } from '../../lib/platform/timeouts/slowdown.ts'
 
 interface DeadlinePlatform {
   readonly clock: Pick<Clock, 'monotonicMs' | 'slowdown'>

@@ -5,7 +5,7 @@ import type { Files } from '../../lib/platform/files.ts'
 import type { UserIds } from '../../lib/platform/node/user-files.ts'
 import { CliError } from '../../lib/component/cli-error.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
-import { quoted } from '../../lib/platform/shell-words.ts'
+import { quoted } from '../../lib/platform/encoding/shell-words.ts'
 import type { Shell } from './shell.ts'
 
 const preservedVariables = /^((https?|no)_proxy|XDG_STATE_HOME|NODE_EXTRA_CA_CERTS)$/i

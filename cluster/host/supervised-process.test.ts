@@ -1,5 +1,5 @@
 import t from 'tap'
-import { FakeClock, FakeProcesses, settle } from '../testing/fakes.ts'
+import { FakeClock, FakeProcesses, settle } from './testing/fakes.ts'
 import { backoffFirstMs, backoffMaxMs, healthyRunMs, SupervisedProcess } from './supervised-process.ts'
 
 function supervised() {

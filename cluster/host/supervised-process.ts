@@ -13,9 +13,9 @@
 import type { StatusChange } from '../../lib/trace/events.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import type { Clock, Timer } from '../../lib/platform/clock.ts'
-import { backoffMs } from '../../lib/platform/liveness.ts'
+import { backoffMs } from '../../lib/platform/timeouts/liveness.ts'
 import type { ChildProcess, Processes, ProcessExit } from '../../lib/platform/processes.ts'
-import { stretched } from '../../lib/platform/slowdown.ts'
+import { stretched } from '../../lib/platform/timeouts/slowdown.ts'
 
 export type Phase = 'stopped' | 'running' | 'waiting' | 'down'
 

@@ -3,7 +3,7 @@ import { writeLayout } from '../../kubelet/images/image-build.ts'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { planCluster } from '../definition/cluster-plan.ts'
 import { importImage } from './image-import.ts'
-import { fakeShell } from '../testing/fakes.ts'
+import { fakeShell } from '../host/testing/fakes.ts'
 import { skipFile } from '../../lib/platform/testing/skip.ts'
 
 if (process.platform !== 'linux') skipFile(t, 'needs Linux')

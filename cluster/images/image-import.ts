@@ -5,7 +5,7 @@ import { CliError, describeError } from '../../lib/component/cli-error.ts'
 import { fullDiskFixes } from '../../lib/component/disk-fixes.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
 import { isOutOfSpace, loadClusterImages, ociArchitecture } from './image-directory.ts'
-import type { FoundCluster } from '../directory/location.ts'
+import type { FoundCluster } from '../state/directory/location.ts'
 import type { Shell } from '../host/shell.ts'
 
 const saveTimeoutMs = 30 * 60_000

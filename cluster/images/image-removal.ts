@@ -6,7 +6,7 @@ import { clusterPaths } from '../definition/cluster-file.ts'
 import type { Shell } from '../host/shell.ts'
 import { CliError } from '../../lib/component/cli-error.ts'
 import { ociArchitecture, sampleMarkerOf } from './image-directory.ts'
-import type { FoundCluster } from '../directory/location.ts'
+import type { FoundCluster } from '../state/directory/location.ts'
 
 type Site = { readonly platform: Platform; readonly shell: Shell; readonly found: FoundCluster }
 

@@ -1,5 +1,5 @@
 /** Implements `Cluster` on top of any backend: waiting, resolving fault targets, and idempotent closing. */
-import { readObjects } from '../backup/rewind.ts'
+import { readObjects } from '../state/backup/rewind.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { warnOfUnknownOptions } from '../../lib/platform/node/warnings.ts'
 import type { Backend } from './backend.ts'

@@ -5,7 +5,7 @@
  * stall does not trigger an election.
  */
 import { sleep } from '../../lib/platform/clock.ts'
-import { toHex } from '../../lib/platform/hex.ts'
+import { toHex } from '../../lib/platform/encoding/hex.ts'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { SimWorld } from '../../lib/platform/sim/index.ts'
 import type { Backend } from './backend.ts'

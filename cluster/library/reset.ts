@@ -1,5 +1,5 @@
 /** Returns a running cluster to a snapshot. */
-import { rewind } from '../backup/rewind.ts'
+import { rewind } from '../state/backup/rewind.ts'
 import { isOfKind } from '../../lib/faults/active/fault-target.ts'
 import type { Backend } from './backend.ts'
 import type { Snapshot } from './snapshot.ts'

@@ -15,7 +15,7 @@ import { missesOf } from '../../lib/faults/misses.ts'
 import { Nemesis } from '../../lib/faults/nemesis.ts'
 import { type Target, UnsupportedFault } from '../../lib/faults/target.ts'
 import { warn, warnOfUnknownOptions } from '../../lib/platform/node/warnings.ts'
-import { withAnySignal } from '../../lib/platform/signals.ts'
+import { withAnySignal } from '../../lib/platform/async/signals.ts'
 import type { Backend } from './backend.ts'
 import type { Settings } from './settings.ts'
 

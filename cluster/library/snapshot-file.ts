@@ -1,17 +1,17 @@
 /** Stores a snapshot in the format of `skedia backup`. It has no keys, so each cluster creates its own. */
 import { dirname } from 'node:path'
 import { type KubernetesVersion, latestVersion, type Switches } from '../../lib/api/features.ts'
-import { readBackup, writeBackup } from '../backup/backup-file.ts'
-import { restoredOf } from '../backup/rewind-plan.ts'
+import { readBackup, writeBackup } from '../state/backup/backup-file.ts'
+import { restoredOf } from '../state/backup/rewind-plan.ts'
 import type { ClusterFile } from '../definition/cluster-file.ts'
 import { planCluster } from '../definition/cluster-plan.ts'
 import { defaultBasePort } from '../host/ports.ts'
 import { describeError } from '../../lib/component/cli-error.ts'
-import { createPrivateFile } from '../store/member-data.ts'
+import { createPrivateFile } from '../state/store/member-data.ts'
 import { formatTime } from '../../lib/platform/clock.ts'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { version } from '../../lib/platform/version.ts'
-import { complete } from '../../lib/platform/slices.ts'
+import { complete } from '../../lib/platform/async/slices.ts'
 import { type KeyValues, readSnapshotKeys, snapshotOfKeys } from '../../store/snapshot-file/snapshot-keys.ts'
 
 /** The options that the objects depend on. */

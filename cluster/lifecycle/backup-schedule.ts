@@ -1,10 +1,10 @@
 /** Scheduled backups. The schedule follows the time in the newest file's name, so it survives restarts. */
 import { messageOf } from '../../lib/platform/assert.ts'
-import { Backoff } from '../../lib/platform/liveness.ts'
+import { Backoff } from '../../lib/platform/timeouts/liveness.ts'
 import { pollingClock } from '../../lib/platform/clock.ts'
 import { ManagedCluster } from '../operations/managed-cluster.ts'
 import type { Problem } from '../../lib/component/problem.ts'
-import { fileTimestamp } from '../store/member-data.ts'
+import { fileTimestamp } from '../state/store/member-data.ts'
 
 const checkMs = 10_000
 const pauseMaxMs = 10 * 60_000

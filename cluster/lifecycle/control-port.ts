@@ -6,7 +6,12 @@ import { clusterPaths, isWorker } from '../definition/cluster-file.ts'
 import type { ConsistencyCheckClass } from '../observer/consistency-check.ts'
 import { ManagedCluster } from '../operations/managed-cluster.ts'
 import type { Shell } from '../host/shell.ts'
-import { type ControlFile, dashboardLink, newToken, writeControlFile } from '../directory/control-file.ts'
+import {
+  type ControlFile,
+  dashboardLink,
+  newToken,
+  writeControlFile,
+} from '../state/directory/control-file.ts'
 import { listenControl } from './control-server.ts'
 
 export interface ControlPortOptions {

@@ -1,6 +1,6 @@
 /** Whether the file systems of a cluster's directories can take writes. Each may be a disk of its own. */
 import type { Space } from '../../lib/platform/node/free-space.ts'
-import { quoted } from '../../lib/platform/shell-words.ts'
+import { quoted } from '../../lib/platform/encoding/shell-words.ts'
 import type { Problem } from '../../lib/component/problem.ts'
 
 /** The store refuses writes below this reserve. */

@@ -2,9 +2,9 @@
 import { defined } from '../../lib/platform/assert.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import type { ChildProcess } from '../../lib/platform/processes.ts'
-import { untilAborted } from '../../lib/platform/signals.ts'
+import { untilAborted } from '../../lib/platform/async/signals.ts'
 import { clusterPaths, readClusterFile } from '../definition/cluster-file.ts'
-import type { FoundCluster } from '../directory/location.ts'
+import type { FoundCluster } from '../state/directory/location.ts'
 
 export interface EphemeralOptions {
   /** The command line that runs `skedia`. */

@@ -1,8 +1,8 @@
 /** Lists the features that the API accepts but this machine cannot enforce, for `up` and `status`. */
 import type { Platform } from '../../lib/platform/platform.ts'
-import type { FoundCluster } from '../directory/location.ts'
+import type { FoundCluster } from '../state/directory/location.ts'
 import { bridgeSysctlDirectory } from '../network/host-rules.ts'
-import { findVirtualHost } from '../rootless/virtual-host.ts'
+import { findVirtualHost } from '../network/rootless/virtual-host.ts'
 
 export function limitationsOf(
   platform: Pick<Platform, 'files' | 'processes'>,

@@ -1,6 +1,6 @@
 /** Decides which cluster `skedia up` starts, from its flags, the directory and perhaps a backup. */
 import { FilesError } from '../../lib/platform/files.ts'
-import type { Backup } from '../backup/backup-file.ts'
+import type { Backup } from '../state/backup/backup-file.ts'
 import {
   type ClusterFile,
   type ClusterSettings,
@@ -12,18 +12,18 @@ import {
 } from '../definition/cluster-file.ts'
 import { ephemeralPortNotes } from '../host/ports.ts'
 import { resolveCluster, type UpOptions } from '../options/up-options.ts'
-import { allClusters, type FoundCluster, rememberCluster } from '../directory/location.ts'
+import { allClusters, type FoundCluster, rememberCluster } from '../state/directory/location.ts'
 import type { ClusterPlatform } from '../host/cluster-platform.ts'
 import { chooseRuntime, findMissingFeatures, requireOpenFiles } from '../host/prerequisites.ts'
 import type { Shell } from '../host/shell.ts'
 import { defineAddress } from '../machines/address-change.ts'
 import { removedError } from '../definition/machine-list.ts'
 import { CliError } from '../../lib/component/cli-error.ts'
-import { quoted } from '../../lib/platform/shell-words.ts'
-import { clusterFlag, withClusterFlag } from '../messages/hints.ts'
+import { quoted } from '../../lib/platform/encoding/shell-words.ts'
+import { clusterFlag, withClusterFlag } from '../host/messages/hints.ts'
 import { removeNodes, tryRemoveNodes } from '../network/node-cleanup.ts'
-import { Journal } from '../directory/journal.ts'
-import { hasMemberData } from '../store/member-data.ts'
+import { Journal } from '../state/directory/journal.ts'
+import { hasMemberData } from '../state/store/member-data.ts'
 import { killOrphans } from '../host/orphans.ts'
 import { pendingNodeCommands } from '../definition/node-identity.ts'
 

@@ -2,11 +2,11 @@
  * Starts the supervisor's own services, and stops the cluster in the right order.
  */
 import type { Component } from '../../lib/platform/platform.ts'
-import type { BalancerService } from '../load-balancer/balancer-service.ts'
+import type { BalancerService } from '../network/load-balancer/balancer-service.ts'
 import type { ProcessKind } from '../definition/cluster-file.ts'
 import { endPodsAndRules, givePodsGrace } from '../network/node-cleanup.ts'
 import { ManagedCluster, writePidFile } from '../operations/managed-cluster.ts'
-import { withNodeAccess } from '../rootless/node-tunnel.ts'
+import { withNodeAccess } from '../network/rootless/node-tunnel.ts'
 import { openApiEndpoint } from '../supervisor/api-endpoint.ts'
 import { type ControlPort, type ControlPortOptions, openControlPort } from './control-port.ts'
 import { openMetricsRelay } from '../supervisor/metrics-relay.ts'
@@ -50,7 +50,7 @@ export async function openServices(
     opened.push(await openMetricsRelay(withNodeAccess(platform, managed), supervisor))
     const machines =
       machine &&
-      (await (await import('../machine-api/machine-server.ts')).startMachineServices(managed, machine))
+      (await (await import('./machine-api/machine-server.ts')).startMachineServices(managed, machine))
     if (machines) opened.push(machines)
     writePidFile(managed)
     control = await openControlPort(options, managed)

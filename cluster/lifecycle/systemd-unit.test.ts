@@ -1,6 +1,6 @@
 import t from 'tap'
 import { planCluster } from '../definition/cluster-plan.ts'
-import { fakeShell } from '../testing/fakes.ts'
+import { fakeShell } from '../host/testing/fakes.ts'
 import { systemdUnit } from './systemd-unit.ts'
 
 t.test('systemd itself reads and executes nothing in a home directory, which SELinux forbids', async (t) => {

@@ -4,7 +4,7 @@
  */
 import { type ClusterFile, clusterPaths } from '../definition/cluster-file.ts'
 import { contextNameOf } from '../definition/configuration.ts'
-import type { FoundCluster } from '../directory/location.ts'
+import type { FoundCluster } from '../state/directory/location.ts'
 import type { Shell } from '../host/shell.ts'
 
 /** The variables that change how a cluster runs, or who gets access to it. */

@@ -1,17 +1,17 @@
 /** Stops and deletes a cluster from outside its supervisor. */
 import { sleep } from '../../lib/platform/clock.ts'
 import { type Files, FilesError } from '../../lib/platform/files.ts'
-import { removalCommand } from '../../lib/platform/mounts.ts'
+import { removalCommand } from '../../lib/platform/host/mounts.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import { CliError } from '../../lib/component/cli-error.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
-import { type FoundCluster, forgetCluster, originOf } from '../directory/location.ts'
+import { type FoundCluster, forgetCluster, originOf } from '../state/directory/location.ts'
 import { endGracePeriods, endPods, leftoverError, stopPods, tryRemoveNodes } from '../network/node-cleanup.ts'
 import { runInUserNamespace } from '../host/user-namespace.ts'
 import type { Shell } from '../host/shell.ts'
-import { findClientCopy } from '../kubeconfig/client-copy.ts'
+import { findClientCopy } from '../state/kubeconfig/client-copy.ts'
 import { connectControl } from '../supervisor/control-client.ts'
-import { readControlFile } from '../directory/control-file.ts'
+import { readControlFile } from '../state/directory/control-file.ts'
 import { killOrphans } from '../host/orphans.ts'
 
 /**
@@ -102,7 +102,7 @@ async function removeContainerFiles(platform: Platform, shell: Shell, path: stri
 async function removeMergedContext(shell: Shell, files: Files, found: FoundCluster): Promise<void> {
   const { mergedInto } = clusterPaths(found.dir)
   if (!files.exists(mergedInto)) return
-  const { removeContext } = await import('../kubeconfig/user-kubeconfig.ts')
+  const { removeContext } = await import('../state/kubeconfig/user-kubeconfig.ts')
   const problem = removeContext(files, found, files.readText(mergedInto))
   if (problem !== undefined) shell.stderr.write(` ! ${problem}\n`)
 }

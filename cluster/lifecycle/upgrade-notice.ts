@@ -8,8 +8,8 @@ import type { TlsIdentity } from '../../lib/platform/network.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import type { ClusterFile } from '../definition/cluster-file.ts'
 import { endpointOf } from '../definition/configuration.ts'
-import { fetchText } from '../../lib/platform/http-text.ts'
-import { deadlinesMs } from '../../lib/platform/liveness.ts'
+import { fetchText } from '../../lib/platform/connections/http-text.ts'
+import { deadlinesMs } from '../../lib/platform/timeouts/liveness.ts'
 
 /** The release that stored these kinds without effect. */
 const ignoringRelease = '0.1.0'

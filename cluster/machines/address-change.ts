@@ -1,8 +1,8 @@
 /** Writes a definition in which this machine may have another address. */
 import type { Platform } from '../../lib/platform/platform.ts'
 import { type ClusterFile, writeClusterFile } from '../definition/cluster-file.ts'
-import type { FoundCluster } from '../directory/location.ts'
-import { Journal } from '../directory/journal.ts'
+import type { FoundCluster } from '../state/directory/location.ts'
+import { Journal } from '../state/directory/journal.ts'
 
 /**
  * A control-plane machine tells the store in an operation, which is recorded first so that no crash loses it.

@@ -8,7 +8,7 @@
  */
 import { formatTime } from '../../lib/platform/clock.ts'
 import type { Crypto } from '../../lib/platform/crypto.ts'
-import { toHex } from '../../lib/platform/hex.ts'
+import { toHex } from '../../lib/platform/encoding/hex.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import { CliError } from '../../lib/component/cli-error.ts'
 import {
@@ -20,7 +20,7 @@ import {
   type TokenRecord,
 } from '../definition/cluster-file.ts'
 import { machineApiPort } from '../definition/cluster-plan.ts'
-import type { FoundCluster } from '../directory/location.ts'
+import type { FoundCluster } from '../state/directory/location.ts'
 import { digestOf } from '../definition/machine-list.ts'
 
 type TokenPlatform = Pick<Platform, 'crypto' | 'files' | 'clock'>

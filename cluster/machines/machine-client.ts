@@ -1,15 +1,15 @@
 /**
  * The client of a control-plane machine's API (`machine-server.ts`), and this machine's credential for it.
  */
-import { toHex } from '../../lib/platform/hex.ts'
+import { toHex } from '../../lib/platform/encoding/hex.ts'
 import { formatAddress, type TlsIdentity } from '../../lib/platform/network.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
-import { CertificateStore, type PkiFiles } from '../pki/certificate-store.ts'
+import { CertificateStore, type PkiFiles } from '../state/pki/certificate-store.ts'
 import { CliError, describeError } from '../../lib/component/cli-error.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
 import { machineApiPort } from '../definition/cluster-plan.ts'
-import { fetchText } from '../../lib/platform/http-text.ts'
-import type { FoundCluster } from '../directory/location.ts'
+import { fetchText } from '../../lib/platform/connections/http-text.ts'
+import type { FoundCluster } from '../state/directory/location.ts'
 import type { ClusterPlatform } from '../host/cluster-platform.ts'
 import { errorFrom } from '../supervisor/control-client.ts'
 import { controlPlaneOf } from '../definition/machine-list.ts'

@@ -8,7 +8,7 @@ import {
   type MachineRecord,
   type ProcessKind,
 } from '../definition/cluster-file.ts'
-import type { EtcdEndpointView } from '../store/etcd-engine.ts'
+import type { EtcdEndpointView } from '../state/store/etcd-engine.ts'
 import type { Problem } from '../../lib/component/problem.ts'
 import type { Observation } from '../supervisor/observation.ts'
 import type { RemoteState } from '../supervisor/remote-machines.ts'

@@ -10,8 +10,8 @@ import {
   type TokenRecord,
   toClusterFile,
 } from '../definition/cluster-file.ts'
-import type { FoundCluster } from '../directory/location.ts'
-import { openStoreOf } from '../store/open-store.ts'
+import type { FoundCluster } from '../state/directory/location.ts'
+import { openStoreOf } from '../state/store/open-store.ts'
 import { CliError } from '../../lib/component/cli-error.ts'
 import { createJoinToken, joinCommand, recordOf, withTokens } from './join-token.ts'
 import { removedError, updateRegistry } from '../definition/machine-list.ts'

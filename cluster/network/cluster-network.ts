@@ -3,7 +3,7 @@ import { messageOf } from '../../lib/platform/assert.ts'
 import { pollingClock, sleep } from '../../lib/platform/clock.ts'
 import type { Listener } from '../../lib/platform/network.ts'
 import type { Component } from '../../lib/platform/platform.ts'
-import { TaskGroup } from '../../lib/platform/tasks.ts'
+import { TaskGroup } from '../../lib/platform/async/tasks.ts'
 import { CliError } from '../../lib/component/cli-error.ts'
 import {
   type ClusterFile,
@@ -11,7 +11,7 @@ import {
   clusterPaths,
   readClusterFile,
 } from '../definition/cluster-file.ts'
-import { insideVirtualHost } from '../rootless/virtual-host.ts'
+import { insideVirtualHost } from './rootless/virtual-host.ts'
 import { ensureOverlay } from './overlay.ts'
 import { keptUplinkTable, type NetworkOptions, startRootlessNetwork } from './rootless-network.ts'
 import {

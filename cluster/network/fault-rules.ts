@@ -7,7 +7,7 @@
  * living one. A process of the node would also get EPERM. So the packet is only marked, and it is dropped as
  * it leaves its interface, after the node has done all that it would do for a packet that is lost in a cable.
  */
-import type { StoredPod } from '../../kubelet/stored-pods.ts'
+import type { StoredPod } from '../../kubelet/state/stored-pods.ts'
 import type { WantedNetwork } from '../../lib/faults/active/wanted-state.ts'
 import { type ClusterFile, type ClusterNetwork, portOf, processesOfKind } from '../definition/cluster-file.ts'
 import { sourcePortsOf } from '../definition/cluster-plan.ts'

@@ -13,13 +13,18 @@ import {
 } from '../../lib/faults/active/active-fault.ts'
 import type { FaultTarget } from '../../lib/faults/active/fault-target.ts'
 import { type WantedNetwork, type WantedState, wantedState } from '../../lib/faults/active/wanted-state.ts'
-import { readStoredPods, recordPowerLoss, signalPods, type StoredPod } from '../../kubelet/stored-pods.ts'
-import { mountInfoPath, unmountUnder } from '../../lib/platform/mounts.ts'
+import {
+  readStoredPods,
+  recordPowerLoss,
+  signalPods,
+  type StoredPod,
+} from '../../kubelet/state/stored-pods.ts'
+import { mountInfoPath, unmountUnder } from '../../lib/platform/host/mounts.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
-import type { FoundCluster } from '../directory/location.ts'
+import type { FoundCluster } from '../state/directory/location.ts'
 import { runTool } from '../host/network-tools.ts'
-import { findVirtualHost, insideVirtualHost } from '../rootless/virtual-host.ts'
+import { findVirtualHost, insideVirtualHost } from './rootless/virtual-host.ts'
 import { PacketFaults } from './packet-faults.ts'
 import { VolumeFaults } from './volume-faults.ts'
 

@@ -10,7 +10,7 @@
  */
 import type { ClusterFile, ClusterNetwork, NodeNetworkSpec } from '../definition/cluster-file.ts'
 import { apiserverAliasesOf, portBlockSize } from '../definition/cluster-plan.ts'
-import { balancerTableOf } from '../load-balancer/balancer-table.ts'
+import { balancerTableOf } from './load-balancer/balancer-table.ts'
 import { aliasChains } from './apiserver-aliases.ts'
 
 const nodePrefixLength = 16

@@ -3,7 +3,7 @@ import { FilesError } from '../../lib/platform/files.ts'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { ProcessError, type Processes } from '../../lib/platform/processes.ts'
 import { planCluster } from '../definition/cluster-plan.ts'
-import { FakeFiles } from '../testing/fakes.ts'
+import { FakeFiles } from '../host/testing/fakes.ts'
 import { removeNodes, tryRemoveNodes } from './node-cleanup.ts'
 
 const platform = createNodePlatform({ component: 'test', logLevel: 'silent' })

@@ -3,17 +3,17 @@
  * cgroups under `/skedia/<id>`, mounts under its directory, namespaces `sk-<id>-…`, runc state by recorded
  * container id, and links in /var/log by their target. Each function is idempotent.
  */
-import { readStoredPods, signalPods } from '../../kubelet/stored-pods.ts'
+import { readStoredPods, signalPods } from '../../kubelet/state/stored-pods.ts'
 import { unmountVolumeDisks } from '../../kubelet/volumes/volume-disks.ts'
 import { codeOf, messageOf } from '../../lib/platform/assert.ts'
-import { canonicalPath } from '../../lib/platform/canonical-path.ts'
+import { canonicalPath } from '../../lib/platform/host/canonical-path.ts'
 import { sleep } from '../../lib/platform/clock.ts'
-import { unmountUnder } from '../../lib/platform/mounts.ts'
+import { unmountUnder } from '../../lib/platform/host/mounts.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import type { ClusterFile } from '../definition/cluster-file.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
 import { CliError, type Fix } from '../../lib/component/cli-error.ts'
-import { findVirtualHost, insideVirtualHost, removeVirtualHost } from '../rootless/virtual-host.ts'
+import { findVirtualHost, insideVirtualHost, removeVirtualHost } from './rootless/virtual-host.ts'
 import { hasLink, removeHostRules } from './host-rules.ts'
 import { KernelFaults } from './kernel-faults.ts'
 import { hostTablesOf, removalLines } from './network-plan.ts'

@@ -4,11 +4,11 @@
  */
 import type { Address, Listener } from '../../lib/platform/network.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
-import { isLoopback } from '../../lib/platform/resolver-file.ts'
-import type { TaskGroup } from '../../lib/platform/tasks.ts'
+import { isLoopback } from '../../lib/platform/host/resolver-file.ts'
+import type { TaskGroup } from '../../lib/platform/async/tasks.ts'
 import type { ClusterNetwork } from '../definition/cluster-file.ts'
 import type { Shell } from '../host/shell.ts'
-import { splice } from '../load-balancer/splice.ts'
+import { splice } from './load-balancer/splice.ts'
 
 const proxyVariables = ['HTTPS_PROXY', 'https_proxy', 'HTTP_PROXY', 'http_proxy'] as const
 

@@ -15,7 +15,7 @@ import { type Command, runIpBatch, runTool } from '../host/network-tools.ts'
 import { ensureNodeNetwork } from './node-network.ts'
 import type { Shell } from '../host/shell.ts'
 import { SupervisedProcess } from '../host/supervised-process.ts'
-import { ensureVirtualHost, insideVirtualHost } from '../rootless/virtual-host.ts'
+import { ensureVirtualHost, insideVirtualHost } from './rootless/virtual-host.ts'
 import { type KeptTable, ownNamespace } from './table-keeper.ts'
 
 const uplinkTable = 'uplink'

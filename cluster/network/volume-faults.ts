@@ -4,10 +4,10 @@ import { unsyncedDataDropped } from '../../lib/faults/misses.ts'
 import { FaultRefused } from '../../lib/faults/refusal.ts'
 import { readStoredVolumes, type StoredVolume } from '../../kubelet/volumes/volume-disks.ts'
 import { defined } from '../../lib/platform/assert.ts'
-import type { LoopDisk, LoopDiskHost } from '../../lib/platform/loop-disk.ts'
+import type { LoopDisk, LoopDiskHost } from '../../lib/platform/host/loop-disk.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
 import { layoutOf } from '../definition/machines.ts'
-import type { FoundCluster } from '../directory/location.ts'
+import type { FoundCluster } from '../state/directory/location.ts'
 
 /** Each method can throw ProcessError and FilesError. */
 export class VolumeFaults {

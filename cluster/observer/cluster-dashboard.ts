@@ -12,11 +12,11 @@ import {
   processNamed,
   type ProcessSpec,
 } from '../definition/cluster-file.ts'
-import { openEtcdEngine } from '../store/etcd-engine.ts'
-import { openStoreOf } from '../store/open-store.ts'
-import type { FoundCluster } from '../directory/location.ts'
-import { renewingIdentity } from '../pki/identities.ts'
-import { membersOf } from '../store/store-members.ts'
+import { openEtcdEngine } from '../state/store/etcd-engine.ts'
+import { openStoreOf } from '../state/store/open-store.ts'
+import type { FoundCluster } from '../state/directory/location.ts'
+import { renewingIdentity } from '../state/pki/identities.ts'
+import { membersOf } from '../state/store/store-members.ts'
 import { lastLines, renderLogLine } from '../supervisor/log-files.ts'
 import type { Supervisor } from '../supervisor/supervisor.ts'
 import { version } from '../version.ts'

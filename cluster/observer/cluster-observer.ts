@@ -12,7 +12,7 @@ import {
 } from '../dashboard/index.ts'
 import { sleep, withDeadline } from '../../lib/platform/clock.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
-import { TaskGroup } from '../../lib/platform/tasks.ts'
+import { TaskGroup } from '../../lib/platform/async/tasks.ts'
 import { describeFailover } from '../../lib/trace/failovers.ts'
 import { writeEveryMs } from '../../lib/faults/progress/write-probe.ts'
 import type { Supervisor } from '../supervisor/supervisor.ts'

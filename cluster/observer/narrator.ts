@@ -5,7 +5,7 @@
 import { messageOf } from '../../lib/platform/assert.ts'
 import { sleep } from '../../lib/platform/clock.ts'
 import type { Component, Platform } from '../../lib/platform/platform.ts'
-import { TaskGroup } from '../../lib/platform/tasks.ts'
+import { TaskGroup } from '../../lib/platform/async/tasks.ts'
 import { describeFailover, type Failover } from '../../lib/trace/failovers.ts'
 import type { Tone } from '../../lib/trace/wording.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'

@@ -7,7 +7,7 @@ import { WriteProbe } from '../../lib/faults/progress/write-probe.ts'
 import type { Clock } from '../../lib/platform/clock.ts'
 import type { StoreClient } from '../../store/client/index.ts'
 import { compareWithStored, type WriteRecord } from '../../lib/faults/progress/write-record.ts'
-import { putSequence, storedWritesOf } from '../store/sequence-writes.ts'
+import { putSequence, storedWritesOf } from '../state/store/sequence-writes.ts'
 import { encodeKey, numberMax, ScratchKeys, unlessUnavailable } from './scratch-keys.ts'
 
 const writeTimeoutMs = 10_000

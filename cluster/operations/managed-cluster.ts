@@ -1,9 +1,9 @@
 /** A running cluster, as operations and background tasks inside its supervisor see it. */
 import { messageOf } from '../../lib/platform/assert.ts'
 import { type Clock, pollingClock, sleep } from '../../lib/platform/clock.ts'
-import { withAnySignal } from '../../lib/platform/signals.ts'
-import { TaskGroup } from '../../lib/platform/tasks.ts'
-import { CertificateStore } from '../pki/certificate-store.ts'
+import { withAnySignal } from '../../lib/platform/async/signals.ts'
+import { TaskGroup } from '../../lib/platform/async/tasks.ts'
+import { CertificateStore } from '../state/pki/certificate-store.ts'
 import { CliError, describeError } from '../../lib/component/cli-error.ts'
 import {
   type ClusterFile,
@@ -20,7 +20,7 @@ import { busyPorts, holderOf, portInUse } from '../host/ports.ts'
 import type { Problem } from '../../lib/component/problem.ts'
 import type { Shell } from '../host/shell.ts'
 import { Supervisor } from '../supervisor/supervisor.ts'
-import { Journal, lockOperations } from '../directory/journal.ts'
+import { Journal, lockOperations } from '../state/directory/journal.ts'
 
 /** Background work also waits for certificates to age; see `pollingClock`. */
 const agingCheckMs = 3_600_000

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { AssertionFailed } from '../../lib/platform/assert.ts'
 import { SimWorld } from '../../lib/platform/sim/index.ts'
-import { newEntry } from '../directory/journal.ts'
+import { newEntry } from '../state/directory/journal.ts'
 import { runOperation } from './runner.ts'
 
 /** Runs an operation of one step, which throws each of `errors` in turn. */

@@ -1,6 +1,6 @@
 /** What a plan returns: a step to perform, or something to wait for. */
 import type { Fix } from '../../lib/component/cli-error.ts'
-import type { Progress } from '../directory/journal.ts'
+import type { Progress } from '../state/directory/journal.ts'
 
 export interface Step {
   readonly kind: string

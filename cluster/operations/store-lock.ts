@@ -7,13 +7,13 @@
  * so the store validates every membership change itself.
  */
 import { sleep } from '../../lib/platform/clock.ts'
-import { sometimes } from '../../lib/platform/coverage.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
-import { TaskGroup } from '../../lib/platform/tasks.ts'
+import { TaskGroup } from '../../lib/platform/async/tasks.ts'
 import { type StoreClient, StoreError } from '../../store/client/index.ts'
 import { isWorker } from '../definition/cluster-file.ts'
-import type { FoundCluster } from '../directory/location.ts'
-import { openStoreOf } from '../store/open-store.ts'
+import type { FoundCluster } from '../state/directory/location.ts'
+import { openStoreOf } from '../state/store/open-store.ts'
 import { storeKeyOf } from '../definition/machine-list.ts'
 import { longStepTimeoutMs, type Wait, waitFor } from './step.ts'
 

@@ -7,7 +7,7 @@ import {
   type Switches,
 } from '../../lib/api/features.ts'
 import type { Files } from '../../lib/platform/files.ts'
-import { absolute } from '../directory/location.ts'
+import { absolute } from '../state/directory/location.ts'
 import type { Shell } from '../host/shell.ts'
 import { CliError } from '../../lib/component/cli-error.ts'
 import { defaultServiceCidr } from '../definition/address-ranges.ts'

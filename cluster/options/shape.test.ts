@@ -2,7 +2,7 @@ import t from 'tap'
 import type { ClusterFile } from '../definition/cluster-file.ts'
 import { planCluster, replan } from '../definition/cluster-plan.ts'
 import { machinesOf } from '../definition/machines.ts'
-import { planCertificates } from '../pki/certificate-plan.ts'
+import { planCertificates } from '../state/pki/certificate-plan.ts'
 import { resolveShape, type ShapeOptions } from './shape.ts'
 
 function up(requested: ShapeOptions, previous?: ClusterFile, networkIndex?: number): ClusterFile {

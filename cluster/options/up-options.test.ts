@@ -1,7 +1,7 @@
 import t from 'tap'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import type { ClusterFile } from '../definition/cluster-file.ts'
-import { fakeShell } from '../testing/fakes.ts'
+import { fakeShell } from '../host/testing/fakes.ts'
 import { resolveCluster, type UpOptions } from './up-options.ts'
 
 const platform = createNodePlatform({ component: 'test', logLevel: 'error' })

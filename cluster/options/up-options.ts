@@ -2,8 +2,8 @@
 
 import { messageOf } from '../../lib/platform/assert.ts'
 import { formatTime, sleep } from '../../lib/platform/clock.ts'
-import { toHex } from '../../lib/platform/hex.ts'
-import { loopDiskObstacle } from '../../lib/platform/loop-disk.ts'
+import { toHex } from '../../lib/platform/encoding/hex.ts'
+import { loopDiskObstacle } from '../../lib/platform/host/loop-disk.ts'
 import { NetworkError } from '../../lib/platform/network.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import { CliError } from '../../lib/component/cli-error.ts'
@@ -15,7 +15,7 @@ import {
   type RuntimeChoice,
 } from '../definition/cluster-file.ts'
 import { hostPorts, planCluster, type PlanOptions } from '../definition/cluster-plan.ts'
-import { absolute, allClusters, type FoundCluster } from '../directory/location.ts'
+import { absolute, allClusters, type FoundCluster } from '../state/directory/location.ts'
 import { resolveMachine } from '../machines/machine-options.ts'
 import { chooseNetworkIndex } from '../network/node-network.ts'
 import { busyPorts, chooseBasePort, holderOf, type NamedPort, type PortHolder } from '../host/ports.ts'

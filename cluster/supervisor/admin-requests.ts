@@ -1,10 +1,10 @@
 /** Requests to the cluster's API with the administrator's certificate. */
-import { fetchText } from '../../lib/platform/http-text.ts'
+import { fetchText } from '../../lib/platform/connections/http-text.ts'
 import type { HttpClient } from '../../lib/platform/network.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import { endpointOf } from '../definition/configuration.ts'
-import type { FoundCluster } from '../directory/location.ts'
-import { clusterIdentity } from '../pki/identities.ts'
+import type { FoundCluster } from '../state/directory/location.ts'
+import { clusterIdentity } from '../state/pki/identities.ts'
 
 /** The body of a PATCH is a JSON merge patch. */
 export type AdminRequest = (method: string, path: string, body?: object) => ReturnType<typeof fetchText>

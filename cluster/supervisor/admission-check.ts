@@ -8,17 +8,17 @@ import {
   type AdmissionFailure,
   admissionFailureHeader,
 } from '../../lib/api/admissionregistration/admission-failure.ts'
-import { stretched } from '../../lib/platform/slowdown.ts'
+import { stretched } from '../../lib/platform/timeouts/slowdown.ts'
 import { DeadlineExceeded } from '../../lib/platform/clock.ts'
-import { fetchText } from '../../lib/platform/http-text.ts'
-import { deadlinesMs } from '../../lib/platform/liveness.ts'
+import { fetchText } from '../../lib/platform/connections/http-text.ts'
+import { deadlinesMs } from '../../lib/platform/timeouts/liveness.ts'
 import { NetworkError } from '../../lib/platform/network.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import { isWorker } from '../definition/cluster-file.ts'
 import { endpointOf } from '../definition/configuration.ts'
-import type { FoundCluster } from '../directory/location.ts'
+import type { FoundCluster } from '../state/directory/location.ts'
 import type { Problem } from '../../lib/component/problem.ts'
-import { clusterIdentity } from '../pki/identities.ts'
+import { clusterIdentity } from '../state/pki/identities.ts'
 import type { ClusterStatus } from './cluster-status.ts'
 
 type Request = (method: string, path: string, body?: object) => ReturnType<typeof fetchText>

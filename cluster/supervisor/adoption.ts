@@ -1,9 +1,9 @@
 /** The side of a component whose detached supervisor has died; see `watchdog.ts`. */
-import { silencesMs } from '../../lib/platform/liveness.ts'
+import { silencesMs } from '../../lib/platform/timeouts/liveness.ts'
 import { adoptProcess } from '../../lib/platform/node/process-table.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
-import { readControlFile } from '../directory/control-file.ts'
+import { readControlFile } from '../state/directory/control-file.ts'
 import { findChildren, watchdogName } from '../host/orphans.ts'
 
 /** Resolves when no supervisor of the cluster in `dir` knows this process, and no watchdog is about to. */

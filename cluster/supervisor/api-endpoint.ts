@@ -7,8 +7,8 @@ import { isWorker, portOf, processesOfKind } from '../definition/cluster-file.ts
 import { portBlockSize } from '../definition/cluster-plan.ts'
 import { controlPlaneOf } from '../definition/machine-list.ts'
 import { holderOf, portInUse } from '../host/ports.ts'
-import type { BalancerService, Routing } from '../load-balancer/balancer-service.ts'
-import { identityFilesOf, supervisorIdentityName } from '../pki/identities.ts'
+import type { BalancerService, Routing } from '../network/load-balancer/balancer-service.ts'
+import { identityFilesOf, supervisorIdentityName } from '../state/pki/identities.ts'
 import type { Supervisor } from './supervisor.ts'
 
 interface EndpointOwner {

@@ -4,7 +4,7 @@ import type { Impairment } from '../../lib/faults/impairments/impairment.ts'
 import type { MemberStatus } from '../../store/client/index.ts'
 import type { SilentPeers } from '../../store/startup/peer-probes.ts'
 import { planCluster } from '../definition/cluster-plan.ts'
-import type { EtcdEndpointView } from '../store/etcd-engine.ts'
+import type { EtcdEndpointView } from '../state/store/etcd-engine.ts'
 import { clusterStatus } from './cluster-status.ts'
 import type { Observation } from './observation.ts'
 

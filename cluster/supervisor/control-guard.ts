@@ -5,7 +5,7 @@
  */
 import { pageFiles } from '../dashboard/page-files.ts'
 import type { Crypto } from '../../lib/platform/crypto.ts'
-import { toHex } from '../../lib/platform/hex.ts'
+import { toHex } from '../../lib/platform/encoding/hex.ts'
 import type { HttpRequest } from '../../lib/platform/network.ts'
 
 /** Undefined if the request is allowed. */

@@ -3,7 +3,7 @@ import { type Action, actions } from '../../lib/faults/actions.ts'
 import type { GroupNames } from '../../lib/faults/active/partition.ts'
 import { flawOf, type UntimedFault } from '../../lib/faults/fault.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
-import { readText } from '../../lib/platform/http-text.ts'
+import { readText } from '../../lib/platform/connections/http-text.ts'
 import type { HttpRequest, HttpResponse } from '../../lib/platform/network.ts'
 import { CliError } from '../../lib/component/cli-error.ts'
 

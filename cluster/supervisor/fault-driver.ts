@@ -16,11 +16,11 @@ import {
   type ProcessSpec,
 } from '../definition/cluster-file.ts'
 import { layoutOf } from '../definition/machines.ts'
-import { actOn, healthUrl } from '../health/health-client.ts'
+import { actOn, healthUrl } from '../host/health/health-client.ts'
 import type { SupervisedProcess } from '../host/supervised-process.ts'
 import { KernelFaults } from '../network/kernel-faults.ts'
-import { withApi } from '../store/admin-clients.ts'
-import { membersOf } from '../store/store-members.ts'
+import { withApi } from '../state/store/admin-clients.ts'
+import { membersOf } from '../state/store/store-members.ts'
 import { serversOf } from './process-arguments.ts'
 import { holdPorts, holdSockets } from './silent-ports.ts'
 

@@ -2,7 +2,7 @@ import t from 'tap'
 import { closeSync, openSync, readdirSync, readFileSync, statSync, writeFileSync, writeSync } from 'node:fs'
 import { createNodeDisk } from '../../lib/platform/node/disk.ts'
 import { createNodeFiles } from '../../lib/platform/node/files.ts'
-import { FakeFiles } from '../testing/fakes.ts'
+import { FakeFiles } from '../host/testing/fakes.ts'
 import { lastFailure, lastLines, logBytesMax, renderLogLine, rotateLogs } from './log-files.ts'
 
 const line = (fields: Record<string, unknown>) =>

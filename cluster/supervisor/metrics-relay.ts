@@ -7,7 +7,7 @@
  */
 import { messageOf } from '../../lib/platform/assert.ts'
 import type { Crypto } from '../../lib/platform/crypto.ts'
-import { toHex } from '../../lib/platform/hex.ts'
+import { toHex } from '../../lib/platform/encoding/hex.ts'
 import {
   type HttpClient,
   type HttpRequest,
@@ -17,8 +17,8 @@ import {
 import type { Component, Platform } from '../../lib/platform/platform.ts'
 import type { ClusterFile, ProcessSpec } from '../definition/cluster-file.ts'
 import { metricsRelayPortOf, portBlockSize } from '../definition/cluster-plan.ts'
-import { healthTimeoutMs, healthUrl } from '../health/health-client.ts'
-import { fetchText } from '../../lib/platform/http-text.ts'
+import { healthTimeoutMs, healthUrl } from '../host/health/health-client.ts'
+import { fetchText } from '../../lib/platform/connections/http-text.ts'
 import { holderOf, portInUse } from '../host/ports.ts'
 
 export interface RelaySource {

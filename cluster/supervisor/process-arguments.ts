@@ -15,7 +15,7 @@ import {
   type ProcessSpec,
 } from '../definition/cluster-file.ts'
 import { apiserverAliasesOf, sourcePortsOf } from '../definition/cluster-plan.ts'
-import { etcdFlags } from '../store/etcd-engine.ts'
+import { etcdFlags } from '../state/store/etcd-engine.ts'
 import { mirrorNodeOf } from './host-processes.ts'
 import { subnetOf, podCidrOf } from '../definition/address-ranges.ts'
 import { argumentsOf, listeningFlagOf } from '../definition/extra-args.ts'
@@ -24,8 +24,8 @@ import { componentV8Flags } from '../definition/memory-settings.ts'
 import { hostAddressOf } from '../network/network-plan.ts'
 import { cgroupOf } from '../network/node-cleanup.ts'
 import { nodeSettingsFlags } from '../../kubelet/startup/node-settings.ts'
-import { nodeTunnelOf } from '../rootless/node-tunnel.ts'
-import { memberAddressOf, membershipFlags, membersOf } from '../store/store-members.ts'
+import { nodeTunnelOf } from '../network/rootless/node-tunnel.ts'
+import { memberAddressOf, membershipFlags, membersOf } from '../state/store/store-members.ts'
 import type { CommandLine } from '../host/supervised-process.ts'
 
 export interface ArgumentsInput {

@@ -1,7 +1,7 @@
 /** A supervisor's view of the other machines. `machine-api/machine-agent.ts` implements it. */
 import type { MachineRecord, MachineRole, Registry } from '../definition/cluster-file.ts'
 import type { RotationProgress } from '../definition/rotation-goal.ts'
-import type { EtcdEndpointView } from '../store/etcd-engine.ts'
+import type { EtcdEndpointView } from '../state/store/etcd-engine.ts'
 import type { Problem } from '../../lib/component/problem.ts'
 import type { Observation } from './observation.ts'
 

@@ -2,10 +2,10 @@
  * A real machine that loses power is silent. The host's kernel would instead close the connections of its
  * processes, and refuse new ones.
  */
-import { deferred } from '../../lib/platform/deferred.ts'
+import { deferred } from '../../lib/platform/async/deferred.ts'
 import { withDeadline } from '../../lib/platform/clock.ts'
-import { deadlinesMs } from '../../lib/platform/liveness.ts'
-import { untilAborted } from '../../lib/platform/signals.ts'
+import { deadlinesMs } from '../../lib/platform/timeouts/liveness.ts'
+import { untilAborted } from '../../lib/platform/async/signals.ts'
 import type { ByteConnection } from '../../lib/platform/network.ts'
 import type { Component, Platform } from '../../lib/platform/platform.ts'
 import type { ProcessSpec } from '../definition/cluster-file.ts'

@@ -7,7 +7,7 @@ import type { Platform } from '../../lib/platform/platform.ts'
 import { seededRandom } from '../../lib/platform/random.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
 import { planCluster } from '../definition/cluster-plan.ts'
-import { FakeClock, FakeFiles, FakeProcesses } from '../testing/fakes.ts'
+import { FakeClock, FakeFiles, FakeProcesses } from '../host/testing/fakes.ts'
 import { Supervisor } from './supervisor.ts'
 
 const cluster = planCluster({

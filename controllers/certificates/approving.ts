@@ -6,7 +6,7 @@
 import { subjectAccessReviews } from '../../lib/api/authorization/subject-access-review.ts'
 import { parseCertificateRequest } from '../../lib/api/certificates/certificate-request.ts'
 import { certificateSigningRequests } from '../../lib/api/certificates/certificate-signing-request.ts'
-import { DerError } from '../../lib/platform/der.ts'
+import { DerError } from '../../lib/platform/encoding/der.ts'
 import type { CertificateSigningRequest } from '../../lib/api/persisted.ts'
 import { keyOf } from '../../lib/client/index.ts'
 import type { Controller, ControllerContext } from '../framework/controller.ts'

@@ -6,7 +6,7 @@
 import { parseCertificateRequest } from '../../lib/api/certificates/certificate-request.ts'
 import { certificateSigningRequests } from '../../lib/api/certificates/certificate-signing-request.ts'
 import { isConditionTrue } from '../../lib/api/meta/conditions.ts'
-import { DerError } from '../../lib/platform/der.ts'
+import { DerError } from '../../lib/platform/encoding/der.ts'
 import type { CertificateSigningRequest } from '../../lib/api/persisted.ts'
 import { keyOf } from '../../lib/client/index.ts'
 import type { CertificateSigner, CertificateOptions } from '../../lib/platform/crypto.ts'

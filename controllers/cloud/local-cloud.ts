@@ -10,7 +10,7 @@
  * Without a bridge (simulated pods, or rootless), addresses are allocated but the host cannot reach them.
  *
  * Only a standalone controller-manager makes these routes. `skedia up` sets `hasFront`, because a route knows
- * nothing of connections; see `cluster/load-balancer/balancer-addresses.ts`.
+ * nothing of connections; see `cluster/network/load-balancer/balancer-addresses.ts`.
  */
 import {
   formatIpAddress,

@@ -12,7 +12,7 @@ import type { CronJob, Job, Named, Unsaved } from '../../lib/api/persisted.ts'
 import type { CronJobStatus } from '../../lib/api/types.ts'
 import { keyOf, referenceTo, splitKey } from '../../lib/client/index.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
-import { sometimes } from '../../lib/platform/coverage.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import { addOwnerIndexes, controllerIndex } from '../framework/adoption.ts'
 import {
   afterCreate,

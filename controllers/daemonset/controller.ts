@@ -1,5 +1,5 @@
 /** The DaemonSet controller; `plan.ts` has the logic. Source: Kubernetes pkg/controller/daemon. */
-import { backoffMs } from '../../lib/platform/liveness.ts'
+import { backoffMs } from '../../lib/platform/timeouts/liveness.ts'
 import { controllerRevisions } from '../../lib/api/apps/controller-revision.ts'
 import { daemonSets } from '../../lib/api/apps/daemon-set.ts'
 import { nodes as nodeResource } from '../../lib/api/core/node.ts'

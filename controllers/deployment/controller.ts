@@ -14,7 +14,7 @@ import { isAlreadyExists, isNamespaceTerminating } from '../../lib/api/meta/stat
 import type { Deployment, Named, Pod } from '../../lib/api/persisted.ts'
 import type { DeploymentStatus, ReplicaSet } from '../../lib/api/types.ts'
 import { keyOf, listAll, splitKey } from '../../lib/client/index.ts'
-import { sometimes } from '../../lib/platform/coverage.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import { messageOf, unreachable } from '../../lib/platform/assert.ts'
 import {
   addOwnerIndexes,

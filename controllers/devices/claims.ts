@@ -14,7 +14,7 @@ import { resourceClaimTemplates } from '../../lib/api/resource/resource-claim-te
 import { resourceClaims } from '../../lib/api/resource/resource-claim.ts'
 import type { PodResourceClaim } from '../../lib/api/types.ts'
 import { keyOf, objectKey, splitKey } from '../../lib/client/index.ts'
-import { sometimes } from '../../lib/platform/coverage.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import {
   afterCacheMiss,

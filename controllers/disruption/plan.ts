@@ -10,7 +10,7 @@ import { controllerOf } from '../../lib/api/meta/owner.ts'
 import { formatTime, parseTime } from '../../lib/api/meta/time.ts'
 import type { Pod, PodDisruptionBudget } from '../../lib/api/persisted.ts'
 import type { Condition, PodDisruptionBudgetStatus } from '../../lib/api/types.ts'
-import { sometimes } from '../../lib/platform/coverage.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 
 /** If a pod has not been deleted this long after its eviction, the eviction is assumed to have failed. */
 export const disruptedTimeoutMs = 120_000

@@ -11,7 +11,7 @@ import { deepEqual } from '../../lib/api/meta/json.ts'
 import { serviceNameLabel } from '../../lib/api/meta/labels.ts'
 import type { Endpoints, EndpointSlice, Pod, Service } from '../../lib/api/persisted.ts'
 import { keyOf, objectKey, splitKey, type WorkQueue } from '../../lib/client/index.ts'
-import { sometimes } from '../../lib/platform/coverage.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import {
   afterCacheMiss,

@@ -12,7 +12,7 @@ import { matchesLabels, type Selector } from '../../lib/api/meta/selector.ts'
 import { failedValidation, isNotFound } from '../../lib/api/meta/status.ts'
 import type { Persisted } from '../../lib/api/persisted.ts'
 import type { ApiClient, ApiObject, Informer } from '../../lib/client/index.ts'
-import { sometimes } from '../../lib/platform/coverage.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import { ignoreNotFound } from './errors.ts'
 
 /** Index of objects by the uid of their controller. */

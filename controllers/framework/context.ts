@@ -18,9 +18,9 @@ import {
 } from '../../lib/client/index.ts'
 import { assert, AssertionFailed, messageOf } from '../../lib/platform/assert.ts'
 import { formatTime, pollingClock, sleep } from '../../lib/platform/clock.ts'
-import { StallRecord } from '../../lib/platform/liveness.ts'
+import { StallRecord } from '../../lib/platform/timeouts/liveness.ts'
 import { NetworkError } from '../../lib/platform/network.ts'
-import type { TaskGroup } from '../../lib/platform/tasks.ts'
+import type { TaskGroup } from '../../lib/platform/async/tasks.ts'
 import { accountOf } from '../accounts.ts'
 import type {
   Controller,

@@ -14,7 +14,7 @@
  * UIDTrackingControllerExpectations).
  */
 import type { Clock } from '../../lib/platform/clock.ts'
-import { sometimes } from '../../lib/platform/coverage.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 
 /** Upstream's ExpectationsTimeout. */
 export const expectationsTimeoutMs = 300_000

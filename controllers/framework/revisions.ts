@@ -22,7 +22,7 @@ import type {
 } from '../../lib/api/persisted.ts'
 import type { PodTemplateSpec } from '../../lib/api/types.ts'
 import { type ApiClient, type ApiObject, objectKey, type WorkQueue } from '../../lib/client/index.ts'
-import { sometimes } from '../../lib/platform/coverage.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import { adoptAndRelease, candidatesFor, compareTexts } from './adoption.ts'
 import type { ControllerContext } from './controller.ts'
 import { ignoreNotFound } from './errors.ts'

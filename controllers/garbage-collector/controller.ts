@@ -22,7 +22,7 @@ import type { Persisted } from '../../lib/api/persisted.ts'
 import type { OwnerReference } from '../../lib/api/types.ts'
 import { type ApiObject, coalesceReads, keyOf, objectKey, type WorkQueue } from '../../lib/client/index.ts'
 import { assert, unreachable } from '../../lib/platform/assert.ts'
-import { sometimes } from '../../lib/platform/coverage.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import {
   afterCacheMiss,
   type Controller,

@@ -11,7 +11,7 @@
  */
 import type { OwnerReference } from '../../lib/api/types.ts'
 import type { ApiObject } from '../../lib/client/index.ts'
-import { sometimes } from '../../lib/platform/coverage.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import { foregroundFinalizer, type GraphNode, orphanFinalizer } from './graph.ts'
 
 /** The result of a live read of an owner. `unknown` means that its kind cannot be resolved. */

@@ -7,7 +7,7 @@ import { ApiError, isNotFound, serviceUnavailable } from '../../lib/api/meta/sta
 import type { Persisted } from '../../lib/api/persisted.ts'
 import { type ApiClient, listAll } from '../../lib/client/index.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
-import { sometimes } from '../../lib/platform/coverage.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import type { ControllerContext } from '../framework/controller.ts'
 import { discoverStoredResources } from '../framework/discovered-resources.ts'
 import { ignoreNotFound } from '../framework/errors.ts'

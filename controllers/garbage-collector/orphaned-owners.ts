@@ -11,7 +11,7 @@ import { pods } from '../../lib/api/core/pod.ts'
 import { serviceUnavailable } from '../../lib/api/meta/status.ts'
 import type { ConfigMap, Pod } from '../../lib/api/persisted.ts'
 import { coalesceReads } from '../../lib/client/index.ts'
-import { Semaphore } from '../../lib/platform/semaphore.ts'
+import { Semaphore } from '../../lib/platform/async/semaphore.ts'
 import type { ControllerContext } from '../framework/controller.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
 

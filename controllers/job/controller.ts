@@ -10,7 +10,7 @@ import { labelSelectorFrom } from '../../lib/api/meta/selector.ts'
 import { failedValidation, isNotFound } from '../../lib/api/meta/status.ts'
 import type { Job, Pod } from '../../lib/api/persisted.ts'
 import { keyOf, splitKey, type WorkQueue } from '../../lib/client/index.ts'
-import { sometimes } from '../../lib/platform/coverage.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import { addOwnerIndexes, adoptAndRelease, candidatesFor } from '../framework/adoption.ts'
 import {
   afterCacheMiss,

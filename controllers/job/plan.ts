@@ -12,7 +12,7 @@
  * `facts.ts` classifies the pods, and `outcome.ts` decides whether the Job has finished.
  * Source: KEP-2307; Kubernetes pkg/controller/job/job_controller.go.
  */
-import { backoffMs } from '../../lib/platform/liveness.ts'
+import { backoffMs } from '../../lib/platform/timeouts/liveness.ts'
 import { isPodReady, isPodTerminating } from '../../lib/api/core/pod-conditions.ts'
 import { findCondition, isConditionTrue } from '../../lib/api/meta/conditions.ts'
 import { formatTime, parseTime, remainingWaitMs } from '../../lib/api/meta/time.ts'

@@ -12,7 +12,7 @@ import { findCondition } from '../../lib/api/meta/conditions.ts'
 import { isSameTaint } from '../../lib/api/core/taints.ts'
 import type { Node } from '../../lib/api/persisted.ts'
 import type { Lease, NodeCondition, Taint } from '../../lib/api/types.ts'
-import { stretchMs } from '../../lib/platform/slowdown.ts'
+import { stretchMs } from '../../lib/platform/timeouts/slowdown.ts'
 import { isNodeReady } from '../framework/node-state.ts'
 
 export const graceMs = 50_000

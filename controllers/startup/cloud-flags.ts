@@ -3,7 +3,7 @@ import { type Command, Option } from 'commander'
 import { type CloudController, cloudControllers, createLocalCloud } from '../cloud/index.ts'
 import { CliError } from '../../lib/component/cli-error.ts'
 import { readFlagFile } from '../../lib/component/flag-file.ts'
-import { quoted } from '../../lib/platform/shell-words.ts'
+import { quoted } from '../../lib/platform/encoding/shell-words.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 
 export interface CloudFlags {

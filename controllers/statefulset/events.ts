@@ -3,7 +3,7 @@ import { pods } from '../../lib/api/core/pod.ts'
 import { isAlreadyExists, isConflict, isNotFound } from '../../lib/api/meta/status.ts'
 import type { StatefulSet } from '../../lib/api/persisted.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
-import { sometimes } from '../../lib/platform/coverage.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import type { ControllerContext } from '../framework/controller.ts'
 
 interface Write {

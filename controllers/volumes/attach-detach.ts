@@ -16,8 +16,8 @@ import { volumeAttachments } from '../../lib/api/storage/volume-attachment.ts'
 import type { Named, PersistentVolume, Pod, Unsaved, VolumeAttachment } from '../../lib/api/persisted.ts'
 import type { CSIDriver } from '../../lib/api/types.ts'
 import { keyOf, objectKey, splitKey, type WorkQueue } from '../../lib/client/index.ts'
-import { sometimes } from '../../lib/platform/coverage.ts'
-import { toHex } from '../../lib/platform/hex.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
+import { toHex } from '../../lib/platform/encoding/hex.ts'
 import {
   afterCreate,
   type Controller,

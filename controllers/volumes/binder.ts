@@ -15,7 +15,7 @@ import { isConflict, isNotFound } from '../../lib/api/meta/status.ts'
 import { defaultStorageClassOf, storageClasses } from '../../lib/api/storage/storage-class.ts'
 import type { PersistentVolume, PersistentVolumeClaim } from '../../lib/api/persisted.ts'
 import { keyOf, objectKey, splitKey, type WorkQueue } from '../../lib/client/index.ts'
-import { sometimes } from '../../lib/platform/coverage.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import { messageOf, unreachable } from '../../lib/platform/assert.ts'
 import {
   afterCacheMiss,

@@ -17,7 +17,7 @@ import {
 } from '../../lib/api/storage/volume-attributes-class.ts'
 import type { ObjectMeta, Volume } from '../../lib/api/types.ts'
 import { keyOf, listAll, splitKey } from '../../lib/client/index.ts'
-import { sometimes } from '../../lib/platform/coverage.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import {
   afterCacheMiss,
   type Controller,

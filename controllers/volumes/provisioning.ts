@@ -27,7 +27,7 @@ import type {
   Unsaved,
 } from '../../lib/api/persisted.ts'
 import { splitKey } from '../../lib/client/index.ts'
-import { sometimes } from '../../lib/platform/coverage.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import type { ControllerContext } from '../framework/controller.ts'
 import { createOnce, ignoreNotFound } from '../framework/errors.ts'

@@ -8,7 +8,7 @@
 import { isPodReady } from '../../lib/api/core/pod-conditions.ts'
 import { deepEqual, trusted, valueAt } from '../../lib/api/meta/json.ts'
 import { keyOf } from '../../lib/client/index.ts'
-import type { Pod } from '../../kubelet/pod.ts'
+import type { Pod } from '../../kubelet/pods/pod.ts'
 import type { DefaultAnnotations } from '../../kubelet/runtime/fake/pod-script.ts'
 import type { Clock } from '../../lib/platform/clock.ts'
 import {

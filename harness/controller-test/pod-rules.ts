@@ -4,7 +4,7 @@ import { isArray, isObject, trusted } from '../../lib/api/meta/json.ts'
 import { matchesLabels, parseLabelSelector } from '../../lib/api/meta/selector.ts'
 import { parseYaml } from '../../lib/api/meta/yaml.ts'
 import type { Container } from '../../lib/api/types.ts'
-import type { Pod } from '../../kubelet/pod.ts'
+import type { Pod } from '../../kubelet/pods/pod.ts'
 import {
   type ContainerScript,
   containerScript,
@@ -12,7 +12,7 @@ import {
   prefix,
 } from '../../kubelet/runtime/fake/pod-script.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
-import { decodeText } from '../../lib/platform/text-encoding.ts'
+import { decodeText } from '../../lib/platform/encoding/text-encoding.ts'
 import type { ControllerTestOptions } from './types.ts'
 
 const nestingMax = 10

@@ -1,5 +1,5 @@
 /** The result as JUnit XML: a test case for each finding, each doubt and each kind of fault. */
-import { html as xml } from '../../lib/platform/markup.ts'
+import { html as xml } from '../../lib/platform/encoding/markup.ts'
 import { gapLines } from './coverage.ts'
 import { findingText, problemTitle } from './report-text.ts'
 import type { ControllerTestReport, Finding } from './types.ts'

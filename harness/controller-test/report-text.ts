@@ -1,5 +1,5 @@
 /** Findings as plain text, for the terminal and for error messages. */
-import { quoted } from '../../lib/platform/shell-words.ts'
+import { quoted } from '../../lib/platform/encoding/shell-words.ts'
 import { isBookkeeping, writeVerbs } from '../../cluster/library/clients/fault-proxy.ts'
 import type { ClientRequest } from '../../cluster/library/clients/types.ts'
 import type { ControllerTestReport, Finding, PerturbationKind, Problem, TraceEntry } from './types.ts'

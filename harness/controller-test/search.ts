@@ -7,7 +7,7 @@
  */
 import { messageOf } from '../../lib/platform/assert.ts'
 import type { Clock } from '../../lib/platform/clock.ts'
-import { Semaphore } from '../../lib/platform/semaphore.ts'
+import { Semaphore } from '../../lib/platform/async/semaphore.ts'
 import { Baseline, throwIfUnfinished } from './baseline.ts'
 import { type Config, withStartup } from './config.ts'
 import { Convergence } from './convergence.ts'

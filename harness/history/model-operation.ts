@@ -1,5 +1,5 @@
 /** An operation on any kind of object, as a user records it and as the checker reads it. */
-import { showValue } from '../../lib/platform/show-value.ts'
+import { showValue } from '../../lib/platform/encoding/show-value.ts'
 import type { Call } from '../../lib/trace/trace.ts'
 import { misspellingIn } from './misspelling.ts'
 

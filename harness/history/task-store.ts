@@ -2,7 +2,7 @@
 import { trusted } from '../../lib/api/meta/json.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import type { Clock } from '../../lib/platform/clock.ts'
-import { showValue } from '../../lib/platform/show-value.ts'
+import { showValue } from '../../lib/platform/encoding/show-value.ts'
 import {
   type CallOptions,
   type Compare,

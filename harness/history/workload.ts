@@ -8,7 +8,7 @@
 import { defined } from '../../lib/platform/assert.ts'
 import { type Clock, sleep } from '../../lib/platform/clock.ts'
 import { pick, type Random } from '../../lib/platform/random.ts'
-import { TaskGroup } from '../../lib/platform/tasks.ts'
+import { TaskGroup } from '../../lib/platform/async/tasks.ts'
 import { type StoreClient, StoreError } from '../../store/client/index.ts'
 import { type History, type OkOutcome, type ReadMode, type Request, steps } from './history.ts'
 import { type RecordedWatch, Recorder } from './recorder.ts'

@@ -3,7 +3,7 @@
  * each.
  */
 import { numberOf } from '../../cluster/definition/cluster-file.ts'
-import { supervisorTarget } from '../../cluster/faults/supervisor-target.ts'
+import { supervisorTarget } from '../../cluster/observer/faults/supervisor-target.ts'
 import { Nemesis } from '../../lib/faults/nemesis.ts'
 import type { ProgressProbe } from '../../lib/faults/progress/progress-probe.ts'
 import { describeGap } from '../../lib/faults/progress/progress-record.ts'

@@ -1,9 +1,9 @@
 /** The store of a cluster that `skedia up` runs. Its supervisor injects the faults. */
 import { CliError } from '../../lib/component/cli-error.ts'
 import { clusterPaths, portOf, processesOfKind } from '../../cluster/definition/cluster-file.ts'
-import { nameFlag } from '../../cluster/messages/hints.ts'
-import type { FoundCluster } from '../../cluster/directory/location.ts'
-import { clusterIdentity } from '../../cluster/pki/identities.ts'
+import { nameFlag } from '../../cluster/host/messages/hints.ts'
+import type { FoundCluster } from '../../cluster/state/directory/location.ts'
+import { clusterIdentity } from '../../cluster/state/pki/identities.ts'
 import type { ClusterStatus, ProcessRow } from '../../cluster/supervisor/cluster-status.ts'
 import { requireControl } from '../../cluster/supervisor/control-client.ts'
 import type { Platform } from '../../lib/platform/platform.ts'

@@ -7,7 +7,7 @@ import type { Platform } from '../../lib/platform/platform.ts'
 import { SimWorld } from '../../lib/platform/sim/index.ts'
 import { createEtcdClient, createStoreClient } from '../../store/client/index.ts'
 import { MemoryBackendHost, startStoreMember } from '../../store/index.ts'
-import { Slot } from '../sim/slot.ts'
+import { Slot } from '../sim/run/slot.ts'
 import { logLimits, type Subject } from './subject.ts'
 
 /** @throws if a member fails an assertion */

@@ -1,6 +1,6 @@
 /** Puts a run into the player's page: one file that loads nothing, so that it opens from disk or from CI. */
 import { fieldOf } from '../../lib/api/meta/json.ts'
-import { html } from '../../lib/platform/markup.ts'
+import { html } from '../../lib/platform/encoding/markup.ts'
 import page from '../../lib/trace/browser/report.html' with { type: 'text' }
 import { encodeReport, type Report, type Trace } from '../../lib/trace/trace.ts'
 import { byName, moment } from '../../lib/trace/wording.ts'

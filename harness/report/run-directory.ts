@@ -8,7 +8,7 @@
  *     history.edn        the operations in Jepsen's format
  *     report.html
  */
-import { quoted } from '../../lib/platform/shell-words.ts'
+import { quoted } from '../../lib/platform/encoding/shell-words.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import type { Files } from '../../lib/platform/files.ts'
 import { judgedOperations } from '../checkers/serializable-reads.ts'

@@ -2,20 +2,20 @@
  * `npm run sim`: distributes seeds over worker processes. With `--seeds`, every twentieth is repeated in
  * another process to check determinism. Exit codes: 0 passed, 1 violation, 2 inconclusive, 64 usage.
  */
-import { quoted } from '../../lib/platform/shell-words.ts'
+import { quoted } from '../../lib/platform/encoding/shell-words.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { Progress } from '../report/progress.ts'
 import { writeRun } from '../report/run-directory.ts'
 import { findingsText } from '../report/run-text.ts'
 import { describeFault } from '../../lib/faults/fault.ts'
-import { type Batch, type SeedResult, runBatch } from './batch.ts'
-import { declaredCounters } from './counters.ts'
-import type { FocusedBuild } from './focus/focused-build.ts'
-import { readTargets, type Target } from './focus/targets.ts'
-import { type Options, parseOptions, usage } from './options.ts'
-import { batchesOf, searchesOf } from './plan.ts'
-import { Tally } from './tally.ts'
+import { type Batch, type SeedResult, runBatch } from './search/batch.ts'
+import { declaredCounters } from './search/counters.ts'
+import type { FocusedBuild } from './search/focus/focused-build.ts'
+import { readTargets, type Target } from './search/focus/targets.ts'
+import { type Options, parseOptions, usage } from './search/options.ts'
+import { batchesOf, searchesOf } from './search/plan.ts'
+import { Tally } from './search/tally.ts'
 
 const repeatEvery = 20
 /** Above this number of seeds, progress is shown instead of one line per seed. */
@@ -136,7 +136,7 @@ async function runFocused(
   traces: Traces,
 ): Promise<number> {
   // This loads the TypeScript compiler.
-  const { buildFocused, coverageOf } = await import('./focus/focused-build.ts')
+  const { buildFocused, coverageOf } = await import('./search/focus/focused-build.ts')
   const name = `focus-${process.pid}`
   try {
     const build = await buildFocused(targets, `${process.cwd()}/.build/${name}`)

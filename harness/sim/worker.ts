@@ -3,15 +3,15 @@
  *
  *     node dist/harness/sim/worker.js <a Batch as JSON>
  */
-import { startCounting } from '../../lib/platform/coverage.ts'
+import { startCounting } from '../../lib/platform/instrumentation/coverage.ts'
 import { watchParent } from '../../lib/platform/node/parent.ts'
 import { missesText } from '../report/run-text.ts'
-import { Aims } from './aims.ts'
-import type { Batch, Item, SeedResult, Strategy } from './batch.ts'
-import { broadSearch } from './broad-search.ts'
-import { FocusedSearch } from './focus/focused-search.ts'
+import { Aims } from './search/aims.ts'
+import type { Batch, Item, SeedResult, Strategy } from './search/batch.ts'
+import { broadSearch } from './search/broad-search.ts'
+import { FocusedSearch } from './search/focus/focused-search.ts'
 import { layerNamed } from './layers/catalog.ts'
-import { shrink } from './shrink.ts'
+import { shrink } from './search/shrink.ts'
 
 function cpuMs(): number {
   const { user, system } = process.cpuUsage()

@@ -6,9 +6,9 @@ import { csiNodes } from '../../lib/api/storage/csi-node.ts'
 import { attachmentNameOf } from '../../lib/api/storage/csi-volumes.ts'
 import { volumeAttachments } from '../../lib/api/storage/volume-attachment.ts'
 import { TestApi } from '../../lib/client/testing/test-api.ts'
-import { toHex } from '../../lib/platform/hex.ts'
+import { toHex } from '../../lib/platform/encoding/hex.ts'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
-import { enumField, flag, int, repeated, text } from '../../lib/platform/protobuf/field.ts'
+import { enumField, flag, int, repeated, text } from '../../lib/platform/encoding/protobuf/field.ts'
 import {
   decodeMessage,
   encodeMessage,
@@ -16,8 +16,8 @@ import {
   map,
   type MessageTable,
   one,
-} from '../../lib/platform/protobuf/sparse.ts'
-import { TaskGroup } from '../../lib/platform/tasks.ts'
+} from '../../lib/platform/encoding/protobuf/sparse.ts'
+import { TaskGroup } from '../../lib/platform/async/tasks.ts'
 import { DraPlugins } from '../devices/dra-plugins.ts'
 import { CsiTestDriver, type TestDriverOptions } from '../testing/csi-test-driver.ts'
 import { podOf } from '../testing/pod-fixtures.ts'

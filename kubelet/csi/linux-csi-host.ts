@@ -1,7 +1,7 @@
 /** The standard CSI directories under the kubelet's root: `plugins_registry`, `plugins` and `pods`. */
 import type { Files } from '../../lib/platform/files.ts'
 import type { Processes } from '../../lib/platform/processes.ts'
-import { readState, writeDurableState } from '../state-files.ts'
+import { readState, writeDurableState } from '../state/state-files.ts'
 import type { CsiHost, Publication } from './csi-host.ts'
 
 export class LinuxCsiHost implements CsiHost {

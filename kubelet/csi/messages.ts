@@ -3,8 +3,8 @@
  * `lib/api/storage/csi-calls.ts`.
  * Source: container-storage-interface/spec 1.x, csi.proto; k8s.io/kubelet pluginregistration/v1.
  */
-import { enumField, flag, int, repeated, text } from '../../lib/platform/protobuf/field.ts'
-import { many, map, type MessageTable, one } from '../../lib/platform/protobuf/sparse.ts'
+import { enumField, flag, int, repeated, text } from '../../lib/platform/encoding/protobuf/field.ts'
+import { many, map, type MessageTable, one } from '../../lib/platform/encoding/protobuf/sparse.ts'
 import { method } from '../rpc/method.ts'
 
 const nothing: MessageTable = {}

@@ -8,9 +8,9 @@ import type { Container } from '../../lib/api/types.ts'
 import type { ApiClient } from '../../lib/client/index.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import type { Files } from '../../lib/platform/files.ts'
-import { Semaphore } from '../../lib/platform/semaphore.ts'
-import type { Pod } from '../pod.ts'
-import { readState, writeDurableState } from '../state-files.ts'
+import { Semaphore } from '../../lib/platform/async/semaphore.ts'
+import type { Pod } from '../pods/pod.ts'
+import { readState, writeDurableState } from '../state/state-files.ts'
 import type { DeviceGrant, PreparedDevice } from './messages.ts'
 
 export interface ClaimReference {

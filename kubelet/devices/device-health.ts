@@ -1,7 +1,7 @@
 /** Shows the health of a container's devices in its `allocatedResourcesStatus` (KEP-4680). */
 import type { Container, PodStatus, ResourceStatus } from '../../lib/api/types.ts'
-import type { Pod } from '../pod.ts'
-import type { WorkerContext } from '../worker-context.ts'
+import type { Pod } from '../pods/pod.ts'
+import type { WorkerContext } from '../pods/worker-context.ts'
 
 type Sources = Pick<WorkerContext, 'devices' | 'claims' | 'features'>
 

@@ -1,6 +1,6 @@
 /** Protobuf tables for the device plugin API. Source: k8s.io/kubelet, deviceplugin/v1beta1/api.proto. */
-import { enumField, flag, int, repeated, text } from '../../lib/platform/protobuf/field.ts'
-import { many, map, type MessageOf, one } from '../../lib/platform/protobuf/sparse.ts'
+import { enumField, flag, int, repeated, text } from '../../lib/platform/encoding/protobuf/field.ts'
+import { many, map, type MessageOf, one } from '../../lib/platform/encoding/protobuf/sparse.ts'
 import { method } from '../rpc/method.ts'
 
 export const pluginVersion = 'v1beta1'

@@ -6,20 +6,20 @@
 import { messageOf } from '../../lib/platform/assert.ts'
 import { grpcCodes, type GrpcServerCall } from '../../lib/platform/grpc.ts'
 import type { Listener } from '../../lib/platform/network.ts'
-import { repeated, text } from '../../lib/platform/protobuf/field.ts'
+import { repeated, text } from '../../lib/platform/encoding/protobuf/field.ts'
 import {
   decodeMessage,
   encodeMessage,
   many,
   type MessageOf,
   one,
-} from '../../lib/platform/protobuf/sparse.ts'
-import type { PodManager } from '../pod-manager.ts'
-import { initContainersOf, isSidecar, mainContainersOf } from '../pod-model.ts'
-import type { Pod } from '../pod.ts'
+} from '../../lib/platform/encoding/protobuf/sparse.ts'
+import type { PodManager } from '../pods/pod-manager.ts'
+import { initContainersOf, isSidecar, mainContainersOf } from '../pods/pod-model.ts'
+import type { Pod } from '../pods/pod.ts'
 import { method } from '../rpc/method.ts'
 import { listenRpc } from '../rpc/socket-rpc.ts'
-import type { WorkerContext } from '../worker-context.ts'
+import type { WorkerContext } from '../pods/worker-context.ts'
 
 const service = 'v1.PodResourcesLister'
 const resourceDevices = { resource: text(1), ids: repeated(text(2)) }

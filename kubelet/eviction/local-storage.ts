@@ -10,8 +10,8 @@ import {
   type Quantity,
   toWhole,
 } from '../../lib/api/meta/quantity.ts'
-import { mainContainersOf } from '../pod-model.ts'
-import type { Pod } from '../pod.ts'
+import { mainContainersOf } from '../pods/pod-model.ts'
+import type { Pod } from '../pods/pod.ts'
 
 /** Bytes on the disk. */
 export interface StorageUse {

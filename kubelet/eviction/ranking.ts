@@ -5,9 +5,9 @@
  */
 import { podRequests } from '../../lib/api/core/pod-resources.ts'
 import { toWhole } from '../../lib/api/meta/quantity.ts'
-import type { Pod } from '../pod.ts'
+import type { Pod } from '../pods/pod.ts'
 import type { Shortage } from './thresholds.ts'
-import { isCriticalPod } from '../pod-model.ts'
+import { isCriticalPod } from '../pods/pod-model.ts'
 
 export interface RankedPod {
   readonly pod: Pod

@@ -3,7 +3,7 @@
  * Source: kubelet `eviction/helpers.go`, `eviction/types.go`; the defaults are KubeletConfiguration's.
  */
 import { parseQuantity, toWhole } from '../../lib/api/meta/quantity.ts'
-import type { MachineUsage } from '../node-host.ts'
+import type { MachineUsage } from '../host/node-host.ts'
 
 export type Pressure = 'Memory' | 'Disk' | 'PID'
 

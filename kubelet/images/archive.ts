@@ -3,11 +3,11 @@
  * Source: OCI image-spec image-layout.md; Docker image spec v1.2 "Combined Image JSON + Filesystem
  * Changeset".
  */
-import { canonicalPath, kindAt } from '../../lib/platform/canonical-path.ts'
+import { canonicalPath, kindAt } from '../../lib/platform/host/canonical-path.ts'
 import type { Crypto } from '../../lib/platform/crypto.ts'
 import type { Files } from '../../lib/platform/files.ts'
 import type { Processes } from '../../lib/platform/processes.ts'
-import { removeLargeTree } from '../large-trees.ts'
+import { removeLargeTree } from '../state/large-trees.ts'
 import { type Image, ImageError } from './image-service.ts'
 import { type ImageStore } from './image-store.ts'
 import { digestOf, type LayerArchive } from './blob.ts'

@@ -1,6 +1,6 @@
 /** Content-addressed image blobs. */
 import type { Crypto } from '../../lib/platform/crypto.ts'
-import { toHex } from '../../lib/platform/hex.ts'
+import { toHex } from '../../lib/platform/encoding/hex.ts'
 
 /** A layer's archive on disk, ready to be unpacked. */
 export interface LayerArchive {

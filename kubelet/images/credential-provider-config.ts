@@ -1,7 +1,7 @@
 /** Reads a CredentialProviderConfig. Source: k8s.io/kubelet config/v1/types.go. */
 import { listAt, objectAt, textAt } from '../../lib/api/meta/file-fields.ts'
 import { parseYaml } from '../../lib/api/meta/yaml.ts'
-import { parseDuration } from '../../lib/platform/duration.ts'
+import { parseDuration } from '../../lib/platform/encoding/duration.ts'
 
 export interface CredentialProvider {
   /** The name of its program. */

@@ -10,7 +10,7 @@ import { messageOf } from '../../lib/platform/assert.ts'
 import { type Clock, pollingClock, sleep } from '../../lib/platform/clock.ts'
 import type { Log } from '../../lib/platform/log.ts'
 import { parseThresholds, thresholdsDefault } from '../eviction/thresholds.ts'
-import type { MachineUsage, NodeHost } from '../node-host.ts'
+import type { MachineUsage, NodeHost } from '../host/node-host.ts'
 import type { ImageSummary } from './image-service.ts'
 
 /** The counterpart of `imageGCHighThresholdPercent: 85`. */

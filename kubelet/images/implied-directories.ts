@@ -10,7 +10,7 @@
  *
  * Source: containerd `pkg/archive/tar.go` (mkparent).
  */
-import { canonicalPath } from '../../lib/platform/canonical-path.ts'
+import { canonicalPath } from '../../lib/platform/host/canonical-path.ts'
 import { type Clock, sleep } from '../../lib/platform/clock.ts'
 import { type Files, FilesError, type FileStat } from '../../lib/platform/files.ts'
 

@@ -5,7 +5,7 @@
 import { type Clock, DeadlineExceeded, sleep } from '../../lib/platform/clock.ts'
 import type { Files } from '../../lib/platform/files.ts'
 import { type HttpClientResponse, NetworkError } from '../../lib/platform/network.ts'
-import { withAnySignal } from '../../lib/platform/signals.ts'
+import { withAnySignal } from '../../lib/platform/async/signals.ts'
 import { joined } from './layers.ts'
 
 export interface LayerDownload {

@@ -2,7 +2,7 @@
 import type { Pack } from 'tar-stream'
 import type { Files } from '../../lib/platform/files.ts'
 import type { Processes } from '../../lib/platform/processes.ts'
-import { isInUserNamespace } from '../../lib/platform/user-namespace.ts'
+import { isInUserNamespace } from '../../lib/platform/host/user-namespace.ts'
 import unpackProgram from './unpack.pl' with { type: 'text' }
 
 const unpackTimeoutMs = 3_600_000

@@ -3,7 +3,7 @@
  * node (KEP-2535). An image without a record was loaded or came with the node, and any pod may use it. An
  * image appears before its record can be written, so a pull with credentials first records its intent.
  */
-import { toHex } from '../../lib/platform/hex.ts'
+import { toHex } from '../../lib/platform/encoding/hex.ts'
 import type { KubeletPlatform } from '../platform.ts'
 import type { Image } from './image-service.ts'
 

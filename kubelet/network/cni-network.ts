@@ -9,15 +9,15 @@
  * Source: CNI spec 1.0.0; plugins `bridge`, `host-local`, `portmap`.
  */
 import { messageOf } from '../../lib/platform/assert.ts'
-import { canonicalPath } from '../../lib/platform/canonical-path.ts'
+import { canonicalPath } from '../../lib/platform/host/canonical-path.ts'
 import type { Clock } from '../../lib/platform/clock.ts'
 import type { Files } from '../../lib/platform/files.ts'
-import { isMountPoint, mountPointsUnder, unmountUnder } from '../../lib/platform/mounts.ts'
+import { isMountPoint, mountPointsUnder, unmountUnder } from '../../lib/platform/host/mounts.ts'
 import { type Network, NetworkError } from '../../lib/platform/network.ts'
 import { ProcessError, type Processes } from '../../lib/platform/processes.ts'
-import { isContainerId } from '../ids.ts'
+import { isContainerId } from '../state/ids.ts'
 import { allocateHostId, createUserNamespace } from '../runtime/oci/user-namespace.ts'
-import { readState } from '../state-files.ts'
+import { readState } from '../state/state-files.ts'
 import { checkHealth, type HealthRequest } from './grpc-health.ts'
 import { httpGet } from './http-get.ts'
 import {

@@ -5,7 +5,7 @@
 import { messageOf } from '../../lib/platform/assert.ts'
 import { type Clock, withDeadline } from '../../lib/platform/clock.ts'
 import type { HttpClient, Network } from '../../lib/platform/network.ts'
-import { readAllText } from '../../lib/platform/read-all.ts'
+import { readAllText } from '../../lib/platform/async/read-all.ts'
 import type { PodHttpRequest, PodHttpResponse } from './pod-network.ts'
 
 const redirectsMax = 10

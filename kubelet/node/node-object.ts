@@ -18,9 +18,9 @@ import { formatTime } from '../../lib/platform/clock.ts'
 import type { Pressure } from '../eviction/thresholds.ts'
 import type { ImageSummary } from '../images/image-service.ts'
 import type { KubeletConfig } from '../kubelet-config.ts'
-import type { MachineFacts } from '../node-host.ts'
+import type { MachineFacts } from '../host/node-host.ts'
 import { hasFeature, type RuntimeInfo } from '../runtime/oci-runtime.ts'
-import { hugePageCapacity, isHugePageResource } from '../huge-pages.ts'
+import { hugePageCapacity, isHugePageResource } from '../pods/huge-pages.ts'
 
 export type ResourceMap = Readonly<Record<string, string>>
 

@@ -1,9 +1,9 @@
 /** What keeps a node from running a new pod, or from cleaning up, in the form that `skedia status` shows. */
 import type { Node } from '../../lib/api/types.ts'
 import { FilesError } from '../../lib/platform/files.ts'
-import { quoted } from '../../lib/platform/shell-words.ts'
+import { quoted } from '../../lib/platform/encoding/shell-words.ts'
 import type { PressureState } from '../eviction/eviction-manager.ts'
-import type { WorkerContext } from '../worker-context.ts'
+import type { WorkerContext } from '../pods/worker-context.ts'
 
 export interface NodeProblem {
   readonly code: string

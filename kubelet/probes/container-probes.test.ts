@@ -1,11 +1,11 @@
 import t from 'tap'
 import { defaultFeatures } from '../../lib/api/features.ts'
 import type { Container } from '../../lib/api/types.ts'
-import { TaskGroup } from '../../lib/platform/tasks.ts'
+import { TaskGroup } from '../../lib/platform/async/tasks.ts'
 import { SimWorld } from '../../lib/platform/sim/index.ts'
 import { createFakeNodeHost } from '../runtime/fake/fake-node-host.ts'
 import { containerOf } from '../testing/pod-fixtures.ts'
-import type { WorkerContext } from '../worker-context.ts'
+import type { WorkerContext } from '../pods/worker-context.ts'
 import { ContainerProbes } from './container-probes.ts'
 import { resolvePort } from './probe-target.ts'
 

@@ -9,8 +9,8 @@
 import type { Container, Probe } from '../../lib/api/types.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import type { Timer } from '../../lib/platform/clock.ts'
-import type { ProbeState } from '../pod-model.ts'
-import type { WorkerContext } from '../worker-context.ts'
+import type { ProbeState } from '../pods/pod-model.ts'
+import type { WorkerContext } from '../pods/worker-context.ts'
 import { type ProbeResult, runProbe } from './run-probe.ts'
 
 export type ProbeName = 'startup' | 'liveness' | 'readiness'

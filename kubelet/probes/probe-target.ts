@@ -1,7 +1,7 @@
 /** The port and the HTTP request of a probe or hook. Pure. */
 import type { Container, HTTPGetAction } from '../../lib/api/types.ts'
 import { formatAddress } from '../../lib/platform/network.ts'
-import { ContainerConfigError } from '../environment.ts'
+import { ContainerConfigError } from '../containers/environment.ts'
 import type { PodHttpRequest } from '../network/pod-network.ts'
 
 /** @throws ContainerConfigError when no port of the container has the action's name */

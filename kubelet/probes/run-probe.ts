@@ -6,8 +6,8 @@
 import type { Container, Probe } from '../../lib/api/types.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { DeadlineExceeded } from '../../lib/platform/clock.ts'
-import { ContainerConfigError, expander } from '../environment.ts'
-import type { NodeHost } from '../node-host.ts'
+import { ContainerConfigError, expander } from '../containers/environment.ts'
+import type { NodeHost } from '../host/node-host.ts'
 import { RuntimeError } from '../runtime/oci-runtime.ts'
 import { httpRequestOf, resolvePort } from './probe-target.ts'
 

@@ -1,5 +1,5 @@
 /** Describes a gRPC method of a plugin interface. */
-import type { MessageTable } from '../../lib/platform/protobuf/sparse.ts'
+import type { MessageTable } from '../../lib/platform/encoding/protobuf/sparse.ts'
 
 export interface Method<
   Request extends MessageTable = MessageTable,

@@ -12,7 +12,7 @@ import {
   encodeMessage,
   type MessageOf,
   type MessageTable,
-} from '../../lib/platform/protobuf/sparse.ts'
+} from '../../lib/platform/encoding/protobuf/sparse.ts'
 import type { Method } from './method.ts'
 
 const connectTimeoutMs = 5000

@@ -9,8 +9,8 @@
  *
  * Source: OCI runtime-spec "Runtime and Lifecycle"; CRI's container states.
  */
-import type { EnvVariable } from '../environment.ts'
-import type { Pod } from '../pod.ts'
+import type { EnvVariable } from '../containers/environment.ts'
+import type { Pod } from '../pods/pod.ts'
 import type { Pressure } from '../stats/pressure.ts'
 import type { WantedStreams } from '../streaming/command-streams.ts'
 import type { OpenLog } from './log-files.ts'

@@ -11,7 +11,7 @@ import { sleep } from '../../lib/platform/clock.ts'
 import { type HttpClient, NetworkError } from '../../lib/platform/network.ts'
 import { createSigningRequest, expiryMs, notBeforeMs } from '../../lib/platform/node/certificates.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
-import { TaskGroup } from '../../lib/platform/tasks.ts'
+import { TaskGroup } from '../../lib/platform/async/tasks.ts'
 import {
   type ApiAccess,
   type ApiAccessFlags,

@@ -6,10 +6,10 @@ import { setCondition } from '../../lib/api/meta/conditions.ts'
 import { trusted } from '../../lib/api/meta/json.ts'
 import type { ContainerState, PodCondition, PodStatus } from '../../lib/api/types.ts'
 import { formatTime } from '../../lib/platform/clock.ts'
-import type { Pod } from '../pod.ts'
+import type { Pod } from '../pods/pod.ts'
 import { type OpenLog, openLogFiles } from '../runtime/log-files.ts'
 import type { LogReader } from '../streaming/logs.ts'
-import type { WorkerContext } from '../worker-context.ts'
+import type { WorkerContext } from '../pods/worker-context.ts'
 import { localPodOf } from './local-pod.ts'
 
 /** One entry of the file. */

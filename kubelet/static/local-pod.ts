@@ -6,8 +6,8 @@ import { mirrorAnnotation } from '../../lib/api/core/pod-conditions.ts'
 import type * as api from '../../lib/api/types.ts'
 import type { Node } from '../../lib/api/persisted.ts'
 import type { Crypto } from '../../lib/platform/crypto.ts'
-import { toHex } from '../../lib/platform/hex.ts'
-import type { Pod } from '../pod.ts'
+import { toHex } from '../../lib/platform/encoding/hex.ts'
+import type { Pod } from '../pods/pod.ts'
 
 const fileAnnotation = 'skedia.dev/config.file'
 

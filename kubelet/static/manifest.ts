@@ -8,7 +8,7 @@ import { invalidValue, required } from '../../lib/api/meta/field-error.ts'
 import { nameProblems } from '../../lib/api/meta/names.ts'
 import { invalid } from '../../lib/api/meta/status.ts'
 import type { Crypto } from '../../lib/platform/crypto.ts'
-import type { Pod } from '../pod.ts'
+import type { Pod } from '../pods/pod.ts'
 import { localPodOf, type PodOrigin } from './local-pod.ts'
 
 /**

@@ -7,9 +7,9 @@
  */
 import { keyOf } from '../../lib/client/index.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
-import type { PodManager } from '../pod-manager.ts'
-import type { Pod } from '../pod.ts'
-import type { WorkerContext } from '../worker-context.ts'
+import type { PodManager } from '../pods/pod-manager.ts'
+import type { Pod } from '../pods/pod.ts'
+import type { WorkerContext } from '../pods/worker-context.ts'
 import { manifestPathOf } from './local-pod.ts'
 
 const manifestBytesMax = 10 * 1024 * 1024

@@ -4,8 +4,8 @@
  * Source: kubelet `metrics/collectors`; cAdvisor `metrics/prometheus.go`.
  */
 import type { Labels } from '../../lib/platform/metrics.ts'
-import { podGroupPath } from '../control-groups.ts'
-import type { Pod } from '../pod.ts'
+import { podGroupPath } from '../pods/control-groups.ts'
+import type { Pod } from '../pods/pod.ts'
 import type { FilesystemStats } from '../volumes/volume-host.ts'
 import { pressureResources } from './pressure.ts'
 import {

@@ -1,6 +1,6 @@
 /** Usage samples, and the Summary API built from them. Pure. Source: k8s.io/kubelet, apis/stats/v1alpha1. */
 import { formatTime } from '../../lib/api/meta/time.ts'
-import type { Pod } from '../pod.ts'
+import type { Pod } from '../pods/pod.ts'
 import type { ContainerStats } from '../runtime/oci-runtime.ts'
 import type { FilesystemStats } from '../volumes/volume-host.ts'
 

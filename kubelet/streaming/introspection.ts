@@ -1,5 +1,5 @@
 /** The kubelet's read-only debugging endpoints: `/configz`, `/runningpods/` and `/logs/`. */
-import { canonicalPath } from '../../lib/platform/canonical-path.ts'
+import { canonicalPath } from '../../lib/platform/host/canonical-path.ts'
 import type { Files } from '../../lib/platform/files.ts'
 import type { HttpResponse } from '../../lib/platform/network.ts'
 import { parseThresholds, thresholdsDefault } from '../eviction/thresholds.ts'

@@ -7,7 +7,7 @@
  */
 import { messageOf } from '../../lib/platform/assert.ts'
 import type { Clock } from '../../lib/platform/clock.ts'
-import type { TaskGroup } from '../../lib/platform/tasks.ts'
+import type { TaskGroup } from '../../lib/platform/async/tasks.ts'
 import type { PodConnection } from '../network/pod-network.ts'
 import type { SpdyEvent, SpdySession } from './spdy-session.ts'
 

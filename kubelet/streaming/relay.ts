@@ -3,7 +3,7 @@
  * request and splicing the connections. If the runtime rejects the protocol, kubectl falls back to SPDY.
  */
 import { messageOf } from '../../lib/platform/assert.ts'
-import { joinConnections } from '../../lib/platform/join-connections.ts'
+import { joinConnections } from '../../lib/platform/connections/join-connections.ts'
 import type { HttpRequest, HttpUpgrade, Network } from '../../lib/platform/network.ts'
 import type { RemoteRuntime, StreamRequest } from '../runtime/oci-runtime.ts'
 import type { Refusal } from './upgrades.ts'

@@ -1,6 +1,6 @@
 import { constants, createDeflateRaw, deflateRawSync, inflateSync } from 'node:zlib'
 import t from 'tap'
-import { Inflater } from '../../lib/platform/inflate.ts'
+import { Inflater } from '../../lib/platform/encoding/inflate.ts'
 import { checkDamagedInput } from '../../lib/platform/testing/damage.ts'
 import { headerDictionary, SpdyParser, SpdyWriter } from './spdy.ts'
 import { synStream } from './stream-client.fixture.ts'

@@ -4,7 +4,7 @@
  * Source: SPDY protocol draft 3.1; header blocks use zlib (RFC 1950) with the draft's dictionary.
  */
 import { messageOf } from '../../lib/platform/assert.ts'
-import { Inflater } from '../../lib/platform/inflate.ts'
+import { Inflater } from '../../lib/platform/encoding/inflate.ts'
 
 const names = [
   'options',

@@ -2,7 +2,7 @@
 import { constants, deflateRawSync, deflateSync } from 'node:zlib'
 import type { ByteConnection } from '../../lib/platform/network.ts'
 import { headerDictionary } from './spdy.ts'
-import { formatFrame } from '../../lib/platform/web-socket.ts'
+import { formatFrame } from '../../lib/platform/connections/web-socket.ts'
 
 function word(value: number): readonly number[] {
   return [(value >>> 24) & 255, (value >>> 16) & 255, (value >>> 8) & 255, value & 255]

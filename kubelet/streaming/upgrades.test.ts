@@ -2,7 +2,7 @@
 import t from 'tap'
 import type { HttpRequest, HttpUpgrade } from '../../lib/platform/network.ts'
 import { createNodeClock } from '../../lib/platform/node/clock.ts'
-import { TaskGroup } from '../../lib/platform/tasks.ts'
+import { TaskGroup } from '../../lib/platform/async/tasks.ts'
 import type { PodConnection } from '../network/pod-network.ts'
 import type { ExecSession } from '../runtime/oci-runtime.ts'
 import { wantedStreams } from './command-streams.ts'

@@ -15,7 +15,7 @@ import {
 } from './port-forward.ts'
 import { connectionTransport, SpdySession } from './spdy-session.ts'
 import { spdyCommandProtocols, SpdyStreams } from './spdy-streams.ts'
-import { acceptHeaders, WebSocket } from '../../lib/platform/web-socket.ts'
+import { acceptHeaders, WebSocket } from '../../lib/platform/connections/web-socket.ts'
 import { chooseProtocol, commandProtocols, WebSocketStreams } from './web-socket-streams.ts'
 
 export interface Refusal {

@@ -16,7 +16,7 @@ import {
   resizeOf,
   type WantedStreams,
 } from './command-streams.ts'
-import type { WebSocket } from '../../lib/platform/web-socket.ts'
+import type { WebSocket } from '../../lib/platform/connections/web-socket.ts'
 
 const channels = { stdin: 0, stdout: 1, stderr: 2, error: 3, resize: 4, close: 255 } as const
 

@@ -1,10 +1,10 @@
 /** Small pods, records and observations for the kubelet's tests. */
 import type { Container, PodSpec } from '../../lib/api/types.ts'
 import type { Sandbox } from '../network/pod-network.ts'
-import type { PodObservation } from '../pod-model.ts'
-import type { Pod } from '../pod.ts'
+import type { PodObservation } from '../pods/pod-model.ts'
+import type { Pod } from '../pods/pod.ts'
 import type { ContainerRecord } from '../runtime/oci-runtime.ts'
-import { containerSpecHash } from '../spec-hash.ts'
+import { containerSpecHash } from '../containers/spec-hash.ts'
 
 export const nowMs = 1_767_225_600_000
 

@@ -3,7 +3,7 @@
  * external events, and asserts the lifecycle invariants.
  */
 import { assert } from '../../lib/platform/assert.ts'
-import { nextBackoff } from '../backoff.ts'
+import { nextBackoff } from '../pods/backoff.ts'
 import type { Sandbox } from '../network/pod-network.ts'
 import {
   isAlive,
@@ -12,12 +12,12 @@ import {
   type ContainerWork,
   type PodObservation,
   shouldRestart,
-} from '../pod-model.ts'
-import { type PodAction, planPod } from '../pod-plan.ts'
-import { newPodState, observe, type PodStateEvent, step } from '../pod-state.ts'
-import { podStatusOf } from '../pod-status.ts'
+} from '../pods/pod-model.ts'
+import { type PodAction, planPod } from '../pods/pod-plan.ts'
+import { newPodState, observe, type PodStateEvent, step } from '../pods/pod-state.ts'
+import { podStatusOf } from '../pods/pod-status.ts'
 import type { PodStatus } from '../../lib/api/types.ts'
-import type { Pod } from '../pod.ts'
+import type { Pod } from '../pods/pod.ts'
 import type { ContainerRecord } from '../runtime/oci-runtime.ts'
 import { nowMs as startMs, recordOf, sandboxOf } from './pod-fixtures.ts'
 

@@ -6,12 +6,12 @@ import type { Container, ContainerStateTerminated, PodSpec } from '../../lib/api
 import { TestApi } from '../../lib/client/testing/test-api.ts'
 import { assert } from '../../lib/platform/assert.ts'
 import { sleep } from '../../lib/platform/clock.ts'
-import { unmountUnder } from '../../lib/platform/mounts.ts'
+import { unmountUnder } from '../../lib/platform/host/mounts.ts'
 import type { TlsIdentity } from '../../lib/platform/network.ts'
 import { createCa, issueCertificate } from '../../lib/platform/node/certificates.ts'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { type Kubelet, type NodeHost, startKubelet } from '../index.ts'
-import type { Pod } from '../pod.ts'
+import type { Pod } from '../pods/pod.ts'
 import { podOf } from './pod-fixtures.ts'
 
 const waitMsMax = 60_000

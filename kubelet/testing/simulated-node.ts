@@ -11,7 +11,7 @@ import {
   type KubeletConfig,
   startKubelet,
 } from '../index.ts'
-import type { MachineFacts, MachineUsage } from '../node-host.ts'
+import type { MachineFacts, MachineUsage } from '../host/node-host.ts'
 import { podOf } from './pod-fixtures.ts'
 
 /** One node with its API, in virtual time. */

@@ -6,7 +6,7 @@ import {
   encodeMessage,
   type MessageOf,
   type MessageTable,
-} from '../../lib/platform/protobuf/sparse.ts'
+} from '../../lib/platform/encoding/protobuf/sparse.ts'
 import { type DeviceGrant, deviceMethods, pluginVersion } from '../devices/messages.ts'
 import { listenRpc, RpcClient } from '../rpc/socket-rpc.ts'
 import type { Method } from '../rpc/method.ts'

@@ -6,7 +6,7 @@ import { configMaps } from '../../lib/api/core/config-map.ts'
 import type { ConfigMap } from '../../lib/api/types.ts'
 import type { ApiClient } from '../../lib/client/index.ts'
 import type { Clock } from '../../lib/platform/clock.ts'
-import { untilAborted } from '../../lib/platform/signals.ts'
+import { untilAborted } from '../../lib/platform/async/signals.ts'
 
 /** @throws ApiError, NetworkError; the signal's reason */
 export type ConfigMapReader = (

@@ -8,9 +8,9 @@ import { type AnyCsiCall, driverFailure, localPathDriver } from '../../lib/api/s
 import { csiDrivers } from '../../lib/api/storage/csi-driver.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import type { ByteSource, HttpRequest, HttpResponse } from '../../lib/platform/network.ts'
-import { readAllText } from '../../lib/platform/read-all.ts'
+import { readAllText } from '../../lib/platform/async/read-all.ts'
 import { RpcError } from '../rpc/socket-rpc.ts'
-import { unfinishedSuffix } from '../../lib/platform/loop-disk.ts'
+import { unfinishedSuffix } from '../../lib/platform/host/loop-disk.ts'
 import type { StorageHost } from './storage-host.ts'
 
 const bodyBytesMax = 1 << 20

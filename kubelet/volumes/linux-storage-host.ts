@@ -6,14 +6,14 @@
  * cluster's directory may have been moved or restored elsewhere since.
  */
 import { messageOf } from '../../lib/platform/assert.ts'
-import { canonicalPath, kindAt } from '../../lib/platform/canonical-path.ts'
+import { canonicalPath, kindAt } from '../../lib/platform/host/canonical-path.ts'
 import type { Files } from '../../lib/platform/files.ts'
-import type { LoopDisk } from '../../lib/platform/loop-disk.ts'
-import { isMountPoint } from '../../lib/platform/mounts.ts'
+import type { LoopDisk } from '../../lib/platform/host/loop-disk.ts'
+import { isMountPoint } from '../../lib/platform/host/mounts.ts'
 import type { Processes } from '../../lib/platform/processes.ts'
-import { Semaphore } from '../../lib/platform/semaphore.ts'
-import { isInUserNamespace } from '../../lib/platform/user-namespace.ts'
-import { removeLargeTree } from '../large-trees.ts'
+import { Semaphore } from '../../lib/platform/async/semaphore.ts'
+import { isInUserNamespace } from '../../lib/platform/host/user-namespace.ts'
+import { removeLargeTree } from '../state/large-trees.ts'
 import { type DeviceMount, LostVolumeError, type StorageHost } from './storage-host.ts'
 import { volumeDisk } from './volume-disks.ts'
 

@@ -18,7 +18,7 @@ import { podOf } from '../testing/pod-fixtures.ts'
 import { LinuxStorageHost } from './linux-storage-host.ts'
 import { LinuxVolumeHost } from './linux-volume-host.ts'
 import { NodeStorage } from './node-storage.ts'
-import { missingPrograms } from '../../lib/platform/programs.ts'
+import { missingPrograms } from '../../lib/platform/host/programs.ts'
 import { skip, skipFile } from '../../lib/platform/testing/skip.ts'
 
 if (process.platform !== 'linux') skipFile(t, 'needs Linux')

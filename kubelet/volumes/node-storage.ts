@@ -24,15 +24,15 @@ import type { ApiClient } from '../../lib/client/index.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { type Clock, formatTime } from '../../lib/platform/clock.ts'
 import type { Crypto } from '../../lib/platform/crypto.ts'
-import { toHex } from '../../lib/platform/hex.ts'
+import { toHex } from '../../lib/platform/encoding/hex.ts'
 import { defaultKubeletRoot } from '../csi/csi-driver.ts'
 import type { CsiMount, CsiVolumes } from '../csi/csi-volumes.ts'
-import type { Pod } from '../pod.ts'
+import type { Pod } from '../pods/pod.ts'
 import { type DriverCall, localPathCall, unknownDriver } from './driver-calls.ts'
 import type { StorageHost } from './storage-host.ts'
 import { VolumeError } from './volume-content.ts'
 import type { VolumeHost } from './volume-host.ts'
-import { allContainersOf } from '../pod-model.ts'
+import { allContainersOf } from '../pods/pod-model.ts'
 
 export interface NodeStorageOptions {
   readonly client: ApiClient

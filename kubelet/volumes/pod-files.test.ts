@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { Pod } from '../pod.ts'
+import type { Pod } from '../pods/pod.ts'
 import { podOf } from '../testing/pod-fixtures.ts'
 import { hostnameOf, hostsFile, utsHostnameOf, resolvConf } from './pod-files.ts'
 

@@ -2,8 +2,8 @@
  * The files that every container gets: /etc/hosts, /etc/resolv.conf, its hostname. Pure.
  * Source: kubelet `kubelet_pods.go` (ensureHostsFile, GeneratePodHostNameAndDomain), `network/dns`.
  */
-import { isLoopback } from '../../lib/platform/resolver-file.ts'
-import type { Pod } from '../pod.ts'
+import { isLoopback } from '../../lib/platform/host/resolver-file.ts'
+import type { Pod } from '../pods/pod.ts'
 
 /** At most 63 characters, not ending in `-` or `.`. */
 export function hostnameOf(pod: Pod, nodeName: string): string {

@@ -2,7 +2,7 @@
 import { serviceAccounts } from '../../lib/api/core/service-account.ts'
 import { trusted } from '../../lib/api/meta/json.ts'
 import type { ApiClient } from '../../lib/client/index.ts'
-import type { Pod } from '../pod.ts'
+import type { Pod } from '../pods/pod.ts'
 import { VolumeError } from './volume-content.ts'
 
 interface PodToken {

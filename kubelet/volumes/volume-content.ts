@@ -12,10 +12,10 @@ import type {
   Volume,
   VolumeProjection,
 } from '../../lib/api/types.ts'
-import { cleanPath } from '../container-path.ts'
-import { type PodFacts, fieldValue, resourceValue } from '../environment.ts'
-import { initContainersOf, mainContainersOf } from '../pod-model.ts'
-import type { Pod } from '../pod.ts'
+import { cleanPath } from '../containers/container-path.ts'
+import { type PodFacts, fieldValue, resourceValue } from '../containers/environment.ts'
+import { initContainersOf, mainContainersOf } from '../pods/pod-model.ts'
+import type { Pod } from '../pods/pod.ts'
 import type { VolumeFile } from './volume-host.ts'
 
 /** A volume cannot be set up. The message goes into the FailedMount event. */

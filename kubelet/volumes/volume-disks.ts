@@ -4,8 +4,8 @@
  * `<rootDir>/disks/<name>` when a pod first needs it. These functions need no running kubelet.
  */
 import type { Files } from '../../lib/platform/files.ts'
-import { LoopDisk, type LoopDiskHost, unfinishedSuffix } from '../../lib/platform/loop-disk.ts'
-import { mountPointsUnder, unmountUnder } from '../../lib/platform/mounts.ts'
+import { LoopDisk, type LoopDiskHost, unfinishedSuffix } from '../../lib/platform/host/loop-disk.ts'
+import { mountPointsUnder, unmountUnder } from '../../lib/platform/host/mounts.ts'
 
 export interface StoredVolume {
   readonly name: string

@@ -6,7 +6,7 @@ import { isConflict, isNotFound, tooManyRequests } from '../api/meta/status.ts'
 import type { ConfigMap } from '../api/types.ts'
 import { NetworkError } from '../platform/network.ts'
 import { sleep } from '../platform/clock.ts'
-import { Semaphore } from '../platform/semaphore.ts'
+import { Semaphore } from '../platform/async/semaphore.ts'
 import { createEventRecorder } from './event-recorder.ts'
 import { TestWorld } from './testing/world.ts'
 

@@ -17,7 +17,7 @@ import type { Persisted } from '../api/persisted.ts'
 import type { ObjectMeta } from '../api/types.ts'
 import type { ByteSource, HttpClient, TlsIdentity } from '../platform/network.ts'
 import type { Platform } from '../platform/platform.ts'
-import type { Semaphore } from '../platform/semaphore.ts'
+import type { Semaphore } from '../platform/async/semaphore.ts'
 
 /** Fields common to all API objects. */
 export interface ApiObject {

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { deferred } from '../platform/deferred.ts'
+import { deferred } from '../platform/async/deferred.ts'
 import { coalesceReads } from './coalesced-reads.ts'
 
 t.test('callers that arrive during a read share the next one, even if the first fails', async (t) => {

@@ -8,10 +8,10 @@ import { subjectAccessReviews } from '../api/authorization/subject-access-review
 import type { SubjectAccessReviewSpec, UserInfo } from '../api/types.ts'
 import { messageOf } from '../platform/assert.ts'
 import { type Clock, withDeadline } from '../platform/clock.ts'
-import { toHex } from '../platform/hex.ts'
+import { toHex } from '../platform/encoding/hex.ts'
 import type { HttpRequest, HttpResponse } from '../platform/network.ts'
 import type { Platform } from '../platform/platform.ts'
-import { stretched } from '../platform/slowdown.ts'
+import { stretched } from '../platform/timeouts/slowdown.ts'
 import type { ApiClient } from './api-client.ts'
 
 export type AccessAttributes = Pick<SubjectAccessReviewSpec, 'resourceAttributes' | 'nonResourceAttributes'>

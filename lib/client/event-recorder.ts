@@ -5,15 +5,15 @@
  *
  * Source: client-go `tools/record/events_cache.go`.
  */
-import { toHex } from '../platform/hex.ts'
+import { toHex } from '../platform/encoding/hex.ts'
 import { events } from '../api/core/event.ts'
 import { ApiError, isNotFound } from '../api/meta/status.ts'
 import type { Event, ObjectMeta, ObjectReference } from '../api/types.ts'
 import { messageOf } from '../platform/assert.ts'
 import { type Clock, formatTime, sleep } from '../platform/clock.ts'
-import { BoundedQueue } from '../platform/queue.ts'
+import { BoundedQueue } from '../platform/async/queue.ts'
 import type { Random } from '../platform/random.ts'
-import { TaskGroup } from '../platform/tasks.ts'
+import { TaskGroup } from '../platform/async/tasks.ts'
 import type { ApiClient, ApiObject, ClientPlatform, ResourceClient } from './api-client.ts'
 import { TokenBucket } from './token-bucket.ts'
 

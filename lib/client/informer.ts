@@ -14,7 +14,7 @@
  * - The cache can be stale for as long as the server is unreachable, but never goes back in time.
  * - Iteration order is deterministic in a replay, and otherwise unspecified.
  */
-import { sometimes } from '../platform/coverage.ts'
+import { sometimes } from '../platform/instrumentation/coverage.ts'
 import type { ApiObject, WatchEvent } from './api-client.ts'
 
 export interface InformerHandler<T> {

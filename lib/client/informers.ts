@@ -3,7 +3,7 @@
  */
 import type { Resource } from '../api/kind.ts'
 import type { Persisted } from '../api/persisted.ts'
-import type { TaskGroup } from '../platform/tasks.ts'
+import type { TaskGroup } from '../platform/async/tasks.ts'
 import type { ApiClient, ApiObject, ClientPlatform, CollectionOptions } from './api-client.ts'
 import {
   type InformerGroup,

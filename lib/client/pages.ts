@@ -1,6 +1,6 @@
 /** Paginated lists. */
 import { isGone } from '../api/meta/status.ts'
-import { sometimes } from '../platform/coverage.ts'
+import { sometimes } from '../platform/instrumentation/coverage.ts'
 import type { ListOptions, ListResult, ResourceClient } from './api-client.ts'
 import { isTooLarge } from './transport.ts'
 

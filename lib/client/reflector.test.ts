@@ -1,6 +1,6 @@
 import t from 'tap'
 import { configMaps } from '../api/core/config-map.ts'
-import { TaskGroup } from '../platform/tasks.ts'
+import { TaskGroup } from '../platform/async/tasks.ts'
 import { seededRandom } from '../platform/random.ts'
 import { createInformers } from './informers.ts'
 import { TestWorld } from './testing/world.ts'

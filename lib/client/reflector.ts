@@ -15,8 +15,8 @@
 import { ApiError, isGone } from '../api/meta/status.ts'
 import { messageOf } from '../platform/assert.ts'
 import { pollingClock, sleep } from '../platform/clock.ts'
-import { sometimes } from '../platform/coverage.ts'
-import { absenceLevel, Backoff, backoffs, StallRecord } from '../platform/liveness.ts'
+import { sometimes } from '../platform/instrumentation/coverage.ts'
+import { absenceLevel, Backoff, backoffs, StallRecord } from '../platform/timeouts/liveness.ts'
 import type { Random } from '../platform/random.ts'
 import type {
   ClientPlatform,

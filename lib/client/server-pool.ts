@@ -15,12 +15,18 @@
  * of another machine then does not interrupt this process.
  */
 import { codeOf, messageOf } from '../platform/assert.ts'
-import { sometimes } from '../platform/coverage.ts'
-import { absenceLevel, deadlinesMs, FailureDetector, StallRecord, silencesMs } from '../platform/liveness.ts'
+import { sometimes } from '../platform/instrumentation/coverage.ts'
+import {
+  absenceLevel,
+  deadlinesMs,
+  FailureDetector,
+  StallRecord,
+  silencesMs,
+} from '../platform/timeouts/liveness.ts'
 import { NetworkError } from '../platform/network.ts'
 import type { Platform } from '../platform/platform.ts'
-import { toSlowdown } from '../platform/slowdown.ts'
-import { TrafficGauge } from '../platform/traffic-gauge.ts'
+import { toSlowdown } from '../platform/timeouts/slowdown.ts'
+import { TrafficGauge } from '../platform/timeouts/traffic-gauge.ts'
 
 /** A probe may take this many times as long as the server's slowest recent one. */
 const probeTolerance = 3

@@ -23,8 +23,8 @@ import {
   tooManyRequests,
 } from '../api/meta/status.ts'
 import { type Clock, livenessClock, sleep, withDeadline } from '../platform/clock.ts'
-import { sometimes } from '../platform/coverage.ts'
-import { backoffMs, backoffs, deadlinesMs, silencesMs } from '../platform/liveness.ts'
+import { sometimes } from '../platform/instrumentation/coverage.ts'
+import { backoffMs, backoffs, deadlinesMs, silencesMs } from '../platform/timeouts/liveness.ts'
 import {
   type ByteSource,
   type HttpClient,
@@ -32,9 +32,9 @@ import {
   NetworkError,
 } from '../platform/network.ts'
 import type { Random } from '../platform/random.ts'
-import { readAllText } from '../platform/read-all.ts'
-import { Semaphore } from '../platform/semaphore.ts'
-import { stretched, stretchMs } from '../platform/slowdown.ts'
+import { readAllText } from '../platform/async/read-all.ts'
+import { Semaphore } from '../platform/async/semaphore.ts'
+import { stretched, stretchMs } from '../platform/timeouts/slowdown.ts'
 import type { ApiClientConfig, CallOptions, ClientPlatform, RawRequest, RawResponse } from './api-client.ts'
 import { asNetworkError, ServerPool } from './server-pool.ts'
 import { TokenBucket } from './token-bucket.ts'

@@ -11,10 +11,10 @@
  * - Each key appears once, so the length is bounded by the number of objects.
  */
 import type { Clock, Timer } from '../platform/clock.ts'
-import { sometimes } from '../platform/coverage.ts'
-import { backoffMs } from '../platform/liveness.ts'
+import { sometimes } from '../platform/instrumentation/coverage.ts'
+import { backoffMs } from '../platform/timeouts/liveness.ts'
 import { type Counter, type Gauge, type Histogram, type Metrics, silentMetrics } from '../platform/metrics.ts'
-import type { Timeline } from '../platform/timeline.ts'
+import type { Timeline } from '../platform/instrumentation/timeline.ts'
 
 /** The delay of a key's first retry, as in client-go. */
 const baseDelayMs = 5

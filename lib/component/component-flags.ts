@@ -3,7 +3,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander'
 import { CliError } from './cli-error.ts'
 import type { Address, PortRange } from '../platform/network.ts'
 import type { LogLevel } from '../platform/node/log.ts'
-import { parseDuration } from '../platform/duration.ts'
+import { parseDuration } from '../platform/encoding/duration.ts'
 import { integer } from './integer-flag.ts'
 import { messageOf } from '../platform/assert.ts'
 

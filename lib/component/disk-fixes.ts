@@ -1,5 +1,5 @@
 /** Advice for a write that failed. `path` is on the file system that was written to, if that is known. */
-import { quoted } from '../platform/shell-words.ts'
+import { quoted } from '../platform/encoding/shell-words.ts'
 import type { Fix } from './cli-error.ts'
 
 /** The kernel reports a lack of space and a lack of inodes with the same code. */

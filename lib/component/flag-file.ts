@@ -1,7 +1,7 @@
 /** Reads a file that a flag names, with an error that names the flag. */
 import { type Files, FilesError } from '../platform/files.ts'
 import { CliError } from './cli-error.ts'
-import { quoted } from '../platform/shell-words.ts'
+import { quoted } from '../platform/encoding/shell-words.ts'
 
 /** @throws CliError E_COMPONENT */
 export function readFlagFile(files: Files, flag: string, path: string): string {

@@ -7,9 +7,9 @@ import { messageOf } from '../platform/assert.ts'
 import type { Metrics } from '../platform/metrics.ts'
 import type { Address, HttpRequest, HttpResponse, Listener, Network } from '../platform/network.ts'
 import { machineMs } from '../platform/node/clock.ts'
-import type { Timeline, TimelineEvents } from '../platform/timeline.ts'
+import type { Timeline, TimelineEvents } from '../platform/instrumentation/timeline.ts'
 import type { Problem } from './problem.ts'
-import { readText } from '../platform/http-text.ts'
+import { readText } from '../platform/connections/http-text.ts'
 
 /** Takes the parsed request body and may return a JSON response. Throws to refuse the request. */
 export type HealthAction = (request: unknown) => unknown

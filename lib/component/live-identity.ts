@@ -4,7 +4,7 @@ import type { Clock } from '../platform/clock.ts'
 import type { Files } from '../platform/files.ts'
 import type { Log } from '../platform/log.ts'
 import type { TlsIdentity, TlsRules } from '../platform/network.ts'
-import { parseRevocations, type Revocations } from '../platform/revocation-list.ts'
+import { parseRevocations, type Revocations } from '../platform/cryptography/revocation-list.ts'
 
 /** How long file contents are cached. */
 const freshMs = 1000

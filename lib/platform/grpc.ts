@@ -4,7 +4,7 @@
  *
  * Source: gRPC over HTTP/2 (grpc/doc/PROTOCOL-HTTP2.md), RFC 9113.
  */
-import type { Address, PeerIdentity } from './peer.ts'
+import type { Address, PeerIdentity } from './connections/peer.ts'
 
 /** `google.rpc.Code`. */
 export const grpcCodes = {

@@ -1,5 +1,5 @@
 /** The Prometheus metrics interface. Requesting a name twice returns the same instrument. */
-import { Timeline } from './timeline.ts'
+import { Timeline } from './instrumentation/timeline.ts'
 
 export type Labels = Readonly<Record<string, string>>
 

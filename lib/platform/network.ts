@@ -4,8 +4,8 @@
  * with ws, https, net and dgram, and by simulated links.
  */
 import type { GrpcChannel, GrpcHandler, GrpcObserver } from './grpc.ts'
-import type { Address, PeerIdentity } from './peer.ts'
-import type { Revocations } from './revocation-list.ts'
+import type { Address, PeerIdentity } from './connections/peer.ts'
+import type { Revocations } from './cryptography/revocation-list.ts'
 
 export type { Address, PeerIdentity }
 

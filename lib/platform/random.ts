@@ -3,7 +3,7 @@
  * the label, not on how many numbers others have drawn. This keeps a simulation stable while its fault
  * schedule is shrunk.
  */
-import { toHex } from './hex.ts'
+import { toHex } from './encoding/hex.ts'
 export interface Random {
   /** An independent stream named by `label`; the same label gives the same stream. */
   fork(label: string): Random

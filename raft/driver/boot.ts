@@ -10,7 +10,7 @@
  *
  * The hard state's commit index may lag behind the applied index; the higher one wins.
  */
-import { sometimes } from '../../lib/platform/coverage.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import type { StateMachine } from '../state-machine.ts'
 import { initialConfState } from '../conf-change.ts'
 import type { Restored } from '../raw-node.ts'

@@ -3,7 +3,7 @@
  * needs every entry after the state machine's *durable* index, so those are never released (etcd #10219). Up
  * to `catchUpEntries` older entries, limited to `catchUpBytes`, are kept for slow peers.
  */
-import { sometimes } from '../../lib/platform/coverage.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import type { LogIndex } from '../types.ts'
 import { toLogIndex } from '../types.ts'
 import type { Wal } from '../wal/wal.ts'

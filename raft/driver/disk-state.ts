@@ -1,6 +1,6 @@
 /** Judges a member's disk by its oldest pending write. */
-import { deadlinesMs } from '../../lib/platform/liveness.ts'
-import { stretchMs } from '../../lib/platform/slowdown.ts'
+import { deadlinesMs } from '../../lib/platform/timeouts/liveness.ts'
+import { stretchMs } from '../../lib/platform/timeouts/slowdown.ts'
 
 export type DiskState = 'working' | 'stalled' | 'overtaken'
 

@@ -12,11 +12,11 @@
  */
 import { asError, defined, messageOf } from '../../lib/platform/assert.ts'
 import type { Timer } from '../../lib/platform/clock.ts'
-import { sometimes } from '../../lib/platform/coverage.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
-import { sliceBytes, type Sliced } from '../../lib/platform/slices.ts'
-import { stretchMs } from '../../lib/platform/slowdown.ts'
-import { TaskGroup } from '../../lib/platform/tasks.ts'
+import { sliceBytes, type Sliced } from '../../lib/platform/async/slices.ts'
+import { stretchMs } from '../../lib/platform/timeouts/slowdown.ts'
+import { TaskGroup } from '../../lib/platform/async/tasks.ts'
 import type { ConfChange } from '../conf-change.ts'
 import type { WireMessage } from '../message.ts'
 import type {

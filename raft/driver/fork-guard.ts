@@ -13,7 +13,7 @@
  *
  * A member halts only on proof, so no crash, delay or partition can cause a false alarm.
  */
-import { sometimes } from '../../lib/platform/coverage.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import type { Log } from '../../lib/platform/log.ts'
 import { extendLineage, findFork, firstDifference, type History, lineageFrom } from '../lineage.ts'
 import type { AppendRequest, DriverMessage, HistoryAnnouncement, Message, WireMessage } from '../message.ts'

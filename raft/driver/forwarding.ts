@@ -9,8 +9,8 @@
  * bounded queue while there is no leader or leadership is being transferred.
  */
 import type { Clock } from '../../lib/platform/clock.ts'
-import { sometimes } from '../../lib/platform/coverage.ts'
-import { tunable } from '../../lib/platform/tunable.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
+import { tunable } from '../../lib/platform/instrumentation/tunable.ts'
 import type { Forward, Forwarded } from '../message.ts'
 import type { ForwardResult, ProposeResult } from '../raft-node.ts'
 import type { MemberId, Term } from '../types.ts'

@@ -6,7 +6,7 @@
 import { type Disk, readIfPresent } from '../../lib/platform/disk.ts'
 import type { Random } from '../../lib/platform/random.ts'
 import { uuid } from '../../lib/platform/random.ts'
-import { openSealedJson, sealJson } from '../../lib/platform/sealed-json.ts'
+import { openSealedJson, sealJson } from '../../lib/platform/encoding/sealed-json.ts'
 import type { Fork } from '../raft-node.ts'
 import type { MemberId } from '../types.ts'
 import { toLogIndex, toMemberId } from '../types.ts'

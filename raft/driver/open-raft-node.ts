@@ -1,5 +1,5 @@
 /** Builds a Raft node from a platform and a data directory. */
-import { deferred } from '../../lib/platform/deferred.ts'
+import { deferred } from '../../lib/platform/async/deferred.ts'
 import type { Address, TlsIdentity } from '../../lib/platform/network.ts'
 import { drawIncarnation } from '../lineage.ts'
 import type { RaftMember, RaftNode } from '../raft-node.ts'

@@ -3,7 +3,7 @@
  * heartbeat round. Each callback is called exactly once, asynchronously.
  */
 import type { Clock } from '../../lib/platform/clock.ts'
-import { sometimes } from '../../lib/platform/coverage.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import type { ReadIndexResult } from '../raft-node.ts'
 import type { LogIndex } from '../types.ts'
 

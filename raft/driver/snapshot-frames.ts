@@ -12,8 +12,8 @@
  * Each chunk has a number and a CRC-32C. TLS protects the wire; the checksum detects corruption between disk
  * and wire on either side. At most `windowChunks` chunks are unacknowledged.
  */
-import { crc32c } from '../../lib/platform/crc32c.ts'
-import { showValue } from '../../lib/platform/msgpack.ts'
+import { crc32c } from '../../lib/platform/encoding/crc32c.ts'
+import { showValue } from '../../lib/platform/encoding/msgpack.ts'
 import type { SnapshotMeta } from '../state-machine.ts'
 import {
   bytes,

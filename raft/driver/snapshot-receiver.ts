@@ -11,10 +11,10 @@
  */
 import { messageOf } from '../../lib/platform/assert.ts'
 import type { Clock, Timer } from '../../lib/platform/clock.ts'
-import { sometimes } from '../../lib/platform/coverage.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import type { Log } from '../../lib/platform/log.ts'
 import type { FrameConnection } from '../../lib/platform/network.ts'
-import { stretched } from '../../lib/platform/slowdown.ts'
+import { stretched } from '../../lib/platform/timeouts/slowdown.ts'
 import type { SnapshotMeta, SnapshotWriter } from '../state-machine.ts'
 import type { MemberId, Term } from '../types.ts'
 import type { SnapshotFrame } from './snapshot-frames.ts'

@@ -4,7 +4,7 @@
  */
 import type { FrameConnection } from '../../lib/platform/network.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
-import type { TaskGroup } from '../../lib/platform/tasks.ts'
+import type { TaskGroup } from '../../lib/platform/async/tasks.ts'
 import type { RawNode } from '../raw-node.ts'
 import type { SnapshotMeta, StateMachine } from '../state-machine.ts'
 import type { Transport } from '../transport/transport.ts'

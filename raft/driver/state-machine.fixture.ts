@@ -4,7 +4,7 @@
  */
 import { assert } from '../../lib/platform/assert.ts'
 import type { Clock } from '../../lib/platform/clock.ts'
-import type { Sliced } from '../../lib/platform/slices.ts'
+import type { Sliced } from '../../lib/platform/async/slices.ts'
 import { type Lineage, lineageFrom } from '../lineage.ts'
 import type {
   AppliedEntry,

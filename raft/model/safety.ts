@@ -8,7 +8,7 @@
  *
  * A log is an array of terms by index, with 0 at index 0. By Log Matching, index and term identify an entry.
  */
-import { crc32c } from '../../lib/platform/crc32c.ts'
+import { crc32c } from '../../lib/platform/encoding/crc32c.ts'
 import type { ConfState, Entry, MemberId, RaftStatus } from '../index.ts'
 import type { VoteRequest, WireMessage } from '../message.ts'
 import type { RawNode } from '../raw-node.ts'

@@ -5,7 +5,7 @@
  * leader's commit index alone does not show that the local entries match (Raft paper, Figure 2,
  * "min(leaderCommit, index of last new entry)"; etcd #5664).
  */
-import { sometimes } from '../../lib/platform/coverage.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import { campaign, hasRecentLeader, mayCampaign } from '../election.ts'
 import type { AppendRequest, Heartbeat, Message, TimeoutNow } from '../message.ts'
 import { receiveReadIndex, retryForwarded } from '../read-index.ts'

@@ -3,7 +3,7 @@
  * contact with a quorum, its disk stalls, or it is removed.
  */
 import { assert, unreachable } from '../../lib/platform/assert.ts'
-import { sometimes } from '../../lib/platform/coverage.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import type { ConfChange } from '../conf-change.ts'
 import { type ChangeRefusal, changeMembership, encodeConfChange } from '../conf-change.ts'
 import { becomeFollower, newProgress } from '../election.ts'

@@ -24,7 +24,7 @@
  * Source: Raft paper 5.3; the states are etcd-io/raft's (tracker/progress.go).
  */
 import { assert } from '../../lib/platform/assert.ts'
-import { sometimes } from '../../lib/platform/coverage.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import { PeerTiming } from '../timing.ts'
 import type { LogIndex } from '../types.ts'
 import { toLogIndex } from '../types.ts'

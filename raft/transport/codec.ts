@@ -7,7 +7,7 @@
  * `useRecords: false` keeps each frame decodable even if earlier frames were lost.
  */
 import { messageOf } from '../../lib/platform/assert.ts'
-import { createPackr, showValue } from '../../lib/platform/msgpack.ts'
+import { createPackr, showValue } from '../../lib/platform/encoding/msgpack.ts'
 import type { Epoch } from '../lineage.ts'
 import type { Envelope, Forwarded, HeartbeatTiming, VoteRequest, WireMessage } from '../message.ts'
 import type { ConfState, Entry, EntryKind, LogIndex, MemberId, Term } from '../types.ts'

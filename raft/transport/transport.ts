@@ -4,10 +4,10 @@
  * never delay heartbeats.
  */
 import type { Timer } from '../../lib/platform/clock.ts'
-import { DialTimeouts, handshakeMsMax } from '../../lib/platform/dial-timeouts.ts'
+import { DialTimeouts, handshakeMsMax } from '../../lib/platform/timeouts/dial-timeouts.ts'
 import type { FrameConnection, Listener } from '../../lib/platform/network.ts'
-import { stretched, stretchMs } from '../../lib/platform/slowdown.ts'
-import { TaskGroup } from '../../lib/platform/tasks.ts'
+import { stretched, stretchMs } from '../../lib/platform/timeouts/slowdown.ts'
+import { TaskGroup } from '../../lib/platform/async/tasks.ts'
 import type { WireMessage } from '../message.ts'
 import type { RaftMember } from '../raft-node.ts'
 import type { MemberId } from '../types.ts'

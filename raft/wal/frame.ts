@@ -15,7 +15,7 @@
  *
  * Each sync covers exactly one frame, so a crash can tear only the last frame.
  */
-import { crc32c } from '../../lib/platform/crc32c.ts'
+import { crc32c } from '../../lib/platform/encoding/crc32c.ts'
 
 /** In version 1, only zeros follow the last frame. */
 const segmentVersion = 2

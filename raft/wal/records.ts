@@ -11,7 +11,7 @@
  * 2^53. `RecordWriter` reuses one buffer to avoid allocating per entry.
  */
 import { assert } from '../../lib/platform/assert.ts'
-import { tunable } from '../../lib/platform/tunable.ts'
+import { tunable } from '../../lib/platform/instrumentation/tunable.ts'
 import type { Entry, EntryKind, HardState, LogPosition, Term } from '../types.ts'
 import { toLogIndex, toMemberId, toTerm } from '../types.ts'
 import { frameHeaderBytes, viewOf } from './frame.ts'

@@ -7,7 +7,7 @@
  *   … frame ▒▒▒▒▒ frame ········    corrupt: a later frame exists, so the bad one had been synced
  *   … frame ▒▒▒▒▒ ······ │ frame    corrupt: the next segment's first frame chains to a missing frame
  */
-import { sometimes } from '../../lib/platform/coverage.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import type { Disk } from '../../lib/platform/disk.ts'
 import type { Entry, HardState, LogPosition } from '../types.ts'
 import { toLogIndex, toTerm } from '../types.ts'

@@ -13,7 +13,7 @@
 import type { Disk, DiskFile } from '../../lib/platform/disk.ts'
 import type { FilesError } from '../../lib/platform/files.ts'
 import type { Random } from '../../lib/platform/random.ts'
-import { tunable } from '../../lib/platform/tunable.ts'
+import { tunable } from '../../lib/platform/instrumentation/tunable.ts'
 import type { SegmentHeader } from './frame.ts'
 import { encodeSegmentHeader, segmentHeaderBytes, sizeUnitBytes } from './frame.ts'
 import { segmentPath } from './recovery.ts'

@@ -1,5 +1,5 @@
 /** A WAL on a simulated disk, and entry builders. */
-import { crc32c } from '../../lib/platform/crc32c.ts'
+import { crc32c } from '../../lib/platform/encoding/crc32c.ts'
 import type { Disk } from '../../lib/platform/disk.ts'
 import { type SimMachine, type SimProcess, SimWorld } from '../../lib/platform/sim/index.ts'
 import type { Entry, HardState } from '../types.ts'

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { assert } from '../../lib/platform/assert.ts'
-import { crc32c } from '../../lib/platform/crc32c.ts'
+import { crc32c } from '../../lib/platform/encoding/crc32c.ts'
 import { seededRandom } from '../../lib/platform/random.ts'
 import { SimWorld } from '../../lib/platform/sim/index.ts'
 import { toLogIndex, toTerm } from '../types.ts'

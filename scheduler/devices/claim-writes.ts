@@ -9,7 +9,7 @@ import type { ResourceClaim } from '../../lib/api/persisted.ts'
 import { claimFinalizer, deviceIdOf } from '../../lib/api/resource/names.ts'
 import { resourceClaims } from '../../lib/api/resource/resource-claim.ts'
 import { type ApiClient, keyOf, listAll } from '../../lib/client/index.ts'
-import { sometimes } from '../../lib/platform/coverage.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import type { PodInfo } from '../cache/pod-info.ts'
 import type { DeviceView } from './device-view.ts'
 

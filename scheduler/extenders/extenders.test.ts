@@ -1,7 +1,7 @@
 import t, { type Test } from 'tap'
 import { sleep } from '../../lib/platform/clock.ts'
 import type { HttpRequest, HttpResponse } from '../../lib/platform/network.ts'
-import { readAllText } from '../../lib/platform/read-all.ts'
+import { readAllText } from '../../lib/platform/async/read-all.ts'
 import { configuredCluster } from '../testing/configured-cluster.ts'
 import { nodeOf, podOf } from '../testing/objects.ts'
 

@@ -16,7 +16,7 @@ import type { Node, ResourceClaim } from '../../lib/api/persisted.ts'
 import { claimNameOf, claimNamesOf } from '../../lib/api/resource/pod-claims.ts'
 import { consumersMax, shareIdOf } from '../../lib/api/resource/resource-claim.ts'
 import { formatTime, sleep } from '../../lib/platform/clock.ts'
-import { sometimes } from '../../lib/platform/coverage.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import type { PodInfo } from '../cache/pod-info.ts'
 import { allocationOf } from '../devices/allocation-result.ts'
 import {

@@ -18,7 +18,7 @@
  *
  * Source: `pkg/scheduler/backend/queue`, KEP-4247.
  */
-import { backoffMs } from '../../lib/platform/liveness.ts'
+import { backoffMs } from '../../lib/platform/timeouts/liveness.ts'
 import type { Clock, Timer } from '../../lib/platform/clock.ts'
 import { type PodInfo } from '../cache/pod-info.ts'
 import { type ClusterChange, hintCovers, type QueueingHint } from '../framework/cluster-change.ts'

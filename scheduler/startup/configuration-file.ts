@@ -2,7 +2,7 @@
 import { messageOf } from '../../lib/platform/assert.ts'
 import type { SchedulerConfiguration } from '../index.ts'
 import { CliError } from '../../lib/component/cli-error.ts'
-import { quoted } from '../../lib/platform/shell-words.ts'
+import { quoted } from '../../lib/platform/encoding/shell-words.ts'
 import type { Files } from '../../lib/platform/files.ts'
 
 /**

@@ -4,7 +4,7 @@
  * number (31–59 in `command.ts`; 30 wraps a command with its caller).
  */
 import { unreachable } from '../../lib/platform/assert.ts'
-import { showValue } from '../../lib/platform/msgpack.ts'
+import { showValue } from '../../lib/platform/encoding/msgpack.ts'
 import { Refusal } from '../errors.ts'
 import { fromKeyText, toKeyText } from '../mvcc/key.ts'
 import { parseBytes, parseCount, parseList, parseOptionalText, parseText } from '../parse.ts'

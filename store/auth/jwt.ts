@@ -6,7 +6,7 @@
  * Source: etcd server/auth/jwt.go, RFC 7519.
  */
 import type { Crypto, SignMethod } from '../../lib/platform/crypto.ts'
-import { signJwt, verifyJwt } from '../../lib/platform/jwt.ts'
+import { signJwt, verifyJwt } from '../../lib/platform/cryptography/jwt.ts'
 import { StoreError } from '../client/store-client.ts'
 import type { Caller } from './actions.ts'
 

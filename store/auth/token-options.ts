@@ -2,7 +2,7 @@
  * Parses etcd's `--auth-token` syntax: `simple`, or
  * `jwt,sign-method=RS256,pub-key=<file>,priv-key=<file>,ttl=5m`. Source: etcd server/auth/options.go.
  */
-import { parseDuration } from '../../lib/platform/duration.ts'
+import { parseDuration } from '../../lib/platform/encoding/duration.ts'
 import { type SignMethod, signMethods } from '../../lib/platform/crypto.ts'
 
 export type TokenOptions =

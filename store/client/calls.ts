@@ -5,9 +5,9 @@
  */
 import { asError, assert } from '../../lib/platform/assert.ts'
 import type { Clock, Timer } from '../../lib/platform/clock.ts'
-import { sometimes } from '../../lib/platform/coverage.ts'
-import { RecentMap } from '../../lib/platform/recent-map.ts'
-import { stretched, stretchMs } from '../../lib/platform/slowdown.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
+import { RecentMap } from '../../lib/platform/collections/recent-map.ts'
+import { stretched, stretchMs } from '../../lib/platform/timeouts/slowdown.ts'
 import { type Message, parseError, wrapForwarded } from '../native-protocol.ts'
 import type { Endpoint } from './endpoint.ts'
 import { StoreError } from './store-client.ts'

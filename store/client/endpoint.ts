@@ -5,8 +5,14 @@
  */
 import { messageOf } from '../../lib/platform/assert.ts'
 import { type Clock, DeadlineExceeded, type Timer } from '../../lib/platform/clock.ts'
-import { DialTimeouts } from '../../lib/platform/dial-timeouts.ts'
-import { Backoff, backoffs, deadlinesMs, FailureDetector, silencesMs } from '../../lib/platform/liveness.ts'
+import { DialTimeouts } from '../../lib/platform/timeouts/dial-timeouts.ts'
+import {
+  Backoff,
+  backoffs,
+  deadlinesMs,
+  FailureDetector,
+  silencesMs,
+} from '../../lib/platform/timeouts/liveness.ts'
 import {
   type Address,
   type FrameConnection,
@@ -14,8 +20,8 @@ import {
   type Network,
   type TlsIdentity,
 } from '../../lib/platform/network.ts'
-import { RoundTrip } from '../../lib/platform/round-trip.ts'
-import { toSlowdown } from '../../lib/platform/slowdown.ts'
+import { RoundTrip } from '../../lib/platform/timeouts/round-trip.ts'
+import { toSlowdown } from '../../lib/platform/timeouts/slowdown.ts'
 import {
   responseFrameBytesMax,
   decodeMessages,
@@ -119,7 +125,7 @@ export class Endpoint {
     return this.#lastError
   }
 
-  /** How much longer than usual this member may take to respond; see `lib/platform/slowdown.ts`. */
+  /** How much longer than usual this member may take to respond; see `lib/platform/timeouts/slowdown.ts`. */
   get slowdown(): number {
     const network = this.#roundTrip.slowdownFor(deadlinesMs.ping)
     return Math.max(this.#platform.clock.slowdown(), this.#memberSlowdown, network)

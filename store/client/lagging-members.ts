@@ -2,8 +2,8 @@
  * Finds the members that respond but apply nothing, whatever the cause: a hung disk, a lost link to the
  * leader, or a snapshot that is still arriving. A watch on such a member gets no event and no error.
  */
-import { deadlinesMs } from '../../lib/platform/liveness.ts'
-import { stretchMs } from '../../lib/platform/slowdown.ts'
+import { deadlinesMs } from '../../lib/platform/timeouts/liveness.ts'
+import { stretchMs } from '../../lib/platform/timeouts/slowdown.ts'
 
 interface Member {
   readonly revision: number | undefined

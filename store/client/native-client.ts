@@ -7,10 +7,10 @@
  */
 import { defined } from '../../lib/platform/assert.ts'
 import { type Clock, type Timer, withLivenessClock } from '../../lib/platform/clock.ts'
-import { deadlinesMs, type silencesMs } from '../../lib/platform/liveness.ts'
+import { deadlinesMs, type silencesMs } from '../../lib/platform/timeouts/liveness.ts'
 import { type Address, formatAddress, type Network, type TlsIdentity } from '../../lib/platform/network.ts'
-import { stretchMs } from '../../lib/platform/slowdown.ts'
-import { TrafficGauge } from '../../lib/platform/traffic-gauge.ts'
+import { stretchMs } from '../../lib/platform/timeouts/slowdown.ts'
+import { TrafficGauge } from '../../lib/platform/timeouts/traffic-gauge.ts'
 import { toKeyText, fromKeyText } from '../mvcc/key.ts'
 import { recordKeyText, toKeyValue } from '../mvcc/record.ts'
 import { type LeaderHint, type MemberEndpoint, type Message, parseStatus } from '../native-protocol.ts'

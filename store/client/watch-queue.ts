@@ -2,7 +2,7 @@
  * A bounded queue of a watch's unread batches. An error is delivered after the unread batches; cancellation
  * takes effect immediately.
  */
-import { tunable } from '../../lib/platform/tunable.ts'
+import { tunable } from '../../lib/platform/instrumentation/tunable.ts'
 import type { StoreError, WatchBatch } from './store-client.ts'
 
 /** Beyond these limits, the watch detaches from its member until the reader catches up. */

@@ -4,7 +4,7 @@
  *
  *   detached ──attach──▶ requested ──watched──▶ attached ──member lost──▶ detached
  */
-import { sometimes } from '../../lib/platform/coverage.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import { type Message, parseError } from '../native-protocol.ts'
 import { parseBytes, parseCount, parseList, parseOptionalBytes } from '../parse.ts'
 import { toKeyValue } from '../mvcc/record.ts'

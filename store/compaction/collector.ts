@@ -10,9 +10,9 @@
  * - The second covers the removal of the puts. If a tombstone were removed while the put before it survived,
  *   the deleted key would reappear.
  */
-import { sometimes } from '../../lib/platform/coverage.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
-import { tunable } from '../../lib/platform/tunable.ts'
+import { tunable } from '../../lib/platform/instrumentation/tunable.ts'
 import type { StoreState } from '../machine/apply.ts'
 import type { StoreMachine } from '../machine/state-machine.ts'
 import type { GarbageKind } from '../mvcc/garbage.ts'

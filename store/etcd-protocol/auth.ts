@@ -1,7 +1,15 @@
 /** Messages of the Auth service. Source: etcd `api/etcdserverpb/rpc.proto`, `api/authpb/auth.proto`. */
 import { header } from './header.ts'
-import { bytes, choice, enumKind, flag, repeated, text, uint } from '../../lib/platform/protobuf/field.ts'
-import { message, nested } from '../../lib/platform/protobuf/message.ts'
+import {
+  bytes,
+  choice,
+  enumKind,
+  flag,
+  repeated,
+  text,
+  uint,
+} from '../../lib/platform/encoding/protobuf/field.ts'
+import { message, nested } from '../../lib/platform/encoding/protobuf/message.ts'
 
 const UserAddOptions = message({ noPassword: flag(1) })
 

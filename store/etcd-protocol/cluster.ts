@@ -1,7 +1,7 @@
 /** Messages of the Cluster service. Source: etcd `api/etcdserverpb/rpc.proto`. */
 import { header } from './header.ts'
-import { flag, repeated, text, unsignedId } from '../../lib/platform/protobuf/field.ts'
-import { message, nested } from '../../lib/platform/protobuf/message.ts'
+import { flag, repeated, text, unsignedId } from '../../lib/platform/encoding/protobuf/field.ts'
+import { message, nested } from '../../lib/platform/encoding/protobuf/message.ts'
 
 export const Member = message({
   id: unsignedId(1, 'ID'),

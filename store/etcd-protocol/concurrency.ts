@@ -4,8 +4,8 @@
  */
 import { header } from './header.ts'
 import { KeyValue } from './kv.ts'
-import { bytes, int, signedId } from '../../lib/platform/protobuf/field.ts'
-import { message, nested } from '../../lib/platform/protobuf/message.ts'
+import { bytes, int, signedId } from '../../lib/platform/encoding/protobuf/field.ts'
+import { message, nested } from '../../lib/platform/encoding/protobuf/message.ts'
 
 export const LockRequest = message({ name: bytes(1), lease: signedId(2) })
 export const LockResponse = message({ header, key: bytes(2) })

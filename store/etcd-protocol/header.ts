@@ -1,6 +1,6 @@
 /** The common response header. Source: etcd `api/etcdserverpb/rpc.proto`. */
-import { int, uint, unsignedId } from '../../lib/platform/protobuf/field.ts'
-import { message, nested } from '../../lib/platform/protobuf/message.ts'
+import { int, uint, unsignedId } from '../../lib/platform/encoding/protobuf/field.ts'
+import { message, nested } from '../../lib/platform/encoding/protobuf/message.ts'
 
 export const ResponseHeader = message({
   clusterId: unsignedId(1),

@@ -1,6 +1,6 @@
 /** Messages of the Health service. Source: grpc.io `grpc/health/v1/health.proto`. */
-import { choice, enumKind, repeated, text } from '../../lib/platform/protobuf/field.ts'
-import { message, nested } from '../../lib/platform/protobuf/message.ts'
+import { choice, enumKind, repeated, text } from '../../lib/platform/encoding/protobuf/field.ts'
+import { message, nested } from '../../lib/platform/encoding/protobuf/message.ts'
 
 export const HealthCheckRequest = message({ service: text(1) })
 export const HealthCheckResponse = message({

@@ -1,13 +1,21 @@
 /** Messages of the KV service. Source: etcd `api/etcdserverpb/rpc.proto`, `api/mvccpb/kv.proto`. */
 import { header, type ResponseHeader } from './header.ts'
-import { bytes, choice, enumKind, flag, int, repeated, signedId } from '../../lib/platform/protobuf/field.ts'
+import {
+  bytes,
+  choice,
+  enumKind,
+  flag,
+  int,
+  repeated,
+  signedId,
+} from '../../lib/platform/encoding/protobuf/field.ts'
 import {
   type Message,
   message,
   nested,
   type Read,
   type Written,
-} from '../../lib/platform/protobuf/message.ts'
+} from '../../lib/platform/encoding/protobuf/message.ts'
 
 export const KeyValue = message({
   key: bytes(1),

@@ -1,7 +1,7 @@
 /** Messages of the Lease service. Source: etcd `api/etcdserverpb/rpc.proto`. */
 import { header } from './header.ts'
-import { bytes, flag, int, repeated, signedId, text } from '../../lib/platform/protobuf/field.ts'
-import { message, nested } from '../../lib/platform/protobuf/message.ts'
+import { bytes, flag, int, repeated, signedId, text } from '../../lib/platform/encoding/protobuf/field.ts'
+import { message, nested } from '../../lib/platform/encoding/protobuf/message.ts'
 
 export const LeaseGrantRequest = message({ ttl: int(1, 'TTL'), id: signedId(2, 'ID') })
 export const LeaseGrantResponse = message({

@@ -11,8 +11,8 @@ import {
   uint,
   uint32,
   unsignedId,
-} from '../../lib/platform/protobuf/field.ts'
-import { message, nested } from '../../lib/platform/protobuf/message.ts'
+} from '../../lib/platform/encoding/protobuf/field.ts'
+import { message, nested } from '../../lib/platform/encoding/protobuf/message.ts'
 
 const alarmType = enumKind(['NONE', 'NOSPACE', 'CORRUPT'])
 

@@ -10,7 +10,7 @@ import * as health from './health.ts'
 import * as kv from './kv.ts'
 import * as lease from './lease.ts'
 import * as maintenance from './maintenance.ts'
-import type { Message } from '../../lib/platform/protobuf/message.ts'
+import type { Message } from '../../lib/platform/encoding/protobuf/message.ts'
 import * as watch from './watch.ts'
 
 /** A type-erased message, for converting between protobuf and JSON. */

@@ -5,7 +5,7 @@ import * as kv from './kv.ts'
 import { LeaseGrantResponse } from './lease.ts'
 import { StatusResponse } from './maintenance.ts'
 import { etcdMethods } from './methods.ts'
-import { ProtoError } from '../../lib/platform/protobuf/reader.ts'
+import { ProtoError } from '../../lib/platform/encoding/protobuf/reader.ts'
 import { WatchRequest, WatchResponse } from './watch.ts'
 
 const hex = (bytes: Uint8Array) => Buffer.from(bytes).toString('hex')

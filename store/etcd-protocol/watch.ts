@@ -10,8 +10,8 @@ import {
   repeated,
   signedId,
   text,
-} from '../../lib/platform/protobuf/field.ts'
-import { message, nested } from '../../lib/platform/protobuf/message.ts'
+} from '../../lib/platform/encoding/protobuf/field.ts'
+import { message, nested } from '../../lib/platform/encoding/protobuf/message.ts'
 import { Empty } from './header.ts'
 
 export const WatchCreateRequest = message({

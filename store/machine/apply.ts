@@ -7,8 +7,8 @@
  * and halts the member.
  */
 import { unreachable } from '../../lib/platform/assert.ts'
-import { sometimes } from '../../lib/platform/coverage.ts'
-import { Slice, type Sliced } from '../../lib/platform/slices.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
+import { Slice, type Sliced } from '../../lib/platform/async/slices.ts'
 import { extendLineage, type Lineage } from '../../raft/lineage.ts'
 import type { AppliedEntry } from '../../raft/state-machine.ts'
 import { type ConfState, type LogIndex, type Term, toLogIndex, toTerm } from '../../raft/types.ts'

@@ -2,7 +2,7 @@
  * Opens a member's state at its last checkpoint. Rebuilds the index from the records in revision order and
  * verifies every checksum. Records after the checkpoint are deleted; replaying the log writes them again.
  */
-import { sometimes } from '../../lib/platform/coverage.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import { BackendError } from '../errors.ts'
 import { checkRecord, allRecordKeys, type RecordWithId, type RecordId } from '../mvcc/record.ts'
 import { corruptRecord, corruptRemedy } from '../records/record-source.ts'

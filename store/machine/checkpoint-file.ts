@@ -9,7 +9,7 @@
 import { messageOf } from '../../lib/platform/assert.ts'
 import { type Disk, readIfPresent } from '../../lib/platform/disk.ts'
 import { FilesError } from '../../lib/platform/files.ts'
-import { openSealedJson, sealJson } from '../../lib/platform/sealed-json.ts'
+import { openSealedJson, sealJson } from '../../lib/platform/encoding/sealed-json.ts'
 import { BackendError } from '../errors.ts'
 
 export interface CheckpointFile {

@@ -5,7 +5,7 @@
  * Format 1 (msgpack without the record extension): [1, leaseClockMs, [command, …]].
  */
 import { unreachable } from '../../lib/platform/assert.ts'
-import { showValue } from '../../lib/platform/msgpack.ts'
+import { showValue } from '../../lib/platform/encoding/msgpack.ts'
 import type { Alarm } from '../alarm/alarm-table.ts'
 import {
   actionCells,

@@ -8,8 +8,8 @@
  * Releases up to 0.6.0 ignore the lineage, and write none.
  * A backend batch with no records stores its log index as metadata without the lease, auth and member tables.
  */
-import { crc32c } from '../../lib/platform/crc32c.ts'
-import { showValue } from '../../lib/platform/msgpack.ts'
+import { crc32c } from '../../lib/platform/encoding/crc32c.ts'
+import { showValue } from '../../lib/platform/encoding/msgpack.ts'
 import { type Epoch, type Lineage, lineageFrom } from '../../raft/lineage.ts'
 import { type ConfState, type LogIndex, type Term, toLogIndex, toMemberId, toTerm } from '../../raft/types.ts'
 import type { Alarm } from '../alarm/alarm-table.ts'

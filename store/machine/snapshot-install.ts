@@ -4,7 +4,7 @@
  * the old state or the new one.
  */
 import { asError, assert, defined } from '../../lib/platform/assert.ts'
-import { sometimes } from '../../lib/platform/coverage.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import type { SnapshotMeta, SnapshotWriter } from '../../raft/state-machine.ts'
 import type { Backend } from '../backend/backend.ts'
 import { BackendError } from '../errors.ts'

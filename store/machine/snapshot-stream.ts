@@ -8,7 +8,7 @@
  *
  * The chained checksum detects lost, repeated and reordered frames as well as changed bytes.
  */
-import { crc32c } from '../../lib/platform/crc32c.ts'
+import { crc32c } from '../../lib/platform/encoding/crc32c.ts'
 import { BackendError } from '../errors.ts'
 import type { RecordId } from '../mvcc/record.ts'
 

@@ -2,7 +2,7 @@
 import { defined } from '../../lib/platform/assert.ts'
 import { seededRandom } from '../../lib/platform/random.ts'
 import { type SimProcess, SimWorld } from '../../lib/platform/sim/index.ts'
-import { complete } from '../../lib/platform/slices.ts'
+import { complete } from '../../lib/platform/async/slices.ts'
 import { type ConfState, type Entry, toLogIndex, toMemberId, toTerm } from '../../raft/index.ts'
 import { MemoryBackendHost } from '../backend/memory/memory-backend.ts'
 import type { Compare, Operation } from '../client/store-client.ts'

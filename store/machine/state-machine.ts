@@ -11,10 +11,10 @@
  *   checkpoint: backend.checkpoint (flush) → checkpoint file, with the metadata → durableIndex
  */
 import { asError, assert, messageOf } from '../../lib/platform/assert.ts'
-import { sometimes } from '../../lib/platform/coverage.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
-import { Slice, type Sliced } from '../../lib/platform/slices.ts'
-import { tunable } from '../../lib/platform/tunable.ts'
+import { Slice, type Sliced } from '../../lib/platform/async/slices.ts'
+import { tunable } from '../../lib/platform/instrumentation/tunable.ts'
 import type { Lineage } from '../../raft/lineage.ts'
 import type {
   AppliedEntry,

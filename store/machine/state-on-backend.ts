@@ -1,5 +1,5 @@
 /** Pairs a state with its backend, and defines the two backend keys that record apply progress. */
-import { crc32c } from '../../lib/platform/crc32c.ts'
+import { crc32c } from '../../lib/platform/encoding/crc32c.ts'
 import type { Backend, BackendWrite } from '../backend/backend.ts'
 import { BackendError } from '../errors.ts'
 import { corruptRemedy, recordSource } from '../records/record-source.ts'

@@ -4,7 +4,7 @@
  * change and are applied atomically with it.
  */
 import { unreachable } from '../../lib/platform/assert.ts'
-import { showValue } from '../../lib/platform/msgpack.ts'
+import { showValue } from '../../lib/platform/encoding/msgpack.ts'
 import { Refusal } from '../errors.ts'
 import { parseCount, parseList, parseOptionalText, parseText } from '../parse.ts'
 

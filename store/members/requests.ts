@@ -1,6 +1,6 @@
 /** The encoding of membership requests forwarded to the leader, and of their responses. */
 import { unreachable } from '../../lib/platform/assert.ts'
-import { showValue } from '../../lib/platform/msgpack.ts'
+import { showValue } from '../../lib/platform/encoding/msgpack.ts'
 import { packCells, unpackCells } from '../cells.ts'
 import { StoreError } from '../client/store-client.ts'
 import { Refusal } from '../errors.ts'

@@ -1,6 +1,6 @@
 /**
  * A stand-in for the store below an apiserver: the history of each key, with the semantics of `key-space.ts`.
- * Leases never expire. `harness/sim/api/model-store.test.ts` holds it to the real store.
+ * Leases never expire. `harness/sim/layers/api/model-store.test.ts` holds it to the real store.
  */
 import {
   type KeyValue,

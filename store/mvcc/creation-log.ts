@@ -7,8 +7,8 @@
  *   count now  {b, c} = 2
  *   count at 6        = 2 − 1 (c) + 1 (a) = 2: {a, b}
  */
-import { sometimes } from '../../lib/platform/coverage.ts'
-import { tunable } from '../../lib/platform/tunable.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
+import { tunable } from '../../lib/platform/instrumentation/tunable.ts'
 
 /** Must be a power of two. Beyond this many changes, a scan is no more expensive. */
 const capacity = tunable('creation log items', 32_768, [4, 64])

@@ -6,7 +6,7 @@
  * subtraction, however many records it covers.
  */
 import { assert, defined } from '../../lib/platform/assert.ts'
-import { tunable } from '../../lib/platform/tunable.ts'
+import { tunable } from '../../lib/platform/instrumentation/tunable.ts'
 import type { RecordId } from './record.ts'
 
 export interface QueuedRecord extends RecordId {

@@ -11,7 +11,7 @@
  *   leaf  k1 k2(dead)     k3 k4 k5     k7     an entry's value = slot * 2 + (live ? 1 : 0)
  */
 import { assert, defined } from '../../lib/platform/assert.ts'
-import { tunable } from '../../lib/platform/tunable.ts'
+import { tunable } from '../../lib/platform/instrumentation/tunable.ts'
 import type { KeyRange } from './key.ts'
 
 /** Maximum number of entries in a leaf or children in an inner node. */

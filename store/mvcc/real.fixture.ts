@@ -1,6 +1,6 @@
 /** The store's real state, without Raft or a backend. */
 import { defined } from '../../lib/platform/assert.ts'
-import { complete } from '../../lib/platform/slices.ts'
+import { complete } from '../../lib/platform/async/slices.ts'
 import { toLogIndex, toTerm } from '../../raft/types.ts'
 import type { KeyValue, TxnRequest } from '../client/store-client.ts'
 import { type CommandOutcome, type EntryOutcome, StoreState } from '../machine/apply.ts'

@@ -13,7 +13,7 @@
  * it seeds the checksum, so a record found under the wrong id is rejected as corrupt.
  */
 import { assert } from '../../lib/platform/assert.ts'
-import { crc32c } from '../../lib/platform/crc32c.ts'
+import { crc32c } from '../../lib/platform/encoding/crc32c.ts'
 import type { KeyValue } from '../client/store-client.ts'
 import { asBuffer, fromKeyText, toKeyText } from './key.ts'
 

@@ -6,7 +6,7 @@
  * sub-revision is stored as `-1 - sub`.
  */
 import { assert, AssertionFailed, defined } from '../../lib/platform/assert.ts'
-import { tunable } from '../../lib/platform/tunable.ts'
+import { tunable } from '../../lib/platform/instrumentation/tunable.ts'
 import type { RecordWithId, RecordFields, RecordId } from './record.ts'
 
 export interface KeyVersion extends RecordId {

@@ -4,7 +4,7 @@
  * until `closeGaps`.
  */
 import { assert } from '../../lib/platform/assert.ts'
-import { tunable } from '../../lib/platform/tunable.ts'
+import { tunable } from '../../lib/platform/instrumentation/tunable.ts'
 import type { RecordId } from '../mvcc/record.ts'
 import { type BlockSpan, positionIn } from './block.ts'
 

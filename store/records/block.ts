@@ -13,8 +13,8 @@
  * A block covers either consecutive single-record revisions or consecutive sub-revisions of one revision. A
  * record's position therefore follows from its id, even after other records have been removed.
  */
-import { crc32c } from '../../lib/platform/crc32c.ts'
-import { tunable } from '../../lib/platform/tunable.ts'
+import { crc32c } from '../../lib/platform/encoding/crc32c.ts'
+import { tunable } from '../../lib/platform/instrumentation/tunable.ts'
 import { isLastOfRevision, type RecordWithId, type RecordId } from '../mvcc/record.ts'
 
 const format = 2

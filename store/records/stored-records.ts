@@ -12,8 +12,8 @@
  * same records into different blocks.
  */
 import { assert } from '../../lib/platform/assert.ts'
-import { crc32c } from '../../lib/platform/crc32c.ts'
-import { tunable } from '../../lib/platform/tunable.ts'
+import { crc32c } from '../../lib/platform/encoding/crc32c.ts'
+import { tunable } from '../../lib/platform/instrumentation/tunable.ts'
 import type { Backend, BackendEntry, BackendWrite } from '../backend/backend.ts'
 import { type RecordWithId, backendKeyOf, recordIdOf, type RecordId } from '../mvcc/record.ts'
 import { type Block, decodeBlock, encodeBlock, packBlocks, positionIn } from './block.ts'

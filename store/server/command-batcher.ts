@@ -9,7 +9,7 @@
  *
  * Commands beyond `entryBytesMax` go into additional entries in the same turn.
  */
-import { tunable } from '../../lib/platform/tunable.ts'
+import { tunable } from '../../lib/platform/instrumentation/tunable.ts'
 import type { ForwardResult, RaftNode } from '../../raft/raft-node.ts'
 import type { LogIndex, Term } from '../../raft/types.ts'
 import { type Command, encodeFrame } from '../machine/command.ts'

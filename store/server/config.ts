@@ -1,6 +1,6 @@
 /** A member's configuration and the limits derived from it. */
 import type { Address, TlsIdentity } from '../../lib/platform/network.ts'
-import { tunable } from '../../lib/platform/tunable.ts'
+import { tunable } from '../../lib/platform/instrumentation/tunable.ts'
 import { entryBytesMax, type RaftTuning } from '../../raft/index.ts'
 import type { BackendHost } from '../backend/backend.ts'
 import type { AutoCompaction } from '../compaction/auto-compaction.ts'

@@ -4,9 +4,9 @@
  * used up, and then halts. Otherwise, as on a shared disk, the alarm stops puts so that deletes fit.
  */
 import { messageOf } from '../../lib/platform/assert.ts'
-import { deadlinesMs } from '../../lib/platform/liveness.ts'
+import { deadlinesMs } from '../../lib/platform/timeouts/liveness.ts'
 import type { Log } from '../../lib/platform/log.ts'
-import { stretchMs } from '../../lib/platform/slowdown.ts'
+import { stretchMs } from '../../lib/platform/timeouts/slowdown.ts'
 import type { MemberId } from '../../raft/types.ts'
 import type { PeerRequests } from './peer-requests.ts'
 import type { Replica } from './replica.ts'

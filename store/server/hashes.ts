@@ -3,8 +3,8 @@
  * (`mvcc/space-hash.ts`), so recent revisions need no reads. Older revisions are computed in small steps.
  */
 import type { Clock } from '../../lib/platform/clock.ts'
-import { crc32c } from '../../lib/platform/crc32c.ts'
-import { Slice, type Sliced } from '../../lib/platform/slices.ts'
+import { crc32c } from '../../lib/platform/encoding/crc32c.ts'
+import { Slice, type Sliced } from '../../lib/platform/async/slices.ts'
 import { StoreError } from '../client/store-client.ts'
 import { encodeMetadata } from '../machine/metadata.ts'
 import { recordChecksum } from '../mvcc/record.ts'

@@ -3,8 +3,8 @@
  * one revision, yielding in between, so that a large range does not block the event loop.
  */
 import type { Clock } from '../../lib/platform/clock.ts'
-import { sometimes } from '../../lib/platform/coverage.ts'
-import { runSliced, sliceBytes, type Sliced } from '../../lib/platform/slices.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
+import { runSliced, sliceBytes, type Sliced } from '../../lib/platform/async/slices.ts'
 import type { RaftNode } from '../../raft/raft-node.ts'
 import type { Caller } from '../auth/actions.ts'
 import { StoreError, type TxnRequest } from '../client/store-client.ts'

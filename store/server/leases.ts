@@ -3,9 +3,9 @@
  * revocations and can never succeed after a lease has ended. Source: etcd v3rpc/lease.go, lease/lessor.go.
  */
 import { type Clock, type Timer } from '../../lib/platform/clock.ts'
-import { toHex } from '../../lib/platform/hex.ts'
+import { toHex } from '../../lib/platform/encoding/hex.ts'
 import type { Random } from '../../lib/platform/random.ts'
-import { tunable } from '../../lib/platform/tunable.ts'
+import { tunable } from '../../lib/platform/instrumentation/tunable.ts'
 import type { Caller } from '../auth/actions.ts'
 import { StoreError } from '../client/store-client.ts'
 import { commandAs } from '../machine/command.ts'

@@ -7,7 +7,7 @@
  * While another change is pending or there is no leader, a request is retried until its deadline.
  */
 import type { Clock } from '../../lib/platform/clock.ts'
-import { toHex } from '../../lib/platform/hex.ts'
+import { toHex } from '../../lib/platform/encoding/hex.ts'
 import type { Random } from '../../lib/platform/random.ts'
 import type { ConfChange } from '../../raft/conf-change.ts'
 import { toMemberId } from '../../raft/types.ts'

@@ -4,7 +4,7 @@
  *   lock → identity → roll back to the checkpoint → Raft replays its WAL → open client ports
  */
 import { withLivenessClock } from '../../lib/platform/clock.ts'
-import { deferred } from '../../lib/platform/deferred.ts'
+import { deferred } from '../../lib/platform/async/deferred.ts'
 import type { GrpcHandler, GrpcObserver } from '../../lib/platform/grpc.ts'
 import type { Address } from '../../lib/platform/network.ts'
 import type { Component, Platform } from '../../lib/platform/platform.ts'

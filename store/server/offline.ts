@@ -3,7 +3,7 @@
  * the member, and it reaches none. Opening changes the directory, so pass a copy.
  */
 import { sleep } from '../../lib/platform/clock.ts'
-import { deferred } from '../../lib/platform/deferred.ts'
+import { deferred } from '../../lib/platform/async/deferred.ts'
 import { type Address, type Listener, NetworkError } from '../../lib/platform/network.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import { StoreError } from '../client/store-client.ts'

@@ -1,7 +1,7 @@
 /** One timer drives a member's periodic work and timeouts, so that requests need no timers of their own. */
 import type { Timer } from '../../lib/platform/clock.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
-import { stretchMs } from '../../lib/platform/slowdown.ts'
+import { stretchMs } from '../../lib/platform/timeouts/slowdown.ts'
 import { healthyVoters } from '../members/rules.ts'
 import { distantExpiryMs } from './leases.ts'
 import type { MemberMaintenance } from './member-maintenance.ts'

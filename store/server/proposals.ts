@@ -9,7 +9,7 @@
  * is applied there.
  */
 import { assert } from '../../lib/platform/assert.ts'
-import { sometimes } from '../../lib/platform/coverage.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import type { LogIndex, Term } from '../../raft/types.ts'
 import { StoreError } from '../client/store-client.ts'
 import type { CommandOutcome, EntryOutcome } from '../machine/apply.ts'

@@ -8,8 +8,8 @@
  * Yielding between slices keeps a burst of large lists from delaying the leader's heartbeats.
  */
 import type { Clock, Timer } from '../../lib/platform/clock.ts'
-import { sometimes } from '../../lib/platform/coverage.ts'
-import { tunable } from '../../lib/platform/tunable.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
+import { tunable } from '../../lib/platform/instrumentation/tunable.ts'
 import type { RaftNode, ReadIndexResult } from '../../raft/raft-node.ts'
 import { StoreError } from '../client/store-client.ts'
 

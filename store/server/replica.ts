@@ -5,9 +5,9 @@
  */
 import { asError } from '../../lib/platform/assert.ts'
 import { exactClock } from '../../lib/platform/clock.ts'
-import { sometimes } from '../../lib/platform/coverage.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
-import { stretchMs } from '../../lib/platform/slowdown.ts'
+import { stretchMs } from '../../lib/platform/timeouts/slowdown.ts'
 import type { ChangeRefusal, ConfChange } from '../../raft/conf-change.ts'
 import type { RaftNode } from '../../raft/raft-node.ts'
 import { type Alarm, anyMember } from '../alarm/alarm-table.ts'

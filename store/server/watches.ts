@@ -3,7 +3,7 @@
  * cannot serve watches, it ends them so that clients move to another member.
  */
 import type { Clock, Timer } from '../../lib/platform/clock.ts'
-import { stretchMs } from '../../lib/platform/slowdown.ts'
+import { stretchMs } from '../../lib/platform/timeouts/slowdown.ts'
 import { StoreError } from '../client/store-client.ts'
 import type { RevisionChanges } from '../mvcc/mvcc.ts'
 import { WatchHub, type WatchSource } from '../watch/watch-hub.ts'

@@ -24,9 +24,9 @@ import {
   repeated,
   signedId,
   text,
-} from '../../lib/platform/protobuf/field.ts'
-import { message, nested, type Read } from '../../lib/platform/protobuf/message.ts'
-import { ProtoError } from '../../lib/platform/protobuf/reader.ts'
+} from '../../lib/platform/encoding/protobuf/field.ts'
+import { message, nested, type Read } from '../../lib/platform/encoding/protobuf/message.ts'
+import { ProtoError } from '../../lib/platform/encoding/protobuf/reader.ts'
 import type { MemberRecord } from '../members/actions.ts'
 import { fromKeyText, toKeyText } from '../mvcc/key.ts'
 import type { RecordId } from '../mvcc/record.ts'

@@ -1,6 +1,6 @@
 /** Converts between an etcd snapshot file and the current values of its keys, without a member. */
 import type { Crypto } from '../../lib/platform/crypto.ts'
-import { Slice, type Sliced } from '../../lib/platform/slices.ts'
+import { Slice, type Sliced } from '../../lib/platform/async/slices.ts'
 import { toKeyText } from '../mvcc/key.ts'
 import { encodeRecord, isTombstone, toKeyValue } from '../mvcc/record.ts'
 import { BoltReader, type ByteSource } from './bolt-reader.ts'

@@ -1,7 +1,7 @@
 /** Converts the key bucket of an etcd snapshot file to this store's records. */
 import { KeyValue } from '../etcd-protocol/kv.ts'
-import { noId } from '../../lib/platform/protobuf/field.ts'
-import { ProtoError } from '../../lib/platform/protobuf/reader.ts'
+import { noId } from '../../lib/platform/encoding/protobuf/field.ts'
+import { ProtoError } from '../../lib/platform/encoding/protobuf/reader.ts'
 import { toKeyText } from '../mvcc/key.ts'
 import { encodeRecord, type RecordId, sealRecord } from '../mvcc/record.ts'
 import { type BoltReader, SnapshotFileError } from './bolt-reader.ts'

@@ -12,7 +12,7 @@
  * The `identity` file is written last, so a member cannot start from an interrupted restore.
  */
 import type { Platform } from '../../lib/platform/platform.ts'
-import { complete } from '../../lib/platform/slices.ts'
+import { complete } from '../../lib/platform/async/slices.ts'
 import { initialConfState } from '../../raft/conf-change.ts'
 import { beginWal } from '../../raft/index.ts'
 import { toLogIndex, toTerm } from '../../raft/types.ts'

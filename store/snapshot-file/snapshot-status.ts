@@ -2,9 +2,9 @@
  * Verifies a snapshot file's digest, pages and keys, and summarizes its contents. The hash matches `etcdctl
  * snapshot status`: a CRC32C over the bucket names, keys and values in order.
  */
-import { crc32c } from '../../lib/platform/crc32c.ts'
+import { crc32c } from '../../lib/platform/encoding/crc32c.ts'
 import type { Crypto } from '../../lib/platform/crypto.ts'
-import { Slice, type Sliced } from '../../lib/platform/slices.ts'
+import { Slice, type Sliced } from '../../lib/platform/async/slices.ts'
 import { BoltReader, type ByteSource, SnapshotFileError } from './bolt-reader.ts'
 import { parseRevisionKey } from './etcd-schema.ts'
 import { trailerBytes } from './snapshot-writer.ts'

@@ -4,7 +4,7 @@
  * status sends them, and reports what has become of the earlier ones.
  */
 import { type Clock, livenessClock } from '../../lib/platform/clock.ts'
-import { stretchMs } from '../../lib/platform/slowdown.ts'
+import { stretchMs } from '../../lib/platform/timeouts/slowdown.ts'
 import type { MemberId, RaftNode } from '../../raft/index.ts'
 import { packCells } from '../cells.ts'
 

@@ -7,7 +7,7 @@ import { requestBytesLargest, type StoreMemberConfig } from '../index.ts'
 import type { StoreFlags, StoreUrl } from './flags.ts'
 import { refuse } from './refusal.ts'
 import { clientChecksOf, peerChecksOf, protocolFlagsOf, protocolRulesOf } from './tls-rules.ts'
-import { parseDuration } from '../../lib/platform/duration.ts'
+import { parseDuration } from '../../lib/platform/encoding/duration.ts'
 
 /** The source of the client-facing or peer certificates. */
 export type TlsSource =

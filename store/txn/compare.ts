@@ -3,7 +3,7 @@
  * state before the transaction. Source: etcd apply.go `compareToPath`, `applyCompare`.
  */
 import { unreachable } from '../../lib/platform/assert.ts'
-import { Slice, type Sliced } from '../../lib/platform/slices.ts'
+import { Slice, type Sliced } from '../../lib/platform/async/slices.ts'
 import type { Compare, Operation, TxnRequest } from '../client/store-client.ts'
 import { toKeyRange, toKeyText } from '../mvcc/key.ts'
 import type { KeyHead, Mvcc } from '../mvcc/mvcc.ts'

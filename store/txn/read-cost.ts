@@ -1,5 +1,5 @@
 /** Estimates from the index what a transaction would read, before any value is touched. */
-import { complete, itemBytes } from '../../lib/platform/slices.ts'
+import { complete, itemBytes } from '../../lib/platform/async/slices.ts'
 import type { Operation, TxnRequest } from '../client/store-client.ts'
 import { Refusal } from '../errors.ts'
 import { toKeyRange } from '../mvcc/key.ts'

@@ -6,7 +6,7 @@ import {
   sliceBytes,
   type Sliced,
   sortInSlices,
-} from '../../lib/platform/slices.ts'
+} from '../../lib/platform/async/slices.ts'
 import type { RangeSort } from '../client/store-client.ts'
 import { Refusal } from '../errors.ts'
 import { fromKeyText, toKeyRange } from '../mvcc/key.ts'

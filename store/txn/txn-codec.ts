@@ -11,7 +11,7 @@
  *
  * The first cell is the format. Format 1 is a subset of format 2 and is read in the same way.
  */
-import { showValue } from '../../lib/platform/msgpack.ts'
+import { showValue } from '../../lib/platform/encoding/msgpack.ts'
 import { packCells, unpackCells } from '../cells.ts'
 import type { Compare, Operation, RangeRequest, TxnRequest } from '../client/store-client.ts'
 import { Refusal } from '../errors.ts'

@@ -4,7 +4,7 @@
  * a branch that read a compacted revision was partly applied on some members.
  */
 import { defined, unreachable } from '../../lib/platform/assert.ts'
-import { complete, itemBytes, Slice, type Sliced } from '../../lib/platform/slices.ts'
+import { complete, itemBytes, Slice, type Sliced } from '../../lib/platform/async/slices.ts'
 import type { Operation, TxnRequest } from '../client/store-client.ts'
 import { Refusal } from '../errors.ts'
 import { toKeyRange, toKeyText } from '../mvcc/key.ts'

@@ -6,7 +6,7 @@
  * may read them.
  */
 import { AssertionFailed } from '../../lib/platform/assert.ts'
-import { tunable } from '../../lib/platform/tunable.ts'
+import { tunable } from '../../lib/platform/instrumentation/tunable.ts'
 import type { RevisionChanges } from '../mvcc/mvcc.ts'
 import type { RecordId } from '../mvcc/record.ts'
 

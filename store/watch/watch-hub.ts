@@ -16,9 +16,9 @@
  *               └──── connection is full ────┘
  */
 import { AssertionFailed } from '../../lib/platform/assert.ts'
-import { sometimes } from '../../lib/platform/coverage.ts'
-import { itemBytes, Slice, type Sliced } from '../../lib/platform/slices.ts'
-import { tunable } from '../../lib/platform/tunable.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
+import { itemBytes, Slice, type Sliced } from '../../lib/platform/async/slices.ts'
+import { tunable } from '../../lib/platform/instrumentation/tunable.ts'
 import { StoreError } from '../client/store-client.ts'
 import { isInRange, type KeyRange } from '../mvcc/key.ts'
 import type { Change, RevisionChanges } from '../mvcc/mvcc.ts'

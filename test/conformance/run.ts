@@ -1,5 +1,5 @@
 /** One run: selects the tests, creates the clusters, and records each result as it arrives. */
-import { toHex } from '../../lib/platform/hex.ts'
+import { toHex } from '../../lib/platform/encoding/hex.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import { E2eCluster } from '../e2e/cluster.ts'
 import { type E2eBinary, listTests, logOf, runTests, suiteVersion } from './e2e-test.ts'

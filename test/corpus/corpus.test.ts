@@ -1,6 +1,6 @@
 import t from 'tap'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
-import { type SeedResult, runBatch } from '../../harness/sim/batch.ts'
+import { type SeedResult, runBatch } from '../../harness/sim/search/batch.ts'
 import { readCorpus } from './corpus.ts'
 
 t.setTimeout(600_000)

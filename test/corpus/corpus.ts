@@ -1,7 +1,7 @@
 /** The scenarios that once found a bug, real or planted: one JSON file each, named after the bug. */
 import { defined } from '../../lib/platform/assert.ts'
 import type { Files } from '../../lib/platform/files.ts'
-import type { BaseScenario, SimResult } from '../../harness/sim/layer.ts'
+import type { BaseScenario, SimResult } from '../../harness/sim/layers/layer.ts'
 import { loadScenario } from '../../harness/sim/layers/catalog.ts'
 
 /** Relative to the project root. */

@@ -4,7 +4,7 @@
  */
 import { existsSync, mkdirSync, readFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { openStoreOf } from '../../cluster/store/open-store.ts'
+import { openStoreOf } from '../../cluster/state/store/open-store.ts'
 import type { Problem } from '../../lib/component/problem.ts'
 import { sleep } from '../../lib/platform/clock.ts'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'

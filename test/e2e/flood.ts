@@ -1,7 +1,7 @@
 /** Administrator clients that create ConfigMaps as fast as they can, and ignore Retry-After. */
 import type { ApiClient } from '../../lib/client/index.ts'
 import { sleep } from '../../lib/platform/clock.ts'
-import { readAll } from '../../lib/platform/read-all.ts'
+import { readAll } from '../../lib/platform/async/read-all.ts'
 import { adminClient } from '../bench/cluster/workload.ts'
 import type { E2eCluster } from './cluster.ts'
 

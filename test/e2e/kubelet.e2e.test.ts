@@ -1,7 +1,7 @@
 /** The kubelet's API as monitoring and port-forward use it, and a kubelet that joins as kubeadm starts it. */
 import t, { type Test } from 'tap'
 import { issueCertificate } from '../../lib/platform/node/certificates.ts'
-import { readAllText } from '../../lib/platform/read-all.ts'
+import { readAllText } from '../../lib/platform/async/read-all.ts'
 import { skip, skipFile } from '../../lib/platform/testing/skip.ts'
 import { E2eCluster, parsed, testTimeoutMs } from './cluster.ts'
 import { hasKubectl, User } from './user.ts'

@@ -1,7 +1,7 @@
 /** Machines that are created from one configuration file serve outside traffic while one of them is lost. */
 import { writeFileSync } from 'node:fs'
 import t from 'tap'
-import { fetchText } from '../../lib/platform/http-text.ts'
+import { fetchText } from '../../lib/platform/connections/http-text.ts'
 import { skipFile } from '../../lib/platform/testing/skip.ts'
 import { testTimeoutMs } from './cluster.ts'
 import { Lan, type Machine } from './machines.ts'

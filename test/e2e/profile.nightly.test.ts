@@ -1,6 +1,6 @@
 /** Every clinic tool and every built-in load. The acceptance test covers a flame graph of the leader. */
 import t from 'tap'
-import { storeScenarios } from '../../cluster/profiling/store-workloads.ts'
+import { storeScenarios } from '../../cluster/observer/profiling/store-workloads.ts'
 import { requireChromium } from '../../cluster/dashboard/testing/browser.ts'
 import { shownBy } from './clinic-page.ts'
 import { E2eCluster } from './cluster.ts'

@@ -7,8 +7,8 @@ import {
   readClusterFile,
 } from '../../cluster/definition/cluster-file.ts'
 import { defaultBasePort } from '../../cluster/host/ports.ts'
-import { clusterIdentity } from '../../cluster/pki/identities.ts'
-import { readState } from '../../kubelet/state-files.ts'
+import { clusterIdentity } from '../../cluster/state/pki/identities.ts'
+import { readState } from '../../kubelet/state/state-files.ts'
 import type { TlsIdentity } from '../../lib/platform/network.ts'
 import { withTunnel } from '../../lib/platform/node/network/tunnel.ts'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'

@@ -2,7 +2,7 @@
 import { etcdBugs } from './etcd-bugs.ts'
 import { claimBugs, lifeBugs } from './life-bugs.ts'
 import { operationsBugs } from './operations-bugs.ts'
-import type { Bug, Patch } from '../../harness/sim/patch.ts'
+import type { Bug, Patch } from '../../harness/sim/search/patch.ts'
 import { planeBugs } from './plane-bugs.ts'
 import { raceBugs } from './race-bugs.ts'
 import { raftBugs } from './raft-bugs.ts'

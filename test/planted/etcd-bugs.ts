@@ -4,7 +4,7 @@
  * has no counterpart: it is a race with a defragmentation that replaces the database file, which none does
  * here.
  */
-import type { Patch } from '../../harness/sim/patch.ts'
+import type { Patch } from '../../harness/sim/search/patch.ts'
 
 export const etcdBugs: readonly Patch[] = [
   {

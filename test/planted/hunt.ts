@@ -2,10 +2,10 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
-import { quoted } from '../../lib/platform/shell-words.ts'
+import { quoted } from '../../lib/platform/encoding/shell-words.ts'
 import { writeRun } from '../../harness/report/run-directory.ts'
-import { type Batch, type SeedResult, runBatch } from '../../harness/sim/batch.ts'
-import { type Bug, buildMutant } from '../../harness/sim/patch.ts'
+import { type Batch, type SeedResult, runBatch } from '../../harness/sim/search/batch.ts'
+import { type Bug, buildMutant } from '../../harness/sim/search/patch.ts'
 
 export interface Hunt {
   readonly seeds: number

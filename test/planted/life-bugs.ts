@@ -1,5 +1,5 @@
 /** Bugs that show only after a restart or another event. Release 0.5.0 had the first and the last. */
-import type { Patch } from '../../harness/sim/patch.ts'
+import type { Patch } from '../../harness/sim/search/patch.ts'
 
 export const lifeBugs: readonly Patch[] = [
   {
@@ -62,7 +62,7 @@ export const claimBugs: readonly Patch[] = [
   },
   {
     name: 'advice-lacks-the-npx-that-the-user-typed',
-    file: 'cluster/messages/hints.ts',
+    file: 'cluster/host/messages/hints.ts',
     find: 'return managed',
     replace: "return 'skedia'",
   },

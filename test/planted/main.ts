@@ -7,7 +7,7 @@ import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { addToCorpus } from '../corpus/corpus.ts'
 import { bugs } from './bugs.ts'
 import { hunt } from './hunt.ts'
-import type { Bug } from '../../harness/sim/patch.ts'
+import type { Bug } from '../../harness/sim/search/patch.ts'
 
 const usage = `usage: npm run planted -- [--seconds S] [--base N] [--jobs J] [--quick] [--write] [PATTERN…]
 

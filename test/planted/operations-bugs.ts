@@ -1,5 +1,5 @@
 /** Bugs to plant in cluster operations. The first three are those of release 0.3.0. */
-import type { Patch } from '../../harness/sim/patch.ts'
+import type { Patch } from '../../harness/sim/search/patch.ts'
 
 export const operationsBugs: readonly Patch[] = [
   {

@@ -1,5 +1,5 @@
 /** Bugs to plant in the apiserver, its clients and the controllers. */
-import type { Patch } from '../../harness/sim/patch.ts'
+import type { Patch } from '../../harness/sim/search/patch.ts'
 
 export const planeBugs: readonly Patch[] = [
   {

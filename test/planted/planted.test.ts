@@ -1,7 +1,7 @@
 import t from 'tap'
 import { bugs } from './bugs.ts'
 import { drawSample, guardsOf, mutantsOf, mutatedSource } from './mutants/guards.ts'
-import { patchedSource } from '../../harness/sim/patch.ts'
+import { patchedSource } from '../../harness/sim/search/patch.ts'
 
 const source =
   'function f(a) { if (a < 0) { log(); return 0 } if (a) g(); if (a) h(); else if (b(() => { if (c) return })) k() }'

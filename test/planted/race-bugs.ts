@@ -1,5 +1,5 @@
 /** Bugs that remove a guard which exists for a race, such as a live read behind a cache. */
-import type { Patch } from '../../harness/sim/patch.ts'
+import type { Patch } from '../../harness/sim/search/patch.ts'
 
 export const raceBugs: readonly Patch[] = [
   {
@@ -113,7 +113,7 @@ export const raceBugs: readonly Patch[] = [
   },
   {
     name: 'a-status-is-written-to-a-successor-of-its-pod',
-    file: 'kubelet/status-manager.ts',
+    file: 'kubelet/pods/status-manager.ts',
     find: 'if (current.metadata.uid !== uid)',
     replace: 'if (false)',
   },

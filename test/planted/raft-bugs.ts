@@ -1,5 +1,5 @@
 /** Bugs to plant in consensus and in the WAL. */
-import type { Patch } from '../../harness/sim/patch.ts'
+import type { Patch } from '../../harness/sim/search/patch.ts'
 
 export const raftBugs: readonly Patch[] = [
   {

@@ -9,7 +9,7 @@ import t, { type Test } from 'tap'
 import { defined } from '../../lib/platform/assert.ts'
 import type { Verdict } from '../../harness/checkers/verdict.ts'
 import { bugs } from './bugs.ts'
-import { type Bug, buildMutant } from '../../harness/sim/patch.ts'
+import { type Bug, buildMutant } from '../../harness/sim/search/patch.ts'
 
 /**
  * Safety bugs that need a fault, but no power cut, damaged disk, membership change or even number of members.

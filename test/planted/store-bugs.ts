@@ -1,5 +1,5 @@
 /** Bugs to plant in the store: reads, transactions, history, watches and leases. */
-import type { Patch } from '../../harness/sim/patch.ts'
+import type { Patch } from '../../harness/sim/search/patch.ts'
 
 export const storeBugs: readonly Patch[] = [
   {

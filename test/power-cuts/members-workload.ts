@@ -5,7 +5,7 @@
 import { readdirSync } from 'node:fs'
 import { assert, defined, messageOf } from '../../lib/platform/assert.ts'
 import { sleep } from '../../lib/platform/clock.ts'
-import { deferred } from '../../lib/platform/deferred.ts'
+import { deferred } from '../../lib/platform/async/deferred.ts'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import { seededRandom } from '../../lib/platform/random.ts'

@@ -2,8 +2,8 @@
  * Prints the Raft trace of one seed of the store layer, one event a line. The simulation's own oracles have
  * no say: the trace ends where they stop the run.
  */
-import { storeLayer } from '../../harness/sim/layers/stack.ts'
-import { runScenario } from '../../harness/sim/run-scenario.ts'
+import { storeLayer } from '../../harness/sim/layers/store/layer.ts'
+import { runScenario } from '../../harness/sim/run/run-scenario.ts'
 
 const lines: string[] = []
 let fail: (error: unknown) => void = () => {}

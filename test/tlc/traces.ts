@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { defined } from '../../lib/platform/assert.ts'
 import { bugs } from '../planted/bugs.ts'
-import { buildMutant } from '../../harness/sim/patch.ts'
+import { buildMutant } from '../../harness/sim/search/patch.ts'
 import { translate } from './steps.ts'
 import { runTlc } from './tlc.ts'
 

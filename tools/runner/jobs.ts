@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { type LayerEntry, layers } from '../../harness/sim/layers/catalog.ts'
 import { createNodeFiles } from '../../lib/platform/node/files.ts'
-import { hasProgram, missingPrograms } from '../../lib/platform/programs.ts'
+import { hasProgram, missingPrograms } from '../../lib/platform/host/programs.ts'
 import { moduleNames, sourcePaths } from '../sources.ts'
 import { isAffected } from './imports.ts'
 import type { PoolJob } from './pool.ts'
@@ -28,23 +28,23 @@ export interface Job extends PoolJob {
 
 /** Unit tests that search for ten CPU seconds or more, or that need another program. */
 const slowTests = new Set([
-  'cluster/pki/certificate-store.test.ts',
+  'cluster/state/pki/certificate-store.test.ts',
   'controllers/garbage-collector/unseen-dependents.test.ts',
   'controllers/manager.test.ts',
   'cluster/dashboard/page.test.ts',
   'harness/real/application/application-run.test.ts',
   'test/corpus/corpus.test.ts',
   'harness/real/run-check.test.ts',
-  'harness/sim/controllers/model-faults.test.ts',
-  'harness/sim/progress/fenced-leaders.test.ts',
-  'harness/sim/progress/large-data.test.ts',
-  'harness/sim/search.test.ts',
-  'harness/sim/slow-cluster.test.ts',
+  'harness/sim/layers/controllers/model-faults.test.ts',
+  'harness/sim/layers/progress/fenced-leaders.test.ts',
+  'harness/sim/layers/progress/large-data.test.ts',
+  'harness/sim/search/search.test.ts',
+  'harness/sim/layers/progress/slow-cluster.test.ts',
   'cli/exports/testing.test.ts',
   'test/upstream/cluster/replay.test.ts',
   'test/upstream/oldest.test.ts',
   'test/upstream/upstream.test.ts',
-  'kubelet/perl.test.ts',
+  'kubelet/host/perl.test.ts',
   'cluster/library/clock-step.test.ts',
   'harness/controller-test/known-bugs/known-bugs.test.ts',
   'harness/controller-test/report-trace.test.ts',
@@ -54,9 +54,9 @@ const slowTests = new Set([
   'cluster/library/machine-faults.test.ts',
   'cluster/library/memory.test.ts',
   'cluster/library/overlapping-faults.test.ts',
-  'harness/sim/life/lost-machine.test.ts',
+  'harness/sim/layers/life/lost-machine.test.ts',
   'cluster/library/time-skip.test.ts',
-  'lib/platform/web-socket.test.ts',
+  'lib/platform/connections/web-socket.test.ts',
   'store/backend/level/table-check.test.ts',
   'store/client/etcd/etcd-client.test.ts',
   'store/client/native-client.test.ts',

@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { watch } from 'node:fs'
 import { dirname } from 'node:path'
-import { deferred } from '../../lib/platform/deferred.ts'
+import { deferred } from '../../lib/platform/async/deferred.ts'
 import { sourcePaths } from '../sources.ts'
 
 /** Builds and runs the runner with `args`, and again after each change. Each run is a new process. */

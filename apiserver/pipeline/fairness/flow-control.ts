@@ -12,7 +12,7 @@
  */
 import { tooManyRequests } from '../../../lib/api/meta/status.ts'
 import type { Clock } from '../../../lib/platform/clock.ts'
-import { extend } from '../../../lib/platform/extend.ts'
+import { extend } from '../../../lib/platform/collections/extend.ts'
 import type { User } from '../../authn/user.ts'
 import type { RequestInfo } from '../request-info.ts'
 import type { FlowConfig, LevelConfig } from './flow-config.ts'

@@ -1,6 +1,6 @@
 /** Flow control metrics, with upstream's names (k8s.io/apiserver/pkg/util/flowcontrol/metrics). */
 import type { Clock } from '../../../lib/platform/clock.ts'
-import { extend } from '../../../lib/platform/extend.ts'
+import { extend } from '../../../lib/platform/collections/extend.ts'
 import type { Metrics } from '../../../lib/platform/metrics.ts'
 import type { LevelConfig } from './flow-config.ts'
 

@@ -1,7 +1,7 @@
 /** Serves the built page with a fixture history, and records the commands that the page sends. */
 import type { HttpRequest } from '../../../lib/platform/network.ts'
 import { createNodePlatform } from '../../../lib/platform/node/platform.ts'
-import { readAllText } from '../../../lib/platform/read-all.ts'
+import { readAllText } from '../../../lib/platform/async/read-all.ts'
 import { emptyTrace } from '../../../lib/trace/trace.ts'
 import type { Command, Frame, ObjectRow, StreamEvent } from '../protocol.ts'
 import { createDashboard, type Subject } from '../server.ts'

@@ -18,9 +18,9 @@ import {
 } from '../../../lib/client/index.ts'
 import { messageOf } from '../../../lib/platform/assert.ts'
 import { sleep } from '../../../lib/platform/clock.ts'
-import { deferred } from '../../../lib/platform/deferred.ts'
-import { TaskGroup } from '../../../lib/platform/tasks.ts'
-import { decodeText } from '../../../lib/platform/text-encoding.ts'
+import { deferred } from '../../../lib/platform/async/deferred.ts'
+import { TaskGroup } from '../../../lib/platform/async/tasks.ts'
+import { decodeText } from '../../../lib/platform/encoding/text-encoding.ts'
 import { publicClient } from './object-client.ts'
 import type { ControllerContext } from './types.ts'
 

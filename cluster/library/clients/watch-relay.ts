@@ -3,7 +3,7 @@ import { trusted } from '../../../lib/api/meta/json.ts'
 import { expired } from '../../../lib/api/meta/status.ts'
 import type { ApiObject } from '../../../lib/client/index.ts'
 import type { ByteSource } from '../../../lib/platform/network.ts'
-import { PullSource } from '../../../lib/platform/pull-source.ts'
+import { PullSource } from '../../../lib/platform/async/pull-source.ts'
 import type { ArmedFault } from './types.ts'
 
 /** The apiserver also closes a watch that falls too far behind. The client then resumes it. */

@@ -6,7 +6,7 @@ import { CliError } from '../../../lib/component/cli-error.ts'
 import type { ClusterStatus } from '../../supervisor/cluster-status.ts'
 import { memberStatusOf, type Observation } from '../../supervisor/observation.ts'
 import { failuresMax } from '../../host/supervised-process.ts'
-import type { Progress } from '../../directory/journal.ts'
+import type { Progress } from '../../state/directory/journal.ts'
 import { once, type Step, type Wait, waitFor } from '../step.ts'
 
 export interface Facts {

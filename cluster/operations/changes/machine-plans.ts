@@ -1,7 +1,7 @@
 /** Plans the changes that concern a whole machine, joined or local. Pure. */
 import { type MachineRecord, numberOf } from '../../definition/cluster-file.ts'
 import { machineOf } from '../../definition/machine-list.ts'
-import type { Progress } from '../../directory/journal.ts'
+import type { Progress } from '../../state/directory/journal.ts'
 import { apiserversUnknownTo } from '../../supervisor/machine-status.ts'
 import { once, waitFor } from '../step.ts'
 import { type ChangeStep, type Facts, type Next, planReady, planRestarts, processOf } from './change-step.ts'

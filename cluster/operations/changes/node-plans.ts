@@ -1,6 +1,6 @@
 /** Plans the addition and removal of nodes on a single machine. Pure. */
 import { numberOf, numbersOfKind } from '../../definition/cluster-file.ts'
-import type { Progress } from '../../directory/journal.ts'
+import type { Progress } from '../../state/directory/journal.ts'
 import { once } from '../step.ts'
 import { type ChangeStep, type Facts, type Next, planReady, planRestarts, processOf } from './change-step.ts'
 

@@ -6,7 +6,7 @@
  *     (dismiss) ─ install members ─ start ─ clean up
  */
 import { CliError } from '../../../lib/component/cli-error.ts'
-import { holdsMembers, installMembersName, type Progress } from '../../directory/journal.ts'
+import { holdsMembers, installMembersName, type Progress } from '../../state/directory/journal.ts'
 import { once, type Step } from '../step.ts'
 
 export interface RebuildFacts {

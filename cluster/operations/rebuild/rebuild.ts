@@ -8,10 +8,10 @@
 import { isMember } from '../../../lib/faults/active/fault-target.ts'
 import { defined, unreachable } from '../../../lib/platform/assert.ts'
 import { processesUnder } from '../../../lib/faults/active/active-fault.ts'
-import { sometimes } from '../../../lib/platform/coverage.ts'
-import { stretchMs } from '../../../lib/platform/slowdown.ts'
-import { complete } from '../../../lib/platform/slices.ts'
-import { treePath } from '../../../lib/platform/tree-path.ts'
+import { sometimes } from '../../../lib/platform/instrumentation/coverage.ts'
+import { stretchMs } from '../../../lib/platform/timeouts/slowdown.ts'
+import { complete } from '../../../lib/platform/async/slices.ts'
+import { treePath } from '../../../lib/platform/host/tree-path.ts'
 import {
   type ByteSource,
   defaultBumpRevision,
@@ -40,10 +40,10 @@ import {
   fileSource,
   offlineMemberAt,
   setAside,
-} from '../../store/member-data.ts'
-import type { Rebuild } from '../../directory/intent.ts'
-import { Journal } from '../../directory/journal.ts'
-import { rotationPathOf } from '../../pki/rotation-file.ts'
+} from '../../state/store/member-data.ts'
+import type { Rebuild } from '../../state/directory/intent.ts'
+import { Journal } from '../../state/directory/journal.ts'
+import { rotationPathOf } from '../../state/pki/rotation-file.ts'
 import type { ManagedCluster } from '../managed-cluster.ts'
 import { asCliError, type Attempt, type Operation, runOperation, undoOperation } from '../runner.ts'
 import { planRebuild, type RebuildFacts, type RebuildStep } from './rebuild-plan.ts'

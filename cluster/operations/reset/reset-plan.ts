@@ -4,7 +4,7 @@
  *     stage ═ commit ═ stop the controllers ─ replace the objects and volumes ─ start them ─ clean up
  */
 import { planReady, type Facts } from '../changes/change-step.ts'
-import type { Progress } from '../../directory/journal.ts'
+import type { Progress } from '../../state/directory/journal.ts'
 import { once, type Step, type Wait } from '../step.ts'
 
 /** `processes` has only the controller-managers and schedulers. */

@@ -1,12 +1,12 @@
 /** Decides whether the objects of a backup can work in a running cluster, whose keys and settings stay. */
-import { TaskGroup } from '../../../lib/platform/tasks.ts'
-import { completeInTurns } from '../../../lib/platform/slices.ts'
+import { TaskGroup } from '../../../lib/platform/async/tasks.ts'
+import { completeInTurns } from '../../../lib/platform/async/slices.ts'
 import { readSnapshotKeys } from '../../../store/index.ts'
-import type { Backup } from '../../backup/backup-file.ts'
-import { restoredOf } from '../../backup/rewind-plan.ts'
-import { volumeDirectories } from '../../backup/volumes.ts'
+import type { Backup } from '../../state/backup/backup-file.ts'
+import { restoredOf } from '../../state/backup/rewind-plan.ts'
+import { volumeDirectories } from '../../state/backup/volumes.ts'
 import { CliError } from '../../../lib/component/cli-error.ts'
-import { quoted } from '../../../lib/platform/shell-words.ts'
+import { quoted } from '../../../lib/platform/encoding/shell-words.ts'
 import type { ManagedCluster } from '../managed-cluster.ts'
 
 /** Pod ranges may differ, because Nodes keep theirs and pods get new addresses. @throws CliError E_BACKUP */

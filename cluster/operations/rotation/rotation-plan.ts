@@ -20,8 +20,8 @@ import {
   rotationStages,
   type RotationSubject,
 } from '../../definition/rotation-goal.ts'
-import type { Rotation } from '../../directory/intent.ts'
-import type { Progress } from '../../directory/journal.ts'
+import type { Rotation } from '../../state/directory/intent.ts'
+import type { Progress } from '../../state/directory/journal.ts'
 import type { Fix } from '../../../lib/component/cli-error.ts'
 import { type ChangeStep, type Facts, planReady } from '../changes/change-step.ts'
 import { defaultStepTimeoutMs, once, type Step, type Wait, waitFor } from '../step.ts'

@@ -2,7 +2,7 @@
 import { defined, unreachable } from '../../../lib/platform/assert.ts'
 import { obstaclesIn, requireNoObstacle, returnOf } from '../obstacles.ts'
 import { sleep } from '../../../lib/platform/clock.ts'
-import { toHex } from '../../../lib/platform/hex.ts'
+import { toHex } from '../../../lib/platform/encoding/hex.ts'
 import { isWorker, type Registry } from '../../definition/cluster-file.ts'
 import { digestOf, withRotation } from '../../definition/machine-list.ts'
 import {
@@ -11,11 +11,17 @@ import {
   type RotationSubject,
   rotationSubjects,
 } from '../../definition/rotation-goal.ts'
-import type { Rotation } from '../../directory/intent.ts'
-import { type Entry, newEntry } from '../../directory/journal.ts'
+import type { Rotation } from '../../state/directory/intent.ts'
+import { type Entry, newEntry } from '../../state/directory/journal.ts'
 import { CliError } from '../../../lib/component/cli-error.ts'
-import { createRoots, entriesOf, type NewRoot, readRotation, writeRotation } from '../../pki/rotation-file.ts'
-import { withApi } from '../../store/admin-clients.ts'
+import {
+  createRoots,
+  entriesOf,
+  type NewRoot,
+  readRotation,
+  writeRotation,
+} from '../../state/pki/rotation-file.ts'
+import { withApi } from '../../state/store/admin-clients.ts'
 import { version } from '../../version.ts'
 import { issueCertificates } from '../changes/change.ts'
 import type { ManagedCluster } from '../managed-cluster.ts'

@@ -11,7 +11,7 @@ import { CliError } from '../../../lib/component/cli-error.ts'
 import type { ClusterStatus } from '../../supervisor/cluster-status.ts'
 import type { Observation } from '../../supervisor/observation.ts'
 import { planReady, processOf } from '../changes/change-step.ts'
-import type { Progress } from '../../directory/journal.ts'
+import type { Progress } from '../../state/directory/journal.ts'
 import { once, type Step, type Wait, waitFor } from '../step.ts'
 
 export interface UpgradeFacts {

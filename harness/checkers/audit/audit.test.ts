@@ -10,7 +10,7 @@ import { emptyClient } from '../../../lib/client/model/discovery.ts'
 import { ModelApi } from '../../../lib/client/model/model-api.ts'
 import { ObjectLog } from '../../../lib/client/model/object-log.ts'
 import { Selection } from '../../../lib/client/model/read-model.ts'
-import { Simulation } from '../../sim/simulation.ts'
+import { Simulation } from '../../sim/run/simulation.ts'
 import { Audit } from './audit.ts'
 
 type Client = ResourceClient<KubeObject>

@@ -6,7 +6,7 @@
  */
 import { existsSync, readdirSync, readlinkSync, realpathSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
-import { quoted } from '../../../lib/platform/shell-words.ts'
+import { quoted } from '../../../lib/platform/encoding/shell-words.ts'
 
 export interface MountPoint {
   /** Absolute, as the program sees it. */

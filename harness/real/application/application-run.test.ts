@@ -8,7 +8,7 @@ import { createNodeFiles } from '../../../lib/platform/node/files.ts'
 import { readRun } from '../../report/run-directory.ts'
 import { warningsOf } from '../../../lib/platform/testing/warnings.ts'
 import { jepsenHistory } from '../../report/jepsen-history.ts'
-import { replayRun } from '../../sim/replay.ts'
+import { replayRun } from '../../sim/run/replay.ts'
 import {
   deploy,
   describeRun,

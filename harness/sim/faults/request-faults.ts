@@ -6,7 +6,7 @@ import { isOfKind } from '../../../lib/faults/active/fault-target.ts'
 import { pick, type Random } from '../../../lib/platform/random.ts'
 import type { Injection } from '../../../lib/faults/fault.ts'
 import { between, optional, type Rule, record } from '../../workloads/scenario-rules.ts'
-import type { Simulation } from '../simulation.ts'
+import type { Simulation } from '../run/simulation.ts'
 
 /** The percentage of requests or events that each fault affects. */
 export interface RequestFaultRates {

@@ -4,9 +4,9 @@ import { type Link, linksOf } from '../../../lib/faults/links.ts'
 import { Nemesis } from '../../../lib/faults/nemesis.ts'
 import { type Target, UnsupportedFault } from '../../../lib/faults/target.ts'
 import { messageOf } from '../../../lib/platform/assert.ts'
-import type { Simulation } from '../simulation.ts'
-import type { Slot } from '../slot.ts'
-import type { FrameFaults } from '../store/peer-tap.ts'
+import type { Simulation } from '../run/simulation.ts'
+import type { Slot } from '../run/slot.ts'
+import type { FrameFaults } from '../layers/store/peer-tap.ts'
 import { Overrides } from './overrides.ts'
 
 /** The members of a Raft cluster. Only those with real storage have the optional parts. */

@@ -1,7 +1,7 @@
 /** The layers of the simulation. Each is loaded on demand, because loading costs as much as many runs. */
 import type { Mix } from '../../workloads/life/events.ts'
-import type { BaseScenario, Layer } from '../layer.ts'
-import { preloadSupervisor } from '../host/preload.ts'
+import type { BaseScenario, Layer } from './layer.ts'
+import { preloadSupervisor } from './life/host/preload.ts'
 
 export interface LayerEntry {
   /** The value of `--layer`, and the `scope` of its scenarios. */
@@ -20,35 +20,35 @@ export const layers: readonly LayerEntry[] = [
     summary: "Raft's core on models of its disk and network",
     share: 2,
     testSeeds: 100,
-    load: async () => (await import('./raft.ts')).raftLayer,
+    load: async () => (await import('./raft/layer.ts')).raftLayer,
   },
   {
     name: 'wal',
     summary: 'the write-ahead log on a simulated disk',
     share: 0.5,
     testSeeds: 60,
-    load: async () => (await import('./wal.ts')).walLayer,
+    load: async () => (await import('./wal/layer.ts')).walLayer,
   },
   {
     name: 'machine',
     summary: "the store's state machine against a model, without Raft",
     share: 2,
     testSeeds: 30,
-    load: async () => (await import('./machine.ts')).machineLayer,
+    load: async () => (await import('./machine/layer.ts')).machineLayer,
   },
   {
     name: 'store',
     summary: 'store members with their Raft, WAL and clients',
     share: 3,
     testSeeds: 32,
-    load: async () => (await import('./stack.ts')).storeLayer,
+    load: async () => (await import('./store/layer.ts')).storeLayer,
   },
   {
     name: 'api',
     summary: 'two apiservers on a model store',
     share: 3,
     testSeeds: 15,
-    load: async () => (await import('../api/layer.ts')).apiLayer,
+    load: async () => (await import('./api/layer.ts')).apiLayer,
   },
   {
     name: 'controllers',
@@ -56,28 +56,28 @@ export const layers: readonly LayerEntry[] = [
     // It has more than half of all coverage counters, and many need a run that is aimed at them.
     share: 11,
     testSeeds: 34,
-    load: async () => (await import('../controllers/layer.ts')).controllersLayer,
+    load: async () => (await import('./controllers/layer.ts')).controllersLayer,
   },
   {
     name: 'components',
     summary: 'apiservers, controllers, schedulers and kubelets on a model store',
     share: 4,
     testSeeds: 10,
-    load: async () => (await import('../plane/components-layer.ts')).componentsLayer,
+    load: async () => (await import('./plane/components-layer.ts')).componentsLayer,
   },
   {
     name: 'plane',
     summary: 'the whole control plane on the store',
     share: 1,
     testSeeds: 2,
-    load: async () => (await import('../plane/layer.ts')).planeLayer,
+    load: async () => (await import('./plane/layer.ts')).planeLayer,
   },
   {
     name: 'progress',
     summary: 'the work of the whole control plane during one failure or two, and after an outage',
     share: 1,
     testSeeds: 1,
-    load: async () => (await import('../progress/layer.ts')).progressLayer,
+    load: async () => (await import('./progress/layer.ts')).progressLayer,
   },
   {
     name: 'operations',
@@ -105,7 +105,7 @@ export const layers: readonly LayerEntry[] = [
 
 async function loadLife(mix: Mix): Promise<Layer> {
   await preloadSupervisor()
-  return (await import('../life/layer.ts')).lifeLayer(mix)
+  return (await import('./life/layer.ts')).lifeLayer(mix)
 }
 
 /** @throws RangeError */

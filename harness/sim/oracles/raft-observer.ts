@@ -1,6 +1,6 @@
 /** Passes each step of a Raft member to the oracles, fires its triggers and samples it for the report. */
 import type { MemberSample } from '../../checkers/run.ts'
-import type { Simulation } from '../simulation.ts'
+import type { Simulation } from '../run/simulation.ts'
 import { type MemberState, RaftSafety, type Step } from '../../../raft/model/safety.ts'
 import { Refinement } from './refinement.ts'
 

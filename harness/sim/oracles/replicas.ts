@@ -2,7 +2,7 @@
  * Members that have applied the same entry hold the same state, whether they got there by the log, by a
  * snapshot or by a restart. The digest covers keys, leases, membership and alarms.
  */
-import { crc32c } from '../../../lib/platform/crc32c.ts'
+import { crc32c } from '../../../lib/platform/encoding/crc32c.ts'
 import type { KeyValue } from '../../../store/client/index.ts'
 import type { StoreMember } from '../../../store/index.ts'
 import { encodeMetadata } from '../../../store/machine/metadata.ts'

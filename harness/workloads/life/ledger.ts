@@ -1,8 +1,8 @@
 /** The oracle "nothing is lost": what was reported as stored, and what the user has agreed to lose. */
 import { configMaps } from '../../../lib/api/core/config-map.ts'
-import { readBackup } from '../../../cluster/backup/backup-file.ts'
+import { readBackup } from '../../../cluster/state/backup/backup-file.ts'
 import { messageOf } from '../../../lib/platform/assert.ts'
-import { sometimes } from '../../../lib/platform/coverage.ts'
+import { sometimes } from '../../../lib/platform/instrumentation/coverage.ts'
 import type { Files } from '../../../lib/platform/files.ts'
 import { prefixEnd, type StoreClient } from '../../../store/client/index.ts'
 import { userDirectory } from './machine.ts'

@@ -7,7 +7,7 @@ import { isPodTerminal } from '../../../lib/api/core/pod-conditions.ts'
 import { pods } from '../../../lib/api/core/pod.ts'
 import type { Pod } from '../../../lib/api/persisted.ts'
 import { readContainer } from '../../../kubelet/index.ts'
-import { readState } from '../../../kubelet/state-files.ts'
+import { readState } from '../../../kubelet/state/state-files.ts'
 import { FilesError } from '../../../lib/platform/files.ts'
 import type { Observer } from './observer.ts'
 

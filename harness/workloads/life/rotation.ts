@@ -1,7 +1,7 @@
 /** The event `rotate`, and its own oracle: the old certificate and the old token are refused afterwards. */
 import { tokenReviews } from '../../../lib/api/authentication/token-review.ts'
 import { nodes } from '../../../lib/api/core/node.ts'
-import { clusterIdentity } from '../../../cluster/pki/identities.ts'
+import { clusterIdentity } from '../../../cluster/state/pki/identities.ts'
 import type { FaultEffect } from '../../../lib/faults/fault.ts'
 import type { Undo } from '../../../lib/faults/target.ts'
 import { messageOf } from '../../../lib/platform/assert.ts'

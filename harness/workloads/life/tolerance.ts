@@ -2,7 +2,7 @@
 import { jobs } from '../../../lib/api/batch/job.ts'
 import { machinesOf } from '../../../cluster/definition/machines.ts'
 import type { ClusterStatus } from '../../../cluster/supervisor/cluster-status.ts'
-import { sometimes } from '../../../lib/platform/coverage.ts'
+import { sometimes } from '../../../lib/platform/instrumentation/coverage.ts'
 import type { Ledger } from './ledger.ts'
 import type { Observer } from './observer.ts'
 import { jobOutside } from './workload.ts'

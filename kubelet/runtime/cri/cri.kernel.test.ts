@@ -1,10 +1,10 @@
 /** Tests the kubelet with a real containerd. */
 import t from 'tap'
 import { isPodReady } from '../../../lib/api/core/pod-conditions.ts'
-import { encodeMessage } from '../../../lib/platform/protobuf/sparse.ts'
+import { encodeMessage } from '../../../lib/platform/encoding/protobuf/sparse.ts'
 import { createCriNodeHost } from '../../index.ts'
 import { listenRpc } from '../../rpc/socket-rpc.ts'
-import { runtimeHandlerOf } from '../../runtime-handler.ts'
+import { runtimeHandlerOf } from '../../pods/runtime-handler.ts'
 import { Containerd } from '../../testing/containerd.ts'
 import { RealNode } from '../../testing/real-node.ts'
 import { testCleanUp, testRuntime } from '../runtime.conformance.ts'

@@ -2,8 +2,8 @@
  * Protobuf tables for the subset of the CRI that the kubelet uses.
  * Source: k8s.io/cri-api, runtime/v1/api.proto.
  */
-import { bytes, enumField, flag, int, repeated, text } from '../../../lib/platform/protobuf/field.ts'
-import { many, map, type MessageOf, one } from '../../../lib/platform/protobuf/sparse.ts'
+import { bytes, enumField, flag, int, repeated, text } from '../../../lib/platform/encoding/protobuf/field.ts'
+import { many, map, type MessageOf, one } from '../../../lib/platform/encoding/protobuf/sparse.ts'
 import { method } from '../../rpc/method.ts'
 
 const runtime = 'runtime.v1.RuntimeService'

@@ -5,7 +5,7 @@
 import { deepEqual } from '../../../lib/api/meta/json.ts'
 import { messageOf } from '../../../lib/platform/assert.ts'
 import { type Clock, formatMicroTime, sleep, type Timer } from '../../../lib/platform/clock.ts'
-import type { Pod } from '../../pod.ts'
+import type { Pod } from '../../pods/pod.ts'
 import type { OpenLog } from '../log-files.ts'
 import {
   type ContainerRecord,

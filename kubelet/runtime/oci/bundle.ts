@@ -4,7 +4,7 @@
  */
 import type { Files } from '../../../lib/platform/files.ts'
 import type { Processes } from '../../../lib/platform/processes.ts'
-import { isInUserNamespace } from '../../../lib/platform/user-namespace.ts'
+import { isInUserNamespace } from '../../../lib/platform/host/user-namespace.ts'
 import type { ContainerMount, ContainerSpec, ResolvedUser } from '../oci-runtime.ts'
 import { capabilitiesOf, type NodePrivileges } from './capabilities.ts'
 import type { Cgroups } from './cgroups.ts'

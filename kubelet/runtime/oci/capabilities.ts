@@ -4,7 +4,7 @@
  * Source: capabilities(7); `names` is indexed as in linux/capability.h; the defaults are containerd's.
  */
 import type { Files } from '../../../lib/platform/files.ts'
-import { isInUserNamespace } from '../../../lib/platform/user-namespace.ts'
+import { isInUserNamespace } from '../../../lib/platform/host/user-namespace.ts'
 import type { ContainerSecurity } from '../oci-runtime.ts'
 
 const names =

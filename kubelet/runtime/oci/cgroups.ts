@@ -5,7 +5,7 @@
 import { existsSync, mkdirSync, readdirSync, rmdirSync, writeFileSync } from 'node:fs'
 import type { Files } from '../../../lib/platform/files.ts'
 import type { Log } from '../../../lib/platform/log.ts'
-import { isInUserNamespace } from '../../../lib/platform/user-namespace.ts'
+import { isInUserNamespace } from '../../../lib/platform/host/user-namespace.ts'
 import type { ContainerStats, GroupResources } from '../oci-runtime.ts'
 import { limitControllers } from './config-json.ts'
 import { createControllerEnabler } from './cgroup-delegation.ts'

@@ -14,7 +14,7 @@
  * None of them is synced. After a power cut, the pod's status stands in for them; see `lost-records.ts`.
  */
 import type { Files } from '../../../lib/platform/files.ts'
-import { readState } from '../../state-files.ts'
+import { readState } from '../../state/state-files.ts'
 import type { ContainerOwner, ContainerRecord, ResolvedUser } from '../oci-runtime.ts'
 
 export interface StoredRecord {

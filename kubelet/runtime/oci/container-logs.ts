@@ -15,7 +15,7 @@
 import type { Files } from '../../../lib/platform/files.ts'
 import { messageOf } from '../../../lib/platform/assert.ts'
 import type { Log } from '../../../lib/platform/log.ts'
-import { isPodUid } from '../../ids.ts'
+import { isPodUid } from '../../state/ids.ts'
 import { type OpenLog, openLogFiles } from '../log-files.ts'
 import type { ContainerOwner } from '../oci-runtime.ts'
 import type { StoredRecord } from './container-directory.ts'

@@ -8,11 +8,11 @@
  */
 import { pollingClock } from '../../../lib/platform/clock.ts'
 import { messageOf } from '../../../lib/platform/assert.ts'
-import { unmountUnder } from '../../../lib/platform/mounts.ts'
+import { unmountUnder } from '../../../lib/platform/host/mounts.ts'
 import type { Platform } from '../../../lib/platform/platform.ts'
-import { treePath } from '../../../lib/platform/tree-path.ts'
-import { isContainerId } from '../../ids.ts'
-import { removeLargeTree } from '../../large-trees.ts'
+import { treePath } from '../../../lib/platform/host/tree-path.ts'
+import { isContainerId } from '../../state/ids.ts'
+import { removeLargeTree } from '../../state/large-trees.ts'
 import { RuntimeError } from '../oci-runtime.ts'
 import type { Cgroups } from './cgroups.ts'
 import {

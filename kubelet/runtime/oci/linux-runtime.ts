@@ -3,7 +3,7 @@
  * that outlives the kubelet (`shim.ts`), and leaves state and exits to `container-tracker.ts`.
  */
 import { messageOf } from '../../../lib/platform/assert.ts'
-import { possibleGroupPaths } from '../../control-groups.ts'
+import { possibleGroupPaths } from '../../pods/control-groups.ts'
 import type { OpenLog } from '../log-files.ts'
 import {
   type ContainerRecord,

@@ -4,7 +4,7 @@ import { statfs } from 'node:fs/promises'
 import { arch, availableParallelism } from 'node:os'
 import type { Files } from '../../../lib/platform/files.ts'
 import type { Processes } from '../../../lib/platform/processes.ts'
-import type { MachineFacts, MachineUsage } from '../../node-host.ts'
+import type { MachineFacts, MachineUsage } from '../../host/node-host.ts'
 import { pressureOf } from '../../stats/pressure.ts'
 import type { FilesystemStats } from '../../volumes/volume-host.ts'
 

@@ -1,7 +1,7 @@
 /** Adjusts a container to what the kernel allows in a user namespace: the kubelet's, or the pod's. */
 import type { Files } from '../../../lib/platform/files.ts'
-import { mountOptionsOf } from '../../../lib/platform/mounts.ts'
-import { isInUserNamespace } from '../../../lib/platform/user-namespace.ts'
+import { mountOptionsOf } from '../../../lib/platform/host/mounts.ts'
+import { isInUserNamespace } from '../../../lib/platform/host/user-namespace.ts'
 import type { ContainerMount, ContainerSpec } from '../oci-runtime.ts'
 
 const pingRange = 'net.ipv4.ping_group_range'

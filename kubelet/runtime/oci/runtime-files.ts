@@ -3,7 +3,7 @@
  * an argument, because a program on the way may interpret it: systemd-run expands variables, for example.
  */
 import type { Files } from '../../../lib/platform/files.ts'
-import { readState } from '../../state-files.ts'
+import { readState } from '../../state/state-files.ts'
 import { RuntimeError } from '../oci-runtime.ts'
 import type { StoredContainer } from './container-directory.ts'
 

@@ -2,7 +2,7 @@
 import { sleep } from '../../../lib/platform/clock.ts'
 import type { Platform } from '../../../lib/platform/platform.ts'
 import type { Processes } from '../../../lib/platform/processes.ts'
-import { readState } from '../../state-files.ts'
+import { readState } from '../../state/state-files.ts'
 import type { StoredProcess } from './container-directory.ts'
 import { runtimeTimeoutMs } from './runc.ts'
 import { createFailure, type ShimOptions, shimArguments } from './shim.ts'

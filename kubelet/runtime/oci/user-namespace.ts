@@ -7,7 +7,7 @@
  */
 import type { Files } from '../../../lib/platform/files.ts'
 import type { Processes } from '../../../lib/platform/processes.ts'
-import { isInUserNamespace } from '../../../lib/platform/user-namespace.ts'
+import { isInUserNamespace } from '../../../lib/platform/host/user-namespace.ts'
 import type { ContainerSpec, PodUserNamespace } from '../oci-runtime.ts'
 import launcher from './launcher.pl' with { type: 'text' }
 import { withLimitsOfUserNamespace } from './rootless.ts'

@@ -3,7 +3,7 @@
  *
  * Source: RFC 3339; Go's time.ParseDuration and Duration.String.
  */
-import { parseDurationNanos } from '../../platform/duration.ts'
+import { parseDurationNanos } from '../../platform/encoding/duration.ts'
 import { isValidTime } from '../meta/time.ts'
 
 const nanosPerMs = 1_000_000n

@@ -14,7 +14,7 @@ import {
   derInside,
   derTags,
   objectIdText,
-} from '../../platform/der.ts'
+} from '../../platform/encoding/der.ts'
 import { pemBlocks, pemOf } from './pem.ts'
 
 export interface CertificateRequest {

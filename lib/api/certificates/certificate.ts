@@ -1,5 +1,5 @@
 /** Reads the expiry time of X.509 certificates (RFC 5280 4.1). */
-import { type DerElement, derElements, DerError, derInside, derTags } from '../../platform/der.ts'
+import { type DerElement, derElements, DerError, derInside, derTags } from '../../platform/encoding/der.ts'
 import { pemBlocks } from './pem.ts'
 
 const utcTimeTag = 0x17

@@ -2,7 +2,7 @@
  * PEM encoding (RFC 7468). As in Go's encoding/pem, surrounding text is ignored and headers are allowed.
  * Unlike in Go, a block with invalid base64 is an error instead of being skipped.
  */
-import { DerError } from '../../platform/der.ts'
+import { DerError } from '../../platform/encoding/der.ts'
 
 export interface PemBlock {
   /** `CERTIFICATE REQUEST` */

@@ -14,7 +14,7 @@ import {
   notSupported,
   required,
 } from '../meta/field-error.ts'
-import { derElements, derInside, derTags } from '../../platform/der.ts'
+import { derElements, derInside, derTags } from '../../platform/encoding/der.ts'
 import { deepEqual } from '../meta/json.ts'
 import type { CertificateSigningRequest, CertificateSigningRequestCondition } from '../types.ts'
 import { pemBlocks } from './pem.ts'

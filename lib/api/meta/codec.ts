@@ -7,7 +7,7 @@
  * Source: k8s.io/apimachinery pkg/runtime/serializer; apiserver pkg/endpoints/handlers.
  */
 import { messageOf } from '../../platform/assert.ts'
-import { decodeText } from '../../platform/text-encoding.ts'
+import { decodeText } from '../../platform/encoding/text-encoding.ts'
 import type { Schema } from '../apiextensions/json-schema.ts'
 import { normalizeResource } from '../apiextensions/prune-and-default.ts'
 import type { KubeObject } from '../kind.ts'

@@ -2,7 +2,7 @@
  * Finds and removes fields by a dotted pattern, such as `spec.volumes.*.image`. `*` matches each item of a
  * list or entry of a map, and `a|b` either field.
  */
-import { memoize } from '../../platform/memoize.ts'
+import { memoize } from '../../platform/collections/memoize.ts'
 import { fieldOf, isArray, isObject, mapList, trusted, withFields } from './json.ts'
 
 export interface FoundField {

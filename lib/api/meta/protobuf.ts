@@ -8,8 +8,8 @@
  * Source: k8s.io/apimachinery pkg/runtime/serializer/protobuf, gogo/protobuf.
  */
 import { messageOf } from '../../platform/assert.ts'
-import { ProtoReader } from '../../platform/protobuf/reader.ts'
-import { ProtoWriter } from '../../platform/protobuf/writer.ts'
+import { ProtoReader } from '../../platform/encoding/protobuf/reader.ts'
+import { ProtoWriter } from '../../platform/encoding/protobuf/writer.ts'
 import { exactValue, int64Max, int64Min, isNumber, jsonInteger } from './int64.ts'
 import { parseJsonText, stringifyJson } from './json-text.ts'
 import { isArray, isObject, setField } from './json.ts'

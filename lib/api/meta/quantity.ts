@@ -6,7 +6,7 @@
  *
  * Source: k8s.io/apimachinery pkg/api/resource (quantity.go, suffix.go).
  */
-import { memoize } from '../../platform/memoize.ts'
+import { memoize } from '../../platform/collections/memoize.ts'
 
 export type QuantityFormat = 'BinarySI' | 'DecimalSI' | 'DecimalExponent'
 

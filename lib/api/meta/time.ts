@@ -33,7 +33,7 @@ export function formatTime(ms: number): string {
   return `${isoText(ms).slice(0, 19)}Z`
 }
 
-export { parseDuration } from '../../platform/duration.ts'
+export { parseDuration } from '../../platform/encoding/duration.ts'
 
 const minuteMs = 60_000
 const hourMs = 3_600_000

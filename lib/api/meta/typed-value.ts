@@ -7,7 +7,7 @@
  *
  * Source: sigs.k8s.io/structured-merge-diff typed (tofieldset.go, compare.go, merge.go, remove.go).
  */
-import { memoize } from '../../platform/memoize.ts'
+import { memoize } from '../../platform/collections/memoize.ts'
 import { fieldSchema, metaFields, ownProperty, type Schema } from '../apiextensions/json-schema.ts'
 import type { FieldSet } from './field-set.ts'
 import { emptySet, formatPath, isEmptySet, leafSet } from './field-set.ts'

@@ -13,9 +13,9 @@
 import { type TermRecord, termRecordOf } from '../../api/coordination/leader-term.ts'
 import type { Lease } from '../../api/types.ts'
 import { assert, unreachable } from '../../platform/assert.ts'
-import { sometimes } from '../../platform/coverage.ts'
-import { backoffMs, backoffs } from '../../platform/liveness.ts'
-import { stretchMs } from '../../platform/slowdown.ts'
+import { sometimes } from '../../platform/instrumentation/coverage.ts'
+import { backoffMs, backoffs } from '../../platform/timeouts/liveness.ts'
+import { stretchMs } from '../../platform/timeouts/slowdown.ts'
 import { durationMsOf, type LeaderElectionTimings, retryPeriodMsOf } from './lease-timing.ts'
 
 export interface CandidateConfig extends LeaderElectionTimings {

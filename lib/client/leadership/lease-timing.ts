@@ -5,8 +5,8 @@
  */
 import type { Lease } from '../../api/types.ts'
 import type { Clock } from '../../platform/clock.ts'
-import { silencesMs } from '../../platform/liveness.ts'
-import { RoundTrip } from '../../platform/round-trip.ts'
+import { silencesMs } from '../../platform/timeouts/liveness.ts'
+import { RoundTrip } from '../../platform/timeouts/round-trip.ts'
 
 export interface LeaderElectionTimings {
   /** A lease unchanged for this long may be taken. */

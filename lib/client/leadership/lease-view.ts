@@ -4,7 +4,7 @@ import { ApiError, isNotFound } from '../../api/meta/status.ts'
 import type { Lease } from '../../api/types.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { sleep } from '../../platform/clock.ts'
-import { Backoff, backoffs, deadlinesMs } from '../../platform/liveness.ts'
+import { Backoff, backoffs, deadlinesMs } from '../../platform/timeouts/liveness.ts'
 import type { CallOptions, ClientPlatform, Fence, ResourceClient } from '../api-client.ts'
 
 const watchSeconds = 3600

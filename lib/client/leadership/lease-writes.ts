@@ -2,7 +2,7 @@
 import { withoutTermRecord, withTermRecord } from '../../api/coordination/leader-term.ts'
 import type { Lease } from '../../api/types.ts'
 import { formatMicroTime } from '../../platform/clock.ts'
-import { stretchMs } from '../../platform/slowdown.ts'
+import { stretchMs } from '../../platform/timeouts/slowdown.ts'
 import type { Claimant, Holder, LeaseWrite } from './candidate.ts'
 import { durationMsOf, type LeaseTiming, toSeconds } from './lease-timing.ts'
 

@@ -6,8 +6,8 @@
  */
 import type { Lease } from '../../api/types.ts'
 import type { Clock } from '../../platform/clock.ts'
-import { deadlinesMs, silencesMs } from '../../platform/liveness.ts'
-import { stretchMs } from '../../platform/slowdown.ts'
+import { deadlinesMs, silencesMs } from '../../platform/timeouts/liveness.ts'
+import { stretchMs } from '../../platform/timeouts/slowdown.ts'
 import type { LeaseView } from './lease-view.ts'
 
 /** The pause before each confirming read. */

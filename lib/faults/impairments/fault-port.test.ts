@@ -1,7 +1,7 @@
 import t from 'tap'
 import type { GrpcHandler } from '../../platform/grpc.ts'
 import { SimWorld } from '../../platform/sim/index.ts'
-import { fetchText } from '../../platform/http-text.ts'
+import { fetchText } from '../../platform/connections/http-text.ts'
 import type { Link } from '../links.ts'
 import { FaultPort } from './fault-port.ts'
 

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { trusted } from '../../api/meta/json.ts'
 import type { FrameConnection, Network } from '../../platform/network.ts'
-import { FakeClock, settle } from '../../../cluster/testing/fakes.ts'
+import { FakeClock, settle } from '../../../cluster/host/testing/fakes.ts'
 import { impairedNetwork } from './impaired-network.ts'
 import { LinkGate } from './link-gate.ts'
 

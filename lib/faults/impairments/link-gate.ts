@@ -1,6 +1,6 @@
 /** Decides what happens to the events of a process's connections while some of its links are cut. */
 import type { Clock, Timer } from '../../platform/clock.ts'
-import { untilAborted } from '../../platform/signals.ts'
+import { untilAborted } from '../../platform/async/signals.ts'
 
 export type Direction = 'in' | 'out'
 

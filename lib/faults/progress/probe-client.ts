@@ -1,6 +1,6 @@
 /** How a progress probe reaches the Kubernetes API. */
 import type { ConfigMap, ObjectMeta } from '../../api/types.ts'
-import { readText, readWatch, type TextResponse } from '../../platform/http-text.ts'
+import { readText, readWatch, type TextResponse } from '../../platform/connections/http-text.ts'
 import type { Network, TlsIdentity } from '../../platform/network.ts'
 import { writeTimeoutMs } from './write-probe.ts'
 

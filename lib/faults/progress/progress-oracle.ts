@@ -5,8 +5,8 @@
 import type { ProgressProbe } from './progress-probe.ts'
 import { describeGap, type WorkGap } from './progress-record.ts'
 import { type Clock, sleep } from '../../platform/clock.ts'
-import { deadlinesMs, silencesMs } from '../../platform/liveness.ts'
-import { stretchMs } from '../../platform/slowdown.ts'
+import { deadlinesMs, silencesMs } from '../../platform/timeouts/liveness.ts'
+import { stretchMs } from '../../platform/timeouts/slowdown.ts'
 
 /** A bound on gaps that suits even a slow machine, and leaves enough time for a Lease to expire. */
 export const progressBoundMs = 3 * deadlinesMs.request

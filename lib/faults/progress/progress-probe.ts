@@ -4,12 +4,12 @@
  */
 import { type Clock, sleep, withDeadline } from '../../platform/clock.ts'
 import { messageOf } from '../../platform/assert.ts'
-import { deferred } from '../../platform/deferred.ts'
-import { toHex } from '../../platform/hex.ts'
+import { deferred } from '../../platform/async/deferred.ts'
+import { toHex } from '../../platform/encoding/hex.ts'
 import type { Platform } from '../../platform/platform.ts'
-import { untilAborted } from '../../platform/signals.ts'
-import { stretched } from '../../platform/slowdown.ts'
-import { TaskGroup } from '../../platform/tasks.ts'
+import { untilAborted } from '../../platform/async/signals.ts'
+import { stretched } from '../../platform/timeouts/slowdown.ts'
+import { TaskGroup } from '../../platform/async/tasks.ts'
 import type { ConfigMap, Deployment, Pod } from '../../api/types.ts'
 import {
   describeGap,

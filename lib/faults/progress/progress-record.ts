@@ -6,7 +6,7 @@
  *                                      └ was in flight        └ resumedMs
  *                                      ◀──────── gapMs ───────▶
  */
-import { silencesMs } from '../../platform/liveness.ts'
+import { silencesMs } from '../../platform/timeouts/liveness.ts'
 
 export const progressKinds = ['write', 'watch', 'scale', 'bind'] as const
 export type ProgressKind = (typeof progressKinds)[number]

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { sleep } from '../../platform/clock.ts'
-import { deferred } from '../../platform/deferred.ts'
+import { deferred } from '../../platform/async/deferred.ts'
 import { SimWorld } from '../../platform/sim/index.ts'
 import { waitForWrites, WriteProbe } from './write-probe.ts'
 

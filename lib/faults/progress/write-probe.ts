@@ -1,8 +1,8 @@
 /** A client that starts a write every 20 ms without waiting for earlier ones, and records their outcomes. */
 import { messageOf } from '../../platform/assert.ts'
 import { type Clock, sleep } from '../../platform/clock.ts'
-import { stretchMs } from '../../platform/slowdown.ts'
-import { TaskGroup } from '../../platform/tasks.ts'
+import { stretchMs } from '../../platform/timeouts/slowdown.ts'
+import { TaskGroup } from '../../platform/async/tasks.ts'
 import { hasResumed, type WriteRecord } from './write-record.ts'
 
 export const writeEveryMs = 20

@@ -2,7 +2,7 @@
 import { openSync, readSync } from 'node:fs'
 import { performance } from 'node:perf_hooks'
 import type { Clock } from '../clock.ts'
-import { type CpuWaits, SlowdownMeter } from '../slowdown.ts'
+import { type CpuWaits, SlowdownMeter } from '../timeouts/slowdown.ts'
 
 /** 24.8 days. `setTimeout` fires immediately for longer delays. */
 const timeoutMaxMs = 2 ** 31 - 1

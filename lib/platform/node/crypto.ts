@@ -7,9 +7,9 @@ import {
   randomBytes,
   X509Certificate,
 } from 'node:crypto'
-import { decrypt, encrypt } from '../ciphers.ts'
+import { decrypt, encrypt } from '../cryptography/ciphers.ts'
 import type { Crypto } from '../crypto.ts'
-import { createHasher } from '../hasher.ts'
+import { createHasher } from '../cryptography/hasher.ts'
 import { PasswordThread } from './password-thread.ts'
 import { fits, isHmac, sign, signHmac, verify, verifyHmac } from './signatures.ts'
 

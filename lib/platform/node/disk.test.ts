@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
-import { diskConformance } from '../disk.conformance.ts'
+import { diskConformance } from '../testing/disk.conformance.ts'
 import { createNodeDisk } from './disk.ts'
 
 const base = mkdtempSync(join(tmpdir(), 'skedia-disk-'))

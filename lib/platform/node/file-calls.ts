@@ -3,7 +3,7 @@ import fs from 'node:fs'
 import { dirname } from 'node:path'
 import { codeOf } from '../assert.ts'
 import { FilesError, type FileTree } from '../files.ts'
-import { treePath } from '../tree-path.ts'
+import { treePath } from '../host/tree-path.ts'
 import { removeTree } from './remove-tree.ts'
 
 export const fileTree: FileTree = {

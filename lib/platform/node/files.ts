@@ -1,7 +1,7 @@
 /** Implements `Files` with `node:fs`. */
 import { execFileSync } from 'node:child_process'
 import fs from 'node:fs'
-import { decodeText } from '../text-encoding.ts'
+import { decodeText } from '../encoding/text-encoding.ts'
 import { closing, fileTree, guarded, readAt, replace } from './file-calls.ts'
 import { makeDirectories } from './make-directories.ts'
 import type { Files, FileStat, OpenFile } from '../files.ts'

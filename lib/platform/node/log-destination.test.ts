@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process'
 import { closeSync, createReadStream, openSync, readFileSync } from 'node:fs'
 import t from 'tap'
-import { deferred } from '../deferred.ts'
+import { deferred } from '../async/deferred.ts'
 import { fileDestination } from './log-destination.ts'
 
 void t.test('a log that blocks loses lines and counts them, while the process goes on', async (t) => {

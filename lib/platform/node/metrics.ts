@@ -5,7 +5,7 @@
  * Source: Prometheus, "Exposition formats".
  */
 import type { Instrument, Labels, Metrics } from '../metrics.ts'
-import { Timeline } from '../timeline.ts'
+import { Timeline } from '../instrumentation/timeline.ts'
 
 type Kind = 'counter' | 'gauge' | 'histogram'
 

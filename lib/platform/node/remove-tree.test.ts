@@ -1,5 +1,5 @@
 import t from 'tap'
-import { treePath } from '../tree-path.ts'
+import { treePath } from '../host/tree-path.ts'
 import { createNodeFiles } from './files.ts'
 
 const files = createNodeFiles()

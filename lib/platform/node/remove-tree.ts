@@ -4,8 +4,8 @@
  */
 import fs from 'node:fs'
 import { codeOf } from '../assert.ts'
-import { mountInfoPath, parseMountPoints } from '../mounts.ts'
-import { treePath } from '../tree-path.ts'
+import { mountInfoPath, parseMountPoints } from '../host/mounts.ts'
+import { treePath } from '../host/tree-path.ts'
 
 /**
  * Removes `treePath(directory, ...ids)` if it exists. Symbolic links are removed, not followed.

@@ -1,6 +1,6 @@
 /** The clocks of one simulated machine. They show virtual time until a fault makes them jump or drift. */
 import type { Clock, Timer, TimerPurpose } from '../clock.ts'
-import { SlowdownMeter } from '../slowdown.ts'
+import { SlowdownMeter } from '../timeouts/slowdown.ts'
 import type { EventLoop, EventOwner } from './event-loop.ts'
 
 /** A timer that was set on a slow clock notices within this time that the clock is right again. */

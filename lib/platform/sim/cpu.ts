@@ -3,7 +3,7 @@
  * runs for one time slice. It never gets more than an equal share, so a costly event delays the next turn.
  */
 import type { Random } from '../random.ts'
-import type { CpuWaits } from '../slowdown.ts'
+import type { CpuWaits } from '../timeouts/slowdown.ts'
 
 const sliceUs = 4000
 const eventCostUs = 300

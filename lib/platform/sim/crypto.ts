@@ -1,9 +1,9 @@
 /** Deterministic stand-ins for cryptography: a signature is a digest keyed by the key's name. */
 import { createHash } from 'node:crypto'
-import { decrypt, encrypt } from '../ciphers.ts'
+import { decrypt, encrypt } from '../cryptography/ciphers.ts'
 import type { Clock } from '../clock.ts'
 import type { Crypto } from '../crypto.ts'
-import { createHasher } from '../hasher.ts'
+import { createHasher } from '../cryptography/hasher.ts'
 import type { Random } from '../random.ts'
 
 function sha256(...parts: (Uint8Array | string)[]): Uint8Array {

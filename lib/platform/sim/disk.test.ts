@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { diskConformance } from '../disk.conformance.ts'
+import { diskConformance } from '../testing/disk.conformance.ts'
 import { runs } from '../testing/runs.ts'
 import { SimWorld } from './world.ts'
 

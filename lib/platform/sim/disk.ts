@@ -6,7 +6,7 @@
 import type { Disk, DiskFile } from '../disk.ts'
 import { FilesError, type FileStat } from '../files.ts'
 import type { Random } from '../random.ts'
-import { treePath } from '../tree-path.ts'
+import { treePath } from '../host/tree-path.ts'
 import type { EventLoop, EventOwner } from './event-loop.ts'
 
 interface PendingWrite {

@@ -3,8 +3,8 @@
  * synced. Directories that `Disk` made exist only while they have content.
  */
 import { type Files, FilesError, type FileStat, type OpenFile } from '../files.ts'
-import { decodeText } from '../text-encoding.ts'
-import { treePath } from '../tree-path.ts'
+import { decodeText } from '../encoding/text-encoding.ts'
+import { treePath } from '../host/tree-path.ts'
 import type { Inode, SimDisk } from './disk.ts'
 import type { EventLoop, EventOwner } from './event-loop.ts'
 

@@ -1,6 +1,6 @@
 import t from 'tap'
-import { grpcConformance } from '../grpc.conformance.ts'
-import { networkConformance, type NetworkUnderTest } from '../network.conformance.ts'
+import { grpcConformance } from '../testing/grpc.conformance.ts'
+import { networkConformance, type NetworkUnderTest } from '../testing/network.conformance.ts'
 import { simIdentity, SimWorld } from './index.ts'
 
 const tls = simIdentity('ca', 'someone', ['people'])

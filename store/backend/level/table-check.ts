@@ -8,7 +8,7 @@
  *
  * Source: LevelDB doc/table_format.md, table/format.cc, and google/snappy format_description.txt.
  */
-import { crc32c } from '../../../lib/platform/crc32c.ts'
+import { crc32c } from '../../../lib/platform/encoding/crc32c.ts'
 
 const footerBytes = 48
 const trailerBytes = 5

@@ -4,10 +4,10 @@
  */
 import type { Clock } from '../../../lib/platform/clock.ts'
 import { GrpcError, grpcCodes } from '../../../lib/platform/grpc.ts'
-import { backoffMs, backoffs, deadlinesMs } from '../../../lib/platform/liveness.ts'
+import { backoffMs, backoffs, deadlinesMs } from '../../../lib/platform/timeouts/liveness.ts'
 import type { Random } from '../../../lib/platform/random.ts'
 import { defined } from '../../../lib/platform/assert.ts'
-import { stretchMs } from '../../../lib/platform/slowdown.ts'
+import { stretchMs } from '../../../lib/platform/timeouts/slowdown.ts'
 import { type CallOptions, StoreError } from '../store-client.ts'
 import { type EtcdEndpoint, requireLeader } from './etcd-endpoint.ts'
 import { classifyError } from './etcd-errors.ts'

@@ -16,8 +16,8 @@ import {
 } from '../../etcd-protocol/kv.ts'
 import { TxnRequest as TxnRequestMessage, TxnResponse as TxnResponseMessage } from '../../etcd-protocol/kv.ts'
 import { LeaseGrantRequest, LeaseGrantResponse, LeaseIdRequest } from '../../etcd-protocol/lease.ts'
-import { noId } from '../../../lib/platform/protobuf/field.ts'
-import { tunable } from '../../../lib/platform/tunable.ts'
+import { noId } from '../../../lib/platform/encoding/protobuf/field.ts'
+import { tunable } from '../../../lib/platform/instrumentation/tunable.ts'
 import { toKeyText } from '../../mvcc/key.ts'
 import { isReadOnly } from '../../txn/validate.ts'
 import {

@@ -15,13 +15,13 @@ import {
   grpcCodes,
   type GrpcStatus,
 } from '../../../lib/platform/grpc.ts'
-import { deadlinesMs, FailureDetector, silencesMs } from '../../../lib/platform/liveness.ts'
+import { deadlinesMs, FailureDetector, silencesMs } from '../../../lib/platform/timeouts/liveness.ts'
 import { type Address, formatAddress, type Network, type TlsIdentity } from '../../../lib/platform/network.ts'
 import { Empty, HeaderOnly } from '../../etcd-protocol/header.ts'
 import { StatusResponse } from '../../etcd-protocol/maintenance.ts'
-import { noId } from '../../../lib/platform/protobuf/field.ts'
-import type { Read } from '../../../lib/platform/protobuf/message.ts'
-import { stretchMs } from '../../../lib/platform/slowdown.ts'
+import { noId } from '../../../lib/platform/encoding/protobuf/field.ts'
+import type { Read } from '../../../lib/platform/encoding/protobuf/message.ts'
+import { stretchMs } from '../../../lib/platform/timeouts/slowdown.ts'
 
 export type EndpointStatus = Read<typeof StatusResponse>
 

@@ -7,8 +7,8 @@ import {
   type WrittenTxnRequest,
 } from '../../etcd-protocol/kv.ts'
 import type * as kv from '../../etcd-protocol/kv.ts'
-import { noId } from '../../../lib/platform/protobuf/field.ts'
-import type { Read, Written } from '../../../lib/platform/protobuf/message.ts'
+import { noId } from '../../../lib/platform/encoding/protobuf/field.ts'
+import type { Read, Written } from '../../../lib/platform/encoding/protobuf/message.ts'
 import type {
   Compare,
   KeyValue,

@@ -8,9 +8,9 @@
  * revisions at a time. The header therefore counts as progress only in a response without events; otherwise
  * the last event's revision is used.
  */
-import type { Read } from '../../../lib/platform/protobuf/message.ts'
+import type { Read } from '../../../lib/platform/encoding/protobuf/message.ts'
 import type { WatchResponse, WatchRequest as WatchRequestMessage } from '../../etcd-protocol/watch.ts'
-import type { Written } from '../../../lib/platform/protobuf/message.ts'
+import type { Written } from '../../../lib/platform/encoding/protobuf/message.ts'
 import {
   StoreError,
   type Watch,

@@ -1,7 +1,7 @@
 import t from 'tap'
 import * as table from '../../etcd-protocol/auth.ts'
 import { Empty } from '../../etcd-protocol/header.ts'
-import type { Message } from '../../../lib/platform/protobuf/message.ts'
+import type { Message } from '../../../lib/platform/encoding/protobuf/message.ts'
 import { bytes, EtcdWorld, text } from './etcd-world.fixture.ts'
 
 const b = bytes

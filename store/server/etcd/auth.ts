@@ -18,7 +18,7 @@ import {
   UserRevokeRoleRequest,
 } from '../../etcd-protocol/auth.ts'
 import { HeaderOnly } from '../../etcd-protocol/header.ts'
-import type { Read, Written } from '../../../lib/platform/protobuf/message.ts'
+import type { Read, Written } from '../../../lib/platform/encoding/protobuf/message.ts'
 import { fromKeyText, toKeyText } from '../../mvcc/key.ts'
 import { type CallHandler, type EtcdContext, type Reply, unary } from './calls.ts'
 

@@ -9,7 +9,7 @@ import {
   MoveLeaderRequest,
   StatusResponse,
 } from '../../etcd-protocol/maintenance.ts'
-import type { Message } from '../../../lib/platform/protobuf/message.ts'
+import type { Message } from '../../../lib/platform/encoding/protobuf/message.ts'
 import { bytes, EtcdWorld } from './etcd-world.fixture.ts'
 
 async function start(seed: bigint) {

@@ -8,7 +8,7 @@ import {
   MembersResponse,
   MemberUpdateRequest,
 } from '../../etcd-protocol/cluster.ts'
-import type { Written } from '../../../lib/platform/protobuf/message.ts'
+import type { Written } from '../../../lib/platform/encoding/protobuf/message.ts'
 import type { MemberInfo, MembershipChange } from '../../members/member-info.ts'
 import { replacesKey } from '../../members/replace-call.ts'
 import { type CallHandler, type EtcdContext, type Reply, unary } from './calls.ts'

@@ -14,7 +14,7 @@ import {
   ResignRequest,
 } from '../../etcd-protocol/concurrency.ts'
 import { HeaderOnly } from '../../etcd-protocol/header.ts'
-import type { Read } from '../../../lib/platform/protobuf/message.ts'
+import type { Read } from '../../../lib/platform/encoding/protobuf/message.ts'
 import { isTombstone, recordFields, recordKey, recordValue, toKeyValue } from '../../mvcc/record.ts'
 import { type CallHandler, type EtcdContext, type Reply, unary } from './calls.ts'
 import { EtcdRefusal, unknownError } from './errors.ts'

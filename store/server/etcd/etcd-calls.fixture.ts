@@ -1,7 +1,7 @@
 /** Calls a simulated member's gRPC handlers directly, without a network. */
 import { defined } from '../../../lib/platform/assert.ts'
 import type { GrpcHandler, GrpcServerCall, GrpcStatus } from '../../../lib/platform/grpc.ts'
-import type { Message } from '../../../lib/platform/protobuf/message.ts'
+import type { Message } from '../../../lib/platform/encoding/protobuf/message.ts'
 
 /** One call as its client sees it. */
 export class TestCall implements GrpcServerCall {

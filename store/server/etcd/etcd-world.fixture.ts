@@ -2,7 +2,7 @@
 import { defined } from '../../../lib/platform/assert.ts'
 import { ClusterFixture, type FixtureMember } from '../../cluster.fixture.ts'
 import * as kv from '../../etcd-protocol/kv.ts'
-import type { Written } from '../../../lib/platform/protobuf/message.ts'
+import type { Written } from '../../../lib/platform/encoding/protobuf/message.ts'
 import { EtcdCalls, type TestCall } from './etcd-calls.fixture.ts'
 
 export const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)

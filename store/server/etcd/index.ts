@@ -4,7 +4,7 @@
  */
 import type { Clock } from '../../../lib/platform/clock.ts'
 import { type GrpcHandler, grpcCodes } from '../../../lib/platform/grpc.ts'
-import { stretched } from '../../../lib/platform/slowdown.ts'
+import { stretched } from '../../../lib/platform/timeouts/slowdown.ts'
 import type { StoreService } from '../service.ts'
 import { authMethods } from './auth.ts'
 import { type CallHandler, type EtcdContext, LeaderGuard } from './calls.ts'

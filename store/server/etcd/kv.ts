@@ -3,7 +3,7 @@
  * pages, all at the first page's revision.
  */
 import { grpcCodes } from '../../../lib/platform/grpc.ts'
-import { complete, runSliced, type Sliced } from '../../../lib/platform/slices.ts'
+import { complete, runSliced, type Sliced } from '../../../lib/platform/async/slices.ts'
 import { type Operation, StoreError, type TxnRequest } from '../../client/store-client.ts'
 import { HeaderOnly } from '../../etcd-protocol/header.ts'
 import * as kv from '../../etcd-protocol/kv.ts'

@@ -12,7 +12,7 @@ import {
   LeaseTimeToLiveRequest,
   LeaseTimeToLiveResponse,
 } from '../../etcd-protocol/lease.ts'
-import { noId } from '../../../lib/platform/protobuf/field.ts'
+import { noId } from '../../../lib/platform/encoding/protobuf/field.ts'
 import { NotLeader } from '../responder.ts'
 import { type CallHandler, endIfUnread, type EtcdContext, unary, withCaller } from './calls.ts'
 import { noLeader, statusOf } from './errors.ts'

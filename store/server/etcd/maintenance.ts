@@ -2,7 +2,7 @@
  * The gRPC Maintenance service. Downgrades are not supported, so every target gets etcd's error for an
  * invalid one. Source: etcd `v3rpc/maintenance.go`.
  */
-import { crc32c } from '../../../lib/platform/crc32c.ts'
+import { crc32c } from '../../../lib/platform/encoding/crc32c.ts'
 import { StoreError } from '../../client/store-client.ts'
 import { HeaderOnly } from '../../etcd-protocol/header.ts'
 import {
@@ -15,7 +15,7 @@ import {
   MoveLeaderRequest,
   StatusResponse,
 } from '../../etcd-protocol/maintenance.ts'
-import { noId } from '../../../lib/platform/protobuf/field.ts'
+import { noId } from '../../../lib/platform/encoding/protobuf/field.ts'
 import { NotLeader } from '../responder.ts'
 import { type CallHandler, type EtcdContext, type Reply, unary } from './calls.ts'
 import { badDowngradeVersion, invalidDowngradeTarget, noInflightDowngrade, notLeader } from './errors.ts'

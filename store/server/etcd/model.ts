@@ -3,8 +3,8 @@
  */
 import type { Compare, Operation, RangeSort, TxnRequest } from '../../client/store-client.ts'
 import type * as kv from '../../etcd-protocol/kv.ts'
-import { noId } from '../../../lib/platform/protobuf/field.ts'
-import type { Read } from '../../../lib/platform/protobuf/message.ts'
+import { noId } from '../../../lib/platform/encoding/protobuf/field.ts'
+import type { Read } from '../../../lib/platform/encoding/protobuf/message.ts'
 import { EtcdRefusal, invalidSortOption, keyNotFound } from './errors.ts'
 
 const never = Number.MAX_SAFE_INTEGER

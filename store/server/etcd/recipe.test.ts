@@ -2,7 +2,7 @@ import t from 'tap'
 import * as table from '../../etcd-protocol/concurrency.ts'
 import { HeaderOnly } from '../../etcd-protocol/header.ts'
 import { LeaseGrantRequest, LeaseGrantResponse } from '../../etcd-protocol/lease.ts'
-import type { Message } from '../../../lib/platform/protobuf/message.ts'
+import type { Message } from '../../../lib/platform/encoding/protobuf/message.ts'
 import { bytes, EtcdWorld, text } from './etcd-world.fixture.ts'
 
 const b = bytes

@@ -10,7 +10,7 @@
  */
 import type { Caller } from '../../auth/actions.ts'
 import { prefixEnd, StoreError, type TxnRequest } from '../../client/store-client.ts'
-import { noId } from '../../../lib/platform/protobuf/field.ts'
+import { noId } from '../../../lib/platform/encoding/protobuf/field.ts'
 import { toKeyRange } from '../../mvcc/key.ts'
 import { isTombstone, recordFields, recordKey } from '../../mvcc/record.ts'
 import type { TxnOutcome } from '../../txn/txn.ts'

@@ -5,11 +5,11 @@
  *
  * `ProtoWriter` writes backwards, so fields are written in descending order.
  */
-import { Slice, type Sliced } from '../../../lib/platform/slices.ts'
+import { Slice, type Sliced } from '../../../lib/platform/async/slices.ts'
 import type { ResponseHeader } from '../../etcd-protocol/header.ts'
-import type { Written } from '../../../lib/platform/protobuf/message.ts'
-import { noId } from '../../../lib/platform/protobuf/field.ts'
-import { ProtoWriter } from '../../../lib/platform/protobuf/writer.ts'
+import type { Written } from '../../../lib/platform/encoding/protobuf/message.ts'
+import { noId } from '../../../lib/platform/encoding/protobuf/field.ts'
+import { ProtoWriter } from '../../../lib/platform/encoding/protobuf/writer.ts'
 import { isTombstone } from '../../mvcc/record.ts'
 import type { OperationOutcome, TxnOutcome } from '../../txn/txn.ts'
 import type { OutgoingEvent } from '../../watch/watch-hub.ts'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { Written } from '../../../lib/platform/protobuf/message.ts'
+import type { Written } from '../../../lib/platform/encoding/protobuf/message.ts'
 import { WatchRequest, WatchResponse } from '../../etcd-protocol/watch.ts'
 import type { TestCall } from './etcd-calls.fixture.ts'
 import { bytes, EtcdWorld, text } from './etcd-world.fixture.ts'

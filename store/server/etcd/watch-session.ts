@@ -8,11 +8,11 @@
  * Source: etcd `v3rpc/watch.go`, `mvcc/watchable_store.go` `progressIfSync`.
  */
 import { type GrpcServerCall, type GrpcStatus, grpcCodes } from '../../../lib/platform/grpc.ts'
-import { runSliced, type Sliced } from '../../../lib/platform/slices.ts'
+import { runSliced, type Sliced } from '../../../lib/platform/async/slices.ts'
 import { StoreError } from '../../client/store-client.ts'
-import { noId } from '../../../lib/platform/protobuf/field.ts'
-import type { Read, Written } from '../../../lib/platform/protobuf/message.ts'
-import { tunable } from '../../../lib/platform/tunable.ts'
+import { noId } from '../../../lib/platform/encoding/protobuf/field.ts'
+import type { Read, Written } from '../../../lib/platform/encoding/protobuf/message.ts'
+import { tunable } from '../../../lib/platform/instrumentation/tunable.ts'
 import { type WatchCreateRequest, WatchRequest, WatchResponse } from '../../etcd-protocol/watch.ts'
 import { toKeyRange } from '../../mvcc/key.ts'
 import type { OutgoingBatch, OutgoingEvent, Watcher, WatchOptions } from '../../watch/watch-hub.ts'

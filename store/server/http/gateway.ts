@@ -13,7 +13,7 @@ import {
   NetworkError,
 } from '../../../lib/platform/network.ts'
 import { type EtcdMethod, etcdMethods } from '../../etcd-protocol/methods.ts'
-import { ProtoError } from '../../../lib/platform/protobuf/reader.ts'
+import { ProtoError } from '../../../lib/platform/encoding/protobuf/reader.ts'
 import { type GatewayResponse, GatewayCall } from './gateway-call.ts'
 import { JsonBodyError, JsonValues } from './json-values.ts'
 

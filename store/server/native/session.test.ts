@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { FrameConnection } from '../../../lib/platform/network.ts'
-import { createPackr } from '../../../lib/platform/msgpack.ts'
+import { createPackr } from '../../../lib/platform/encoding/msgpack.ts'
 import { simIdentity } from '../../../lib/platform/sim/index.ts'
 import { bytes, ClusterFixture, putOf } from '../../cluster.fixture.ts'
 import { decodeMessages, encodeMessages, type Message, protocolVersion } from '../../native-protocol.ts'

@@ -4,7 +4,7 @@
  * responses pile up too, the connection is closed.
  */
 import type { Clock } from '../../../lib/platform/clock.ts'
-import { extend } from '../../../lib/platform/extend.ts'
+import { extend } from '../../../lib/platform/collections/extend.ts'
 import type { GrpcObserver } from '../../../lib/platform/grpc.ts'
 import type { FrameConnection } from '../../../lib/platform/network.ts'
 import type { Caller } from '../../auth/actions.ts'

@@ -3,7 +3,7 @@ import { deployments } from '../../../lib/api/apps/deployment.ts'
 import { leases } from '../../../lib/api/coordination/lease.ts'
 import { nodes } from '../../../lib/api/core/node.ts'
 import { type ApiClient, createApiClient } from '../../../lib/client/index.ts'
-import { clusterIdentity } from '../../../cluster/pki/identities.ts'
+import { clusterIdentity } from '../../../cluster/state/pki/identities.ts'
 import type { E2eCluster } from '../../e2e/cluster.ts'
 
 const replicasMax = 100

@@ -5,7 +5,7 @@
  */
 import type { GrpcChannel, GrpcClientStream } from '../../../lib/platform/grpc.ts'
 import { createNodeNetwork } from '../../../lib/platform/node/network/index.ts'
-import { untilAborted } from '../../../lib/platform/signals.ts'
+import { untilAborted } from '../../../lib/platform/async/signals.ts'
 import { PutRequest, RangeRequest, TxnRequest } from '../../../store/etcd-protocol/kv.ts'
 import { WatchRequest } from '../../../store/etcd-protocol/watch.ts'
 import { bytesFields, numberField } from './reply-fields.ts'

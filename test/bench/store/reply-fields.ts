@@ -1,5 +1,5 @@
 /** Extracts single fields from responses. Decoding whole lists would take CPU time from the servers. */
-import { ProtoReader } from '../../../lib/platform/protobuf/reader.ts'
+import { ProtoReader } from '../../../lib/platform/encoding/protobuf/reader.ts'
 
 function fields<T>(message: Uint8Array, wanted: number, read: (reader: ProtoReader) => T): T[] {
   const found: T[] = []

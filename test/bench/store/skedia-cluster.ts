@@ -1,6 +1,6 @@
 /** Three `skedia store` processes, with or without mutual TLS. */
 import { writeFileSync } from 'node:fs'
-import { fetchProfile } from '../../../cluster/profiling/profile-client.ts'
+import { fetchProfile } from '../../../cluster/observer/profiling/profile-client.ts'
 import type { Address, TlsIdentity } from '../../../lib/platform/network.ts'
 import { createCa, issueCertificate } from '../../../lib/platform/node/certificates.ts'
 import { createNodePlatform } from '../../../lib/platform/node/platform.ts'

@@ -1,7 +1,7 @@
 /** What the tests of disks need to know about this machine's loop devices. */
 import { execFileSync } from 'node:child_process'
 import type { Test } from 'tap'
-import { loopDiskObstacle } from '../../../lib/platform/loop-disk.ts'
+import { loopDiskObstacle } from '../../../lib/platform/host/loop-disk.ts'
 import { createNodeFiles } from '../../../lib/platform/node/files.ts'
 import { skipFile } from '../../../lib/platform/testing/skip.ts'
 

@@ -1,7 +1,7 @@
 /** Injects single failures into a default cluster, one at a time, under the progress oracles. */
 import { readClusterFile } from '../../../cluster/definition/cluster-file.ts'
-import { progressOptionsOf } from '../../../cluster/faults/probes.ts'
-import { supervisorTarget } from '../../../cluster/faults/supervisor-target.ts'
+import { progressOptionsOf } from '../../../cluster/observer/faults/probes.ts'
+import { supervisorTarget } from '../../../cluster/observer/faults/supervisor-target.ts'
 import { type ControlClient, requireControl } from '../../../cluster/supervisor/control-client.ts'
 import type { Failure } from '../../../lib/faults/matrix.ts'
 import { Nemesis } from '../../../lib/faults/nemesis.ts'

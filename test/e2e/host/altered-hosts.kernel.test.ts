@@ -1,6 +1,6 @@
 /** A sample of `altered-hosts.nightly.test.ts`, and starts and purges that fail halfway. */
 import t from 'tap'
-import { programs } from '../../../lib/platform/programs.ts'
+import { programs } from '../../../lib/platform/host/programs.ts'
 import { nightly, skipFile } from '../../../lib/platform/testing/skip.ts'
 import { hasKubectl } from '../user.ts'
 import { type HostCase, onAlteredHost, terminalsWork, upFallsBack, upRefuses } from './altered-host.ts'

@@ -3,7 +3,7 @@
  * advice that works, and a purge leaves nothing. What a pod can do without is taken away in one cluster.
  */
 import t from 'tap'
-import { type Program, programs } from '../../../lib/platform/programs.ts'
+import { type Program, programs } from '../../../lib/platform/host/programs.ts'
 import { skipFile } from '../../../lib/platform/testing/skip.ts'
 import { hasKubectl } from '../user.ts'
 import {

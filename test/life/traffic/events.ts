@@ -1,6 +1,6 @@
 /** Causes each event with the commands that a user would type. */
 import { clusterPaths, processesOfKind } from '../../../cluster/definition/cluster-file.ts'
-import { readControlFile } from '../../../cluster/directory/control-file.ts'
+import { readControlFile } from '../../../cluster/state/directory/control-file.ts'
 import { findChildren } from '../../../cluster/host/orphans.ts'
 import { defined, unreachable } from '../../../lib/platform/assert.ts'
 import { sleep } from '../../../lib/platform/clock.ts'

@@ -10,15 +10,15 @@ import {
   type ClusterNetwork,
   readClusterFile,
 } from '../../../cluster/definition/cluster-file.ts'
-import { clusterIdentity } from '../../../cluster/pki/identities.ts'
+import { clusterIdentity } from '../../../cluster/state/pki/identities.ts'
 import { defined } from '../../../lib/platform/assert.ts'
 import { DeadlineExceeded, sleep } from '../../../lib/platform/clock.ts'
 import { NetworkError } from '../../../lib/platform/network.ts'
 import { createNodePlatform } from '../../../lib/platform/node/platform.ts'
 import type { Platform } from '../../../lib/platform/platform.ts'
 import type { ChildProcess } from '../../../lib/platform/processes.ts'
-import { stretchMs } from '../../../lib/platform/slowdown.ts'
-import { TaskGroup } from '../../../lib/platform/tasks.ts'
+import { stretchMs } from '../../../lib/platform/timeouts/slowdown.ts'
+import { TaskGroup } from '../../../lib/platform/async/tasks.ts'
 import { type UserMachine, userId } from '../../e2e/host/user-machine.ts'
 import { type Exception, exceptions, propagationMs } from './model.ts'
 import { nowMs, Oracle } from './oracle.ts'

@@ -6,7 +6,7 @@ import {
   simApiClient,
   startSimControllers,
   userIdentity,
-} from '../../../cluster/simulated/components.ts'
+} from '../../../cluster/library/simulated/components.ts'
 import { sleep } from '../../../lib/platform/clock.ts'
 import { simTokenKey, SimWorld } from '../../../lib/platform/sim/index.ts'
 import { startScheduler } from '../../../scheduler/index.ts'

@@ -1,7 +1,7 @@
 /** Registers a mutating and a validating webhook for the generated objects, and records what they receive. */
 import { parseJsonText, stringifyJson } from '../../../lib/api/meta/json-text.ts'
 import { fieldOf, isObject, valueAt } from '../../../lib/api/meta/json.ts'
-import { readAllText } from '../../../lib/platform/read-all.ts'
+import { readAllText } from '../../../lib/platform/async/read-all.ts'
 import type { Server } from '../servers.ts'
 
 const phases = ['Mutating', 'Validating'] as const

@@ -2,7 +2,7 @@
 import { connect as connectTcp, isIP, Socket } from 'node:net'
 import { connect as connectTls } from 'node:tls'
 import type { GrpcChannel } from '../../grpc.ts'
-import { createGrpcChannel } from '../../http2/grpc-channel.ts'
+import { createGrpcChannel } from '../../connections/http2/grpc-channel.ts'
 import { type Address, formatAddress, NetworkError, socketPathOf, type TlsIdentity } from '../../network.ts'
 import { codeOf } from './bytes.ts'
 import { watchPeer } from './silent-peers.ts'

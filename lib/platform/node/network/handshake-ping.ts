@@ -4,7 +4,7 @@
  */
 import type { Agent } from 'node:http'
 import type { Socket } from 'node:net'
-import { deadlinesMs } from '../../liveness.ts'
+import { deadlinesMs } from '../../timeouts/liveness.ts'
 import type { Address } from '../../network.ts'
 import { type Ping, quietMs } from './silent-peers.ts'
 

@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import type { Socket } from 'node:net'
 import { PassThrough } from 'node:stream'
 import t from 'tap'
-import { deferred } from '../../deferred.ts'
+import { deferred } from '../../async/deferred.ts'
 import { HandshakeQueue } from './handshake-queue.ts'
 
 /** `started` resolves with what the first `count` handshakes read, in their order. */

@@ -3,7 +3,7 @@ import { connect, createServer, type IncomingHttpHeaders, type ServerHttp2Stream
 import type { AddressInfo } from 'node:net'
 import t from 'tap'
 import type { GrpcServerCall } from '../../grpc.ts'
-import { isRequestHead } from '../../http2/request-head.ts'
+import { isRequestHead } from '../../connections/http2/request-head.ts'
 import { createNodeNetwork } from './index.ts'
 
 const network = createNodeNetwork((error) => t.fail(String(error)))

@@ -2,7 +2,7 @@
 import { X509Certificate } from 'node:crypto'
 import type { Socket } from 'node:net'
 import { type DetailedPeerCertificate, type PeerCertificate, TLSSocket } from 'node:tls'
-import { memoize } from '../../memoize.ts'
+import { memoize } from '../../collections/memoize.ts'
 import type { PeerIdentity } from '../../network.ts'
 
 export interface PeerCheck {

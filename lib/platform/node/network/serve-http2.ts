@@ -1,7 +1,7 @@
 /** Serves one client's HTTP/2 connection on a socket. */
 import type { Socket } from 'node:net'
-import type { Http2Connection, Http2Limits } from '../../http2/connection.ts'
-import { serveHttp2 } from '../../http2/grpc-server.ts'
+import type { Http2Connection, Http2Limits } from '../../connections/http2/connection.ts'
+import { serveHttp2 } from '../../connections/http2/grpc-server.ts'
 import type { GrpcHandler, GrpcObserver } from '../../grpc.ts'
 import type { HttpHandler } from '../../network.ts'
 import { remoteOf } from './bytes.ts'

@@ -5,7 +5,7 @@
 import { execFileSync, fork } from 'node:child_process'
 import { once } from 'node:events'
 import { setTimeout as delay } from 'node:timers/promises'
-import { joinConnections } from '../../join-connections.ts'
+import { joinConnections } from '../../connections/join-connections.ts'
 import type { ByteConnection, ByteSource, Network } from '../../network.ts'
 import { createSelfSigned } from '../certificates.ts'
 import { createNodeNetwork } from './index.ts'

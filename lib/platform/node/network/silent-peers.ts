@@ -16,7 +16,7 @@
  */
 import type { Socket } from 'node:net'
 import type { Clock } from '../../clock.ts'
-import { stretchMs } from '../../slowdown.ts'
+import { stretchMs } from '../../timeouts/slowdown.ts'
 import { createNodeClock } from '../clock.ts'
 import { inodeOf, readSendQueues, tcpSocketOf } from './kernel-sockets.ts'
 

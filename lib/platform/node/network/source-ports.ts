@@ -2,7 +2,7 @@
 import type { Agent } from 'node:http'
 import { createConnection, isIP, type Socket, type TcpNetConnectOpts } from 'node:net'
 import type { PortRange } from '../../network.ts'
-import { isLoopback } from '../../resolver-file.ts'
+import { isLoopback } from '../../host/resolver-file.ts'
 import { redirect } from './agent-redirect.ts'
 import { codeOf } from './bytes.ts'
 

@@ -3,11 +3,11 @@ import { webcrypto } from 'node:crypto'
 import { connect, type ConnectionOptions } from 'node:tls'
 import { X509Certificate, X509CrlGenerator } from '@peculiar/x509'
 import t from 'tap'
-import { deferred } from '../../deferred.ts'
+import { deferred } from '../../async/deferred.ts'
 import type { TlsIdentity, TlsRules } from '../../network.ts'
 import { createCa, issueCertificate } from '../certificates.ts'
 import { createNodeNetwork } from './index.ts'
-import { parseRevocations, type Revocations } from '../../revocation-list.ts'
+import { parseRevocations, type Revocations } from '../../cryptography/revocation-list.ts'
 
 const ca = await createCa({ commonName: 'members CA' })
 

@@ -3,7 +3,7 @@ import { constants, type X509Certificate } from 'node:crypto'
 import { isIP, type Socket } from 'node:net'
 import { type DetailedPeerCertificate, type SecureContextOptions, TLSSocket } from 'node:tls'
 import type { TlsIdentity, TlsRules } from '../../network.ts'
-import { isRevoked } from '../../revocation-list.ts'
+import { isRevoked } from '../../cryptography/revocation-list.ts'
 
 /**
  * A client's credentials. As in Go, every certificate in the bundle is a trust anchor, including an

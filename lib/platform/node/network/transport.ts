@@ -1,7 +1,7 @@
 /** A socket as the byte stream beneath an HTTP/2 connection. */
 import type { Socket } from 'node:net'
-import type { ByteTransport } from '../../http2/sender.ts'
-import type { TransportEvents } from '../../http2/grpc-channel.ts'
+import type { ByteTransport } from '../../connections/http2/sender.ts'
+import type { TransportEvents } from '../../connections/http2/grpc-channel.ts'
 
 /** After `end`, the socket is destroyed if the peer reads nothing for this long. */
 const endGraceMs = 1000

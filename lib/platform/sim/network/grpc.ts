@@ -4,10 +4,10 @@
  */
 import type { Timer } from '../../clock.ts'
 import type { GrpcChannel } from '../../grpc.ts'
-import type { Http2Connection } from '../../http2/connection.ts'
-import { createGrpcChannel, type TransportEvents } from '../../http2/grpc-channel.ts'
-import { serveHttp2 } from '../../http2/grpc-server.ts'
-import type { ByteTransport } from '../../http2/sender.ts'
+import type { Http2Connection } from '../../connections/http2/connection.ts'
+import { createGrpcChannel, type TransportEvents } from '../../connections/http2/grpc-channel.ts'
+import { serveHttp2 } from '../../connections/http2/grpc-server.ts'
+import type { ByteTransport } from '../../connections/http2/sender.ts'
 import {
   type Address,
   type ClientListenOptions,

@@ -12,7 +12,7 @@ import {
   NetworkError,
   type PeerIdentity,
 } from '../../network.ts'
-import { PullSource, SendWindow } from '../../pull-source.ts'
+import { PullSource, SendWindow } from '../../async/pull-source.ts'
 import type { SimEnd } from './connection.ts'
 
 const nothing = new Uint8Array(0)

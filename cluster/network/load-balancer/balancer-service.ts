@@ -1,0 +1,98 @@
+/**
+ * The load balancer of a supervisor, controlled only by messages, so that it can have a thread of its own. It
+ * never asks the supervisor for anything, and goes on with its last routing while that is busy.
+ */
+import { type IdentityFiles, liveIdentity } from '../../../lib/component/live-identity.ts'
+import { FaultPort, type FaultPortRequest } from '../../../lib/faults/impairments/fault-port.ts'
+import { messageOf } from '../../../lib/platform/assert.ts'
+import { deferred } from '../../../lib/platform/async/deferred.ts'
+import type { Log } from '../../../lib/platform/log.ts'
+import { type Address, NetworkError } from '../../../lib/platform/network.ts'
+import type { Platform } from '../../../lib/platform/platform.ts'
+import { type LoadBalancer, type LoadBalancerConfig, startLoadBalancer } from './load-balancer.ts'
+
+export interface Routing {
+  /** An apiserver on this host has a `pid`, which is null while it does not run. */
+  readonly backends: readonly (Address & { readonly pid?: number | null })[]
+  /** The injected faults of the links to them. */
+  readonly links: FaultPortRequest
+}
+
+interface Open extends Pick<LoadBalancerConfig, 'listen' | 'alsoListen' | 'preferredHost'> {
+  readonly kind: 'open'
+  readonly identity: IdentityFiles
+  readonly routing: Routing
+}
+
+export type BalancerRequest =
+  | Open
+  | { readonly kind: 'route'; readonly routing: Routing }
+  /** Waits for the next warning, or for `close`. */
+  | { readonly kind: 'await-warning' }
+  /** It can be opened again afterwards. */
+  | { readonly kind: 'close' }
+
+export interface BalancerReply {
+  readonly isPortInUse?: boolean
+  readonly warning?: string
+}
+
+export type BalancerService = (request: BalancerRequest) => Promise<BalancerReply>
+
+interface BalancerPlatform
+  extends Pick<Platform, 'clock' | 'disk' | 'files' | 'log' | 'metrics' | 'network'> {
+  readonly processes: Pick<Platform['processes'], 'find'>
+}
+
+/** A warning is lost if the one before it has not been collected yet. */
+export function createBalancerService(host: BalancerPlatform): BalancerService {
+  let warned = deferred<BalancerReply>()
+  const log: Log = {
+    ...host.log,
+    warn: (message, { error } = {}) =>
+      warned.resolve({ warning: error ? `${message}: ${messageOf(error)}` : message }),
+  }
+  const faultPort = new FaultPort(host)
+  const platform = { ...host, log, network: faultPort.platform.network }
+  let backends: Routing['backends'] = []
+  let balancer: LoadBalancer | undefined
+  const route = (routing: Routing): void => {
+    backends = routing.backends
+    faultPort.actions.get('impair')?.(routing.links)
+    balancer?.setBackends(backends)
+  }
+  const isBusy = (address: Address): boolean | undefined => {
+    const pid = backends.find((one) => one.host === address.host && one.port === address.port)?.pid
+    return pid === undefined ? undefined : pid !== null && host.processes.find(pid)?.state === 'R'
+  }
+  const open = async ({ identity, routing, ...config }: Open): Promise<BalancerReply> => {
+    warned = deferred()
+    route(routing)
+    try {
+      const tls = liveIdentity(platform, identity)
+      balancer = await startLoadBalancer(platform, { ...config, backends, tls, isBusy })
+      return {}
+    } catch (error) {
+      if (error instanceof NetworkError && error.code === 'EADDRINUSE') return { isPortInUse: true }
+      throw error
+    }
+  }
+  return async (request) => {
+    switch (request.kind) {
+      case 'open':
+        return open(request)
+      case 'route':
+        route(request.routing)
+        return {}
+      case 'await-warning':
+        return balancer ? warned.promise.finally(() => (warned = deferred())) : {}
+      case 'close': {
+        const closed = balancer?.close()
+        balancer = undefined
+        warned.resolve({})
+        await closed
+        return {}
+      }
+    }
+  }
+}

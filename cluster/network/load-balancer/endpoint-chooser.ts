@@ -1,0 +1,84 @@
+/** Chooses among the endpoints of a published port: in turn, or by the client's session affinity. */
+import type { Clock } from '../../../lib/platform/clock.ts'
+import type { Endpoint, PublishedPort } from './published-ports.ts'
+import type { SilentNodes } from './silent-nodes.ts'
+
+/** The endpoint of each `<destination> <client address>`. */
+export type Affinities = readonly (readonly [string, Endpoint])[]
+
+/** Beyond this, the client that was seen least recently loses its affinity. */
+const clientsMax = 4_096
+
+export class EndpointChooser {
+  readonly #clock: Clock
+  readonly #nodes: SilentNodes
+  readonly #onChange: () => void
+  readonly #turns = new WeakMap<PublishedPort, number>()
+  /** In the order of their last use. */
+  readonly #clients = new Map<string, { readonly endpoint: Endpoint; readonly usedMs: number }>()
+  #choices = 0
+
+  /** `onChange` is called when a client gets another endpoint. */
+  constructor(clock: Clock, nodes: SilentNodes, onChange: () => void) {
+    this.#clock = clock
+    this.#nodes = nodes
+    this.#onChange = onChange
+  }
+
+  get affinities(): Affinities {
+    return Array.from(this.#clients, ([key, { endpoint }]) => [key, endpoint])
+  }
+
+  /** Their timeouts begin again. */
+  adopt(affinities: Affinities): void {
+    for (const [key, endpoint] of affinities)
+      this.#clients.set(key, { endpoint, usedMs: this.#clock.monotonicMs() })
+  }
+
+  /** The endpoints for a new flow, in the order in which to try them. A hostPort prefers its oldest pod. */
+  choose(port: PublishedPort, client: string): readonly Endpoint[] {
+    const targets = this.#nodes.reachable(port.targets)
+    const known = this.#clients.get(`${port.id} ${client}`)
+    const isBound = known && this.#clock.monotonicMs() - known.usedMs < 1000 * (port.affinitySeconds ?? 0)
+    const bound = isBound ? targets.findIndex((one) => isSame(one, known.endpoint)) : -1
+    const turn = port.kind === 'HostPort' ? 0 : (this.#turns.get(port) ?? this.#choices++)
+    if (bound < 0) this.#turns.set(port, turn + 1)
+    const preferred = this.#nodes.preferred(targets)
+    const first = bound < 0 ? targets.findIndex((one) => one === preferred[turn % preferred.length]) : bound
+    const order = [...targets.slice(first), ...targets.slice(0, first)]
+    // The client may open a second connection before this one is established.
+    if (order[0]) this.#bind(port, client, order[0])
+    return order
+  }
+
+  /**
+   * Moves a client away from an endpoint that did not accept it, and returns the next one to try. Another of
+   * its connections may have moved it already.
+   */
+  leave(port: PublishedPort, client: string, { from, to }: Record<'from' | 'to', Endpoint>): Endpoint {
+    const bound = port.affinitySeconds && this.#clients.get(`${port.id} ${client}`)?.endpoint
+    if (bound && !isSame(bound, from)) return bound
+    this.#bind(port, client, to)
+    return to
+  }
+
+  #bind({ id, affinitySeconds }: PublishedPort, client: string, endpoint: Endpoint): void {
+    if (affinitySeconds === undefined) return
+    const key = `${id} ${client}`
+    const before = this.#clients.get(key)?.endpoint
+    this.#clients.delete(key)
+    this.#clients.set(key, { endpoint, usedMs: this.#clock.monotonicMs() })
+    const [oldest = key] = this.#clients.keys()
+    if (this.#clients.size > clientsMax) this.#clients.delete(oldest)
+    if (before === undefined || !isSame(before, endpoint)) this.#onChange()
+  }
+
+  /** Whether an open UDP flow stays with its endpoint. */
+  keeps(port: PublishedPort, endpoint: Endpoint): boolean {
+    return this.#nodes.reachable(port.serving).some((one) => isSame(one, endpoint))
+  }
+}
+
+function isSame(one: Endpoint, other: Endpoint): boolean {
+  return one.ip === other.ip && one.port === other.port
+}

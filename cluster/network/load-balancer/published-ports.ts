@@ -1,0 +1,273 @@
+/**
+ * Decides which ports of a cluster appear on the host, and where their connections go. Pure.
+ *
+ * The endpoints of a Service are the proxy's choice (`addons/proxy/rules.ts`). The host connects to them directly,
+ * so a flow depends on no node but that of its pod, which also satisfies `externalTrafficPolicy: Local`.
+ * `entry-nodes.ts` finds the exceptions.
+ */
+import { isPodReady, isPodTerminal } from '../../../lib/api/core/pod-conditions.ts'
+import { isInBlock, parseIpAddress, parseIpBlock } from '../../../lib/api/meta/ip-address.ts'
+import type { Node, Pod, Service } from '../../../lib/api/persisted.ts'
+import type { EndpointSlice, ServicePort } from '../../../lib/api/types.ts'
+import { isBalancerNode } from '../../../controllers/cloud/index.ts'
+import { type Address, formatAddress } from '../../../lib/platform/network.ts'
+import { isLoopback } from '../../../lib/platform/host/resolver-file.ts'
+import {
+  type BalancedPort,
+  protocolOf,
+  type Target,
+  type VirtualService,
+  virtualServices,
+} from '../../../addons/proxy/index.ts'
+import { entryChooserOf, type IngressView } from './entry-nodes.ts'
+
+export interface Endpoint extends Target {
+  /** The address of its node, if it has one. */
+  readonly node?: string | undefined
+}
+
+export interface Destination {
+  /** Ports with the same id share their clients' session affinity. That of a hostPort names its workload. */
+  readonly id: string
+  /** For new flows. */
+  readonly targets: readonly Endpoint[]
+  /** Open UDP flows stay with these. */
+  readonly serving: readonly Endpoint[]
+  readonly affinitySeconds: number | undefined
+  /** The CIDRs of permitted clients. Empty permits all. */
+  readonly sourceRanges: readonly string[]
+}
+
+export interface PublishedPort extends Destination {
+  readonly kind: 'NodePort' | 'LoadBalancerPort' | 'HostPort'
+  readonly protocol: 'TCP' | 'UDP'
+  readonly listen: Address
+}
+
+export interface PortClaim {
+  readonly port: PublishedPort
+  /** Gets the events. */
+  readonly owner: Service | Pod
+  /** How to reach it if its port cannot be opened. */
+  readonly alternative: string
+  /** Its pod is terminating, or on a node that is not Ready. */
+  readonly isLeaving?: boolean
+}
+
+export type Balancer = Destination & Omit<BalancedPort, keyof Destination>
+
+export interface ClusterView {
+  /** The address to listen on. */
+  readonly host: string
+  readonly services: readonly Service[]
+  readonly slices: readonly EndpointSlice[]
+  readonly nodes: readonly Node[]
+  /** Those of this machine's nodes. */
+  readonly pods: readonly Pod[]
+  /** Undefined while no policy has an `ipBlock` for ingress. */
+  readonly ingress?: IngressView | undefined
+}
+
+/**
+ * Where several want one port, the first in this list gets it: a NodePort, the workload that has it among the
+ * `published` hostPorts, and then the oldest. Pods that are leaving come last.
+ */
+export function portClaims(
+  view: ClusterView,
+  published: readonly PublishedPort[] = [],
+): readonly PortClaim[] {
+  const destinationOf = destinationsIn(view)
+  const ofServices = view.services.flatMap((service) =>
+    (service.spec?.ports ?? []).flatMap((port) =>
+      ofService(view.host, service, port, destinationOf(service, port)),
+    ),
+  )
+  const rank = ({ port, owner: { metadata }, isLeaving }: PortClaim): string => {
+    const merits = [port.kind === 'NodePort', !isLeaving, published.some((one) => areReplicas(one, port))]
+    return `${merits.map((merit) => (merit ? 0 : 1)).join('')} ${metadata.creationTimestamp} ${metadata.uid}`
+  }
+  const claims = [...ofServices, ...view.pods.flatMap((pod) => ofPod(view, pod))]
+  return claims
+    .sort((one, other) => (rank(one) < rank(other) ? -1 : Number(rank(one) > rank(other))))
+    .map(withReplicas)
+}
+
+/** The ports of the load balancers' addresses. An address outside `cidr` is not this cluster's to divert. */
+export function balancersOf(view: ClusterView, cidr: string): readonly Balancer[] {
+  const destinationOf = destinationsIn(view, isBalancerNode)
+  const all = view.services.filter(isBalanced).flatMap((service) => {
+    const address = service.status?.loadBalancer?.ingress?.find(({ ip = '' }) => contains(cidr, ip))?.ip
+    if (address === undefined) return []
+    return (service.spec?.ports ?? []).map((port): Balancer => {
+      const { targets, sourceRanges, ...rest } = destinationOf(service, port)
+      return {
+        ...{ ...rest, address, port: port.port, protocol: protocolOf(port.protocol) },
+        targets: targets.filter(({ ip }) => parseIpAddress(ip)?.family === 'IPv4'),
+        sourceRanges: sourceRanges.filter((range) => parseIpBlock(range)?.family === 'IPv4'),
+      }
+    })
+  })
+  return all.sort((one, other) => (one.id < other.id ? -1 : 1))
+}
+
+export function isPublished(service: Service): boolean {
+  return isBalanced(service) || (service.spec?.ports ?? []).some(({ nodePort }) => nodePort)
+}
+
+/** Such as `127.0.0.1:80/TCP`. */
+export function nameOf({ listen, protocol }: PublishedPort): string {
+  return `${formatAddress(listen)}/${protocol}`
+}
+
+/** This machine's own programs are always permitted. */
+export function permits({ sourceRanges }: PublishedPort, client: string): boolean {
+  return (
+    sourceRanges.length === 0 || isLoopback(client) || sourceRanges.some((range) => contains(range, client))
+  )
+}
+
+/** Undefined for a simulated node, whose loopback address would lead back to the host. */
+export function addressOf({ status }: Node): string | undefined {
+  const address = status?.addresses?.find(({ type }) => type === 'InternalIP')?.address
+  return address === undefined || isLoopback(address) ? undefined : address
+}
+
+export function isReady({ status }: Node): boolean {
+  return status?.conditions?.some((one) => one.type === 'Ready' && one.status === 'True') ?? false
+}
+
+/** Whether both are the same hostPort of one workload, so that either pod will do. */
+export function areReplicas(one: PublishedPort, other: PublishedPort): boolean {
+  return one.kind === 'HostPort' && one.id === other.id && nameOf(one) === nameOf(other)
+}
+
+/** `isEntry` says at which nodes traffic may enter. With the `Cluster` policy, it goes on to all pods. */
+function destinationsIn(
+  { services, slices, nodes, ingress }: ClusterView,
+  isEntry: (node: Node) => boolean = () => true,
+): (service: Service, port: ServicePort) => Destination {
+  // A dual-stack Service is reached over IPv4.
+  const resolved = new Map<string, VirtualService>()
+  for (const family of ['IPv6', 'IPv4'] as const)
+    for (const one of virtualServices(services, slices, { family, name: '', zone: '', ownAddresses: [] }))
+      resolved.set(one.id, one)
+  const real = nodes.filter(addressOf)
+  const addresses = new Map(real.map((node) => [node.metadata.name, addressOf(node)]))
+  const endpoints = slices.flatMap((slice) => slice.endpoints ?? [])
+  const nodeAt = new Map(
+    endpoints.flatMap(({ addresses: [ip], nodeName }) => (nodeName ? [[ip, addresses.get(nodeName)]] : [])),
+  )
+  const located = (all: readonly Target[] = []) =>
+    all.map((target) => ({ ...target, node: nodeAt.get(target.ip) }))
+  const entries = real.filter(isEntry)
+  const excluded = new Set(real.filter((node) => !isEntry(node)).map(addressOf))
+  // A node that is not Ready may have outdated rules.
+  const gateways = (entries.some(isReady) ? entries.filter(isReady) : entries).flatMap(
+    (node) => addressOf(node) ?? [],
+  )
+  const chooseEntries = ingress && entryChooserOf(ingress)
+  return ({ metadata, spec }, { name = '', protocol = 'TCP', nodePort }) => {
+    const id = `${metadata.namespace}/${metadata.name}/${protocolOf(protocol)}/${name}`
+    const found = resolved.get(id)
+    const annotation = metadata.annotations?.['service.beta.kubernetes.io/load-balancer-source-ranges']
+    const ranges = spec?.loadBalancerSourceRanges ?? (annotation ? annotation.split(',') : [])
+    const common = {
+      id,
+      affinitySeconds: found?.affinitySeconds,
+      sourceRanges: ranges.map((range) => range.trim()),
+    }
+    const isLocal = found?.externalPolicy === 'Local'
+    const canForward = !isLocal && entries.length > 0
+    const targets = located(found?.cluster).filter(({ node }) => canForward || !excluded.has(node))
+    const direct = { ...common, targets, serving: located(found?.serving) }
+    if (!nodePort) return direct
+    const through = (ips: readonly string[]) => ips.map((ip) => ({ ip, port: nodePort, node: ip }))
+    // Only a node knows the way to the endpoints of another proxy, or to one such as `host.skedia.internal`.
+    if (!found || targets.some(({ node }) => !node))
+      return { ...common, targets: through(gateways), serving: through(gateways) }
+    const chosen = canForward && chooseEntries ? chooseEntries({ protocol, targets, gateways }) : []
+    return chosen.length === 0 ? direct : { ...common, targets: through(chosen), serving: through(gateways) }
+  }
+}
+
+function ofService(
+  host: string,
+  owner: Service,
+  servicePort: ServicePort,
+  destination: Destination,
+): readonly PortClaim[] {
+  const { protocol = 'TCP', port, nodePort } = servicePort
+  if (protocol !== 'TCP' && protocol !== 'UDP') return []
+  const forward = portForward(`service/${owner.metadata.name}`, owner.metadata.namespace, port)
+  const claim = (kind: PublishedPort['kind'], number: number, alternative: string): PortClaim => {
+    return { owner, alternative, port: { ...destination, kind, protocol, listen: { host, port: number } } }
+  }
+  const alternative = nodePort ? `use its NodePort, ${formatAddress({ host, port: nodePort })}` : forward
+  return [
+    ...(nodePort ? [claim('NodePort', nodePort, forward)] : []),
+    ...(isBalanced(owner) && port !== nodePort ? [claim('LoadBalancerPort', port, alternative)] : []),
+  ]
+}
+
+function ofPod({ host, nodes }: ClusterView, owner: Pod): readonly PortClaim[] {
+  const { metadata, spec, status } = owner
+  const ip = status?.podIP
+  if (!ip || isPodTerminal(owner)) return []
+  const ports = [...(spec?.initContainers ?? []), ...(spec?.containers ?? [])].flatMap(
+    (one) => one.ports ?? [],
+  )
+  return ports.flatMap(({ protocol = 'TCP', hostPort, hostIP = '', containerPort }): readonly PortClaim[] => {
+    if (!hostPort || (protocol !== 'TCP' && protocol !== 'UDP')) return []
+    // A port that names an address must not become reachable at others.
+    const isUnbound = ['', '0.0.0.0', '::'].includes(hostIP)
+    const serving = [{ ip, port: containerPort, node: status.hostIP }]
+    const port: PublishedPort = {
+      id: workloadOf(owner),
+      kind: 'HostPort',
+      protocol,
+      listen: { host: isUnbound || isLoopback(host) ? host : '127.0.0.1', port: hostPort },
+      targets: isPodReady(owner) ? serving : [],
+      serving,
+      affinitySeconds: undefined,
+      sourceRanges: [],
+    }
+    const node = nodes.find((one) => one.metadata.name === spec?.nodeName)
+    const isLeaving = metadata.deletionTimestamp !== undefined || (node !== undefined && !isReady(node))
+    const alternative = portForward(`pod/${metadata.name}`, metadata.namespace, containerPort)
+    return [{ port, owner, alternative, isLeaving }]
+  })
+}
+
+/**
+ * The same for a pod and its successors. A Deployment names each ReplicaSet after itself and the template's
+ * hash.
+ */
+function workloadOf({ metadata: { namespace, name, labels, ownerReferences } }: Pod): string {
+  const owner = ownerReferences?.[0] ?? { kind: 'Pod', name }
+  const suffix = `-${labels?.['pod-template-hash']}`
+  return `${owner.kind} ${namespace}/${owner.name.endsWith(suffix) ? owner.name.slice(0, -suffix.length) : owner.name}`
+}
+
+/** New flows go to the ready replicas that stay, or else to the ready ones that leave, or else to any. */
+function withReplicas(claim: PortClaim, _index: number, all: readonly PortClaim[]): PortClaim {
+  if (claim.port.kind !== 'HostPort') return claim
+  const replicas = all.filter(({ port }) => areReplicas(claim.port, port))
+  const serving = replicas.flatMap(({ port }) => port.serving)
+  const ready = replicas.flatMap(({ port }) => port.targets)
+  const staying = replicas.flatMap(({ port, isLeaving }) => (isLeaving ? [] : port.targets))
+  const targets = [staying, ready].find((some) => some.length > 0) ?? serving
+  return { ...claim, port: { ...claim.port, targets, serving } }
+}
+
+function isBalanced({ spec }: Service): boolean {
+  return spec?.type === 'LoadBalancer' && spec.loadBalancerClass === undefined
+}
+
+function contains(cidr: string, text: string): boolean {
+  const [block, address] = [parseIpBlock(cidr), parseIpAddress(text)]
+  return block !== undefined && address !== undefined && isInBlock(block, address)
+}
+
+function portForward(object: string, namespace: string | undefined, port: number): string {
+  return `run "kubectl port-forward -n ${namespace} ${object} :${port}"`
+}

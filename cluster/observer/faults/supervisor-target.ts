@@ -1,0 +1,27 @@
+/** The `Target` of a running cluster. Its supervisor applies the faults. */
+import { injectByAction } from '../../../lib/faults/actions.ts'
+import { impairmentOf, impairThrough } from '../../../lib/faults/impairments/impairment.ts'
+import { type Target, UnsupportedFault } from '../../../lib/faults/target.ts'
+import { holdersOf, isRole } from '../../../lib/faults/targets.ts'
+import type { ControlClient } from '../../supervisor/control-client.ts'
+import { replicasOf } from '../../supervisor/roles.ts'
+
+export function supervisorTarget(
+  control: Pick<ControlClient, 'act' | 'status' | 'impair' | 'clear'>,
+): Target {
+  return {
+    resolve: async (name) => holdersOf(isRole(name) ? replicasOf(await control.status()) : [], name),
+    inject: async (fault) => {
+      const acting = injectByAction(control, fault)
+      if (acting) return acting
+      const status = await control.status()
+      const members = status.members.map(({ name }) => name)
+      const hosts = [...members, ...status.processes.map(({ name }) => name), 'supervisor']
+      // These topologies are those of the store.
+      const targets = ['partition', 'bridge', 'ring'].includes(fault.kind) ? members : hosts
+      const impairment = targets.includes(fault.target) && impairmentOf(fault, { members, hosts })
+      if (impairment) return impairThrough(control, impairment)
+      throw new UnsupportedFault('a supervisor', fault)
+    },
+  }
+}

@@ -1,0 +1,117 @@
+/** Takes a backup of a running or stopped cluster. */
+import { formatTime } from '../../../lib/platform/clock.ts'
+import type { DiskFile } from '../../../lib/platform/disk.ts'
+import type { Files } from '../../../lib/platform/files.ts'
+import { fetchSnapshot } from '../../../store/index.ts'
+import { clusterPaths, processesOfKind } from '../../definition/cluster-file.ts'
+import type { FoundCluster } from '../directory/location.ts'
+import type { ClusterPlatform } from '../../host/cluster-platform.ts'
+import { CliError, describeError } from '../../../lib/component/cli-error.ts'
+import { isDiskFull } from '../../host/messages/full-disk.ts'
+import { fullDiskFixes } from '../../../lib/component/disk-fixes.ts'
+import { withStoreMember } from '../store/admin-clients.ts'
+import { rootCredentialFiles } from '../pki/certificate-plan.ts'
+import { createPrivateFile, fileSource } from '../store/member-data.ts'
+import { readBackup, writeBackup } from './backup-file.ts'
+import { snapshotStopped } from './stopped-store.ts'
+import { archiveVolumes, volumeDirectories } from './volumes.ts'
+
+interface BackupOptions {
+  readonly isRunning: boolean
+  readonly hasVolumes?: boolean | undefined
+  /** Accepts a copy of volumes that kept changing. */
+  readonly mayBeTorn?: boolean
+}
+
+/** Twice what the store needs to accept writes. */
+const reserveBytes = 128 * 1024 * 1024
+
+/**
+ * The file appears at `path` only after it has been read back and verified. Returns what it may lack.
+ * @throws CliError E_BACKUP
+ */
+export async function takeBackup(
+  platform: ClusterPlatform,
+  found: FoundCluster,
+  path: string,
+  { isRunning, hasVolumes, mayBeTorn = false }: BackupOptions,
+): Promise<string | undefined> {
+  const { disk, files, clock } = platform
+  const [part, directory] = [
+    `${path}.${platform.processes.pid}.part`,
+    path.slice(0, path.lastIndexOf('/')) || '/',
+  ]
+  const opened: DiskFile[] = []
+  const create = (name: string): DiskFile => {
+    const file = createPrivateFile(platform, name)
+    opened.push(file)
+    return isRunning ? sparingTheStore(platform, clusterPaths(found.dir).data, file) : file
+  }
+  try {
+    if (files.exists(path)) throw new Error('the file already exists')
+    const createdAt = formatTime(clock.wallMs())
+    const [archive, snapshot] = [create(part), create(`${part}.db`)]
+    const write = (bytes: Uint8Array) => snapshot.write(bytes, snapshot.sizeBytes())
+    const caveat =
+      isRunning || found.cluster.etcd
+        ? void (await withStoreMember(platform, found, ({ channel }) =>
+            fetchSnapshot(channel, { user: undefined, write }),
+          ))
+        : await snapshotStopped(platform, found, { scratch: `${part}.copy`, write })
+    await writeBackup(platform, archive, {
+      createdAt,
+      cluster: found.cluster,
+      files: filesToBackUp(files, found),
+      snapshot: fileSource(platform, snapshot.path),
+      volumes: hasVolumes ? await archiveVolumes(platform, found, { prefix: part, mayBeTorn }) : undefined,
+    })
+    await readBackup(platform, part)
+    disk.rename(part, path)
+    disk.syncDirectory(directory)
+    return caveat
+  } catch (cause) {
+    throw new CliError({
+      code: 'E_BACKUP',
+      message: `cannot write the backup ${path}`,
+      found: describeError(cause),
+      fixes: isDiskFull(cause) ? fullDiskFixes(directory) : [{ command: 'skedia status' }],
+      cause,
+    })
+  } finally {
+    for (const file of opened) {
+      file.close()
+      files.remove(file.path)
+    }
+    if (hasVolumes) for (const node of volumeDirectories(found).keys()) files.remove(`${part}.${node}.tar`)
+  }
+}
+
+/** On the store's file system, writes fail as on a full disk while the store still has room. */
+function sparingTheStore(platform: ClusterPlatform, data: string, file: DiskFile): DiskFile {
+  if (platform.spaceAt(file.path)?.device !== platform.spaceAt(data)?.device) return file
+  return {
+    ...file,
+    write: (bytes, position) => {
+      if ((platform.spaceAt(data)?.freeBytes ?? Number.POSITIVE_INFINITY) - bytes.length < reserveBytes)
+        throw new CliError({
+          code: 'E_DISK_FULL',
+          message: `it would leave the store less than ${reserveBytes / 2 ** 20} MiB (ENOSPC)`,
+        })
+      file.write(bytes, position)
+    },
+  }
+}
+
+/** Leaf certificates are omitted, because a restore reissues them. */
+function filesToBackUp(files: Files, { cluster, dir }: FoundCluster): ReadonlyMap<string, Uint8Array> {
+  const manifests = processesOfKind(cluster, 'proxy')
+    .map(({ node }) => `manifests/${node}`)
+    .filter((directory) => files.exists(`${dir}/${directory}`))
+    .flatMap((directory) => files.list(`${dir}/${directory}`).map((name) => `${directory}/${name}`))
+    .filter((path) => files.stat(`${dir}/${path}`)?.type === 'file')
+  // Release 0.1.0 had fewer CAs.
+  const keys = rootCredentialFiles
+    .map((name) => `pki/${name}`)
+    .filter((path) => files.exists(`${dir}/${path}`))
+  return new Map([...keys, ...manifests].map((path) => [path, files.readBytes(`${dir}/${path}`)]))
+}

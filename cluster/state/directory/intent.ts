@@ -1,0 +1,77 @@
+/** What an operation is to achieve. Intents are stored in the journal, so their fields are a format. */
+import type { ClusterSettings, MachineRecord } from '../../definition/cluster-file.ts'
+import type { RotationGoal } from '../../definition/rotation-goal.ts'
+
+/** Returns the running cluster to the backup at `path`. */
+export interface Reset {
+  readonly kind: 'reset'
+  readonly path: string
+  /** Where the replaced state is saved. Release 0.4.0 saved none. */
+  readonly undoPath?: string
+  /** Describes the backup if it is another cluster's. */
+  readonly origin?: string | undefined
+}
+
+/** Replaces keys. If another machine has begun a rotation, this one takes part in that instead. */
+export interface Rotation extends Omit<RotationGoal, 'stage'> {
+  readonly kind: 'rotation'
+}
+
+/** A change to a running cluster. `aside` is the directory for data that it retires. */
+export type Change =
+  | Reset
+  | Rotation
+  | { readonly kind: 'member add'; readonly name: string; readonly aside: string }
+  | { readonly kind: 'member remove'; readonly name: string; readonly aside: string }
+  | { readonly kind: 'member replace'; readonly name: string; readonly aside: string }
+  | { readonly kind: 'node add'; readonly name: string }
+  | { readonly kind: 'node remove'; readonly name: string; readonly isForced: boolean }
+  /** The node of a local control-plane machine, whose member goes with it. */
+  | {
+      readonly kind: 'node remove'
+      readonly name: string
+      readonly isForced: boolean
+      readonly aside: string
+    }
+  | { readonly kind: 'machine remove'; readonly machine: MachineRecord; readonly isForced: boolean }
+  | { readonly kind: 'address change' }
+  | {
+      readonly kind: 'certificate renewal'
+      /** The processes that read the certificates only at startup. */
+      readonly users: readonly string[]
+      /** A certificate has stopped working, so the store may be out of reach. */
+      readonly isUrgent: boolean
+    }
+
+/** Replaces this machine's definition, keys and store data together. */
+export interface Rebuild {
+  readonly kind: 'rebuild'
+  readonly cause: 'recover' | 'restore' | 'join'
+  readonly aside: string
+  /** The processes that it stops, and starts again if it is undone. */
+  readonly running: readonly string[]
+}
+
+export interface Upgrade {
+  readonly kind: 'upgrade'
+  readonly settings: Pick<ClusterSettings, 'kubernetesVersion' | 'isVersionNamed' | 'featureGates'>
+}
+
+export type Intent = Change | Rebuild | Upgrade
+
+export function isChange(intent: Intent): intent is Change {
+  return intent.kind !== 'rebuild' && intent.kind !== 'upgrade'
+}
+
+/** A new intent replaces an unfinished one with the same subject. */
+export function subjectOf(intent: Intent): string {
+  if ('name' in intent) return intent.name
+  return intent.kind === 'machine remove' ? `machine ${intent.machine.number}` : intent.kind
+}
+
+/** For messages, such as `member remove m2`. */
+export function titleOf(intent: Intent): string {
+  if ('name' in intent) return `${intent.kind} ${intent.name}`
+  if (intent.kind === 'machine remove') return `${intent.kind} ${intent.machine.address}`
+  return intent.kind === 'rebuild' ? intent.cause : intent.kind
+}

@@ -1,0 +1,127 @@
+/** A client of the model store, with the failures that the real client can report. */
+import {
+  type CallOptions,
+  type StoreClient,
+  StoreError,
+  type StoreErrorCode,
+  type Watch,
+  type WatchBatch,
+  type WatchRequest,
+} from '../../../../store/client/index.ts'
+import { containsOf } from '../../../../store/model/key-space.ts'
+import type { ModelStore } from '../../../../store/model/model-store.ts'
+import { type ModelLink, Notifier } from '../../run/model-link.ts'
+
+const timeoutMsDefault = 5000
+
+export interface ModelStoreOptions {
+  /** While it is closed, watches deliver nothing. */
+  readonly gate: { readonly isClosed: boolean }
+  /** False for the versions of etcd that cannot report a watch's progress. */
+  readonly hasProgress: boolean
+}
+
+export function modelStoreClient(
+  store: ModelStore,
+  link: ModelLink,
+  options: ModelStoreOptions,
+): StoreClient {
+  /** A leader change loses responses and then refuses requests, so the two faults often come together. */
+  let hasLost = false
+  const isRefused = (): boolean => {
+    const followsLoss = hasLost && link.faults.isActive('refuse') && link.faults.random.int(2) === 0
+    hasLost = false
+    return followsLoss || link.faults.occurs('refuse')
+  }
+  const call = <T>(
+    lostAs: StoreErrorCode,
+    { signal, timeoutMs = timeoutMsDefault }: CallOptions,
+    serve: () => T,
+  ): Promise<T> =>
+    link.call({
+      serve: () => {
+        if (isRefused()) throw new StoreError('no-leader', 'there is no leader')
+        return serve()
+      },
+      timeoutMs,
+      signal,
+      lost: () => {
+        hasLost = true
+        return new StoreError(lostAs, 'the response was lost')
+      },
+    })
+  return {
+    range: (request, given = {}) => call('timeout', given, () => store.range(request)),
+    txn: (request, given = {}) => call('unknown-outcome', given, () => store.txn(request)),
+    compact: (revision, given = {}) => call('unknown-outcome', given, () => store.compact(revision)),
+    leaseGrant: (_ttlSeconds, given = {}) => call('unknown-outcome', given, () => store.grantLease()),
+    leaseRevoke: () => Promise.reject(new Error('the model store cannot revoke leases')),
+    watch: (request) => openWatch(store, link, request, options),
+    status: async () => [],
+    close: async () => {},
+  }
+}
+
+function openWatch(
+  store: ModelStore,
+  link: ModelLink,
+  request: WatchRequest,
+  { gate, hasProgress }: ModelStoreOptions,
+): Watch {
+  const matches = containsOf(request)
+  const notifier = new Notifier()
+  let position = (request.startRevision ?? store.revision + 1) - 1
+  let state: 'idle' | 'due' | 'cancelled' = 'due'
+  let wantsProgress = false
+  const markDue = (): void => {
+    if (state === 'idle') state = 'due'
+    notifier.notify()
+  }
+  const listener = ({ key, revision }: { readonly key: string; readonly revision: number }): void => {
+    if (matches(key)) markDue()
+    // A watch that is up to date is not affected by a compaction.
+    else if (state === 'idle') position = Math.max(position, revision - 1)
+  }
+  store.listeners.add(listener)
+  const next = (): WatchBatch | undefined => {
+    const { faults } = link
+    // As if the connection had been down while the store was compacted.
+    if (faults.occurs('expire') && store.revision > store.compactRevision) {
+      faults.noteDelay(1000)
+      store.compact(store.revision)
+    }
+    const all = store.eventsAfter(request, position)
+    const end = faults.random.int(2) === 0 ? (all[0]?.kv.modRevision ?? Infinity) : Infinity
+    const events = all.filter(({ kv }) => kv.modRevision <= end)
+    const isProgress = events.length === 0 && wantsProgress && store.revision >= position
+    position = events.at(-1)?.kv.modRevision ?? Math.max(position, store.revision)
+    if (events.length === 0) wantsProgress = false
+    if (events.length === all.length && !wantsProgress) state = 'idle'
+    return events.length > 0 || isProgress ? { revision: position, events } : undefined
+  }
+  const isCancelled = (): boolean => state === 'cancelled'
+  return {
+    read: async () => {
+      for (;;) {
+        while (state === 'idle') await notifier.wait()
+        if (isCancelled()) return undefined
+        // A stalled watch takes its events late, so that a compaction can overtake it.
+        if (gate.isClosed) await link.deliver(() => gate.isClosed && !isCancelled())
+        const batch = isCancelled() || !link.process.isAlive ? undefined : next()
+        if (!batch && link.process.isAlive) continue
+        await link.deliver(() => false)
+        if (!isCancelled()) return batch
+      }
+    },
+    requestProgress: () => {
+      wantsProgress = hasProgress
+      if (hasProgress) markDue()
+      return hasProgress
+    },
+    cancel: () => {
+      state = 'cancelled'
+      store.listeners.delete(listener)
+      notifier.notify()
+    },
+  }
+}

@@ -1,0 +1,240 @@
+/**
+ * Controller-managers, schedulers and kubelets, with users and invariants. The same cluster runs on the model
+ * API and on real apiservers.
+ */
+import { leases } from '../../../../lib/api/coordination/lease.ts'
+import { resourceQuotas } from '../../../../lib/api/core/resource-quota.ts'
+import { fieldOf, isArray } from '../../../../lib/api/meta/json.ts'
+import type { ApiClient } from '../../../../lib/client/index.ts'
+import type { ApiBackend, Origin } from '../../../../lib/client/model/api-backend.ts'
+import type { ObjectChange, ObjectLog } from '../../../../lib/client/model/object-log.ts'
+import {
+  type Placement,
+  startSimControllers,
+  startSimKubelet,
+  startSimScheduler,
+} from '../../../../cluster/library/simulated/components.ts'
+import { controllerManagerLeaseName } from '../../../../controllers/index.ts'
+import { defined } from '../../../../lib/platform/assert.ts'
+import type { Component, Platform } from '../../../../lib/platform/platform.ts'
+import { type SimProcess, simTokenKey } from '../../../../lib/platform/sim/index.ts'
+import { guardService } from '../../../../lib/platform/sim/zombie-guard.ts'
+import { describeDifference, isAlike } from '../../../checkers/audit/write-checks.ts'
+import { type Action, workloadsOf } from '../../../workloads/actions.ts'
+import { collector } from '../../../workloads/applications.ts'
+import { networkPoliciesWorkload } from '../../../workloads/network-policies.ts'
+import type { RequestFaults } from '../../faults/request-faults.ts'
+import { failingOnErrors, Playback } from '../../run/playback.ts'
+import { type RaceOptions, Races } from '../../faults/races/races.ts'
+import { planeNames } from '../../scenarios/scenario.ts'
+import type { Simulation } from '../../run/simulation.ts'
+import { Slot } from '../../run/slot.ts'
+import { Containers } from './containers.ts'
+import { LeaseHolders } from './lease-holders.ts'
+import { ModelProxy } from './model-proxy.ts'
+
+/** Longer than any `minReadySeconds` of the workloads. */
+const quietMs = 1500
+/** Ends a run in which components keep undoing each other's work, which could take hours to simulate. */
+const changesMax = 5000
+/** The least that the API accepts: two empty sequences and a signature. */
+const certificate = '-----BEGIN CERTIFICATE-----\nMAcwADAAAwEA\n-----END CERTIFICATE-----\n'
+/** A controller-manager creates the accounts of its controllers, and requests their tokens. */
+const startupWrites = /\/namespaces\/kube-system\/serviceaccounts/
+const candidateNames = [...planeNames.controllerManagers, ...planeNames.schedulers]
+
+export interface ClusterOptions {
+  readonly objects: ObjectLog
+  readonly actions: readonly Action[]
+  readonly userClients: readonly ApiClient[]
+  /** Wraps or replaces a component's client of the real apiservers, and puts `adjust` around its backend. */
+  readonly connect: (
+    process: SimProcess,
+    client: ApiClient,
+    originOf: () => Origin,
+    adjust: (backend: ApiBackend) => ApiBackend,
+  ) => ApiClient
+  readonly faults: RequestFaults
+  readonly aim?: RaceOptions['aim']
+  readonly terminateMs: number
+  /** Enabled whatever the actions are. */
+  readonly controllers?: readonly string[]
+}
+
+export class Cluster {
+  readonly leaseHolders: LeaseHolders
+  readonly races: Races
+  readonly #simulation: Simulation
+  readonly #options: ClusterOptions
+  readonly #proxy: ModelProxy | undefined
+  readonly #containers: Containers
+  readonly #playback: Playback
+
+  /** Only the controllers that the actions need are enabled. */
+  constructor(simulation: Simulation, options: ClusterOptions) {
+    const { objects, actions, userClients: clients, faults } = options
+    const needed = workloadsOf(actions).flatMap((workload) => workload.controllers)
+    const controllers = [...new Set(['node-lifecycle-controller', ...(options.controllers ?? []), ...needed])]
+    this.#simulation = simulation
+    this.#options = options
+    this.leaseHolders = new LeaseHolders(simulation, objects)
+    this.races = new Races(simulation, {
+      objects,
+      faults,
+      api: defined(clients.at(-1), 'a client'),
+      aim: options.aim,
+      hasCollector: controllers.includes(collector),
+    })
+    const hasPolicies = workloadsOf(actions).includes(networkPoliciesWorkload)
+    this.#proxy = hasPolicies ? new ModelProxy(simulation, objects) : undefined
+    this.#containers = new Containers(simulation, objects, options.terminateMs, this.#proxy)
+    const components = [...controllers, 'scheduler', 'kubelet']
+    this.#playback = new Playback(simulation, {
+      objects,
+      actions,
+      clients,
+      components,
+      horizonMs: () => faults.horizonMs(),
+      nodes: this.#containers,
+    })
+    const config = {
+      controllers,
+      certificateSigner: { sign: async () => certificate },
+      clusterCidr: '10.245.0.0/16',
+      serviceAccountPrivateKey: simTokenKey('service accounts').privateKey,
+    }
+    for (const name of planeNames.controllerManagers)
+      this.#add(name, 'controller-manager', controllerManagerLeaseName, (placement) =>
+        startSimControllers(placement, config),
+      )
+    for (const name of planeNames.schedulers)
+      this.#add(name, 'scheduler', 'kube-scheduler', startSimScheduler)
+    for (const [name, host] of this.#containers.hosts)
+      this.#add(name, 'kubelet', undefined, (placement, process) =>
+        startSimKubelet(
+          { ...placement, networkPolicyAddress: this.#proxy?.address },
+          guardService(process, host),
+        ),
+      )
+  }
+
+  start(faultsEndMs: number): void {
+    this.#proxy?.start()
+    for (const name of [...candidateNames, ...planeNames.nodes]) this.#simulation.slots.get(name)?.start()
+    this.#playback.start(faultsEndMs)
+    let count = 0
+    this.#options.objects.onChange((change) => {
+      count += Number(isSignificant(change))
+      // A controller that has not seen an owner's deletion rightly replaces what the collector deletes.
+      if (count > changesMax / 2) this.races.releaseWatches()
+      if (count > changesMax)
+        this.#simulation.violate(
+          'liveness',
+          `objects keep changing, such as ${change.kind.kind} ${change.key}`,
+        )
+    })
+  }
+
+  /**
+   * Waits for convergence, and then restarts every component. A fresh one examines all objects, so if it
+   * changes any, its predecessor had overlooked something.
+   */
+  async settle(): Promise<void> {
+    const simulation = this.#simulation
+    const { objects, faults } = this.#options
+    await this.#playback.converge(() => {
+      // A component that waits for a lost response, for example, is quiet but not done.
+      if (simulation.world.nowMs < faults.recoveredMs() + quietMs) return 'a fault still has effects'
+      const last = objects.changes.findLast(isSignificant)
+      const isQuiet = !last || simulation.world.nowMs - last.atMs > quietMs
+      return isQuiet ? this.#containers.findMismatch() : `${last.kind.kind} ${last.key} keeps changing`
+    })
+    objects.onChange((change) => {
+      if (!isSignificant(change)) return
+      const author = change.causes[0]?.origin.author
+      simulation.violate(
+        'restart',
+        `after convergence and a restart, ${author} changed ${change.kind.kind} ${change.key}: ${describeDifference(change.before, change.after)}`,
+      )
+    })
+    // Even a write that fails or changes nothing shows that a controller does not see that it is done.
+    this.leaseHolders.onWrite = (lease, request) => {
+      // Only the apiserver knows whether a quota allows another pod.
+      const isLimited = objects
+        .list(resourceQuotas)
+        .some(({ metadata }) => request.endsWith(`/${metadata.namespace}/pods`))
+      if (lease === controllerManagerLeaseName && !isLimited && !startupWrites.test(request))
+        simulation.violate('restart', `after convergence, ${request}`)
+    }
+    const slots = [...candidateNames, ...planeNames.nodes].map((name) => simulation.slots.get(name))
+    const restarts = slots.map((slot) => slot?.takeDown('stop'))
+    await simulation.eventually(
+      'the components to stop',
+      60_000,
+      () => slots.find((slot) => slot?.isAlive)?.name,
+    )
+    for (const restart of restarts) restart?.()
+    await simulation.eventually('new leaders', 60_000, () =>
+      this.leaseHolders.leaders().length === 2 ? undefined : 'there are none',
+    )
+    await simulation.sleep(quietMs)
+  }
+
+  /** A component may fail to start, when the API is unavailable for example, but not once it serves. */
+  #add(
+    name: string,
+    role: string,
+    lease: string | undefined,
+    start: (placement: Placement, process: SimProcess) => Promise<Component>,
+  ): void {
+    const placementOf = (process: SimProcess): Placement => {
+      const platform: Platform = lease ? this.leaseHolders.watch(process, lease) : process.platform
+      const wrap: Placement['wrap'] = (client, author = role) =>
+        this.#options.connect(
+          process,
+          client,
+          () => ({
+            author,
+            process: name,
+            term: this.leaseHolders.termOf(process),
+          }),
+          (backend) =>
+            this.#playback.writes.wrap(this.races.wrap(backend, { process, role, author }), process),
+        )
+      return {
+        platform: failingOnErrors(this.#simulation, this.#playback.writes.tap(platform, name), process),
+        name,
+        apiservers: planeNames.apiservers,
+        wrap,
+      }
+    }
+    const isExpected = (_error: unknown, phase: string): boolean => phase === 'start'
+    const slot = new Slot(this.#simulation.world, {
+      name,
+      start: (process) => start(placementOf(process), process),
+      isExpected,
+    })
+    this.#simulation.slots.set(name, slot)
+  }
+}
+
+/**
+ * These are not: heartbeats, a node's periodic list of images, a new text for the same condition, and an
+ * account that a controller creates for itself.
+ */
+function isSignificant({ kind, key, before, after }: ObjectChange): boolean {
+  if (
+    kind.storagePath === leases.storagePath ||
+    (kind.kind === 'ServiceAccount' && key.startsWith('kube-system/'))
+  )
+    return false
+  const essenceOf = (object: unknown): unknown => JSON.parse(JSON.stringify(object, essentialField))
+  return !before || !after || !isAlike(essenceOf(before), essenceOf(after))
+}
+
+/** Conditions are a map by type, so their order means nothing. */
+function essentialField(field: string, value: unknown): unknown {
+  if (field === 'message' || field === 'images') return undefined
+  if (field !== 'conditions' || !isArray(value)) return value
+  return Object.fromEntries(value.map((condition) => [String(fieldOf(condition, 'type')), condition]))
+}

@@ -1,0 +1,118 @@
+/**
+ * Runs the command lines of a simulated supervisor. Among the cheap stand-ins, only store members are real.
+ * An apiserver is a store client that writes continuously, and other components only report health.
+ */
+import type { Command } from 'commander'
+import * as apiserver from '../../../../../apiserver/main.ts'
+import * as front from '../../../../../cluster/network/load-balancer/main.ts'
+import * as controllers from '../../../../../controllers/main.ts'
+import * as kubelet from '../../../../../kubelet/main.ts'
+import * as proxy from '../../../../../addons/proxy/main.ts'
+import * as scheduler from '../../../../../scheduler/main.ts'
+import * as store from '../../../../../store/main.ts'
+import { defined } from '../../../../../lib/platform/assert.ts'
+import { sleep } from '../../../../../lib/platform/clock.ts'
+import { type HttpRequest, type HttpResponse } from '../../../../../lib/platform/network.ts'
+import type { HostProcess } from './host.ts'
+import type { Ledger } from '../../../../workloads/life/ledger.ts'
+import {
+  type ComponentPlatform,
+  type EntryPoint,
+  parseFlags,
+} from '../../../../../lib/component/entry-point.ts'
+import {
+  type RunningComponent,
+  runComponent as runWithHealth,
+} from '../../../../../lib/component/run-component.ts'
+import type { Platform } from '../../../../../lib/platform/platform.ts'
+
+type Starter = (platform: ComponentPlatform, argv: readonly string[], process: HostProcess) => Promise<void>
+/** By the first word of a command line. */
+export type Starters = Readonly<Record<string, Starter>>
+
+const writeEveryMs = 400
+
+/** The counterpart of `cli/component-command.ts`. */
+export async function runComponent(
+  process: HostProcess,
+  [kind = '', ...argv]: readonly string[],
+  starters: Starters,
+): Promise<void> {
+  const platform: ComponentPlatform = {
+    ...process.platform,
+    ...{ env: {}, cwd: '/', root: '/skedia', openLog: () => {}, setUmask: () => {} },
+    untilStopRequested: () => new Promise((resolve) => (process.onTerminate = () => resolve(undefined))),
+  }
+  await defined(starters[kind], `the command ${kind}`)(platform, argv, process)
+  process.end(0)
+}
+
+export const runMember: Starter = (platform, argv, process) =>
+  store.run(platform, argv, (config) => ({
+    ...config,
+    backend: process.platform.backendAt(config.dataDir),
+    raftTuning: { ...config.raftTuning, walSegmentBytes: 64 * 1024 },
+  }))
+
+export function standIns(ledger: Pick<Ledger, 'write'>): Starters {
+  const idle = async () => ({})
+  const leading = async () => ({ isLeading: () => true })
+  return {
+    store: runMember,
+    apiserver: standIn(apiserver, (platform, command) => startWriter(platform, command.opts(), ledger)),
+    'controller-manager': standIn(controllers, leading),
+    scheduler: standIn(scheduler, leading),
+    kubelet: standIn(kubelet, idle),
+    proxy: standIn(proxy, idle),
+    front: standIn(front, idle),
+  }
+}
+
+/** Has the flags and the health endpoint of a component. */
+function standIn(
+  { defineFlags }: EntryPoint,
+  start: (platform: Platform, command: Command) => Promise<Partial<RunningComponent>>,
+): Starter {
+  return (platform, argv, { name }) => {
+    const command = parseFlags(defineFlags, argv)
+    return runWithHealth(platform, {
+      name,
+      flags: command.opts(),
+      start: async (platform) => ({ close: async () => {}, ...(await start(platform, command)) }),
+    })
+  }
+}
+
+async function startWriter(
+  platform: Platform,
+  flags: apiserver.ApiserverFlags,
+  ledger: Pick<Ledger, 'write'>,
+): Promise<Partial<RunningComponent>> {
+  const { clock, network } = platform
+  const { store, tls, bindAddresses } = apiserver.configOf(platform, flags)
+  let isReady = false
+  const handler = { request: async (request: HttpRequest) => respond(request, isReady) }
+  for (const address of bindAddresses) await network.listenHttp({ address, tls, handler })
+  void (async () => {
+    for (;;) {
+      isReady = await ledger.write(store)
+      await sleep(clock, writeEveryMs)
+    }
+  })()
+  return { isReady: () => isReady }
+}
+
+/** Every node is Ready, has no pods, and can be changed or deleted. */
+function respond({ url }: HttpRequest, isReady: boolean): HttpResponse {
+  const conditions = [{ type: 'Ready', status: 'True' }]
+  const nodes = Array.from({ length: 12 }, (_, at) => ({
+    metadata: { name: `n${at + 1}` },
+    status: { conditions },
+  }))
+  const body = { metadata: {}, items: url.split('?')[0] === '/api/v1/nodes' ? nodes : [] }
+  return {
+    status: isReady ? 200 : 503,
+    headers: { 'content-type': 'application/json' },
+    body: JSON.stringify(body),
+  }
+}

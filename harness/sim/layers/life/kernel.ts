@@ -1,0 +1,119 @@
+/** The kernel of a simulated machine: what a node needs besides its disk and its network. */
+import type { LinuxKernel } from '../../../../kubelet/host/linux-node-host.ts'
+import { createFakeNodeHost } from '../../../../kubelet/index.ts'
+import { messageOf } from '../../../../lib/platform/assert.ts'
+import { sleep } from '../../../../lib/platform/clock.ts'
+import type { Files } from '../../../../lib/platform/files.ts'
+import { ProcessError, type ProcessResult } from '../../../../lib/platform/processes.ts'
+import { pick, type Random } from '../../../../lib/platform/random.ts'
+import type { SimProcess, SimWorld } from '../../../../lib/platform/sim/index.ts'
+import { type Host, type HostProcess, installSystem, type Kernel } from './host/host.ts'
+import { cgroupMount, Containers } from './containers.ts'
+import { Mounts } from './mounts.ts'
+import { type Call, models, type System } from './programs.ts'
+
+/** Long enough for an event to come between the steps of a pod's start. */
+const programMs = [1, 3, 10, 30, 80] as const
+
+export class SimKernel implements Kernel {
+  readonly mounts: Mounts
+  readonly containers: Containers
+  readonly #host: () => Host
+  readonly #random: Random
+  readonly #owner = { name: 'kernel', isAlive: true, isPaused: false }
+  /** Owns the timers of programs, which go on if their caller is killed. */
+  #init: HostProcess | undefined
+
+  constructor(world: SimWorld, name: string, host: () => Host) {
+    this.#host = host
+    this.#random = world.random.fork('kernel')
+    this.mounts = new Mounts(world.machine(`memory of ${name}`))
+    this.containers = new Containers(host, this.mounts)
+  }
+
+  /** The machine's files as root sees them. */
+  get files(): Files {
+    return this.mounts.view(this.#host().machine.files.view(this.#owner), this.#owner)
+  }
+
+  /** No process may be running. Returns the first one. */
+  boot(): HostProcess {
+    this.mounts.clear()
+    this.containers.clear()
+    const { files } = this
+    installSystem(files)
+    for (const directory of ['/proc/self/ns', '/proc/sys/kernel']) files.makeDirectory(directory)
+    files.symlink('pid:[1]', '/proc/self/ns/pid')
+    files.write('/proc/self/status', 'CapEff: 000001ffffffffff\n')
+    files.write('/proc/self/oom_score_adj', '0')
+    files.write('/proc/sys/kernel/osrelease', '6.1.0')
+    this.#init = this.#host().start('init')
+    return this.#init
+  }
+
+  isReadOnly(path: string): boolean {
+    return path === this.mounts.readOnly
+  }
+
+  filesOf(disk: Files, owner: SimProcess): Files {
+    return this.mounts.view(disk, owner)
+  }
+
+  run(caller: HostProcess, call: Call): Promise<ProcessResult> | undefined {
+    const [model, init] = [models[call.command], this.#init]
+    if (model === undefined || init === undefined) return undefined
+    const { mounts, containers, files } = this
+    const { clock, crypto } = init.platform
+    const system: System = {
+      files,
+      mounts,
+      containers,
+      crypto,
+      disk: this.#host().machine.disk,
+      owner: this.#owner,
+    }
+    const run = async (): Promise<ProcessResult> => {
+      await sleep(clock, pick(this.#random, programMs))
+      const result = await Promise.resolve()
+        .then(() => model(system, call))
+        .then(
+          (stdout) => ({ code: 0, signal: undefined, stdout: stdout ?? '', stderr: '' }),
+          (error: unknown) => ({ code: 1, signal: undefined, stdout: '', stderr: messageOf(error) }),
+        )
+      await sleep(caller.platform.clock, pick(this.#random, programMs))
+      if (result.code === 0 || call.allowFailure) return result
+      throw new ProcessError({ command: call.command, code: 'EXIT', result })
+    }
+    return run()
+  }
+
+  /** For `createLinuxNodeHost`. */
+  linuxFor({ platform }: HostProcess): LinuxKernel {
+    const { files } = platform
+    const { faults } = this.#host().machine.disk
+    const idle = createFakeNodeHost(platform, {
+      podCidr: '',
+      usage: () => ({
+        ...(faults.freeBytes === undefined ? {} : { diskAvailableBytes: faults.freeBytes }),
+        ...(faults.lacksInodes ? { filesAvailable: 0 } : {}),
+      }),
+    })
+    return {
+      isOnOverlayfs: () => false,
+      facts: () => idle.facts(),
+      usage: () => idle.usage(),
+      cgroups: {
+        ...{
+          version: 2,
+          missing: [],
+          has: () => true,
+          oomKills: () => 0,
+          usage: () => undefined,
+          join: () => {},
+        },
+        set: (path) => files.makeDirectory(cgroupMount + path),
+        remove: (path) => files.removeTree(cgroupMount + path),
+      },
+    }
+  }
+}

@@ -1,0 +1,73 @@
+/**
+ * One fault, which hits a machine at a chosen step of an operation, or between two of that step's disk
+ * changes.
+ */
+import { isOfKind } from '../../../../lib/faults/active/fault-target.ts'
+import { describeUntimed, type FaultKind, type UntimedFault } from '../../../../lib/faults/fault.ts'
+import { sometimes } from '../../../../lib/platform/instrumentation/coverage.ts'
+import { pick, type Random } from '../../../../lib/platform/random.ts'
+import type { HostProcess } from './host/host.ts'
+import type { Life } from '../../../workloads/life/life.ts'
+import type { SimLifeMachine } from './machine.ts'
+
+/** `trigger` is the machine whose step has begun, and `members` stands for all machines. */
+const faults = [
+  { kind: 'kill', target: 'trigger' },
+  { kind: 'power-cut', target: 'trigger' },
+  { kind: 'power-cut', target: 'members' },
+  { kind: 'full-disk', target: 'trigger' },
+  { kind: 'isolate', direction: 'both', target: 'trigger' },
+  { kind: 'pause', target: 'trigger' },
+] as const satisfies readonly UntimedFault[]
+
+export class StepFault {
+  /** The machine of each step before the fault. */
+  readonly steps: SimLifeMachine[] = []
+  isActive = false
+  readonly #life: Life<SimLifeMachine>
+  readonly #fault: (typeof faults)[number]
+  #stepsLeft: number
+  #changesLeft: number
+  /** The process whose step has begun. */
+  #victim: HostProcess | undefined
+  readonly #isArmed: boolean
+
+  /** `steps` is about how many the operation has. Without a `kind`, any is chosen. */
+  constructor(life: Life<SimLifeMachine>, random: Random, steps: number, kind: FaultKind | undefined) {
+    this.#life = life
+    this.#fault = faults.find((fault) => fault.kind === kind) ?? pick(random, faults)
+    this.#stepsLeft = 1 + random.int(steps)
+    this.#changesLeft = pick(random, [0, 1, 1, 2, 3, 1 + random.int(12)])
+    this.#isArmed = random.int(6) > 0
+  }
+
+  onStep(process: HostProcess, machine: SimLifeMachine): void {
+    if (!this.isActive) this.steps.push(machine)
+    if (this.#victim === process || (--this.#stepsLeft === 0 && this.#changesLeft === 0))
+      this.#inject(process, machine)
+    else if (this.#stepsLeft === 0) this.#victim = process
+  }
+
+  onChange(process: HostProcess, machine: SimLifeMachine): void {
+    if (this.#victim === process && --this.#changesLeft === 0) this.#inject(process, machine)
+  }
+
+  /** A simulated machine applies each of these faults before `suffer` first waits. */
+  #inject({ pid }: HostProcess, machine: SimLifeMachine): void {
+    if (this.isActive || !this.#isArmed) return
+    const [fault, { observer, operator, log }] = [this.#fault, this.#life]
+    this.isActive = true
+    log(`${describeUntimed(fault)} at ${machine.address}`)
+    sometimes(
+      'operations: a fault occurs inside a step',
+      this.#victim !== undefined && this.#changesLeft === 0,
+    )
+    // With these paused, every wait of the operation times out.
+    const servers = machine.host
+      .processes()
+      .flatMap(({ name }) => (isOfKind(name, 'store', 'apiserver') ? name : []))
+    for (const each of fault.target === 'members' ? observer.site.machines : [machine])
+      for (const target of fault.kind === 'pause' ? servers : [`${pid}`])
+        void operator.suffer(each, { ...fault, target })
+  }
+}

@@ -1,0 +1,80 @@
+/**
+ * Every Kubernetes component on a model store that has already been bootstrapped. A seed is a few seconds of
+ * races, without the faults of the store and the network, from which a cluster takes half a minute to
+ * recover.
+ */
+import type { Nemesis } from '../../../../lib/faults/nemesis.ts'
+import { pick, seededRandom } from '../../../../lib/platform/random.ts'
+import { ModelStore } from '../../../../store/model/model-store.ts'
+import { sampleActions } from '../../../workloads/actions.ts'
+import { clusterWorkloads } from '../../../workloads/catalog.ts'
+import { type ActionScenario, actionLayer } from '../../scenarios/action-scenario.ts'
+import { bootstrapChanges } from '../api/layer.ts'
+import { modelStoreClient } from '../api/model-store-client.ts'
+import { noRequestFaults, RequestFaults } from '../../faults/request-faults.ts'
+import { createNemesis } from '../../faults/sim-target.ts'
+import type { Layer, LayerRunOptions, SimResult } from '../layer.ts'
+import { ModelLink } from '../../run/model-link.ts'
+import { nextAim } from '../../faults/races/aim.ts'
+import { Simulation } from '../../run/simulation.ts'
+import { Plane, type PlaneStore } from './plane.ts'
+
+type ComponentsScenario = ActionScenario<Record<never, never>>
+
+/** By then the nodes are ready. */
+const startMs = 500
+const endMs = 4000
+
+export const componentsLayer: Layer<ComponentsScenario> = {
+  ...actionLayer('components', {}),
+  scenarioOf,
+  run,
+  shrinkRunsMax: 80,
+  // Other races are cheaper to try in the `controllers` layer.
+  aimAt: (scenario, counter, runs) => {
+    const aim = nextAim(scenario.aim, counter, runs)
+    return aim?.attempt === 0 ? { ...scenario, aim } : undefined
+  },
+}
+
+function scenarioOf(seed: bigint): ComponentsScenario {
+  const random = seededRandom(seed).fork('scenario')
+  const workloads = [pick(random, clusterWorkloads)]
+  return {
+    scope: 'components',
+    seed: String(seed),
+    settings: {},
+    rates: { ...noRequestFaults, race: pick(random, [40, 100]) },
+    faultsEndMs: endMs,
+    actions: sampleActions({ workloads, startMs, endMs, bursts: 8, burstMax: 3 }, random.int(2 ** 31)),
+    schedule: [],
+  }
+}
+
+async function run(
+  scenario: ComponentsScenario,
+  options: LayerRunOptions,
+): Promise<SimResult<ComponentsScenario>> {
+  const { rates, faultsEndMs } = scenario
+  const initial = await bootstrapChanges()
+  const simulation = new Simulation(BigInt(scenario.seed), faultsEndMs)
+  const strikes = () => nemesis.injections
+  const timing = { startMs, endMs: faultsEndMs, usualLagMs: 200, recoveryMs: 30_000, strikes }
+  const faults = new RequestFaults(simulation, { ...timing, rates })
+  const model = new ModelStore()
+  const store: PlaneStore = {
+    onChange: (listener) => model.listeners.add(({ event }) => listener(event.kv, event.type === 'delete')),
+    connect: (process, gate) =>
+      modelStoreClient(model, new ModelLink(simulation, faults, process, 'm1'), { gate, hasProgress: true }),
+  }
+  const plane = new Plane(simulation, store, scenario, faults)
+  const nemesis: Nemesis = createNemesis({ simulation, watchGates: plane.watchGates })
+  model.load(initial)
+  const play = async (): Promise<void> => {
+    plane.start(faultsEndMs)
+    await nemesis.run(scenario.schedule, { endMs: faultsEndMs })
+    await plane.settle()
+  }
+  await simulation.run(play(), options)
+  return simulation.resultOf(scenario, { subject: 'all components on a model store', strikes: strikes() })
+}

@@ -1,0 +1,24 @@
+/** The whole stack as a layer: the store's scenario, and the users' actions. */
+import { actionsRule, describeAction, simplerActions } from '../../../workloads/actions.ts'
+import type { Layer } from '../layer.ts'
+import { stackLayer } from '../store/layer.ts'
+import { parseScenario } from '../../scenarios/parse-scenario.ts'
+import type { Scenario } from '../../scenarios/scenario.ts'
+import { optional } from '../../../workloads/scenario-rules.ts'
+import { actionsOf } from './plane.ts'
+
+const stack = stackLayer('plane', 16)
+
+export const planeLayer: Layer<Scenario> = {
+  ...stack,
+  scenarioOf: (seed) => {
+    const scenario = stack.scenarioOf(seed)
+    return { ...scenario, actions: actionsOf(scenario) }
+  },
+  parse: (value) => parseScenario(value, { actions: optional(actionsRule) }),
+  *simplerThan(scenario, failedAtMs) {
+    yield* stack.simplerThan(scenario, failedAtMs)
+    for (const actions of simplerActions(actionsOf(scenario))) yield { ...scenario, actions }
+  },
+  describe: (scenario) => [...stack.describe(scenario), ...actionsOf(scenario).map(describeAction)],
+}

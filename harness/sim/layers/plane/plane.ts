@@ -1,0 +1,146 @@
+/**
+ * The whole control plane on a simulated store. It has the users, invariants and audit of the two layers that
+ * it combines, and also audits the requests of every component.
+ */
+import type { ApiBackend } from '../../../../lib/client/model/api-backend.ts'
+import { ObjectLog } from '../../../../lib/client/model/object-log.ts'
+import { pick, seededRandom } from '../../../../lib/platform/random.ts'
+import type { SimProcess } from '../../../../lib/platform/sim/index.ts'
+import type { KeyValue, StoreClient } from '../../../../store/client/index.ts'
+import type { Injection } from '../../../../lib/faults/fault.ts'
+import { type Action, sampleActions } from '../../../workloads/actions.ts'
+import { clusterWorkloads } from '../../../workloads/catalog.ts'
+import { objectsWorkload } from '../../../workloads/requests.ts'
+import { drawSettings } from '../../scenarios/action-scenario.ts'
+import { addApiservers, auditOf, type Gate, userClients } from '../api/apiservers.ts'
+import { apiserverLimits, limitChoices, withClientLimits } from '../api/limits.ts'
+import { Cluster } from '../controllers/cluster.ts'
+import { noRequestFaults, RequestFaults } from '../../faults/request-faults.ts'
+import { planeNames, type Scenario } from '../../scenarios/scenario.ts'
+import type { Aim } from '../../faults/races/aim.ts'
+import type { Simulation } from '../../run/simulation.ts'
+import type { StoreCluster } from '../store/cluster.ts'
+import { gateWatches } from './watch-gate.ts'
+
+const startMs = 1500
+
+/** Some limits of the API layer would keep the informers of a whole cluster from ever syncing. */
+const choices = {
+  ...limitChoices,
+  compactEveryMs: [300_000],
+  inFlightMax: [400],
+  requestTimeoutMs: [60_000],
+  watchSeconds: [300, 7],
+  clientPage: [500],
+  storePage: [500, 20],
+} as const
+
+/** A scenario that lists no actions, such as one that an earlier release saved, gets those of its seed. */
+export function actionsOf({ seed, settings, actions }: Scenario): readonly Action[] {
+  if (actions) return actions
+  const random = seededRandom(BigInt(seed)).fork('actions')
+  const drawn = [objectsWorkload, ...Array.from({ length: 3 }, () => pick(random, clusterWorkloads))]
+  const endMs = Math.max(settings.faultsEndMs, startMs + 1000)
+  return sampleActions(
+    { workloads: [...new Set(drawn)], startMs, endMs, bursts: 12, burstMax: 3 },
+    random.int(2 ** 31),
+  )
+}
+
+/**
+ * With a small queue, the apiserver ends a watch at every burst of events, and a cache falls behind while
+ * that repeats. With the default queue, a watch that ends excuses nothing. The renewals of Leases never stop,
+ * and no invariant needs them promptly.
+ */
+function notingBrokenWatches(backend: ApiBackend, faults: RequestFaults): ApiBackend {
+  return {
+    ...backend,
+    watch: async (collection, options) => {
+      const stream = await backend.watch(collection, options)
+      if (collection.kind.kind === 'Lease') return stream
+      const cancel = (): void => {
+        if (!options.signal?.aborted) faults.noteDelay(0)
+        stream.cancel()
+      }
+      return { read: () => stream.read(), cancel }
+    },
+  }
+}
+
+/** A store, real or modelled. */
+export interface PlaneStore {
+  onChange(listener: (kv: KeyValue, isDeleted: boolean) => void): void
+  /** A client whose watches deliver nothing while `gate` is closed. */
+  connect(process: SimProcess, gate: Gate): StoreClient
+}
+
+export class Plane {
+  readonly watchGates: ReadonlyMap<string, Gate>
+  readonly #simulation: Simulation
+  readonly #cluster: Cluster
+
+  constructor(
+    simulation: Simulation,
+    store: PlaneStore,
+    { actions, aim }: { readonly actions: readonly Action[]; readonly aim?: Aim },
+    faults: RequestFaults,
+  ) {
+    const { world } = simulation
+    const objects = new ObjectLog(() => world.nowMs)
+    const audit = auditOf(simulation, objects)
+    const limits = drawSettings(choices, world.random.fork('limits'))
+    const hasSmallQueues = limits.watcherEvents < limitChoices.watcherEvents[0]
+    store.onChange((kv, isDeleted) => objects.recordKey(kv, isDeleted))
+    this.#simulation = simulation
+    this.watchGates = addApiservers(simulation, (process, gate) => {
+      const client = store.connect(process, gate)
+      this.#cluster.races.holdCommits(client, process)
+      return { ...apiserverLimits(limits), store: client }
+    })
+    this.#cluster = new Cluster(simulation, {
+      objects,
+      actions,
+      userClients: userClients(simulation, audit, (backend) => withClientLimits(backend, limits)),
+      connect: (_process, client, originOf, adjust) =>
+        audit.client(client, originOf, (backend) =>
+          adjust(hasSmallQueues ? notingBrokenWatches(backend, faults) : backend),
+        ),
+      faults,
+      aim,
+      terminateMs: 50,
+      // The real apiserver mounts the CA's ConfigMap into every pod.
+      controllers: ['root-ca-certificate-publisher-controller'],
+    })
+  }
+
+  start(faultsEndMs: number): void {
+    for (const name of planeNames.apiservers) this.#simulation.slots.get(name)?.start()
+    this.#cluster.start(faultsEndMs)
+  }
+
+  /** Resolves when the cluster has converged. */
+  settle(): Promise<void> {
+    return this.#cluster.settle()
+  }
+}
+
+export function planeOnMembers(
+  simulation: Simulation,
+  members: StoreCluster,
+  scenario: Scenario,
+  strikes: () => readonly Injection[],
+): Plane {
+  const store: PlaneStore = {
+    onChange: (listener) => members.replicas.onChange(listener),
+    // One apiserver uses the native protocol and the other etcd's gRPC. Their results must agree.
+    connect: ({ name, platform }, gate) => {
+      const isNative = name === planeNames.apiservers[0]
+      const client = isNative ? members.nativeClient(platform) : members.etcdClient(platform, members.names)
+      gateWatches(client, gate, platform)
+      return client
+    },
+  }
+  const timing = { startMs, endMs: 0, usualLagMs: 1000, recoveryMs: 30_000, strikes }
+  const faults = new RequestFaults(simulation, { ...timing, rates: noRequestFaults })
+  return new Plane(simulation, store, { actions: actionsOf(scenario) }, faults)
+}

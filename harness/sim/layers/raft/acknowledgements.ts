@@ -1,0 +1,60 @@
+/**
+ * A follower vouches only for entries that an append of the current term has matched, and a leader counts
+ * only acknowledgements of its own term. Otherwise data is lost only if the logs also happen to differ.
+ */
+import type { Message } from '../../../../raft/message.ts'
+import type { RawNode } from '../../../../raft/raw-node.ts'
+import { termOf } from '../../../../raft/state.ts'
+import type { MemberId } from '../../../../raft/types.ts'
+
+export class Acknowledgements {
+  readonly #violate: (message: string) => void
+  /** For each running member, the end of the longest append of a term that has matched its log. */
+  readonly #matched = new Map<MemberId, { readonly term: number; readonly index: number }>()
+
+  constructor(violate: (message: string) => void) {
+    this.#violate = violate
+  }
+
+  forget(id: MemberId): void {
+    this.#matched.delete(id)
+  }
+
+  /** Delivers a message. */
+  step(core: RawNode, message: Message, nowMs: number): void {
+    const { term, log } = core.status()
+    const { commitIndex } = log
+    const before = matchIndexesOf(core)
+    if (message.type === 'append' && message.term >= term) {
+      const { prevIndex, prevTerm, entries } = message
+      const isMatch =
+        prevIndex < commitIndex || (prevIndex <= log.lastIndex && termOf(log, prevIndex) === prevTerm)
+      const index = Math.max(this.#matchedIn(core, message.term), isMatch ? prevIndex + entries.length : 0)
+      this.#matched.set(core.id, { term: message.term, index })
+    }
+    core.step(message, nowMs)
+    if (message.term < term && matchIndexesOf(core) !== before)
+      this.#violate(`${core.id} counted a message of term ${message.term} in term ${term}`)
+    const matched = Math.max(commitIndex, this.#matchedIn(core, message.term))
+    if ((message.type === 'append' || message.type === 'heartbeat') && log.commitIndex > matched)
+      this.#violate(`${core.id} committed entry ${log.commitIndex}, but has matched only ${matched}`)
+  }
+
+  checkSent(core: RawNode, messages: readonly Message[]): void {
+    const { term, log } = core.status()
+    const matched = Math.max(log.commitIndex, this.#matchedIn(core, term))
+    for (const message of messages)
+      if (message.type === 'append-accepted' && message.term === term && message.matchIndex > matched)
+        this.#violate(`${core.id} acknowledged entry ${message.matchIndex}, but has matched only ${matched}`)
+  }
+
+  #matchedIn({ id }: RawNode, term: number): number {
+    const matched = this.#matched.get(id)
+    return matched?.term === term ? matched.index : 0
+  }
+}
+
+function matchIndexesOf(core: RawNode): string {
+  const { role } = core.status()
+  return role.kind === 'leader' ? [...role.progress.values()].map(({ matchIndex }) => matchIndex).join() : ''
+}

@@ -1,0 +1,55 @@
+/** The two layers that run real store members: the store alone, and the whole control plane on top of it. */
+import { trafficKinds } from '../../../history/traffic.ts'
+import { shorterLists } from '../../../../lib/faults/arbitraries.ts'
+import type { Layer } from '../layer.ts'
+import { parseScenario } from '../../scenarios/parse-scenario.ts'
+import { runScenario } from '../../run/run-scenario.ts'
+import type { Scenario, Scope, Settings } from '../../scenarios/scenario.ts'
+import { scenarioOf } from '../../scenarios/swarm.ts'
+
+export const storeLayer: Layer<Scenario> = stackLayer('store', 100)
+
+export function stackLayer(scope: Scope, shrinkRunsMax: number): Layer<Scenario> {
+  return {
+    scenarioOf: (seed) => scenarioOf(scope, seed),
+    parse: parseScenario,
+    run: runScenario,
+    simplerThan,
+    shrinkRunsMax,
+    describe,
+  }
+}
+
+/** Fewer clients, for a shorter time, with fewer kinds of requests. */
+function* simplerThan(scenario: Scenario, failedAtMs: number): Generator<Scenario> {
+  const { settings } = scenario
+  const { clients, traffic = trafficKinds, clientsFromMs = 0, clientsUntilMs = Infinity } = settings
+  const untilMs = Math.min(clientsUntilMs, Math.ceil(failedAtMs))
+  const cutsMs = [2, 4]
+    .map((parts) => Math.floor((untilMs - clientsFromMs) / parts))
+    .filter((cutMs) => cutMs >= 20)
+  const changes: readonly (Partial<Settings> | false)[] = [
+    clientsUntilMs > untilMs && { clientsUntilMs: untilMs },
+    settings.extraClients !== undefined && { extraClients: undefined },
+    ...[0, 1, 2, clients >> 1].map((fewer) => fewer < clients && { clients: fewer }),
+    settings.hasSmallLimits === true && { hasSmallLimits: false },
+  ]
+  const clientChanges: readonly Partial<Settings>[] = [
+    ...cutsMs.flatMap((cutMs) => [
+      { clientsFromMs: clientsFromMs + cutMs },
+      { clientsUntilMs: untilMs - cutMs },
+    ]),
+    ...[...shorterLists(traffic)].flatMap((fewer) => (fewer.length > 0 ? { traffic: fewer } : [])),
+  ]
+  for (const change of [...changes, ...(clients > 0 ? clientChanges : [])])
+    if (change) yield { ...scenario, settings: { ...settings, ...change } }
+}
+
+function describe({ settings }: Scenario): readonly string[] {
+  const { members, clients, traffic, clientsFromMs = 0, clientsUntilMs, extraClients } = settings
+  const period = clientsUntilMs === undefined ? '' : ` from ${clientsFromMs} to ${clientsUntilMs} ms`
+  return [
+    `${members} members, ${clients} clients${traffic ? ` of ${traffic.join(', ')}` : ''}${period}`,
+    ...(extraClients ? [`2 more clients of ${extraClients}`] : []),
+  ]
+}

@@ -1,0 +1,121 @@
+/**
+ * What all layers above the store share: users who perform the scenario's actions, the invariants on the log,
+ * and the wait for convergence.
+ */
+import type { ApiClient } from '../../../lib/client/index.ts'
+import type { ObjectLog } from '../../../lib/client/model/object-log.ts'
+import type { Log } from '../../../lib/platform/log.ts'
+import type { Platform } from '../../../lib/platform/platform.ts'
+import { TaskGroup } from '../../../lib/platform/async/tasks.ts'
+import { describeChange } from '../../../lib/trace/objects.ts'
+import { findWork, monitorInvariants } from '../../checkers/invariants/monitor.ts'
+import { seconds } from '../../report/run-text.ts'
+import type { Action } from '../../workloads/actions.ts'
+import type { UserContext } from '../../workloads/user.ts'
+import { Users } from '../../workloads/users.ts'
+import type { Problem, Simulation } from './simulation.ts'
+import { WriteTracker } from './write-tracker.ts'
+
+/** A controller that has missed both the creation and the deletion of a pod waits five minutes for it. */
+const convergeWithinMs = 400_000
+
+/** Components that undo each other's writes would take hours of CPU time to reach a virtual deadline. */
+const changesPerNameMax = 5000
+
+const loggedChangesMax = 200
+const reportedChangesMax = 2_000
+
+/** The namespaces of workloads begin with it. */
+export const namespacePrefix = 'team-'
+
+export interface PlaybackOptions extends Pick<UserContext, 'nodes' | 'guests'> {
+  readonly objects: ObjectLog
+  readonly actions: readonly Action[]
+  readonly clients: readonly ApiClient[]
+  /** The running components, by the names of their invariants. */
+  readonly components: readonly string[]
+  readonly horizonMs: () => number
+}
+
+export class Playback {
+  readonly writes: WriteTracker
+  readonly #simulation: Simulation
+  readonly #options: PlaybackOptions
+  readonly #users: Users
+  #phase: 'setting up' | 'acting' | 'finishing' | 'done' = 'setting up'
+
+  constructor(simulation: Simulation, options: PlaybackOptions) {
+    const platform = simulation.outside
+    const violate = (checker: string, message: string): void => simulation.violate(checker, message)
+    const check: UserContext['check'] = (checker, subject, find) => {
+      const problem = find()
+      if (problem !== undefined) violate(checker, `${subject} ${problem}`)
+    }
+    const { signal } = new TaskGroup((error) => violate('users', String(error)))
+    this.#simulation = simulation
+    this.#options = options
+    this.#users = new Users({ ...options, platform, check, prefix: namespacePrefix, signal })
+    this.writes = new WriteTracker(simulation, options.objects)
+    simulation.objectChanges = () => this.writes.changes(reportedChangesMax)
+    simulation.onViolation.push(() => {
+      for (const change of this.writes.changes(loggedChangesMax))
+        simulation.world.log(
+          'objects',
+          `at ${seconds(change.atMs)}`,
+          describeChange(change).replace('\n', ' '),
+        )
+    })
+    options.objects.onChange(({ kind, key }) => {
+      if (options.objects.history(kind, key).length === changesPerNameMax)
+        violate('liveness', `${kind.kind} ${key} has changed ${changesPerNameMax} times`)
+    })
+    monitorInvariants({ ...options, violate, wallMs: () => platform.clock.wallMs() })
+  }
+
+  /** Performs the actions, and lets the users clean up at `faultsEndMs`. */
+  start(faultsEndMs: number): void {
+    const play = async (): Promise<void> => {
+      await this.#users.setUp()
+      this.#phase = 'acting'
+      await Promise.all([
+        this.#users.act(0),
+        this.#simulation.sleep(Math.max(0, faultsEndMs - this.#simulation.world.nowMs)),
+      ])
+      this.#phase = 'finishing'
+      await this.#users.finish()
+      this.#phase = 'done'
+    }
+    this.#simulation.background('users', play())
+  }
+
+  /** Resolves when no user and no component has anything left to do, and `findMore` finds nothing. */
+  async converge(findMore: () => Problem | Promise<Problem> = () => undefined): Promise<void> {
+    const { objects, components } = this.#options
+    await this.#simulation.eventually('convergence', convergeWithinMs, () => {
+      if (this.#phase !== 'done') return `the users are still ${this.#phase}`
+      return (
+        this.#users.findProblem() ??
+        findWork(objects, components, this.#simulation.outside.clock.wallMs()) ??
+        findMore()
+      )
+    })
+  }
+}
+
+/** Components log errors only for what should never happen, so each is a violation. */
+export function failingOnErrors(
+  simulation: Simulation,
+  platform: Platform,
+  process: { readonly name: string; readonly isAlive: boolean },
+): Platform {
+  const wrap = (log: Log): Log => ({
+    ...log,
+    child: (fields) => wrap(log.child(fields)),
+    error: (message, fields) => {
+      log.error(message, fields)
+      if (process.isAlive)
+        simulation.violate('logged errors', `${process.name}: ${message}: ${String(fields?.['error'])}`)
+    },
+  })
+  return { ...platform, log: wrap(platform.log) }
+}

@@ -1,0 +1,90 @@
+/**
+ * Generates a scenario from a seed: cluster size, load and limits. Most limits are far below the defaults, so
+ * that snapshots, segment rotation, full windows and compactions occur within seconds.
+ */
+import fc from 'fast-check'
+import { pick, seededRandom } from '../../../lib/platform/random.ts'
+import { type ScheduleOptions, schedules } from '../../../lib/faults/arbitraries.ts'
+import type { Schedule } from '../../../lib/faults/fault.ts'
+import { profileOf } from './profiles.ts'
+import {
+  type Ending,
+  endings,
+  extraClientKinds,
+  memberNames,
+  type Scenario,
+  type Scope,
+  type Settings,
+} from './scenario.ts'
+
+/** Given values override the generated ones. The run is extended to fit a given schedule. */
+export function scenarioOf(
+  scope: Scope,
+  seed: bigint,
+  given: Partial<Settings> & { readonly schedule?: Schedule } = {},
+): Scenario {
+  const { schedule, ...chosen } = given
+  const drawn = drawSettings(scope, seed)
+  const faultsEndMs = Math.max(
+    drawn.faultsEndMs,
+    ...(schedule ?? []).map(({ atMs, durationMs }) => atMs + durationMs),
+  )
+  const settings = { ...drawn, faultsEndMs, ...chosen }
+  const { faults, fixed = [] } = profileOf(scope, seed)
+  const members = memberNames(settings.members)
+  return {
+    scope,
+    seed: String(seed),
+    settings,
+    schedule: schedule ?? [
+      ...fixed,
+      ...drawSchedule(seed, { ...faults, members, endMs: settings.faultsEndMs }),
+    ],
+  }
+}
+
+export function drawSchedule(seed: bigint, options: ScheduleOptions): Schedule {
+  const random = seededRandom(seed).fork('schedule')
+  return fc.sample(schedules(options), { seed: random.int(2 ** 31), numRuns: 1 }).flat()
+}
+
+function drawSettings(scope: Scope, seed: bigint): Settings {
+  const random = seededRandom(seed).fork('settings')
+  const oneOf = <T>(...choices: readonly T[]): T => pick(random, choices)
+  const profile = profileOf(scope, seed)
+  const clients = oneOf(2, 6, 10)
+  return {
+    members: oneOf(...profile.members),
+    tuning: {
+      maxMessageBytes: oneOf(1, 400, 1 << 20),
+      maxInflightMessages: oneOf(2, 8, 256),
+      maxApplyBytes: oneOf(1, 1 << 18),
+      heldLogBytes: oneOf(512, 1 << 18),
+      snapshotEntries: oneOf(8, 40, 10_000),
+      catchUpEntries: oneOf(1, 10, 100),
+      snapshotChunkBytes: oneOf(512, 1 << 16),
+      walSegmentBytes: oneOf(4096, 32_768),
+      maxInflightBytes: oneOf(300, 1 << 24),
+      maxUncommittedBytes: oneOf(600, 1 << 26, 1 << 26),
+      snapshotBytes: oneOf(6000, 1 << 25, 1 << 25),
+      catchUpBytes: oneOf(1000, 1 << 24),
+      snapshotBytesPerSecond: oneOf(200_000, 1 << 26),
+      readTimeoutMs: oneOf(200, 4000),
+      forwardTimeoutMs: oneOf(200, 4000),
+      ...profile.tuning,
+    },
+    syncUs: oneOf(300, 1000, 6000),
+    checkpointMs: oneOf(1, 5, 60),
+    clients,
+    pauseMs: clients * oneOf(...profile.turnEveryMs),
+    compactEveryMs: oneOf(200, 1000, 60_000),
+    faultsEndMs: oneOf(2000, 3000, 5000),
+    ending: pick(random, Object.keys(endings) as Ending[]), // unsafe: the keys of a literal
+    ...(scope === 'store' && {
+      hasSmallLimits: oneOf(true, true, true, false),
+      extraClients: oneOf(...extraClientKinds, 'features', 'features', undefined, undefined),
+      burstMs: oneOf(40, 150, undefined),
+    }),
+    ...profile.settings,
+  }
+}

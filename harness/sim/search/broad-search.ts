@@ -1,0 +1,35 @@
+/** The search of `--time`, which always continues with the layer that is furthest below its share. */
+import { defined } from '../../../lib/platform/assert.ts'
+import type { Aims } from './aims.ts'
+import type { Search, Strategy } from './batch.ts'
+import { layerNamed } from '../layers/catalog.ts'
+
+/** Each item of this many repeats an earlier seed of its layer, aimed at a counter that the seed missed. */
+const aimEvery = 3
+
+export function broadSearch({ layers }: Search, aims: Aims): Strategy {
+  const turns = layers.map(({ name, base, stride }) => ({
+    name,
+    stride,
+    seed: BigInt(base),
+    count: 0,
+    used: 0,
+  }))
+  const current = () => defined(turns[0], 'a layer')
+  return {
+    next: async () => {
+      const turn = current()
+      turn.count += 1
+      const scenario = turn.count % aimEvery === 0 && aims.take(turn.name)
+      if (scenario) return { scenario }
+      const seed = String(turn.seed)
+      turn.seed += BigInt(turn.stride)
+      return { layer: turn.name, seed }
+    },
+    learn: (_layer, { scope }, cpuMs) => {
+      current().used += (cpuMs + 1) / layerNamed(scope).share
+      turns.sort((a, b) => a.used - b.used)
+      return []
+    },
+  }
+}

@@ -1,0 +1,125 @@
+/** The command line of `npm run sim`. */
+import { messageOf } from '../../../lib/platform/assert.ts'
+import { parseDuration } from '../../../lib/platform/encoding/duration.ts'
+import type { Files } from '../../../lib/platform/files.ts'
+import type { Item } from './batch.ts'
+import { layerNamed, layers, loadScenario } from '../layers/catalog.ts'
+
+export const usage = `usage: npm run sim -- --changed | SOURCE… [--time DURATION] [--layer NAME,…] [--base B] [FLAGS]
+       npm run sim -- --time DURATION [--layer NAME,…] [--base B] [FLAGS]
+       npm run sim -- [--seeds N] [--layer NAME,…] [--base B] [FLAGS]
+       npm run sim -- --scenario FILE [FLAGS]
+
+  --changed           search the runs that execute your unpushed changes, for 60 s by default
+  SOURCE              the same for these files: their changed lines, or else all of them
+  --time              search for this long, such as 60s or 1h, and stop at the first violation
+  --seeds, --base     run seeds B to B+N-1 (default: 1 to 100)
+  --layer             the layers to run (default: all in a search, otherwise plane)
+  --store             the same as --layer store
+  --scenario          run the scenario in a file of test/corpus, or in a run's run.json
+
+  --jobs              number of worker processes (default 2)
+  --bail              stop at the first violation
+  --no-shrink         report a failing scenario as it was generated
+  --require-coverage  exit with 2 if a coverage counter stays at zero
+  --log               print what the simulated processes logged
+  --report            save every run in runs/, not only those that did not pass
+
+layers:
+${layers.map(({ name, summary }) => `  ${name.padEnd(18)}  ${summary}\n`).join('')}`
+
+export interface TimedWork {
+  readonly layers: readonly string[]
+  readonly base: bigint
+  readonly timeMs: number
+}
+
+export interface Options {
+  readonly work: { readonly items: readonly Item[] } | TimedWork
+  /** Set for a focused search. If it is empty, git names the files. */
+  readonly sources: readonly string[] | undefined
+  readonly jobs: number
+  readonly bails: boolean
+  readonly shrinks: boolean
+  readonly requiresCoverage: boolean
+  readonly printsLog: boolean
+  readonly keepsRuns: boolean
+}
+
+type Flags = ReadonlyMap<string, string>
+
+const switches = ['--changed', '--store', '--log', '--report', '--bail', '--no-shrink', '--require-coverage']
+const valued = ['--seeds', '--base', '--jobs', '--scenario', '--layer', '--time']
+const conflicts = {
+  '--scenario': ['--store', '--layer', '--seeds', '--base', '--time'],
+  '--time': ['--seeds'],
+  '--layer': ['--store'],
+}
+const seedsMax = 10_000_000
+
+/** @throws a usage message */
+export async function parseOptions(args: readonly string[], files: Files): Promise<Options> {
+  const flags = new Map<string, string>()
+  const sources: string[] = []
+  for (let index = 0; index < args.length; index += 1) {
+    const flag = args[index] ?? ''
+    if (switches.includes(flag)) flags.set(flag, '')
+    else if (valued.includes(flag)) flags.set(flag, args[(index += 1)] ?? '')
+    else if (flag.startsWith('-')) throw new Error(`unknown flag ${flag}`)
+    else sources.push(flag)
+  }
+  const isFocused = sources.length > 0 || flags.has('--changed')
+  const fixed = ['--seeds', '--scenario', '--require-coverage'].find((flag) => flags.has(flag))
+  if (isFocused && fixed) throw new Error(`${fixed} cannot be combined with --changed or source files`)
+  if (isFocused && !flags.has('--time')) flags.set('--time', '60s')
+  for (const [flag, others] of Object.entries(conflicts)) {
+    const other = flags.has(flag) && others.find((each) => flags.has(each))
+    if (other) throw new Error(`${other} cannot be combined with ${flag}`)
+  }
+  const path = flags.get('--scenario')
+  return {
+    work: path === undefined ? parseWork(flags) : { items: [await readScenario(files, path)] },
+    sources: isFocused ? sources : undefined,
+    jobs: Math.max(1, Number(wholeNumber(flags, '--jobs', '2'))),
+    bails: flags.has('--bail') || flags.has('--time'),
+    shrinks: path === undefined && !flags.has('--no-shrink'),
+    requiresCoverage: flags.has('--require-coverage'),
+    printsLog: flags.has('--log'),
+    keepsRuns: flags.has('--report'),
+  }
+}
+
+function parseWork(flags: Flags): Options['work'] {
+  const named = flags.has('--store') ? ['store'] : flags.get('--layer')?.split(',')
+  const chosen = named && [...new Set(named)].map((name) => layerNamed(name).name)
+  const base = wholeNumber(flags, '--base', '1')
+  const time = flags.get('--time')
+  if (time !== undefined) {
+    const timeMs = parseDuration(time) ?? 0
+    if (timeMs <= 0) throw new Error(`--time needs a duration such as 60s or 1h, found "${time}"`)
+    return { layers: chosen ?? layers.map(({ name }) => name), base, timeMs }
+  }
+  const length = Number(wholeNumber(flags, '--seeds', '100'))
+  if (length < 1 || length > seedsMax)
+    throw new Error(`--seeds must be from 1 to ${seedsMax}, found ${length}`)
+  return {
+    items: (chosen ?? ['plane']).flatMap((layer) =>
+      Array.from({ length }, (_, index) => ({ layer, seed: String(base + BigInt(index)) })),
+    ),
+  }
+}
+
+function wholeNumber(flags: Flags, flag: string, fallback: string): bigint {
+  const value = flags.get(flag) ?? fallback
+  if (!/^\d+$/.test(value)) throw new Error(`${flag} needs a whole number, found "${value}"`)
+  return BigInt(value)
+}
+
+async function readScenario(files: Files, path: string): Promise<Item> {
+  try {
+    const { scenario } = await loadScenario(JSON.parse(files.readText(path))?.scenario)
+    return { scenario }
+  } catch (cause) {
+    throw new Error(`cannot run the scenario in "${path}": ${messageOf(cause)}`, { cause })
+  }
+}

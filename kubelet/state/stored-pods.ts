@@ -1,0 +1,131 @@
+/**
+ * Finds and signals the pods of a node from its directory, so that neither a kubelet nor the API is needed.
+ */
+import { sleep } from '../../lib/platform/clock.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
+import type { StoredSandbox } from '../network/cni-network.ts'
+import { readContainer, type StoredProcess } from '../runtime/oci/container-directory.ts'
+import { isShimAlive } from '../runtime/oci/shim-process.ts'
+import { readState } from './state-files.ts'
+
+type Host = Pick<Platform, 'clock' | 'files' | 'processes'>
+
+export interface StoredPod {
+  readonly uid: string
+  readonly createdAtMs: number
+  readonly namespace: string
+  readonly name: string
+  /** Empty if it uses the node's network, or has no network yet. */
+  readonly addresses: readonly string[]
+  /** Its network namespace, if it has addresses. */
+  readonly networkPath: string
+  /** Those that run. */
+  readonly containers: readonly (StoredProcess & { readonly directory: string })[]
+}
+
+const signalTimeoutMs = 30_000
+const pollMs = 5
+
+/** One entry for each sandbox, oldest first. */
+export function readStoredPods({ files, processes }: Host, rootDir: string): readonly StoredPod[] {
+  const pathsIn = (path: string) =>
+    files.exists(path) ? files.list(path).map((name) => `${path}/${name}`) : []
+  const containers = pathsIn(`${rootDir}/containers`).flatMap((path) => readContainer(files, path) ?? [])
+  return pathsIn(`${rootDir}/sandboxes`)
+    .flatMap((path) => (path.endsWith('.json') ? (readState<StoredSandbox>(files, path) ?? []) : []))
+    .sort((one, other) => one.createdAtMs - other.createdAtMs)
+    .map(({ request, createdAtMs, ip, otherIp = '' }) => ({
+      uid: request.podUid,
+      createdAtMs,
+      namespace: request.podNamespace,
+      name: request.podName,
+      addresses: [ip, otherIp].filter((address) => address !== ''),
+      networkPath: `${rootDir}/sandboxes/${request.id}.net`,
+      containers: containers
+        .flatMap(({ record, process }) =>
+          process && record.owner.sandboxId === request.id
+            ? { ...process, directory: `${rootDir}/containers/${record.id}` }
+            : [],
+        )
+        .filter(({ pid, pidStartTicks }) => processes.find(pid)?.startTicks === pidStartTicks),
+    }))
+}
+
+/**
+ * Signals every process of the pods' containers, and waits for the effect. Unlike the cgroup freezer, this
+ * works without a delegated cgroup, and a stopped container can still be killed under cgroup v1.
+ * @throws Error if a process does not react
+ */
+export async function signalPods(
+  host: Host,
+  pods: readonly StoredPod[],
+  signal: 'SIGSTOP' | 'SIGCONT' | 'SIGKILL',
+): Promise<void> {
+  const { clock, processes } = host
+  const containers = pods.flatMap((pod) => pod.containers)
+  if (containers.length === 0) return
+  for (const { directory } of containers) markFrozen(host, directory, signal === 'SIGSTOP')
+  // Parents stop first and continue last, so that no shell takes its child for a suspended job.
+  if (signal === 'SIGCONT') {
+    for (const pid of processesOf(host, containers).toReversed()) processes.kill(pid, signal)
+    return
+  }
+  const deadlineMs = clock.monotonicMs() + signalTimeoutMs
+  const signalled = new Set<number>()
+  // A process that waits for its disk stops before it runs any code of its own.
+  const hasStopped = (pid: number) =>
+    signal === 'SIGSTOP' && signalled.has(pid) && /[TtD]/.test(processes.find(pid)?.state ?? 'T')
+  for (;;) {
+    const left = processesOf(host, containers).filter((pid) => !hasStopped(pid))
+    if (left.length === 0) return
+    if (clock.monotonicMs() > deadlineMs) throw new Error(`processes ${left.join(' ')} ignore ${signal}`)
+    for (const pid of left) if (processes.kill(pid, signal)) signalled.add(pid)
+    await sleep(clock, pollMs)
+  }
+}
+
+/** The node's next kubelet then finds that it has booted. See `own-state.ts`. */
+export function recordPowerLoss(files: Host['files'], rootDir: string): void {
+  if (files.exists(rootDir)) files.write(`${rootDir}/power-losses`, '.', { append: true })
+}
+
+export function powerLossesOf(files: Host['files'], rootDir: string): number {
+  return files.stat(`${rootDir}/power-losses`)?.sizeBytes ?? 0
+}
+
+/** The runtime starts no command in a marked container. */
+function markFrozen({ files }: Host, directory: string, isFrozen: boolean): void {
+  const marker = `${directory}/frozen`
+  if (isFrozen && files.exists(directory)) files.write(marker, '')
+  else if (files.exists(marker)) files.remove(marker)
+}
+
+/**
+ * The descendants of the shims, which are subreapers, and whatever else is in a container's own PID
+ * namespace, such as the commands of `kubectl exec`. Oldest first.
+ */
+function processesOf({ files, processes }: Host, containers: readonly StoredProcess[]): readonly number[] {
+  const table = files.list('/proc').flatMap((name) => {
+    const pid = Number(name)
+    const startTicks = pid > 0 ? processes.find(pid)?.startTicks : undefined
+    if (startTicks === undefined) return []
+    try {
+      const parent = Number(/^PPid:\s*(\d+)/m.exec(files.readText(`/proc/${pid}/status`))?.[1])
+      return { pid, startTicks, parent, namespace: files.readLink(`/proc/${pid}/ns/pid`) }
+    } catch {
+      return [] // it has exited, or belongs to another user
+    }
+  })
+  const inits = table.filter(({ pid, startTicks }) =>
+    containers.some((one) => one.pid === pid && one.pidStartTicks === startTicks),
+  )
+  const namespaces = new Set(inits.map(({ namespace }) => namespace))
+  namespaces.delete(files.readLink('/proc/self/ns/pid'))
+  const shims = containers.filter((one) => isShimAlive(processes, one)).map(({ shimPid }) => shimPid)
+  const found = new Set(inits)
+  for (const one of table) if (namespaces.has(one.namespace) || shims.includes(one.parent)) found.add(one)
+  for (const { pid } of found) for (const one of table) if (one.parent === pid) found.add(one)
+  return [...found]
+    .sort((one, other) => one.startTicks - other.startTicks || one.pid - other.pid)
+    .map(({ pid }) => pid)
+}

@@ -1,0 +1,231 @@
+/**
+ * An ext4 file system in a sparse image, on a loop device. It can lose power, fill up or be corrupted without
+ * harm to the host. Needs root.
+ *
+ *     <mount point>/data      the files of its user. It is missing while the disk is not mounted.
+ *     <mount point>/ballast   takes up all free space while the disk is full
+ *
+ * The kernel detaches the loop device with its last mount. Every method can be repeated after a failure.
+ */
+import { codeOf } from '../assert.ts'
+import type { Files } from '../files.ts'
+import guardedProgram from './loop-disk.pl' with { type: 'text' }
+import { isMountPoint, unmountUnder } from './mounts.ts'
+import { ProcessError, type Processes } from '../processes.ts'
+import { hasProgram } from './programs.ts'
+import { Semaphore } from '../async/semaphore.ts'
+import { isInUserNamespace } from './user-namespace.ts'
+
+export interface LoopDiskHost {
+  readonly files: Files
+  readonly processes: Processes
+}
+
+/** Appended to the name of an image until it is complete. */
+export const unfinishedSuffix = '~'
+
+/** The journal alone takes 4 MiB. */
+const sizeBytesMin = 32 * 1024 * 1024
+/** A large image may have to be copied. */
+const timeoutMs = 600_000
+/** The exit code of loop-disk.pl if something else is at the mount point. */
+const refusedCode = 78
+/** A file counts as in use if it was written this shortly before the newest one. */
+const inUseMs = 10_000
+/** With these options an idle disk does not change its image, which a backup relies on. */
+const mountOnce = 'mountpoint -q "$1" || mount -t ext4 -o loop,noatime,noinit_itable "$0" "$1"'
+
+/** Every method can throw ProcessError and FilesError. */
+export class LoopDisk {
+  readonly image: string
+  /** The directory for the user's files. */
+  readonly path: string
+  readonly #host: LoopDiskHost
+  readonly #mountPoint: string
+  readonly #unfinished: string
+  readonly #turns = new Semaphore(1)
+
+  constructor(host: LoopDiskHost, { image, mountPoint }: { image: string; mountPoint: string }) {
+    this.image = image
+    this.path = `${mountPoint}/data`
+    this.#host = host
+    this.#mountPoint = mountPoint
+    this.#unfinished = image + unfinishedSuffix
+  }
+
+  get isMounted(): boolean {
+    return isMountPoint(this.#host.files, this.#mountPoint)
+  }
+
+  /** Leaves the disk mounted, with a directory that anybody may write to. An existing image is kept. */
+  async create(sizeBytes: number): Promise<void> {
+    const { files } = this.#host
+    if (!files.exists(this.image)) {
+      files.write(this.#unfinished, '', { mode: 0o600 })
+      const size = `${Math.ceil(Math.max(sizeBytes, sizeBytesMin) / 1024)}k`
+      // A new sparse file reads as zeros, so the tables and the journal need not be written.
+      const options = ['-q', '-b', '4096', '-m', '0', '-E', 'lazy_itable_init,lazy_journal_init']
+      await this.#run('mkfs.ext4', ...options, this.#unfinished, size)
+      await this.#installImage()
+    }
+    await this.#whileMounted(() => this.#guarded('run', 'sh', '-c', 'mkdir -p -m 777 data && sync -f .'))
+  }
+
+  /** Also brings back a disk that has lost power, and follows an image that has been replaced. */
+  mount(): Promise<void> {
+    return this.#whileMounted(async () => {})
+  }
+
+  /** Afterwards, a copy of the image has everything that has been written so far. */
+  async sync(): Promise<void> {
+    if (this.isMounted && !this.#isShutDown()) await this.#run('sync', '-f', this.#mountPoint)
+  }
+
+  async remove(): Promise<void> {
+    await unmountUnder(this.#host, this.#mountPoint)
+    for (const path of [this.#mountPoint, this.#unfinished, this.image]) this.#host.files.remove(path)
+  }
+
+  /** Drops whatever the kernel has not written to the image yet. All I/O then fails until `mount`. */
+  async cutPower(): Promise<void> {
+    await this.#turns.run(() => this.#guarded('shut-down'))
+  }
+
+  /** A disk stays full through a power cut, but not after it has been unmounted. */
+  async setFull(isFull: boolean): Promise<void> {
+    if (!isFull && (!this.isMounted || this.#isFree())) return
+    await this.#whileMounted(() => (isFull ? this.#fill() : this.#free()))
+  }
+
+  /**
+   * Flips a bit in the middle of the largest file that is in use, which for a database is usually its log.
+   * Undefined if no file has any data.
+   */
+  flipBit(): Promise<{ readonly file: string; readonly offset: number } | undefined> {
+    return this.#whileMounted(async () => {
+      const filter = ['-ignore_readdir_race', '-xdev', '-type', 'f', '-size', '+0']
+      const listing = await this.#guarded('run', 'find', 'data', ...filter, '-printf', '%T@ %s %P\\0')
+      for (const file of largestInUseFirst(listing)) {
+        const offset = await this.#guarded('flip-bit', `data/${file}`)
+        if (offset !== '') return { file, offset: Number(offset) }
+      }
+      return undefined
+    })
+  }
+
+  #whileMounted<T>(work: () => Promise<T>): Promise<T> {
+    return this.#turns.run(async () => {
+      if (this.isMounted && !(await this.#hasOwnMount())) await unmountUnder(this.#host, this.#mountPoint)
+      const isNewMount = !this.isMounted
+      if (isNewMount) await this.#attach()
+      if (this.#isShutDown()) await this.#restorePower()
+      if (isNewMount) await this.#free()
+      return work()
+    })
+  }
+
+  async #hasOwnMount(): Promise<boolean> {
+    try {
+      await this.#guarded('verify')
+      return true
+    } catch (error) {
+      if (error instanceof ProcessError && error.result?.code === refusedCode) return false
+      throw error
+    }
+  }
+
+  /**
+   * Two loop devices on one image would corrupt it. mount(8) reuses one that exists, and the lock keeps two
+   * processes from each creating one.
+   */
+  async #attach(): Promise<void> {
+    const { files } = this.#host
+    // flock would create it.
+    files.openForReading(this.image).close()
+    files.makeDirectory(this.#mountPoint)
+    await this.#run('flock', this.image, 'sh', '-c', mountOnce, this.image, this.#mountPoint)
+  }
+
+  /** Creates the ballast file if it is missing. The disk must be mounted. */
+  #isShutDown(): boolean {
+    try {
+      this.#host.files.write(`${this.#mountPoint}/ballast`, '', { append: true })
+      return false
+    } catch (error) {
+      if (codeOf(error) === 'EIO' || codeOf(error) === 'EROFS') return true
+      throw error
+    }
+  }
+
+  /**
+   * Another mount namespace can keep the old file system alive, such as that of a pod which mounts the host's
+   * root. It may still write blocks back, so it keeps the old image and the disk continues in a copy.
+   */
+  async #restorePower(): Promise<void> {
+    await unmountUnder(this.#host, this.#mountPoint)
+    if ((await this.#run('losetup', '--associated', this.image)) !== '') {
+      await this.#run('cp', '--sparse=always', '--reflink=auto', this.image, this.#unfinished)
+      await this.#installImage()
+    }
+    await this.#attach()
+  }
+
+  async #installImage(): Promise<void> {
+    await this.#run('sync', this.#unfinished)
+    this.#host.files.rename(this.#unfinished, this.image)
+    await this.#run('sync', this.image.slice(0, this.image.lastIndexOf('/')))
+  }
+
+  /**
+   * fallocate runs out of space, but on ext4 the file keeps the blocks that it got. A disk that is full
+   * already is not touched, because a backup needs its image to stay the same.
+   */
+  async #fill(): Promise<void> {
+    const script = `[ "$(stat -f -c %a .)" = 0 ] && exit
+      fallocate -l "$0" ballast 2>&1 | grep "No space left" && sync ballast`
+    await this.#guarded('run', 'sh', '-c', script, String(this.#host.files.stat(this.image)?.sizeBytes))
+  }
+
+  /** A sync would commit the journal and so save the user's unsynced changes. It happens only if needed. */
+  async #free(): Promise<void> {
+    if (!this.#isFree()) await this.#guarded('run', 'sh', '-c', ': >ballast && sync ballast')
+  }
+
+  #isFree(): boolean {
+    return this.#host.files.stat(`${this.#mountPoint}/ballast`)?.sizeBytes === 0
+  }
+
+  #guarded(...operation: readonly string[]): Promise<string> {
+    return this.#run('perl', '-e', guardedProgram, this.image, this.#mountPoint, ...operation)
+  }
+
+  async #run(command: string, ...args: readonly string[]): Promise<string> {
+    return (await this.#host.processes.run({ command, args, timeoutMs })).stdout
+  }
+}
+
+/** Why this user cannot have loop disks on this machine, as a phrase that follows "it needs". */
+export function loopDiskObstacle(
+  files: Files,
+  user: { readonly uid: number | undefined; readonly env: Readonly<Record<string, string | undefined>> },
+): string | undefined {
+  if (user.uid !== 0 || isInUserNamespace(files)) return 'root on Linux, to mount disk images'
+  if (!files.exists('/dev/loop-control')) return 'loop devices, and there is no /dev/loop-control'
+  const needed = ['mkfs.ext4', 'losetup', 'mountpoint', 'flock', 'fallocate', 'find', 'perl']
+  const missing = needed.filter((name) => !hasProgram(files, user.env, name))
+  return missing.length > 0 ? `${missing.join(', ')} on the PATH` : undefined
+}
+
+/** Each entry of `listing` has a file's time of modification in seconds, its size and its path. */
+function largestInUseFirst(listing: string): readonly string[] {
+  const files = Array.from(listing.matchAll(/(\S+) (\d+) ([^\0]+)\0/g), ([, seconds, size, path = '']) => ({
+    modifiedMs: Number(seconds) * 1000,
+    sizeBytes: Number(size),
+    path,
+  })).sort((one, other) => other.sizeBytes - one.sizeBytes)
+  const sinceMs = files.reduce((newestMs, file) => Math.max(newestMs, file.modifiedMs), 0) - inUseMs
+  return [
+    ...files.filter(({ modifiedMs }) => modifiedMs >= sinceMs),
+    ...files.filter(({ modifiedMs }) => modifiedMs < sinceMs),
+  ].map(({ path }) => path)
+}

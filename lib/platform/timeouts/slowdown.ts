@@ -1,0 +1,91 @@
+/**
+ * Timeouts for a machine that is short of CPU.
+ *
+ * A fixed timeout cannot tell a slow peer from a failed one, and what follows a timeout (an election, a TLS
+ * handshake, a new list) makes a slow machine slower. So each process measures how long it waits for a CPU
+ * each time that it has work, and derives a *slowdown* from that: a whole number that is 1 on a healthy
+ * machine. Timeouts that only detect failures are stretched by it. Those that a user has set are not.
+ *
+ * The measure is the kernel's run queue delay, not the lateness of timers. A process that was stopped, or
+ * busy with its own work, has late timers too, and failover must be as fast afterwards as before.
+ */
+import type { Clock } from '../clock.ts'
+
+export const slowdownMax = 40
+/** The mean wait for a CPU that the unstretched timeouts tolerate. */
+const toleratedWaitMs = 40
+/** Beyond that, the slowdown is 1 more for each of these. One costly event can take many waits in a row. */
+const waitPerStepMs = 6
+/** Less than the shortest timeout, so that a wait which made it expire is always seen. */
+const sampleEveryMs = 200
+/** The slowdown rises at once and falls slowly, because the load of a machine comes in bursts. */
+const halfLifeMs = 10_000
+/** A long timeout already has room for many waits, so it grows only as fast as one of this length. */
+const growthMsMax = 2000
+
+/** Totals since the thread started. */
+export interface CpuWaits {
+  readonly count: number
+  readonly totalMs: number
+}
+
+/** Computes the slowdown of one process. It has no timer, and takes a sample when it is asked. */
+export class SlowdownMeter {
+  readonly #read: () => CpuWaits
+  #last: CpuWaits | undefined
+  #sampledMs = Number.NEGATIVE_INFINITY
+  #waitMs = 0
+
+  constructor(read: () => CpuWaits) {
+    this.#read = read
+  }
+
+  at(nowMs: number): number {
+    if (nowMs - this.#sampledMs >= sampleEveryMs) {
+      const [before, waits] = [this.#last ?? { count: 0, totalMs: 0 }, this.#read()]
+      // One more in the divisor, so that a single long wait counts for half.
+      const meanMs = (waits.totalMs - before.totalMs) / Math.max(1, waits.count - before.count + 1)
+      this.#waitMs = Math.max(meanMs, this.#waitMs * 0.5 ** ((nowMs - this.#sampledMs) / halfLifeMs))
+      this.#last = waits
+      this.#sampledMs = nowMs
+    }
+    return toSlowdown(1 + (this.#waitMs - toleratedWaitMs) / waitPerStepMs)
+  }
+}
+
+/** Rounds down, and keeps the value between 1 and `slowdownMax`. */
+export function toSlowdown(ratio: number): number {
+  return Math.max(1, Math.min(slowdownMax, Math.floor(ratio)))
+}
+
+/** Stretches a timeout. Of two timeouts, the longer one remains the longer one. */
+export function stretchMs(timeoutMs: number, slowdown: number): number {
+  return timeoutMs + (slowdown - 1) * Math.min(timeoutMs, growthMsMax)
+}
+
+/**
+ * A clock whose timers are stretched, for `withDeadline` and `sleep`. A timer follows changes of the
+ * slowdown, so it also covers one that begins while it is running.
+ * @param remoteSlowdown that of the party being waited for, if it is known
+ */
+export function stretched(clock: Clock, remoteSlowdown: () => number = () => 1): Clock {
+  const slowdown = (): number => Math.max(clock.slowdown(), remoteSlowdown())
+  return {
+    wallMs: () => clock.wallMs(),
+    monotonicMs: () => clock.monotonicMs(),
+    slowdown,
+    setTimer: (delayMs, callback) => {
+      const startMs = clock.monotonicMs()
+      // The next sample then covers this wait, instead of averaging it with a long, healthy past.
+      clock.slowdown()
+      const check = (): void => {
+        const now = slowdown()
+        const leftMs = now === 1 ? 0 : startMs + stretchMs(delayMs, now) - clock.monotonicMs()
+        if (leftMs <= 0) callback()
+        else timer = clock.setTimer(Math.min(leftMs, Math.max(delayMs, growthMsMax)), check)
+      }
+      let timer = clock.setTimer(delayMs, check)
+      return { cancel: () => timer.cancel() }
+    },
+  }
+}
