@@ -1,7 +1,8 @@
 /**
  * Adapts Raft's timing to the machines and the network. It cannot affect safety, which needs no timing.
  *
- * Timeouts are stretched by a *slowdown* (`lib/platform/timeouts/slowdown.ts`), which is the largest of three:
+ * Timeouts are stretched by a *slowdown* (`lib/platform/timeouts/slowdown.ts`), which is the largest of
+ * three:
  * - That of this member's own machine.
  * - The one in the leader's last heartbeat. It covers the leader's machine, and the round trip between them.
  * - A backoff that doubles while terms pass without a heartbeat, as they do if nothing is measured yet.

@@ -6,7 +6,9 @@ export function moduleNames(): readonly string[] {
   return [...new Set(sourcePaths().map(moduleOf))]
 }
 
-/** `raft` for `raft/log.ts`. Some directories hold further modules, such as `lib/api` and `cluster/library`. */
+/**
+ * `raft` for `raft/log.ts`. Some directories hold further modules, such as `lib/api` and `cluster/library`.
+ */
 export function moduleOf(path: string): string {
   const nested = /^((lib|addons)\/[^/]+|controllers\/cloud|cluster\/(dashboard|library)|cli\/exports)(?=\/)/
   return nested.exec(path)?.[0] ?? path.slice(0, path.indexOf('/'))

@@ -1,7 +1,7 @@
 /**
- * POST nodes/{name}/storage forwards a storage driver call to the kubelet (see `lib/api/storage/csi-calls.ts`).
- * It lets controllers manage volumes without `nodes/proxy`, which grants the whole kubelet API. The
- * subresource is specific to Skedia and is omitted from discovery.
+ * POST nodes/{name}/storage forwards a storage driver call to the kubelet (see
+ * `lib/api/storage/csi-calls.ts`). It lets controllers manage volumes without `nodes/proxy`, which grants the
+ * whole kubelet API. The subresource is specific to Skedia and is omitted from discovery.
  */
 import { methodNotSupported, pageNotFound } from '../../lib/api/meta/status.ts'
 import { storagePath } from '../../lib/api/storage/csi-calls.ts'

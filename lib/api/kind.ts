@@ -1,6 +1,7 @@
 /**
  * A Kind describes a resource with data and pure functions. The apiserver uses it to serve the resource, and
- * clients use it to build requests. Each kind has a file in `lib/api/<group>/` and an entry in `lib/api/catalog.ts`.
+ * clients use it to build requests. Each kind has a file in `lib/api/<group>/` and an entry in
+ * `lib/api/catalog.ts`.
  *
  * The functions use no clock, randomness or I/O, and never mutate their arguments.
  */

@@ -1,6 +1,6 @@
 /**
- * The clock interface. All code outside `lib/platform/` reads time and starts timers through it, so a simulation
- * can run in virtual time and be replayed from a seed.
+ * The clock interface. All code outside `lib/platform/` reads time and starts timers through it, so a
+ * simulation can run in virtual time and be replayed from a seed.
  *
  * Use `monotonicMs` for durations and timeouts. Use `wallMs` only for timestamps, because it can jump.
  *

@@ -1,6 +1,6 @@
 /**
- * Records a member's turns for the player (`lib/trace/`). In production it records only elections: from the first
- * change or vote until the new term has committed a write. Any other turn costs a few comparisons.
+ * Records a member's turns for the player (`lib/trace/`). In production it records only elections: from the
+ * first change or vote until the new term has committed a write. Any other turn costs a few comparisons.
  */
 import type { Recorder } from '../../lib/platform/recorder.ts'
 import { isElectionMessage, type MemberState, type Message, type RaftTurn } from '../../lib/trace/events.ts'

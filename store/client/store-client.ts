@@ -270,7 +270,9 @@ export interface StoreClient {
    */
   txn(request: TxnRequest, options?: CallOptions): Promise<TxnResponse>
   watch(request: WatchRequest): Watch
-  /** How much longer than usual the store takes, if the client knows; see `lib/platform/timeouts/slowdown.ts`. */
+  /**
+   * How much longer than usual the store takes, if the client knows; see `lib/platform/timeouts/slowdown.ts`.
+   */
   slowdown?(): number
   /** Whether it is connected to a member that leads. Only a client that is told of changes can say. */
   hasLeader?(): boolean

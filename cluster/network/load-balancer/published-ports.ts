@@ -1,9 +1,9 @@
 /**
  * Decides which ports of a cluster appear on the host, and where their connections go. Pure.
  *
- * The endpoints of a Service are the proxy's choice (`addons/proxy/rules.ts`). The host connects to them directly,
- * so a flow depends on no node but that of its pod, which also satisfies `externalTrafficPolicy: Local`.
- * `entry-nodes.ts` finds the exceptions.
+ * The endpoints of a Service are the proxy's choice (`addons/proxy/rules.ts`). The host connects to them
+ * directly, so a flow depends on no node but that of its pod, which also satisfies `externalTrafficPolicy:
+ * Local`. `entry-nodes.ts` finds the exceptions.
  */
 import { isPodReady, isPodTerminal } from '../../../lib/api/core/pod-conditions.ts'
 import { isInBlock, parseIpAddress, parseIpBlock } from '../../../lib/api/meta/ip-address.ts'

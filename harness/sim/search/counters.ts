@@ -1,4 +1,7 @@
-/** Finds the coverage counters (`lib/platform/instrumentation/coverage.ts`) in the source, including those that never run. */
+/**
+ * Finds the coverage counters (`lib/platform/instrumentation/coverage.ts`) in the source, including those
+ * that never run.
+ */
 import type { Files } from '../../../lib/platform/files.ts'
 
 export interface Counter {

@@ -1,8 +1,8 @@
 /**
  * The schema table: the fields, merge strategies and protobuf field numbers of every built-in type.
  *
- * The table is stored as a string in `lib/api/generated/schema.ts`. It is parsed on first use, and definitions
- * are expanded lazily. Kinds must not import this module, so that clients never load it.
+ * The table is stored as a string in `lib/api/generated/schema.ts`. It is parsed on first use, and
+ * definitions are expanded lazily. Kinds must not import this module, so that clients never load it.
  *
  * Source: the Kubernetes OpenAPI document and protobuf descriptors, through tools/generate-api.ts.
  */

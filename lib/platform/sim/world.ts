@@ -199,7 +199,8 @@ export class SimWorld {
 
   /**
    * Like `run`, but leaves out the heartbeats and polls of idle periods. The loop must be told of the writes
-   * of a cluster (`cluster/library/simulated/changes.ts`), and of faults other than those of processes and cut links.
+   * of a cluster (`cluster/library/simulated/changes.ts`), and of faults other than those of processes and
+   * cut links.
    * @param isDone ends the run early; it is asked after each event
    */
   skip(durationMs: number, isDone = (): boolean => false): Promise<void> {

@@ -1,4 +1,7 @@
-/** The real network: TLS by OpenSSL, frames by ws, HTTP/1.1 by Node, HTTP/2 by `lib/platform/connections/http2`. */
+/**
+ * The real network: TLS by OpenSSL, frames by ws, HTTP/1.1 by Node, HTTP/2 by
+ * `lib/platform/connections/http2`.
+ */
 import type { Network } from '../../network.ts'
 import { dialBytes, listenBytes } from './bytes.ts'
 import { grpcChannel } from './channel.ts'
