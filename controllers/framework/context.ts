@@ -18,6 +18,7 @@ import {
 } from '../../lib/client/index.ts'
 import { assert, AssertionFailed, messageOf } from '../../lib/platform/assert.ts'
 import { formatTime, pollingClock, sleep } from '../../lib/platform/clock.ts'
+import { beginDecision } from '../../lib/platform/instrumentation/decisions.ts'
 import { StallRecord } from '../../lib/platform/timeouts/liveness.ts'
 import { NetworkError } from '../../lib/platform/network.ts'
 import type { TaskGroup } from '../../lib/platform/async/tasks.ts'
@@ -242,6 +243,7 @@ function startWorkers(tasks: TaskGroup, loop: Loop): void {
 async function work(loop: Loop, key: string, signal: AbortSignal): Promise<void> {
   const { platform, name, queue, reconciler } = loop
   try {
+    beginDecision(signal)
     const result = await reconciler.reconcile(key, signal)
     noteWait(loop, key, result?.wait)
     if (result?.wait && result.requeueAfterMs === undefined) return queue.addRateLimited(key)
