@@ -50,6 +50,10 @@ export interface Call {
   readonly isWrite?: boolean | undefined
   /** The request and its response. */
   readonly text: string
+  /** What the history's own file calls it, such as `index 36`. The default is `#` and its id. */
+  readonly name?: string | undefined
+  /** Set if the history has independent keys. The operations on a violated key are drawn first. */
+  readonly key?: string | undefined
 }
 
 export interface Finding {
@@ -64,6 +68,8 @@ export interface Finding {
   readonly entries: readonly number[]
   /** The acknowledged writes that are missing. */
   readonly lost?: readonly number[] | undefined
+  /** If replicas have diverged, the acknowledged writes that each one lacks. */
+  readonly lacking?: Readonly<Record<string, readonly number[]>> | undefined
   /** The objects involved, the closest first, and the revision of the suspect write. */
   readonly objects?: readonly string[] | undefined
   readonly revision?: number | undefined
@@ -104,18 +110,27 @@ export interface Report {
   readonly label?: string
 }
 
-type CallRow = [string, number, number | null, Call['outcome'], boolean | null, string]
+type CallRow = [
+  string,
+  number,
+  number | null,
+  Call['outcome'],
+  boolean | null,
+  string,
+  Pick<Call, 'name' | 'key'>?,
+]
 
 /** As JSON without a "<", which could end a script element. Operations are rows, which halves their size. */
 export function encodeReport(report: Report): string {
   const rows = report.trace.calls.map(
-    ({ client, callMs, returnMs, outcome, isWrite, text }): CallRow => [
+    ({ client, callMs, returnMs, outcome, isWrite, text, ...names }): CallRow => [
       client,
       callMs,
       returnMs ?? null,
       outcome,
       isWrite ?? null,
       text,
+      names,
     ],
   )
   return JSON.stringify([{ ...report, trace: { ...report.trace, calls: [] } }, rows]).replaceAll(
@@ -126,18 +141,23 @@ export function encodeReport(report: Report): string {
 
 export function decodeReport(json: string): Report {
   const [report, rows]: [Report, CallRow[]] = JSON.parse(json)
-  const calls = rows.map(([client, callMs, returnMs, outcome, isWrite, text]) => ({
+  const calls = rows.map(([client, callMs, returnMs, outcome, isWrite, text, names]) => ({
     client,
     callMs,
     returnMs: returnMs ?? undefined,
     outcome,
     isWrite: isWrite ?? undefined,
     text,
+    ...names,
   }))
   return { ...report, trace: { ...report.trace, calls } }
 }
 
 export const emptyTrace: Trace = { events: [], groups: [], faults: [], calls: [], findings: [] }
+
+export function nameOfCall(calls: readonly Call[], id: number): string {
+  return calls[id]?.name ?? `#${id}`
+}
 
 export function isWithin(span: Span | undefined, atMs: number): boolean {
   return span !== undefined && span.startMs <= atMs && atMs <= span.endMs
