@@ -3,6 +3,7 @@
  * another process to check determinism. Exit codes: 0 passed, 1 violation, 2 inconclusive, 64 usage.
  */
 import { quoted } from '../../lib/platform/encoding/shell-words.ts'
+import { toHex } from '../../lib/platform/encoding/hex.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { Progress } from '../report/progress.ts'
@@ -15,13 +16,17 @@ import type { FocusedBuild } from './search/focus/focused-build.ts'
 import { readTargets, type Target } from './search/focus/targets.ts'
 import { type Options, parseOptions, usage } from './search/options.ts'
 import { batchesOf, searchesOf } from './search/plan.ts'
+import { saveFailures, saveResult, sumResults } from './search/results.ts'
 import { Tally } from './search/tally.ts'
 
 const repeatEvery = 20
 /** Above this number of seeds, progress is shown instead of one line per seed. */
 const listedMax = 100
 
-const { processes, files, clock } = createNodePlatform({ component: 'sim', logLevel: 'error' })
+/** A search that is killed loses the results of at most this long. */
+const saveEveryMs = 10_000
+
+const { processes, files, clock, random } = createNodePlatform({ component: 'sim', logLevel: 'error' })
 const pathOf = (relative: string): string => decodeURIComponent(new URL(relative, import.meta.url).pathname)
 const print = (text: string): void => void process.stdout.write(text)
 // A reader such as `head` may leave early. The verdict is then only in the exit code.
@@ -41,6 +46,12 @@ function show(outcome: SeedResult, options: Options, isListed: boolean): void {
   const column = (value: string | number, width: number): string => String(value).padStart(width)
   const indented = (lines: readonly string[]): string => lines.map((line) => `    ${line}\n`).join('')
   if (run && options.printsLog) print(`${run.log.join('\n')}\n`)
+  if (run && options.resultsDirectory) {
+    const [violation] = run.verdict.violations
+    const text = violation ? `${violation.checker}: ${violation.message}` : run.verdict.doubts.join('; ')
+    if (result !== 'held') print(`${violation ? '✗' : '?'} ${keyOf(outcome)}: ${text.split('\n')[0]}\n`)
+    return
+  }
   if (run && result !== 'held') {
     print(`${result === 'violated' ? '✗' : '?'} seed ${seed} ${result}: ${run.title}\n`)
     print(`${findingsText(run.verdict, run.history)}  scenario\n${indented(outcome.description)}`)
@@ -59,7 +70,7 @@ function show(outcome: SeedResult, options: Options, isListed: boolean): void {
 }
 
 async function runAll(options: Options, tally: Tally, traces: Traces, build?: FocusedBuild): Promise<void> {
-  const { work, jobs, bails, shrinks } = options
+  const { work, jobs, bails, shrinks, resultsDirectory } = options
   const stop = new AbortController()
   const worker = {
     processes,
@@ -70,10 +81,17 @@ async function runAll(options: Options, tally: Tally, traces: Traces, build?: Fo
   const progress = new Progress(clock, { isTty: process.stdout.isTTY, write: print })
   const startMs = clock.monotonicMs()
   const isListed = 'items' in work && work.items.length <= listedMax
+  const name = toHex(random.bytes(4))
+  let savedMs = startMs
+  const save = (): void => {
+    if (resultsDirectory) saveResult(files, resultsDirectory, name, tally)
+    savedMs = clock.monotonicMs()
+  }
   const onFirst = (outcome: SeedResult): void => {
     if (outcome.run) progress.clear()
     show(outcome, options, isListed)
     tally.add(outcome)
+    if (outcome.run || clock.monotonicMs() - savedMs > saveEveryMs) save()
     if ('items' in work) traces.first.set(keyOf(outcome), outcome.traceHash)
     if (bails && outcome.result === 'violated') stop.abort()
     const { count } = tally
@@ -89,10 +107,10 @@ async function runAll(options: Options, tally: Tally, traces: Traces, build?: Fo
       : searchesOf(work, jobs, build?.focus)
   // Reverse the order, so that state leaking between runs changes the trace.
   const repeated = 'items' in work ? work.items.toReversed().filter((_, at) => at % repeatEvery === 0) : []
+  const groupsByCause = resultsDirectory !== undefined
+  const settings = { shrinks, groupsByCause, bails, keepsRuns, records: !groupsByCause }
   const queue = [
-    ...firstWork.map(
-      (each) => () => runBatch(worker, { work: each, shrinks, bails, keepsRuns, records: true }, onFirst),
-    ),
+    ...firstWork.map((each) => () => runBatch(worker, { work: each, ...settings }, onFirst)),
     ...batchesOf(repeated, 1).map(
       (items) => () => runBatch(worker, { work: { items }, shrinks: false }, onSecond),
     ),
@@ -101,14 +119,16 @@ async function runAll(options: Options, tally: Tally, traces: Traces, build?: Fo
     for (let job = queue.shift(); job; job = queue.shift()) await job()
   }
   await Promise.all(Array.from({ length: Math.min(jobs, queue.length) }, drain))
+  save()
   progress.clear()
 }
 
 /** Prints the coverage, and returns whether it suffices. */
-function showCoverage({ work, requiresCoverage }: Options, tally: Tally): boolean {
+function showCoverage({ work, requiresCoverage, onlySums }: Options, tally: Tally): boolean {
   const { count, unreached } = tally.coverage(declaredCounters(files, pathOf('../../..')))
   print(`${count - unreached.length} of ${count} coverage counters were reached\n`)
-  if (requiresCoverage || !('items' in work)) for (const name of unreached) print(`  not reached: ${name}\n`)
+  if (requiresCoverage || onlySums || !('items' in work))
+    for (const name of unreached) print(`  not reached: ${name}\n`)
   return unreached.length === 0 || !requiresCoverage
 }
 
@@ -117,15 +137,17 @@ function conclude(options: Options, tally: Tally, { first, second }: Traces, cov
   for (const [key, traceHash] of different)
     print(`✗ ${key} is not deterministic: trace ${first.get(key)} in one process, ${traceHash} in another\n`)
   print(tally.table())
-  const isViolated = tally.results.violated > 0 || different.length > 0
-  const isCovered = isViolated || cover()
+  const isViolated = Object.keys(tally.data().failures).length > 0 || different.length > 0
+  // A search that stopped at a violation has had no time to reach the counters.
+  const isCovered = (isViolated && !options.resultsDirectory) || cover()
+  if (options.resultsDirectory) print(saveFailures(files, options.resultsDirectory, tally))
   const traces = different.length === 0 ? 'the same trace' : `${different.length} different traces`
   const repeats = second.size > 0 ? `; ${second.size} ran in a second process with ${traces}` : ''
   print(`${tally.summary(different.length)}${repeats}\n`)
   if (isViolated) return 1
   // A search generates thousands of scenarios, and a few of them test too little.
   const { held, unknown, cutShort } = tally.results
-  const isConclusive = 'items' in options.work ? unknown === 0 : held + cutShort > 0
+  const isConclusive = 'items' in options.work && !options.onlySums ? unknown === 0 : held + cutShort > 0
   return isConclusive && isCovered ? 0 : 2
 }
 
@@ -158,7 +180,7 @@ async function main(args: readonly string[]): Promise<number> {
   let options: Options
   let targets: readonly Target[] | undefined
   try {
-    options = await parseOptions(args, files)
+    options = await parseOptions(args, { files, random })
     const paths = options.sources?.map((path) => path.replace(`${process.cwd()}/`, '').replace(/^\.\//, ''))
     targets = paths && (await readTargets({ files, processes }, paths))
   } catch (error) {
@@ -168,8 +190,16 @@ async function main(args: readonly string[]): Promise<number> {
   const tally = new Tally()
   const traces: Traces = { first: new Map(), second: new Map() }
   if (targets) return await runFocused(options, targets, tally, traces)
-  await runAll(options, tally, traces)
-  return conclude(options, tally, traces, () => showCoverage(options, tally))
+  if (!options.onlySums) await runAll(options, tally, traces)
+  let sum = { tally, notes: '' }
+  try {
+    if (options.resultsDirectory) sum = sumResults(files, options.resultsDirectory)
+  } catch (error) {
+    process.stderr.write(`${messageOf(error)}\n`)
+    return 64
+  }
+  print(sum.notes)
+  return conclude(options, sum.tally, traces, () => showCoverage(options, sum.tally))
 }
 
 process.exitCode = await main(process.argv.slice(2))

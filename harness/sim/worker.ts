@@ -9,6 +9,7 @@ import { missesText } from '../report/run-text.ts'
 import { Aims } from './search/aims.ts'
 import type { Batch, Item, SeedResult, Strategy } from './search/batch.ts'
 import { broadSearch } from './search/broad-search.ts'
+import { causeOf } from './search/cause.ts'
 import { FocusedSearch } from './search/focus/focused-search.ts'
 import { layerNamed } from './layers/catalog.ts'
 import { shrink } from './search/shrink.ts'
@@ -44,7 +45,8 @@ async function runAll(batch: Batch): Promise<void> {
     fail = failRun
   }
   // One bug fails many seeds, and shrinking costs dozens of runs.
-  let mayShrink = batch.shrinks
+  const shrunk = new Set<string>()
+  const groupOf = batch.groupsByCause ? causeOf : undefined
   for await (const { item, strategy } of itemsOf(batch.work)) {
     const layer = await layerNamed('layer' in item ? item.layer : item.scenario.scope).load()
     const startMs = cpuMs()
@@ -59,7 +61,10 @@ async function runAll(batch: Batch): Promise<void> {
     const { verdict, strikes, history } = result.run
     const isViolated = verdict.result === 'violated'
     const hasTime = (): boolean => cpuMs() - workerCpuMs < shrinkCpuMsMax
-    const smallest = isViolated && mayShrink ? await shrink(layer, result, { onStart }, hasTime) : result
+    const group = verdict.violations[0] && (groupOf?.(verdict.violations[0]) ?? 'any')
+    const shrinks = batch.shrinks && group !== undefined && !shrunk.has(group)
+    const smallest = shrinks ? await shrink(layer, result, { onStart }, hasTime, groupOf) : result
+    if (group) shrunk.add(group)
     // Recording would slow down the search, so a run that gets a report is repeated.
     const isReported = batch.keepsRuns || (isViolated && batch.records)
     const recorded = isReported
@@ -88,7 +93,6 @@ async function runAll(batch: Batch): Promise<void> {
       description: run ? layer.describe(run.scenario) : [],
     }
     process.stdout.write(`${JSON.stringify(outcome)}\n`)
-    mayShrink &&= !isViolated
     if (isViolated && batch.bails) return
   }
 }

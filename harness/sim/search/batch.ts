@@ -39,6 +39,8 @@ export interface Batch {
   readonly work: { readonly items: readonly Item[] } | Search
   /** Whether to shrink the first failing scenario. */
   readonly shrinks: boolean
+  /** Whether to shrink the first failing scenario of each cause instead, to one with the same cause. */
+  readonly groupsByCause?: boolean
   /** Whether the batch ends at the first violation. */
   readonly bails?: boolean
   /** Whether failing runs are returned with a record of their steps. */

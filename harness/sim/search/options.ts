@@ -2,6 +2,7 @@
 import { messageOf } from '../../../lib/platform/assert.ts'
 import { parseDuration } from '../../../lib/platform/encoding/duration.ts'
 import type { Files } from '../../../lib/platform/files.ts'
+import type { Platform } from '../../../lib/platform/platform.ts'
 import type { Item } from './batch.ts'
 import { layerNamed, layers, loadScenario } from '../layers/catalog.ts'
 
@@ -9,6 +10,7 @@ export const usage = `usage: npm run sim -- --changed | SOURCE… [--time DURATI
        npm run sim -- --time DURATION [--layer NAME,…] [--base B] [FLAGS]
        npm run sim -- [--seeds N] [--layer NAME,…] [--base B] [FLAGS]
        npm run sim -- --scenario FILE [FLAGS]
+       npm run sim -- --sum DIR [--require-coverage]
 
   --changed           search the runs that execute your unpushed changes, for 60 s by default
   SOURCE              the same for these files: their changed lines, or else all of them
@@ -17,9 +19,12 @@ export const usage = `usage: npm run sim -- --changed | SOURCE… [--time DURATI
   --layer             the layers to run (default: all in a search, otherwise plane)
   --store             the same as --layer store
   --scenario          run the scenario in a file of test/corpus, or in a run's run.json
+  --sum               add up the searches that --keep-going has saved in a directory
 
   --jobs              number of worker processes (default 2)
   --bail              stop at the first violation
+  --keep-going DIR    go on after a violation, group the failures by cause, and add the result to those
+                      in DIR; a timed search then starts from a random base
   --no-shrink         report a failing scenario as it was generated
   --require-coverage  exit with 2 if a coverage counter stays at zero
   --log               print what the simulated processes logged
@@ -38,6 +43,10 @@ export interface Options {
   readonly work: { readonly items: readonly Item[] } | TimedWork
   /** Set for a focused search. If it is empty, git names the files. */
   readonly sources: readonly string[] | undefined
+  /** The directory of a search that goes on after a violation. */
+  readonly resultsDirectory: string | undefined
+  /** Whether to run nothing, and only add up `resultsDirectory`. */
+  readonly onlySums: boolean
   readonly jobs: number
   readonly bails: boolean
   readonly shrinks: boolean
@@ -49,8 +58,10 @@ export interface Options {
 type Flags = ReadonlyMap<string, string>
 
 const switches = ['--changed', '--store', '--log', '--report', '--bail', '--no-shrink', '--require-coverage']
-const valued = ['--seeds', '--base', '--jobs', '--scenario', '--layer', '--time']
+const valued = ['--seeds', '--base', '--jobs', '--scenario', '--layer', '--time', '--keep-going', '--sum']
 const conflicts = {
+  '--sum': ['--store', '--layer', '--seeds', '--base', '--time', '--scenario', '--keep-going'],
+  '--keep-going': ['--bail', '--scenario', '--report'],
   '--scenario': ['--store', '--layer', '--seeds', '--base', '--time'],
   '--time': ['--seeds'],
   '--layer': ['--store'],
@@ -58,7 +69,10 @@ const conflicts = {
 const seedsMax = 10_000_000
 
 /** @throws a usage message */
-export async function parseOptions(args: readonly string[], files: Files): Promise<Options> {
+export async function parseOptions(
+  args: readonly string[],
+  { files, random }: Pick<Platform, 'files' | 'random'>,
+): Promise<Options> {
   const flags = new Map<string, string>()
   const sources: string[] = []
   for (let index = 0; index < args.length; index += 1) {
@@ -69,7 +83,9 @@ export async function parseOptions(args: readonly string[], files: Files): Promi
     else sources.push(flag)
   }
   const isFocused = sources.length > 0 || flags.has('--changed')
-  const fixed = ['--seeds', '--scenario', '--require-coverage'].find((flag) => flags.has(flag))
+  const fixed = ['--seeds', '--scenario', '--require-coverage', '--keep-going', '--sum'].find((flag) =>
+    flags.has(flag),
+  )
   if (isFocused && fixed) throw new Error(`${fixed} cannot be combined with --changed or source files`)
   if (isFocused && !flags.has('--time')) flags.set('--time', '60s')
   for (const [flag, others] of Object.entries(conflicts)) {
@@ -77,11 +93,18 @@ export async function parseOptions(args: readonly string[], files: Files): Promi
     if (other) throw new Error(`${other} cannot be combined with ${flag}`)
   }
   const path = flags.get('--scenario')
+  const resultsDirectory = flags.get('--keep-going') ?? flags.get('--sum')
+  if (resultsDirectory !== undefined && !/^[^-]/.test(resultsDirectory))
+    throw new Error(`--keep-going and --sum need a directory, found "${resultsDirectory}"`)
+  if (resultsDirectory && flags.has('--time') && !flags.has('--base'))
+    flags.set('--base', String(random.int(2 ** 29) * seedsMax))
   return {
     work: path === undefined ? parseWork(flags) : { items: [await readScenario(files, path)] },
     sources: isFocused ? sources : undefined,
+    resultsDirectory,
+    onlySums: flags.has('--sum'),
     jobs: Math.max(1, Number(wholeNumber(flags, '--jobs', '2'))),
-    bails: flags.has('--bail') || flags.has('--time'),
+    bails: flags.has('--bail') || (flags.has('--time') && !resultsDirectory),
     shrinks: path === undefined && !flags.has('--no-shrink'),
     requiresCoverage: flags.has('--require-coverage'),
     printsLog: flags.has('--log'),

@@ -6,15 +6,18 @@ import { createNodePlatform } from '../../../lib/platform/node/platform.ts'
 import { defined } from '../../../lib/platform/assert.ts'
 import { mutantsOf, readGuards } from '../../../test/planted/mutants/guards.ts'
 import { continueTrial } from '../../../test/planted/mutants/trial.ts'
+import { causeOf } from './cause.ts'
 import { countersIn, declaredCounters } from './counters.ts'
 import { layers, loadScenario } from '../layers/catalog.ts'
 import { raftLayer } from '../layers/raft/layer.ts'
 import { parseOptions } from './options.ts'
 import { searchesOf } from './plan.ts'
+import { saveResult } from './results.ts'
+import { Tally } from './tally.ts'
 
 t.setTimeout(240_000)
 
-const { files, processes } = createNodePlatform({ component: 'test', logLevel: 'error' })
+const { files, processes, random } = createNodePlatform({ component: 'test', logLevel: 'error' })
 const cwd = mkdtempSync(`${tmpdir()}/skedia-sim-`)
 t.teardown(() => rmSync(cwd, { recursive: true }))
 
@@ -56,9 +59,10 @@ t.test('a search gives every layer to a worker, and no seed to two', (t) => {
 })
 
 t.test('invalid flags are explained', async (t) => {
-  const parse = (line: string): Promise<unknown> => parseOptions(line.split(' '), files)
+  const parse = (line: string): Promise<unknown> => parseOptions(line.split(' '), { files, random })
   await t.rejects(parse('--time 60'), /--time needs a duration such as 60s/)
   await t.rejects(parse('--time 1s --seeds 3'), /--seeds cannot be combined with --time/)
+  await t.rejects(parse('--keep-going --time 1s'), /need a directory|cannot be combined/)
   await t.rejects(parse('--layer raft,none'), /found "none"/)
 })
 
@@ -95,6 +99,39 @@ t.test('a violation exits with 1 and saves a run that replays it', async (t) => 
   writeFileSync(`${cwd}/slow.json`, JSON.stringify({ scenario: { ...scenario, settings, schedule: [] } }))
   for (const path of ['slow.json', 'runs/latest/run.json'])
     t.match(await sim('--scenario', path, '--bail'), { code: 1, stdout: /liveness: .* there is no leader/ })
+})
+
+t.test('violations have the same cause if only their names and numbers differ', (t) => {
+  const cause = (message: string): string => causeOf({ checker: 'liveness', message })
+  t.equal(
+    cause('at revision 7, Job team-jobs/a counts 2 pods such as a-xkcdq: {"active":1}'),
+    cause('at revision 91, Job team-jobs/b counts 3 pods such as b-bcdfg: {"failed":1}'),
+  )
+  t.not(cause('Job team-jobs/a counts 2 failed pods'), cause('Job team-jobs/a counts 2 succeeded pods'))
+  t.not(cause('job-controller: Pod x/a is left'), cause('cronjob-controller: Pod x/a is left'))
+  t.end()
+})
+
+t.test('searches from different bases add up, and a repeated seed counts once', async (t) => {
+  const search = (base: string) =>
+    sim('--layer', 'raft', '--seeds', '3', '--base', base, '--keep-going', 'sum')
+  await search('1')
+  t.match(await search('4'), { code: 0, stdout: /sum of 2 of 2 searches.*\n.*\nraft +6 +0 / })
+  t.match(await search('1'), { code: 0, stdout: /repeats seeds.*\nsum of 2 of 3 .*\n.*\nraft +6 +0 / })
+  for (const [seed, padding] of [
+    ['20', 'long'],
+    ['30', ''],
+    ['40', 'longer'],
+  ] as const) {
+    const tally = new Tally()
+    const scenario = { scope: 'raft', seed, schedule: [], padding }
+    tally.merge({ failures: { cause: { count: 2, checker: 'check', message: `of ${seed}`, scenario } } })
+    saveResult(files, `${cwd}/sum`, seed, tally)
+  }
+  t.match(await sim('--sum', 'sum'), { code: 1, stdout: /✗ 6 × check: of 30\n.* sum\/failure-raft-30-check/ })
+  t.equal(JSON.parse(files.readText(`${cwd}/sum/failure-raft-30-check.json`)).scenario.seed, '30')
+  writeFileSync(`${cwd}/sum/search-torn.json`, '{')
+  t.match(await sim('--sum', 'sum'), { code: 64, stderr: 'cannot read the result in "sum/search-torn.json"' })
 })
 
 t.test('a search of one file finds the workload that executes it, and then a bug in it', async (t) => {

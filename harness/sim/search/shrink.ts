@@ -6,17 +6,18 @@ import type { BaseScenario, Layer, LayerRunOptions, SimResult } from '../layers/
 /** A simpler scenario must fail at most this long after the original did, which keeps attempts short. */
 const slackMs = 500
 
-/** Returns the run of the simplest scenario found that fails in the same way. */
+/** Returns the run of the simplest scenario found whose violation has the same `groupOf`. */
 export async function shrink<S extends BaseScenario>(
   layer: Layer<S>,
   violated: SimResult<S>,
   options: LayerRunOptions = {},
   hasTime: () => boolean = () => true,
+  groupOf: (violation: Violation) => string = ({ checker }) => checker,
 ): Promise<SimResult<S>> {
   const [first] = violated.run.verdict.violations
   if (!first) return violated
   const failureOf = ({ run }: SimResult<S>): Violation | undefined =>
-    run.verdict.violations.find(({ checker }) => checker === first.checker)
+    run.verdict.violations.find((each) => groupOf(each) === groupOf(first))
   const tried = new Set<string>()
   let failedAtMs = first.atMs
   const firstFailing = async (candidates: Iterable<S>, runsMax: number): Promise<S | undefined> => {
