@@ -12,6 +12,8 @@ export interface Violation {
   readonly stack?: string
   /** From the search for a linearization: the ids with which the longest valid order ends. */
   readonly order?: readonly number[]
+  /** If an application's replicas have diverged: by replica, the ids of the writes that only others have. */
+  readonly lacking?: Readonly<Record<string, readonly number[]>>
 }
 
 export const orderShownMax = 10
