@@ -15,6 +15,7 @@ import { readCurrentObjects } from '../storage/current-objects.ts'
 import type { RevisionReader } from '../storage/revision-reader.ts'
 import type { StoredObject } from '../storage/stored-object.ts'
 import type { ValueTransformer } from '../storage/value-transformer.ts'
+import { BookmarkRequests } from './bookmark-requests.ts'
 import type { CacheLimits } from './cache-limits.ts'
 import { Cacher, CannotCatchUp } from './cacher.ts'
 
@@ -24,6 +25,7 @@ const loadWaitMs = 5_000
 
 export class CacherSet {
   readonly limits: CacheLimits
+  readonly bookmarks: BookmarkRequests
   readonly #platform: { readonly clock: Clock; readonly log: Log }
   readonly #store: StoreClient
   readonly #tasks: TaskGroup
@@ -44,6 +46,7 @@ export class CacherSet {
     }: { readonly transformer: ValueTransformer | undefined; readonly limits: CacheLimits },
   ) {
     this.limits = limits
+    this.bookmarks = new BookmarkRequests(revisions, tasks)
     this.#transformer = transformer
     this.#revisions = revisions
     this.#platform = platform

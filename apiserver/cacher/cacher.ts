@@ -271,6 +271,11 @@ export class Cacher {
     return watcher
   }
 
+  /** False if the cache is behind `revision`, and its store does not report progress. */
+  canReach(revision: number): boolean {
+    return this.#revision >= revision || this.#pollProgress(revision)
+  }
+
   /** Requests a progress notification, which advances the revision of an idle cache. */
   requestProgress(): void {
     this.#watch?.requestProgress()

@@ -1,4 +1,5 @@
 /** Routes non-resource paths: health, version, metrics, discovery, OpenAPI and OpenID. */
+import { bookmarksPath } from '../../lib/api/bookmark-request.ts'
 import { pageNotFound } from '../../lib/api/meta/status.ts'
 import type { ZPages } from '../../lib/api/z-pages.ts'
 import type { HttpResponse } from '../../lib/platform/network.ts'
@@ -26,6 +27,8 @@ export async function serveNonResource(
   const { path, query } = info
   const { headers } = exchange.http
   if (path === '/version' || path === '/version/') return json(versionInfoOf(parts.features))
+  if (path === bookmarksPath)
+    return json(await parts.cachers.bookmarks.request(query.get('watches')?.split(',') ?? []))
   if (path === '/metrics') return await metrics(parts)
   if (path === '/metrics/slis') return text(await parts.health.expose())
   if (path === '/') return json({ paths: rootPaths })

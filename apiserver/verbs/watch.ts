@@ -12,13 +12,14 @@
  * requested. It ends immediately if the client falls too far behind.
  * Source: k8s.io/apiserver pkg/endpoints/handlers/{watch,get}.go; KEP-3157.
  */
+import { watchIdHeader } from '../../lib/api/bookmark-request.ts'
 import type { Kind, KubeObject } from '../../lib/api/kind.ts'
 import { trusted } from '../../lib/api/meta/json.ts'
 import { expired, internalError, timeout } from '../../lib/api/meta/status.ts'
 import { type Clock, DeadlineExceeded, livenessClock } from '../../lib/platform/clock.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import type { ByteSource, HttpResponse } from '../../lib/platform/network.ts'
-import type { Random } from '../../lib/platform/random.ts'
+import { type Random, uuid } from '../../lib/platform/random.ts'
 import { concatBytes } from '../../lib/platform/async/read-all.ts'
 import { viewOf } from '../cacher/cache-event.ts'
 import { type Cacher, RevisionTooOld } from '../cacher/cacher.ts'
@@ -65,8 +66,10 @@ export async function watchObjects(
     const seconds = options.timeoutSeconds || minRequestTimeoutSeconds * (1 + platform.random.float())
     // A client that asks for bookmarks resumes its watch, so the timeout only sheds dead connections.
     const clock = options.allowBookmarks ? livenessClock(platform.clock) : platform.clock
-    const body = new WatchBody({ clock, cacher, watcher, request, timeoutMs: seconds * 1000 })
-    return { status: 200, headers, body }
+    const id = options.allowBookmarks ? uuid(platform.random) : undefined
+    const onEnd = id ? sources.cachers.bookmarks.register(id, cacher, watcher) : undefined
+    const body = new WatchBody({ clock, cacher, watcher, request, timeoutMs: seconds * 1000, onEnd })
+    return { status: 200, headers: id ? { ...headers, [watchIdHeader]: id } : headers, body }
   } catch (error) {
     if (!(error instanceof RevisionTooOld)) throw error
     sometimes('watch: the version to resume from is too old')
@@ -170,6 +173,7 @@ class WatchBody implements ByteSource {
     readonly cacher: Cacher
     readonly watcher: Watcher
     readonly request: WatchRequest
+    readonly onEnd: (() => void) | undefined
   }
   readonly #slicer: Slicer
   readonly #timer: { cancel(): void }
@@ -182,6 +186,7 @@ class WatchBody implements ByteSource {
     watcher: Watcher
     request: WatchRequest
     timeoutMs: number
+    onEnd: (() => void) | undefined
   }) {
     this.#options = options
     this.#slicer = new Slicer(options.clock)
@@ -216,6 +221,7 @@ class WatchBody implements ByteSource {
 
   #release(): void {
     this.#timer.cancel()
+    this.#options.onEnd?.()
     this.#options.request.signal.removeEventListener('abort', this.#onAbort)
   }
 

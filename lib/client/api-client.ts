@@ -129,6 +129,13 @@ export interface WatchStream<T> {
   read(): Promise<WatchEvent<T> | undefined>
   /** Ends the watch. Idempotent. A pending `read` gives undefined. */
   cancel(): void
+  /**
+   * Returns a revision that includes every write that was acknowledged before this call. Unless the watch
+   * ends, it will deliver a bookmark of at least that revision. The method is absent, or returns undefined,
+   * if the apiserver cannot do this.
+   * @throws ApiError, NetworkError
+   */
+  readonly requestBookmark?: (() => Promise<number | undefined>) | undefined
 }
 
 /**

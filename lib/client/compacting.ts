@@ -39,7 +39,7 @@ export function compacting<T extends ApiObject>(
         const event = await stream.read()
         return event && event.type !== 'BOOKMARK' ? { ...event, object: compact(event.object) } : event
       }
-      return { read, cancel: () => stream.cancel() }
+      return { ...stream, read }
     },
   }
 }

@@ -1,5 +1,6 @@
 /** Builds the client that `api-client.ts` describes. */
 import type { ApiClient, ApiClientConfig, ClientPlatform } from './api-client.ts'
+import { bookmarkRequester } from './bookmarks.ts'
 import { resourceClient } from './resource-client.ts'
 import type { ServerPool } from './server-pool.ts'
 import { Transport } from './transport.ts'
@@ -15,9 +16,10 @@ export function createApiClient(
   pool?: ServerPool,
 ): PooledApiClient {
   const transport = new Transport(platform, config, pool)
+  const requestBookmark = bookmarkRequester(transport)
   return {
     pool: transport.pool,
-    resource: (resource, namespace) => resourceClient(transport, resource, namespace),
+    resource: (resource, namespace) => resourceClient(transport, resource, namespace, requestBookmark),
     read: (path, options) => transport.json({ method: 'GET', path, ...options }),
     raw: (request) => transport.raw(request),
     close: () => transport.close(),

@@ -11,7 +11,7 @@ import { sleep } from '../platform/clock.ts'
 function setup() {
   const world = new TestWorld(1n)
   const { platform } = world.store
-  const link = { delayMs: 10, watches: 0 }
+  const link = { delayMs: 10, watches: 0, bookmarks: 0, hasBookmarks: true }
   const late = async <T>(response: Promise<T>): Promise<T> => {
     const value = await response
     await sleep(platform.clock, link.delayMs)
@@ -24,7 +24,11 @@ function setup() {
     watch: async (...request) => {
       link.watches += 1
       const stream = await backend.watch(...request)
-      return { ...stream, read: () => late(stream.read()) }
+      const requestBookmark = async () => {
+        link.bookmarks += 1
+        return link.hasBookmarks ? await stream.requestBookmark?.() : undefined
+      }
+      return { ...stream, read: () => late(stream.read()), requestBookmark }
     },
   }
   const tasks = new TaskGroup((error) => platform.fatal(error))
@@ -35,7 +39,7 @@ function setup() {
   const put = (name: string) =>
     world.api.set(configMaps, { apiVersion: 'v1', kind: 'ConfigMap', metadata: { name } })
   const count = async () => (await informer.current(tasks.signal)).list().length
-  return { world, link, informer, put, count }
+  return { world, link, informers, informer, put, count }
 }
 
 t.test('a cache that is not loaded is empty only for a reader that accepts that', async (t) => {
@@ -52,10 +56,50 @@ t.test('readers share a request, but never one that began before their call', as
   await world.run(100)
   const first = count()
   await world.run(5)
-  world.api.silenceWatches(configMaps)
   put('a')
   t.same(await world.settle(Promise.all([first, count(), count()])), [0, 1, 1])
-  t.equal(link.watches, 3)
+  t.same([link.watches, link.bookmarks], [1, 2], 'the open watch answers')
+})
+
+t.test('a watch that does not deliver its bookmark is opened again', async (t) => {
+  const { world, link, put, count } = setup()
+  await world.run(100)
+  world.api.silenceWatches(configMaps)
+  put('a')
+  t.equal(await world.settle(count()), 1)
+  t.equal(link.watches, 2)
+})
+
+t.test('a cache also catches up with an apiserver that sends no bookmark on request', async (t) => {
+  const { world, link, put, count } = setup()
+  await world.run(100)
+  link.hasBookmarks = false
+  world.api.silenceWatches(configMaps)
+  put('a')
+  const startMs = world.nowMs
+  t.equal(await world.settle(count()), 1)
+  t.ok(world.nowMs - startMs < 100)
+})
+
+t.test('a reader waits for a backlog of any length, while the watch advances', async (t) => {
+  const { world, link, put, count } = setup()
+  await world.run(100)
+  link.delayMs = 1500
+  for (let index = 0; index < 20; index += 1) put(`map-${index}`)
+  t.equal(await world.settle(count()), 20)
+  t.equal(link.watches, 1)
+})
+
+t.test('a silent watch is reported until it has caught up, and makes no leader resign', async (t) => {
+  const { world, link, informers, put, count } = setup()
+  await world.run(100)
+  link.delayMs = 60_000
+  put('a')
+  for (let round = 0; round < 6; round += 1) await t.rejects(world.settle(count()))
+  t.match(informers.stall(), /configmaps: its watch is silent/)
+  t.equal(informers.stall(undefined, 'broken'), undefined)
+  await world.run(121_000)
+  t.equal(informers.stall(), undefined)
 })
 
 t.test('a reader gets an error if the cache cannot catch up, and stale readers go on', async (t) => {

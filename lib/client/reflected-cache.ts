@@ -2,17 +2,19 @@
  * An informer whose reader must say how old the data may be (docs/decisions/caches.md).
  *
  * A watch can fall behind without any error, so a cache never knows by itself that it is current. It is
- * current only for a reader that has just made it catch up.
+ * current only for a reader that has just made it catch up. It takes the first of these ways that the
+ * apiserver supports: a bookmark on the open watch, a new watch with `CatchUp`, or a new list.
  */
 import { ApiError, serviceUnavailable } from '../api/meta/status.ts'
 import { assert, AssertionFailed, messageOf } from '../platform/assert.ts'
 import { DeadlineExceeded, type Timer } from '../platform/clock.ts'
+import { sometimes } from '../platform/instrumentation/coverage.ts'
 import { deferred } from '../platform/async/deferred.ts'
 import { deadlinesMs, StallRecord } from '../platform/timeouts/liveness.ts'
 import { untilAborted, withAnySignal } from '../platform/async/signals.ts'
 import { stretched } from '../platform/timeouts/slowdown.ts'
 import type { TaskGroup } from '../platform/async/tasks.ts'
-import type { ApiObject, ClientPlatform } from './api-client.ts'
+import type { ApiObject, ClientPlatform, WatchStream } from './api-client.ts'
 import { coalesceReads } from './coalesced-reads.ts'
 import { compacting } from './compacting.ts'
 import { Cache, type Informer, type InformerHandler } from './informer.ts'
@@ -50,8 +52,18 @@ export interface InformerGroup {
 export type StallDegree = 'delayed' | 'broken'
 /** If each attempt fails at once, this many fit into `deadlinesMs.stall`. */
 const brokenFailuresMin = 5
+/** A watch that owes a bookmark, and is silent for this long, is opened again. */
+const bookmarkSilenceMs = 2000
 
 type Source<T> = Omit<ReflectorOptions<T>, 'target' | 'progress' | 'catchUpFrom'>
+
+/** The attempt to catch up that is in flight. */
+interface Attempt {
+  readonly end: (failure?: unknown) => void
+  timer: Timer | undefined
+  /** The apiserver's answer, then the revision in it, or else a reflector that began after the attempt. */
+  awaited: 'revision' | number | 'new watch'
+}
 
 /** A cache and the reflector that feeds it. */
 export class ReflectedCache<T extends ApiObject> implements SharedInformer<T> {
@@ -63,8 +75,10 @@ export class ReflectedCache<T extends ApiObject> implements SharedInformer<T> {
   readonly #progress: StallRecord
   readonly #catchUp = coalesceReads<void, void>(() => this.#attemptCatchUp())
   #reflector: AbortController | undefined
-  /** The attempt to catch up that is in flight. */
-  #attempt: { readonly end: (failure?: unknown) => void; readonly deadline: Timer } | undefined
+  #watch: WatchStream<T> | undefined
+  #attempt: Attempt | undefined
+  /** An attempt has timed out, and the cache has not caught up since. */
+  #isSilent = false
 
   constructor(group: InformerGroup, source: Source<T>) {
     const { platform, tasks, onSynced } = group
@@ -107,46 +121,80 @@ export class ReflectedCache<T extends ApiObject> implements SharedInformer<T> {
     this.#restart()
   }
 
-  /** Set while its lists or watches keep failing. */
+  /** Set while its lists or watches keep failing, or while a watch is silent although a reader waits. */
   stall(degree: StallDegree = 'delayed'): string | undefined {
     const { reason, failureCount } = this.#progress
     if (degree === 'broken' && failureCount < brokenFailuresMin) return undefined
-    return reason && `cannot list or watch ${this.#source.name}: ${reason}`
+    if (reason) return `cannot list or watch ${this.#source.name}: ${reason}`
+    return this.#isSilent ? `cannot update the cache of ${this.#source.name}: its watch is silent` : undefined
   }
 
   async #attemptCatchUp(): Promise<void> {
-    const { platform, tasks } = this.#group
-    tasks.signal.throwIfAborted()
+    const { signal } = this.#group.tasks
+    signal.throwIfAborted()
     const { promise, resolve: end } = deferred<unknown>()
-    const deadline = stretched(platform.clock).setTimer(deadlinesMs.request, () =>
-      end(new DeadlineExceeded('waiting for the watch', deadlinesMs.request)),
-    )
-    this.#attempt = { end, deadline }
-    this.#restart()
-    const failure = await untilAborted(promise, tasks.signal).finally(() => deadline.cancel())
+    const attempt: Attempt = { end, timer: undefined, awaited: 'revision' }
+    this.#attempt = attempt
+    this.#limit(attempt)
+    this.#askForBookmark(attempt).catch(end)
+    const failure = await untilAborted(promise, signal).finally(() => attempt.timer?.cancel())
     this.#attempt = undefined
     if (failure instanceof ApiError) throw failure
     if (failure !== undefined)
       throw serviceUnavailable(`cannot update the cache of ${this.#source.name}: ${messageOf(failure)}`)
   }
 
+  async #askForBookmark(attempt: Attempt): Promise<void> {
+    const revision = await this.#watch?.requestBookmark?.()
+    if (this.#attempt !== attempt || attempt.awaited === 'new watch') return
+    sometimes('informer: a watch is opened again in order to catch up', revision === undefined)
+    if (revision === undefined) return this.#restart()
+    attempt.awaited = revision
+    this.#whenSilent(attempt, bookmarkSilenceMs, () => this.#restart())
+    this.#noteProgress(false)
+  }
+
+  /** Calls `then` once the cache has not advanced for `silenceMs`. A long backlog is no silence. */
+  #whenSilent(attempt: Attempt, silenceMs: number, then: () => void): void {
+    const version = this.#cache.resourceVersion()
+    attempt.timer?.cancel()
+    attempt.timer = stretched(this.#group.platform.clock).setTimer(silenceMs, () =>
+      this.#cache.resourceVersion() === version ? then() : this.#whenSilent(attempt, silenceMs, then),
+    )
+  }
+
+  #limit(attempt: Attempt): void {
+    this.#whenSilent(attempt, deadlinesMs.request, () => {
+      sometimes('informer: a reader gives up on a silent watch')
+      this.#isSilent = true
+      attempt.end(new DeadlineExceeded('waiting for the watch', deadlinesMs.request))
+      // A new watch marks when it has caught up, which ends the silence even if no reader waits by then.
+      if (attempt.awaited !== 'new watch') this.#restart()
+    })
+  }
+
+  /** `hasCaughtUp`: the cache includes every write that preceded the last `#restart`. */
+  #noteProgress(hasCaughtUp: boolean): void {
+    const awaited = this.#attempt?.awaited
+    const isReached = typeof awaited === 'number' && Number(this.#cache.resourceVersion()) >= awaited
+    if (isReached || (hasCaughtUp && awaited === 'new watch')) this.#attempt?.end()
+    if (isReached || hasCaughtUp) this.#isSilent = false
+  }
+
   #restart(): void {
     const { platform, tasks } = this.#group
+    if (this.#attempt) {
+      this.#attempt.awaited = 'new watch'
+      this.#limit(this.#attempt)
+    }
+    this.#watch = undefined
     this.#reflector?.abort()
     this.#reflector = new AbortController()
     const ending = this.#reflector.signal
     const version = this.#cache.resourceVersion()
-    const { list, watch } = compacting(this.#source.client, this.#cache)
     const options: ReflectorOptions<T> = {
       ...this.#source,
-      client: {
-        watch,
-        // Each page has its own deadline. With one for all pages, a long list could be restarted forever.
-        list: (page) => {
-          this.#attempt?.deadline.cancel()
-          return list(page)
-        },
-      },
+      client: this.#client(ending),
       target: this.#target(),
       progress: this.#progress,
       catchUpFrom: Number(version) === 0 ? undefined : version,
@@ -156,15 +204,39 @@ export class ReflectedCache<T extends ApiObject> implements SharedInformer<T> {
     )
   }
 
+  /** The client of one reflector, which tells this cache about its lists and its open watch. */
+  #client(ending: AbortSignal): ReflectorOptions<T>['client'] {
+    const { list, watch } = compacting(this.#source.client, this.#cache)
+    return {
+      // Each page has its own deadline. With one for all pages, a long list could be restarted forever.
+      list: (page) => {
+        this.#attempt?.timer?.cancel()
+        return list(page)
+      },
+      watch: async (options) => {
+        const stream = await watch(options)
+        if (!ending.aborted) this.#watch = stream
+        const cancel = (): void => {
+          stream.cancel()
+          if (this.#watch !== stream) return
+          this.#watch = undefined
+          // The bookmark that the attempt has asked for would have come on this watch.
+          if (this.#attempt && this.#attempt.awaited !== 'new watch') this.#restart()
+        }
+        return { read: stream.read, cancel }
+      },
+    }
+  }
+
   #target(): ReflectorTarget<T> {
     return {
       replace: (items, version) => {
         this.#runningHandlers(() => this.#cache.replace(items, version))
-        this.#attempt?.end()
+        this.#noteProgress(true)
       },
       apply: (event) => {
         this.#runningHandlers(() => this.#cache.apply(event))
-        if (event.type === 'BOOKMARK' && event.isInitialEventsEnd) this.#attempt?.end()
+        this.#noteProgress(event.type === 'BOOKMARK' && event.isInitialEventsEnd)
       },
       fail: (error) => this.#attempt?.end(error),
     }

@@ -1,4 +1,5 @@
 /** Maps the verbs of one resource to HTTP requests. */
+import { watchIdHeader } from '../api/bookmark-request.ts'
 import type { Resource } from '../api/kind.ts'
 import type { Persisted } from '../api/persisted.ts'
 import { defined } from '../platform/assert.ts'
@@ -16,6 +17,7 @@ import type {
   WatchStream,
   WriteOptions,
 } from './api-client.ts'
+import type { RequestBookmark } from './bookmarks.ts'
 import type { Transport } from './transport.ts'
 import { trusted } from '../api/meta/json.ts'
 import { watchGraceMs, watchStream } from './watch-stream.ts'
@@ -137,6 +139,7 @@ async function openWatch<T extends ApiObject>(
   resource: Resource<T>,
   namespace: string | undefined,
   options: WatchOptions,
+  requestBookmark: RequestBookmark,
 ): Promise<WatchStream<Persisted<T>>> {
   const timeoutSeconds = options.timeoutSeconds ?? watchTimeoutSecondsDefault
   const query = formatQuery({
@@ -153,8 +156,11 @@ async function openWatch<T extends ApiObject>(
   const onAbort = () => controller.abort(options.signal?.reason)
   if (options.signal?.aborted) throw options.signal.reason
   options.signal?.addEventListener('abort', onAbort, { once: true })
+  let id: string | undefined
+  const onHeaders: CallOptions['onHeaders'] = (headers) => void (id = headers[watchIdHeader])
+  const accept = acceptOf(options, partialKind)
   const stream = await transport
-    .stream({ method: 'GET', path, accept: acceptOf(options, partialKind), ...callOf(options) }, (error) =>
+    .stream({ method: 'GET', path, accept, ...callOf(options), onHeaders }, (error) =>
       controller.abort(error),
     )
     .catch((error: unknown) => {
@@ -174,12 +180,15 @@ async function openWatch<T extends ApiObject>(
     deadlineMs: timeoutSeconds * 1000 + watchGraceMs,
     attempted: `watch ${path}`,
   })
-  if (!options.isMetadataOnly) return events
-  const read: typeof events.read = async () => {
+  const readPartial: typeof events.read = async () => {
     const event = await events.read()
     return event && 'object' in event ? { ...event, object: withType(resource, event.object) } : event
   }
-  return { ...events, read }
+  return {
+    read: options.isMetadataOnly ? readPartial : events.read,
+    cancel: events.cancel,
+    requestBookmark: async () => (id === undefined ? undefined : await requestBookmark(id)),
+  }
 }
 
 /** The client of one resource. See `ResourceClient`. */
@@ -187,6 +196,7 @@ export function resourceClient<T extends ApiObject>(
   transport: Transport,
   resource: Resource<T>,
   namespace: string | undefined,
+  requestBookmark: RequestBookmark,
 ): ResourceClient<T, Persisted<T>> {
   const path = (name: string, subresource?: string) =>
     resourcePath(resource, { namespace, name, subresource })
@@ -213,7 +223,7 @@ export function resourceClient<T extends ApiObject>(
         ...callOf(options),
       }),
     list: (options = {}) => listPage(transport, resource, namespace, options),
-    watch: (options) => openWatch(transport, resource, namespace, options),
+    watch: (options) => openWatch(transport, resource, namespace, options, requestBookmark),
     create: (object, options) =>
       send('POST', resourcePath(resource, { namespace: scopeOf(object) }), object, options),
     update: (object, options) => put(object, undefined, options),

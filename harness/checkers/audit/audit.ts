@@ -223,7 +223,7 @@ export class Audit {
     const window = this.#windowFrom(floor)
     let check: WatchCheck | undefined
     return {
-      cancel: () => stream.cancel(),
+      ...stream,
       read: async () => {
         const event = await stream.read().catch(fail)
         const now = this.#windowFrom(floor)

@@ -193,6 +193,12 @@ export class TestApi {
         })
       return events.shift()
     }
-    return { read, cancel }
+    const requestBookmark = async (): Promise<number> => {
+      if (silenced() === silencedBefore)
+        events.push({ type: 'BOOKMARK', resourceVersion: String(this.version), isInitialEventsEnd: false })
+      wake()
+      return this.version
+    }
+    return { read, cancel, requestBookmark }
   }
 }

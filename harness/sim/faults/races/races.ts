@@ -204,7 +204,7 @@ export class Races {
         await sleep(process.platform.clock, Math.min(restMs, hiddenMsMax), signal)
       return event
     }
-    return { read, cancel: () => stream.cancel() }
+    return { ...stream, read }
   }
 
   /** Undefined if this request has no race. */

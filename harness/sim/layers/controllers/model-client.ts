@@ -132,6 +132,7 @@ function openWatch(
   let position = Number(options.resourceVersion)
   let arrived: WatchEvent<KubeObject>[] = []
   let isCatchingUp = options.resourceVersionMatch === 'CatchUp'
+  let isBookmarkDue = false
   let state: 'open' | 'timed out' | 'ended' = 'open'
   const end = (next: typeof state): void => {
     state = next
@@ -151,12 +152,14 @@ function openWatch(
   signal?.addEventListener('abort', cancel, { once: true })
   const receive = async (): Promise<void> => {
     const events: WatchEvent<KubeObject>[] = [...selection.eventsAfter(position)]
-    if (events.length === 0 && state === 'open' && !isCatchingUp) return await notifier.wait()
+    if (events.length === 0 && state === 'open' && !isCatchingUp && !isBookmarkDue)
+      return await notifier.wait()
     const isLast = state === 'timed out'
     position = Math.max(position, api.objects.revision)
-    if (allowWatchBookmarks && (isLast || isCatchingUp || faults.occurs('lag')))
+    if (allowWatchBookmarks && (isLast || isCatchingUp || isBookmarkDue || faults.occurs('lag')))
       events.push({ type: 'BOOKMARK', resourceVersion: String(position), isInitialEventsEnd: isCatchingUp })
     isCatchingUp = false
+    isBookmarkDue = false
     if (faults.occurs('expire')) {
       await sleep(
         process.platform.clock,
@@ -171,6 +174,14 @@ function openWatch(
     if (isLast) cancel()
     arrived = events
   }
+  const serveBookmark = (): number | undefined => {
+    refuseSometimes(faults)
+    // The request has reached another apiserver than the watch.
+    if (state === 'ended' || faults.occurs('refuse')) return undefined
+    isBookmarkDue = true
+    notifier.notify()
+    return api.objects.revision
+  }
   return {
     read: async () => {
       while (arrived.length === 0 && state !== 'ended') await receive()
@@ -178,5 +189,6 @@ function openWatch(
       return arrived.shift()
     },
     cancel,
+    requestBookmark: () => link.call({ serve: serveBookmark, timeoutMs: timeoutMsDefault, signal, lost }),
   }
 }
