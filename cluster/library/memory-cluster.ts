@@ -10,8 +10,8 @@ import * as components from './simulated/components.ts'
 import { guardService } from '../../lib/platform/sim/zombie-guard.ts'
 import { createFakeNodeHost } from '../../kubelet/index.ts'
 import { ActiveFaults, type FaultDriver } from '../../lib/faults/active/active-faults.ts'
-import { admitWithSimulatedPods, killSimulatedPods, lookUpUid } from '../../lib/faults/active/pods.ts'
-import type { WantedState } from '../../lib/faults/active/wanted-state.ts'
+import { admitWithSimulatedPods, applyOnceToSimulatedPods, lookUpUid } from '../../lib/faults/active/pods.ts'
+import { assertAllHandled, type WantedState } from '../../lib/faults/active/wanted-state.ts'
 import { FaultRefused } from '../../lib/faults/refusal.ts'
 import { localMachinesOf } from '../definition/machines.ts'
 import { defined } from '../../lib/platform/assert.ts'
@@ -33,7 +33,7 @@ const kubeletPort = 10_250
 interface Program {
   readonly start: (process: SimProcess) => Promise<unknown>
   readonly onKilled?: () => void
-  /** Of a kubelet. */
+  /** Only a kubelet has a node. */
   readonly node?: { powerOff(): void; hardware(): SimProcess; killPod(pod: string): Promise<boolean> }
 }
 
@@ -201,19 +201,27 @@ export class MemoryCluster {
         )
       },
       // No virtual time passes here, so everything happens at one instant.
-      apply: async (wanted) => {
-        this.#setLinks(wanted)
-        for (const [name, program] of this.#programs) this.#setProcess(name, program, wanted)
+      apply: async ({ processes, frozen, nodesOff, cutLinks, isolated, ...rest }) => {
+        // There are no fault ports, packets or volumes here, and the faults that need them are refused.
+        const { impairments: _impairments, network: _network, fullDisks: _fullDisks, ...unknown } = rest
+        assertAllHandled(unknown)
+        this.#setLinks({ cutLinks, isolated, processes })
+        for (const [name, program] of this.#programs)
+          this.#setProcess(name, program, { processes, frozen, nodesOff })
       },
-      strike: (begun) =>
-        killSimulatedPods(begun, (uid) =>
+      applyOnce: (begun) =>
+        applyOnceToSimulatedPods(begun, (uid) =>
           Array.from(this.#programs.values(), async ({ node }) => node?.killPod(uid)),
         ),
     }
   }
 
   /** The test's host takes the place of the supervisor, but it also dials the members. */
-  #setLinks({ cutLinks, isolated, processes }: WantedState): void {
+  #setLinks({
+    cutLinks,
+    isolated,
+    processes,
+  }: Pick<WantedState, 'cutLinks' | 'isolated' | 'processes'>): void {
     const names = this.faults.layout.processes
     const listed = new Set(cutLinks.map((link) => link.join()))
     const shuns = (one: string, other: string) =>
@@ -227,7 +235,11 @@ export class MemoryCluster {
       }
   }
 
-  #setProcess(name: string, { node, onKilled }: Program, wanted: WantedState): void {
+  #setProcess(
+    name: string,
+    { node, onKilled }: Program,
+    wanted: Pick<WantedState, 'processes' | 'frozen' | 'nodesOff'>,
+  ): void {
     const state = wanted.processes.get(name)
     const running = this.#processes.get(name)
     const setPaused = (process: SimProcess, isPaused: boolean): void => {
@@ -247,7 +259,7 @@ export class MemoryCluster {
       )
   }
 
-  /** Does nothing if it runs. */
+  /** Starts the process unless it is running. */
   #spawn(name: string): SimProcess {
     const running = this.#processes.get(name)
     if (running) return running

@@ -47,6 +47,14 @@ t.test('a fault hits the pod that the API has, and not a former one on a lost no
   t.equal(await cluster.waitFor('a restart', async () => (await container())?.restartCount || undefined), 1)
 })
 
+t.test('an isolate without a direction cuts both directions', async (t) => {
+  await using cluster = await startCluster({ isolation: 'sim' })
+  const target = await cluster.leader()
+  const [one] = await cluster.faults.run([{ kind: 'isolate', target, atMs: 0, durationMs: 3000 }])
+  t.match(one, { fault: { direction: 'both' }, targets: [target] })
+  t.not(await cluster.leader(), target)
+})
+
 /** Compares the processes after each beginning and end with the faults that the result reports. */
 async function checkOverlaps(cluster: Cluster, schedule: Schedule): Promise<void> {
   const look = async () => ({ atMs: cluster.nowMs(), processes: await cluster.status() })

@@ -1,16 +1,18 @@
 /** Runs a schedule of faults on a cluster of any isolation. */
-import { hitsWholeTarget, needsRealPods } from '../../lib/faults/active/active-fault.ts'
+import { hitsWholeTarget } from '../../lib/faults/active/active-fault.ts'
 import { parseTarget, processKindOf, widened } from '../../lib/faults/active/fault-target.ts'
+import { needsRealPods } from '../../lib/faults/active/pods.ts'
 import {
   choice,
+  completed,
   type Fault,
-  faultKinds,
+  fieldsOfKind,
   flawOf,
   type Injection,
-  type Schedule,
+  isAppliedBy,
   wholeNumber,
+  type WrittenSchedule,
 } from '../../lib/faults/fault.ts'
-import { impairmentKinds } from '../../lib/faults/impairments/impairment.ts'
 import { missesOf } from '../../lib/faults/misses.ts'
 import { Nemesis } from '../../lib/faults/nemesis.ts'
 import { type Target, UnsupportedFault } from '../../lib/faults/target.ts'
@@ -31,10 +33,11 @@ const time = wholeNumber(0, 2 ** 31 - 1, [])
 /** The first fault that fails ends the others. @throws RangeError before any fault, if one is invalid */
 export async function runSchedule(
   backend: Backend,
-  schedule: Schedule,
+  written: WrittenSchedule,
   { resolve, closed, settings, onInjection }: RunOptions,
 ): Promise<readonly Injection[]> {
-  if (!Array.isArray(schedule)) throw new RangeError('faults.run expects a list of faults')
+  if (!Array.isArray(written)) throw new RangeError('faults.run expects a list of faults')
+  const schedule = completed(written)
   const processes = (await backend.status()).map(({ name }) => name)
   for (const fault of schedule) requireRunnable(settings, fault, processes)
   const failed = new AbortController()
@@ -67,7 +70,7 @@ function requireRunnable({ isolation, runtime }: Settings, fault: Fault, process
     ...(isProcess && { target: choice(processes) }),
   })
   if (flaw) throw refusal(flaw)
-  const fields = ['kind', ...Object.keys(faultKinds[fault.kind]), 'target', 'atMs', 'durationMs']
+  const fields = ['kind', ...Object.keys(fieldsOfKind(fault.kind)), 'target', 'atMs', 'durationMs']
   warnOfUnknownOptions<Record<string, unknown>>(`the fault ${fault.kind}`, fault, fields)
   if (processKindOf(fault.target) && !isProcess) throw refusal(`the processes are ${processes.join(', ')}`)
   const { kind } = fault
@@ -75,10 +78,9 @@ function requireRunnable({ isolation, runtime }: Settings, fault: Fault, process
   if (kind === 'partition' && fault.size > 1 && target.kind === 'pod')
     throw refusal('pods have no order; name the group with the kind split')
   if (kind === 'split' || kind === 'partition') return
-  const isImpairment = kind in impairmentKinds || ['isolate', 'bridge', 'ring'].includes(kind)
   if (hitsWholeTarget(fault)) {
     if (runtime !== 'runc' && needsRealPods(kind))
       throw new UnsupportedFault("a cluster without runtime: 'runc'", fault)
-  } else if (isolation !== 'process' || !isImpairment || target.kind !== 'process')
+  } else if (isolation !== 'process' || !isAppliedBy('fault-port', fault) || target.kind !== 'process')
     throw new UnsupportedFault('this cluster', fault)
 }

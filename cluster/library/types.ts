@@ -1,5 +1,5 @@
 /** The public types of `startCluster()`. See docs/guides/testing.md. */
-import type { Injection, Schedule } from '../../lib/faults/fault.ts'
+import type { Injection, WrittenSchedule } from '../../lib/faults/fault.ts'
 import type {
   AnyObject,
   ApiClient,
@@ -137,7 +137,7 @@ export interface Faults {
    * generates such schedules. @returns the faults that hit something, with their times by `Cluster.nowMs`
    */
   run(
-    schedule: Schedule,
+    schedule: WrittenSchedule,
     options?: {
       /** Called when a fault has taken effect, with an infinite `endMs`, and again when it has ended. */
       readonly onInjection?: (injection: Injection) => void

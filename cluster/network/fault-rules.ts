@@ -8,7 +8,7 @@
  * it leaves its interface, after the node has done all that it would do for a packet that is lost in a cable.
  */
 import type { StoredPod } from '../../kubelet/state/stored-pods.ts'
-import type { WantedNetwork } from '../../lib/faults/active/wanted-state.ts'
+import { assertAllHandled, type WantedNetwork } from '../../lib/faults/active/wanted-state.ts'
 import { type ClusterFile, type ClusterNetwork, portOf, processesOfKind } from '../definition/cluster-file.ts'
 import { sourcePortsOf } from '../definition/cluster-plan.ts'
 
@@ -41,14 +41,16 @@ const lostMark = '0x1000'
 
 /** The tables of `node`, or '' if it needs none. The caller defines `$links` as the node's veth devices. */
 export function faultRules(input: RulesInput, node: string): string {
-  const { wanted, hasBridgeNetfilter, hasEgressHook } = input
+  const { hasBridgeNetfilter, hasEgressHook } = input
+  const { podLinks, nodeLinks, partitions: injected, silentProcesses, ...rest } = input.wanted
+  assertAllHandled(rest)
   const pods = input.pods.filter((pod) => pod.node === node)
   const podLosses = pods.flatMap(({ uid, addresses }) => {
     const ends = addresses.flatMap((address) => [match('s', { address }), match('d', { address })])
-    return lossOf(wanted.podLinks[uid]?.dropPercent).flatMap((rule) => ends.map((end) => `${end} ${rule}`))
+    return lossOf(podLinks[uid]?.dropPercent).flatMap((rule) => ends.map((end) => `${end} ${rule}`))
   })
-  const losses = [...podLosses, ...onLink(lossOf(wanted.nodeLinks[node]?.dropPercent))]
-  const partitions = [...wanted.partitions, ...silenceOf(input)]
+  const losses = [...podLosses, ...onLink(lossOf(nodeLinks[node]?.dropPercent))]
+  const partitions = [...injected, ...silenceOf(input, silentProcesses)]
   if (losses.length + partitions.length === 0) return ''
 
   const jumps = partitions.map((_, at) => `jump partition${at}`)
@@ -109,10 +111,11 @@ function onLink(rules: readonly string[]): readonly string[] {
 }
 
 /** The apiserver of a silent machine is on the host's network, so every other node must keep it out. */
-function silenceOf({ cluster, network, wanted }: RulesInput): readonly Partition[] {
-  const silent = processesOfKind(cluster, 'apiserver').filter(({ name }) =>
-    wanted.silentProcesses.includes(name),
-  )
+function silenceOf(
+  { cluster, network }: RulesInput,
+  silentProcesses: readonly string[],
+): readonly Partition[] {
+  const silent = processesOfKind(cluster, 'apiserver').filter(({ name }) => silentProcesses.includes(name))
   const sides = [...network.nodes.map(({ node }) => [node, 0]), ...silent.map(({ name }) => [name, 1])]
   return silent.length > 0 ? [{ processes: Object.fromEntries(sides), pods: {}, otherPods: undefined }] : []
 }

@@ -4,15 +4,23 @@
  * command to undo them.
  */
 import { deepEqual } from '../../lib/api/meta/json.ts'
-import { FaultRefused } from '../../lib/faults/refusal.ts'
 import {
   type ActiveFault,
-  type AimedFault,
-  packetKinds,
+  type ParsedFault,
+  type TargetedFault,
   targetsIn,
 } from '../../lib/faults/active/active-fault.ts'
+import type { Outcome, Outcomes } from '../../lib/faults/active/active-faults.ts'
 import type { FaultTarget } from '../../lib/faults/active/fault-target.ts'
-import { type WantedNetwork, type WantedState, wantedState } from '../../lib/faults/active/wanted-state.ts'
+import {
+  assertAllHandled,
+  type WantedNetwork,
+  type WantedState,
+  wantedState,
+} from '../../lib/faults/active/wanted-state.ts'
+import { hasHarm } from '../../lib/faults/fault.ts'
+import { FaultRefused } from '../../lib/faults/refusal.ts'
+import { unreachable } from '../../lib/platform/assert.ts'
 import {
   readStoredPods,
   recordPowerLoss,
@@ -29,6 +37,8 @@ import { PacketFaults } from './packet-faults.ts'
 import { VolumeFaults } from './volume-faults.ts'
 
 type Host = Pick<Platform, 'clock' | 'files' | 'log' | 'processes'>
+/** All that the supervisor does not apply itself. */
+type WantedOfNodes = Omit<WantedState, 'processes' | 'cutLinks' | 'impairments' | 'isolated'>
 type LocatedPod = StoredPod & { readonly node: string }
 
 /** A pod's closed sockets keep its namespace alive, and would send their last segments after the restart. */
@@ -39,13 +49,14 @@ const eraseNetworkScript = `
 const noFaults = wantedState({ processes: [], machines: [] }, [])
 
 export class KernelFaults {
-  /** Until `settle`, the nodes whose disks a power cut has shut down. They boot even if it fails. */
+  /** The nodes whose disks a power cut has shut down. `settle` reboots them even if the change fails. */
   readonly shutDown = new Set<string>()
   readonly #host: Host
   readonly #found: FoundCluster
   readonly #packets: PacketFaults
   readonly #volumes: VolumeFaults
   #network: WantedNetwork = noFaults.network
+  #hasFaults = false
   /** The rules could not be written, and must be tried again. */
   #isStale = false
   /** Undefined until the first thaw, because a predecessor may have frozen any pod. */
@@ -73,7 +84,7 @@ export class KernelFaults {
   }
 
   /** @throws FaultRefused */
-  admit(fault: AimedFault): void {
+  admit(fault: ParsedFault): void {
     const targets = targetsIn(fault)
     for (const target of targets) if (target.kind === 'pod') this.#admitPod(fault.kind, target)
     if (fault.kind === 'power-cut' || fault.kind === 'full-disk' || fault.kind === 'bit-flip')
@@ -83,7 +94,16 @@ export class KernelFaults {
   }
 
   /** Containers that start after their pod was frozen stay running. @throws CliError, FaultRefused */
-  async apply({ frozen, network, fullDisks }: WantedState): Promise<void> {
+  async apply({
+    frozen,
+    network,
+    fullDisks,
+    nodesOff: _erasedBySettle,
+    ...rest
+  }: WantedOfNodes): Promise<void> {
+    // A new field must also count for `#hasFaults`, and be undone in `clear`.
+    assertAllHandled(rest)
+    this.#hasFaults = frozen.length + fullDisks.length > 0 || !deepEqual(network, noFaults.network)
     if (!this.isMarked) return
     const added = frozen.filter((target) => !this.#frozen?.includes(target))
     this.#frozen &&= [...this.#frozen, ...added]
@@ -101,32 +121,47 @@ export class KernelFaults {
     await this.#volumes.setFull(fullDisks)
   }
 
-  /** See `FaultDriver.strike`. */
-  async strike(begun: readonly ActiveFault[]): Promise<ReadonlyMap<number, string | false>> {
-    const results = new Map<number, string | false>()
+  /** See `FaultDriver.applyOnce`. */
+  async applyOnce(begun: readonly TargetedFault[]): Promise<Outcomes> {
     const killed: LocatedPod[] = []
-    for (const fault of begun) {
-      if (fault.kind === 'kill' && fault.target.kind === 'pod') {
-        const pods = this.#podsUnder([fault.target]).filter(({ containers }) => containers.length > 0)
-        if (pods.length === 0) results.set(fault.id, false)
-        killed.push(...pods)
-      } else if (fault.kind === 'bit-flip') {
-        const evidence = await this.#volumes.flipBit(fault.target)
-        results.set(fault.id, evidence ?? false)
-        // Most applications read their files only when they start.
-        if (evidence)
-          killed.push(...this.#pods().filter(({ uid }) => this.#volumes.isUsedBy(fault.target, uid)))
-      } else if (fault.kind === 'power-cut' || fault.kind === 'full-disk')
-        results.set(fault.id, this.#volumes.evidenceOf(fault.kind, fault.target))
+    const outcomeOf = async ({ kind, target }: TargetedFault): Promise<Outcome | 'hit nothing'> => {
+      switch (kind) {
+        case 'kill': {
+          if (target.kind !== 'pod') return {}
+          const pods = this.#podsUnder([target]).filter(({ containers }) => containers.length > 0)
+          killed.push(...pods)
+          return pods.length > 0 ? {} : 'hit nothing'
+        }
+        case 'bit-flip': {
+          const evidence = await this.#volumes.flipBit(target)
+          if (evidence === undefined) return 'hit nothing'
+          // Most applications read their files only when they start.
+          killed.push(...this.#pods().filter(({ uid }) => this.#volumes.isUsedBy(target, uid)))
+          return { evidence }
+        }
+        case 'power-cut':
+        case 'full-disk':
+          return this.#volumes.outcomeOf(kind, target)
+        case 'power-off':
+        case 'pause':
+        case 'isolate':
+        case 'drop':
+        case 'delay':
+          return {} // The wanted state has their whole effect.
+        default:
+          return unreachable(kind)
+      }
     }
+    const outcomes = new Map<number, Outcome | 'hit nothing'>()
+    for (const fault of begun) outcomes.set(fault.id, await outcomeOf(fault))
     await signalPods(this.#host, killed, 'SIGKILL')
     const cuts = begun.flatMap((one) => (one.kind === 'power-cut' && 'node' in one.target ? one.target : []))
     for (const { node } of cuts) this.shutDown.add(node)
     await Promise.all(cuts.map((target) => this.#volumes.cutPower(target)))
-    return results
+    return outcomes
   }
 
-  async settle({ frozen, nodesOff, network, fullDisks }: WantedState): Promise<void> {
+  async settle({ frozen, nodesOff }: WantedOfNodes): Promise<void> {
     if (!this.isMarked) return
     const due = new Set([...nodesOff].filter((node) => !this.#erased.has(node)).concat(...this.shutDown))
     const former = this.#frozen
@@ -140,8 +175,7 @@ export class KernelFaults {
     this.#frozen = frozen
     await Promise.all([...due].map((node) => this.#erase(node)))
     this.#erased = nodesOff
-    if (frozen.length + fullDisks.length === 0 && deepEqual(network, noFaults.network) && !this.#isStale)
-      this.#host.files.remove(this.#marker)
+    if (!this.#hasFaults && !this.#isStale) this.#host.files.remove(this.#marker)
   }
 
   /** Undoes whatever a supervisor has left. @throws CliError */
@@ -163,13 +197,13 @@ export class KernelFaults {
     return !containers.some(({ pid }) => /[TtD]/.test(processes.find(pid)?.state ?? ''))
   }
 
-  #admitPod(kind: AimedFault['kind'], target: FaultTarget): void {
+  #admitPod(kind: ParsedFault['kind'], target: FaultTarget): void {
     const refusal = (found: string, code: FaultRefused['code'] = 'E_NOT_RUNNING') =>
       new FaultRefused(code, `cannot ${kind} ${target.name}`, found)
     const pod = this.#podsUnder([target]).at(-1)
     if (pod === undefined) throw refusal('no node on this host runs such a pod')
     if (kind === 'pause' && pod.containers.length === 0) throw refusal('none of its containers is running')
-    if (!packetKinds.includes(kind) || pod.addresses.length > 0) return
+    if (!hasHarm(kind, 'partition', 'bad-network') || pod.addresses.length > 0) return
     if (pod.containers.length === 0) throw refusal('it has no network')
     throw refusal("it uses its node's network; name the node instead", 'E_USAGE')
   }
@@ -216,7 +250,7 @@ export class KernelFaults {
     return targets.length === 0 ? [] : this.#pods().filter((pod) => targets.some((one) => covers(one, pod)))
   }
 
-  /** That of a process which sees the nodes' mounts. */
+  /** The `/proc` directory of a process that sees the nodes' mounts. */
   #processDirectory(): string {
     return `/proc/${findVirtualHost(this.#host, this.#found.dir)?.pid ?? 'self'}`
   }

@@ -1,6 +1,6 @@
 /** The faults of volumes that have a disk of their own. Directories and hostPaths are never touched. */
+import type { Outcome } from '../../lib/faults/active/active-faults.ts'
 import { type FaultTarget, isMember, processesOf } from '../../lib/faults/active/fault-target.ts'
-import { unsyncedDataDropped } from '../../lib/faults/misses.ts'
 import { FaultRefused } from '../../lib/faults/refusal.ts'
 import { readStoredVolumes, type StoredVolume } from '../../kubelet/volumes/volume-disks.ts'
 import { defined } from '../../lib/platform/assert.ts'
@@ -46,9 +46,9 @@ export class VolumeFaults {
   }
 
   /** Names what the fault affects, and what it spares although a real one would not. */
-  evidenceOf(kind: 'power-cut' | 'full-disk', owner: FaultTarget): string {
+  outcomeOf(kind: 'power-cut' | 'full-disk', owner: FaultTarget): Outcome {
     const disks = this.#volumesOf(owner).flatMap((one) => (one.disk ? claimOf(one) : []))
-    const done = kind === 'power-cut' ? unsyncedDataDropped : 'filled the disk of'
+    const done = kind === 'power-cut' ? 'dropped the unsynced data of' : 'filled the disk of'
     const parts = [disks.length > 0 ? `${done} ${disks.join(', ')}` : 'no claim has a disk on it']
     // A pod can share the directory of any node.
     const directories = this.#volumesOf().flatMap((one) => (one.disk ? [] : claimOf(one)))
@@ -56,7 +56,8 @@ export class VolumeFaults {
       parts.push(`syncing was not tested for the directories ${directories.join(', ')}`)
     const member = processesOf(layoutOf(this.#found.cluster), owner).find(isMember)
     if (member) parts.push(`the files of the store member ${member} were not affected`)
-    return parts.join('; ')
+    const volumes = { disks: disks.length, directories: directories.length }
+    return { evidence: parts.join('; '), ...(kind === 'power-cut' && { volumes }) }
   }
 
   /** The node's pods must be frozen or dead, or they would see I/O errors. */

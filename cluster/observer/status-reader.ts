@@ -117,7 +117,7 @@ function processFaults({ view, isCut }: Observation): readonly Fault[] {
 /** Most faults of a process, machine or node show in the state of its processes, also on other hosts. */
 function shownAs(fault: ActiveFault, layout: Layout): readonly Fault[] {
   if (fault.kind === 'impairment') return impairmentFaults(fault.impairment)
-  if (fault.kind === 'split') {
+  if (fault.kind === 'partition') {
     const links = partitionedLinks(layout, [fault]).filter((link) => link.every(isMember))
     if (links.length > 0) return impairmentFaults({ kind: 'cut', links })
     return (fault.groups[0] ?? []).map(({ name }) => ({ kind: 'isolated', target: name }))

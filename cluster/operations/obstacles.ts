@@ -1,7 +1,8 @@
 /** Finds the failed machines and injected faults that an operation could only wait for. Pure. */
 import { CliError, type Fix } from '../../lib/component/cli-error.ts'
-import { describeRow, remedyFor } from '../../lib/faults/active/commands.ts'
+import { describeRow, kindOfRow, remedyFor } from '../../lib/faults/active/commands.ts'
 import { describeProcess, parseTarget, processesOf, widened } from '../../lib/faults/active/fault-target.ts'
+import { hasHarm } from '../../lib/faults/fault.ts'
 import { remedyOf } from '../../lib/faults/targets.ts'
 import type { ClusterFile } from '../definition/cluster-file.ts'
 import { machineOf } from '../definition/machine-list.ts'
@@ -10,22 +11,19 @@ import type { ClusterStatus } from '../supervisor/cluster-status.ts'
 import { replicasOf } from '../supervisor/roles.ts'
 
 export interface Obstacle {
-  /** The processes that it stops or cuts off. */
+  /** The processes that are stopped or cut off. */
   readonly processes: readonly string[]
-  /** False if it is the fault of a single process, which a new one would not have. */
+  /** False for the fault of a single process, which a replacement for that process would not have. */
   readonly isShared: boolean
   readonly found: string
   readonly fix: Fix
 }
 
-/** A slow network or a full volume does not keep a process from working. */
-const blockingKinds = ['power-off', 'power-cut', 'pause', 'cut', 'partition']
-
-/** It needs only the status, which covers joined machines, and which a supervisor of any release gives. */
+/** Uses only the status, which covers joined machines, and which a supervisor of any release gives. */
 export function obstaclesIn(cluster: ClusterFile, status: ClusterStatus): readonly Obstacle[] {
   const layout = layoutOf(cluster)
   const injected = (status.faults ?? [])
-    .filter(({ kind }) => blockingKinds.includes(kind))
+    .filter((row) => hasHarm(kindOfRow(row), 'power-loss', 'freeze', 'partition'))
     .map((row) => ({
       processes: (row.groups?.flat() ?? [row.target]).flatMap((name) =>
         processesOf(layout, widened(parseTarget(name, layout))),

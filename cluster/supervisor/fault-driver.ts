@@ -1,8 +1,8 @@
 /** Brings a supervisor's processes to the state that its list of faults wants. */
-import type { ActiveFault, AimedFault } from '../../lib/faults/active/active-fault.ts'
-import type { FaultDriver } from '../../lib/faults/active/active-faults.ts'
+import type { ActiveFault, ParsedFault, TargetedFault } from '../../lib/faults/active/active-fault.ts'
+import type { FaultDriver, Outcomes } from '../../lib/faults/active/active-faults.ts'
 import { type FaultTarget, isOnNode, type Layout } from '../../lib/faults/active/fault-target.ts'
-import { admitWithSimulatedPods, killSimulatedPods, lookUpUid } from '../../lib/faults/active/pods.ts'
+import { admitWithSimulatedPods, applyOnceToSimulatedPods, lookUpUid } from '../../lib/faults/active/pods.ts'
 import { type WantedState, wantedState } from '../../lib/faults/active/wanted-state.ts'
 import type { FaultPortRequest } from '../../lib/faults/impairments/fault-port.ts'
 import { PortSender, type Share } from '../../lib/faults/impairments/port-sender.ts'
@@ -26,7 +26,7 @@ import { holdPorts, holdSockets } from './silent-ports.ts'
 
 interface DriverOptions {
   readonly platform: Platform
-  /** Read at each use. */
+  /** The definition changes, so this must be a getter. */
   readonly cluster: ClusterFile
   readonly dir: string
   readonly faultToken: string
@@ -47,7 +47,7 @@ export class SupervisorDriver implements FaultDriver {
   readonly kernel: KernelFaults | undefined
   readonly #options: DriverOptions
   readonly #ports: PortSender
-  /** By process, for those without power. */
+  /** By process. The ports of one without power are held open, so that its peers see silence and no reset. */
   readonly #heldPorts = new Map<string, Component>()
   #applied: WantedState
   #isClosed = false
@@ -73,10 +73,10 @@ export class SupervisorDriver implements FaultDriver {
     )
   }
 
-  async admit(fault: AimedFault): Promise<AimedFault> {
+  async admit(fault: ParsedFault): Promise<ParsedFault> {
     if (this.#isClosed)
       throw new FaultRefused('E_NOT_RUNNING', 'cannot inject a fault', 'the cluster is stopping')
-    if (this.#options.cluster.machine && fault.kind === 'split') {
+    if (this.#options.cluster.machine && fault.kind === 'partition') {
       const found = 'this cluster spans several hosts, and a supervisor controls only its own'
       throw new FaultRefused('E_USAGE', 'cannot partition the cluster', found)
     }
@@ -101,34 +101,35 @@ export class SupervisorDriver implements FaultDriver {
 
   async apply(wanted: WantedState): Promise<void> {
     const { recorder } = this.#options.platform
+    const { processes, cutLinks, impairments, isolated, ...ofNodes } = wanted
     this.#applied = wanted
     // Processes that lose power are frozen first, so that they see neither the network go nor each other.
     const stopping = this.#options.cluster.processes.map(async ({ name }) => {
-      const state = wanted.processes.get(name)
+      const state = processes.get(name)
       const process = this.#options.process(name)
       const { phase, isPaused, pid } = process.view()
       if (state === 'killed') return phase === 'down' ? undefined : process.kill()
       if (state && !isPaused) process.pause()
-      // Its successor can be elected before `settle` kills it.
+      // Record the kill now, because a new leader can be elected before `settle` sends the signal.
       if (state === 'off' && pid)
         recorder?.record({ type: 'status', atMs: recorder.nowMs(), process: name, status: 'killed' })
     })
     this.#options.onChange()
     const results = await Promise.allSettled([
       ...stopping,
-      this.kernel?.apply(wanted),
-      this.#setShares(wanted),
+      this.kernel?.apply(ofNodes),
+      this.#setShares({ cutLinks, impairments, isolated }),
     ])
     for (const result of results) if (result.status === 'rejected') throw result.reason
   }
 
-  async strike(begun: readonly ActiveFault[]): Promise<ReadonlyMap<number, string | false>> {
+  async applyOnce(begun: readonly TargetedFault[]): Promise<Outcomes> {
     for (const fault of begun)
       if (fault.kind === 'isolate' && fault.pid && !(await this.#ports.confirm(fault.target.name)))
         throw notRunning(fault.kind, fault.target.name)
-    if (this.kernel) return this.kernel.strike(begun)
+    if (this.kernel) return this.kernel.applyOnce(begun)
     const kubelets = processesOfKind(this.#options.cluster, 'kubelet')
-    return killSimulatedPods(begun, (uid) =>
+    return applyOnceToSimulatedPods(begun, (uid) =>
       kubelets.map(async (spec) => (await this.#call(spec, 'kill-pod', uid))?.trim() === 'true'),
     )
   }
@@ -172,12 +173,12 @@ export class SupervisorDriver implements FaultDriver {
     return this.#applied.isolated.has(name)
   }
 
-  /** Whether its machine or node is off, frozen or cut off. */
+  /** Whether the machine or node of a process is off, frozen or cut off. */
   isSilenced(name: string): boolean {
     return this.#applied.network.silentProcesses.includes(name)
   }
 
-  /** Whether a request to its health endpoint can arrive. */
+  /** Whether a request to a process's health endpoint can arrive. */
   canReach({ name, node }: ProcessSpec): boolean {
     const { phase, isPaused } = this.#options.process(name).view()
     return phase === 'running' && !isPaused && !(this.kernel && node && this.isSilenced(name))
@@ -194,7 +195,11 @@ export class SupervisorDriver implements FaultDriver {
   }
 
   /** The control plane shares the host's network, so its processes cut their links themselves. */
-  async #setShares({ cutLinks, impairments, isolated }: WantedState): Promise<void> {
+  async #setShares({
+    cutLinks,
+    impairments,
+    isolated,
+  }: Pick<WantedState, 'cutLinks' | 'impairments' | 'isolated'>): Promise<void> {
     const { cluster } = this.#options
     const links = cutLinks.filter((link) => !this.kernel || !link.some(isOnNode))
     const all = [...impairments, { kind: 'cut', links, id: 0 } as const]

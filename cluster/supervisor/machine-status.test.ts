@@ -57,7 +57,7 @@ void t.test('an apiserver counts only for the clients that know and reach it', a
 
 void t.test('a node that a partition separates from the API does not count', async (t) => {
   const groups = parsePartition(layoutOf(cluster), [['node/n1', 'node/n2', 'node/n3'], ['api']])
-  t.equal(statusWith({ faults: [{ kind: 'split', id: 1, groups }] }).toleratesLosingMachines, 1)
+  t.equal(statusWith({ faults: [{ kind: 'partition', id: 1, groups }] }).toleratesLosingMachines, 1)
 })
 
 void t.test('a machine is down only if all of its processes are', async (t) => {

@@ -10,6 +10,7 @@ import { ActiveFaults } from '../../lib/faults/active/active-faults.ts'
 import {
   act,
   describeActive,
+  fromPredecessor,
   isOfProcess,
   nameOf,
   partition,
@@ -217,7 +218,7 @@ export class Supervisor {
       await this.#processes
         .get(view.name)
         ?.adopt({ ...view, startedMs: view.startedMs && view.startedMs + shiftMs }, children.get(view.name))
-    await this.#syncFaults(state.faults ?? [])
+    await this.#syncFaults(state.faults?.map(fromPredecessor) ?? [])
   }
 
   /** Stops one process gracefully. A leader transfers leadership first. Its machine's faults stay. */

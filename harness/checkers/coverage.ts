@@ -1,9 +1,8 @@
 /** What a run of an application has tested: who succeeded when, and what its faults could not reveal. */
-import type { Injection } from '../../lib/faults/fault.ts'
+import { hasHarm, type Injection } from '../../lib/faults/fault.ts'
 import type { TraceEvent } from '../../lib/trace/events.ts'
 import type { Span } from '../../lib/trace/trace.ts'
 import { byName, duration, patternOf } from '../../lib/trace/wording.ts'
-import { hasCutNoDisk } from '../../lib/faults/misses.ts'
 
 /** A write, or an operation of the user's model. While it is pending, it is `unknown` and has no error. */
 export interface Attempt {
@@ -35,9 +34,6 @@ export interface Coverage {
   readonly warnings: readonly string[]
 }
 
-const crashKinds: readonly string[] = ['kill', 'power-off', 'power-cut', 'bit-flip']
-const partitionKinds: readonly string[] = ['isolate', 'partition', 'split', 'bridge', 'ring', 'cut']
-
 /** `events` are those of the pods. */
 export function coverageOf(
   attempts: readonly Attempt[],
@@ -65,13 +61,8 @@ export function coverageOf(
   const late = attempts.filter((attempt) => attempt.isWrite && periodOf(attempt, span) === 'after')
   if (late.length > 0 && !late.some(isAcknowledged))
     warnings.push('no write succeeded after the faults; the clients may not have reconnected')
-  if (hasCutNoDisk(faults)) warnings.push('syncing was not tested: no power cut hit the disk of a claim')
-  else if (faults.some(({ evidence }) => evidence?.includes('syncing was not tested')))
-    warnings.push(
-      'syncing was not tested on volumes that are directories: they keep data that was not synced',
-    )
-  else if (hasKind(faults, ['power-off']) && !hasKind(faults, ['power-cut']))
-    warnings.push('syncing was not tested: power-off keeps data that was not synced, and power-cut drops it')
+  const unsynced = whySyncingIsUntested(faults)
+  if (unsynced) warnings.push(unsynced)
   return { clients, longestOutage: longestOutageOf(attempts), limits: limitsOf(faults, events), warnings }
 }
 
@@ -125,8 +116,19 @@ function isAcknowledged({ outcome }: Attempt): boolean {
   return outcome === 'acknowledged'
 }
 
-function hasKind(faults: readonly Injection[], kinds: readonly string[]): boolean {
-  return faults.some(({ fault }) => kinds.includes(fault.kind))
+function whySyncingIsUntested(faults: readonly Injection[]): string | undefined {
+  const cuts = faults.filter(isPowerCut)
+  if (cuts.length === 0 && faults.some(({ fault }) => fault.kind === 'power-off'))
+    return 'syncing was not tested: power-off keeps data that was not synced, and power-cut drops it'
+  if (cuts.length > 0 && !cuts.some(({ volumes }) => volumes?.disks))
+    return 'syncing was not tested: no power cut hit the disk of a claim'
+  if (cuts.some(({ volumes }) => volumes?.directories))
+    return 'syncing was not tested on volumes that are directories: they keep data that was not synced'
+  return undefined
+}
+
+function isPowerCut({ fault }: Injection): boolean {
+  return fault.kind === 'power-cut'
 }
 
 /** Errors that differ only in a value or a port count as one. */
@@ -154,8 +156,7 @@ function longestOutageOf(attempts: readonly Attempt[]): Span {
 
 function limitsOf(faults: readonly Injection[], events: readonly TraceEvent[]): readonly string[] {
   const states = events.filter(({ type }) => type === 'pod')
-  const limitOf = (bug: string, name: string, kinds: readonly string[]): string | [] => {
-    const own = faults.filter(({ fault }) => kinds.includes(fault.kind))
+  const limitOf = (bug: string, name: string, own: readonly Injection[]): string | [] => {
     const { startMs } = spanOf(own)
     if (own.length === 0) return `${bug} (no ${name})`
     // The target may have been a kubelet, or a node without a replica.
@@ -164,10 +165,11 @@ function limitsOf(faults: readonly Injection[], events: readonly TraceEvent[]): 
     const isJoint = own.some((one) => own.some((other) => isSimultaneous(one, other)))
     return isJoint ? [] : `${bug} if another replica survives (one ${name} at a time)`
   }
+  const crashes = faults.filter(({ fault }) => hasHarm(fault.kind, 'crash', 'power-loss'))
   return [
-    hasKind(faults, partitionKinds) ? [] : 'a split brain (no partition)',
-    limitOf('data that is only in memory', 'crash', crashKinds),
-    limitOf('a missing fsync', 'power-cut', ['power-cut']),
+    faults.some(({ fault }) => hasHarm(fault.kind, 'partition')) ? [] : 'a split brain (no partition)',
+    limitOf('data that is only in memory', 'crash', crashes),
+    limitOf('a missing fsync', 'power-cut', faults.filter(isPowerCut)),
   ].flat()
 }
 

@@ -2,9 +2,11 @@
  * The `Target` of store members that are seen only through their client API, so it also works for etcd.
  * Network faults affect only the links between members, and clients still reach each of them.
  */
-import { injectByAction } from '../../lib/faults/actions.ts'
+import { undoActions } from '../../lib/faults/actions.ts'
+import { isAppliedBy } from '../../lib/faults/fault.ts'
 import { impairmentOf } from '../../lib/faults/impairments/impairment.ts'
-import { type Target, UnsupportedFault } from '../../lib/faults/target.ts'
+import { type Target, type Undo, UnsupportedFault } from '../../lib/faults/target.ts'
+import { unreachable } from '../../lib/platform/assert.ts'
 import type { Sampler } from './sampler.ts'
 import type { Subject } from './subject.ts'
 
@@ -13,6 +15,16 @@ export function membersTarget(subject: Subject, sampler: Sampler): Target {
   /** The members that are killed or paused, which the sampler notices only later. */
   const stopped = new Set<string>()
   const isUp = (member: string): boolean => sampler.isResponding(member) && !stopped.has(member)
+  const stop = async (action: 'kill' | 'pause', member: string): Promise<Undo> => {
+    stopped.add(member)
+    await subject.act(action, member)
+    return async () => {
+      const silence = sampler.isResponding(member) ? undefined : 'it stopped responding'
+      await subject.act(undoActions[action], member)
+      stopped.delete(member)
+      return silence
+    }
+  }
   return {
     resolve: async (name) => {
       if (name === 'members' || members.length === 1) return members.filter(isUp)
@@ -20,20 +32,25 @@ export function membersTarget(subject: Subject, sampler: Sampler): Target {
     },
     inject: async (fault) => {
       const { target: member } = fault
-      if (fault.kind === 'full-disk' && subject.fillDisk) return subject.fillDisk(member)
       const impairment = impairmentOf(fault, { members, hosts: members })
       if (impairment) return subject.impair(impairment)
-      const isPowerCut = fault.kind === 'power-cut' && subject.cutDiskPower !== undefined
-      const stopping = injectByAction(subject, isPowerCut ? { kind: 'kill', target: member } : fault)
-      if (!stopping) throw new UnsupportedFault(subject.title, fault)
-      stopped.add(member)
-      const undo = await stopping
-      if (isPowerCut) await subject.cutDiskPower?.(member)
-      return async () => {
-        const silence = sampler.isResponding(member) ? undefined : 'it stopped responding'
-        await undo()
-        stopped.delete(member)
-        return isPowerCut ? 'its disk dropped what was not synced' : silence
+      const unsupported = new UnsupportedFault(subject.title, fault)
+      if (!isAppliedBy('members', fault)) throw unsupported
+      switch (fault.kind) {
+        case 'kill':
+        case 'pause':
+          return stop(fault.kind, member)
+        case 'full-disk':
+          if (!subject.fillDisk) throw unsupported
+          return subject.fillDisk(member)
+        case 'power-cut': {
+          if (!subject.cutDiskPower) throw unsupported
+          const restart = await stop('kill', member)
+          await subject.cutDiskPower(member)
+          return () => restart().then(() => 'its disk dropped what was not synced')
+        }
+        default:
+          return unreachable(fault)
       }
     },
   }

@@ -94,7 +94,7 @@ class OwnMembers implements Subject {
   readonly #crashes: string[] = []
   /** For each member, the number of disk-full log lines at its last exit. */
   readonly #diskFullCounts = new Map<string, number>()
-  #faults: MemberFaults | undefined
+  readonly #faults: MemberFaults
 
   constructor(platform: Platform, options: OwnMembersOptions) {
     const { program, count, basePort, hasNamespaces, shell } = options
@@ -124,21 +124,20 @@ class OwnMembers implements Subject {
       isDetached: true,
       flags: flagsOf[program],
     })
+    this.#faults = memberFaults({
+      clock: platform.clock,
+      peers: Object.fromEntries(
+        this.members.map((name, at) => [name, formatAddress(this.#store.peerAddress(at))]),
+      ),
+      send: (name, request) => this.#askFaultPort(name, 'impair', request),
+    })
   }
 
   async start(): Promise<void> {
-    const { files, clock } = this.#platform
+    const { files } = this.#platform
     const { families } = this.#options
     files.makeDirectory(this.#dir, { mode: 0o700 })
     await this.#namespaces?.create()
-    const peers = Object.fromEntries(
-      this.members.map((name, index) => [name, formatAddress(this.#store.peerAddress(index))]),
-    )
-    this.#faults = memberFaults({
-      clock,
-      peers,
-      send: (name, request) => this.#askFaultPort(name, 'impair', request),
-    })
     const library = families.includes('clock') ? findFakeTime(files) : undefined
     for (const name of this.members) {
       const home = `${this.#dir}/${name}`
@@ -176,7 +175,7 @@ class OwnMembers implements Subject {
       return this.#namespaces.cut(impairment.links)
     if (impairment.kind === 'clock-jump' && this.#member(impairment.member).time)
       return this.#shiftTime(impairment.member, impairment.offsetMs)
-    return impairThrough(defined(this.#faults, 'the faults'), impairment)
+    return impairThrough(this.#faults, impairment)
   }
 
   async crashes(): Promise<readonly string[]> {
@@ -188,7 +187,7 @@ class OwnMembers implements Subject {
   }
 
   async close(): Promise<void> {
-    await this.#faults?.close()
+    await this.#faults.close()
     const members = [...this.#started.values()]
     this.#started.clear()
     await Promise.all(this.members.map((name) => this.#store.act('kill', name)))

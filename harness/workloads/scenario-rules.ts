@@ -2,6 +2,7 @@
 import {
   choice,
   faultKinds,
+  fieldsOfKind,
   type Parameter,
   processOrRole,
   triggers,
@@ -46,8 +47,7 @@ export const time = between(0, hourMs)
 
 function checkFault(value: unknown, path: string): void {
   const kind = fieldsOf(value, path).get('kind')
-  const [, own] = Object.entries(faultKinds).find(([name]) => name === kind) ?? []
-  const fields = Object.entries<Parameter<unknown>>({ target: processOrRole, ...own })
+  const fields = Object.entries({ target: processOrRole, ...fieldsOfKind(String(kind)) })
   record({
     kind: oneOf(Object.keys(faultKinds)),
     ...Object.fromEntries(fields.map(([name, parameter]) => [name, ruleOf(parameter)])),

@@ -4,13 +4,15 @@
  */
 import fc from 'fast-check'
 import { trusted } from '../api/meta/json.ts'
-import { isPowerLoss, isTargetedKind, takes, targetedKinds } from './active/active-fault.ts'
+import { isPowerLoss, isTargetedKind, takes } from './active/active-fault.ts'
 import { parseTarget, widened } from './active/fault-target.ts'
 import {
   type Fault,
   type FaultEffect,
   type FaultKind,
   faultKinds,
+  fieldsOfKind,
+  isAppliedBy,
   type Parameter,
   type ProcessOrRole,
   type Schedule,
@@ -90,8 +92,10 @@ export function targetedSchedules(options: {
   for (const [name, value] of Object.entries({ timeMs, countMax }))
     if (!Number.isInteger(value) || value < 1) throw new RangeError(`${name} must be a positive whole number`)
   const targetsFor = (kind: string) =>
-    targets.filter((name) => takes(isTargetedKind(kind) ? kind : 'isolate', widened(parseTarget(name))))
-  const suitable = [...Object.keys(targetedKinds), 'partition'].filter((kind) => targetsFor(kind).length > 0)
+    targets.filter((name) => takes(isTargetedKind(kind) ? kind : 'partition', widened(parseTarget(name))))
+  const suitable = Object.keys(faultKinds).filter(
+    (kind) => isAppliedBy('real-pods', { kind }) && targetsFor(kind).length > 0,
+  )
   const kinds = options.kinds ?? defaultKinds.filter((kind) => suitable.includes(kind))
   const unfit = kinds.find((kind) => !suitable.includes(kind === 'split' ? 'partition' : kind))
   if (unfit !== undefined || kinds.length === 0)
@@ -105,14 +109,14 @@ export function targetedSchedules(options: {
       return faults.map((fault): Fault => ({ ...fault, atMs, durationMs }))
     })
   const lists = fc.array(timed, { minLength: 1, maxLength: countMax, size: 'max' })
-  return shrinkable(
-    lists.map((groups) =>
-      groups
-        .flat()
-        .slice(0, countMax)
-        .sort((a, b) => a.atMs - b.atMs),
-    ),
+  const sorted = lists.map((groups) =>
+    groups
+      .flat()
+      .slice(0, countMax)
+      .sort((a, b) => a.atMs - b.atMs),
   )
+  // A run without faults is inconclusive, so it must not replace a real counterexample.
+  return shrinkable(sorted).filter((schedule) => schedule.length > 0)
 }
 
 /** Replication hides the crash of a minority, so two crashes in three hit a majority or all targets. */
@@ -202,7 +206,7 @@ function effectsOf(
     if (name === 'size') return fc.integer({ min: 1, max: Math.max(1, Math.floor(members.length / 2)) })
     return fc.constantFrom(...samples, ...(name === 'to' ? [...members, ...apiservers] : []))
   }
-  const fields = Object.entries<Parameter<unknown>>(faultKinds[kind]).map(([name, parameter]) =>
+  const fields = Object.entries(fieldsOfKind(kind)).map(([name, parameter]) =>
     valuesOf(name, parameter).map((value) => [name, value]),
   )
   return fc.tuple(...fields).map((entries) => trusted<FaultEffect>({ kind, ...Object.fromEntries(entries) }))

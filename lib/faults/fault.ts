@@ -2,7 +2,7 @@
  * Faults as plain data. A schedule is a list of them. fast-check generates and shrinks it, it is saved as
  * JSON, and it runs both in the simulation and on real processes.
  */
-import { parseTarget, processKindOf } from './active/fault-target.ts'
+import { type FaultTarget, parseTarget, processKindOf } from './active/fault-target.ts'
 
 /**
  * A process name (`m2`, `a1`), one of `roles`, which is resolved when the fault begins, or a machine, node,
@@ -86,6 +86,8 @@ const hourMs = 3_600_000
 const percent = wholeNumber(0, 100, [5, 30, 60])
 const delayMs = wholeNumber(0, hourMs, [10, 40, 150, 600])
 const dayMs = 24 * hourMs
+const rotationSteps = Array.from({ length: 42 }, (_, at) => at + 1)
+const clockStepsMs = [20_000, -20_000, 2 * hourMs, -2 * hourMs, 300 * dayMs, 800 * dayMs, -800 * dayMs]
 
 /** A name that is listed twice is generated twice as often. */
 export const operationNames = (
@@ -97,127 +99,219 @@ export const operationNames = (
   ] as const
 ).flatMap(([weight, names]) => Array.from({ length: weight }, () => names).flat())
 
+/** The code that applies faults. Each driver must implement the kinds that list it, and refuses all others. */
+export type Driver =
+  /** A cluster whose pods are real containers: `active/wanted-state.ts` and `cluster/network/`. */
+  | 'real-pods'
+  /** A cluster whose pods are simulated, in memory or under a supervisor: `active/pods.ts`. */
+  | 'simulated-pods'
+  /** A real process that impairs its own links, disk or clock: `impairments/`. */
+  | 'fault-port'
+  /** The store members of `skedia check`, which also have a fault port: `harness/real/members-target.ts`. */
+  | 'members'
+  /** `simulate()` and `npm run sim`: `harness/sim/faults/sim-target.ts`. */
+  | 'simulation'
+  /** The machine of a cluster whose life is checked: `harness/workloads/life/machine-target.ts`. */
+  | 'life'
+
 /**
- * Every kind of fault, with its fields. The `Fault` type, the validation of saved schedules and the
- * generation of new ones all follow from this table.
+ * What a fault does to the processes or the packets of its target. Reports use it to say what a run has
+ * tested, and operations to find out whether a process can work. `other` stops no process and loses no packet.
+ */
+type Harm = 'crash' | 'power-loss' | 'freeze' | 'partition' | 'bad-network' | 'other'
+
+type KindRow = { readonly fields?: Record<string, Parameter<unknown>> } & (
+  | { readonly drivers: readonly Exclude<Driver, 'real-pods' | 'simulated-pods'>[]; readonly harm?: Harm }
+  | {
+      readonly drivers: readonly ['real-pods', ...Driver[]]
+      readonly harm: Harm
+      /** The targets that a user can name. */
+      readonly takes: readonly FaultTarget['kind'][]
+      /** Follows the name of the target in `skedia status`. */
+      readonly state: string
+    }
+)
+
+/**
+ * Every kind of fault. The `Fault` type, the validation and generation of schedules, and the cases that the
+ * compiler demands of each driver all follow from this table.
  */
 export const faultKinds = {
   /** SIGKILL. The process starts again when the fault ends. */
-  kill: {},
+  kill: {
+    drivers: ['real-pods', 'simulated-pods', 'members', 'simulation', 'life'],
+    harm: 'crash',
+    takes: ['process', 'pod'],
+    state: 'is down',
+  },
   /** SIGTERM. */
-  stop: {},
-  /** A kill, or the power-off of a machine or node, that also loses the data that was not synced. */
-  'power-cut': {},
+  stop: { drivers: ['simulation', 'life'] },
   /** A machine or node falls silent and loses its memory. Its files stay, synced or not. */
-  'power-off': {},
+  'power-off': {
+    drivers: ['real-pods', 'simulated-pods'],
+    harm: 'power-loss',
+    takes: ['machine', 'node'],
+    state: 'has no power',
+  },
+  /** A kill, or the power-off of a machine or node, that also loses the data that was not synced. */
+  'power-cut': {
+    drivers: ['real-pods', 'members', 'simulation', 'life'],
+    harm: 'power-loss',
+    takes: ['machine', 'node'],
+    state: 'has no power after a power cut',
+  },
   /** SIGSTOP. */
-  pause: {},
-  /** The process can open no file or socket. */
-  'no-descriptors': {},
+  pause: {
+    drivers: ['real-pods', 'simulated-pods', 'members', 'simulation', 'life'],
+    harm: 'freeze',
+    takes: ['process', 'machine', 'node', 'pod'],
+    state: 'is frozen',
+  },
 
-  /** Cuts the links between the target and all other processes. */
-  isolate: { direction: choice(['both', 'both', 'inbound', 'outbound']) },
-  /** The target and the next `size - 1` members are cut off from the other members. */
-  partition: { size: wholeNumber(1, 6, [1]) },
-  /** A partition into two chosen groups: the target `with` some others, and the group `from`. */
-  split: { with: group([]), from: group(['rest']) },
+  /** Cuts the links between the target and everything else. */
+  isolate: {
+    fields: { direction: choice(['both', 'both', 'inbound', 'outbound']) },
+    drivers: ['real-pods', 'simulated-pods', 'fault-port', 'simulation', 'life'],
+    harm: 'partition',
+    takes: ['process', 'machine', 'node', 'pod'],
+    state: 'is cut off',
+  },
+  /** Separates two groups: the target with the next `size - 1` of its kind, and the rest of that kind. */
+  partition: {
+    fields: { size: wholeNumber(1, 6, [1]) },
+    drivers: ['real-pods', 'simulated-pods', 'fault-port', 'simulation'],
+    harm: 'partition',
+    takes: ['process', 'machine', 'node', 'pod'],
+    state: 'separates',
+  },
+  /** How a schedule spells a `partition` into named groups: the target `with` others, and the group `from`. */
+  split: { fields: { with: group([]), from: group(['rest']) }, drivers: [], harm: 'partition' },
   /** Two halves of the members reach each other only through the target. */
-  bridge: {},
+  bridge: { drivers: ['fault-port', 'simulation'], harm: 'partition' },
   /** Each member reaches a different majority. */
-  ring: {},
+  ring: { drivers: ['fault-port', 'simulation'], harm: 'partition' },
   /** Cuts one direction of one link. Raft messages are lost. */
-  cut: { to: processOrRole },
+  cut: { fields: { to: processOrRole }, drivers: ['fault-port', 'simulation'], harm: 'partition' },
   /** Like `cut`, but Raft messages arrive when the fault ends. */
-  clog: { to: processOrRole },
-  drop: { percent },
-  duplicate: { percent },
-  reorder: { percent },
-  delay: { delayMs },
+  clog: { fields: { to: processOrRole }, drivers: ['simulation'] },
+  drop: {
+    fields: { percent },
+    drivers: ['real-pods', 'simulation'],
+    harm: 'bad-network',
+    takes: ['machine', 'node', 'pod'],
+    state: 'loses packets',
+  },
+  delay: {
+    fields: { delayMs },
+    drivers: ['real-pods', 'fault-port', 'simulation'],
+    harm: 'bad-network',
+    takes: ['machine', 'node', 'pod'],
+    state: 'has a slow network',
+  },
+  duplicate: { fields: { percent }, drivers: ['simulation'] },
+  reorder: { fields: { percent }, drivers: ['simulation'] },
   /** Resets all of the target's connections, including client connections. */
-  reset: {},
+  reset: { drivers: ['simulation'] },
   /** An apiserver's store watches stall, while its reads and writes continue. */
-  'stale-apiserver': {},
+  'stale-apiserver': { drivers: ['simulation'] },
 
   /** Each sync takes `delayMs` longer. */
-  'slow-disk': { delayMs },
+  'slow-disk': { fields: { delayMs }, drivers: ['fault-port', 'simulation'] },
   /** No sync returns until the fault ends. The process keeps running. */
-  'hung-disk': {},
-  /** Each write to a file, including a log, blocks its thread until the fault ends. */
-  'hung-writes': {},
+  'hung-disk': { drivers: ['fault-port', 'simulation'] },
   /** Writes fail with ENOSPC. */
-  'full-disk': {},
+  'full-disk': {
+    drivers: ['real-pods', 'members', 'simulation', 'life'],
+    harm: 'other',
+    takes: ['machine', 'node', 'pod', 'volume'],
+    state: 'has a full volume',
+  },
   /** Syncs fail with EIO. */
-  'disk-error': {},
+  'disk-error': { drivers: ['simulation'] },
   /** The member restarts with a flipped bit in the middle of its WAL, or a pod with one in its volume. */
-  'bit-flip': {},
+  'bit-flip': {
+    drivers: ['real-pods', 'simulation'],
+    harm: 'crash',
+    takes: ['machine', 'node', 'pod', 'volume'],
+    state: 'has a flipped bit',
+  },
 
   /** The wall clock jumps, and jumps back at the end. */
-  'clock-jump': { offsetMs: wholeNumber(-1e12, 1e12, [2000, -2000, hourMs, -hourMs]) },
+  'clock-jump': {
+    fields: { offsetMs: wholeNumber(-1e12, 1e12, [2000, -2000, hourMs, -hourMs]) },
+    drivers: ['fault-port', 'simulation'],
+  },
   /** Clocks and timers run at this rate; 100 is true time. */
-  'clock-drift': { ratePercent: wholeNumber(1, 1000, [10, 50, 95, 105, 200]) },
+  'clock-drift': {
+    fields: { ratePercent: wholeNumber(1, 1000, [10, 50, 95, 105, 200]) },
+    drivers: ['fault-port', 'simulation'],
+  },
   /** Timers fire up to `delayMs` late, so that other events come between two steps of the process. */
-  'late-timers': { delayMs: wholeNumber(0, hourMs, [1, 5, 30]) },
+  'late-timers': { fields: { delayMs: wholeNumber(0, hourMs, [1, 5, 30]) }, drivers: ['simulation'] },
 
   // Events in the life of a cluster, for the target `machine`. See harness/workloads/life/.
   /** `skedia down`, and a boot with empty memory. */
-  reboot: {},
+  reboot: { drivers: ['life'] },
   /** `skedia down` and `skedia up`. */
-  'down-and-up': {},
-  upgrade: {},
-  /**
-   * `skedia rotate`, which is interrupted after this many of its steps. A default cluster has about forty.
-   */
+  'down-and-up': { drivers: ['life'] },
+  upgrade: { drivers: ['life'] },
+  /** `skedia rotate`, which is interrupted after `steps` of its steps. A default cluster has about forty. */
   rotate: {
-    by: choice(['nothing', 'kill', 'power-cut']),
-    steps: wholeNumber(
-      1,
-      1000,
-      Array.from({ length: 42 }, (_, at) => at + 1),
-    ),
+    fields: { by: choice(['nothing', 'kill', 'power-cut']), steps: wholeNumber(1, 1000, rotationSteps) },
+    drivers: ['life'],
   },
   /** The wall clock jumps and stays there. From 275 days on, that makes the certificates due for renewal. */
-  'clock-step': {
-    offsetMs: wholeNumber(-1e12, 1e12, [
-      20_000,
-      -20_000,
-      2 * hourMs,
-      -2 * hourMs,
-      300 * dayMs,
-      800 * dayMs,
-      -800 * dayMs,
-    ]),
-  },
-  'no-inodes': {},
-  'read-only-disk': {},
+  'clock-step': { fields: { offsetMs: wholeNumber(-1e12, 1e12, clockStepsMs) }, drivers: ['life'] },
+  'no-inodes': { drivers: ['life'] },
+  'read-only-disk': { drivers: ['life'] },
   /** The disk of this directory of the cluster is not mounted after a reboot. */
-  'absent-disk': { directory: choice(['data', 'nodes']) },
+  'absent-disk': { fields: { directory: choice(['data', 'nodes']) }, drivers: ['life'] },
   /** Secrets fill the store up to its quota. */
-  'full-store': {},
+  'full-store': { drivers: ['life'] },
   /** The stopped cluster's directory is moved, or copied if `keepsOld` is set. */
-  'move-directory': { keepsOld: choice([false, true]) },
+  'move-directory': { fields: { keepsOld: choice([false, true]) }, drivers: ['life'] },
   /** The directory of the target, a member or a node, is put back from an older copy. */
-  'old-copy': {},
+  'old-copy': { drivers: ['life'] },
   /** A webhook that fails closed has no pods, or a policy fails to evaluate. */
-  'broken-admission': { by: choice(['webhook', 'policy']), of: choice(['pods', 'everything']) },
+  'broken-admission': {
+    fields: { by: choice(['webhook', 'policy']), of: choice(['pods', 'everything']) },
+    drivers: ['life'],
+  },
   /** Unknown to Skedia, a firewall blocks the connections from one member to another's peer port. */
-  firewall: { to: processOrRole },
-  /** A command that the user types, whether or not it fits the state of its target. Nothing undoes it. */
-  command: { action: choice(['kill', 'pause', 'cut', 'power-off', 'start', 'resume', 'heal', 'heal-all']) },
-  /** `seed` selects the operation's details, and the step at which another fault interrupts it. */
-  operation: { name: choice(operationNames), seed: wholeNumber(0, 2 ** 31, [0]) },
+  firewall: { fields: { to: processOrRole }, drivers: ['life'] },
 
   // Administrative operations, which are not undone.
-  'transfer-leadership': {},
-  defragment: {},
-  'add-member': {},
-  'remove-member': {},
-  'replace-member': {},
-  'move-member': {},
-} satisfies Record<string, Record<string, Parameter<unknown>>>
+  'transfer-leadership': { drivers: ['simulation'] },
+  defragment: { drivers: ['simulation'] },
+  'add-member': { drivers: ['simulation'] },
+  'remove-member': { drivers: ['simulation'] },
+  'replace-member': { drivers: ['simulation'] },
+  'move-member': { drivers: ['simulation'] },
+
+  // These have no driver, because the one workload or test that draws each of them also carries it out.
+  /** A command that the user types, whether or not it fits the state of its target. Nothing undoes it. */
+  command: {
+    fields: { action: choice(['kill', 'pause', 'cut', 'power-off', 'start', 'resume', 'heal', 'heal-all']) },
+    drivers: [],
+  },
+  /** `seed` selects the operation's details, and the step at which another fault interrupts it. */
+  operation: { fields: { name: choice(operationNames), seed: wholeNumber(0, 2 ** 31, [0]) }, drivers: [] },
+  /** The process can open no file or socket. */
+  'no-descriptors': { drivers: [] },
+  /** Each write to a file, including a log, blocks its thread until the fault ends. */
+  'hung-writes': { drivers: [] },
+} satisfies Record<string, KindRow>
 
 export type FaultKind = keyof typeof faultKinds
 
-type FieldsOf<Row> = { readonly [Name in keyof Row]: Row[Name] extends Parameter<infer T> ? T : never }
+/** The kinds that a driver must implement. */
+export type KindOf<D extends Driver> = {
+  [Kind in FaultKind]: D extends (typeof faultKinds)[Kind]['drivers'][number] ? Kind : never
+}[FaultKind]
+
+type FieldsOf<Row> = Row extends { readonly fields: infer Fields }
+  ? { readonly [Name in keyof Fields]: Fields[Name] extends Parameter<infer T> ? T : never }
+  : unknown
 
 /** What a fault does, such as `{ kind: 'delay', delayMs: 40 }`. */
 export type FaultEffect<K extends FaultKind = FaultKind> = {
@@ -239,6 +333,15 @@ export type Fault = FaultEffect & {
 /** In order of `atMs`. Faults may overlap. */
 export type Schedule = readonly Fault[]
 
+/** A schedule as a user may write it, in which an `isolate` without a `direction` means `both`. */
+export type WrittenSchedule = readonly (Fault | Omit<Extract<Fault, { kind: 'isolate' }>, 'direction'>)[]
+
+/** How many claims a power cut has hit on disks of their own, and how many it spared as mere directories. */
+export interface VolumeCounts {
+  readonly disks: number
+  readonly directories: number
+}
+
 /** A fault as it was injected. */
 export interface Injection {
   readonly fault: Fault
@@ -249,16 +352,37 @@ export interface Injection {
   readonly endMs: number
   /** Evidence that it took effect, such as `41 frames lost`, if there is any. */
   readonly evidence?: string | undefined
+  /** Set for the power cut of a machine or node. */
+  readonly volumes?: VolumeCounts
+}
+
+/** A user or a newer release can name a kind that has no row. */
+const rows: ReadonlyMap<string, KindRow> = new Map(Object.entries(faultKinds))
+
+export function fieldsOfKind(kind: string): Record<string, Parameter<unknown>> {
+  return rows.get(kind)?.fields ?? {}
+}
+
+export function hasHarm(kind: string, ...harms: readonly Harm[]): boolean {
+  return harms.some((harm) => harm === rows.get(kind)?.harm)
+}
+
+export function isAppliedBy<D extends Driver, F extends { readonly kind: string }>(
+  driver: D,
+  fault: F,
+): fault is F & { readonly kind: KindOf<D> } {
+  return rows.get(fault.kind)?.drivers.some((one) => one === driver) ?? false
+}
+
+/** Fills in the defaults. Whatever is invalid stays as it is, for `flawOf` to report. */
+export function completed(schedule: WrittenSchedule): Schedule {
+  return schedule.map((fault) => (fault?.kind === 'isolate' ? { direction: 'both', ...fault } : fault))
 }
 
 /** Says what is wrong with a fault that a user has written. `more` are further fields that it needs. */
 export function flawOf(fault: UntimedFault, more?: Record<string, Parameter<unknown>>): string | undefined {
-  if (!Object.hasOwn(faultKinds, fault?.kind)) return 'there is no such kind of fault'
-  const fields = Object.entries<Parameter<unknown>>({
-    ...faultKinds[fault.kind],
-    target: processOrRole,
-    ...more,
-  })
+  if (!rows.has(fault?.kind)) return 'there is no such kind of fault'
+  const fields = Object.entries({ ...fieldsOfKind(fault.kind), target: processOrRole, ...more })
   const flawed = fields.find(([name, { accepts }]) => !accepts(Reflect.get(fault, name)))
   return flawed && `${flawed[0]} must be ${flawed[1].expected}`
 }

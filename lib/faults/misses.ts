@@ -33,15 +33,6 @@ export function missesOf(
   return [...new Map(misses.map((miss) => [miss.message, miss])).values()]
 }
 
-/** The evidence of a power cut begins with this if it has hit the disk of a claim. */
-export const unsyncedDataDropped = 'dropped the unsynced data of'
-
-/** Whether there were power cuts, and all of them hit nodes on which no claim has a disk. */
-export function hasCutNoDisk(injections: readonly Injection[]): boolean {
-  const cuts = injections.filter(({ fault }) => fault.kind === 'power-cut')
-  return cuts.length > 0 && !cuts.some(({ evidence }) => evidence?.includes(unsyncedDataDropped))
-}
-
 function namesIn(fault: Fault): readonly string[] {
   return 'to' in fault ? [fault.target, fault.to] : [fault.target]
 }

@@ -77,7 +77,7 @@ export class Nemesis {
     await Promise.all(ends).finally(() => Promise.allSettled(ends))
   }
 
-  /** Holds the faults while `observe` runs. It gets the processes that they hit, if any. */
+  /** Holds the faults while `observe` runs, and passes it the processes that they hit, if any. */
   async during<T>(
     faults: readonly UntimedFault[],
     observe: (processes: readonly string[]) => Promise<T>,
@@ -110,19 +110,21 @@ export class Nemesis {
   /** All roles are resolved before the first fault can change them. If one fault fails, none stays. */
   async #begin(faults: readonly (UntimedFault & { readonly atMs?: number })[], cause?: string) {
     const { clock, target, onChange } = this.#options
-    const aimed = await Promise.all(faults.map((fault) => this.#resolve(fault, cause)))
+    const resolved = await Promise.all(faults.map((fault) => this.#resolve(fault, cause)))
     const requestedMs = clock.monotonicMs()
     const errors: unknown[] = []
     const keepError = (error: unknown): undefined => void errors.push(error)
     const begun = await Promise.all(
       faults.map(async (fault, index) => {
-        const own = aimed[index] ?? []
+        const own = resolved[index] ?? []
         const undos = await Promise.all(own.map((each) => target.inject(each).catch(keepError)))
+        const volumes = undos.find((undo) => undo?.volumes)?.volumes
         const injection = {
           fault: { ...fault, atMs: fault.atMs ?? Math.round(requestedMs), durationMs: fault.durationMs ?? 0 },
           targets: own.flatMap((each, at) => (undos[at] ? each.target : [])),
           startMs: observedIn(undos)?.startMs ?? clock.monotonicMs(),
           endMs: Number.POSITIVE_INFINITY,
+          ...(volumes && { volumes }),
         }
         this.#injections.push(injection)
         onChange?.('begins', injection)

@@ -3,7 +3,6 @@ import t from 'tap'
 import { schedules, targetedSchedules } from './arbitraries.ts'
 import { describeFault, type FaultEffect, type Schedule } from './fault.ts'
 import { linksOf } from './links.ts'
-import { hasCutNoDisk } from './misses.ts'
 
 const members = ['m1', 'm2', 'm3', 'm4', 'm5']
 const arbitrary = schedules({
@@ -49,6 +48,16 @@ t.test('crashes often hit one, most and all of the targets at one instant', (t) 
   t.end()
 })
 
+t.test('a schedule for a running cluster never shrinks to no faults', (t) => {
+  const targeted = targetedSchedules({ targets: ['n1', 'n2'], timeMs: 1000, countMax: 4 })
+  const { counterexample } = fc.check(
+    fc.property(targeted, (_faults) => false),
+    { seed: 1 },
+  )
+  t.equal(counterexample?.[0].length, 1)
+  t.end()
+})
+
 t.test('without crashes, a seed gives the schedules that it gave in 0.7.0', (t) => {
   const kinds = ['pause', 'isolate', 'partition'] as const
   const targeted = targetedSchedules({
@@ -83,14 +92,6 @@ t.test('each partition topology cuts the expected links', (t) => {
   t.same(unreachable({ kind: 'partition', size: 2 }), ['m2m3', 'm1m4m5', 'm1m4m5', 'm2m3', 'm2m3'])
   t.same(unreachable({ kind: 'bridge' }), ['m3m4', '', 'm1m5', 'm1m5', 'm3m4'])
   t.same(unreachable({ kind: 'ring' }), ['m3m4', 'm4m5', 'm1m5', 'm1m2', 'm2m3'])
-  t.end()
-})
-
-t.test('power cuts test syncing only if one of them hits a disk', (t) => {
-  const fault = { kind: 'power-cut', target: 'n1', atMs: 0, durationMs: 1 } as const
-  const cut = (evidence: string) => ({ fault, targets: ['n1'], startMs: 0, endMs: 1, evidence })
-  const [miss, hit] = [cut('no claim has a disk on it'), cut('dropped the unsynced data of default/db')]
-  t.same([[], [miss], [miss, hit]].map(hasCutNoDisk), [false, true, false])
   t.end()
 })
 

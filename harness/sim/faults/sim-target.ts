@@ -1,5 +1,5 @@
 /** The `Target` of the simulation: applies each kind of fault to a process, its machine or its links. */
-import type { FaultEffect, FaultKind } from '../../../lib/faults/fault.ts'
+import { type FaultEffect, isAppliedBy, type KindOf } from '../../../lib/faults/fault.ts'
 import { type Link, linksOf } from '../../../lib/faults/links.ts'
 import { Nemesis } from '../../../lib/faults/nemesis.ts'
 import { type Target, UnsupportedFault } from '../../../lib/faults/target.ts'
@@ -41,7 +41,8 @@ export interface SimParts {
   readonly watchGates?: ReadonlyMap<string, { isClosed: boolean }> | undefined
 }
 
-interface Aim extends SimParts {
+/** The process that a fault hits, and its surroundings. */
+interface Site extends SimParts {
   readonly overrides: Overrides
   readonly slot: Slot
 }
@@ -74,7 +75,7 @@ function simTarget(parts: SimParts): Target {
     resolve: async (name) => simulation.roles.get(name)?.() ?? [name],
     untilTrigger: (trigger) => new Promise((resolve) => simulation.once(trigger, resolve)),
     inject: async (fault) => {
-      if (!isSimulated(fault)) throw new UnsupportedFault('the simulation', fault)
+      if (!isAppliedBy('simulation', fault)) throw new UnsupportedFault('the simulation', fault)
       const slot = simulation.slots.get(fault.target)
       const remove = slot && apply(fault.kind, fault, { ...parts, overrides, slot })
       return remove && (async () => remove())
@@ -82,15 +83,15 @@ function simTarget(parts: SimParts): Target {
   }
 }
 
-export function isSimulated({ kind }: FaultEffect): boolean {
-  return kind in injectors
+export function isSimulated(fault: FaultEffect): boolean {
+  return isAppliedBy('simulation', fault)
 }
 
-function apply<K extends FaultKind>(kind: K, fault: FaultEffect<K>, aim: Aim): Removal {
-  return injectors[kind]?.(fault, aim)
+function apply<K extends KindOf<'simulation'>>(kind: K, fault: FaultEffect<K>, site: Site): Removal {
+  return injectors[kind](fault, site)
 }
 
-const injectors: { readonly [K in FaultKind]?: (fault: FaultEffect<K>, aim: Aim) => Removal } = {
+const injectors: { readonly [K in KindOf<'simulation'>]: (fault: FaultEffect<K>, site: Site) => Removal } = {
   kill: (_, { slot }) => slot.takeDown('kill'),
   stop: (_, { slot }) => slot.takeDown('stop'),
   'power-cut': (_, { slot }) => slot.takeDown('power-cut'),
@@ -105,7 +106,7 @@ const injectors: { readonly [K in FaultKind]?: (fault: FaultEffect<K>, aim: Aim)
   duplicate: impairLinks,
   reorder: impairLinks,
   delay: impairLinks,
-  reset: (_, aim) => resetConnections(aim),
+  reset: (_, site) => resetConnections(site),
   'stale-apiserver': (_, { slot, watchGates, overrides }) => {
     const gate = watchGates?.get(slot.name)
     return gate && overrides.set(gate, 'isClosed', true)
@@ -113,7 +114,7 @@ const injectors: { readonly [K in FaultKind]?: (fault: FaultEffect<K>, aim: Aim)
   'slow-disk': ({ delayMs }, { slot, overrides }) =>
     overrides.set(slot.machine.disk.faults, 'syncUs', [delayMs * 500, delayMs * 1500]),
   'hung-disk': (_, { slot }) => slot.machine.disk.hang(),
-  'full-disk': (_, aim) => fillDisk(aim),
+  'full-disk': (_, site) => fillDisk(site),
   'disk-error': (_, { slot, overrides }) => overrides.set(slot.machine.disk.faults, 'failsSyncs', true),
   'bit-flip': (_, { slot, store }) => store?.members.get(slot.name)?.damageWal?.(),
   'clock-jump': ({ offsetMs }, { slot, overrides }) =>
@@ -134,10 +135,10 @@ const injectors: { readonly [K in FaultKind]?: (fault: FaultEffect<K>, aim: Aim)
   'move-member': (_, { slot, operator }) => lasting(operator?.moveMember?.(slot.name)),
 }
 
-function impairLinks(fault: FaultEffect, aim: Aim): Removal {
-  const scope = { members: aim.store?.names ?? [], hosts: [...aim.simulation.slots.keys()] }
+function impairLinks(fault: FaultEffect, site: Site): Removal {
+  const scope = { members: site.store?.names ?? [], hosts: [...site.simulation.slots.keys()] }
   return together(
-    linksOf({ ...fault, target: aim.slot.name }, scope).map((link) => impairLink(fault, link, aim)),
+    linksOf({ ...fault, target: site.slot.name }, scope).map((link) => impairLink(fault, link, site)),
   )
 }
 
@@ -145,7 +146,7 @@ function impairLinks(fault: FaultEffect, aim: Aim): Removal {
  * Between members, faults affect Raft frames. On other links TCP turns loss into delay, and a cut into a
  * stall.
  */
-function impairLink(fault: FaultEffect, [from, to]: Link, { simulation, store, overrides }: Aim): Removal {
+function impairLink(fault: FaultEffect, [from, to]: Link, { simulation, store, overrides }: Site): Removal {
   const { links } = simulation.world.network
   const stream = links.faults(from, to)
   const frames = store?.members.has(to) ? store.members.get(from)?.frameFaultsTo(to) : undefined
@@ -162,13 +163,13 @@ function impairLink(fault: FaultEffect, [from, to]: Link, { simulation, store, o
   ])
 }
 
-function resetConnections({ simulation, slot }: Aim): Removal {
+function resetConnections({ simulation, slot }: Site): Removal {
   for (const other of ['outside', ...simulation.slots.keys()])
     simulation.world.network.resetBetween(slot.name, other)
   return lasting(slot.isAlive)
 }
 
-function fillDisk({ slot, store, overrides }: Aim): Removal {
+function fillDisk({ slot, store, overrides }: Site): Removal {
   const { faults } = slot.machine.disk
   const notifyBackend = (): void => store?.members.get(slot.name)?.backend?.setFull(faults.freeBytes === 0)
   const undo = overrides.set(faults, 'freeBytes', 0)

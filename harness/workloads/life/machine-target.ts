@@ -7,9 +7,9 @@ import { nodes } from '../../../lib/api/core/node.ts'
 import { secrets } from '../../../lib/api/core/secret.ts'
 import { portOf, processNamed } from '../../../cluster/definition/cluster-file.ts'
 import { isMember } from '../../../lib/faults/active/fault-target.ts'
-import type { FaultEffect, UntimedFault } from '../../../lib/faults/fault.ts'
+import { type FaultEffect, isAppliedBy, type UntimedFault } from '../../../lib/faults/fault.ts'
 import { type Undo, UnsupportedFault } from '../../../lib/faults/target.ts'
-import { messageOf } from '../../../lib/platform/assert.ts'
+import { messageOf, unreachable } from '../../../lib/platform/assert.ts'
 import type { Machine } from './machine.ts'
 import { LifeViolation, type Observer } from './observer.ts'
 import { rotate } from './rotation.ts'
@@ -21,6 +21,7 @@ export async function injectInto(
   machine: Machine,
   fault: UntimedFault,
 ): Promise<Undo | void> {
+  if (!isAppliedBy('life', fault)) throw new UnsupportedFault('a machine', fault)
   const reboot = async (): Promise<void> => {
     await down(machine)
     await machine.reboot({ losesUnsynced: false })
@@ -67,7 +68,7 @@ export async function injectInto(
     case 'broken-admission':
       return breakAdmission(observer, fault)
     default:
-      throw new UnsupportedFault('a machine', fault)
+      return unreachable(fault)
   }
 }
 

@@ -5,7 +5,7 @@ import { SimWorld } from '../../platform/sim/index.ts'
 import { targetedSchedules } from '../arbitraries.ts'
 import type { UntimedFault } from '../fault.ts'
 import { ActiveFaults } from './active-faults.ts'
-import { act, describeActive, nameOf, remedyFor } from './commands.ts'
+import { act, describeActive, fromPredecessor, nameOf, remedyFor } from './commands.ts'
 import { scheduledIn } from './injector.ts'
 import { type WantedState, wantedState } from './wanted-state.ts'
 
@@ -49,7 +49,7 @@ function setUp() {
     isGone: (target) => target.kind === 'pod' && target.uid !== cluster.podUid,
     prepare: step('prepare'),
     apply: step('apply'),
-    strike: async (begun) => {
+    applyOnce: async (begun) => {
       struck.push(...begun.map(({ kind }) => kind))
       return new Map()
     },
@@ -105,6 +105,17 @@ t.test('a successor completes a power cut, once', async (t) => {
   await successor.faults.sync(first.faults.list())
   await successor.faults.sync()
   t.same(successor.struck, ['power-cut'])
+})
+
+t.test('a successor adopts a partition in the spelling of 0.8.0', async (t) => {
+  const { faults } = setUp()
+  const groups = [[{ kind: 'process', name: 'm1' }], [{ kind: 'rest', name: 'rest' }]]
+  const handedOver = JSON.stringify([{ kind: 'split', groups, id: 3, number: 2 }])
+  await faults.sync(JSON.parse(handedOver).map(fromPredecessor))
+  t.same(faults.list().map(describeActive), ['partition/2 separates m1 | rest'])
+  t.equal(faults.wanted().cutLinks.length, 4)
+  await act(faults, 'heal', ['partition/2'])
+  t.same(faults.list(), [])
 })
 
 t.test('overlapping delays add up, and losses are independent', async (t) => {

@@ -5,26 +5,43 @@
 import { deepEqual } from '../../api/meta/json.ts'
 import { assert, codeOf } from '../../platform/assert.ts'
 import type { Clock, Timer } from '../../platform/clock.ts'
+import type { VolumeCounts } from '../fault.ts'
 import { type ActiveImpairment, parseImpairment } from '../impairments/impairment.ts'
 import { FaultRefused } from '../refusal.ts'
-import { type ActiveFault, type AimedFault, isInstant, processesUnder, targetsIn } from './active-fault.ts'
+import {
+  type ActiveFault,
+  isInstant,
+  type ParsedFault,
+  processesUnder,
+  type TargetedFault,
+  targetsIn,
+} from './active-fault.ts'
 import { type FaultTarget, isMember, isUnknown, type Layout } from './fault-target.ts'
 import { type WantedState, wantedState } from './wanted-state.ts'
 
-/** A change calls `prepare`, `apply`, `strike` and `settle` in this order. Changes never overlap. */
+/** What a new fault was seen to do. */
+export interface Outcome {
+  readonly evidence?: string | undefined
+  readonly volumes?: VolumeCounts | undefined
+}
+
+/** By the id of a new fault. One that has nothing to report is absent. */
+export type Outcomes = ReadonlyMap<number, Outcome | 'hit nothing'>
+
+/** A change calls `prepare`, `apply`, `applyOnce` and `settle` in this order. Changes never overlap. */
 export interface FaultDriver {
   layout(): Layout
   /** The `uid` of the present pod or claim of that name, if there is one. */
   identify?(target: FaultTarget): Promise<string | undefined>
   /** Completes a fault, and changes nothing. @throws FaultRefused, UnsupportedFault */
-  admit?(fault: AimedFault): Promise<AimedFault>
-  /** Slow work that the cluster does not notice. */
+  admit?(fault: ParsedFault): Promise<ParsedFault>
+  /** Does the slow work that the cluster cannot notice, so that `apply` is quick. */
   prepare?(wanted: WantedState): Promise<void>
   /** Stops everything that must not run, all at once, and then sets the links and disks. Idempotent. */
   apply(wanted: WantedState): Promise<void>
-  /** Does what new faults do only once. @returns by id, their evidence, or false if one hit nothing */
-  strike?(begun: readonly ActiveFault[]): Promise<ReadonlyMap<number, string | false>>
-  /** Ends what has no power, and lets everything run that has no fault. Idempotent. */
+  /** Applies the effects of new faults that cannot be kept up or repeated, such as flipping a bit. */
+  applyOnce?(begun: readonly TargetedFault[]): Promise<Outcomes>
+  /** Kills what has lost power, and lets everything run that has no fault. Idempotent. */
   settle?(wanted: WantedState): Promise<void>
   /** Whether the pod, the containers or the run of a process that the fault hit has ended. */
   isGone?(target: FaultTarget, fault: ActiveFault): boolean
@@ -33,13 +50,12 @@ export interface FaultDriver {
 }
 
 /** The beginning or the end of a fault. */
-export interface FaultChange {
+export interface FaultChange extends Outcome {
   readonly fault: ActiveFault
   /** How long ago it was observed. Unlike a time, this means the same on the caller's clock. */
   readonly agoMs: number
-  /** Of a beginning: the wall time just before its first effect. */
+  /** Only for a beginning: the wall time just before the fault's first effect. */
   readonly atMs?: number
-  readonly evidence?: string | undefined
   readonly hits?: number | undefined
 }
 
@@ -49,7 +65,7 @@ export class ActiveFaults {
   readonly #clock: Clock
   readonly #driver: FaultDriver
   #active: readonly ActiveFault[] = []
-  /** Faults that have ended, until `end` reports them. A schedule may ask for its own much later. */
+  /** Faults that have ended, until `endByIds` reports them. A schedule may ask for its own much later. */
   #ended: readonly { readonly fault: ActiveFault; readonly endMs: number; readonly hits: number }[] = []
   readonly #expiries = new Map<number, Timer>()
   #queue: Promise<unknown> = Promise.resolve()
@@ -77,32 +93,37 @@ export class ActiveFaults {
    * Begins the faults at one instant. If one is refused or fails, none stays.
    * @returns for each, undefined if it changed nothing @throws FaultRefused, UnsupportedFault
    */
-  async begin(requests: readonly AimedFault[]): Promise<readonly (FaultChange | undefined)[]> {
+  async begin(requests: readonly ParsedFault[]): Promise<readonly (FaultChange | undefined)[]> {
     const identified = await Promise.all(requests.map((fault) => this.#identified(fault)))
     return this.#inTurn(async () => {
       await this.#dropFinished()
       const admitted: (ActiveFault | undefined)[] = []
       for (const fault of identified) admitted.push(await this.#admit(fault, admitted))
       const begun = admitted.filter((fault) => fault !== undefined)
-      const { atMs, observedMs, struck } = await this.#change([...this.#active, ...begun], begun)
+      const { atMs, observedMs, outcomes } = await this.#change([...this.#active, ...begun], begun)
       await this.#dropFinished(observedMs)
       return admitted.map((fault) => {
-        const evidence = fault && struck?.get(fault.id)
-        if (fault === undefined || evidence === false) return undefined
-        return { fault, atMs, agoMs: this.#clock.monotonicMs() - observedMs, evidence }
+        const outcome = fault && outcomes?.get(fault.id)
+        if (fault === undefined || outcome === 'hit nothing') return undefined
+        return { fault, atMs, agoMs: this.#clock.monotonicMs() - observedMs, ...outcome }
       })
     })
   }
 
   /** Ends the selected faults at one instant. If that fails, all of them stay. @returns them */
   end(isSelected: (fault: ActiveFault) => boolean): Promise<readonly ActiveFault[]> {
+    return this.endSelection((active) => active.filter(isSelected))
+  }
+
+  /** Like `end`, for a choice that depends on the whole list. */
+  endSelection(select: (active: readonly ActiveFault[]) => readonly ActiveFault[]) {
     return this.#inTurn(async () => {
       await this.#dropFinished()
-      return this.#remove(this.#active.filter(isSelected))
+      return this.#remove(select(this.#active))
     })
   }
 
-  /** Also reports those that had ended earlier, with the time at which they did. */
+  /** The result includes the faults that had already ended, each with the time of its end. */
   async endByIds(ids: readonly number[]): Promise<readonly FaultChange[]> {
     await this.end(({ id }) => ids.includes(id))
     const own = this.#ended.filter(({ fault }) => ids.includes(fault.id))
@@ -116,9 +137,9 @@ export class ActiveFaults {
       this.#active = [...this.#active, ...adopted]
       this.#lastId = Math.max(this.#lastId, ...adopted.map(({ id }) => id))
       for (const fault of adopted)
-        if (fault.kind === 'split') this.#lastPartition = Math.max(this.#lastPartition, fault.number ?? 0)
+        if (fault.kind === 'partition') this.#lastPartition = Math.max(this.#lastPartition, fault.number ?? 0)
       await this.#dropFinished()
-      // The predecessor may have died before it reached the disks. A second cut loses nothing more.
+      // The predecessor may have died before it cut the disks' power. Cutting it twice loses nothing more.
       await this.#reconcile(this.#active.filter((one) => one.kind === 'power-cut' && adopted.includes(one)))
     })
   }
@@ -142,13 +163,13 @@ export class ActiveFaults {
     return (await this.endByIds(selected)).reduce((sum, { hits = 0 }) => sum + hits, 0)
   }
 
-  async #identified(fault: AimedFault): Promise<AimedFault> {
+  async #identified(fault: ParsedFault): Promise<ParsedFault> {
     const identify = async (target: FaultTarget) =>
       target.kind === 'pod' || target.kind === 'volume'
         ? { ...target, uid: await this.#driver.identify?.(target) }
         : target
     if (fault.kind === 'impairment') return fault
-    if (fault.kind !== 'split') return { ...fault, target: await identify(fault.target) }
+    if (fault.kind !== 'partition') return { ...fault, target: await identify(fault.target) }
     return {
       ...fault,
       groups: await Promise.all(fault.groups.map((group) => Promise.all(group.map(identify)))),
@@ -157,7 +178,7 @@ export class ActiveFaults {
 
   /** Undefined if a command repeats a fault, or if a scheduled fault has nothing to act on. */
   async #admit(
-    fault: AimedFault,
+    fault: ParsedFault,
     batch: readonly (ActiveFault | undefined)[],
   ): Promise<ActiveFault | undefined> {
     const others = [...this.#active, ...batch.filter((one) => one !== undefined)]
@@ -170,7 +191,7 @@ export class ActiveFaults {
       return {
         ...admitted,
         id: ++this.#lastId,
-        ...(fault.kind === 'split' && { number: ++this.#lastPartition }),
+        ...(fault.kind === 'partition' && { number: ++this.#lastPartition }),
       }
     } catch (error) {
       if (fault.isScheduled && codeOf(error) === 'E_NOT_RUNNING') return undefined
@@ -179,7 +200,7 @@ export class ActiveFaults {
   }
 
   /** @throws FaultRefused if the command needs its target to run, and another fault has taken that down */
-  #isRepeated(fault: AimedFault, others: readonly ActiveFault[]): boolean {
+  #isRepeated(fault: ParsedFault, others: readonly ActiveFault[]): boolean {
     if (!('target' in fault)) return false
     const { kind, target } = fault
     const { processes, nodesOff } = this.wanted()
@@ -195,7 +216,7 @@ export class ActiveFaults {
     const isFinished = (fault: ActiveFault): boolean => {
       const isLeft = (target: FaultTarget) =>
         !isUnknown(layout, target) && !this.#driver.isGone?.(target, fault)
-      if (fault.kind === 'split') return fault.groups.filter((group) => group.some(isLeft)).length < 2
+      if (fault.kind === 'partition') return fault.groups.filter((group) => group.some(isLeft)).length < 2
       return isInstant(fault) || !targetsIn(fault).every(isLeft)
     }
     await this.#remove(this.#active.filter(isFinished), endMs)
@@ -244,19 +265,19 @@ export class ActiveFaults {
     await this.#driver.prepare?.(wanted)
     const atMs = this.#clock.wallMs()
     await this.#driver.apply(wanted)
-    const struck = await this.#driver.strike?.(begun)
+    const outcomes = await this.#driver.applyOnce?.(begun.filter((fault) => 'target' in fault))
     const observedMs = this.#clock.monotonicMs()
     await this.#driver.settle?.(wanted)
     assert(this.#active === active, 'the list of faults does not change while the driver works')
     this.#setExpiries()
-    return { atMs, observedMs, struck }
+    return { atMs, observedMs, outcomes }
   }
 
   #setExpiries(): void {
     const impairments = this.impairments()
     for (const [id, timer] of this.#expiries)
       if (!impairments.some((one) => one.id === id) && this.#expiries.delete(id)) timer.cancel()
-    // If its end fails, the impairment stays in `status`, and `heal` shows the error.
+    // If the driver cannot end it, an expired impairment stays in `status`, and `heal` shows the error.
     const expire = (id: number) => void Promise.allSettled([this.end((one) => one.id === id)])
     for (const { id, forMs } of impairments)
       if (forMs && !this.#expiries.has(id))

@@ -1,21 +1,21 @@
 /**
- * Translates between the list of active faults and the released commands, which name targets and not ids.
- * The command `cut` and its row in `status` stand for the kind `isolate`. Elsewhere, only links are cut.
+ * The edge between the list of active faults and the commands. Commands name targets and not ids, and they
+ * keep their released spellings: `skedia cut` and its row in `status` stand for the kind `isolate`.
  */
 import { type Action, effectsOfActions, type FaultAction, isFaultAction } from '../actions.ts'
+import { faultKinds, type KindOf } from '../fault.ts'
 import { describeImpairment } from '../impairments/impairment.ts'
 import { FaultRefused } from '../refusal.ts'
-import {
-  type ActiveFault,
-  isPowerLoss,
-  processesUnder,
-  type TargetedKind,
-  targetedKinds,
-  targetOf,
-  targetsIn,
-} from './active-fault.ts'
+import { type ActiveFault, isPowerLoss, processesUnder, targetOf, targetsIn } from './active-fault.ts'
 import type { ActiveFaults } from './active-faults.ts'
-import { describeProcess, type FaultTarget, parseTarget, processesOf, requireKnown } from './fault-target.ts'
+import {
+  describeProcess,
+  type FaultTarget,
+  type Layout,
+  parseTarget,
+  processesOf,
+  requireKnown,
+} from './fault-target.ts'
 import { type GroupNames, parsePartition } from './partition.ts'
 
 interface ActionResult {
@@ -30,7 +30,7 @@ interface ActionResult {
 
 /** A fault in `status -o json`. */
 export interface FaultRow {
-  readonly kind: Exclude<TargetedKind, 'isolate'> | 'cut' | 'partition'
+  readonly kind: Exclude<KindOf<'real-pods'>, 'isolate'> | 'cut'
   /** A partition has a name of its own, such as `partition/1`. */
   readonly target: string
   readonly groups?: GroupNames
@@ -39,7 +39,9 @@ export interface FaultRow {
   readonly id?: number
 }
 
-/** Applies an action to all targets at once. They are not roles. @throws FaultRefused */
+type Recovery = Exclude<Action, FaultAction>
+
+/** Applies an action to all targets at once. Roles must have been resolved. @throws FaultRefused */
 export async function act(
   faults: ActiveFaults,
   action: Action,
@@ -52,55 +54,63 @@ export async function act(
   return targets.map((target, at) => ({ ...begun[at], ...target, changed: begun[at] !== undefined }))
 }
 
-/** @returns the name with which `heal` ends it @throws FaultRefused */
+/** Begins a partition. @returns its name, such as `partition/1`, which `heal` takes @throws FaultRefused */
 export async function partition(faults: ActiveFaults, names: GroupNames): Promise<string> {
-  const begun = await faults.begin([{ kind: 'split', groups: parsePartition(faults.layout, names) }])
+  const begun = await faults.begin([{ kind: 'partition', groups: parsePartition(faults.layout, names) }])
   return begun.map((one) => one && nameOf(one.fault)).join()
 }
 
-/** A process cannot recover without its machine, and a machine recovers with all of its processes. */
-async function recover(
-  faults: ActiveFaults,
-  action: Exclude<Action, FaultAction>,
-  name: string,
-): Promise<ActionResult> {
+async function recover(faults: ActiveFaults, action: Recovery, name: string): Promise<ActionResult> {
   const { layout } = faults
   const given = parseTarget(name, layout)
   requireKnown(layout, action, given)
-  const own = processesOf(layout, given)
-  const isUndone = (fault: ActiveFault): boolean =>
-    ({
-      start: remedyFor(fault) !== 'heal',
-      resume: fault.kind === 'pause',
-      reconnect: fault.kind === 'isolate',
-      heal: remedyFor(fault) === 'heal' || !isOfProcess(fault),
-    })[action]
-  const isNamed = (fault: ActiveFault): boolean => {
-    if (nameOf(fault) === given.name || targetsIn(fault).some((one) => one.name === given.name)) return true
-    return (
-      (action === 'heal' || !isOfProcess(fault)) &&
-      processesUnder(layout, fault).some((one) => own.includes(one))
-    )
-  }
-  const isChosen = (fault: ActiveFault) => isUndone(fault) && isNamed(fault)
-  const revives = (outer: ActiveFault, inner: ActiveFault) =>
-    remedyFor(inner) !== 'heal' &&
-    (isPowerLoss(outer.kind) || outer.kind === inner.kind) &&
-    processesUnder(layout, outer).includes(nameOf(inner))
-  const ended = await faults.end(
-    (fault) =>
-      isChosen(fault) ||
-      (isOfProcess(fault) && faults.list().some((outer) => isChosen(outer) && revives(outer, fault))),
-  )
+  const ended = await faults.endSelection((active) => faultsEndedBy(action, given, layout, active))
   if (action === 'resume' && ended.length === 0 && faults.wanted().processes.has(name))
     throw new FaultRefused('E_NOT_RUNNING', `cannot resume ${name}`, 'it is down', `skedia start ${name}`)
   const [target = given] = ended.flatMap((one) => ('target' in one && !isOfProcess(one) ? one.target : []))
   return { ...target, changed: ended.length > 0, ended }
 }
 
+/** The faults that each command can end. */
+const canEnd: Record<Recovery, (fault: ActiveFault) => boolean> = {
+  start: (fault) => remedyFor(fault) !== 'heal',
+  resume: (fault) => fault.kind === 'pause',
+  reconnect: (fault) => fault.kind === 'isolate',
+  heal: (fault) => remedyFor(fault) === 'heal' || !isOfProcess(fault),
+}
+
+function faultsEndedBy(
+  action: Recovery,
+  target: FaultTarget,
+  layout: Layout,
+  active: readonly ActiveFault[],
+): readonly ActiveFault[] {
+  const candidates = active.filter(canEnd[action])
+  // 1. The faults that name the target, as `kill m2` does for `start m2`.
+  const named = candidates.filter((fault) =>
+    [nameOf(fault), ...targetsIn(fault).map(({ name }) => name)].includes(target.name),
+  )
+  // 2. Those that hit the target's processes under another name. A process cannot recover without its machine,
+  // so `start m2` powers n2 on. Only `heal` also looks inwards: `heal n2` ends a fault of m2's disk.
+  const own = processesOf(layout, target)
+  const overlapping = candidates
+    .filter((fault) => action === 'heal' || !isOfProcess(fault))
+    .filter((fault) => processesUnder(layout, fault).some((name) => own.includes(name)))
+  // 3. A machine recovers with its processes. Power brings back all of them, and a thaw the paused ones.
+  const outer = [...named, ...overlapping]
+  const inner = active
+    .filter((fault) => isOfProcess(fault) && canEnd.start(fault))
+    .filter((fault) =>
+      outer
+        .filter(({ kind }) => isPowerLoss(kind) || kind === fault.kind)
+        .some((one) => processesUnder(layout, one).includes(nameOf(fault))),
+    )
+  return active.filter((fault) => outer.includes(fault) || inner.includes(fault))
+}
+
 /** `status` shows such a fault in the row of its process, or among the impairments. */
 export function isOfProcess(fault: ActiveFault): boolean {
-  return fault.kind === 'impairment' || (fault.kind !== 'split' && fault.target.kind === 'process')
+  return fault.kind === 'impairment' || (fault.kind !== 'partition' && fault.target.kind === 'process')
 }
 
 /** The action that ends a fault. */
@@ -109,9 +119,9 @@ export function remedyFor({ kind }: ActiveFault | FaultRow): 'start' | 'resume' 
   return kind === 'kill' || isPowerLoss(kind) ? 'start' : 'heal'
 }
 
-/** The name that `remedyFor` takes. */
+/** The target with which the action of `remedyFor` ends this fault. */
 export function nameOf(fault: ActiveFault): string {
-  if (fault.kind === 'split') return `partition/${fault.number}`
+  if (fault.kind === 'partition') return `partition/${fault.number}`
   return targetsIn(fault).find(({ name }) => name !== 'supervisor')?.name ?? 'all'
 }
 
@@ -122,15 +132,23 @@ export function rowOf(fault: Exclude<ActiveFault, { kind: 'impairment' }>): Faul
     ...(uids.length > 0 && { podUids: Object.fromEntries(uids) }),
     id: fault.id,
   }
-  if (fault.kind !== 'split') return { kind: fault.kind === 'isolate' ? 'cut' : fault.kind, ...row }
+  if (fault.kind !== 'partition') return { kind: fault.kind === 'isolate' ? 'cut' : fault.kind, ...row }
   return { kind: 'partition', ...row, groups: fault.groups.map((group) => group.map(({ name }) => name)) }
 }
 
-/** Such as `n2 has no power`. */
-export function describeRow({ kind, target, groups = [] }: FaultRow): string {
-  if (kind === 'partition')
-    return `${target} separates ${groups.map((group) => group.join(', ')).join(' | ')}`
-  return `${target} ${targetedKinds[kind === 'cut' ? 'isolate' : kind].state}`
+export function kindOfRow({ kind }: FaultRow): KindOf<'real-pods'> {
+  return kind === 'cut' ? 'isolate' : kind
+}
+
+/** A supervisor of release 0.8.0 hands a partition to its successor under the kind `split`. */
+export function fromPredecessor(fault: ActiveFault): ActiveFault {
+  return 'groups' in fault ? { ...fault, kind: 'partition' } : fault
+}
+
+/** Such as `n2 has no power`, or `partition/1 separates m1 | rest`. */
+export function describeRow(row: FaultRow): string {
+  const groups = row.groups?.map((group) => group.join(', ')).join(' | ')
+  return [row.target, faultKinds[kindOfRow(row)].state, groups ?? []].flat().join(' ')
 }
 
 export function describeActive(fault: ActiveFault): string {

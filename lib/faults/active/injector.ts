@@ -3,7 +3,7 @@ import type { Clock } from '../../platform/clock.ts'
 import type { UntimedFault } from '../fault.ts'
 import { describeHits } from '../impairments/impairment.ts'
 import type { Target } from '../target.ts'
-import { aim } from './active-fault.ts'
+import { parseFault } from './active-fault.ts'
 import type { ActiveFaults, FaultChange } from './active-faults.ts'
 
 export interface ScheduledFaults {
@@ -15,7 +15,7 @@ export interface ScheduledFaults {
 export function scheduledIn(list: ActiveFaults): ScheduledFaults {
   return {
     begin: async (faults) =>
-      list.begin(faults.map((one) => ({ ...aim(list.layout, one), isScheduled: true }))),
+      list.begin(faults.map((one) => ({ ...parseFault(list.layout, one), isScheduled: true }))),
     end: (ids) => list.endByIds(ids),
   }
 }
@@ -29,14 +29,14 @@ export function injectorOf(clock: Clock, faults: ScheduledFaults): Target['injec
   return async (request) => {
     const begun = await begin(request)
     if (!begun) return undefined
-    const { fault, evidence = 'applied' } = begun
+    const { fault, evidence = 'applied', volumes } = begun
     const observed = { startMs: clock.monotonicMs() - begun.agoMs, endMs: Number.POSITIVE_INFINITY }
     const undo = async () => {
       const { agoMs = 0, hits = 0 } = (await end(fault.id)) ?? {}
       observed.endMs = Math.max(observed.startMs, clock.monotonicMs() - agoMs)
       return fault.kind === 'impairment' ? describeHits(fault.impairment, hits) : evidence
     }
-    return Object.assign(undo, { observed })
+    return Object.assign(undo, { observed, volumes })
   }
 }
 

@@ -1,19 +1,22 @@
-/** What the real and the simulated driver share about pods. */
+/** Finds the pod that a fault names, and applies faults to simulated pods, in memory or under a supervisor. */
 import { mirrorAnnotation } from '../../api/core/pod-conditions.ts'
 import { trusted } from '../../api/meta/json.ts'
 import { isNotFound } from '../../api/meta/status.ts'
 import type { PersistentVolumeClaim, Pod } from '../../api/types.ts'
+import { unreachable } from '../../platform/assert.ts'
 import { type Clock, withDeadline } from '../../platform/clock.ts'
 import { stretched } from '../../platform/timeouts/slowdown.ts'
+import { isAppliedBy } from '../fault.ts'
 import { FaultRefused } from '../refusal.ts'
-import { type ActiveFault, type AimedFault, needsRealPods, targetsIn } from './active-fault.ts'
+import { isTargetedKind, type ParsedFault, type TargetedFault, targetsIn } from './active-fault.ts'
+import type { Outcomes } from './active-faults.ts'
 import { type FaultTarget, uidOf } from './fault-target.ts'
 
 const lookupTimeoutMs = 1_000
 
 /**
  * The `uid` of a pod or claim. A node may still have a former pod or volume of that name, so the API decides.
- * Faults must also work while the API is down, and then `guess` does. A simulated kubelet takes the name.
+ * While the API is down, `guess` decides. By default that gives the name, which a simulated kubelet accepts.
  */
 export async function lookUpUid(
   clock: Clock,
@@ -35,20 +38,35 @@ export async function lookUpUid(
   }
 }
 
-/** Implements `FaultDriver.strike`. `kill` asks each kubelet, which answers whether it ran the pod. */
-export async function killSimulatedPods(
-  begun: readonly ActiveFault[],
+/** Implements `FaultDriver.applyOnce`. `kill` asks each kubelet, which answers whether it ran the pod. */
+export async function applyOnceToSimulatedPods(
+  begun: readonly TargetedFault[],
   kill: (uid: string) => readonly Promise<boolean | undefined>[],
-): Promise<ReadonlyMap<number, false>> {
-  const misses = begun.map(async (fault) => {
-    const uid = fault.kind === 'kill' && uidOf(fault.target)
-    return uid && !(await Promise.all(kill(uid))).includes(true) ? [[fault.id, false] as const] : []
-  })
-  return new Map((await Promise.all(misses)).flat())
+): Promise<Outcomes> {
+  const hasHit = async (fault: TargetedFault): Promise<boolean> => {
+    if (!isAppliedBy('simulated-pods', fault)) return false
+    const uid = uidOf(fault.target)
+    switch (fault.kind) {
+      case 'kill':
+        return uid === undefined || (await Promise.all(kill(uid))).includes(true)
+      case 'power-off':
+      case 'pause':
+      case 'isolate':
+        return true // The wanted state has their whole effect.
+      default:
+        return unreachable(fault)
+    }
+  }
+  const hits = await Promise.all(begun.map(hasHit))
+  return new Map(begun.filter((_, at) => !hits[at]).map(({ id }) => [id, 'hit nothing']))
+}
+
+export function needsRealPods(kind: string): boolean {
+  return isTargetedKind(kind) && !isAppliedBy('simulated-pods', { kind })
 }
 
 /** A simulated pod has no process, network or disk. @throws FaultRefused */
-export function admitWithSimulatedPods(fault: AimedFault): void {
+export function admitWithSimulatedPods(fault: ParsedFault): void {
   const targets = targetsIn(fault)
   const pod = targets.find((one) => one.kind === 'pod')
   const attempted = `cannot ${fault.kind} ${(pod ?? targets[0])?.name}`

@@ -2,17 +2,17 @@
  * Derives the state of processes, links and disks from the whole list of active faults. Pure. The order of
  * the list does not matter, so no fault can undo another.
  */
-import { defined, unreachable } from '../../platform/assert.ts'
+import { assert, defined, unreachable } from '../../platform/assert.ts'
 import { type ActiveImpairment, delayMsMax } from '../impairments/impairment.ts'
 import type { Link } from '../links.ts'
-import type { ActiveFault } from './active-fault.ts'
+import type { ActiveFault, TargetedFault } from './active-fault.ts'
 import { type FaultTarget, isMember, type Layout, processesOf, uidOf } from './fault-target.ts'
 import { linksAcross, type Sides, sidesOf } from './partition.ts'
 
-/** Where several apply, the last one wins. Unlike a `killed` process, one that is `off` closes no socket. */
+/** If faults stop a process in several ways, the last of these wins. Unlike a `killed` process, one that is `off` closes no socket. */
 const stops = ['paused', 'killed', 'off'] as const
 
-/** Whatever is not listed has no fault. */
+/** Whatever is not listed has no fault. Each driver accounts for every field with `assertAllHandled`. */
 export interface WantedState {
   readonly processes: Map<string, (typeof stops)[number]>
   /** The processes that are cut off, by themselves or with their node or machine. */
@@ -37,7 +37,15 @@ export interface WantedNetwork {
   readonly podLinks: DegradedLinks
 }
 
-/** Whether its rules need the addresses of pods, which are read from the nodes' disks. */
+/**
+ * A driver destructures the fields that it applies or has a reason to ignore, and passes the rest here. A new
+ * field then fails to compile in every driver that does not know it.
+ */
+export function assertAllHandled(rest: Record<string, never>): void {
+  assert(Object.keys(rest).length === 0, () => `a driver ignores ${Object.keys(rest).join(', ')}`)
+}
+
+/** Whether the firewall rules need the addresses of pods, which are read from the nodes' disks. */
 export function namesPods({ podLinks, partitions }: WantedNetwork): boolean {
   return [podLinks, ...partitions.map(({ pods }) => pods)].some((byUid) => Object.keys(byUid).length > 0)
 }
@@ -58,7 +66,7 @@ export function wantedState(layout: Layout, faults: readonly ActiveFault[]): Wan
   }
   for (const fault of faults) {
     if (fault.kind === 'impairment') wanted.impairments.push({ ...fault.impairment, id: fault.id })
-    else if (fault.kind === 'split') wanted.network.partitions.push(sidesOf(layout, fault.groups))
+    else if (fault.kind === 'partition') wanted.network.partitions.push(sidesOf(layout, fault.groups))
     else addEffect(wanted, layout, fault)
   }
   return wanted
@@ -66,14 +74,12 @@ export function wantedState(layout: Layout, faults: readonly ActiveFault[]): Wan
 
 /** The links between processes that the partitions among `faults` cut. */
 export function partitionedLinks(layout: Layout, faults: readonly ActiveFault[]): Link[] {
-  return faults.flatMap((fault) => (fault.kind === 'split' ? linksAcross(sidesOf(layout, fault.groups)) : []))
+  return faults.flatMap((fault) =>
+    fault.kind === 'partition' ? linksAcross(sidesOf(layout, fault.groups)) : [],
+  )
 }
 
-function addEffect(
-  wanted: WantedState,
-  layout: Layout,
-  fault: Extract<ActiveFault, { target: unknown }>,
-): void {
+function addEffect(wanted: WantedState, layout: Layout, fault: TargetedFault): void {
   const { target } = fault
   const own = processesOf(layout, target)
   const apart = {
@@ -109,7 +115,7 @@ function addEffect(
           name,
           target.kind === 'process' ? 'alone' : (wanted.isolated.get(name) ?? 'with-node'),
         )
-      // If the fault outlasts a restart, the peers must shun the new process until that has been told.
+      // A restarted process does not know at first that it is isolated, so its peers cut the links too.
       if (fault.pid === undefined) wanted.cutLinks.push(...linksAcross(apart))
       if (target.kind === 'pod') degrade(wanted.network, target, 100, 0)
       return silence()
@@ -125,7 +131,7 @@ function addEffect(
     case 'full-disk':
       return void wanted.fullDisks.push(target)
     case 'bit-flip':
-      return
+      return // It has no lasting state; see `FaultDriver.applyOnce`.
     default:
       return unreachable(fault)
   }

@@ -3,8 +3,9 @@
  * no root, and ends with the process. Its fields are part of the control port's protocol and of `status`.
  */
 import { trusted } from '../../api/meta/json.ts'
+import { unreachable } from '../../platform/assert.ts'
 import { processKindOf } from '../active/fault-target.ts'
-import type { FaultEffect, UntimedFault } from '../fault.ts'
+import { type FaultEffect, isAppliedBy, type UntimedFault } from '../fault.ts'
 import { type Link, type LinkScope, linksOf } from '../links.ts'
 import { FaultRefused } from '../refusal.ts'
 import type { Undo } from '../target.ts'
@@ -13,7 +14,7 @@ export type Impairment = (
   | (({ readonly kind: 'cut' } | FaultEffect<'delay'>) & { readonly links: readonly Link[] })
   | (FaultEffect<'slow-disk' | 'hung-disk' | 'clock-jump' | 'clock-drift'> & { readonly member: string })
 ) & {
-  /** Its duration. Default: until it is removed. */
+  /** How long the impairment lasts. Default: until it is removed. */
   readonly forMs?: number | undefined
 }
 
@@ -46,14 +47,31 @@ const graceMs = 10_000
 
 /** The impairment that has a fault's effect, if there is one. Its list of links may be empty. */
 export function impairmentOf(fault: UntimedFault, scope: LinkScope): Impairment | undefined {
+  if (!isAppliedBy('fault-port', fault)) return undefined
   const { target: member, durationMs } = fault
+  const { members } = scope
   const links = linksOf(fault, scope).filter(isUsed)
   const forMs = durationMs === undefined ? undefined : durationMs + graceMs
-  if (['isolate', 'partition', 'bridge', 'ring', 'cut'].includes(fault.kind))
-    return { kind: 'cut', links, forMs }
-  if (!(fault.kind in impairmentKinds && scope.members.includes(member))) return undefined
-  const peerLinks = links.filter((link) => link.every((name) => scope.members.includes(name)))
-  return parseImpairment({ ...fault, member, links: peerLinks, forMs }, scope.members)
+  switch (fault.kind) {
+    case 'isolate':
+    case 'partition':
+    case 'bridge':
+    case 'ring':
+    case 'cut':
+      return { kind: 'cut', links, forMs }
+    case 'delay':
+    case 'slow-disk':
+    case 'hung-disk':
+    case 'clock-jump':
+    case 'clock-drift': {
+      if (!members.includes(member)) return undefined
+      const peerLinks = links.filter((link) => link.every((name) => members.includes(name)))
+      const given = { ...fault, member, links: peerLinks, forMs }
+      return parseImpairment(given satisfies Impairment, members)
+    }
+    default:
+      return unreachable(fault)
+  }
 }
 
 /** Takes an `Impairment` or a `Partition` of `members`. @throws FaultRefused */
@@ -115,7 +133,7 @@ export function shareOf(impairment: ActiveImpairment, actor: string): ActiveImpa
   return { ...impairment, links: impairment.links.filter((link) => actorOf(link) === actor) }
 }
 
-/** The processes that apply it. */
+/** The processes that apply an impairment to themselves. */
 export function actorsOf(impairment: Impairment): readonly string[] {
   return 'links' in impairment ? [...new Set(impairment.links.map(actorOf))] : [impairment.member]
 }
