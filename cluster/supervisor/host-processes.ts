@@ -46,6 +46,7 @@ export function hostProcessesOf(
         image: `skedia.local/${kind}:${cluster.skediaVersion}`,
         logFile: `${clusterPaths(dir).logs}/${name}.log`,
         command: commandOf(view),
+        pid: view.pid,
         restarts: Math.max(0, (view.starts ?? 0) - 1),
         isReady: view.pid !== undefined && !view.isPaused,
         state: stateOf(view, epochMs),

@@ -143,6 +143,10 @@ export async function createLinuxNodeHost(
     resolveCdi: (grant) => resolveGrant(files, machine.volumes, grant),
     ...machine,
     usage: () => kernel.usage(rootDir),
+    podsUsage:
+      options.localNodeId && kernel.cgroups.has('memory')
+        ? () => kernel.cgroups.usage(options.cgroupRoot) ?? {}
+        : undefined,
   }
 }
 

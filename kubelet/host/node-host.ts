@@ -7,7 +7,7 @@ import type { DeviceGrant } from '../devices/messages.ts'
 import type { ImageService } from '../images/image-service.ts'
 import type { PodNetwork } from '../network/pod-network.ts'
 import type { Pod } from '../pods/pod.ts'
-import type { OciRuntime, RemoteRuntime } from '../runtime/oci-runtime.ts'
+import type { ContainerStats, OciRuntime, RemoteRuntime } from '../runtime/oci-runtime.ts'
 import type { StorageHost } from '../volumes/storage-host.ts'
 import type { CsiHost } from '../csi/csi-host.ts'
 import type { VolumeHost } from '../volumes/volume-host.ts'
@@ -77,6 +77,8 @@ export interface NodeHost<Runtime = OciRuntime | RemoteRuntime> {
   resolveCdi?(grant: DeviceGrant): DeviceGrant
   facts(): Promise<MachineFacts>
   usage(): Promise<MachineUsage>
+  /** The usage of all the node's pods. Absent unless the node shares its host, and has cgroups. */
+  readonly podsUsage?: (() => Partial<ContainerStats>) | undefined
   /** The node's /etc/resolv.conf, for pods with dnsPolicy Default. */
   resolvConf(): string
   /** The node's /etc/hosts, for `hostNetwork` pods. */

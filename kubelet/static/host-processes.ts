@@ -28,6 +28,8 @@ export interface HostProcess {
   readonly image: string
   readonly command?: readonly string[]
   readonly logFile: string
+  /** Set while it runs. */
+  readonly pid?: number | undefined
   readonly restarts: number
   readonly isReady: boolean
   readonly state: ContainerState

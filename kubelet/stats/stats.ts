@@ -7,6 +7,7 @@ import type { PodManager } from '../pods/pod-manager.ts'
 import type { Pod } from '../pods/pod.ts'
 import type { WorkerContext } from '../pods/worker-context.ts'
 import { cadvisorMetrics, family, podLabels, resourceMetrics, volumeMetrics } from './exposition.ts'
+import { LocalMachine, type OwnUsage } from './local-machine.ts'
 import type { Pressure } from './pressure.ts'
 import {
   type ContainerUsage,
@@ -51,11 +52,13 @@ export class Stats {
   readonly #context: WorkerContext
   readonly #manager: PodManager
   readonly #rates = new CpuRates()
+  readonly #localMachine: LocalMachine
   readonly #startedAtMs: number
 
   constructor(context: WorkerContext, manager: PodManager) {
     this.#context = context
     this.#manager = manager
+    this.#localMachine = new LocalMachine(context.platform.files, context.config)
     this.#startedAtMs = context.platform.clock.wallMs()
   }
 
@@ -166,21 +169,20 @@ export class Stats {
     const { host, platform, config, nodeMemoryBytes } = this.#context
     const used = await host.usage()
     const atMs = platform.clock.wallMs()
-    const { cpuNanoseconds, rssBytes } = used
-    const workingSetBytes = Math.max(0, nodeMemoryBytes - used.memoryAvailableBytes)
-    const cpuNanoCores = this.#rates.note('', { atMs, cpuNanoseconds })
+    const hostBytes = Math.max(0, nodeMemoryBytes - used.memoryAvailableBytes)
+    const own: OwnUsage = host.podsUsage
+      ? this.#localMachine.sample(host.podsUsage())
+      : {
+          cpuNanoseconds: used.cpuNanoseconds,
+          memoryBytes: hostBytes,
+          workingSetBytes: hostBytes,
+          rssBytes: used.rssBytes,
+        }
+    const cpuNanoCores = this.#rates.note('', { atMs, cpuNanoseconds: own.cpuNanoseconds })
     return {
       name: config.nodeName,
       startedAtMs: this.#startedAtMs,
-      usage: {
-        atMs,
-        cpuNanoseconds,
-        cpuNanoCores,
-        memoryBytes: workingSetBytes,
-        workingSetBytes,
-        rssBytes,
-        pressure: this.#gated(used.pressure),
-      },
+      usage: { ...own, atMs, cpuNanoCores, pressure: this.#gated(used.pressure) },
       memoryAvailableBytes: used.memoryAvailableBytes,
       disk: { availableBytes: used.diskAvailableBytes, capacityBytes: used.diskCapacityBytes },
     }
