@@ -1,7 +1,7 @@
 /** The implementation of `kill`, `pause` and `cut`: injects a fault and measures its effect on clients. */
 import type { Command } from 'commander'
 import { CliError, exitCodes } from '../../lib/component/cli-error.ts'
-import { type ClusterFile, isWorker } from '../../cluster/definition/cluster-file.ts'
+import { type ClusterFile, clusterPaths, isWorker } from '../../cluster/definition/cluster-file.ts'
 import { nodeNameOf } from '../../cluster/definition/node-identity.ts'
 import { rethrowRefusal, targetsOf } from '../../cluster/supervisor/roles.ts'
 import { addTargets, givenTargets, type TargetFlags } from './target-arguments.ts'
@@ -24,6 +24,7 @@ import type { Acted } from '../../cluster/supervisor/supervisor.ts'
 import { effectsOfActions, type FaultAction, undoActions } from '../../lib/faults/actions.ts'
 import { codeOf, defined } from '../../lib/platform/assert.ts'
 import { type Clock, sleep } from '../../lib/platform/clock.ts'
+import { recordMeasurement } from '../../lib/trace/records.ts'
 import { addClusterFlags, openCluster } from '../commands/cluster-flags.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { failoverMsOf, forecastText, type FaultResult, timelineText } from './fault-text.ts'
@@ -143,6 +144,7 @@ async function runFault(shell: Shell, run: FaultRun): Promise<number> {
       print(figures, `${warning} ✓ ${text} · ${undo}${forecastText(outcome)}`)
       return exitCodes.ok
     }
+    publish(opened, outcome)
     const after = await control.status()
     const { leader, quorum, toleratesLosing } = after
     const tolerance = reach.processes.some(isMember) ? `can lose ${toleratesLosing} more · ` : ''
@@ -155,6 +157,16 @@ async function runFault(shell: Shell, run: FaultRun): Promise<number> {
   } finally {
     control.close()
   }
+}
+
+/** Gives the dashboard the figure that this command prints. */
+function publish({ platform, found }: ReturnType<typeof openCluster>, outcome: FaultResult): void {
+  const [{ acted, delayed, lost }, failoverMs] = [outcome, failoverMsOf(outcome)]
+  if (typeof failoverMs !== 'number') return
+  recordMeasurement(platform.files, clusterPaths(found.dir).elections, {
+    ...{ type: 'measurement', process: 'command', atMs: acted.atMs, fault: `${acted.action} ${acted.name}` },
+    ...{ failoverMs, delayed, lost },
+  })
 }
 
 async function actOnAll(

@@ -1,20 +1,19 @@
 /** Renders the dashboard's recording as one text screen for `skedia top`. */
 import { counted, duration, timeOfDay } from '../../lib/trace/wording.ts'
 import {
-  failoverCost,
   faultLabel,
   leasePhrase,
   type Phrase,
   processPhrase,
   quorumPhrase,
+  separateFaults,
   shortNameOf,
   toneSigns,
-  unmeasuredFailover,
   verdictPhrase,
 } from '../../cluster/dashboard/phrases.ts'
+import { lastFailover } from '../../cluster/dashboard/last-failover.ts'
 import type { Frame, Member, ObjectRow } from '../../cluster/dashboard/protocol.ts'
 import type { Recording } from '../../cluster/dashboard/recording.ts'
-import { describePhases, takeoverMsOf } from '../../lib/trace/failovers.ts'
 import { renderTable } from './table.ts'
 
 const problemsMax = 3
@@ -56,14 +55,8 @@ function table(rows: readonly (readonly string[])[]): readonly string[] {
 }
 
 function failoverLine(frame: Frame): string {
-  const { failover, faults } = frame
-  const recorded = unmeasuredFailover(frame)
-  const measured = failover
-    ? `last failover ${duration(failover.durationMs)} · ${failoverCost(failover)}`
-    : 'no failover yet'
-  const last = recorded
-    ? `last failover ${duration(takeoverMsOf(recorded))} · ${describePhases(recorded)}`
-    : measured
+  const [faults, failover] = [separateFaults(frame), lastFailover(frame)]
+  const last = failover ? `last failover ${failover.figure} · ${failover.cost}` : 'no failover yet'
   return faults.length === 0 ? last : `${last}  ✗ ${faults.map(faultLabel).join(', ')}`
 }
 

@@ -89,12 +89,15 @@ void t.test('processes are grouped by machine, and the header counts machines', 
     node: `n${number}`,
     processes: [`m${number}`, `a${number}`],
   }))
-  server.publish({ ...frameAt(111), machines, toleratesLosingMachines: 0 })
+  server.publish({ ...frameAt(111), machines, hasLocalMachines: true, toleratesLosingMachines: 0 })
   t.match(
     await page.locator('#processes dl > div', { hasText: 'machine n2' }).textContent(),
     /m2.*leader.*a2/,
   )
   t.match(await page.textContent('#quorum'), 'cannot lose a machine')
+  await page.keyboard.press('l')
+  t.match(await page.locator('#store .actions button').allTextContents(), ['Kill', 'Power off'])
+  t.same(await commandsOf(() => page.keyboard.press('o')), [{ action: 'power-off', target: 'm2' }])
 })
 
 void t.test('the page fits a phone, hides its token and contacts no other host', { timeout }, async (t) => {

@@ -1,5 +1,4 @@
 /** Status texts shared by the page, `skedia top` and the event history. */
-import type { Failover as RecordedFailover } from '../../lib/trace/failovers.ts'
 import { counted, duration } from '../../lib/trace/wording.ts'
 import type { ApiserverCache, Failover, Fault, Frame, LeaseHolder, Process, Tone } from './protocol.ts'
 
@@ -39,14 +38,8 @@ export function verdictPhrase({ verdict, traffic }: Frame): Phrase {
 }
 
 /** `3 writes delayed · 0 lost`. */
-export function failoverCost({ delayed, lost }: Failover): string {
+export function failoverCost({ delayed, lost }: Pick<Failover, 'delayed' | 'lost'>): string {
   return `${counted(delayed, 'write')} delayed · ${lost} lost`
-}
-
-/** The store's last failover, unless the test traffic has measured it. */
-export function unmeasuredFailover({ failover, elections }: Frame): RecordedFailover | undefined {
-  const last = elections?.last
-  return last && (failover === null || failover.atMs + failover.durationMs < last.startMs) ? last : undefined
 }
 
 /** The state of a process, including cache freshness for a responsive apiserver. */
@@ -76,6 +69,7 @@ export function leasePhrase(lease: LeaseHolder, atMs: number): Phrase {
 
 const faultWords = {
   killed: 'killed',
+  'no-power': 'without power',
   paused: 'paused',
   isolated: 'isolated',
   'slow-disk': 'on a slow disk',
@@ -88,6 +82,12 @@ export function faultLabel(fault: Fault): string {
   return fault.kind === 'link-cut'
     ? `${fault.target}–${fault.peer} cut`
     : `${fault.target} ${faultWords[fault.kind]}`
+}
+
+/** The faults of a frame, without the kills that are part of a loss of power. */
+export function separateFaults({ faults }: Frame): readonly Fault[] {
+  const unpowered = faults.flatMap((fault) => (fault.kind === 'no-power' ? fault.processes : []))
+  return faults.filter(({ kind, target }) => kind !== 'killed' || !unpowered.includes(target))
 }
 
 export function hasFault(frame: Frame, kind: Fault['kind'], target: string): boolean {

@@ -3,6 +3,7 @@
  * one `StreamEvent` per line. Every `atMs` is Unix time on the supervisor's clock. See
  * docs/guides/dashboard.md.
  */
+import type { Measurement, Origin } from '../../lib/trace/events.ts'
 import type { Failover as RecordedFailover } from '../../lib/trace/failovers.ts'
 import type { Tone } from '../../lib/trace/wording.ts'
 
@@ -36,6 +37,8 @@ export interface Frame {
     readonly fixes: readonly { readonly command: string }[]
   }[]
   readonly toleratesLosingMachines?: number | undefined
+  /** The machines are on this host, so each can be powered off. */
+  readonly hasLocalMachines?: boolean
   /** Only with local or joined machines. */
   readonly machines?:
     | readonly {
@@ -64,6 +67,10 @@ export interface Frame {
     readonly version: string
     /** The store's last failover. */
     readonly last?: RecordedFailover | undefined
+    /** The last takeover of the scheduler's or the controller-manager's Lease. */
+    readonly lastTakeover?: RecordedFailover | undefined
+    /** The last failover that a command has measured. */
+    readonly lastMeasured?: (Measurement & Origin) | undefined
   }
   readonly verdict: Verdict
 }
@@ -104,6 +111,8 @@ export interface Messages {
 export interface Process {
   readonly name: string
   readonly kind: string
+  /** For a kubelet, the name of its Node. */
+  readonly node?: string | undefined
   readonly pid: number | null
   /** `ready`, `starting`, `stalled`, `cut off`, `down`, `paused`, `silent` or `restarting (…)`. */
   readonly state: string
@@ -131,6 +140,8 @@ export type Fault =
       readonly target: string
     }
   | { readonly kind: 'link-cut'; readonly target: string; readonly peer: string }
+  /** The target is a machine or node. Each of its processes is also listed as `killed`. */
+  | { readonly kind: 'no-power'; readonly target: string; readonly processes: readonly string[] }
 
 export interface TrafficReport {
   readonly isOn: boolean

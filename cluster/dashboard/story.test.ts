@@ -37,3 +37,15 @@ void t.test('the links of a partition make one line', async (t) => {
     'The links m1–m2 and m1–m3 work again.',
   ])
 })
+
+void t.test('a loss of power makes one line', async (t) => {
+  const processes = ['m3', 'a3']
+  const faults = [
+    ...processes.map((target) => ({ kind: 'killed', target }) as const),
+    { kind: 'no-power', target: 'n3', processes } as const,
+  ]
+  t.same(storyOf(frameAt(1), { ...frameAt(2), faults }, frameAt(3)).slice(1), [
+    'n3 lost power.',
+    'n3 has power again.',
+  ])
+})

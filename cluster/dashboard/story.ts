@@ -1,6 +1,6 @@
 /** Describes the changes between two frames as sentences, with causes before their effects. */
 import { counted, listed, duration } from '../../lib/trace/wording.ts'
-import { failoverCost, faultLabel, type Phrase, verdictPhrase } from './phrases.ts'
+import { failoverCost, faultLabel, type Phrase, separateFaults, verdictPhrase } from './phrases.ts'
 import type { Fault, Frame, StoryLine } from './protocol.ts'
 
 /** `before` is undefined for the first frame. */
@@ -15,8 +15,8 @@ export function describeChanges(before: Frame | undefined, now: Frame): readonly
 function opening(now: Frame): readonly Phrase[] {
   const leader =
     now.leader === null ? 'there is no leader' : `${now.leader} is the leader in term ${leaderTerm(now)}`
-  // These began at an unknown time.
-  const active = now.faults.map(faultLabel).join(', ')
+  // The observer does not know when the faults of its first frame began.
+  const active = separateFaults(now).map(faultLabel).join(', ')
   const text = `The store has ${counted(now.members.length, 'member')}, and ${leader}.`
   return [
     { tone: 'plain', text },
@@ -31,7 +31,7 @@ export function leaderTerm(frame: Pick<Frame, 'members' | 'leader'>): number | u
 
 function faults(before: Frame, now: Frame): readonly Phrase[] {
   const onlyIn = (one: Frame, other: Frame) =>
-    one.faults.filter((fault) => !other.faults.map(faultLabel).includes(faultLabel(fault)))
+    separateFaults(one).filter((fault) => !other.faults.map(faultLabel).includes(faultLabel(fault)))
   const injected = onlyIn(now, before)
   // A fault that was superseded by another on the same target was not healed.
   const healed = onlyIn(before, now).filter(
@@ -56,6 +56,8 @@ function sentencesOf(fault: Fault): readonly [injected: string, healed: string] 
   switch (fault.kind) {
     case 'killed':
       return [`${target} was killed.`, `${target} was restarted.`]
+    case 'no-power':
+      return [`${target} lost power.`, `${target} has power again.`]
     case 'paused':
       return [
         `${target} was paused: its sockets stay open, but it does not respond.`,

@@ -15,6 +15,7 @@ import type { Platform } from '../../lib/platform/platform.ts'
 import { TaskGroup } from '../../lib/platform/async/tasks.ts'
 import { describeFailover } from '../../lib/trace/failovers.ts'
 import { writeEveryMs } from '../../lib/faults/progress/write-probe.ts'
+import { nodeNameOf } from '../definition/node-identity.ts'
 import type { Supervisor } from '../supervisor/supervisor.ts'
 import { CacheProbe } from './cache-probe.ts'
 import type { ConsistencyCheck, StoreClients } from './consistency-check.ts'
@@ -33,7 +34,7 @@ export interface ObserverClients extends StoreClients {
 interface ObserverOptions {
   readonly platform: Platform
   readonly supervisor: Supervisor
-  /** The observer closes them. */
+  /** The observer closes these clients. */
   readonly clients: ObserverClients
   readonly check: ConsistencyCheck
   readonly records: ElectionRecords
@@ -56,7 +57,7 @@ export class ClusterObserver implements Observer {
   readonly #registers: ConsistencyCheck
   readonly #caches: readonly CacheProbe[]
   #frame: Frame | undefined
-  /** Until their rows have been published. */
+  /** True until the rows of the first nodes and pods have been published. */
   #isLoadingObjects = true
 
   constructor(options: ObserverOptions) {
@@ -128,11 +129,14 @@ export class ClusterObserver implements Observer {
     const [leader, term] = [seen.leader, leaderTerm(seen)]
     const leadership = leader === null || term === undefined ? undefined : { leader, term }
     const isTrafficOn = this.#options.isTrafficOn()
-    const { version, failovers } = this.#options.records.read()
+    const { version, failovers, trace } = this.#options.records.read()
     const frame: Frame = {
       type: 'frame',
       atMs: platform.clock.wallMs(),
       ...seen,
+      processes: seen.processes.map((one) =>
+        one.kind === 'kubelet' ? { ...one, node: nodeNameOf(supervisor.cluster, one.name) } : one,
+      ),
       caches: this.#caches.map(({ found }) => found),
       isLoadingObjects: this.#isLoadingObjects,
       leases: this.#objects.leaseHolders(),
@@ -143,7 +147,12 @@ export class ClusterObserver implements Observer {
         lastFaultMs: supervisor.lastStoreFaultMs,
         isTrafficOn,
       }),
-      elections: { version, last: failovers.findLast(({ subject }) => subject === 'store') },
+      elections: {
+        version,
+        last: failovers.findLast(({ subject }) => subject === 'store'),
+        lastTakeover: failovers.findLast(({ subject }) => subject !== 'store'),
+        lastMeasured: trace.events.findLast((event) => event.type === 'measurement'),
+      },
       verdict: this.#registers.verdict,
     }
     for (const event of [...describeChanges(this.#frame, frame), frame]) publish(event)

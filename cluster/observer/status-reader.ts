@@ -1,7 +1,7 @@
 /** Converts the supervisor's status into dashboard frames, and caches each process's last response. */
 import type { Fault, Frame, Member, MessageKind, Messages } from '../dashboard/index.ts'
 import { actorsOf, type Impairment } from '../../lib/faults/impairments/impairment.ts'
-import type { ActiveFault } from '../../lib/faults/active/active-fault.ts'
+import { type ActiveFault, isPowerLoss, processesUnder } from '../../lib/faults/active/active-fault.ts'
 import type { ActiveFaults } from '../../lib/faults/active/active-faults.ts'
 import { isMember, type Layout } from '../../lib/faults/active/fault-target.ts'
 import { partitionedLinks } from '../../lib/faults/active/wanted-state.ts'
@@ -14,6 +14,7 @@ type Seen = Pick<
   | 'toleratesLosing'
   | 'toleratesLosingMachines'
   | 'problems'
+  | 'hasLocalMachines'
   | 'machines'
   | 'members'
   | 'messages'
@@ -32,9 +33,9 @@ const messageKinds: Readonly<Record<string, MessageKind>> = {
 const missedPollsMax = 3
 
 export class StatusReader {
-  /** By name. */
+  /** By process, its last response and the number of polls that it has missed since. */
   readonly #responses = new Map<string, { readonly last: Observation; missed: number }>()
-  /** By name. */
+  /** By member, the last status that it has reported. */
   readonly #details = new Map<string, MemberDetail>()
 
   /**
@@ -66,11 +67,14 @@ export class StatusReader {
     const isJoining = ({ name, term }: MemberRow): boolean =>
       term === null &&
       observations.some((one) => one.view.name === name && one.isJoining && processFaults(one).length === 0)
+    const injected = faults?.list().flatMap((fault) => shownAs(fault, faults.layout)) ?? []
+    const unpowered = injected.flatMap((fault) => (fault.kind === 'no-power' ? fault.processes : []))
     return {
       leader: status.quorum ? status.leader : null,
       toleratesLosing: status.toleratesLosing,
       problems: status.problems,
       toleratesLosingMachines: status.toleratesLosingMachines,
+      hasLocalMachines: (faults?.layout.machines.length ?? 0) > 0,
       machines: status.machines,
       members: status.members.map((row) =>
         this.#memberOf(isJoining(row) ? { ...row, role: 'joining' } : row),
@@ -78,8 +82,10 @@ export class StatusReader {
       messages,
       processes: status.processes.map(({ name, kind, pid, state }) => ({ name, kind, pid, state })),
       faults: distinct([
-        ...observations.flatMap(processFaults),
-        ...(faults?.list().flatMap((fault) => shownAs(fault, faults.layout)) ?? []),
+        // A process that loses power is frozen for a moment before it is killed.
+        ...observations.flatMap(processFaults).filter(({ target }) => !unpowered.includes(target)),
+        ...unpowered.map((target) => ({ kind: 'killed', target }) as const),
+        ...injected,
       ]),
     }
   }
@@ -123,6 +129,8 @@ function shownAs(fault: ActiveFault, layout: Layout): readonly Fault[] {
     return (fault.groups[0] ?? []).map(({ name }) => ({ kind: 'isolated', target: name }))
   }
   const { kind, target } = fault
+  if (isPowerLoss(kind))
+    return [{ kind: 'no-power', target: target.name, processes: processesUnder(layout, fault) }]
   if (kind === 'drop' || kind === 'delay') return [{ kind: 'slow-links', target: target.name }]
   if (target.kind !== 'pod' || (kind !== 'pause' && kind !== 'isolate')) return []
   return [{ kind: kind === 'pause' ? 'paused' : 'isolated', target: target.name }]

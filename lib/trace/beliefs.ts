@@ -1,5 +1,6 @@
 /** What each process believed: at one moment, and as periods for its lane. */
-import type { MemberState, TraceEvent } from './events.ts'
+import type { MemberState, Origin, RaftTurn, TraceEvent } from './events.ts'
+import { flightMsMax } from './failovers.ts'
 import type { Step } from './steps.ts'
 import { isWithin, type Span, type Trace } from './trace.ts'
 import { byName } from './wording.ts'
@@ -16,6 +17,8 @@ export interface Belief {
   readonly absence?: string | undefined
   /** The member is absent, or may have changed since without recording it. */
   readonly isOld?: boolean
+  /** The log of this leader is the part that its followers have received, and may have been longer. */
+  readonly isLogFromFollowers?: boolean
 }
 
 export interface Period extends Span {
@@ -58,9 +61,47 @@ export function beliefsAt(
     (state !== undefined &&
       (!state.leader ||
         !state.terms.some(([first, term]) => term === state.term && first <= state.commitIndex)))
-  return [...beliefs.values()]
-    .map((belief) => ({ ...belief, isOld: belief.absence !== undefined || !isCurrent(belief) }))
+  const turns = events.filter((event) => event.type === 'raft')
+  const known = [...beliefs.values()]
+    .map((belief): Belief => ({ ...belief, isOld: belief.absence !== undefined || !isCurrent(belief) }))
+    .map((belief) => (belief.isOld && !belief.absence ? withLogOfNextTurn(belief, turns, step.atMs) : belief))
+  const witnesses = [...turns.filter(({ atMs }) => atMs <= step.atMs), ...known].flatMap(
+    ({ state }) => state ?? [],
+  )
+  return known
+    .map((belief) =>
+      belief.isOld && !isWithin(complete, belief.recordedMs) ? withLogOfFollowers(belief, witnesses) : belief,
+    )
     .sort((a, b) => byName(a.name, b.name))
+}
+
+/**
+ * A real member records nothing between elections. But only its leader changes its log, so if the leader has
+ * been silent since `atMs`, the member's next recorded turn shows the log as it was then.
+ */
+function withLogOfNextTurn(belief: Belief, turns: readonly (RaftTurn & Origin)[], atMs: number): Belief {
+  const next = turns.find((turn) => turn.process === belief.name && turn.atMs > atMs)
+  if (!belief.state || next?.silentMs === undefined || next.atMs - next.silentMs > atMs + flightMsMax)
+    return belief
+  if (next.received.some(({ type }) => type === 'append' || type === 'snapshot')) return belief
+  const { commitIndex, lastIndex, stableIndex, terms } = next.state
+  const state = { ...belief.state, commitIndex, lastIndex, stableIndex, terms }
+  return { ...belief, state, commitIndex, isOld: false }
+}
+
+/** A leader has at least the entries of its term, and the commit index, that its followers have from it. */
+function withLogOfFollowers(belief: Belief, witnesses: readonly MemberState[]): Belief {
+  const { state: own } = belief
+  if (own?.role !== 'leader') return belief
+  const states = [
+    own,
+    ...witnesses.filter(({ term, terms }) => term === own.term && terms.at(-1)?.[1] === term),
+  ]
+  const highest = (field: 'lastIndex' | 'commitIndex'): number =>
+    states.reduce((most, state) => Math.max(most, state[field]), 0)
+  const [lastIndex, commitIndex] = [highest('lastIndex'), highest('commitIndex')]
+  if (lastIndex === own.lastIndex) return belief
+  return { ...belief, state: { ...own, lastIndex, commitIndex }, commitIndex, isLogFromFollowers: true }
 }
 
 /** By process. The last period of each has no end. */
@@ -104,6 +145,7 @@ function roleAfter(event: TraceEvent, periods: readonly Period[]): Pick<Period, 
     case 'log':
     case 'note':
     case 'faults':
+    case 'measurement':
       return undefined
   }
 }

@@ -9,6 +9,7 @@ export type TraceEvent = (
   | LeaseChange
   | StatusChange
   | ActiveFaults
+  | Measurement
   | Gap
   | PodState
   | LogLine
@@ -117,6 +118,18 @@ export interface StatusChange {
 export interface ActiveFaults {
   readonly type: 'faults'
   readonly active: readonly { readonly label: string; readonly targets: readonly string[] }[]
+}
+
+/** What `skedia kill`, `pause` or `cut` has measured. The time of the event is that of the fault. */
+export interface Measurement {
+  readonly type: 'measurement'
+  /** Such as `power-off n3`. */
+  readonly fault: string
+  /** The time until the last kind of work had resumed. */
+  readonly failoverMs: number
+  /** The counts of the command's writes, if it made any. */
+  readonly delayed?: number | undefined
+  readonly lost?: number | undefined
 }
 
 /** The events of the process from now until `endMs` were discarded, because its record was full. */

@@ -6,7 +6,7 @@
  * If no majority was available, the time until its return takes the place of the detection.
  */
 import type { Origin, RaftTurn, TraceEvent } from './events.ts'
-import { faultsOf, type Span, type Trace } from './trace.ts'
+import { type FaultSpan, faultsOf, type Span, type Trace } from './trace.ts'
 import { duration } from './wording.ts'
 
 export interface Failover extends Span {
@@ -17,7 +17,7 @@ export interface Failover extends Span {
   readonly term: number
   /** Consecutive. The third is missing until a write or some work has been seen. */
   readonly phases: readonly (Span & { readonly name: string })[]
-  /** The old leader's last sign of life, or the fault if that is earlier. */
+  /** The time of the fault. Without a known fault, that of the old leader's last sign of life. */
   readonly firstStepMs: number
 }
 
@@ -31,10 +31,10 @@ interface Doubt {
 /** A fault takes a moment to inject, so it may be recorded this long before the leader's last message. */
 const injectionMsMax = 3_000
 /** A message can arrive this long after its sender was stopped. */
-const flightMsMax = 200
+export const flightMsMax = 200
 /** Without a known client, a write that comes later than this was not waiting for the election. */
 const retryMsMax = 1_000
-/** A shorter wait for a majority counts as part of the election. */
+/** A shorter wait counts as part of the election, unless a majority of the members was not running. */
 const quorumLossMsMin = 1_000
 
 /** By the time of their election. The first election after a start is no failover. */
@@ -67,7 +67,7 @@ export function failoversOf(trace: Trace): readonly Failover[] {
         startMs,
         endMs: resumed?.endMs ?? electedMs,
         phases,
-        firstStepMs: Math.min(causeMs, contactMs),
+        firstStepMs: causeMs,
       }
     })
 }
@@ -125,7 +125,8 @@ function* storeElections(trace: Trace): Generator<Election> {
     doubts.delete(process)
     if (decided.has(`${to} ${term}`)) continue
     decided.add(`${to} ${term}`)
-    // The winner need not be the first to notice. A doubt from before its last contact has another cause.
+    // The winner need not be the first to notice. A doubt from before the winner's last contact with the
+    // old leader has another cause.
     const noticedMs = Math.min(
       doubt?.noticedMs ?? atMs,
       ...[...doubts.values()].flatMap((other) =>
@@ -153,23 +154,44 @@ function quorumReturn(
   { atMs, state: { voters } }: RaftTurn & Origin,
   noticedMs: number,
 ): number | undefined {
-  if (atMs - noticedMs < quorumLossMsMin) return undefined
-  const faults = faultsOf(trace)
-  const statuses = trace.events.filter(({ type, process }) => type === 'status' && voters.includes(process))
-  const isAbsentUntil = (name: string, timeMs: number): boolean => {
-    const last = statuses.findLast((event) => event.process === name && event.atMs < timeMs)
+  const events = trace.events.filter((event) => voters.includes(event.process) && event.atMs <= atMs)
+  const stops = voters.flatMap((name) => stoppedSpans(events.filter(({ process }) => process === name)))
+  const absences = [...stops, ...faultsOf(trace)]
+  const lacksMajority = (spans: readonly Absence[], timeMs: number): boolean => {
+    const absent = spans.filter(({ startMs, endMs = Infinity }) => startMs < timeMs && timeMs <= endMs)
     return (
-      (last !== undefined && isStop(last)) ||
-      faults.some(
-        ({ targets, startMs, endMs = Infinity }) =>
-          targets.includes(name) && startMs < timeMs && timeMs <= endMs,
-      )
+      2 * voters.filter((name) => absent.some(({ targets }) => targets.includes(name))).length >=
+      voters.length
     )
   }
-  return [...statuses.map((event) => event.atMs), ...faults.flatMap(({ endMs }) => endMs ?? [])]
-    .filter((timeMs) => timeMs >= noticedMs + quorumLossMsMin && timeMs <= atMs)
-    .sort((a, b) => b - a)
-    .find((timeMs) => 2 * voters.filter((name) => isAbsentUntil(name, timeMs)).length >= voters.length)
+  const returns = absences
+    .flatMap(({ endMs = Infinity }) => (noticedMs < endMs && endMs <= atMs ? endMs : []))
+    .filter((timeMs) => lacksMajority(timeMs - noticedMs < quorumLossMsMin ? stops : absences, timeMs))
+  if (returns.length > 0) return Math.max(...returns)
+  // A fault that nobody has recorded, such as a firewall's, shows as repeated campaigns without any response.
+  const turns = events.filter((event) => event.type === 'raft').filter((turn) => turn.atMs >= noticedMs)
+  const answered = turns.findIndex(({ received }) =>
+    received.some(({ isGranted }) => isGranted !== undefined),
+  )
+  const answeredMs = turns[answered]?.atMs ?? noticedMs
+  const campaigns = turns
+    .slice(0, answered)
+    .filter(({ sent }) => sent.some(({ type }) => type === 'pre-vote'))
+  return campaigns.length > 1 && answeredMs - noticedMs >= quorumLossMsMin ? answeredMs : undefined
+}
+
+type Absence = Pick<FaultSpan, 'targets' | 'startMs' | 'endMs'>
+
+/** `events` are those of one member. A restarted member is back at its first turn, since a start takes time. */
+function stoppedSpans(events: readonly TraceEvent[]): readonly Absence[] {
+  return events.flatMap((event, index) => {
+    if (!isStop(event)) return []
+    const later = events.slice(index)
+    const back = later.find((next) => next.type === 'status' && !isStop(next))
+    const turn = back && later.find((next) => next.type === 'raft' && next.atMs >= back.atMs)
+    const isBooting = turn?.type === 'raft' && turn.reasons.includes('start')
+    return { targets: [event.process], startMs: event.atMs, endMs: (isBooting ? turn : back)?.atMs }
+  })
 }
 
 function firstWrite(

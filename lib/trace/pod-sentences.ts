@@ -1,12 +1,12 @@
 /** Explains the states of pods, and picks the lines of their logs that are worth a step. */
 import type { LogLine, Origin, PodState } from './events.ts'
+import { readLine } from './log-lines.ts'
 import type { Sentence } from './raft-sentences.ts'
-import { counted, patternOf } from './wording.ts'
+import type { FaultSpan } from './trace.ts'
+import { counted } from './wording.ts'
 
 /** A process that prints a similar line more often than this is going about its usual work. */
 const similarLinesMax = 3
-const notable =
-  /\b(warn(ing)?|err(or)?|fatal|panic|crit(ical)?|exception|promot\w+|elected|failover)\b|^[EWF]\d{4} /i
 
 export function explainPod(pod: PodState & Origin, before: PodState | undefined): Sentence {
   const hasRestarted = before !== undefined && pod.restarts > before.restarts
@@ -25,13 +25,23 @@ export function describePod({ status, isReady, restarts, node, reason }: PodStat
 
 /** `counts` has the number of earlier lines of each pattern, and is updated. */
 export function explainLine({ process, text }: LogLine & Origin, counts: Map<string, number>): Sentence {
-  const pattern = `${process} ${patternOf(text)}`
-  const count = (counts.get(pattern) ?? 0) + 1
-  counts.set(pattern, count)
+  const { severity = 'info', text: shown, fields, pattern } = readLine(text)
+  const count = (counts.get(`${process} ${pattern}`) ?? 0) + 1
+  counts.set(`${process} ${pattern}`, count)
   return {
-    // The step has a time of its own.
-    text: `${process} │ ${text.replace(/\d{4}[-/]\d\d[-/]\d\d[T ][\d:.,]+(Z|[+-][\d:]+)? +/, '')}`,
-    tone: notable.test(text) ? 'warn' : 'plain',
+    text: `${process} │ ${shown}${fields && `\n${fields}`}`,
+    tone: severity === 'info' ? 'plain' : 'warn',
     isRoutine: count > similarLinesMax,
   }
+}
+
+/** The faults that leave the node of a pod without power. The API goes on reporting such a pod as ready. */
+export function outagesOf(
+  faults: readonly FaultSpan[],
+  states: readonly (PodState & Origin)[],
+): readonly FaultSpan[] {
+  return faults.filter(({ startMs, unpoweredNodes = [] }) => {
+    const { node = '' } = states.findLast(({ atMs }) => atMs <= startMs) ?? {}
+    return unpoweredNodes.includes(node)
+  })
 }

@@ -23,13 +23,16 @@ export interface Situation extends RaftTurn, Origin {
   readonly grants: readonly Message[]
 }
 
-type Rule = (turn: Situation) => Sentence | undefined
+/** `tellsCommit` is set if the text already gives the new commit index. */
+type Explanation = Sentence & { readonly tellsCommit?: boolean }
+
+type Rule = (turn: Situation) => Explanation | undefined
 
 /** The most important thing that a turn can do comes first. */
 const rules: readonly Rule[] = [
   start,
   victory,
-  leaderCommit,
+  (turn) => tellingCommit(leaderCommit(turn)),
   membership,
   ballot,
   campaign,
@@ -44,14 +47,16 @@ const rules: readonly Rule[] = [
 
 export function explainTurn(turn: Situation): Sentence {
   const all = rules.flatMap((rule) => rule(turn) ?? [])
-  const sentence =
+  const { tellsCommit, ...sentence }: Explanation =
     all.find(({ tone }) => tone === 'bad') ??
     all.find(({ isRoutine }) => !isRoutine) ??
     all[0] ??
     exchange(turn)
-  return / commits entry | is committed/.test(sentence.text)
-    ? sentence
-    : { ...sentence, text: sentence.text + commitChange(turn) }
+  return tellsCommit ? sentence : { ...sentence, text: sentence.text + commitChange(turn) }
+}
+
+function tellingCommit(sentence: Sentence | undefined): Explanation | undefined {
+  return sentence && { ...sentence, tellsCommit: true }
 }
 
 function commitChange({ state, before, reasons, isContinuous, omitted }: Situation): string {
@@ -338,7 +343,7 @@ function replication({
     return routine(`${process} installs a snapshot up to entry ${state.lastIndex}.`)
   }
   if (state.role !== 'leader' && state.commitIndex > before.commitIndex)
-    return routine(`${process} learns that entry ${state.commitIndex} is committed.`)
+    return tellingCommit(routine(`${process} learns that entry ${state.commitIndex} is committed.`))
   if (acknowledged)
     return routine(
       `${process} tells ${acknowledged.peer} that it has stored the log up to entry ${acknowledged.index}.`,

@@ -1,11 +1,11 @@
 /** Reads the files of `lib/platform/node/recorder.ts`, and merges the events of several processes. */
 import { type Files, FilesError } from '../platform/files.ts'
-import type { Message, Origin, TraceEvent } from './events.ts'
+import type { Measurement, Message, Origin, TraceEvent } from './events.ts'
 
 /** `rotated` begins a file, and has the time of the previous file's last event. `checked` ends a check. */
 type Line = TraceEvent | (Origin & { readonly type: 'rotated' }) | (Origin & { readonly type: 'checked' })
 
-const lineTypes = ['raft', 'lease', 'status', 'faults', 'rotated', 'checked']
+const lineTypes = ['raft', 'lease', 'status', 'faults', 'measurement', 'rotated', 'checked']
 const preservedLinesMax = 4_000
 
 /** Changes whenever a record in `directory` does. */
@@ -13,6 +13,16 @@ export function recordsVersion(files: Files, directory: string): string {
   return pathsIn(files, directory)
     .map((path) => files.stat(path)?.sizeBytes)
     .join()
+}
+
+/** Adds a command's result to the records, so that the dashboard shows the same figure as the command. */
+export function recordMeasurement(files: Files, directory: string, event: Measurement & Origin): void {
+  try {
+    files.write(`${directory}/${event.process}.jsonl`, `\n${JSON.stringify(event)}`, { append: true })
+  } catch (error) {
+    // The dashboard then shows what the processes have recorded.
+    if (!(error instanceof FilesError)) throw error
+  }
 }
 
 /** Leaves out torn lines and the events of later releases, and adds a gap where events were discarded. */

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { periodsOf } from './beliefs.ts'
+import { beliefsAt, periodsOf } from './beliefs.ts'
 import type { FieldChange, MemberState, Origin, RaftTurn, TraceEvent } from './events.ts'
 import { describeFailover, failoversOf } from './failovers.ts'
 import { describeLoss, lossesOf } from './losses.ts'
@@ -145,6 +145,61 @@ t.test('the wait for a quorum is not called an election', async (t) => {
   )
   t.match(failovers(events), ['in 52 s (no quorum 52 s, election 400 ms;'])
   t.match(failovers(election(52_400)), ['(detection 300 ms, election 52 s;'])
+})
+
+t.test('a member that is still starting does not count towards a quorum', async (t) => {
+  const restart = (backMs: number) =>
+    election(backMs + 100).toSpliced(
+      3,
+      0,
+      { type: 'status', process: 'm3', atMs: 401, status: 'killed' },
+      { type: 'status', process: 'm3', atMs: 450, status: 'started' },
+      { ...turn(backMs, { leader: undefined }, { reasons: ['start'] }), process: 'm3' },
+    )
+  t.match(failovers(restart(6_000)), ['(no quorum 5.9 s, election 100 ms;'])
+  t.match(failovers(restart(900)), ['(no quorum 800 ms, election 100 ms;'])
+})
+
+t.test('campaigns that nobody answers show a lost quorum, even if no fault was recorded', async (t) => {
+  const sent = [{ type: 'pre-vote', peer: 'm3', term: 2 }]
+  const again = turn(900, { role: 'pre-candidate', leader: undefined }, { sent })
+  t.match(failovers(election(6_105).toSpliced(3, 0, again)), ['(no quorum 6.0 s, election 5.0 ms;'])
+})
+
+t.test('a power-off is one step, in whichever order its processes were frozen and killed', async (t) => {
+  const targets = ['m1', 'a1', 'c1']
+  const all = (status: 'paused' | 'killed') => targets.map((process) => ({ process, status }))
+  const alternating = all('paused').flatMap((pause) => [pause, { ...pause, status: 'killed' } as const])
+  for (const order of [alternating, [...all('paused'), ...all('killed')]]) {
+    const events: readonly TraceEvent[] = [
+      ...order.map((one, at) => ({ ...one, type: 'status', atMs: 10 * at }) as const),
+      { type: 'faults', process: 'supervisor', atMs: 60, active: [{ label: 'n1 has no power', targets }] },
+      ...all('killed').map((one) => ({ ...one, type: 'status', atMs: 150 }) as const),
+    ]
+    t.same(told({ events }), ['warn: Fault: n1 has no power.\na1, c1 and m1 are killed.'])
+  }
+  const events = (['paused', 'killed'] as const).map(
+    (status, at) => ({ type: 'status', process: 'm1', status, atMs: 500 * at }) as const,
+  )
+  t.same(told({ events }), ['warn: m1 is paused.', 'warn: m1 is killed.'])
+})
+
+t.test('at a fault, the logs are those of that moment and not those of the last election', async (t) => {
+  const timeout = { role: 'pre-candidate', leader: undefined, lastIndex: 219, commitIndex: 218 }
+  const trace: Trace = {
+    ...emptyTrace,
+    events: [
+      { ...turn(0, { role: 'leader' }), process: 'm1' },
+      turn(1),
+      { type: 'status', process: 'm1', atMs: 30_000, status: 'killed' },
+      turn(30_300, timeout, { silentMs: 320 }),
+    ],
+  }
+  t.match(beliefsAt(trace, { atMs: 30_000 }), [
+    { name: 'm1', absence: 'down', isLogFromFollowers: true, state: { lastIndex: 219, commitIndex: 218 } },
+    { name: 'm2', role: 'follower', isOld: false, state: { leader: 'm1', lastIndex: 219 } },
+  ])
+  t.match(beliefsAt(trace, { atMs: 20_000 }), [{ commitIndex: 3 }, { commitIndex: 3, isOld: true }])
 })
 
 t.test('a gap is a step, and no failover is measured across it', async (t) => {

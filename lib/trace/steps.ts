@@ -1,10 +1,19 @@
 /** Turns a trace into the steps that the player and `skedia replay` go through, each with one sentence. */
-import type { LeaseChange, MemberState, Message, Origin, PodState, RaftTurn, TraceEvent } from './events.ts'
+import type {
+  LeaseChange,
+  MemberState,
+  Message,
+  Origin,
+  PodState,
+  RaftTurn,
+  StatusChange,
+  TraceEvent,
+} from './events.ts'
 import { describeLoss, lossesOf } from './losses.ts'
 import { changesIn, explainChange, suspectOf } from './objects.ts'
 import { explainLine, explainPod } from './pod-sentences.ts'
 import { explainTurn, type Sentence } from './raft-sentences.ts'
-import { type Call, faultsOf, isWithin, type Trace } from './trace.ts'
+import { type Call, faultsOf, isOnOtherKey, isWithin, type Trace } from './trace.ts'
 import { counted, duration, listed } from './wording.ts'
 
 export interface Step extends Sentence {
@@ -19,24 +28,20 @@ export interface Step extends Sentence {
 
 /** The processes of a machine fail within this time of each other, which makes one step. */
 const togetherMs = 100
+/** On a busy machine, a supervisor may take this long to stop all processes and record their fault. */
+const injectionMsMax = 2_000
+const atOnceMs = 5
 /** This many turns before the first violation are never routine. */
 const leadUpTurns = 3
 
 /** In order of time. */
 export function stepsOf(trace: Trace): readonly Step[] {
   const { findings, calls } = trace
-  const faults = faultsOf(trace).flatMap(({ startMs, endMs, label, detail = label }): readonly Step[] => [
-    { atMs: startMs, tone: 'warn', text: `Fault: ${detail}.` },
-    ...(endMs === undefined || endMs === startMs
-      ? []
-      : [{ atMs: endMs, tone: 'plain', text: `The fault ends: ${label}.` } as const]),
-  ])
   const named = new Set(findings.flatMap((finding) => finding.calls))
-  const isRoutine = ({ client }: Call, id: number): boolean =>
-    trace.events.length > 0 && client !== 'task' && !named.has(id)
+  const isRoutine = (call: Call, id: number): boolean =>
+    (trace.events.length > 0 || isOnOtherKey(trace, call)) && call.client !== 'task' && !named.has(id)
   return [
-    ...faults,
-    ...statusSteps(trace.events),
+    ...faultSteps(trace),
     ...electionSteps(trace),
     ...workloadSteps(trace),
     ...lossesOf(
@@ -56,7 +61,7 @@ export function stepsOf(trace: Trace): readonly Step[] {
 }
 
 export function callStep(
-  { client, callMs, returnMs = callMs, text, outcome }: Call,
+  { client, callMs, returnMs = callMs, text, outcome, name }: Call,
   id: number,
   isRoutine = false,
 ): Step {
@@ -66,7 +71,7 @@ export function callStep(
     lane: client,
     call: id,
     tone: outcome === 'ok' ? 'plain' : 'warn',
-    text: `#${id} ${client} ${text}`,
+    text: `${name ?? `#${id}`} ${client} ${text}`,
   }
 }
 
@@ -120,7 +125,7 @@ interface Memory {
   turn: RaftTurn & Origin
   grants: readonly Message[]
   readonly requests: Map<string, Message>
-  /** What it has said since its term or leader last changed. */
+  /** The member's sentences since its term or leader last changed. */
   readonly said: Set<string>
 }
 
@@ -180,19 +185,47 @@ function hasReached(before: MemberState, after: MemberState, index: number): boo
   return crosses('lastIndex') || crosses('commitIndex')
 }
 
-function statusSteps(events: readonly TraceEvent[]): readonly Step[] {
-  const steps: (Step & { readonly names: readonly string[]; readonly status: string })[] = []
-  for (const [index, event] of events.entries()) {
-    if (event.type !== 'status') continue
+/** The processes that one fault stops together are a detail of its step, and have no step of their own. */
+function faultSteps(trace: Trace): readonly Step[] {
+  const statuses = new Set(statusSteps(trace.events))
+  const faults = faultsOf(trace).flatMap(
+    ({ startMs, endMs, label, detail = label, targets }): readonly Step[] => {
+      const stops = [...statuses].filter(
+        ({ status, names, atMs }) =>
+          (status === 'killed' || status === 'paused') &&
+          atMs <= startMs &&
+          startMs - atMs < injectionMsMax &&
+          names.every((name) => targets.includes(name)),
+      )
+      const own = stops.some(({ names }) => names.length > 1) ? stops : []
+      for (const step of own) statuses.delete(step)
+      return [
+        {
+          atMs: startMs,
+          tone: 'warn',
+          text: [`Fault: ${detail}.`, ...own.map(({ text }) => text)].join('\n'),
+        },
+        ...(endMs === undefined || endMs === startMs
+          ? []
+          : [{ atMs: endMs, tone: 'plain', text: `The fault ends: ${label}.` } as const]),
+      ]
+    },
+  )
+  return [...faults, ...statuses]
+}
+
+type StatusStep = Step & Pick<StatusChange, 'status'> & { readonly names: readonly string[] }
+
+function statusSteps(events: readonly TraceEvent[]): readonly StatusStep[] {
+  const steps: StatusStep[] = []
+  const changes = events.filter((event) => event.type === 'status')
+  for (const event of changes.filter((_, index) => !isFrozenToBeKilled(changes, index))) {
     const { atMs, process, status } = event
-    // A simulated supervisor and its world both record it.
+    // A kill can be recorded twice: when it is ordered, and when the process has ended.
     if (steps.findLast(({ names }) => names.includes(process))?.status === status) continue
     const last = steps.at(-1)
     const joined =
-      last?.status === status &&
-      events[index - 1]?.type === 'status' &&
-      atMs - last.atMs < togetherMs &&
-      !last.names.includes(process)
+      last?.status === status && atMs - last.atMs < togetherMs && !last.names.includes(process)
         ? steps.pop()
         : undefined
     const names = [...(joined?.names ?? []), process]
@@ -208,17 +241,23 @@ function statusSteps(events: readonly TraceEvent[]): readonly Step[] {
       text: `${listed(names)} ${verb} ${status}.`,
     })
   }
-  // A supervisor that cuts a machine's power freezes its processes first, so that they all stop at once.
-  return steps.filter(({ status, names, atMs }, index) => {
-    const next = steps[index + 1]
-    return !(
-      status === 'paused' &&
-      names.length > 1 &&
-      next?.status === 'killed' &&
-      next.atMs - atMs < 2_000 &&
-      listed(next.names) === listed(names)
-    )
-  })
+  return steps
+}
+
+/**
+ * A supervisor that takes a machine's power freezes its processes, so that all stop at once, and then kills
+ * them. Such a pause is recognized by a kill that follows at once, or that several paused processes share.
+ */
+function isFrozenToBeKilled(changes: readonly (StatusChange & Origin)[], index: number): boolean {
+  const delayOfKill = (pause: StatusChange & Origin): number => {
+    const next = changes.slice(changes.indexOf(pause) + 1).find(({ process }) => process === pause.process)
+    return pause.status === 'paused' && next?.status === 'killed' ? next.atMs - pause.atMs : Infinity
+  }
+  const own = changes[index]
+  if (own?.status !== 'paused' || delayOfKill(own) >= injectionMsMax) return false
+  const isCompanion = (other: StatusChange & Origin): boolean =>
+    other !== own && Math.abs(other.atMs - own.atMs) < togetherMs && delayOfKill(other) < injectionMsMax
+  return delayOfKill(own) < atOnceMs || changes.some(isCompanion)
 }
 
 function sampleSteps(events: readonly TraceEvent[]): readonly Step[] {

@@ -33,6 +33,10 @@ export interface Group {
 export interface FaultSpan {
   readonly label: string
   readonly detail?: string
+  /** Such as `kill`. A chart with many faults has a row for each kind. */
+  readonly kind?: string
+  /** The nodes that the fault leaves without power. */
+  readonly unpoweredNodes?: readonly string[]
   readonly targets: readonly string[]
   readonly startMs: number
   /** Absent while it is active. */
@@ -157,6 +161,12 @@ export const emptyTrace: Trace = { events: [], groups: [], faults: [], calls: []
 
 export function nameOfCall(calls: readonly Call[], id: number): string {
   return calls[id]?.name ?? `#${id}`
+}
+
+/** In a history of independent keys, whether an operation is on another key than the first violation. */
+export function isOnOtherKey({ calls, findings: [finding] }: Trace, { key }: Call): boolean {
+  const violated = calls[finding?.calls.at(-1) ?? -1]?.key
+  return violated !== undefined && key !== violated
 }
 
 export function isWithin(span: Span | undefined, atMs: number): boolean {

@@ -1,6 +1,6 @@
 /** The player's geometry: which span of time it shows, and where each lane is. */
 import type { Step } from './steps.ts'
-import type { Span, Trace } from './trace.ts'
+import { isOnOtherKey, type Span, type Trace } from './trace.ts'
 import { byName } from './wording.ts'
 
 export interface Lane {
@@ -139,29 +139,41 @@ function kindsOf({ events, findings: [finding] }: Trace): ReadonlyMap<string, La
   return kinds
 }
 
-/** Concurrent operations of one client get separate rows. The rows that do not fit share the last one. */
-function clientRows({
-  calls,
-  findings,
-}: Trace): readonly { readonly client: string; readonly ids: readonly number[] }[] {
-  const byClient = new Map<string, { readonly client: string; readonly ids: number[]; freeMs: number }[]>()
+interface ClientRow {
+  readonly client: string
+  readonly ids: number[]
+}
+
+/**
+ * Concurrent operations of one client get separate rows. The rows nearest to the violation are kept, and the
+ * rest share one. The operations on other keys than the violated one share the last row.
+ */
+function clientRows(trace: Trace): readonly ClientRow[] {
+  const { calls, findings } = trace
+  const byClient = new Map<string, (ClientRow & { freeMs: number; distanceMs: number })[]>()
+  const named = new Set(findings.flatMap((finding) => finding.calls))
+  const foundMs = named.size > 0 ? findings[0]?.atMs : undefined
+  const otherKeys: ClientRow = { client: 'other keys', ids: [] }
   const sorted = [...calls.entries()]
     .filter(([, call]) => call.client)
     .sort(([, a], [, b]) => a.callMs - b.callMs)
-  for (const [id, { client, callMs, returnMs = callMs }] of sorted) {
+  for (const [id, call] of sorted) {
+    const { client, callMs, returnMs = callMs } = call
+    if (isOnOtherKey(trace, call) && !named.has(id)) {
+      otherKeys.ids.push(id)
+      continue
+    }
     const rows = byClient.get(client) ?? []
     const row = rows.find(({ freeMs }) => freeMs <= callMs) ??
-      rows[clientLanesMax] ?? { client, ids: [], freeMs: 0 }
+      rows[clientLanesMax] ?? { client, ids: [], freeMs: 0, distanceMs: Number.MAX_VALUE }
     if (row.ids.push(id) === 1) byClient.set(client, [...rows, row])
     row.freeMs = returnMs
+    const distanceMs = client === 'task' || named.has(id) ? -1 : Math.abs(returnMs - (foundMs ?? returnMs))
+    row.distanceMs = Math.min(row.distanceMs, distanceMs)
   }
-  const named = new Set(findings.flatMap((finding) => finding.calls))
-  const rows = [...byClient.values()].flat()
-  const important = rows.filter(({ client, ids }) => client === 'task' || ids.some((id) => named.has(id)))
-  const ranked = [...new Set([...important, ...rows])]
-  const others = ranked.splice(clientLanesMax).flatMap(({ ids }) => ids)
-  return [
-    ...ranked.sort((a, b) => byName(a.client, b.client)),
-    ...(others.length > 0 ? [{ client: 'others', ids: others }] : []),
-  ]
+  const ranked = [...byClient.values()].flat().sort((a, b) => a.distanceMs - b.distanceMs)
+  const others = { client: 'others', ids: ranked.splice(clientLanesMax).flatMap(({ ids }) => ids) }
+  return [...ranked.sort((a, b) => byName(a.client, b.client)), others, otherKeys].filter(
+    ({ ids }) => ids.length > 0,
+  )
 }

@@ -24,17 +24,16 @@ export function choicesFor(frame: Frame, target: string): readonly Choice[] {
     action,
     isPossible,
   })
+  const isOff = frame.faults.some((fault) => fault.kind === 'no-power' && fault.processes.includes(target))
   const common = [
     choice('k', 'Kill', 'kill', isRunning),
+    ...(canLosePower(frame, target) ? [choice('o', 'Power off', 'power-off', !isOff)] : []),
     is('paused') ? choice('p', 'Resume', 'resume') : choice('p', 'Pause', 'pause', isRunning),
     isRunning ? choice('r', 'Restart', 'restart') : choice('r', 'Start', 'start'),
   ]
   const isolation = is('isolated')
     ? choice('c', 'Reconnect', 'rejoin', isResponsive)
     : choice('c', 'Isolate', 'isolate', isResponsive)
-  const isKubelet = frame.processes.some(({ name, kind }) => name === target && kind === 'kubelet')
-  // The fake nodes share one kubelet, and cannot lose power.
-  if (isKubelet && target !== 'fake') common.push(choice('o', 'Power off', 'power-off', isRunning))
   if (!frame.members.some(({ name }) => name === target)) return [...common, isolation]
   return [
     ...common,
@@ -43,6 +42,13 @@ export function choicesFor(frame: Frame, target: string): readonly Choice[] {
       : choice('s', 'Slow disk', 'slow-disk', isResponsive),
     isolation,
   ]
+}
+
+/** A process loses power with its local machine. The simulated nodes that share one kubelet cannot. */
+function canLosePower({ hasLocalMachines, machines = [], processes }: Frame, target: string): boolean {
+  const isKubelet = processes.some(({ name, kind }) => name === target && kind === 'kubelet')
+  const isOnMachine = hasLocalMachines === true && machines.some((one) => one.processes?.includes(target))
+  return isOnMachine || (isKubelet && target !== 'fake')
 }
 
 /** A simulated pod can only be killed. The kubelet, not the user, starts a killed pod again. */
@@ -64,9 +70,9 @@ export function ActionBar(props: {
       {choices.map(({ key, label, action, isPossible }) => (
         <button
           key={key}
-          class={action === 'kill' ? 'danger' : ''}
+          class={action === 'kill' || action === 'power-off' ? 'danger' : ''}
           disabled={!isPossible}
-          title={`${label} ${target}`}
+          title={action === 'power-off' ? `Power off the machine of ${target}` : `${label} ${target}`}
           onClick={() => send({ action, target })}
         >
           {label}

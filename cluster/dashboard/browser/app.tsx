@@ -130,7 +130,7 @@ function useObjects(
     !present.processes.some(({ kind, state }) => kind === 'apiserver' && state === 'ready')
   const silent = present.processes
     .filter(({ kind, state }) => kind === 'kubelet' && ['down', 'paused', 'cut off'].includes(state))
-    .map(({ name }) => name)
+    .map(({ name, node = name }) => node)
   return useMemo(
     () => <Objects {...{ objects, hello, isLoading, isOld, silent, inspect }} />,
     [objects, hello, isLoading, isOld, silent.join()],

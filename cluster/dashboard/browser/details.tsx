@@ -25,6 +25,7 @@ export function DetailsDialog(props: {
   const { details, problem } = useDetails(isObject ? `uid=${inspected.uid}` : `process=${inspected.process}`)
   const row = isObject ? props.live.objects.get(inspected.uid) : undefined
   const pod = row?.kind === 'Pod' && row.node ? `pod/${row.namespace}/${row.name}` : undefined
+  const kubelet = frame.processes.find(({ node }) => row?.kind === 'Node' && node === row.name)
   return (
     <Dialog
       title={isObject ? `${inspected.kind} ${inspected.name}` : `Process ${inspected.process}`}
@@ -39,6 +40,7 @@ export function DetailsDialog(props: {
       {pod && (
         <ActionBar frame={frame} target={pod} send={send} choices={podChoices(frame, pod, hasRealPods)} />
       )}
+      {kubelet && <ActionBar frame={frame} target={kubelet.name} send={send} />}
       {problem && (
         <p role="alert">
           <Status tone="bad" text={problem} />

@@ -6,6 +6,7 @@ const explanations = [
   ['1 … 5', 'Select a member'],
   ['l', 'Select the leader'],
   ['k', 'Kill the selected process (SIGKILL)'],
+  ['o', 'Power off its machine'],
   ['p', 'Pause it (SIGSTOP), or resume it'],
   ['r', 'Restart it, or start it if it is down'],
   ['s', 'Slow down its disk, or restore it'],

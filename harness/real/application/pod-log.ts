@@ -1,10 +1,12 @@
 /** The bounded log of one pod, across its containers and their restarts. */
 import type { TraceEvent } from '../../../lib/trace/events.ts'
-import { clipped, counted, patternOf } from '../../../lib/trace/wording.ts'
+import { readLine, withMessageFirst } from '../../../lib/trace/log-lines.ts'
+import { clipped, counted } from '../../../lib/trace/wording.ts'
 
 export const lineLengthMax = 500
+const parsedLengthMax = 8_000
 const linesMax = 2_000
-/** These show what a pod was doing at the end, however often it had done that before. */
+/** The last lines show what a pod was doing at the end, however often it had done that before. */
 const lastLinesKept = 100
 
 export class PodLog {
@@ -25,7 +27,10 @@ export class PodLog {
 
   add(atMs: number, line: string): void {
     // Colours and other control characters would reach the terminal of `skedia replay`.
-    const text = clipped(line, lineLengthMax).replace(/\p{Cc}\[[\d;]*m|[^\P{Cc}\t]/gu, '')
+    const text = clipped(
+      line.length > lineLengthMax ? withMessageFirst(line.slice(0, parsedLengthMax)) : line,
+      lineLengthMax,
+    ).replace(/\p{Cc}\[[\d;]*m|[^\P{Cc}\t]/gu, '')
     if (text.trim() !== '' && this.#lines.push({ atMs, text }) > linesMax) this.#thin()
   }
 
@@ -33,7 +38,7 @@ export class PodLog {
   #thin(): void {
     const counts = new Map<string, number>()
     const ranked = this.#lines.map((line, index, { length }) => {
-      const pattern = patternOf(line.text)
+      const pattern = readLine(line.text).pattern
       const repeats = counts.get(pattern) ?? 0
       counts.set(pattern, repeats + 1)
       return { line, repeats: index >= length - lastLinesKept ? 0 : repeats }

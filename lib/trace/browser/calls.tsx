@@ -4,12 +4,13 @@
  */
 import type { VNode } from 'preact'
 import { callStep } from '../steps.ts'
-import type { Call } from '../trace.ts'
+import { type Call, isOnOtherKey, nameOfCall } from '../trace.ts'
+import { clipped } from '../wording.ts'
 import { Bar, characterWidth, extentOf, type LayerProps } from './scale.tsx'
 
 /** With more in view, operations have no labels and cannot be selected. */
 const barsMax = 400
-export const callKinds = ['read', 'write', 'failed', 'unknown', 'lost'] as const
+export const callKinds = ['read', 'write', 'failed', 'unknown', 'diverged', 'lost'] as const
 type CallKind = (typeof callKinds)[number]
 const decades = [
   [1, '1 ms'],
@@ -19,7 +20,7 @@ const decades = [
 export const latencyHeight = 76
 
 export function Calls({ player, scale }: LayerProps): VNode {
-  const { trace, layout, step, known, lost } = player
+  const { trace, layout, step, known } = player
   const foundMs = trace.findings[step?.finding ?? 0]?.atMs
   const named = new Set([
     ...trace.findings.flatMap(({ atMs, calls }) => (atMs === foundMs ? calls : [])),
@@ -32,11 +33,13 @@ export function Calls({ player, scale }: LayerProps): VNode {
       visible.push({ call, id, y })
   })
   const spanOf = ({ callMs, returnMs = known.endMs }: Call) => ({ startMs: callMs, endMs: returnMs })
+  const labelOf = (id: number, lengthMax: number) =>
+    `${nameOfCall(trace.calls, id)} ${clipped(trace.calls[id]?.text ?? '', lengthMax)}`
   const isDense = visible.length > barsMax
   const marked = visible.filter(({ id }) => named.has(id) || id === step?.call)
   const strokes = pathsOf(isDense ? visible : [], ({ call, id, y }) => {
     const { x, width } = extentOf(scale, spanOf(call))
-    return [kindOf(call, lost.has(id)), `M${Math.round(x)} ${y}h${Math.round(width)}`]
+    return [kindOf(player, id), `M${Math.round(x)} ${y}h${Math.round(width)}`]
   })
   return (
     <>
@@ -44,12 +47,10 @@ export function Calls({ player, scale }: LayerProps): VNode {
       {(isDense ? marked : visible).map(({ call, id, y }) => (
         <Bar
           {...{ scale, y, span: spanOf(call), height: call.returnMs === undefined ? 4 : 16 }}
-          class={`call call-${kindOf(call, lost.has(id))} ${named.has(id) ? 'conflict' : ''}`}
-          labels={[
-            `#${id} ${call.text}`,
-            ...[40, 24, 12].map((length) => `#${id} ${call.text.slice(0, length)}…`),
-            `#${id}`,
-          ]}
+          class={`call call-${kindOf(player, id)} ${named.has(id) ? 'conflict' : isOnOtherKey(trace, call) ? 'unrelated' : ''}`}
+          labels={[Infinity, 40, 24, 12]
+            .map((length) => labelOf(id, length))
+            .concat(nameOfCall(trace.calls, id))}
           onClick={() => player.select(callStep(call, id), player.view)}
         />
       ))}
@@ -63,11 +64,14 @@ export function Calls({ player, scale }: LayerProps): VNode {
       {!isDense && <Points player={player} scale={scale} />}
       {marked.map(({ call, id, y }) => {
         const { x, width } = extentOf(scale, spanOf(call))
-        const text = `#${id} ${call.text.length > 36 ? `${call.text.slice(0, 35)}…` : call.text}`
+        const text = labelOf(id, 36)
         const half = (text.length * characterWidth) / 2 + 8
+        // Of two marked operations in one lane, the earlier has its label to the left.
+        const isFollowed = marked.some((other) => other.y === y && other.call.callMs > call.callMs)
+        const isLeft = x > 2 * half && (isFollowed || x + width + 2 * half > scale.width)
         return (
           width < 120 && (
-            <text class="note current" x={x > scale.width / 2 ? x - half : x + width + half} y={y}>
+            <text class="note current" x={isLeft ? x - half : x + width + half} y={y}>
               {text}
             </text>
           )
@@ -90,7 +94,7 @@ function Points({ player: { points, layout, trace }, scale }: LayerProps): VNode
       )}
       {visible.map(({ call, atMs, state }) => (
         <path d={`M${placeOf(call, atMs)}m0 -5l5 5l-5 5l-5 -5z`}>
-          <title>{`after #${call}: ${state}`}</title>
+          <title>{`after ${nameOfCall(trace.calls, call)}: ${state}`}</title>
         </path>
       ))}
     </g>
@@ -107,7 +111,7 @@ export function Latencies({ player, scale }: LayerProps): VNode {
         <path class="rule" d={`M0 ${yOf(ms)}H${scale.width}`} />
       ))}
       {pathsOf(visible, ([id, call]) => [
-        kindOf(call, player.lost.has(id)),
+        kindOf(player, id),
         `M${Math.round(scale.x(call.callMs))} ${yOf((call.returnMs ?? 0) - call.callMs)}h0`,
       ])}
       <text class="tick" x={4} y={16}>
@@ -141,7 +145,9 @@ function pathsOf<T>(items: readonly T[], draw: (item: T) => readonly [CallKind, 
   return [...segments].map(([kind, own]) => <path class={`call-${kind}`} d={[...own].join('')} />)
 }
 
-function kindOf({ outcome, isWrite }: Call, isLost: boolean): CallKind {
-  if (isLost) return 'lost'
+function kindOf({ trace, lost, diverged }: LayerProps['player'], id: number): CallKind {
+  if (lost.has(id)) return 'lost'
+  if (diverged.has(id)) return 'diverged'
+  const { outcome = 'unknown', isWrite } = trace.calls[id] ?? {}
   return outcome === 'ok' ? (isWrite === false ? 'read' : 'write') : outcome
 }

@@ -7,7 +7,8 @@ import { duration, moment } from '../wording.ts'
 import { callKinds, Calls, Latencies, latencyHeight, LatencyLabels } from './calls.tsx'
 import { Arrows, Dots, Periods } from './lanes.tsx'
 import type { PlayerState } from './player-state.ts'
-import { Bar, characterWidth, extentOf, type LayerProps, scaleOf } from './scale.tsx'
+import { RowOfBars, rowsOf } from './rows.tsx'
+import { characterWidth, extentOf, type LayerProps, scaleOf } from './scale.tsx'
 
 const axisHeight = 18
 const rowHeight = 18
@@ -26,7 +27,12 @@ export function Chart({ player }: { readonly player: PlayerState }): VNode {
     measure()
     return () => observer.disconnect()
   }, [])
-  const nameLength = Math.max(8, ...layout.lanes.map((lane) => labelOf(lane).length))
+  useLayoutEffect(() => hideOverprinted(box.current))
+  const names = [
+    ...layout.lanes.map((lane) => labelOf(lane)),
+    ...player.faults.flatMap(({ kind }) => kind ?? []),
+  ]
+  const nameLength = names.reduce((most, { length }) => Math.max(most, length), 8)
   const gutter =
     12 + characterWidth * Math.min(nameLength, Math.floor((gutterShareMax * width) / characterWidth))
   const scale = scaleOf(view, Math.max(1, width - gutter))
@@ -55,11 +61,9 @@ export function Chart({ player }: { readonly player: PlayerState }): VNode {
           )}
           <svg x={gutter} width={scale.width} height={height}>
             <Background {...layer} height={height} />
-            {rows.map(({ bars }, index) =>
-              bars.map((bar) => (
-                <Bar {...bar} scale={scale} y={axisHeight + rowHeight * (index + 0.5)} height={15} />
-              )),
-            )}
+            {rows.map((row, index) => (
+              <RowOfBars row={row} scale={scale} y={axisHeight + rowHeight * (index + 0.5)} />
+            ))}
             {step && scale.shows(step.atMs) && (
               <path class={`now ${step.tone}`} d={`M${scale.x(step.atMs)} ${axisHeight}V${height}`} />
             )}
@@ -79,46 +83,24 @@ export function Chart({ player }: { readonly player: PlayerState }): VNode {
   )
 }
 
-interface Row {
-  readonly name: string
-  readonly bars: { readonly span: Span; readonly class: string; readonly labels: readonly string[] }[]
-}
+/** The labels that are kept where two overlap, the most important first. */
+const labelRanks = ['.label, .fault text, .loss text', '.note.current', '.note', 'text']
 
-/** Above the lanes, faults in view share a row unless they overlap, and so do a subject's failovers. */
-function rowsOf({ player: { faults, failovers, known }, scale }: LayerProps): readonly Row[] {
-  const rows: Row[] = faults.length > 0 ? [{ name: 'fault', bars: [] }] : []
-  for (const { label, detail = label, startMs, endMs = known.endMs } of faults) {
-    if (!scale.shows(startMs, endMs)) continue
-    const row = rows.find(({ bars }) => bars.every(({ span }) => span.endMs <= startMs)) ?? {
-      name: 'fault',
-      bars: [],
-    }
-    row.bars.push({
-      span: { startMs, endMs },
-      class: startMs === endMs ? 'fault instant' : 'fault',
-      labels: [detail, label],
-    })
-    if (!rows.includes(row)) rows.push(row)
-  }
-  const phases = failovers.flatMap(({ subject, phases }) =>
-    phases.map((span, index) => {
-      const time = duration(span.endMs - span.startMs)
-      return {
-        subject,
-        span,
-        class: `phase-${index}`,
-        labels: [`${subject}: ${span.name} ${time}`, `${span.name} ${time}`, span.name],
-      }
-    }),
+/** Only the browser knows the size of a text in the viewer's font, so overlaps are resolved after layout. */
+function hideOverprinted(chart: Element | null): void {
+  const texts = new Set(
+    labelRanks.flatMap((selector) => [...(chart?.querySelectorAll<SVGElement>(selector) ?? [])]),
   )
-  const subjects = [...new Set(phases.map(({ subject }) => subject))]
-  return [
-    ...rows,
-    ...subjects.map((name) => ({
-      name: name === 'store' ? 'failover' : 'takeover',
-      bars: phases.filter(({ subject }) => subject === name),
-    })),
-  ]
+  for (const text of texts) text.style.display = ''
+  const kept: DOMRect[] = []
+  const isFree = ({ left, right, top, bottom }: DOMRect): boolean =>
+    // The box of a text is higher than its letters.
+    kept.every(
+      (box) => box.right <= left || right <= box.left || box.bottom - 2 <= top || bottom - 2 <= box.top,
+    )
+  for (const [text, box] of Array.from(texts, (each) => [each, each.getBoundingClientRect()] as const))
+    if (isFree(box)) kept.push(box)
+    else text.style.display = 'none'
 }
 
 /** An object's namespace is left out. A name that is too long loses its middle. */
@@ -245,7 +227,10 @@ function Legend({ player, scale }: LayerProps): VNode {
       )}
       {trace.calls.length > 0 &&
         callKinds
-          .filter((kind) => kind !== 'lost' || player.lost.size > 0)
+          .filter(
+            (kind) =>
+              (kind !== 'lost' || player.lost.size > 0) && (kind !== 'diverged' || player.diverged.size > 0),
+          )
           .map((kind) => (
             <li>
               <i class={`key call-${kind}`}>■</i> {kind}

@@ -2,6 +2,7 @@
 import type { VNode } from 'preact'
 import type { Arrow } from '../arrows.ts'
 import { isElectionMessage } from '../events.ts'
+import { outagesOf } from '../pod-sentences.ts'
 import { messageLabel } from '../raft-sentences.ts'
 import { counted } from '../wording.ts'
 import { termClass } from './members.tsx'
@@ -20,6 +21,7 @@ export function Periods({ player, scale }: LayerProps): VNode {
   const dots = player.steps.filter(
     ({ atMs, call, event }) => call === undefined && event?.type !== 'log' && scale.shows(atMs),
   )
+  const states = player.trace.events.filter((event) => event.type === 'pod')
   return (
     <>
       {player.layout.lanes.map(
@@ -44,6 +46,16 @@ export function Periods({ player, scale }: LayerProps): VNode {
                   />
                 )
               })}
+              {outagesOf(
+                player.faults,
+                states.filter(({ process }) => process === name),
+              ).map(({ startMs, endMs = player.known.endMs }) => (
+                <Bar
+                  {...{ scale, y, span: { startMs, endMs }, height: 18 }}
+                  class="outage"
+                  labels={['its machine has no power', 'no power']}
+                />
+              ))}
             </g>
           ),
       )}
@@ -112,7 +124,6 @@ export function Arrows({ player, scale }: LayerProps): VNode {
   const labels: {
     readonly x: number
     readonly y: number
-    readonly half: number
     readonly text: string
     readonly style: string
   }[] = []
@@ -131,11 +142,8 @@ export function Arrows({ player, scale }: LayerProps): VNode {
       const style = `${tone} ${isCurrent(arrow) ? 'current' : step && sender.atMs > step.atMs ? 'ahead' : ''}`
       const text = messageLabel(message)
       const half = (text.length * characterWidth) / 2 + 3
-      const isFree =
-        x > half &&
-        x < scale.width - half &&
-        labels.every((other) => Math.abs(other.y - y) > 12 || Math.abs(other.x - x) > other.half + half)
-      if (isFree && (rankOf(arrow) < 2 || shown.length < 14)) labels.push({ x, y, half, text, style })
+      if (x > half && x < scale.width - half && (rankOf(arrow) < 2 || shown.length < 14))
+        labels.push({ x, y, text, style })
       return (
         <g class={`arrow ${fate} ${style}`}>
           <title>{`${sender.process} → ${message.peer}: ${text}${fates[fate]}`}</title>

@@ -52,17 +52,25 @@ export function Members({ trace, step }: { readonly trace: Trace; readonly step:
                 ),
               )}
             {state && !areAllVoters && <p class="hint">voters: {configurationOf(state)}</p>}
-            {isOld && (
-              <p class="hint">
-                Old state{belief.absence && ` as ${belief.role}`}, recorded{' '}
-                {duration(step.atMs - belief.recordedMs)} before this step
-              </p>
-            )}
+            <Source belief={belief} step={step} />
           </div>
         )
       })}
       {columns.length > 0 && <EntryLegend />}
     </section>
+  )
+}
+
+function Source({ belief, step }: { readonly belief: Belief; readonly step: Step }): VNode | null {
+  const { isOld, isLogFromFollowers, absence, role, recordedMs } = belief
+  if (!isOld) return null
+  const former = absence ? ` as ${role}` : ''
+  return (
+    <p class="hint">
+      {isLogFromFollowers
+        ? `Its log${former} had at least these entries, which its followers have received`
+        : `Old state${former}, recorded ${duration(step.atMs - recordedMs)} before this step`}
+    </p>
   )
 }
 

@@ -21,6 +21,9 @@ export interface Scene {
   readonly points: readonly Point[]
   readonly losses: readonly Loss[]
   readonly lost: ReadonlySet<number>
+  /** The writes that each diverged replica lacks, and the ids of all of them. */
+  readonly lacks: readonly { readonly replica: string; readonly losses: readonly Loss[] }[]
+  readonly diverged: ReadonlySet<number>
   readonly changes: readonly Change[]
   readonly layout: Layout
   /** Nothing is known outside it. */
@@ -137,8 +140,11 @@ function useScene(trace: Trace, nowMs: number | undefined): Scene {
       .concat(nowMs ?? [], trace.complete?.endMs ?? [])
     for (const { callMs, returnMs = callMs } of trace.calls) times.push(callMs, returnMs)
     const lost = trace.findings.flatMap((finding) => finding.lost ?? [])
+    const lacking = trace.findings.flatMap((finding) => Object.entries(finding.lacking ?? {}))
     return {
       ...ofEvents,
+      lacks: lacking.map(([replica, ids]) => ({ replica, losses: lossesOf(trace.calls, ids) })),
+      diverged: new Set(lacking.flatMap(([, ids]) => ids)),
       lost: new Set(lost),
       losses: lossesOf(trace.calls, lost),
       trace,

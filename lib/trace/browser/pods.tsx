@@ -1,8 +1,9 @@
 /** The state of each pod at one step, and the last lines that it had printed. */
 import type { VNode } from 'preact'
-import { describePod } from '../pod-sentences.ts'
+import { readLine } from '../log-lines.ts'
+import { describePod, outagesOf } from '../pod-sentences.ts'
 import type { Step } from '../steps.ts'
-import type { Trace } from '../trace.ts'
+import { faultsOf, type Trace } from '../trace.ts'
 import { byName, moment } from '../wording.ts'
 
 const linesShown = 3
@@ -11,6 +12,15 @@ export function Pods({ trace, step }: { readonly trace: Trace; readonly step: St
   const past = trace.events.filter(({ atMs }) => atMs <= step.atMs)
   const pods = new Map(past.flatMap((event) => (event.type === 'pod' ? [[event.process, event]] : [])))
   if (pods.size === 0) return null
+  const active = faultsOf(trace).filter(
+    ({ startMs, endMs = Infinity }) => startMs <= step.atMs && step.atMs < endMs,
+  )
+  const states = past.filter((event) => event.type === 'pod')
+  const hasPower = (name: string) =>
+    outagesOf(
+      active,
+      states.filter(({ process }) => process === name),
+    ).length === 0
   return (
     <section class="beliefs" aria-label="Pods">
       <h3>
@@ -21,13 +31,14 @@ export function Pods({ trace, step }: { readonly trace: Trace; readonly step: St
         .map(([name, pod]) => (
           <div key={name} class={`belief ${name === step.lane ? 'acting' : ''}`}>
             <p>
-              <b class="name">{name}</b> {describePod(pod)}
+              <b class="name">{name}</b> {!hasPower(name) && 'has no power, and the API reports it as '}
+              {describePod(pod)}
             </p>
             {past
               .flatMap((event) => (event.type === 'log' && event.process === name ? event.text : []))
               .slice(-linesShown)
               .map((text) => (
-                <code class="hint">{text}</code>
+                <code class="hint">{readLine(text).text}</code>
               ))}
           </div>
         ))}

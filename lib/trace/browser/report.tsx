@@ -2,9 +2,10 @@
 import { render, type VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import { describeLoss } from '../losses.ts'
-import { decodeReport, type Report } from '../trace.ts'
+import { decodeReport, nameOfCall, type Report } from '../trace.ts'
 import { moment } from '../wording.ts'
 import { useKeys } from './keys.ts'
+import { LogEvidence } from './log-evidence.tsx'
 import { Difference } from './objects.tsx'
 import { playerKeys, type PlayerState, usePlayer } from './player-state.ts'
 import { Player, Text } from './player.tsx'
@@ -43,9 +44,13 @@ function Run({ report }: { readonly report: Report }): VNode {
     <>
       <Findings player={player} notation={report.notation} />
       {report.setting && <p class="hint">{report.setting}</p>}
-      {report.warnings.map((warning) => (
-        <p class="panel warn">{warning}</p>
-      ))}
+      {report.warnings.length > 0 && (
+        <ul class="panel warn">
+          {report.warnings.map((warning) => (
+            <li>{warning}</li>
+          ))}
+        </ul>
+      )}
       <Coverage report={report} />
       <section class="panel">
         <Player player={player} />
@@ -109,7 +114,10 @@ function Losses({ player: { losses, trace } }: { readonly player: PlayerState })
           <summary>{describeLoss(loss)}</summary>
           <pre>
             {loss.calls
-              .map((id) => `${moment(trace.calls[id]?.callMs ?? 0, 3)}  #${id} ${trace.calls[id]?.text}\n`)
+              .map(
+                (id) =>
+                  `${moment(trace.calls[id]?.callMs ?? 0, 3)}  ${nameOfCall(trace.calls, id)} ${trace.calls[id]?.text}\n`,
+              )
               .join('')}
           </pre>
         </details>
@@ -134,10 +142,11 @@ function Findings({
           ? step.event.revision === revision
           : step.event && step.tone === 'bad' && !step.isRoutine && step.atMs <= atMs,
       )
+      const [summary, ...more] = message.split('\n')
       return (
         <article>
           <h2>
-            {title}: {message}{' '}
+            {title}: {summary}{' '}
             <button
               class="anchor"
               onClick={() => player.select(player.steps.find(({ finding }) => finding === index))}
@@ -145,11 +154,12 @@ function Findings({
               ({lost ? 'first lost write' : 'found'} at {moment(atMs)})
             </button>
           </h2>
+          {more.length > 0 && <p class="more">{more.join('\n')}</p>}
           {lost && <Losses player={player} />}
           <Difference lines={details} />
           {ids.map((id) => (
             <code>
-              #{id} {calls[id]?.client} {calls[id]?.text}
+              {nameOfCall(calls, id)} {calls[id]?.client} {calls[id]?.text}
             </code>
           ))}
           {index === 0 && ids.length > 0 && notation && (
@@ -179,6 +189,7 @@ function Findings({
   return (
     <section id="findings" class="panel bad">
       {first}
+      <LogEvidence player={player} />
       {others.length > 0 && (
         <details>
           <summary>Further violations: {others.length}</summary>

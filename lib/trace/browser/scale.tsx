@@ -15,8 +15,11 @@ export interface LayerProps {
   readonly scale: Scale
 }
 
-/** Of the chart's monospaced font. */
+/** The width of a character in the chart's monospaced font. */
 export const characterWidth = 6.4
+
+/** The space that a label needs in a bar, in addition to its own length. */
+export const labelPadding = 16
 
 export function scaleOf(view: Span, width: number): Scale {
   return {
@@ -45,6 +48,8 @@ export function Bar(props: {
   readonly labels: readonly string[]
   /** The x of whatever the label must not lie under, in ascending order. */
   readonly obstacles?: readonly number[]
+  /** Where the last of `labels` begins if none fits into the bar. */
+  readonly besideX?: number | undefined
   readonly onClick?: () => void
 }): VNode | null {
   const { scale, span, y, height, labels } = props
@@ -52,7 +57,7 @@ export function Bar(props: {
   const { x, width } = extentOf(scale, span)
   const edges = [x, ...(props.obstacles ?? []).filter((each) => each > x && each < x + width), x + width]
   const placeOf = (text: string) =>
-    edges.find((edge, at) => edge + text.length * characterWidth + 16 < (edges[at + 1] ?? 0))
+    edges.find((edge, at) => edge + text.length * characterWidth + labelPadding < (edges[at + 1] ?? 0))
   const label = height > 10 && labels.find((text) => placeOf(text) !== undefined)
   return (
     <g class={`bar ${props.class}`} onClick={props.onClick}>
@@ -61,6 +66,11 @@ export function Bar(props: {
       {label && (
         <text x={(placeOf(label) ?? x) + 10} y={y}>
           {label}
+        </text>
+      )}
+      {!label && props.besideX !== undefined && (
+        <text x={props.besideX} y={y}>
+          {labels.at(-1)}
         </text>
       )}
     </g>

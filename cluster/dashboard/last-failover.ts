@@ -1,0 +1,81 @@
+/**
+ * Chooses the figure of "Last failover". One fault can have several figures: a command's measurement, the
+ * pause of the test traffic, and the recorded elections of the store and of each Lease. The command's figure
+ * is preferred, because the user has just read it. Otherwise the figure lasts until the last election.
+ */
+import { describePhases, type Failover, takeoverMsOf } from '../../lib/trace/failovers.ts'
+import type { Span } from '../../lib/trace/trace.ts'
+import { duration } from '../../lib/trace/wording.ts'
+import { failoverCost } from './phrases.ts'
+import type { Frame } from './protocol.ts'
+
+export interface Headline extends Span {
+  /** The fault, or the old and the new leader. */
+  readonly subject: string
+  readonly figure: string
+  /** The event with which the figure ends. */
+  readonly until: string
+  readonly cost: string
+  readonly hasLostWrites: boolean
+}
+
+export function lastFailover(frame: Frame): Headline | undefined {
+  const { lastTakeover, lastMeasured } = frame.elections ?? {}
+  const observed = withTakeover(ofStore(frame), lastTakeover)
+  if (lastMeasured === undefined) return observed
+  const { atMs, fault, failoverMs, delayed, lost = 0 } = lastMeasured
+  if (observed && observed.startMs > atMs + failoverMs) return observed
+  return {
+    startMs: atMs,
+    endMs: atMs + failoverMs,
+    subject: fault,
+    figure: `${failoverMs} ms`,
+    until: 'all work that the command measured had resumed',
+    cost: delayed === undefined ? 'no writes were measured' : failoverCost({ delayed, lost }),
+    hasLostWrites: lost > 0,
+  }
+}
+
+function ofStore({ failover, elections }: Frame): Headline | undefined {
+  const last = elections?.last
+  if (last && (failover === null || failover.atMs + failover.durationMs < last.startMs))
+    return ofElection(last, 'the election')
+  if (failover === null) return undefined
+  const { atMs, durationMs, from, to, lost } = failover
+  return {
+    startMs: atMs,
+    endMs: atMs + durationMs,
+    subject: `${from} → ${to}`,
+    figure: duration(durationMs),
+    until: "a client's writes resumed",
+    cost: failoverCost(failover),
+    hasLostWrites: lost > 0,
+  }
+}
+
+/** The loss of a machine moves its Leases later than the store's leadership. */
+function withTakeover(store: Headline | undefined, takeover: Failover | undefined): Headline | undefined {
+  if (takeover === undefined) return store
+  const own = ofElection(takeover, `${takeover.to} held the Lease ${takeover.subject}`)
+  if (store === undefined || own.startMs > store.endMs) return own
+  if (own.endMs <= store.endMs) return store
+  const startMs = Math.min(store.startMs, own.startMs)
+  return {
+    ...store,
+    ...{ startMs, endMs: own.endMs, figure: duration(own.endMs - startMs), until: own.until },
+    cost: `the store took ${store.figure}; ${store.cost}`,
+  }
+}
+
+function ofElection(failover: Failover, until: string): Headline {
+  const [{ startMs, from, to }, takeoverMs] = [failover, takeoverMsOf(failover)]
+  return {
+    startMs,
+    endMs: startMs + takeoverMs,
+    subject: `${from} → ${to}`,
+    figure: duration(takeoverMs),
+    until,
+    cost: describePhases(failover),
+    hasLostWrites: false,
+  }
+}

@@ -1,0 +1,125 @@
+/**
+ * Picks the lines of the pods' logs that are most likely to explain a verdict: each pod's first error after
+ * the first fault, and some lines that are unlike any before that fault.
+ *
+ * A fault can cause hundreds of new kinds of line. They are ranked by their words, because a program that does
+ * something unusual names it in many different messages. A word counts less if it was also used before the
+ * fault, or if the other pods use it too.
+ */
+import type { LogLine, Origin } from './events.ts'
+import { type ReadLine, readLine } from './log-lines.ts'
+import { faultsOf, type Trace } from './trace.ts'
+import { byName } from './wording.ts'
+
+export interface Entry extends ReadLine {
+  readonly event: LogLine & Origin
+  /** The following lines that are not indented. In a stack trace, these say what went wrong. */
+  readonly causes: readonly string[]
+}
+
+export interface PodEvidence {
+  readonly pod: string
+  readonly firstError: Entry | undefined
+  /** The first line of each new kind, in order of time. */
+  readonly novel: readonly Entry[]
+  /** The most telling of `novel`, without `firstError`. */
+  readonly chosen: readonly Entry[]
+}
+
+const chosenMax = 4
+const causesMax = 2
+/** A program prints the lines of one entry within this time. */
+const entryMs = 100
+const weights = { error: 4, warning: 2, info: 1 }
+/** For a line that names no level. */
+const failureWords = /\b(error|fatal|panic|traceback)\b|\w(Error|Exception)\b/i
+
+/** Without a fault, every line is new. Pods without a new line or an error are left out. */
+export function logEvidenceOf(trace: Trace): readonly PodEvidence[] {
+  const faultMs = faultsOf(trace)[0]?.startMs ?? -Infinity
+  const pods = new Set(trace.events.flatMap(({ type, process }) => (type === 'pod' ? process : [])))
+  const lines = trace.events.filter((event) => event.type === 'log')
+  const logs = [...pods].sort(byName).map((pod) => {
+    const entries = entriesOf(lines.filter(({ process }) => process === pod))
+    const count = entries.filter(({ event }) => event.atMs < faultMs).length
+    return { pod, before: entries.slice(0, count), after: entries.slice(count) }
+  })
+  const usual = new Map(logs.flatMap(({ before }) => before).map((entry) => [kindOf(entry), entry]))
+  const usualWords = countsOf([...usual.values()].flatMap(wordsOf))
+  const news = logs.map(({ pod, after }) => {
+    const seen = new Set(usual.keys())
+    const novel = after.filter((entry) => !seen.has(kindOf(entry)) && seen.add(kindOf(entry)))
+    const words = countsOf(novel.flatMap(wordsOf))
+    // An error that a pod also logs without any fault is only shown if there is no other.
+    const firstError = [...novel, ...after].find(({ severity }) => severity === 'error')
+    return { pod, novel, words, firstError }
+  })
+  const podCounts = countsOf(news.flatMap(({ words }) => [...words.keys()]))
+  return news.flatMap(({ words, ...own }) => {
+    const values = new Map(
+      Array.from(words, ([word, count]) => {
+        const newShare = count / (count + (usualWords.get(word) ?? 0))
+        return [word, (count * newShare ** 2) / (podCounts.get(word) ?? 1)]
+      }),
+    )
+    const others = own.novel.filter((entry) => entry !== own.firstError)
+    return own.firstError || others.length > 0 ? { ...own, chosen: mostTelling(others, values) } : []
+  })
+}
+
+/** Each choice halves the `values` of its words, so that one topic does not take every place. */
+function mostTelling(entries: readonly Entry[], values: Map<string, number>): readonly Entry[] {
+  const left = new Map(entries.map((entry) => [entry, wordsOf(entry)]))
+  for (let count = 0; count < chosenMax; count += 1) {
+    const scored = [...left].map(([entry, words]) => {
+      const own = words.map((word) => values.get(word) ?? 0).sort((a, b) => b - a)
+      // The best word decides, or the longest line would win.
+      const value = own.reduce((sum, each, rank) => sum + each / 2 ** rank, 1)
+      return { entry, words, score: value * weights[entry.severity ?? 'info'] }
+    })
+    const [best] = scored.sort((a, b) => b.score - a.score)
+    if (best === undefined) break
+    left.delete(best.entry)
+    for (const word of best.words) values.set(word, (values.get(word) ?? 0) / 2)
+  }
+  return entries.filter((entry) => !left.has(entry))
+}
+
+/** An indented line continues the entry before it, and so does a line without a level after a problem. */
+function entriesOf(lines: readonly (LogLine & Origin)[]): readonly Entry[] {
+  const entries: (Entry & { readonly causes: string[] })[] = []
+  for (const event of lines) {
+    const [line, last] = [readLine(event.text), entries.at(-1)]
+    const isIndented = /^([\w-]+: )?\s/.test(event.text)
+    const mayContinue = last && line.severity === undefined && event.atMs - last.event.atMs < entryMs
+    if (mayContinue && isIndented) continue
+    if (mayContinue && (last.severity === 'error' || last.severity === 'warning')) {
+      // The last cause is the innermost one.
+      last.causes[Math.min(last.causes.length, causesMax - 1)] = line.text
+      continue
+    }
+    const severity = line.severity ?? (failureWords.test(line.text) ? 'error' : undefined)
+    entries.push({ ...line, severity, event, causes: [] })
+  }
+  return entries
+}
+
+function kindOf({ pattern, causes }: Entry): string {
+  return pattern + (causes[0]?.replace(/\d+/g, '') ?? '')
+}
+
+function wordsOf(entry: Entry): readonly string[] {
+  return [
+    ...new Set(
+      kindOf(entry)
+        .toLowerCase()
+        .match(/\p{L}{4,}/gu),
+    ),
+  ]
+}
+
+function countsOf(words: readonly string[]): ReadonlyMap<string, number> {
+  const counts = new Map<string, number>()
+  for (const word of words) counts.set(word, (counts.get(word) ?? 0) + 1)
+  return counts
+}
