@@ -74,7 +74,7 @@ void t.test('no pod waits where another program enforces the policies', async (t
 
 void t.test('a pod does not overtake an older policy whose watch is silently behind', async (t) => {
   const { runningAfter } = await setup(true, ({ api }) => api.silenceWatches(networkPolicies))
-  t.same(await runningAfter(1_000), ['free'])
+  t.same(await runningAfter(2_500), ['free'])
   t.same(await runningAfter(60_000), ['free'])
 })
 
