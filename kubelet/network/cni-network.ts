@@ -69,6 +69,7 @@ const laterFields = { runtimeHandler: '' } as const
 /** Ubuntu 22.04 has plugins 0.9, which predate version 1.0.0. Newer plugins accept both. */
 const cniVersion = '0.4.0'
 const networkName = 'skedia'
+const interfaceName = 'eth0'
 const pluginTimeoutMs = 60_000
 
 export function createCniNetwork(options: CniNetworkOptions): PodNetwork {
@@ -153,14 +154,17 @@ class CniNetwork implements PodNetwork {
     for (const name of files.list(this.#directory).filter((one) => isContainerId(idOf(one))))
       if (name.endsWith('.new')) files.remove(`${this.#directory}/${name}`)
       else if (this.#read(idOf(name)) === undefined) await this.tearDown(idOf(name))
-    // The plugin `host-local` reserves an address with a file of that name,
-    // whose first line is the sandbox's id.
+    // The plugin `host-local` reserves an address with a file of that name, whose lines are the sandbox's id
+    // and the interface. DEL does not find a file that a power cut has truncated.
     const reservations = `${this.#options.rootDir}/ipam/${networkName}`
     for (const address of files.exists(reservations) ? files.list(reservations) : []) {
       if (!/^[\da-f]*[.:][\da-f.:]*$/.test(address)) continue
-      const [id = ''] = /^\w+/.exec(files.readText(`${reservations}/${address}`)) ?? []
-      if (id === '' && this.#setUps > 0) throw new Error(`${address} may be being reserved`)
-      if (this.#read(id) === undefined) files.remove(`${reservations}/${address}`)
+      const [id = '', name] = files.readText(`${reservations}/${address}`).split(/\s+/)
+      const isComplete = name === interfaceName
+      if (!isComplete && this.#setUps > 0) throw new Error(`${address} may be being reserved`)
+      const stored = isContainerId(id) ? this.#read(id) : undefined
+      const isInUse = stored && (isComplete || this.#isIntact(stored, new Set(mountPointsUnder(files, '/'))))
+      if (!isInUse) files.remove(`${reservations}/${address}`)
     }
   }
 
@@ -358,7 +362,7 @@ class CniNetwork implements PodNetwork {
           // After a reboot the path is an ordinary file, on which DEL would fail
           // before it releases the address.
           CNI_NETNS: isMountPoint(this.#files, networkPath) ? networkPath : '',
-          CNI_IFNAME: 'eth0',
+          CNI_IFNAME: interfaceName,
           CNI_PATH: this.#options.pluginDirs.join(':'),
           CNI_ARGS: `IgnoreUnknown=1;K8S_POD_NAMESPACE=${request.podNamespace};K8S_POD_NAME=${request.podName}`,
           PATH: this.#options.programDirs.join(':'),
