@@ -362,6 +362,20 @@ t.test('a pod that has succeeded does not fail for its deadline after a restart'
   await node.stop()
 })
 
+t.test('a pod that has succeeded is left alone after its deadline, although the watch stalls', async (t) => {
+  const node = await nodeWith()
+  const containers = [containerOf('c', { command: ['sh', '-c', 'sleep 1'] })]
+  await node.create('job', { restartPolicy: 'Never', activeDeadlineSeconds: 5, containers })
+  await node.run(500)
+  node.api.silenceWatches(pods)
+  await node.run(4000)
+  const syncs = t.capture(node.host.runtime, 'list', node.host.runtime.list)
+  await node.run(2000)
+  t.ok(syncs().length < 5, 'the pod is not synced again and again')
+  t.equal((await node.pod('job'))?.status?.phase, 'Succeeded')
+  await node.stop()
+})
+
 t.test('a pod that its deadline has ended stays Failed after a restart', async (t) => {
   const node = await nodeWith()
   await node.create('web', { restartPolicy: 'Never', activeDeadlineSeconds: 2 })

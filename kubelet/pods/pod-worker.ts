@@ -267,7 +267,7 @@ export class PodWorker {
     if (plan.isFinished && isIdle(this.#observe(containers))) await this.#finish(containers)
     if (isCurrent) this.#report(this.#observe(containers))
     const refreshInMs = isCurrent && this.sandbox?.isReady ? this.#upkeep.sync() : undefined
-    this.#schedule(plan, refreshInMs)
+    this.#schedule(plan, containers, refreshInMs)
   }
 
   async #containers(): Promise<readonly ContainerRecord[]> {
@@ -299,16 +299,20 @@ export class PodWorker {
     return { ...observe(this.#state), containers, work: this.#workers }
   }
 
-  #watchDeadline(containers: readonly ContainerRecord[]): void {
+  /** The time until `activeDeadlineSeconds` ends the pod. Infinity if it never will. */
+  #untilDeadlineMs(containers: readonly ContainerRecord[]): number {
     const seconds = this.#pod.spec?.activeDeadlineSeconds
     const startMs = parseTime(this.#status?.startTime ?? '')
-    if (seconds === undefined || startMs === undefined || this.#hasTermination) return
-    if (this.#context.platform.clock.wallMs() < startMs + seconds * 1000) return
-    // After a restart, the worker of a pod that finished long ago begins with its checkpoint.
-    const isInTime = containers.every(
-      ({ finishedAtMs = Infinity }) => finishedAtMs < startMs + seconds * 1000,
-    )
-    if (isInTime && isPodDone(this.#pod, this.#observe(containers))) return
+    if (seconds === undefined || startMs === undefined || this.#hasTermination) return Infinity
+    const deadlineMs = startMs + seconds * 1000
+    // The API may not show yet that the pod has finished, and after a restart its checkpoint does not.
+    const isInTime = containers.every(({ finishedAtMs = Infinity }) => finishedAtMs < deadlineMs)
+    if (isInTime && isPodDone(this.#pod, this.#observe(containers))) return Infinity
+    return deadlineMs - this.#context.platform.clock.wallMs()
+  }
+
+  #watchDeadline(containers: readonly ContainerRecord[]): void {
+    if (this.#untilDeadlineMs(containers) > 0) return
     const message = 'Pod was active on the node longer than the specified deadline'
     this.#context.events.eventFor(referenceTo(this.#pod), 'Normal', 'DeadlineExceeded', message)
     this.terminate({
@@ -514,19 +518,15 @@ export class PodWorker {
     this.#context.report(this.#pod, status, this.isFinished)
   }
 
-  #schedule(plan: PodPlan, refreshInMs = Number.POSITIVE_INFINITY): void {
+  #schedule(plan: PodPlan, containers: readonly ContainerRecord[], refreshInMs = Infinity): void {
     const { platform, config } = this.#context
     const nowMs = platform.clock.monotonicMs()
-    const delays = [refreshInMs]
+    const delays = [refreshInMs, Math.max(1, this.#untilDeadlineMs(containers))]
     for (const { failure } of [observe(this.#state).sandboxWork, ...this.#workers.values()]) {
       if (failure === undefined) continue
       const shownUntilMs = failure.atMs + pullErrorShownMs
       delays.push((nowMs < shownUntilMs ? shownUntilMs : retryAtMs(failure.backoff, failure.atMs)) - nowMs)
     }
-    const seconds = this.#pod.spec?.activeDeadlineSeconds
-    const startMs = parseTime(this.#status?.startTime ?? '')
-    if (seconds !== undefined && startMs !== undefined && !this.#hasTermination)
-      delays.push(Math.max(1, startMs + seconds * 1000 - platform.clock.wallMs()))
     if (plan.wakeAtMs !== undefined) delays.push(Math.max(1, plan.wakeAtMs - nowMs))
     const dueInMs = Math.min(...delays.filter((delay) => delay > 0))
     const periodMs = this.isFinished ? dueInMs : (config.syncPeriodMs ?? syncPeriodMsDefault)

@@ -77,6 +77,23 @@ t.test('a denied write is retried soon, because the authorizer may be behind', a
   t.equal((await client.get('web')).status?.phase, 'Running')
 })
 
+t.test('a pod that the apiserver no longer has gets no further request', async (t) => {
+  for (const isFinished of [false, true]) {
+    const { world, api, manager, client } = await setUp()
+    await client.delete('web', { gracePeriodSeconds: 30 })
+    const stale = await client.get('web')
+    if (isFinished) manager.set(stale, running, false)
+    await world.run(100)
+    api.remove(pods, 'default', 'web')
+    const requests = t.capture(api.client, 'resource', api.client.resource)
+    for (let sync = 0; sync < 5; sync += 1) {
+      manager.set(stale, running, isFinished)
+      await world.run(100)
+    }
+    t.equal(requests().length, 1, isFinished ? 'one deletion' : 'one status')
+  }
+})
+
 t.test('deletion completes only after the pod has terminated', async (t) => {
   const { world, manager, client } = await setUp()
   await client.delete('web', { gracePeriodSeconds: 30 })

@@ -129,7 +129,11 @@ export class StatusManager {
         backoff.reset()
       } catch (error) {
         if (signal.aborted) return
-        if (isNotFound(error)) return
+        if (isNotFound(error)) {
+          // The watch may take long to show the deletion, and every sync of the pod would write again.
+          entry.isDeleted = true
+          return
+        }
         // The Node authorizer also denies a pod that is gone, or that an apiserver's cache does not have yet.
         const isDenied = error instanceof ApiError && (error.code === 403 || error.code === 422)
         this.#log[isDenied ? 'warn' : 'debug']('failed to update a pod status; retrying', {
