@@ -274,7 +274,7 @@ function desiredHealthyOf({ metadata, spec }: PodDisruptionBudget, objects: Obje
   // Without a scale, nothing says how many pods there should be.
   if (scale === 0) return Infinity
   return minAvailable === undefined
-    ? scale - Number(maxUnavailable)
+    ? Math.max(0, scale - Number(maxUnavailable))
     : Math.ceil((scale * Number.parseInt(minAvailable, 10)) / 100)
 }
 
