@@ -42,3 +42,22 @@ export async function launchPage(executablePath = findChromium()): Promise<OpenP
   )
   return { page, problems, close: () => browser.close() }
 }
+
+/** The pairs of texts in the page's charts that overlap. */
+export function overprintedLabels(page: Page): Promise<readonly string[]> {
+  return page.evaluate(`[...document.querySelectorAll('.chart text')]
+    .map((text) => [text.textContent, text.getBoundingClientRect()])
+    .flatMap(([text, a], index, all) => all.slice(0, index)
+      .filter(([, b]) => a.left < b.right && b.left < a.right && a.top + 2 < b.bottom && b.top + 2 < a.bottom)
+      .map(([other]) => text + ' over ' + other))`)
+}
+
+/** If `SKEDIA_SCREENSHOTS` names a directory, saves the window there as `NAME-dark.png` and `NAME.png`. */
+export async function saveScreenshots(page: Page, name: string): Promise<void> {
+  const directory = process.env['SKEDIA_SCREENSHOTS']
+  if (!directory) return
+  for (const colorScheme of ['dark', 'light'] as const) {
+    await page.emulateMedia({ colorScheme })
+    await page.screenshot({ path: `${directory}/${name}${colorScheme === 'dark' ? '-dark' : ''}.png` })
+  }
+}
