@@ -5,7 +5,7 @@ import { Nemesis } from '../../lib/faults/nemesis.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { sleep } from '../../lib/platform/clock.ts'
 import { hasWritten, isOk } from '../history/history.ts'
-import type { FaultPlan } from './plan.ts'
+import { type FaultPlan, fitted } from './plan.ts'
 import { type Sequence, type SequenceParts, SequenceRun } from './sequence-run.ts'
 
 interface PlayerParts extends Omit<SequenceParts, 'onChange'> {
@@ -37,25 +37,25 @@ export class FaultPlayer {
     this.#parts = parts
   }
 
-  /** The random faults are left out if a slow machine has used up the time before `endMs`. */
+  /** On a slow machine, the sequences and the first random faults go on after `endMs`. */
   async play({ firstRound, sequences, rest, omitted }: FaultPlan, endMs: number): Promise<void> {
     this.untested.push(...omitted.map(({ title }) => `${title} (needs a longer --time)`))
-    await this.#playSchedule(firstRound)
+    this.misses.push(...(await this.#playSchedule(firstRound)))
     for (const sequence of sequences) {
       await this.#playSequence(sequence, endMs + overtimeMsMax).catch((error: unknown) =>
         this.#noteFailure(sequence.title, error),
       )
       this.playedCount += 1
     }
-    const leftMs = endMs - this.#parts.clock.monotonicMs()
-    const fitting = rest.filter(({ atMs }) => atMs < leftMs)
-    this.playedCount += rest.length - fitting.length
-    if (rest.length > 0 && fitting.length === 0 && !this.#parts.signal.aborted)
-      this.misses.push({ message: 'not tested: random faults (needs a longer --time)', isMistake: false })
-    await this.#playSchedule(fitting)
+    const random = fitted(rest, endMs - this.#parts.clock.monotonicMs())
+    this.playedCount += rest.length - random.length
+    const misses = await this.#playSchedule(random)
+    // By chance, a random fault can aim at a member that another one has stopped.
+    if (misses.length === random.length) this.misses.push(...misses)
   }
 
-  async #playSchedule(schedule: Schedule): Promise<void> {
+  /** @returns the faults that hit nothing */
+  async #playSchedule(schedule: Schedule): Promise<readonly Miss[]> {
     const nemesis = new Nemesis({
       ...this.#parts,
       onChange: (change, injection) => {
@@ -67,10 +67,10 @@ export class FaultPlayer {
       onError: (error, fault) => this.#noteFailure(describeFault(fault), error),
     })
     await nemesis.run(schedule, { untilRecovered: (next) => this.#untilRecovered(next) })
-    if (!this.#parts.signal.aborted) this.misses.push(...missesOf(schedule, nemesis.injections))
+    return this.#parts.signal.aborted ? [] : missesOf(schedule, nemesis.injections)
   }
 
-  /** On a busy machine, an election that no fault has caused can disturb it, so it gets a second attempt. */
+  /** A sequence gets a second attempt, because a busy machine can cause an election that disturbs it. */
   async #playSequence(sequence: Sequence, lastStartMs: number): Promise<void> {
     const { clock, signal, onSequence } = this.#parts
     const onChange: SequenceParts['onChange'] = (change, injection) => {

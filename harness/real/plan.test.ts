@@ -1,6 +1,6 @@
 import t from 'tap'
 import { diskFamilies, faultFamilies as families, kindsOf } from './families.ts'
-import { planFaults, timeMsMin } from './plan.ts'
+import { fitted, planFaults, timeMsMin } from './plan.ts'
 import { sequences } from './sequences.ts'
 
 const members = ['m1', 'm2', 'm3']
@@ -44,7 +44,7 @@ t.test(
       planFaults(defaults).sequences,
       sequences.filter(({ needs }) => !needs.includes('power-cut')),
     )
-    t.equal(planFaults(defaults).rest.length, 2)
+    t.equal(planFaults(defaults).rest.length, 3)
     t.same(planFaults({ ...defaults, families: ['kill'] }).sequences, [])
     t.same(planFaults({ ...defaults, members: ['m1', 'm2'] }).sequences, [])
   },
@@ -55,4 +55,14 @@ t.test("with any seed, the leader's clock first jumps beyond the end of its leas
     t.match(planFaults({ families: ['clock'], members, timeMs: 30_000, seed }).firstRound, [
       { kind: 'clock-jump', offsetMs: 3_600_000 },
     ])
+})
+
+t.test('random faults end within the time that is left, and two are played even without any', async (t) => {
+  const { rest } = planFaults({ families: ['kill', 'pause'], members, timeMs: 30_000, seed: 1 })
+  for (const leftMs of [1_600, 2_500, 3_300, 6_000, 12_000]) {
+    const faults = fitted(rest, leftMs)
+    t.ok(faults.length >= 2 && faults.every(({ atMs, durationMs }) => atMs + durationMs <= leftMs))
+  }
+  t.match(fitted(rest, -20_000), { length: 2, 1: { atMs: 800, durationMs: 800 } })
+  t.same(fitted(rest, 60_000), rest)
 })

@@ -38,9 +38,14 @@ const membersMin: Partial<Record<FaultKind, number>> = { bridge: 3, ring: 4 }
 const warmUpMs = 1_000
 const slotMs = 2_400
 const shortMs = 1_500
+/** When sequences follow, they test these families further, so the first round only shows their effect. */
+const briefMs: Partial<Record<FaultFamily, number>> = { kill: 1_000, delay: 600, 'slow-disk': 600 }
 const overlappingMs = 3_500
-/** About what a sequence takes on an idle machine. */
+/** The usual duration of a sequence on an idle machine. */
 const sequenceMs = 2_050
+const randomFaultsMin = 2
+/** A shorter pause would end before a poll of the member has timed out. */
+const randomMsMin = 800
 
 /** The time that the first round needs. */
 export function timeMsMin(families: readonly FaultFamily[]): number {
@@ -58,18 +63,21 @@ export function planFaults(options: {
     ({ needs }) => members.length >= 3 && needs.every((family) => families.includes(family)),
   )
   const sequences = possible.filter((_, index) => timeMsMin(families) + (index + 1) * sequenceMs <= timeMs)
-  // To leave time for random faults, each of the first round then begins as soon as the store has recovered.
-  const firstSlotMs = sequences.length > 0 ? shortMs : slotMs
-  const restMs = timeMs - warmUpMs - families.length * firstSlotMs - sequences.length * sequenceMs
+  // To leave time for the sequences, each fault of the first round begins as soon as the store has recovered.
+  const isHurried = sequences.length > 0
+  const durationOf = (family: FaultFamily): number => (isHurried && briefMs[family]) || shortMs
+  const startOf = (slot: number): number =>
+    families.slice(0, slot).reduce((sum, one) => sum + (isHurried ? durationOf(one) : slotMs), warmUpMs)
+  const restMs = timeMs - startOf(families.length) - sequences.length * sequenceMs
   const faultAt = (atMs: number, kinds: readonly FaultKind[]) =>
     singleFaults({ members, kinds, startMs: atMs, endMs: atMs + 1 })
   const first = families.slice(0, Math.floor((timeMs - warmUpMs) / slotMs)).map((family, slot) =>
-    faultAt(warmUpMs + slot * firstSlotMs, [kindsOf[family][0]]).map((fault) => ({
+    faultAt(startOf(slot), [kindsOf[family][0]]).map((fault) => ({
       ...fault,
-      // A jump beyond every lease. Its end is as large a jump backwards.
+      // The clock jumps beyond the end of every lease, and jumps back when the fault ends.
       ...(fault.kind === 'clock-jump' && { offsetMs: 3_600_000 }),
       target: 'leader',
-      durationMs: shortMs,
+      durationMs: durationOf(family),
     })),
   )
   const random = Array.from({ length: Math.floor(restMs / slotMs) }).flatMap((_, slot) => {
@@ -87,4 +95,18 @@ export function planFaults(options: {
     rest: faults.slice(first.length),
     omitted: possible.slice(sequences.length),
   }
+}
+
+/**
+ * Fits the random faults into the time that the earlier phases have left. Those that would begin too late
+ * are dropped, but the first two are always played, closer together and shorter if necessary.
+ */
+export function fitted(rest: Schedule, leftMs: number): Schedule {
+  const kept = rest.filter(({ atMs }, index) => index < randomFaultsMin || atMs + randomMsMin <= leftMs)
+  const scale = Math.min(1, Math.max(randomMsMin, leftMs - randomMsMin) / (kept.at(-1)?.atMs || 1))
+  return kept.map((fault) => {
+    const atMs = Math.round(fault.atMs * scale)
+    const durationMs = Math.max(randomMsMin, Math.min(fault.durationMs * scale, leftMs - atMs))
+    return { ...fault, atMs, durationMs: Math.round(durationMs) }
+  })
 }

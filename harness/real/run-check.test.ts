@@ -103,15 +103,13 @@ t.test(
   },
 )
 
-t.test('a check says so when slow faults have left no time for the random ones', { timeout }, async (t) => {
+t.test('random faults are played although slow faults have used up the time', { timeout }, async (t) => {
   const slow = (subject: Subject, { clock }: Platform): Subject => ({
     ...subject,
     act: (...args) => sleep(clock, 3_000).then(() => subject.act(...args)),
   })
-  const late = await check({ families: ['pause'], timeMs: 6_000 }, slow)
-  t.match(verdictText(late), /! not tested: random faults \(needs a longer --time\)/)
-  const longer = await check({ families: ['pause'], timeMs: 10_000 }, slow)
-  t.same([late.strikes.length, longer.strikes.length, longer.misses], [1, 2, []])
+  const { strikes, misses } = await check({ families: ['pause'], timeMs: 8_200 }, slow)
+  t.same([strikes.length, misses], [3, []])
 })
 
 t.test('a check ends soon after a violation that only its history shows', { timeout }, async (t) => {
