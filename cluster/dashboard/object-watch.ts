@@ -55,7 +55,7 @@ export class ObjectWatch {
     return !this.#informers.for(nodes).hasSynced() || !this.#informers.for(pods).hasSynced()
   }
 
-  /** Undefined while it is loading, and when no row has changed since the last call. */
+  /** Undefined while the first lists are loading, and when no row has changed since the last call. */
   takeChanges(): ObjectChanges | undefined {
     const changed = [...this.#changed]
     if (changed.length === 0 || this.isLoading) return undefined

@@ -77,7 +77,7 @@ const faultWords = {
   'wrong-clock': 'with clock skew',
 }
 
-/** Unique among the faults of a frame. */
+/** A short text that is unique among the faults of a frame. */
 export function faultLabel(fault: Fault): string {
   return fault.kind === 'link-cut'
     ? `${fault.target}–${fault.peer} cut`

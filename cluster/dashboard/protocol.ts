@@ -15,7 +15,7 @@ export interface Hello {
   readonly v: 1
   readonly cluster: string
   readonly version: string
-  /** Faults cannot be injected into an external etcd. */
+  /** The kind of store. Faults cannot be injected into an external etcd. */
   readonly store: 'skedia' | 'etcd'
   readonly runtime: 'runc' | 'fake'
   /** The number of following lines that replay history. */
@@ -39,7 +39,7 @@ export interface Frame {
   readonly toleratesLosingMachines?: number | undefined
   /** The machines are on this host, so each can be powered off. */
   readonly hasLocalMachines?: boolean
-  /** Only with local or joined machines. */
+  /** Absent unless the cluster has local or joined machines. */
   readonly machines?:
     | readonly {
         readonly address: string
@@ -56,7 +56,7 @@ export interface Frame {
   readonly processes: readonly Process[]
   readonly caches: readonly ApiserverCache[]
   readonly leases: readonly LeaseHolder[]
-  /** The first lists of nodes and pods have not both arrived. */
+  /** True until the first lists of nodes and pods have both arrived. */
   readonly isLoadingObjects?: boolean
   readonly faults: readonly Fault[]
   readonly traffic: TrafficReport

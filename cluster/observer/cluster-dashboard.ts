@@ -1,5 +1,5 @@
 /**
- * Connects the dashboard to a supervised cluster. The supervisor loads this file at the first request for it.
+ * Connects the dashboard to a supervised cluster. The supervisor loads this file when a viewer first connects.
  */
 import { createApiClient } from '../../lib/client/index.ts'
 import { createDashboard, type Dashboard, type Subject } from '../dashboard/index.ts'
@@ -90,7 +90,7 @@ function openClients(platform: Platform, found: FoundCluster): ObserverClients {
   }
 }
 
-/** These use etcd's protocol, because the native client would follow the leader. */
+/** The clients of single members use etcd's protocol, because the native client would follow the leader. */
 function memberClients(platform: Platform, { cluster, dir }: FoundCluster): ReadonlyMap<string, StoreClient> {
   const { etcd } = cluster
   if (etcd)

@@ -25,7 +25,7 @@ import { StatusReader } from './status-reader.ts'
 import { WriteTraffic } from './write-traffic.ts'
 
 export interface ObserverClients extends StoreClients {
-  /** Fails over between the apiservers. */
+  /** A client that fails over between the apiservers. */
   readonly api: ApiClient
   /** One client per apiserver. */
   readonly apiservers: ReadonlyMap<string, ApiClient>
@@ -159,7 +159,7 @@ export class ClusterObserver implements Observer {
     this.#frame = frame
   }
 
-  /** Starts `work` every `everyMs`, or when the last run has ended if that is later. */
+  /** Starts `work` every `everyMs`, or when the last run has ended if that run takes longer. */
   #repeat(name: string, everyMs: number, work: (signal: AbortSignal) => Promise<void> | void): void {
     const { clock } = this.#options.platform
     this.#tasks.run(name, async (signal) => {

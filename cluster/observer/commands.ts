@@ -5,7 +5,7 @@ import type { ActiveFaults } from '../../lib/faults/active/active-faults.ts'
 import { partitionedLinks } from '../../lib/faults/active/wanted-state.ts'
 import type { Supervisor } from '../supervisor/supervisor.ts'
 
-/** Clearly visible in write latency once a majority has it. */
+/** This delay shows clearly in the latency of writes once a majority of the disks is slow. */
 const slowDiskDelayMs = 100
 
 /** @throws CliError */

@@ -13,7 +13,7 @@ export interface ConsistencyCheck {
 export type ConsistencyCheckClass = new (platform: Platform, clients: StoreClients) => ConsistencyCheck
 
 export interface StoreClients {
-  /** Finds the leader. */
+  /** A client that finds the leader. */
   readonly store: StoreClient
   /** One client per member, so that stale reads are detected. */
   readonly members: ReadonlyMap<string, StoreClient>

@@ -11,7 +11,7 @@ import type { Supervisor } from '../supervisor/supervisor.ts'
 
 interface HostRecords {
   readonly version: string
-  /** Absent if the caller has this version. */
+  /** Absent if the caller already has the events of `version`. */
   readonly events?: readonly TraceEvent[]
 }
 
@@ -28,7 +28,7 @@ export class ElectionRecords {
   readonly #files: Files
   readonly #dir: string
   readonly #supervisor: Supervisor
-  /** By the number of the machine. Those of a machine that has failed since are kept. */
+  /** The records of other hosts, by the number of the machine. They are kept after that machine has failed. */
   readonly #remote = new Map<number, HostRecords>()
   #elections: Elections | undefined
 

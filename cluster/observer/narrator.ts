@@ -1,6 +1,6 @@
 /**
- * Tells the terminal of `skedia up` of each failover, and of a lost or regained quorum. Only a change of the
- * records wakes it, so it costs an idle cluster nothing.
+ * Tells the terminal of `skedia up` of each failover, and of a lost or regained quorum. The narrator
+ * wakes only when the records change, so it costs an idle cluster nothing.
  */
 import { messageOf } from '../../lib/platform/assert.ts'
 import { sleep } from '../../lib/platform/clock.ts'
@@ -12,9 +12,9 @@ import { clusterPaths } from '../definition/cluster-file.ts'
 import type { Supervisor } from '../supervisor/supervisor.ts'
 import { ElectionRecords } from './election-records.ts'
 
-/** Long enough for all members to have written their part of one election. */
+/** The wait after a change, in which all members can write their part of one election. */
 const pollMs = 400
-/** An ordinary election ends sooner. */
+/** The quorum counts as lost after this time without a leader. An ordinary election ends sooner. */
 const leaderlessMsMin = 2_000
 
 export function narrate(

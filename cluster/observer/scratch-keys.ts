@@ -22,7 +22,7 @@ export class ScratchKeys {
     return `${this.#root}${this.#startedAtMs}/${String(number).padStart(12, '0')}`
   }
 
-  /** Deletes the keys below `number`. If the store is unavailable, the next sweep does it. */
+  /** Deletes the keys below `number`. If the store is unavailable, the next sweep deletes them. */
   async sweep(store: StoreClient, number: number, signal?: AbortSignal): Promise<void> {
     const range = { key: encodeKey(this.#root), rangeEnd: encodeKey(this.keyOf(number)) }
     const request = { compare: [], success: [{ type: 'delete' as const, ...range }], failure: [] }

@@ -70,7 +70,7 @@ export class WriteTraffic {
   /** Must not be called concurrently. */
   async audit(signal: AbortSignal): Promise<void> {
     const startMs = this.#clock.monotonicMs()
-    // Captured before the read, which need not include writes acknowledged later.
+    // The records are taken before the read, because the read may miss writes that are acknowledged later.
     const records = this.records().filter(({ sequence }) => sequence >= this.#firstKept)
     if (records.length === 0) return
     const nextSequence = (records.at(-1)?.sequence ?? 0) + 1

@@ -39,7 +39,7 @@ type CheckPlatform = Pick<Platform, 'files' | 'clock' | 'random' | 'log' | 'netw
 
 const applications = [deploymentsWorkload, replicaSetsWorkload, statefulSetsWorkload, ownershipWorkload]
 const components = [...new Set(applications.flatMap(({ controllers }) => controllers))]
-/** Every response is kept in memory until the end. */
+/** The requests are limited because every response is kept in memory until the end. */
 const requestsMax = 10_000
 const violationsMax = 10
 const setUpMsMax = 60_000
@@ -69,7 +69,7 @@ class ApiCheck {
   readonly #doubts: string[] = []
   readonly #strikes: Injection[] = []
   readonly #counts = { ok: 0, failed: 0, unknown: 0, watches: 0 } satisfies RequestCounts
-  /** Empty if the log has ended early, since it then lacks writes that reads have seen. */
+  /** Stays empty if the watch of the store has ended early, because reads may have seen later writes. */
   #operations: readonly Operation[] = []
 
   constructor(platform: CheckPlatform, subject: ApiSubject, plan: CheckPlan) {
@@ -226,7 +226,7 @@ class ApiCheck {
     return 1000 * Math.max(0, ...held.map(({ spec }) => spec?.leaseDurationSeconds ?? 0))
   }
 
-  /** Ends the audit, for which the log must contain everything that any response has shown. */
+  /** Ends the audit, once the watch of the store has every change that a response can have shown. */
   async #waitForLog(): Promise<void> {
     const finish = this.#audit.stop()
     const isCaughtUp = this.#witness.caughtUp()
@@ -239,7 +239,8 @@ class ApiCheck {
   }
 
   /**
-   * Returns the problem that remains after `timeMs`. @throws if the check is interrupted or has lost its log
+   * Polls `find` until it reports no problem, and returns the problem that remains after `timeMs`.
+   * @throws if the check is interrupted, or the watch of the store has failed
    */
   async #waitFor(timeMs: number, find: () => string | undefined): Promise<string | undefined> {
     const { clock } = this.#platform
@@ -302,7 +303,7 @@ class ApiCheck {
   }
 }
 
-/** They stay in their namespaces, because the log has only the check's own objects. */
+/** Requests stay in the check's namespaces, because only the changes in those are recorded. */
 function requestsOf({ timeMs, clients, seed }: CheckPlan): readonly Action[] {
   const bursts = Math.ceil(Math.min(timeMs / 150, requestsMax / clients))
   const options = { startMs: 0, endMs: timeMs, workloads: [objectsWorkload], bursts, burstMax: clients }
@@ -315,7 +316,10 @@ function actionsOf(plan: CheckPlan): readonly Action[] {
   return [...requestsOf(plan), ...sampleActions(options, plan.seed)]
 }
 
-/** Controllers write these ConfigMaps only to publish the root certificate and to remove their finalizers. */
+/**
+ * Whether only the check's clients can have made a change. Controllers write ConfigMaps only to publish the
+ * root certificate and to remove the garbage collector's finalizers.
+ */
 function isClosed({ kind, key, before }: ObjectChange, prefix: string): boolean {
   const isCollected = before?.metadata.finalizers?.some(
     (name) => name === 'orphan' || name === 'foregroundDeletion',

@@ -25,13 +25,13 @@ export interface ApiFaultOptions {
   readonly probe: ProgressProbe
   /** Whether the cluster has local machines, and can lose one. */
   readonly hasMachines: boolean
-  /** The longest duration of a leader's Lease. */
+  /** The longer of the durations of the scheduler's and the controller-manager's Lease. */
   readonly leaseMs: number
   readonly families: readonly ApiFamily[]
   readonly endMs: number
   /** Ends the active fault and skips the rest. */
   readonly signal: AbortSignal
-  /** No further fault begins once this is true. */
+  /** No further fault begins once a violation has been found. */
   readonly isViolated: () => boolean
   readonly onInjection: (injection: Injection) => void
   readonly onViolation: (checker: string, message: string) => void
@@ -105,7 +105,7 @@ async function inject(
   const effect =
     kind === 'machine' && family === 'kill' ? ({ kind: 'power-off' } as const) : apiEffects[family]
   const seen = await nemesis.during([{ ...effect, target: name }], async () => {
-    // Nothing can take over from an only replica.
+    // If the component has only one replica, no progress is required during its fault.
     const { gaps, violations } =
       rows.length === 1
         ? await sleep(clock, briefMs).then(() => ({ gaps: [], violations: [] }))

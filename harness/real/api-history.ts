@@ -1,6 +1,6 @@
 /**
- * Records the requests for ConfigMaps as a history of registers, so that it can be saved and checked like
- * that of a store. An object's value is its resourceVersion.
+ * Records the requests for ConfigMaps as a history of registers, which can be saved and checked like the
+ * history of a store. An object's value is its resourceVersion.
  */
 import { configMaps } from '../../lib/api/core/config-map.ts'
 import { valueAt } from '../../lib/api/meta/json.ts'
@@ -53,8 +53,8 @@ export class ApiHistory {
   }
 
   /**
-   * The log says which request made each change. A change that no single response accounts for, such as a
-   * controller's, is entered as a write with an unknown outcome.
+   * Matches each change in the store with the request that made it. A change that no single response
+   * accounts for, such as a controller's, is entered as a write with an unknown outcome.
    */
   operations(log: ObjectLog): readonly Operation[] {
     const writes = log

@@ -10,7 +10,7 @@ const ticksPerSecond = 100
 
 /**
  * User and system CPU time of a process (`/proc/<pid>/stat`, see proc(5)).
- * @throws Error with its last output if it has exited
+ * @throws Error with the process's last output if it has exited
  */
 export function cpuMicroseconds(pid: number): number {
   if (process.platform !== 'linux') throw new Error('measuring CPU time needs Linux')
@@ -31,7 +31,7 @@ export interface Command {
   /** Output goes to `<directory>/<name>.log`. */
   readonly name: string
   readonly directory: string
-  /** Gives it a process group of its own, which Ctrl-C does not reach. */
+  /** Gives the child a process group of its own, which Ctrl-C does not reach. */
   readonly isDetached?: boolean | undefined
 }
 
@@ -67,7 +67,7 @@ export function start(command: Command): ChildProcess {
   return child
 }
 
-/** Each is a path, or a name on the PATH. @throws Error that names those that are missing */
+/** Each program is a path, or a name on the PATH. @throws Error that names the missing programs */
 export function requirePrograms(...programs: readonly string[]): void {
   const directories = (process.env['PATH'] ?? '').split(':')
   const missing = programs.flatMap((program) => {
@@ -109,7 +109,7 @@ export async function until(
 }
 
 const idleWindowMs = 300
-/** A fraction of one core for all processes together. Ticks and heartbeats use less. */
+/** The children are idle if together they use less than this fraction of a core, as heartbeats do. */
 const idleShare = 0.4
 
 /** Waits until all child processes are nearly idle, so that compactions and flushes have finished. */

@@ -1,7 +1,7 @@
 /** Shifts the wall clock of a whole process with libfaketime, which affects Node, OpenSSL and LevelDB. */
 import type { Files } from '../../lib/platform/files.ts'
 
-/** The library's path, if it is installed. */
+/** The path of libfaketime, if it is installed. */
 export function findFakeTime(files: Files): string | undefined {
   const directories = [
     '/usr/lib/x86_64-linux-gnu',
@@ -39,7 +39,7 @@ export class FakeTime {
     ]
   }
 
-  /** Shifts add up. */
+  /** Adds a shift to those that are already in effect. */
   shift(byMs: number): void {
     this.#offsetMs += byMs
     this.#files.write(this.#offsetFile, `${this.#offsetMs < 0 ? '' : '+'}${this.#offsetMs / 1000}\n`)

@@ -16,5 +16,5 @@ export const kindsOf = {
 export type FaultFamily = keyof typeof kindsOf
 export const faultFamilies = Object.keys(kindsOf) as readonly FaultFamily[] // unsafe: the keys of a literal
 
-/** These mount a disk for each member, so they run only if they are named. */
+/** These families mount a disk for each member, so they run only if `--faults` names them. */
 export const diskFamilies: readonly FaultFamily[] = ['full-disk', 'power-cut']

@@ -26,7 +26,7 @@ export class Namespaces {
     this.#name = `skcheck${processes.pid}`
   }
 
-  /** Call `remove` afterwards, even if this fails. @throws ProcessError */
+  /** Call `remove` afterwards, even if the creation fails. @throws ProcessError */
   async create(): Promise<void> {
     const routes = await this.#run(['ip', '-4', 'route'])
     const subnets = Array.from(

@@ -42,10 +42,10 @@ interface Member {
   readonly time: FakeTime | undefined
 }
 
-/** For clients, peers and the health endpoint. */
+/** A member has one port each for clients, peers and the health endpoint. */
 export const portsPerMember = 3
 const restartDelayMs = 300
-/** Enough for etcd's two preallocated 64 MB segments. */
+/** A member's disk must hold etcd's two preallocated 64 MB segments. */
 const diskBytes = 320 * 1024 * 1024
 const flagsOf = {
   skedia: [
@@ -101,8 +101,8 @@ class OwnMembers implements Subject {
     const secret = (bytes: number): string => toHex(platform.crypto.randomBytes(bytes))
     this.members = Array.from({ length: count }, (_, index) => `m${index + 1}`)
     this.title = `new ${program} members ${this.members.join(' ')} ${hasNamespaces ? 'in network namespaces' : 'on loopback'}`
-    // A control must be free of known bugs: etcd 3.4.23 drops a delete from a watch that starts at the
-    // compact revision.
+    // The check does not compact etcd, which as the control must show no known bug. Version 3.4.23 drops
+    // a delete from a watch that starts at the compact revision.
     this.isCompacted = program === 'skedia'
     this.hasExactTerms = program === 'skedia'
     this.#platform = platform

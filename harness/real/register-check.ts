@@ -16,7 +16,7 @@ import { StoreSession } from '../history/store-session.ts'
 const roundMs = 2_000
 const pauseMsMax = 200
 const requestTimeoutMs = 1_000
-/** The search runs on the supervisor's event loop. A round that needs more is undecided. */
+/** The search runs on the supervisor's event loop. A round that exceeds this limit is undecided. */
 const stepsMax = 2_000_000
 
 export class RegisterCheck implements ConsistencyCheck {

@@ -48,7 +48,7 @@ const waitMsMax = 60_000
 const pollMs = 100
 const inspectEveryMsMin = 2_000
 const inspectionShareMax = 0.04
-/** The history is kept in memory, so clients are slowed down to stay below this. */
+/** The history is kept in memory, so clients pause to stay below this number of requests. */
 const turnsMax = 150_000
 const logLinesMax = 40
 
@@ -121,7 +121,7 @@ export async function runCheck(platform: CheckPlatform, subject: Subject, plan: 
   }
 }
 
-/** Ends early once a violation is certain, so that the last log lines are about that. */
+/** Ends early once a violation is certain, so that the members' last log lines show the violation. */
 async function record({ clock, random }: CheckPlatform, subject: Subject, sampler: Sampler, plan: CheckPlan) {
   const { members, isShared } = subject
   const { clients, timeMs } = plan
@@ -164,7 +164,7 @@ async function record({ clock, random }: CheckPlatform, subject: Subject, sample
   const show = (waitingFor: string | undefined): void =>
     plan.onProgress({ fraction: fraction(), count: operations.length, waitingFor })
   const inspect = occasionally(clock, async () => {
-    // Serializable reads can be stale without any fault, and the report should show one.
+    // Serializable reads can be stale without any fault, but the report should show a fault.
     if (showsViolation(workload.history(), player.playedCount > 0 ? plan.reads : undefined)) return true
     // A supervisor that does not answer now is asked again at the end.
     return isShared && (await subject.crashes().catch(() => [])).length > 0

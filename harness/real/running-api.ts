@@ -15,7 +15,7 @@ import { openWhole } from './running-cluster.ts'
 
 export interface ApiSubject {
   readonly title: string
-  /** One for the first apiserver, one for the last, and one that fails over between all. */
+  /** A client of the first apiserver, a client of the last, and one that fails over between all. */
   readonly clients: readonly ApiClient[]
   readonly store: StoreClient
   readonly control: Pick<ControlClient, 'act' | 'status' | 'impair' | 'clear'>

@@ -20,7 +20,7 @@ export class Sampler {
   readonly #alarms = new Set<string>()
   readonly #clock: Clock
   readonly #subject: Subject
-  /** Only members that responded to the last poll. */
+  /** The status of each member that responded to its last poll. */
   readonly #statuses = new Map<string, MemberStatus>()
 
   constructor(clock: Clock, subject: Subject) {
@@ -45,7 +45,7 @@ export class Sampler {
       .map(([member]) => member)
   }
 
-  /** Undefined if none was seen, or the members do not report exact terms. */
+  /** Undefined if no leader was seen in `term`, or the members do not report exact terms. */
   leaderOf(term: number): string | undefined {
     return this.#leadersByTerm.get(term)
   }

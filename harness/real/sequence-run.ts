@@ -1,4 +1,4 @@
-/** Plays one of `sequences.ts`, and provides the steps from which those are built. */
+/** Plays one of `sequences.ts`, and provides the steps from which sequences are built. */
 import type { UntimedFault } from '../../lib/faults/fault.ts'
 import { Nemesis, type NemesisOptions } from '../../lib/faults/nemesis.ts'
 import { defined } from '../../lib/platform/assert.ts'
@@ -11,12 +11,12 @@ import { logLimits, type Subject } from './subject.ts'
 
 export interface Sequence {
   readonly title: string
-  /** Its faults of other families are left out if the check does not include those. */
+  /** The families that the sequence requires. It skips any other fault that the check does not include. */
   readonly needs: readonly FaultFamily[]
   readonly play: (run: SequenceRun, roles: Roles) => Promise<void>
 }
 
-/** The members at the start of a sequence. */
+/** The roles of the members at the start of a sequence. */
 export interface Roles {
   readonly leader: string
   readonly follower: string
@@ -37,9 +37,9 @@ type End = () => Promise<void>
 const sequenceMsMax = 30_000
 const stepMsMax = 15_000
 const pollMs = 5
-/** More entries than a new leader appends while the clients are held. */
+/** An isolated leader gets more entries than its successor appends while the clients are held. */
 const paddingEntries = 50
-/** Requests that arrive together would share an entry. */
+/** The padding writes are spaced out, because requests that arrive together share an entry. */
 const paddingEveryMs = 4
 const probeEveryMs = 50
 const patientWriteMs = 5_000
@@ -54,7 +54,7 @@ export class SequenceRun {
   readonly #parts: SequenceParts
   readonly #nemesis: Nemesis
   readonly #endMs: number
-  /** Includes the injections that are in progress. */
+  /** The function that ends each fault, including those that are still being injected. */
   readonly #ends: Promise<End>[] = []
 
   constructor(parts: SequenceParts) {
@@ -137,7 +137,7 @@ export class SequenceRun {
     )
   }
 
-  /** Waits long enough to hear the member's own answer, even if that is an error. */
+  /** Waits long enough to hear the member's own answer, even if the answer is an error. */
   async writePatiently(member: string): Promise<void> {
     await this.#parts.workload.writeAt(member, patientWriteMs)
   }
@@ -228,7 +228,7 @@ export class SequenceRun {
 
   async #untilWhole(): Promise<Roles> {
     const { sampler, random } = this.#parts
-    // The faults before may have left a member behind. Its own write shows that it has caught up.
+    // The faults before may have left a member behind. A write through each member shows that it has caught up.
     await Promise.all(this.members.map((member) => this.write(member)))
     await Promise.all(this.members.map((member) => sampler.sample(member)))
     return this.#until('all members to follow one leader', () => {

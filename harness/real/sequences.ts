@@ -71,7 +71,7 @@ async function writeAtStalledFollower(run: SequenceRun, follower: string): Promi
 
 /** Finds reads without a quorum (8), commits without one, and conflicting entries that survive (5.3). */
 async function deposeLeader(run: SequenceRun, { leader }: Roles): Promise<void> {
-  // A slow clock or a pause keeps it from noticing that it has lost its quorum.
+  // A slow clock or a pause keeps the leader from noticing that it has lost its quorum.
   const [reconnect, resetClock] = await Promise.all([
     run.inject(isolate(leader)),
     run.inject(slowClock(leader, 10)),
@@ -90,7 +90,7 @@ async function deposeLeader(run: SequenceRun, { leader }: Roles): Promise<void> 
 async function restartVoter(run: SequenceRun, { leader, follower, others }: Roles): Promise<void> {
   const rejoin = await leaveBehind(run, { leader, follower })
   // The voter must die before it gets an entry of the new term, or it would refuse the old leader for its
-  // log. The delay leaves time for that, and with a slow clock the candidate waits for the delayed vote.
+  // log. The delay leaves time for the kill, and with a slow clock the candidate waits for the delayed vote.
   const speedUp = await run.inject(
     ...others.flatMap((target) => [{ kind: 'delay', target, delayMs: 120 } as const, slowClock(target, 30)]),
   )
@@ -108,7 +108,7 @@ async function restartVoter(run: SequenceRun, { leader, follower, others }: Role
 async function killDuringSync(run: SequenceRun, roles: Roles, victims: readonly string[]): Promise<void> {
   const { leader, others } = roles
   const [survivor = leader] = [leader, ...others].filter((member) => !victims.includes(member))
-  // A cut would not make it lag for good: TCP delivers what a leader has sent, even after that has died.
+  // A cut would not make the follower lag for good, because TCP delivers a leader's data after its death.
   const rejoin = await run.kill([roles.follower])
   const speedUp = await run.inject(
     ...victims.map((target) => ({ kind: 'slow-disk', target, delayMs: 300 }) as const),
@@ -134,7 +134,7 @@ async function muteLeader(run: SequenceRun, { leader, follower, others }: Roles)
 
 /**
  * Finds what a snapshot breaks: the reads and watches of its receiver, and writes that were committed without
- * the receiver's knowledge. A slow clock keeps the leader from ending those when it loses its quorum.
+ * the receiver's knowledge. A slow clock keeps the leader from failing those writes when it loses its quorum.
  */
 async function deafenLeader(run: SequenceRun, { leader }: Roles): Promise<void> {
   const [, hear] = await Promise.all([
@@ -163,7 +163,7 @@ async function leaveBehind(run: SequenceRun, { leader, follower }: Omit<Roles, '
 
 /**
  * Finds voters that compare logs wrongly (5.4.1). `stale` is cut off from `leader`, and has missed one of its
- * writes. Slow clocks on the voters let it campaign first.
+ * writes. Slow clocks on the voters let `stale` campaign first.
  */
 async function campaignWithStaleLog(run: SequenceRun, stale: string, leader: string): Promise<void> {
   const term = await run.confirmLag(stale, leader)

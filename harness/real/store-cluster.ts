@@ -14,7 +14,7 @@ export interface TlsFiles {
   readonly ca: string
   readonly certificate: string
   readonly key: string
-  /** Whether the peer ports use them too. */
+  /** Whether the peer ports also use these certificates. */
   readonly isForPeers?: boolean
 }
 
@@ -29,26 +29,26 @@ export interface StoreClusterOptions {
   /** Further flags for every member. */
   readonly flags?: readonly string[]
   readonly env?: Readonly<Record<string, string>>
-  /** The members are named `s1`, `s2` and so on, unless this gives another letter. */
+  /** The members are named `s1`, `s2` and so on, unless another letter is given here. */
   readonly letter?: string
-  /** Default: loopback. */
+  /** The address of a member. Default: loopback. */
   readonly hostOf?: ((name: string) => string) | undefined
-  /** Member n serves its health endpoint and fault port at `firstPort` + n. Only Skedia has them. */
+  /** Member n serves its health endpoint and fault port at `firstPort` + n. etcd has neither. */
   readonly health?: { readonly firstPort: number; readonly token: string } | undefined
-  /** Keeps Ctrl-C from the members, for a caller that handles it. */
+  /** Ctrl-C does not reach the members, so that the caller can clean up first. */
   readonly isDetached?: boolean
 }
 
 export interface MemberStart {
   /** The whole cluster, including this member. Default: only this member. */
   readonly members?: readonly number[]
-  /** Default: new. */
+  /** The value of `--initial-cluster-state`. Default: new. */
   readonly state?: 'new' | 'existing'
-  /** Default: the cluster's. */
+  /** Default: the program of the whole cluster. */
   readonly program?: StoreProgram
   /** Runs Skedia, in place of `node bin/skedia.js`. */
   readonly command?: readonly string[]
-  /** A command that runs the member's, such as `nsenter`. */
+  /** A command such as `nsenter`, to which the member's command line is appended. */
   readonly prefix?: readonly string[]
   readonly flags?: readonly string[]
 }
@@ -102,12 +102,12 @@ export class StoreCluster {
     return this.#children.get(index)
   }
 
-  /** A member's output. */
+  /** The file that has a member's output. */
   log(index: number): string {
     return readFileSync(`${this.dir}/${this.nameOf(index)}.log`, 'utf8')
   }
 
-  /** A metric without labels, of each of the first `count` members. */
+  /** Reads a metric without labels from each of the first `count` members. */
   metrics(name: string, count: number): Promise<readonly number[]> {
     const line = new RegExp(`^${name} (\\S+)$`, 'm')
     const read = async (index: number) => {
@@ -175,7 +175,7 @@ export class StoreCluster {
     return child
   }
 
-  /** Begins or ends a fault of the member `name`. `start` repeats its latest start. */
+  /** Begins or ends a fault of the member `name`. `start` reuses the member's last options. */
   async act(action: Action, name: string): Promise<void> {
     const index = Number(name.slice(1)) - 1
     if (action === 'kill' || action === 'power-off') await this.stop(index, 'SIGKILL')

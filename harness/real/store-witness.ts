@@ -12,11 +12,11 @@ const pollMs = 50
 
 export class StoreWitness {
   readonly objects: ObjectLog
-  /** Why the log has ended early, if it has. */
+  /** Why the watch of the store has ended early, if it has. */
   failure: string | undefined
   readonly #clock: Clock
   readonly #store: StoreClient
-  /** The store's revision, read again and again. */
+  /** The store's revision at each poll. */
   readonly #readings: number[] = []
   #watchedRevision = 0
 
@@ -61,14 +61,14 @@ export class StoreWitness {
     return (await this.#store.range({ key: root }, { timeoutMs: 30_000 })).revision
   }
 
-  /** Returns a function that later gives a bound on the store's present revision. */
+  /** Returns a function that later gives an upper bound on the store's revision at this call. */
   ceiling(): () => number {
-    // The next reading may have been sent already.
+    // The next poll may have been sent before this call, so only the one after it gives a bound.
     const index = this.#readings.length + 1
     return () => this.#readings[index] ?? Infinity
   }
 
-  /** Returns a function that says whether the log has reached the present. */
+  /** Returns a function that says whether `objects` has every change made before this call. */
   caughtUp(): () => boolean {
     const ceiling = this.ceiling()
     return () => this.#watchedRevision >= ceiling()

@@ -4,24 +4,24 @@ import type { Impairment } from '../../lib/faults/impairments/impairment.ts'
 import type { Undo } from '../../lib/faults/target.ts'
 import type { StoreClient } from '../../store/client/index.ts'
 
-/** With so short a log, a member that returns often needs a snapshot. */
+/** The Raft log is kept so short that a member often needs a snapshot after a fault. */
 export const logLimits = { snapshotEntries: 60, catchUpEntries: 40 }
 
 export interface Subject extends Actor {
   readonly title: string
   readonly members: readonly string[]
-  /** Whether other clients use it. If so, the check deletes its keys at the end. */
+  /** Whether other clients use the store. If so, the check deletes its own keys at the end. */
   readonly isShared: boolean
-  /** Whether the check compacts it, and has started it with `logLimits`. */
+  /** Whether the check compacts the store, and has started its members with `logLimits`. */
   readonly isCompacted: boolean
   /**
-   * Whether a member's status has its current term. etcd reports that of the last entry that it has applied.
+   * Whether a member's status has its current term. etcd reports the term of its last applied entry.
    */
   readonly hasExactTerms: boolean
   /** A client of one member, or of all. */
   connect(member: string | undefined): StoreClient
   impair(impairment: Impairment): Promise<Undo | undefined>
-  /** Only members that have a small disk of their own. */
+  /** Absent unless each member has a small disk of its own. */
   fillDisk?(member: string): Promise<Undo>
   /** Drops what the disk of a killed member has not synced. */
   cutDiskPower?(member: string): Promise<void>

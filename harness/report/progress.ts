@@ -44,7 +44,7 @@ export class Progress {
     this.show(`${Math.floor(done * 100)}% · ${count} ${unit} · ${outlook}`)
   }
 
-  /** Output is rate-limited. */
+  /** Drops `text` if the previous line was shown too recently. */
   show(text: string): void {
     const nowMs = this.#clock.monotonicMs()
     const { isTty } = this.#output

@@ -13,7 +13,7 @@ const notation =
   'The brackets after the arrow hold what was read, replaced or deleted. A client whose name ends in @m1 talks only to m1.'
 const raftSetting =
   'Apart from the faults that are shown, this layer may lose, repeat and reorder messages, fire election timers early, and falsely report that the leader is dead. Raft must be safe under all of these.'
-/** For a viewer that runs no scripts. */
+/** A viewer that runs no scripts gets this many lines of steps as text. */
 const textLinesMax = 300
 
 export function reportPage(run: Run, replayCommand: string): string {

@@ -117,7 +117,7 @@ function Cluster(props: { readonly hello: Hello; readonly live: Recording; reado
   )
 }
 
-/** Frames arrive four times a second. This avoids rendering thousands of pods again for each one. */
+/** Frames arrive four times a second. The memo avoids rendering thousands of pods for each frame. */
 function useObjects(
   hello: Hello,
   { objects }: Recording,

@@ -8,7 +8,7 @@ export function ControlPlane(props: {
   readonly frame: Frame
   readonly selected: string
   readonly select: (name: string) => void
-  /** Those of the selected process. */
+  /** The buttons for the selected process. */
   readonly actions: VNode | false
 }): VNode {
   const { frame, selected, select } = props

@@ -7,7 +7,7 @@ import { counted } from '../../../lib/trace/wording.ts'
 import type { ObjectRow, Tone } from '../protocol.ts'
 import { Card, Status } from './parts.tsx'
 
-/** Each is drawn from the top left corner of a cell. */
+/** Each mark is drawn from the top left corner of a cell. */
 const marks: readonly { readonly tone: Tone; readonly meaning: string; readonly path: string }[] = [
   { tone: 'good', meaning: 'ready', path: 'm2 2h6v6h-6z' },
   { tone: 'warn', meaning: 'not ready', path: 'm2 5a3 3 0 1 0 6 0a3 3 0 1 0 -6 0' },

@@ -32,7 +32,7 @@ export function Status({ tone, text }: Phrase): VNode {
   )
 }
 
-/** Modal for as long as it is rendered. */
+/** A dialog that is modal for as long as it is rendered. */
 export function Dialog(props: {
   readonly title: string
   readonly onClose: () => void

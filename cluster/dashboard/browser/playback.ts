@@ -10,7 +10,7 @@ import { useElections } from './connection.ts'
 export interface Playback {
   readonly player: PlayerState
   readonly recording: Recording
-  /** The index of the displayed frame. Before the first frame nothing was polled, so it is the present. */
+  /** The index of the displayed frame. A step that is older than all frames shows the present frame. */
   readonly index: number
   readonly isLive: boolean
   /** Whether the player's step is older than every frame. */

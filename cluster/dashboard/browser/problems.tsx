@@ -4,7 +4,7 @@ import { quorumPhrase } from '../phrases.ts'
 import type { Frame } from '../protocol.ts'
 import { Status } from './parts.tsx'
 
-/** The panels show these in place. Listing them too would move the page at every injected fault. */
+/** The panels show the problems with these codes. A list of them would move the page at every fault. */
 const shownInPanels = new Set(['no-quorum', 'member-unavailable', 'process-unavailable'])
 
 export function Problems({ frame }: { readonly frame: Frame }): VNode {

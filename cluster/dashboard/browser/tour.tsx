@@ -11,7 +11,7 @@ interface Step {
   readonly about: string
   readonly title: string
   readonly text: (frame: Frame) => string
-  /** The tour advances automatically once this returns true. */
+  /** The tour advances automatically once `until` returns true. */
   readonly until?: (frame: Frame) => boolean
 }
 

@@ -21,9 +21,9 @@ import type { ProgressKind } from '../../../lib/faults/progress/progress-record.
 export type Resumed = Readonly<Partial<Record<ProgressKind | 'move', number | null>>>
 
 export interface WorkMeasurement<T> {
-  /** It can wait for `untilResumed` before it does costly work of its own, which would delay the failover. */
+  /** Injects the fault. It may await `untilResumed` before any costly work that would delay the failover. */
   readonly inject: (untilResumed?: () => Promise<unknown>) => Promise<T>
-  /** Ends the wait. */
+  /** Ends the wait for the work to resume. */
   readonly signal: AbortSignal
   readonly onWarning: (warning: string) => void
 }
@@ -38,7 +38,7 @@ export interface Forecast {
 
 type Measured<T> = T & { readonly resumedMs?: Resumed; readonly forecast?: Forecast }
 
-/** A standby waits up to 15 s for the Lease of a leader that is not fenced, before it can recover. */
+/** A standby first waits up to 15 s for the Lease to expire if the leader's writes are not fenced. */
 const workTimeoutMs = 2 * recoveryTimeoutMs
 /** The default of `--node-monitor-grace-period`. */
 const defaultGraceMs = 50_000
@@ -79,8 +79,8 @@ export async function measureWork<T extends { readonly acted: Acted }>(
 }
 
 /**
- * Waits until the ready pods of ReplicaSets on `nodes` are ready elsewhere. If they tolerate the loss for
- * long, it forecasts their move instead.
+ * Waits until the ready pods of ReplicaSets on `nodes` are ready elsewhere. If the pods tolerate the loss for
+ * long, the result has a forecast of their move instead.
  */
 export async function measureMove<T extends Measured<{ readonly acted: Acted }>>(
   platform: Platform,

@@ -25,7 +25,7 @@ export interface Writer {
   close(): Promise<unknown>
 }
 
-/** Its keys are below `/skedia/probe/<run>/`. */
+/** The writer's keys are below `/skedia/probe/<run>/`. */
 export function storeWriter(platform: Platform, found: FoundCluster, run: string): Writer {
   const prefix = `/skedia/probe/${run}/`
   const key = new TextEncoder().encode(prefix)
@@ -85,7 +85,7 @@ export function apiWriter(platform: Platform, found: FoundCluster, run: string):
   }
 }
 
-/** Through the load balancer, with enough connections to have one to each apiserver. */
+/** The probe goes through the load balancer, with enough connections to have one to each apiserver. */
 export function progressOptionsOf(
   { files, network }: Pick<Platform, 'files' | 'network'>,
   { cluster, dir }: FoundCluster,

@@ -17,7 +17,7 @@ export function supervisorTarget(
       const status = await control.status()
       const members = status.members.map(({ name }) => name)
       const hosts = [...members, ...status.processes.map(({ name }) => name), 'supervisor']
-      // These topologies are those of the store.
+      // These kinds of partition divide only the store's members.
       const targets = ['partition', 'bridge', 'ring'].includes(fault.kind) ? members : hosts
       const impairment = targets.includes(fault.target) && impairmentOf(fault, { members, hosts })
       if (impairment) return impairThrough(control, impairment)

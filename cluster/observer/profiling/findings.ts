@@ -4,7 +4,7 @@ import { cpuStacks, heapStacks, type Stack, weightOf } from '../../../lib/platfo
 import { counted, duration } from '../../../lib/trace/wording.ts'
 import { functionOf, partOf } from './parts.ts'
 
-/** What a process did during a recording. Its costs are divided by `count`. */
+/** What a process did during a recording. The findings give its costs divided by `count`. */
 export interface Work {
   readonly count: number
   readonly unit: 'request' | 'operation' | 'second'
@@ -47,7 +47,10 @@ function cpuLines(
   ]
 }
 
-/** A thread that was busy for more samples than it used a CPU has waited, and only a sync blocks it. */
+/**
+ * Removes the samples in which the main thread waited for the disk. Their number is the busy time minus the
+ * CPU time, because `fdatasync` is the only call that blocks that thread.
+ */
 function withoutDiskWaits(stacks: readonly Stack[], waitingSamples: number): readonly Stack[] {
   const isSync = ({ frames }: Stack): boolean => frames.at(-1)?.functionName === 'fdatasync'
   const kept = Math.max(0, 1 - Math.max(0, waitingSamples) / weightOf(stacks.filter(isSync)))

@@ -16,7 +16,7 @@ export interface Load {
   stop(): Promise<void>
 }
 
-/** Bounds the revision history that a long run adds to the store. */
+/** This limit bounds the revision history that a long run adds to the store. */
 const operationsMax = 1_000_000
 const backoffMs = 100
 

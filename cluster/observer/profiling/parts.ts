@@ -30,7 +30,7 @@ const parts = Object.entries({
   'proxy and DNS': /^addons\//,
 })
 
-/** The part of the innermost frame that has one. */
+/** The part of Skedia to which the innermost frame belongs, among the frames that belong to any. */
 export function partOf({ frames }: Stack): string {
   for (const frame of frames.toReversed()) {
     if (frame.functionName === '(garbage collector)') return 'garbage collection'
@@ -48,7 +48,7 @@ export function functionOf({ frames }: Stack): string {
   return [leaf, caller].flatMap((frame) => (frame ? nameOf(frame) : [])).join(' in ')
 }
 
-/** All I/O passes through `lib/platform/` and `lib/faults/`, so their frames do not tell what it was for. */
+/** All I/O passes through `lib/platform/` and `lib/faults/`, so their frames do not tell which component asked for it. */
 function isComponent(frame: Frame): boolean {
   return frame.url.endsWith('.ts') && !/^lib\/(platform|faults)\//.test(fileOf(frame))
 }

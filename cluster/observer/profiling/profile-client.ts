@@ -10,13 +10,13 @@ interface ProfileRequest {
   readonly healthUrl: string
   readonly token: string
   readonly durationMs: number
-  /** Aborting it also stops the profiler in the process. */
+  /** Aborting the request also stops the profiler in the process. */
   readonly signal?: AbortSignal
 }
 
 const transferTimeoutMs = 60_000
 
-/** An apiserver counts its requests in the first, and a member in the second. */
+/** The first of these metrics counts an apiserver's requests, and the second a member's. */
 const requestCounters = /^(?:apiserver_request_total|grpc_server_handled_total)\{.*\} (\d+)$/gm
 
 /**

@@ -43,7 +43,10 @@ export async function openWorkload(
   }
 }
 
-/** A scheduler scores only if it has a choice. These have no kubelet, and go with the namespace. */
+/**
+ * Adds Nodes, because a scheduler scores only if it has a choice. They have no kubelet, and are deleted
+ * with the load's namespace.
+ */
 async function addNodes({ call, namespace }: LoadApi): Promise<void> {
   const { uid } = JSON.parse(await call('GET', `/api/v1/namespaces/${namespace}`)).metadata
   const capacity = { cpu: '4', memory: '8Gi', pods: '110' }

@@ -36,13 +36,13 @@ export interface DeploymentProfile {
 /** The last watch events may still be on their way when the load ends. */
 const drainMs = 200
 
-/** Profiles the writes that others make. */
+/** Profiles the writes of the cluster's own clients, and adds no load. */
 export async function observeWrites(run: LatencyRun, durationMs: number): Promise<WriteProfile> {
   const recordings = await record(run, durationMs, () => sleep(run.platform.clock, durationMs, run.signal))
   return { recordings, writes: traceWrites(recordings, new Map()) }
 }
 
-/** Profiles creates of ConfigMaps. Each is deleted again, which is not measured. */
+/** Profiles creates of ConfigMaps. Each ConfigMap is deleted again, outside the measurement. */
 export async function measureWrites(
   run: LatencyRun,
   api: LoadApi,
@@ -76,7 +76,7 @@ export async function measureWrites(
   return { recordings, writes: traceWrites(recordings, times).filter(({ id }) => times.has(id)) }
 }
 
-/** Applies a Deployment of one pod. If that does not become ready, the profile shows how far it came. */
+/** Applies a Deployment of one pod. If the pod does not become ready, the profile shows how far it came. */
 export async function followDeployment(run: LatencyRun, api: LoadApi): Promise<DeploymentProfile> {
   const path = `/apis/apps/v1/namespaces/${api.namespace}/deployments`
   let [startMs, readyMs] = [0, 0]

@@ -4,7 +4,7 @@ import type { TracedWrite } from './write-stages.ts'
 
 export interface TraceSpan extends Span {
   readonly process: string
-  /** They lie within this span, and do not overlap. */
+  /** The parts lie within this span, and do not overlap. */
   readonly parts?: readonly Span[]
 }
 

@@ -8,7 +8,7 @@
  */
 import type { Mark, RequestStage, TimelineEvents } from '../../../../lib/platform/instrumentation/timeline.ts'
 
-/** In the order of a write. `store` replaces the four after it if the store could not be recorded. */
+/** The stages of a write, in order. If the store was not recorded, `store` replaces the next four. */
 export const stages = [
   'request',
   'authentication',
@@ -26,7 +26,7 @@ export const stages = [
 ] as const
 export type Stage = (typeof stages)[number]
 
-/** By process name. */
+/** The recorded events of each process, by its name. */
 export type Recordings = ReadonlyMap<string, TimelineEvents>
 
 /** What the built-in client saw of one write. */
