@@ -30,7 +30,7 @@ export function lastFailover(frame: Frame): Headline | undefined {
     endMs: atMs + failoverMs,
     subject: fault,
     figure: `${failoverMs} ms`,
-    until: 'all work that the command measured had resumed',
+    until: 'all work had resumed, as the command measured',
     cost: delayed === undefined ? 'no writes were measured' : failoverCost({ delayed, lost }),
     hasLostWrites: lost > 0,
   }

@@ -3,8 +3,12 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import t from 'tap'
 import { openPage } from '../../cluster/dashboard/testing/browser.ts'
+import { overprintedLabels, saveScreenshots } from '../../cluster/dashboard/testing/chromium.ts'
 import { defined } from '../../lib/platform/assert.ts'
 import { createNodeFiles } from '../../lib/platform/node/files.ts'
+import type { FaultEffect, Injection } from '../../lib/faults/fault.ts'
+import { verdictOf } from '../checkers/verdict.ts'
+import { mayWrite } from '../history/history.ts'
 import type { Run } from '../checkers/run.ts'
 import { runWith } from '../../test/planted/hunt.ts'
 import type { Item } from '../sim/search/batch.ts'
@@ -30,6 +34,7 @@ const texts = (selector: string) => page.locator(selector).allTextContents()
 async function open(name: string, run: Run): Promise<string> {
   const directory = writeRun(createNodeFiles(), runs, name, run)
   await page.goto(`file://${directory}/report.html`)
+  t.same(await overprintedLabels(page), [], `no labels overprint in ${name}`)
   return directory
 }
 
@@ -46,6 +51,7 @@ async function openPlanted(name: string, items: readonly Item[] = seeds): Promis
 
 t.test('a stale read is shown with the longest valid order, and values stay text', { timeout }, async (t) => {
   const directory = await open('one', staleRun())
+  await saveScreenshots(page, 'stale-read')
   t.same(await texts('h1'), ['✗ violated'])
   t.match(await texts('#commands'), [`skedia replay '${directory}'`])
   t.match(await texts('.chart .conflict title'), [markupValue, 'get r/1 → ok [r/1=v49@51]'])
@@ -140,6 +146,71 @@ t.test("an application's page has every lost write, and its logs stay text", { t
   await page.getByRole('searchbox').fill('<IMG')
   t.same(await texts('.steps li span'), [`pod/db │ ${markupValue}`])
   t.equal(await page.locator('img').count(), 0)
+})
+
+/** Replaces parts of the run with the stale read. */
+const runWithParts = (parts: Partial<Run>): Run => ({
+  ...staleRun(),
+  samples: [],
+  record: undefined,
+  ...parts,
+})
+
+function injection(fault: FaultEffect, target: string, startMs: number, durationMs: number): Injection {
+  const timed = { ...fault, target, atMs: startMs, durationMs }
+  return { fault: timed, targets: [target], startMs, endMs: startMs + durationMs }
+}
+
+t.test(
+  "a pod's lane shows its loss of power, and its error stands beside the verdict",
+  { timeout },
+  async (t) => {
+    const pod = { type: 'pod', atMs: 0, status: 'Running', isReady: true, restarts: 0 } as const
+    const lines = [
+      [1, '{"level":"info","msg":"serving","port":1}'],
+      [400, '{"level":"info","msg":"serving","port":2}'],
+      [410, '{"ts":1,"level":"error","msg":"no snapshot","dir":"/data"}'],
+    ] as const
+    const { history } = staleRun()
+    const writes = history.operations.filter(({ request }) => mayWrite(request)).map(({ id }) => id)
+    const lacking = { 'db-0': writes.slice(0, 5), 'db-1': writes.slice(5, 7) }
+    const run = runWithParts({
+      strikes: [injection({ kind: 'power-cut' }, 'node/n2', 50, 300)],
+      verdict: verdictOf([{ checker: 'divergence', message: 'differ', atMs: 500, operations: [], lacking }]),
+      record: {
+        events: [
+          ...[0, 1].map((at) => ({ ...pod, process: `pod/db-${at}`, node: `n${at + 1}` })),
+          ...lines.map(([atMs, text]) => ({ type: 'log', process: 'pod/db-1', atMs, text }) as const),
+        ],
+      },
+    })
+    await open('power-cut', run)
+    t.same(await texts('[data-lane="pod/db-0"] .outage'), [])
+    t.same(await texts('[data-lane="pod/db-1"] .outage text'), ['its machine has no power'])
+    t.match(await texts('#findings #log-evidence button'), {
+      length: 1,
+      0: 'First error: ERROR no snapshot dir=/data',
+    })
+    t.equal(await page.locator('.call.call-diverged').count(), 7)
+    t.match((await texts('.lack text')).join(), /db-0 lacks \d+ writes? of .*db-1 lacks/)
+  },
+)
+
+t.test('every fault has a label, or a row that names its kind', { timeout }, async (t) => {
+  const kinds = ['kill', 'pause', 'bridge'] as const
+  const strikes = Array.from({ length: 60 }, (_, at) =>
+    injection({ kind: kinds[at % 3] ?? 'kill' }, 'm1', 5 * at, 4),
+  )
+  await open('few', runWithParts({ strikes: strikes.slice(0, 3) }))
+  await page.keyboard.press('0')
+  t.same(
+    await page.locator('.fault text:visible').allTextContents(),
+    kinds.map((kind) => `${kind} m1`),
+  )
+  await open('many', runWithParts({ strikes }))
+  await page.keyboard.press('0')
+  t.match(await texts('.chart > svg > .label'), kinds)
+  t.same([await page.locator('.fault').count(), await overprintedLabels(page)], [60, []])
 })
 
 t.test("a user's model and the faults of its run are on one page", { timeout }, async (t) => {

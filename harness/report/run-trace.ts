@@ -1,11 +1,13 @@
 /** Converts a run, of this release or an earlier one, into a trace for the player. */
+import { isPowerLoss } from '../../lib/faults/active/active-fault.ts'
+import { parseTarget } from '../../lib/faults/active/fault-target.ts'
 import type { Injection } from '../../lib/faults/fault.ts'
 import { linksOf } from '../../lib/faults/links.ts'
 import type { TraceEvent } from '../../lib/trace/events.ts'
 import { changesIn } from '../../lib/trace/objects.ts'
 import { messageLabel } from '../../lib/trace/raft-sentences.ts'
 import { stepsOf } from '../../lib/trace/steps.ts'
-import type { Call, Finding, Linearization, Trace } from '../../lib/trace/trace.ts'
+import type { Call, FaultSpan, Finding, Linearization, Trace } from '../../lib/trace/trace.ts'
 import { byName, listed } from '../../lib/trace/wording.ts'
 import { longestOrder } from '../checkers/longest-order.ts'
 import { judgedOperations } from '../checkers/serializable-reads.ts'
@@ -16,7 +18,7 @@ import { objectsOf } from './object-events.ts'
 import { ruleOf, titleOf } from './rules.ts'
 import { describeInjection, timedLine } from './run-text.ts'
 
-/** Without the linearization, which takes a search. */
+/** The trace has no linearization, because finding one takes a search. */
 export function traceOf(run: Run): Trace {
   const { events = [], complete } = run.record ?? {}
   // A bounded record may begin long after the run did.
@@ -37,17 +39,7 @@ export function traceOf(run: Run): Trace {
     events: [...events, ...samples].sort((a, b) => a.atMs - b.atMs),
     complete,
     groups: [],
-    faults: run.strikes.map((injection) => ({
-      label: [injection.fault.kind, ...injection.targets].join(' '),
-      detail:
-        describeInjection(injection).replace(
-          injection.endMs === run.endMs ? / for \d+ ms: .*/ : /: (injected into .*|applied$)/,
-          '',
-        ) + sidesOf(injection, events),
-      targets: injection.targets,
-      startMs: injection.startMs,
-      endMs: injection.endMs === run.endMs ? undefined : injection.endMs,
-    })),
+    faults: run.strikes.map((injection) => spanOf(injection, run)),
     calls,
     findings: run.verdict.violations.map((violation) => ({
       ...findingOf(violation, calls),
@@ -104,6 +96,30 @@ export function messagesOf({
   return sent.slice(Math.max(0, count - 30), count + 10)
 }
 
+function spanOf(injection: Injection, { record, endMs: runEndMs }: Run): FaultSpan {
+  const { fault, targets, startMs, endMs } = injection
+  const isActive = endMs === runEndMs
+  const text = describeInjection(injection).replace(
+    isActive ? / for \d+ ms: .*/ : /: (injected into .*|applied$)/,
+    '',
+  )
+  return {
+    kind: fault.kind,
+    label: [fault.kind, ...targets].join(' '),
+    detail: text + sidesOf(injection, record?.events ?? []),
+    targets,
+    unpoweredNodes: isPowerLoss(fault.kind) ? targets.map(nodeOf) : [],
+    startMs,
+    endMs: isActive ? undefined : endMs,
+  }
+}
+
+/** A process loses power with its local machine, whose node has the same number. */
+function nodeOf(name: string): string {
+  const target = parseTarget(name)
+  return 'node' in target ? target.node : `n${name.slice(1)}`
+}
+
 /** A partition names one member and a size. Its sides follow from those if the membership has not changed. */
 function sidesOf(
   { fault, targets: [target, other], startMs }: Injection,
@@ -121,7 +137,7 @@ function sidesOf(
 }
 
 function findingOf(
-  { atMs, checker, message, stack, operations }: Violation,
+  { atMs, checker, message, stack, operations, lacking }: Violation,
   calls: readonly Call[],
 ): Finding {
   // The oracles name entries as `entry 7`, `index 7` or `7 was committed`.
@@ -135,6 +151,7 @@ function findingOf(
     message,
     rule: ruleOf(checker, message),
     stack,
+    lacking,
     ...(checker === 'lost-writes'
       ? { calls: [], lost: operations.slice(0, -1) }
       : { calls: [...operations, ...suspects] }),

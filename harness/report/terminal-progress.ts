@@ -23,7 +23,7 @@ export function withTerminalProgress<T>(check: (onProgress?: (fraction: number) 
   }
 }
 
-/** The totals of this process. They are printed because fast-check is silent while it searches and shrinks. */
+/** The totals of this process, which are printed because fast-check searches and shrinks in silence. */
 const simulations = { count: 0, spentMs: 0, shownMs: 0 }
 
 /** Prints whole lines, because the caller may print between two simulations. */

@@ -36,7 +36,7 @@ export function TopBar(props: {
       </p>
       {playback.isBeforeFrames && (
         <p class="pill">
-          <Status tone="warn" text="Only the timeline reaches back this far. The panels show the present" />
+          <Status tone="warn" text="The panels show the present" />
         </p>
       )}
       <nav>

@@ -48,7 +48,7 @@ export function functionOf({ frames }: Stack): string {
   return [leaf, caller].flatMap((frame) => (frame ? nameOf(frame) : [])).join(' in ')
 }
 
-/** All I/O passes through `lib/platform/` and `lib/faults/`, so their frames do not tell which component asked for it. */
+/** All I/O passes through `lib/platform/` and `lib/faults/`, so their frames do not identify a component. */
 function isComponent(frame: Frame): boolean {
   return frame.url.endsWith('.ts') && !/^lib\/(platform|faults)\//.test(fileOf(frame))
 }

@@ -179,10 +179,10 @@ function hasPods({ layout }: Scene): boolean {
 /** A violation with its operations, or else with the steps that led to it. */
 function findingView(scene: Scene, { atMs, finding = 0 }: Step): Span {
   const { trace, allSteps, changes, known } = scene
-  const { lost, objects = [], calls: own = [] } = trace.findings[finding] ?? {}
+  const { lost, lacking, objects = [], calls: own = [] } = trace.findings[finding] ?? {}
   const involved = changes.filter(({ process }) => objects.includes(process)).slice(-30)
   if (involved.length > 1) return padded(spanOf(involved.map((change) => change.atMs)))
-  if (lost || (hasPods(scene) && own.length === 0)) return padded(known, 0.01)
+  if (lost || lacking || (hasPods(scene) && own.length === 0)) return padded(known, 0.01)
   const recent = allSteps
     .filter((step) => !step.isRoutine && step.atMs <= atMs)
     .slice(-6)
